@@ -1,4 +1,4 @@
-/* shoal client: lists, shows and revokes remote clients. */
+/* shoal client: lists, shows, changes and revokes remote clients. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,6 +7,7 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
+#include "cli/term/rights_args.h"
 
 static void print_row(const struct shoal_client *c) {
     char created[FORMAT_TIME_MAX], expires[FORMAT_TIME_MAX];
@@ -67,40 +68,69 @@ static int revoke_client(struct shoal *s, const char *name, bool json) {
     return exit_code;
 }
 
+static int set_client(struct shoal *s, const char *name, const struct rights_args *rights, bool json) {
+    struct shoal_op *op = shoal_client_set(s, name, &rights->options);
+    const int rc = shoal_wait(op), exit_code = cli_report(op, rc);
+    if (rc != 0) {
+        return rc == SHOAL_ERR_INVALID ? CLI_USAGE : exit_code;
+    }
+    rights_note_default_bucket(rights);
+    if (json) {
+        JSON_LINE(stdout, json_text("name", name), json_bool("changed", true));
+    } else {
+        printf("client %s has its new rights on all nodes within 5 s\n", name);
+    }
+    return CLI_DONE;
+}
+
 static int client_run(struct cli_args *args) {
+    struct rights_args rights = {.options.size = sizeof(rights.options)};
     struct shoal *s;
-    if (cli_parse(args, NULL) == CLI_STOP) {
+    if (cli_parse(args, &rights) == CLI_STOP) {
         return args->exit;
     }
     const bool json = cli_given(args, "json");
     const char *verb = args->operand_count > 0 ? args->operands[0] : "";
-    bool lists = strcmp(verb, "ls") == 0, shows = strcmp(verb, "show") == 0;
-    if (!lists && !shows && strcmp(verb, "revoke") != 0) {
-        return cli_refuse(args, "client: expected ls, show or revoke");
+    const bool lists = strcmp(verb, "ls") == 0, shows = strcmp(verb, "show") == 0, sets = strcmp(verb, "set") == 0;
+    if (!lists && !shows && !sets && strcmp(verb, "revoke") != 0) {
+        return cli_refuse(args, "client: expected ls, show, set or revoke");
+    }
+    if (sets ? !cli_given(args, "allow") : cli_given(args, "allow prefix write-prefix")) {
+        return cli_refuse(args, sets ? "client set: give the new access with --allow"
+                                     : "--allow, --prefix and --write-prefix need 'client set'");
     }
     if (cli_expect_operands(args, lists ? 1 : 2, lists ? 1 : 2) == CLI_STOP) {
         return args->exit;
     }
     int exit_code = cli_connect(args, NULL, -1, &s);
     if (exit_code == CLI_DONE) {
-        exit_code = lists ? list_clients(s, json) : (shows ? show_client : revoke_client)(s, args->operands[1], json);
+        exit_code = lists  ? list_clients(s, json)
+                    : sets ? set_client(s, args->operands[1], &rights, json)
+                           : (shows ? show_client : revoke_client)(s, args->operands[1], json);
     }
     shoal_close(s);
     return exit_code ? exit_code : cli_finish_output();
 }
 
 static const struct cli_option options[] = {
+    {"allow", 0, "CLASS", "Grant monitor, read, write or admin access.", .read = rights_read_access},
+    {"prefix", 0, "PREFIX", "Limit the client to names with this prefix. It can be repeated.",
+     .read = rights_read_prefix},
+    {"write-prefix", 0, "PREFIX",
+     "Let a client with read access also change names with this prefix. It can be repeated.",
+     .read = rights_read_write_prefix},
     {"json", 0, NULL,
-     "Print {name, access, prefixes, key, created_by, created, ticket, expires}, or an array of these for ls. For "
-     "revoke, print {name, revoked}.",
+     "Print {name, access, prefixes, write_prefixes, key, created_by, created, ticket, last_connected, expires}, or an "
+     "array of these for ls. For set, print {name, changed}, and for revoke {name, revoked}.",
      CLI_NO_FIELD},
     {0}};
 
 const struct cli_command command_client = {
     .name = "client",
-    .summary = "list, show or revoke remote clients",
+    .summary = "list, show, change or revoke remote clients",
     .synopsis = "  shoal client [-d DIR] ls [--json]\n"
                 "  shoal client [-d DIR] show [--json] NAME\n"
+                "  shoal client [-d DIR] set NAME --allow CLASS [--prefix PREFIX]... [--write-prefix PREFIX]...\n"
                 "  shoal client [-d DIR] revoke [--json] NAME\n",
     .options = options,
     .description =
@@ -108,6 +138,8 @@ const struct cli_command command_client = {
         "access.\n\n"
         "After 'revoke', every node disconnects the client within 5 seconds, including its watches and\n"
         "transfers. The ticket that it used and the tickets that it created are revoked too. Clients that\n"
-        "have already logged in with those tickets remain; 'show' prints each client's creator.\n",
+        "have already logged in with those tickets remain; 'show' prints each client's creator.\n\n"
+        "'set' replaces all rights of a client, which keeps its key, and revokes the same tickets. 'show'\n"
+        "prints when the client was last connected, to within 10 minutes.\n",
     .run = client_run,
 };

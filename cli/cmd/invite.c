@@ -1,25 +1,23 @@
 /* shoal invite: creates, lists and revokes the tickets with which nodes join and clients log in. */
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
+#include "cli/term/rights_args.h"
 
 #define DAY_MS ((uint64_t)86400000)
 #define EXPIRES_MAX_MS (30 * DAY_MS)
 #define VALID_FOR_MAX_MS (3650 * DAY_MS)
 #define USES_MAX 10000
-#define PREFIXES_MAX 256
 #define ID_DIGITS 32
 #define ID_DIGITS_MIN 4 /* that select a ticket, if no other id begins with them */
 
 struct invite {
-    struct shoal_invite_options ticket;
-    const char *prefixes[PREFIXES_MAX];
+    struct rights_args rights;
     bool list, json;
     const char *revoke; /* an id, or its beginning */
 };
@@ -27,25 +25,6 @@ struct invite {
 static bool is_id(const char *text) {
     size_t size = strlen(text);
     return size >= ID_DIGITS_MIN && size <= ID_DIGITS && strspn(text, "0123456789abcdef") == size;
-}
-
-static int read_access(const struct cli_value *v) {
-    struct shoal_invite_options *t = &((struct invite *)v->state)->ticket;
-    for (t->access = SHOAL_ACCESS_READ; t->access <= SHOAL_ACCESS_MONITOR; t->access++) {
-        if (strcasecmp(v->text, shoal_access_name(t->access)) == 0) {
-            return CLI_END;
-        }
-    }
-    return cli_refuse(v->args, "--allow %s: expected monitor, read, write or admin", v->text);
-}
-
-static int read_prefix(const struct cli_value *v) {
-    struct invite *i = v->state;
-    if (i->ticket.prefix_count == PREFIXES_MAX) {
-        return cli_refuse(v->args, "too many prefixes: give at most %d", PREFIXES_MAX);
-    }
-    i->prefixes[i->ticket.prefix_count++] = v->text;
-    return CLI_END;
 }
 
 static int read_id(const struct cli_value *v) {
@@ -113,18 +92,13 @@ static int revoke_ticket(struct shoal *s, const char *start) {
 
 static int create_ticket(struct shoal *s, const struct invite *i) {
     const char *ticket;
-    struct shoal_op *op = shoal_invite(s, &i->ticket);
+    struct shoal_op *op = shoal_invite(s, &i->rights.options);
     int rc = shoal_invite_result(op, &ticket);
     if (rc != 0) {
         int exit_code = cli_report(op, rc);
         return rc == SHOAL_ERR_INVALID ? CLI_USAGE : exit_code;
     }
-    for (size_t k = 0; k < i->ticket.prefix_count; k++) {
-        if (!strchr(i->prefixes[k], '/')) {
-            cli_error("note: the prefix '%s' selects names in the default bucket; for a whole bucket, write '%s/'",
-                      i->prefixes[k], i->prefixes[k]);
-        }
-    }
+    rights_note_default_bucket(&i->rights);
     puts(ticket);
     return CLI_DONE;
 }
@@ -138,15 +112,16 @@ static int invite_read(struct cli_args *args, struct invite *i) {
         return cli_refuse(
             args, "--list, --revoke and the options for a new ticket exclude each other, and --json needs --list");
     }
-    if (cli_given(args, "name allow prefix valid-for") && !i->ticket.client) {
-        return cli_refuse(args,
-                          "--name, --allow, --prefix and --valid-for need --client, because a node has all rights");
+    if (cli_given(args, "name allow prefix write-prefix valid-for") && !i->rights.options.client) {
+        return cli_refuse(
+            args,
+            "--name, --allow, --prefix, --write-prefix and --valid-for need --client, because a node has all rights");
     }
     return CLI_END;
 }
 
 static int invite_run(struct cli_args *args) {
-    struct invite i = {.ticket = {.size = sizeof(i.ticket), .prefixes = i.prefixes}};
+    struct invite i = {.rights.options.size = sizeof(i.rights.options)};
     struct shoal *s;
     if (invite_read(args, &i) == CLI_STOP) {
         return args->exit;
@@ -161,31 +136,34 @@ static int invite_run(struct cli_args *args) {
 
 static const struct cli_option options[] = {
     {"expires", 0, "TIME", "Set the ticket's lifetime, from 1s to 30d (default 1h).",
-     CLI_DURATION(struct invite, ticket.lifetime_ms, 1000, EXPIRES_MAX_MS),
+     CLI_DURATION(struct invite, rights.options.lifetime_ms, 1000, EXPIRES_MAX_MS),
      .refusal = "--expires {value}: expected a duration from 1s to 30d, such as 30m, 1h or 7d"},
     {"uses", 0, "N", "Let N nodes or clients use the ticket (default 1).",
-     CLI_COUNT(struct invite, ticket.uses, 1, USES_MAX),
+     CLI_COUNT(struct invite, rights.options.uses, 1, USES_MAX),
      .refusal = "--uses {value}: expected a number from 1 to {most}"},
     {"client", 0, NULL, "Create a ticket for 'shoal login' instead of one for a node.",
-     CLI_FLAG(struct invite, ticket.client)},
+     CLI_FLAG(struct invite, rights.options.client)},
     {"name", 0, "NAME", "Name the client. Further uses of the ticket add a suffix.",
-     CLI_TEXT(struct invite, ticket.client_name)},
+     CLI_TEXT(struct invite, rights.options.client_name)},
     {"allow", 0, "CLASS",
      "Grant the client read, write (default) or admin access, or monitor access: only status and metrics, but also "
      "without a quorum.",
-     .read = read_access},
+     .read = rights_read_access},
     {"prefix", 0, "PREFIX",
      "Limit the client to names with this prefix, such as 'app/'. It covers files, spaces, locks and queues, and can "
      "be repeated.",
-     .read = read_prefix},
+     .read = rights_read_prefix},
+    {"write-prefix", 0, "PREFIX",
+     "Let a client with read access also change names with this prefix. It implies --allow read, and can be repeated.",
+     .read = rights_read_write_prefix},
     {"valid-for", 0, "TIME", "End the client's access this long after its login (default never).",
-     CLI_DURATION(struct invite, ticket.client_lifetime_ms, 1000, VALID_FOR_MAX_MS),
+     CLI_DURATION(struct invite, rights.options.client_lifetime_ms, 1000, VALID_FOR_MAX_MS),
      .refusal = "--valid-for {value}: expected a duration from 1s to 10 years, such as 12h or 90d"},
     {"list", 0, NULL, "List all tickets. 'over' marks those that can no longer be used.",
      CLI_FLAG(struct invite, list)},
     {"json", 0, NULL,
      "With --list, print [{id, by, by_name, made, expires, uses, over}]. A client ticket also has client: {name, "
-     "access, prefixes}.",
+     "access, prefixes, write_prefixes}.",
      CLI_FLAG(struct invite, json)},
     {"revoke", 0, "ID", "Revoke a ticket. A unique prefix of at least 4 digits is enough.",
      CLI_FIELD(read_id, const char *, struct invite, revoke),
@@ -209,6 +187,7 @@ const struct cli_command command_invite = {
         "in; see 'shoal client revoke'.\n\n"
         "Examples:\n\n"
         "    shoal invite --uses 2\n"
-        "    shoal invite --client --name laptop --prefix app/\n",
+        "    shoal invite --client --name laptop --prefix app/\n"
+        "    shoal invite --client --name scanner --prefix docs/ --write-prefix docs/inbox/\n",
     .run = invite_run,
 };

@@ -9,6 +9,7 @@
 #include "cli/lib/core/remote.h"
 
 #define TICKET_DEFAULT_MS ((uint64_t)3600 * 1000)
+#define TOO_LONG "too long: the limits are 255 bytes for a prefix, and 1 KiB for all"
 #define PREFIXES_MAX (ACCESS_PREFIXES_SIZE / 3) /* the shortest line is "a/\n" */
 
 _Static_assert(SHOAL_ACCESS_READ == ACCESS_READ + 1 && SHOAL_ACCESS_WRITE == ACCESS_WRITE + 1 &&
@@ -51,11 +52,13 @@ static struct shoal_op *start_call(struct shoal_op *op, const struct client_mess
 static void describe_record(struct access_op *a, uint64_t expires_ms) {
     struct access_grant *grant = &a->record.grant;
     const bool monitor = access_is_monitor(&grant->rights);
-    size_t count = 0;
+    size_t count = 0, writable = 0;
     for (char *line = grant->rights.prefixes, *end; count < PREFIXES_MAX && (end = strchr(line, '\n')) != NULL;
          line = end + 1) {
         *end = '\0';
-        a->prefixes[count++] = line;
+        const bool writes = strncmp(line, ACCESS_WRITE_MARK, strlen(ACCESS_WRITE_MARK)) == 0;
+        a->prefixes[count++] = writes ? line + strlen(ACCESS_WRITE_MARK) : line;
+        writable += writes;
     }
     hex_encode(a->record.key, ACCESS_KEY_SIZE, a->key);
     hex_encode(a->record.ticket, TICKET_ID_SIZE, a->ticket_id);
@@ -63,23 +66,29 @@ static void describe_record(struct access_op *a, uint64_t expires_ms) {
                                       .key = a->key,
                                       .access = (enum shoal_access)(grant->rights.access + 1),
                                       .prefixes = a->prefixes,
-                                      .prefix_count = count,
+                                      .prefix_count = count - writable,
                                       .created_by = grant->created_by,
                                       .ticket_id = a->ticket_id,
                                       .created_ms = a->record.created_ms,
                                       .expires_ms = expires_ms,
-                                      .monitor = monitor};
+                                      .monitor = monitor,
+                                      .write_prefixes = a->prefixes + count - writable,
+                                      .write_prefix_count = writable,
+                                      .connected_ms = a->record.connected_ms};
 }
 
 /* ---- tickets ---------------------------------------------------------------------------------------------------- */
 
+/* Counts the prefixes, and then the write prefixes. */
 static const char *typed_prefix(const struct shoal_invite_options *o, size_t index) {
-    return o->prefixes && o->prefixes[index] ? o->prefixes[index] : "";
+    const char *const *list = index < o->prefix_count ? o->prefixes : o->write_prefixes;
+    index -= index < o->prefix_count ? 0 : o->prefix_count;
+    return list && list[index] ? list[index] : "";
 }
 
 /* Whether the prefix names one pool or the like, and would swallow another prefix that it does not cover. */
 static bool hides_another(const struct shoal_invite_options *o, struct access_prefix prefix) {
-    for (size_t i = 0; access_prefix_is_name(prefix) && i < o->prefix_count; i++) {
+    for (size_t i = 0; access_prefix_is_name(prefix) && i < o->prefix_count + o->write_prefix_count; i++) {
         char other[ACCESS_TYPED_SIZE];
         access_strip_scheme(typed_prefix(o, i), other);
         if (strncmp(other, prefix.bytes, prefix.size) == 0 && !strchr("/", other[prefix.size])) {
@@ -105,37 +114,62 @@ static const char *add_typed_prefix(struct access_rights *rights, const struct s
     }
     rc = rc ? rc : access_add_prefix(rights, prefix, size);
     if (rc == ERR_TOO_LARGE) {
-        return "too long: the limits are 255 bytes for a prefix, and 1 KiB for all";
+        return TOO_LONG;
     }
     return rc == 0 ? NULL : "invalid: use BUCKET/, BUCKET/KEY... or KEY..., with a bucket name from [a-z0-9.-]";
 }
 
+static const char *access_problem(const struct shoal_invite_options *o, enum shoal_access access) {
+    if ((unsigned)access > SHOAL_ACCESS_MONITOR) {
+        return "the access class is unknown";
+    }
+    if (access != SHOAL_ACCESS_READ && o->write_prefix_count > 0) {
+        return "write prefixes extend read access; grant read access with them";
+    }
+    if (access == SHOAL_ACCESS_ADMIN && o->prefix_count > 0) {
+        return "an admin can create other clients, so prefixes cannot limit it; grant write access instead";
+    }
+    return access == SHOAL_ACCESS_MONITOR && o->prefix_count > 0 ? "a monitor uses no names, so it takes no prefixes"
+                                                                 : NULL;
+}
+
+/* Returns false after refusing the operation. */
+static bool take_options(struct shoal_op *op, const char *verb, const struct shoal_invite_options *o,
+                         struct access_rights *out) {
+    const enum shoal_access access = o->access                   ? o->access
+                                     : o->write_prefix_count > 0 ? SHOAL_ACCESS_READ
+                                                                 : SHOAL_ACCESS_WRITE;
+    const char *problem = access_problem(o, access);
+    struct access_rights writer = {0};
+    *out = access == SHOAL_ACCESS_MONITOR ? (struct access_rights){ACCESS_READ, ACCESS_MONITOR_PREFIXES}
+                                          : (struct access_rights){.access = (uint8_t)(access - 1)};
+    for (size_t i = 0; !problem && i < o->prefix_count + o->write_prefix_count; i++) {
+        problem = o->prefix_count > 0 ? add_typed_prefix(out, o, i) : NULL;
+        problem = problem || i < o->prefix_count ? problem : add_typed_prefix(&writer, o, i);
+        if (problem) {
+            (void)lib_refuse(op, ERR_INVALID, "%s: prefix '%.100s': %s", verb, typed_prefix(o, i), problem);
+            return false;
+        }
+    }
+    if (problem || access_set_write_prefixes(out, &writer) != 0) {
+        (void)lib_refuse(op, ERR_INVALID, "%s: %s", verb, problem ? problem : "the prefixes are " TOO_LONG);
+        return false;
+    }
+    return true;
+}
+
 static struct shoal_op *invite_client(struct shoal_op *op, const struct shoal_invite_options *o) {
-    struct access_rights rights = {.access = (uint8_t)((o->access ? o->access : SHOAL_ACCESS_WRITE) - 1)};
-    if ((unsigned)o->access > SHOAL_ACCESS_MONITOR || o->client_lifetime_ms > ACCESS_LIFETIME_MAX_MS) {
-        return lib_refuse(op, ERR_INVALID, "invite: the access class is unknown, or the lifetime exceeds 10 years");
+    struct access_rights rights;
+    if (o->client_lifetime_ms > ACCESS_LIFETIME_MAX_MS) {
+        return lib_refuse(op, ERR_INVALID, "invite: the lifetime exceeds 10 years");
     }
     if (o->client_name && !access_name_valid(o->client_name)) {
         return lib_refuse(op, ERR_INVALID,
                           "invite: invalid client name: use 1 to 48 characters from [A-Za-z0-9._@-], starting with a "
                           "letter or digit");
     }
-    if (o->access == SHOAL_ACCESS_ADMIN && o->prefix_count > 0) {
-        return lib_refuse(
-            op, ERR_INVALID,
-            "invite: an admin can create other clients, so prefixes cannot limit it; grant write access instead");
-    }
-    if (o->access == SHOAL_ACCESS_MONITOR && o->prefix_count > 0) {
-        return lib_refuse(op, ERR_INVALID, "invite: a monitor uses no names, so it takes no prefixes");
-    }
-    if (o->access == SHOAL_ACCESS_MONITOR) {
-        rights = (struct access_rights){ACCESS_READ, ACCESS_MONITOR_PREFIXES};
-    }
-    for (size_t i = 0; i < o->prefix_count; i++) {
-        const char *problem = add_typed_prefix(&rights, o, i);
-        if (problem) {
-            return lib_refuse(op, ERR_INVALID, "invite: prefix '%.100s': %s", typed_prefix(o, i), problem);
-        }
+    if (!take_options(op, "invite", o, &rights)) {
+        return op;
     }
     const struct client_message request = {.kind = CLIENT_INVITE_CLIENT,
                                            .u.grant = {.expires_ms = o->lifetime_ms,
@@ -159,7 +193,7 @@ struct shoal_op *shoal_invite(struct shoal *s, const struct shoal_invite_options
     if (o.client) {
         return invite_client(op, &o);
     }
-    if (o.client_name || o.access || o.prefix_count > 0 || o.client_lifetime_ms > 0) {
+    if (o.client_name || o.access || o.prefix_count + o.write_prefix_count > 0 || o.client_lifetime_ms > 0) {
         return lib_refuse(op, ERR_INVALID, "invite: a node has all rights; set `client` to limit a ticket");
     }
     const struct client_message request = {.kind = CLIENT_INVITE, .u.invite = {o.lifetime_ms, o.uses}};
@@ -246,6 +280,23 @@ struct shoal_op *shoal_client_revoke(struct shoal *s, const char *name) {
                                            .u.grant.name = client_text_of(name ? name : "")};
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
     return op ? start_call(op, &request, "client revoke", CLIENT_EFFECT_ONCE) : NULL;
+}
+
+struct shoal_op *shoal_client_set(struct shoal *s, const char *name, const struct shoal_invite_options *options) {
+    struct shoal_invite_options o;
+    struct access_rights rights;
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    if (!op || !options || !lib_options(options, &o, sizeof(o))) {
+        return op ? lib_refuse(op, ERR_INVALID, "shoal_client_set: " LIB_BAD_OPTIONS) : NULL;
+    }
+    if (!take_options(op, "client set", &o, &rights)) {
+        return op;
+    }
+    const struct client_message request = {.kind = CLIENT_SET_CLIENT,
+                                           .u.grant = {.name = client_text_of(name ? name : ""),
+                                                       .access = rights.access,
+                                                       .prefixes = client_text_of(rights.prefixes)}};
+    return start_call(op, &request, "client set", CLIENT_EFFECT_ONCE);
 }
 
 struct shoal_op *shoal_whoami(struct shoal *s) {

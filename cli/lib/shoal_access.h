@@ -23,6 +23,9 @@ struct shoal_client {
     const char *ticket_id;
     uint64_t created_ms, expires_ms; /* since 1970; expires_ms is 0 for never */
     bool monitor; /* for programs that do not know this member, a monitor has read access to a reserved prefix */
+    const char *const *write_prefixes; /* a reader may also change these names */
+    size_t write_prefix_count;
+    uint64_t connected_ms; /* from shoal_client_list: when it was last connected, to within 10 minutes; 0: unknown */
 };
 
 struct shoal_login_options {
@@ -66,6 +69,9 @@ struct shoal_invite_options {
     const char *const *prefixes; /* "BUCKET/", "BUCKET/KEY...", or "KEY..." in the default bucket */
     size_t prefix_count;
     uint64_t client_lifetime_ms; /* from the login; the default is unlimited */
+    /* Lets a reader also read and change these names; the default access is then SHOAL_ACCESS_READ. Protocol 10. */
+    const char *const *write_prefixes;
+    size_t write_prefix_count;
 };
 
 /* Creates a ticket. Its text is a secret. */
@@ -90,6 +96,9 @@ struct shoal_op *shoal_client_list(struct shoal *s);
 int shoal_client_next(struct shoal_op *op, const struct shoal_client **ret_client);
 /* Every node disconnects the client within 5 seconds. Its ticket and the tickets that it created are revoked too. */
 struct shoal_op *shoal_client_revoke(struct shoal *s, const char *name);
+/* Replaces the client's rights with the access and the two kinds of prefixes of the options, and revokes tickets
+ * likewise. Every node applies the rights within 5 seconds, and makes the client connect again. Protocol 10. */
+struct shoal_op *shoal_client_set(struct shoal *s, const char *name, const struct shoal_invite_options *options);
 
 #ifdef __cplusplus
 }

@@ -18,11 +18,16 @@ void client_print_prefixes(const struct shoal_client *c) {
         format_name(stdout, c->prefixes[i], strlen(c->prefixes[i]));
     }
     fputs(c->prefix_count == 0 ? "all names" : "", stdout);
+    for (size_t i = 0; i < c->write_prefix_count; i++) {
+        fputs(i > 0 ? ", " : "; writes ", stdout);
+        format_name(stdout, c->write_prefixes[i], strlen(c->write_prefixes[i]));
+    }
 }
 
 static void put_rights(struct json_writer *w, const struct shoal_client *c) {
     JSON_PUT(w, json_text("name", c->name), json_text("access", client_access_name(c)),
-             json_texts("prefixes", c->prefixes, c->monitor ? 0 : c->prefix_count));
+             json_texts("prefixes", c->prefixes, c->monitor ? 0 : c->prefix_count),
+             json_texts("write_prefixes", c->write_prefixes, c->write_prefix_count));
 }
 
 void client_print_json(struct json_writer *w, const struct shoal_client *c) {
@@ -31,7 +36,8 @@ void client_print_json(struct json_writer *w, const struct shoal_client *c) {
     JSON_PUT(w, json_text("key", c->key));
     if (c->ticket_id[0] != '\0') {
         JSON_PUT(w, json_text("created_by", c->created_by), json_time("created", c->created_ms),
-                 json_text("ticket", c->ticket_id));
+                 json_text("ticket", c->ticket_id),
+                 json_or_null(c->connected_ms != 0, json_time("last_connected", c->connected_ms)));
     }
     JSON_PUT(w, json_or_null(c->expires_ms != 0, json_time("expires", c->expires_ms)));
     json_close(w);
@@ -62,6 +68,7 @@ void client_print_fields(const struct shoal_client *c) {
         format_time(c->created_ms, time);
         printf("created:     %s\nticket:      %s\ncreated by:  ", time, c->ticket_id);
         format_name(stdout, c->created_by, strlen(c->created_by));
-        putchar('\n');
+        format_time(c->connected_ms, time);
+        printf("\nconnected:   %s\n", c->connected_ms == 0 ? "unknown" : time);
     }
 }

@@ -119,7 +119,9 @@ enum name_removal {
     X(CHUNK_MARK, chunk_mark)         /* lets replicas replace their copies of a chunk with shards; idempotent */      \
     X(BUCKET_STORAGE, bucket_storage) /* sets one partition's copy of a bucket's storage policy */                     \
     X(FEED, feed)                     /* starts, trims or stops one partition's part of a feed; idempotent */          \
-    X(FS, fs)                         /* changes the tree of a bucket with the layout fs */
+    X(FS, fs)                         /* changes the tree of a bucket with the layout fs */                            \
+    X(CLIENT_SET, client_set)         /* replaces the rights of a remote client */                                     \
+    X(CLIENT_SEEN, client_seen)       /* notes that a remote client is connected; idempotent */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -295,7 +297,8 @@ struct command {
         struct {
             char name[ACCESS_NAME_SIZE]; /* If empty, the client with `key` logs out. */
             uint8_t key[ACCESS_KEY_SIZE];
-        } revoke; /* CLIENT_REVOKE */
+            struct access_rights rights;
+        } revoke; /* CLIENT_REVOKE: name, key. CLIENT_SET: name, rights. CLIENT_SEEN: key. */
         struct {
             uint8_t ticket[TICKET_ID_SIZE];
             uint8_t handshake[JOIN_HASH_SIZE];

@@ -1,10 +1,18 @@
-/* Remote clients: their tickets, their records and revocation. */
+/* Remote clients: their tickets, their records, their rights and revocation. */
 #include <stdio.h>
 #include <string.h>
 
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
 #include "node/swarm/client_records.h"
+
+#define INVALID_RIGHTS "invalid prefixes: each must begin a valid name, and an admin can have none"
+
+static struct access_rights rights_of(const struct client_message *m) {
+    struct access_rights rights = {.access = m->u.grant.access};
+    memcpy(rights.prefixes, m->u.grant.prefixes.bytes, m->u.grant.prefixes.size);
+    return rights;
+}
 
 static void invited(void *ctx, int status, const char *ticket) {
     if (status == ERR_IN_USE) {
@@ -19,15 +27,15 @@ static void invited(void *ctx, int status, const char *ticket) {
 
 static void invite_begin(struct service_request *r, const struct client_message *m) {
     const struct principal *caller = r->channel->principal;
-    struct access_grant grant = {.rights.access = m->u.grant.access, .lifetime_ms = m->u.grant.lifetime_ms};
+    struct access_grant grant = {.rights = rights_of(m), .lifetime_ms = m->u.grant.lifetime_ms};
     memcpy(grant.name, m->u.grant.name.bytes, m->u.grant.name.size);
-    memcpy(grant.rights.prefixes, m->u.grant.prefixes.bytes, m->u.grant.prefixes.size);
     (void)snprintf(grant.created_by, sizeof(grant.created_by), "%s", r->channel->caller);
     if (grant.name[0] != '\0' && !access_name_valid(grant.name)) {
         request_refuse(r, ERR_INVALID, "invalid client name: use 1 to 48 characters from [A-Za-z0-9._@-]");
     } else if (!access_rights_valid(&grant.rights)) {
-        request_refuse(r, ERR_INVALID, "invalid prefixes: each must begin a valid name, and an admin can have none");
-    } else if (request_needs(r, FEATURE_REMOTE_CLIENTS)) {
+        request_refuse(r, ERR_INVALID, INVALID_RIGHTS);
+    } else if (request_needs(r, access_has_write_prefixes(&grant.rights) ? FEATURE_CLIENT_CHANGES
+                                                                         : FEATURE_REMOTE_CLIENTS)) {
         const struct invitation invitation = {
             .lasts_ms = m->u.grant.expires_ms, .uses = m->u.grant.uses, .creator = caller->id, .grant = &grant};
         roster_invite(r->node->roster, &invitation, invited, r);
@@ -43,11 +51,19 @@ static void records_listed(void *ctx, int status, const struct client_records *p
     }
 }
 
-static void records_begin(struct service_request *r, const struct client_message *m) {
-    roster_list_clients(r->node->roster, m->u.records.from_start ? NULL : m->u.records.key, records_listed, r);
+static void records_listed_without_times(void *ctx, int status, const struct client_records *page) {
+    for (uint32_t i = 0; status == 0 && i < page->count; i++) {
+        page->records[i].connected_ms = 0;
+    }
+    records_listed(ctx, status, page);
 }
 
-static void revoked(void *ctx, int status) {
+static void records_begin(struct service_request *r, const struct client_message *m) {
+    roster_list_clients(r->node->roster, m->u.records.from_start ? NULL : m->u.records.key,
+                        m->u.records.with_times ? records_listed : records_listed_without_times, r);
+}
+
+static void client_changed(void *ctx, int status) {
     if (status == ERR_NOT_FOUND) {
         request_refuse(ctx, status, "no such client; see 'shoal client ls'");
     } else if (status) {
@@ -61,9 +77,9 @@ static void revoke_begin(struct service_request *r, const struct client_message 
     char name[ACCESS_NAME_SIZE] = "";
     memcpy(name, m->u.grant.name.bytes, m->u.grant.name.size);
     if (name[0] == '\0') {
-        revoked(r, ERR_NOT_FOUND);
+        client_changed(r, ERR_NOT_FOUND);
     } else if (request_needs(r, FEATURE_REMOTE_CLIENTS)) {
-        roster_revoke_client(r->node->roster, name, NULL, revoked, r);
+        roster_revoke_client(r->node->roster, name, NULL, client_changed, r);
     }
 }
 
@@ -71,27 +87,51 @@ static void logout_begin(struct service_request *r, const struct client_message 
     const struct principal *caller = r->channel->principal;
     (void)m;
     if (caller->remote) {
-        roster_revoke_client(r->node->roster, NULL, caller->id, revoked, r);
+        roster_revoke_client(r->node->roster, NULL, caller->id, client_changed, r);
     } else {
         request_refuse(r, ERR_INVALID, "a client of the local socket has no login");
     }
 }
 
-static void describe_client_ticket(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
-    const struct client_text name = m->u.grant.name, prefixes = m->u.grant.prefixes;
-    struct access_rights rights = {.access = m->u.grant.access};
-    memcpy(rights.prefixes, prefixes.bytes, prefixes.size);
+static void set_begin(struct service_request *r, const struct client_message *m) {
+    const struct access_rights rights = rights_of(m);
+    char name[ACCESS_NAME_SIZE] = "";
+    memcpy(name, m->u.grant.name.bytes, m->u.grant.name.size);
+    if (access_rights_valid(&rights)) {
+        roster_set_client(r->node->roster, name, &rights, client_changed, r);
+    } else {
+        request_refuse(r, ERR_INVALID, INVALID_RIGHTS);
+    }
+}
+
+/* Appends the rights to the text. */
+static void describe_rights(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    const struct access_rights rights = rights_of(m);
+    const size_t used = strlen(out), size = strlen(rights.prefixes);
     if (access_is_monitor(&rights)) {
-        (void)snprintf(out, AUDIT_CHANGE_SIZE, "create a client ticket%s%.*s with monitor access",
-                       name.size > 0 ? " for " : "", (int)name.size, name.bytes);
+        (void)snprintf(out + used, AUDIT_CHANGE_SIZE - used, "monitor access");
         return;
     }
-    (void)snprintf(out, AUDIT_CHANGE_SIZE, "create a client ticket%s%.*s with %s access to %s%.*s",
-                   name.size > 0 ? " for " : "", (int)name.size, name.bytes, access_class_name(m->u.grant.access),
-                   prefixes.size > 0 ? "" : "all names", (int)prefixes.size - (prefixes.size > 0), prefixes.bytes);
+    (void)snprintf(out + used, AUDIT_CHANGE_SIZE - used, "%s access to %s%.*s", access_class_name(rights.access),
+                   access_has_prefixes(&rights) ? ""
+                   : size > 0                   ? "all names "
+                                                : "all names",
+                   (int)size - (size > 0), rights.prefixes);
     for (char *newline = out; (newline = strchr(newline, '\n')) != NULL;) {
         *newline = ' ';
     }
+}
+
+static void describe_client_ticket(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    const struct client_text name = m->u.grant.name;
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "create a client ticket%s%.*s with ", name.size > 0 ? " for " : "",
+                   (int)name.size, name.bytes);
+    describe_rights(m, out);
+}
+
+static void describe_new_rights(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "give client %.*s ", (int)m->u.grant.name.size, m->u.grant.name.bytes);
+    describe_rights(m, out);
 }
 
 static const struct operation operations[] = {
@@ -101,6 +141,8 @@ static const struct operation operations[] = {
      NO_AUDIT},
     {OPERATION(CLIENT_REVOKE_CLIENT, "client revoke", revoke_begin, ACCESS_ADMIN, NAMES_SWARM),
      AUDIT("revoke client", u.grant.name)},
+    {OPERATION(CLIENT_SET_CLIENT, "client set", set_begin, ACCESS_ADMIN, NAMES_SWARM), GATE(FEATURE_CLIENT_CHANGES),
+     .describe = describe_new_rights},
     {OPERATION(CLIENT_LOGOUT, "logout", logout_begin, ACCESS_READ, NAMES_NONE), .rule.monitor = true,
      .audit = "logout"},
 };

@@ -20,6 +20,7 @@
 #define CLIENT_UNSENT_BYTES_MAX (SERVICE_UNSENT_BYTES_MAX / 2)
 
 #define NO_QUORUM "this node cannot confirm the client's access: no quorum of the root group responded; retry"
+#define CHANGED "the rights of this client have changed; retry"
 #define REVOKED "this client was revoked, has expired or has logged out; log in with a new ticket"
 
 /* A call to the root group, which cannot be cancelled. */
@@ -88,8 +89,9 @@ static void client_disconnect(struct authorizer *z, struct authorized_client *c,
     c->status = status;
     HASH_DEL(z->clients, c);
     log_event(z->node->log, LOG_CLIENT, NULL, "disconnected client %s: %s", c->name,
-              status == ERR_AUTH ? "it was revoked, has expired or has logged out"
-                                 : "the root group is unreachable, so its access cannot be confirmed");
+              status == ERR_AUTH          ? "it was revoked, has expired or has logged out"
+              : strcmp(why, CHANGED) == 0 ? "its rights have changed"
+                                          : "the root group is unreachable, so its access cannot be confirmed");
     LIST_FOREACH(a, &c->authorizations, link) {
         a->decided(a, status, why);
     }
@@ -119,6 +121,19 @@ static bool is_same_record(const struct authorized_client *c, const struct acces
            strcmp(a->prefixes, b->prefixes) == 0 && c->expires_ms == access_expires_ms(record);
 }
 
+/* A client whose rights have changed connects again by itself. `record` is NULL if there is none. */
+static void client_replace(struct authorizer *z, struct authorized_client *c, const struct access_record *record) {
+    const bool same_login = record && record->created_ms == c->created_ms && strcmp(c->name, record->grant.name) == 0;
+    client_disconnect(z, c, same_login ? ERR_UNAVAILABLE : ERR_AUTH, same_login ? CHANGED : REVOKED);
+}
+
+static void note_connection(struct authorizer *z, struct authorized_client *c, uint64_t wall_ms) {
+    if (c->count > 0 && wall_ms >= c->connected_ms + ACCESS_NOTE_MS) {
+        c->connected_ms = wall_ms;
+        roster_note_connection(z->node->roster, c->principal.id);
+    }
+}
+
 static void reread_outdated(struct authorizer *z);
 
 static void client_reread(void *ctx, int status, const struct client_records *page) {
@@ -133,7 +148,7 @@ static void client_reread(void *ctx, int status, const struct client_records *pa
     if (c && status == 0 && record_of(r, page) && is_same_record(c, page->records)) {
         client_confirm(c, page->revision, r->sent_ms);
     } else if (c && status == 0) {
-        client_disconnect(z, c, ERR_AUTH, REVOKED);
+        client_replace(z, c, record_of(r, page));
     }
     read_free(r);
     if (status == 0) {
@@ -173,6 +188,7 @@ static void tick(struct timer *t) {
     for (struct authorized_client *c = z->clients, *next; c; c = next) {
         next = c->hh.next;
         c->used_ms = c->count > 0 ? now_ms : c->used_ms;
+        note_connection(z, c, wall_ms);
         if (c->expires_ms != 0 && wall_ms >= c->expires_ms) {
             client_disconnect(z, c, ERR_AUTH, REVOKED);
         } else if (c->count == 0 && now_ms >= c->used_ms + MONITOR_KEPT_MS) {
@@ -204,6 +220,8 @@ static struct authorized_client *client_new(struct authorizer *z, const struct a
     memcpy(c->principal.id, record->key, sizeof(c->principal.id));
     memcpy(c->name, record->grant.name, sizeof(c->name));
     c->expires_ms = access_expires_ms(record);
+    c->created_ms = record->created_ms;
+    c->connected_ms = record->connected_ms;
     HASH_ADD(hh, z->clients, principal.id, ACCESS_KEY_SIZE, c);
     if (z->timer.slot == 0) {
         timer_start(z->node->timers, &z->timer, clock_now_ms(z->node->clock) + TICK_MS);
@@ -233,12 +251,13 @@ static void admit(struct record_read *r, const struct access_record *record, uin
     struct authorizer *z = r->authorizer;
     struct authorized_client *c = client_find(z, r->key);
     if (c && !is_same_record(c, record)) {
-        client_disconnect(z, c, ERR_AUTH, REVOKED);
+        client_replace(z, c, record);
         c = NULL;
     }
     c = c ? c : client_new(z, record);
     client_confirm(c, revision, r->sent_ms);
     admit_as(r, c);
+    note_connection(z, c, roster_wall_ms(z->node->roster));
 }
 
 static void decide(struct record_read *r, const struct access_record *record, uint64_t revision) {

@@ -25,6 +25,8 @@ struct authorized_client {
     struct principal principal;
     char name[ACCESS_NAME_SIZE];
     uint64_t expires_ms;   /* since 1970; 0: never */
+    uint64_t created_ms;   /* of its record */
+    uint64_t connected_ms; /* since 1970; when the root group last learned that it was connected */
     uint64_t revision;     /* the record existed at this revision */
     uint64_t confirmed_ms; /* the record existed at some time after this one */
     uint64_t used_ms;      /* when it last had a connection */

@@ -87,7 +87,8 @@ struct service_request {
     struct channel *channel; /* NULL if the client is gone; responses are then dropped */
     bool offered;            /* PUT: `work` is a struct offered_put */
     bool checks_body;        /* `body` collects the body for the rights check */
-    bool audits_body;        /* and for audit_steps */
+    bool may_change_space;   /* TRANSACT: the rights allow steps that write */
+    bool audits_body;        /* `body` collects it for audit_steps */
     struct buf body;
     char *audit_event; /* NULL: it is not an administrative change */
     TAILQ_ENTRY(service_request) link;

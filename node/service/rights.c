@@ -9,27 +9,29 @@
 
 /* One check in progress. The functions below return false after writing the reason. */
 struct rights_check {
-    const struct access_rights *rights;
+    const struct access_rights *rights; /* for the names that the request reads */
+    const struct access_rights *target; /* for its other names: those of access_for_changes if it is a change */
     char *why;
-    bool malformed;
+    bool may_change, malformed;
 };
 
 static bool deny_name(struct rights_check *c, const char *name, size_t size) {
     char shown[NAME_SHOWN_SIZE];
     name_show(name, size, shown);
     (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
-                   "permission denied: '%s' is outside this client's prefixes; see 'shoal login --status'", shown);
+                   "permission denied: '%s' is outside this client's %sprefixes; see 'shoal login --status'", shown,
+                   c->target->access != c->rights->access ? "write " : "");
     return false;
 }
 
 static bool has_class(struct rights_check *c, enum access_class needed) {
-    if (c->rights->access < needed) {
+    if (c->target->access < needed) {
         (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
                        "permission denied: this needs %s access, and this client has %s access; log in with a ticket "
                        "from 'shoal invite --client --allow %s'",
                        access_class_name(needed), access_class_name(c->rights->access), access_class_name(needed));
     }
-    return c->rights->access >= needed;
+    return c->target->access >= needed;
 }
 
 /* ---- names ------------------------------------------------------------------------------------------------------ */
@@ -49,17 +51,29 @@ static bool is_admin_space(struct space_text name) {
     return begins_with(without_recipe(name), "s3-system/");
 }
 
-bool rights_cover_space(const struct access_rights *rights, struct space_text name) {
+/* `scope` is `rights`, or its part for changes. */
+static bool scope_covers_space(const struct access_rights *rights, const struct access_rights *scope,
+                               struct space_text name) {
     const struct space_text inner = without_recipe(name);
     char txn_ids[ACCESS_TXN_IDS_SIZE];
     if (rights->access < ACCESS_ADMIN && is_admin_space(name)) {
         return false;
     }
-    if (access_covers(rights, name.bytes, name.size) || access_covers(rights, inner.bytes, inner.size)) {
+    if (access_covers(scope, name.bytes, name.size) || access_covers(scope, inner.bytes, inner.size)) {
         return true;
     }
     access_txn_ids_prefix(rights, txn_ids);
     return begins_with(name, txn_ids);
+}
+
+bool rights_cover_space(const struct access_rights *rights, struct space_text name) {
+    return scope_covers_space(rights, rights, name);
+}
+
+bool rights_may_change_space(const struct access_rights *rights, struct space_text name) {
+    struct access_rights writer;
+    access_for_changes(rights, &writer);
+    return writer.access >= ACCESS_WRITE && scope_covers_space(rights, &writer, name);
 }
 
 static struct client_text key_of(const char *name, size_t size) {
@@ -98,18 +112,28 @@ enum bucket_coverage rights_cover_bucket(const struct access_rights *rights, str
 }
 
 static bool file_allowed(struct rights_check *c, struct client_text name) {
-    return access_covers(c->rights, name.bytes, name.size) || deny_name(c, name.bytes, name.size);
+    return access_covers(c->target, name.bytes, name.size) || deny_name(c, name.bytes, name.size);
+}
+
+/* The same check for a name that a change only reads. */
+static struct rights_check reading(const struct rights_check *c) {
+    return (struct rights_check){.rights = c->rights, .target = c->rights, .why = c->why};
+}
+
+static bool source_allowed(const struct rights_check *c, struct client_text name) {
+    struct rights_check reader = reading(c);
+    return file_allowed(&reader, name);
 }
 
 static bool space_allowed(struct rights_check *c, struct space_text name) {
     return (!is_admin_space(name) || has_class(c, ACCESS_ADMIN)) &&
-           (rights_cover_space(c->rights, name) || deny_name(c, name.bytes, name.size));
+           (scope_covers_space(c->rights, c->target, name) || deny_name(c, name.bytes, name.size));
 }
 
 /* ---- the names of each request, for a client with prefixes ------------------------------------------------------ */
 
 static bool bucket_allowed(struct rights_check *c, struct client_text bucket, enum bucket_coverage needed) {
-    return rights_cover_bucket(c->rights, bucket) >= needed || deny_name(c, bucket.bytes, bucket.size);
+    return rights_cover_bucket(c->target, bucket) >= needed || deny_name(c, bucket.bytes, bucket.size);
 }
 
 /* An empty result would make a mirroring client delete its copies, so only the top level may be entirely hidden. */
@@ -134,7 +158,8 @@ static bool names_allowed(struct rights_check *c, enum rights_names names, const
     case NAMES_UPDATE:
         return file_allowed(c, m->u.update.name);
     case NAMES_COPY:
-        return file_allowed(c, m->u.copy.from) && file_allowed(c, m->u.copy.to);
+        return (m->u.copy.moves ? file_allowed(c, m->u.copy.from) : source_allowed(c, m->u.copy.from)) &&
+               file_allowed(c, m->u.copy.to);
     case NAMES_LISTING:
         return listed_files(c, m);
     case NAMES_BUCKET:
@@ -165,7 +190,7 @@ static bool job_file_allowed(struct rights_check *c, const struct jobs_spec *spe
         return file_allowed(c, client_text_of(pattern));
     }
     const size_t size = (size_t)(item - pattern);
-    if (memchr(pattern, '/', size) && access_covers_all(c->rights, pattern, size)) {
+    if (memchr(pattern, '/', size) && access_covers_all(c->target, pattern, size)) {
         return true;
     }
     char shown[NAME_SHOWN_SIZE];
@@ -179,7 +204,7 @@ static bool job_grant_allowed(struct rights_check *c, const char *typed) {
     char text[ACCESS_TYPED_SIZE];
     access_strip_scheme(typed, text);
     const struct access_prefix grant = {text, strlen(text)};
-    return (access_prefix_is_name(grant) ? access_covers : access_covers_all)(c->rights, grant.bytes, grant.size) ||
+    return (access_prefix_is_name(grant) ? access_covers : access_covers_all)(c->target, grant.bytes, grant.size) ||
            deny_name(c, grant.bytes, grant.size);
 }
 
@@ -192,9 +217,10 @@ static bool job_allowed(struct rights_check *c, const struct space_step *step) {
         return true;
     }
     const struct jobs_path service = jobs_path("service/%s", spec->name);
+    struct rights_check reader = reading(c);
     bool allowed = true;
     for (const char *name = NULL; allowed && (name = jobs_string_next(spec->inputs, name)) != NULL;) {
-        allowed = job_file_allowed(c, spec, name);
+        allowed = job_file_allowed(&reader, spec, name);
     }
     for (const char *name = NULL; allowed && (name = jobs_string_next(spec->outputs, name)) != NULL;) {
         allowed = job_file_allowed(c, spec, name);
@@ -221,7 +247,7 @@ static bool composed_files(struct rights_check *c, struct space_bytes body) {
     for (size_t at = 0, size; at < body.size; at += size + 1) {
         const uint8_t *newline = memchr(body.bytes + at, '\n', body.size - at);
         size = newline ? (size_t)(newline - body.bytes) - at : body.size - at;
-        if (!file_allowed(c, (struct client_text){(const char *)body.bytes + at, size})) {
+        if (!source_allowed(c, (struct client_text){(const char *)body.bytes + at, size})) {
             return false;
         }
     }
@@ -235,9 +261,18 @@ static bool composed_pieces(struct rights_check *c, struct space_bytes body) {
     bool allowed = true;
     cbor_reader_init(&r, body.bytes, body.size);
     while (allowed && piece_next(&r, &piece)) {
-        allowed = piece.part > 0 || file_allowed(c, (struct client_text){piece.name.bytes, piece.name.size});
+        allowed = piece.part > 0 || source_allowed(c, (struct client_text){piece.name.bytes, piece.name.size});
     }
     return allowed; /* the operation refuses a malformed body as a whole */
+}
+
+static bool space_is_writable(struct rights_check *c) {
+    if (!c->may_change) {
+        (void)snprintf(
+            c->why, CLIENT_MESSAGE_MAX,
+            "permission denied: the space is outside this client's write prefixes; see 'shoal login --status'");
+    }
+    return c->may_change;
 }
 
 static bool transaction_steps(struct rights_check *c, struct space_bytes body) {
@@ -246,7 +281,8 @@ static bool transaction_steps(struct rights_check *c, struct space_bytes body) {
     bool allowed = space_steps_decode(body, steps, &count) == 0 || malformed(c);
     for (uint32_t i = 0; allowed && i < count; i++) {
         allowed = steps[i].when == SPACE_IF || steps[i].kind == SPACE_GET ||
-                  (has_class(c, ACCESS_WRITE) && (!rights_have_prefixes(c->rights) || job_allowed(c, &steps[i])));
+                  (has_class(c, ACCESS_WRITE) && space_is_writable(c) &&
+                   (!rights_have_prefixes(c->target) || job_allowed(c, &steps[i])));
     }
     return allowed;
 }
@@ -276,7 +312,8 @@ static bool (*const body_checks[NAMES_KINDS])(struct rights_check *c,
 
 int rights_check(const struct access_rights *rights, const struct rights_rule *rule, const struct client_message *m,
                  char why[CLIENT_MESSAGE_MAX]) {
-    struct rights_check c = {.rights = rights, .why = why};
+    struct rights_check c = {.rights = rights, .target = rights, .why = why};
+    struct access_rights writer;
     why[0] = '\0';
     if (access_is_monitor(rights) && !rule->monitor) {
         (void)snprintf(why, CLIENT_MESSAGE_MAX,
@@ -287,7 +324,11 @@ int rights_check(const struct access_rights *rights, const struct rights_rule *r
     if (access_is_monitor(rights)) {
         return 0;
     }
-    bool checks_names = rights_have_prefixes(rights) || rule->names == NAMES_SPACE || rule->names == NAMES_STEPS;
+    if (rule->access == ACCESS_WRITE && access_has_write_prefixes(rights)) {
+        access_for_changes(rights, &writer);
+        c.target = &writer;
+    }
+    bool checks_names = rights_have_prefixes(c.target) || rule->names == NAMES_SPACE || rule->names == NAMES_STEPS;
     bool allowed = has_class(&c, rights_class_of(rule, m)) && (!checks_names || names_allowed(&c, rule->names, m));
     return allowed ? 0 : ERR_DENIED;
 }
@@ -299,9 +340,12 @@ bool rights_need_body(const struct access_rights *rights, const struct rights_ru
            (rule->names == NAMES_COMMIT && rights->access < ACCESS_ADMIN);
 }
 
-int rights_check_body(const struct access_rights *rights, const struct rights_rule *rule, struct space_bytes body,
-                      char why[CLIENT_MESSAGE_MAX]) {
-    struct rights_check c = {.rights = rights, .why = why};
+int rights_check_body(const struct access_rights *rights, const struct rights_rule *rule, bool may_change,
+                      struct space_bytes body, char why[CLIENT_MESSAGE_MAX]) {
+    struct access_rights writer;
+    access_for_changes(rights, &writer);
+    struct rights_check c = {
+        .rights = rights, .target = &writer, .why = why, .may_change = may_change || rule->names != NAMES_STEPS};
     CHECK(body_checks[rule->names]);
     why[0] = '\0';
     return body_checks[rule->names](&c, body) ? 0 : c.malformed ? ERR_INVALID : ERR_DENIED;

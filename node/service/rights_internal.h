@@ -11,7 +11,7 @@
 #define RIGHTS_BODY_MAX ((size_t)1024 * 1024) /* no body with names is larger */
 
 static inline bool rights_have_prefixes(const struct access_rights *rights) {
-    return rights->prefixes[0] != '\0';
+    return access_has_prefixes(rights);
 }
 
 /* The names that the prefixes of a client must cover. 0 is invalid, so that no request lacks a rule. */
@@ -52,10 +52,12 @@ int rights_check(const struct access_rights *rights, const struct rights_rule *r
                  char why[CLIENT_MESSAGE_MAX]);
 /* Whether the request's body must pass rights_check_body before the operation receives any of it. */
 bool rights_need_body(const struct access_rights *rights, const struct rights_rule *rule);
-/* As rights_check, for the whole body. Returns ERR_INVALID if the body is malformed. */
-int rights_check_body(const struct access_rights *rights, const struct rights_rule *rule, struct space_bytes body,
-                      char why[CLIENT_MESSAGE_MAX]);
+/* As rights_check, for the whole body. Returns ERR_INVALID if the body is malformed. For NAMES_STEPS, `may_change` is
+ * the result of rights_may_change_space for the request's space. */
+int rights_check_body(const struct access_rights *rights, const struct rights_rule *rule, bool may_change,
+                      struct space_bytes body, char why[CLIENT_MESSAGE_MAX]);
 
+bool rights_may_change_space(const struct access_rights *rights, struct space_text name);
 bool rights_cover_space(const struct access_rights *rights, struct space_text name);
 enum bucket_coverage { BUCKET_HIDDEN, BUCKET_PARTLY_COVERED, BUCKET_COVERED }; /* in ascending order */
 enum bucket_coverage rights_cover_bucket(const struct access_rights *rights, struct client_text bucket);

@@ -66,6 +66,7 @@ static void begin(struct channel *a, const struct operation *op, const struct cl
         clients_enter(a);
     }
     r->checks_body = rights_need_body(&a->principal->rights, &op->rule);
+    r->may_change_space = m->kind == CLIENT_TRANSACT && rights_may_change_space(&a->principal->rights, m->u.space.name);
     r->audits_body = m->kind == CLIENT_TRANSACT && audit_covers_space(m->u.space.name);
     r->checks_body = r->checks_body || r->audits_body;
     audit_begin(r, m);
@@ -83,7 +84,9 @@ static void check_input(struct service_request *r, const struct client_message *
         return;
     }
     const struct space_bytes body = {r->body.bytes, r->body.size};
-    int rc = r->body.error ? r->body.error : rights_check_body(&r->channel->principal->rights, &op->rule, body, why);
+    int rc = r->body.error
+                 ? r->body.error
+                 : rights_check_body(&r->channel->principal->rights, &op->rule, r->may_change_space, body, why);
     if (rc == ERR_DENIED) {
         log_denial(r->channel, op, why);
     }

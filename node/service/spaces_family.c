@@ -142,7 +142,7 @@ static void transacted(void *ctx, int status, const struct space_response *a, st
 /* The result for an id or a key is stored for a day. A reader must not fill the disks, and may safely repeat a read. */
 static void transact_begin(struct service_request *r, const struct client_message *m) {
     static const struct idempotency_key no_key;
-    const bool writes = r->channel->principal->rights.access != ACCESS_READ;
+    const bool writes = r->may_change_space;
     if (validate_request(r, m)) {
         r->work = spaces_transact(r->node->spaces, m->u.space.name, writes ? m->u.space.once : 0,
                                   writes ? &r->channel->key : &no_key, transacted, r);

@@ -1,4 +1,4 @@
-/* Remote clients in the root group: login, lookup, listing and revocation. */
+/* Remote clients in the root group: login, lookup, listing, changes and revocation. */
 #include "node/swarm/client_records.h"
 
 #include <stdlib.h>
@@ -94,8 +94,8 @@ void roster_list_clients(struct roster *r, const uint8_t *after, roster_records_
 
 /* ---- login ------------------------------------------------------------------------------------------------------ */
 
-static void login_applied(void *ctx, int status, const struct raft_config *config,
-                          const struct command_result *result) {
+static void command_applied(void *ctx, int status, const struct raft_config *config,
+                            const struct command_result *result) {
     (void)config;
     (void)result;
     call_finish(ctx, status);
@@ -116,7 +116,7 @@ static void login_ticket_read(void *ctx, int status, const struct raft_config *c
     if (rc != 0) {
         call_finish(c, rc);
     } else {
-        groups_command(c->roster->params.groups, GROUPS_ROOT, &c->command, ROSTER_ROOT_MS, login_applied, c);
+        groups_command(c->roster->params.groups, GROUPS_ROOT, &c->command, ROSTER_ROOT_MS, command_applied, c);
     }
 }
 
@@ -129,10 +129,10 @@ void roster_log_in(struct roster *r, const struct access_hello *hello, roster_st
     groups_query(r->params.groups, GROUPS_ROOT, &q, ROSTER_ROOT_MS, login_ticket_read, c);
 }
 
-/* ---- revocation ------------------------------------------------------------------------------------------------- */
+/* ---- revocation and changes ------------------------------------------------------------------------------------- */
 
-static void revocation_applied(void *ctx, int status, const struct raft_config *config,
-                               const struct command_result *result) {
+static void change_applied(void *ctx, int status, const struct raft_config *config,
+                           const struct command_result *result) {
     struct records_call *c = ctx;
     (void)config;
     (void)result;
@@ -152,7 +152,33 @@ void roster_revoke_client(struct roster *r, const char *name, const uint8_t *key
         memcpy(c->command.u.revoke.key, key, sizeof(c->command.u.revoke.key));
     }
     groups_sequence(r->params.groups, &c->command);
-    groups_command(r->params.groups, GROUPS_ROOT, &c->command, ROSTER_ROOT_MS, revocation_applied, c);
+    groups_command(r->params.groups, GROUPS_ROOT, &c->command, ROSTER_ROOT_MS, change_applied, c);
+}
+
+void roster_set_client(struct roster *r, const char *name, const struct access_rights *rights, roster_status_cb *done,
+                       void *ctx) {
+    struct records_call *c = call_new(r, ctx);
+    CHECK(strlen(name) < sizeof(c->command.u.revoke.name));
+    c->changed = done;
+    c->command = (struct command){.kind = COMMAND_CLIENT_SET, .u.revoke.rights = *rights};
+    memcpy(c->command.u.revoke.name, name, strlen(name));
+    groups_sequence(r->params.groups, &c->command);
+    groups_command(r->params.groups, GROUPS_ROOT, &c->command, ROSTER_ROOT_MS, change_applied, c);
+}
+
+static void connection_noted(void *ctx, int status) {
+    (void)ctx;
+    (void)status;
+}
+
+void roster_note_connection(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE]) {
+    if (groups_has_feature(r->params.groups, FEATURE_CLIENT_CHANGES)) {
+        struct records_call *c = call_new(r, NULL);
+        c->changed = connection_noted;
+        c->command.kind = COMMAND_CLIENT_SEEN;
+        memcpy(c->command.u.revoke.key, key, sizeof(c->command.u.revoke.key));
+        groups_command(r->params.groups, GROUPS_ROOT, &c->command, ROSTER_ROOT_MS, command_applied, c);
+    }
 }
 
 /* ---- the swarm as clients see it -------------------------------------------------------------------------------- */

@@ -6,7 +6,7 @@
 #include "node/swarm/roster.h"
 
 struct client_records {
-    uint64_t revision; /* changes whenever a record is deleted */
+    uint64_t revision; /* changes whenever a record is deleted, or gets other rights */
     struct access_record *records;
     uint32_t count;
     bool more;
@@ -28,6 +28,11 @@ void roster_list_clients(struct roster *r, const uint8_t *after, roster_records_
 void roster_log_in(struct roster *r, const struct access_hello *hello, roster_status_cb *done, void *ctx);
 /* Revokes the client with this name or, if `name` is NULL, logs out the one with this key. ERR_NOT_FOUND. */
 void roster_revoke_client(struct roster *r, const char *name, const uint8_t *key, roster_status_cb *done, void *ctx);
+/* Needs FEATURE_CLIENT_CHANGES. ERR_NOT_FOUND. */
+void roster_set_client(struct roster *r, const char *name, const struct access_rights *rights, roster_status_cb *done,
+                       void *ctx);
+/* Tries to set the record's `connected_ms` to the present time. It does nothing without FEATURE_CLIENT_CHANGES. */
+void roster_note_connection(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE]);
 
 /* Lists members that clients can dial, starting with this node, and returns their number. */
 uint32_t roster_access_nodes(struct roster *r, struct access_node out[ACCESS_NODES_MAX]);

@@ -8,6 +8,7 @@
 
 #define DEFAULT_BUCKET "default/"
 #define DEFAULT_BUCKET_SIZE (sizeof(DEFAULT_BUCKET) - 1)
+#define WRITE_MARK_SIZE (sizeof(ACCESS_WRITE_MARK) - 1)
 #define BUCKET_MAX 63
 #define POOLS "jobs/"
 #define S3_SCHEME "s3://"
@@ -24,11 +25,13 @@ static const struct field grant_fields[] = {
     F_RANGE(struct access_grant, lifetime_ms, 0, ACCESS_LIFETIME_MAX_MS), F_STRING(struct access_grant, created_by)};
 const struct schema access_grant_schema = {SCHEMA(struct access_grant, grant_fields)};
 
-static const struct field record_fields[] = {
-    F_FIXED(struct access_record, key), F_PART(struct access_record, grant, access_grant_schema),
-    F_FIXED(struct access_record, ticket), F_UINT(struct access_record, created_ms),
-    F_UINT(struct access_record, expires_stamp_ms)};
-const struct schema access_record_schema = {SCHEMA(struct access_record, record_fields)};
+static const struct field record_fields[] = {F_FIXED(struct access_record, key),
+                                             F_PART(struct access_record, grant, access_grant_schema),
+                                             F_FIXED(struct access_record, ticket),
+                                             F_UINT(struct access_record, created_ms),
+                                             F_UINT(struct access_record, expires_stamp_ms),
+                                             F_UINT(struct access_record, connected_ms)};
+const struct schema access_record_schema = {SCHEMA(struct access_record, record_fields), .later = 1};
 
 static const struct field hello_fields[] = {F_FIXED(struct access_hello, key), F_BOOL(struct access_hello, logs_in),
                                             F_FIXED(struct access_hello, ticket), F_FIXED(struct access_hello, proof),
@@ -93,13 +96,21 @@ static bool strip_default_bucket(struct access_prefix *prefix) {
     return true;
 }
 
+static bool is_write_line(const char *line) {
+    return strncmp(line, ACCESS_WRITE_MARK, WRITE_MARK_SIZE) == 0;
+}
+
 bool access_next_prefix(const struct access_rights *rights, struct access_prefix *at) {
     const char *start = at->bytes ? at->bytes + at->size + 1 : rights->prefixes;
-    const char *end = strchr(start, '\n');
+    const char *end = is_write_line(start) ? NULL : strchr(start, '\n');
     if (end) {
         *at = (struct access_prefix){start, (size_t)(end - start)};
     }
     return end != NULL;
+}
+
+bool access_has_prefixes(const struct access_rights *rights) {
+    return rights->prefixes[0] != '\0' && !is_write_line(rights->prefixes);
 }
 
 size_t access_recipe_size(const char *name, size_t size) {
@@ -140,7 +151,7 @@ static bool find_prefix(const struct access_rights *rights, const char *name, si
 bool access_covers_all(const struct access_rights *rights, const char *start, size_t size) {
     struct access_prefix prefix;
     if (!find_prefix(rights, start, size, &prefix)) {
-        return rights->prefixes[0] == '\0';
+        return !access_has_prefixes(rights);
     }
     return !access_prefix_is_name(prefix) || (size > prefix.size && start[prefix.size] == '/');
 }
@@ -220,14 +231,58 @@ int access_add_prefix(struct access_rights *rights, const char *prefix, size_t s
     return 0;
 }
 
-bool access_rights_valid(const struct access_rights *rights) {
-    struct access_rights rebuilt = {0};
-    for (struct access_prefix at = {0}; access_next_prefix(rights, &at);) {
-        if (access_add_prefix(&rebuilt, at.bytes, at.size) != 0) {
+/* ---- write prefixes --------------------------------------------------------------------------------------------- */
+
+static const char *first_write_line(const struct access_rights *rights) {
+    const char *later = strstr(rights->prefixes, "\n" ACCESS_WRITE_MARK);
+    return is_write_line(rights->prefixes) ? rights->prefixes : later ? later + 1 : NULL;
+}
+
+bool access_has_write_prefixes(const struct access_rights *rights) {
+    return first_write_line(rights) != NULL;
+}
+
+void access_for_changes(const struct access_rights *rights, struct access_rights *out) {
+    struct access_rights writer = {.access = ACCESS_WRITE};
+    const char *line = first_write_line(rights);
+    for (const char *end; line && is_write_line(line) && (end = strchr(line, '\n')) != NULL; line = end + 1) {
+        CHECK(append_line(&writer,
+                          (struct access_prefix){line + WRITE_MARK_SIZE, (size_t)(end - line) - WRITE_MARK_SIZE}));
+    }
+    *out = access_has_prefixes(&writer) ? writer : *rights;
+}
+
+int access_set_write_prefixes(struct access_rights *rights, const struct access_rights *writer) {
+    for (struct access_prefix at = {0}; access_next_prefix(writer, &at);) {
+        char line[WRITE_MARK_SIZE + ACCESS_PREFIXES_SIZE];
+        (void)snprintf(line, sizeof(line), ACCESS_WRITE_MARK "%.*s", (int)at.size, at.bytes);
+        if (!append_line(rights, (struct access_prefix){line, strlen(line)})) {
+            return ERR_TOO_LARGE;
+        }
+    }
+    return 0;
+}
+
+/* Adds the prefixes of `from` to `out`. Each must be valid, and lie within the names of `within`. */
+static bool rebuild(const struct access_rights *from, const struct access_rights *within, struct access_rights *out) {
+    for (struct access_prefix at = {0}; access_next_prefix(from, &at);) {
+        if (access_add_prefix(out, at.bytes, at.size) != 0 ||
+            (access_has_prefixes(within) && !find_prefix(within, at.bytes, at.size, &(struct access_prefix){0}))) {
             return false;
         }
     }
-    return strcmp(rebuilt.prefixes, rights->prefixes) == 0 &&
+    return true;
+}
+
+bool access_rights_valid(const struct access_rights *rights) {
+    struct access_rights rebuilt = {0}, writer, rebuilt_writer = {0};
+    bool valid = rebuild(rights, rights, &rebuilt);
+    if (access_has_write_prefixes(rights)) {
+        access_for_changes(rights, &writer);
+        valid = valid && rights->access == ACCESS_READ && writer.access == ACCESS_WRITE &&
+                rebuild(&writer, rights, &rebuilt_writer) && access_set_write_prefixes(&rebuilt, &rebuilt_writer) == 0;
+    }
+    return valid && strcmp(rebuilt.prefixes, rights->prefixes) == 0 &&
            (rights->access != ACCESS_ADMIN || rights->prefixes[0] == '\0');
 }
 

@@ -32,9 +32,21 @@ enum access_class { ACCESS_READ, ACCESS_WRITE, ACCESS_ADMIN, ACCESS_CLASSES };
 
 struct access_rights {
     uint8_t access; /* enum access_class */
-    /* Lines of the form "BUCKET/KEY-PREFIX\n", sorted; none begins with another. An empty text allows all names. */
+    /* Lines of the form "BUCKET/KEY-PREFIX\n", sorted; none begins with another. Without one, all names are allowed.
+     * The write prefixes of a reader follow in the same form, each after ACCESS_WRITE_MARK. */
     char prefixes[ACCESS_PREFIXES_SIZE];
 };
+
+/* A reader may also change the names under its write prefixes, which lie within the names that it reads. No name begins
+ * with the mark, so a program of release 0.3.0 takes such a client for a reader of at most the same names. */
+#define ACCESS_WRITE_MARK "write:"
+/* Whether the rights limit the names that the client reads. */
+bool access_has_prefixes(const struct access_rights *rights);
+bool access_has_write_prefixes(const struct access_rights *rights);
+/* The rights that apply to a change: write access to the write prefixes if there are any, and otherwise the same. */
+void access_for_changes(const struct access_rights *rights, struct access_rights *out);
+/* Makes the prefixes of `writer` the write prefixes. Call it once, after the last access_add_prefix. ERR_TOO_LARGE. */
+int access_set_write_prefixes(struct access_rights *rights, const struct access_rights *writer);
 
 /* A monitor may read only the status and the metrics. It is stored and sent as read access to this one prefix, whose
  * spaces only admins can use. Programs of release 0.3.0 can therefore decode its record, and deny it everything. */
@@ -49,14 +61,16 @@ struct access_grant {
     char created_by[ACCESS_CALLER_SIZE];
 };
 
-/* A registered client. A record never changes: revocation deletes it. */
+/* A registered client. Only its rights and `connected_ms` change, and revocation deletes it. */
 struct access_record {
     uint8_t key[ACCESS_KEY_SIZE]; /* Ed25519 */
     struct access_grant grant;    /* with the client's unique name */
     uint8_t ticket[TICKET_ID_SIZE];
     uint64_t created_ms;       /* since 1970 */
     uint64_t expires_stamp_ms; /* by the root group's stamps; 0: never */
+    uint64_t connected_ms;     /* since 1970; it was connected then, and at most ACCESS_NOTE_MS later; 0: unknown */
 };
+#define ACCESS_NOTE_MS ((uint64_t)10 * 60 * 1000)
 
 /* The payload of the client's last handshake message. */
 struct access_hello {
@@ -95,14 +109,15 @@ void access_strip_scheme(const char *typed, char out[ACCESS_TYPED_SIZE]);
 /* Adds a prefix as users write it: without a slash, it selects keys of the default bucket. Returns ERR_INVALID if no
  * name can begin with it, and ERR_TOO_LARGE. */
 int access_add_prefix(struct access_rights *rights, const char *prefix, size_t size);
-/* Whether access_add_prefix could have built the prefixes, and an admin has none. */
+/* Whether access_add_prefix could have built the prefixes, an admin has none, and only a reader has write prefixes. */
 bool access_rights_valid(const struct access_rights *rights);
 
 struct access_prefix {
     const char *bytes; /* not terminated */
     size_t size;
 };
-/* Advances to the next prefix in order. Start with a zeroed `at`. Returns false at the end. */
+/* Advances to the next prefix in order, other than a write prefix. Start with a zeroed `at`. Returns false at the end.
+ */
 bool access_next_prefix(const struct access_rights *rights, struct access_prefix *at);
 /* Clients keep the lock NAME in the space lock/NAME, and likewise for the other recipes. Returns the size of "lock/" or
  * its like at the start of the name, or 0. */

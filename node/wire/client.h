@@ -126,7 +126,7 @@
     X(INVITE_CLIENT, TEXT, "a ticket for a remote client", FIELDS(grant))                                              \
     X(INVITES, INVITES_REPLY, "as TICKETS, with the rights that each client ticket grants", FIELDS(tickets))           \
     X(INVITES_REPLY, NOTHING, "", FIELDS(list), ROWS(granting_ticket, CLIENT_LIST_MAX))                                \
-    X(RECORDS, RECORDS_REPLY, "one page of remote clients; continue with its last key", FIELDS(records))               \
+    X(RECORDS, RECORDS_REPLY, "one page of remote clients; continue with its last key", FIELDS(records), .later = 1)   \
     X(RECORDS_REPLY, NOTHING, "", FIELDS(list), ROWS(access_record, ACCESS_PAGE_MAX))                                  \
     X(REVOKE_CLIENT, RESULT, "revokes a remote client by name", FIELDS(revoke_client))                                 \
     X(LOGOUT, RESULT, "revokes the remote client that sends it", NO_FIELDS)                                            \
@@ -183,7 +183,8 @@
     X(OFFER, RESULT, "size: that of the chunk if a PUT may skip it (offer.h), or else 0", FIELDS(offer))               \
     X(BANDWIDTH, BANDWIDTH_REPLY, "the node's limits in bytes per second; 0 is none, 2^64-1 is unchanged",             \
       FIELDS(bandwidth))                                                                                               \
-    X(BANDWIDTH_REPLY, NOTHING, "", FIELDS(bandwidth))
+    X(BANDWIDTH_REPLY, NOTHING, "", FIELDS(bandwidth))                                                                 \
+    X(SET_CLIENT, RESULT, "replaces the rights of a remote client", FIELDS(set_client))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -488,10 +489,11 @@ struct client_message {
             uint8_t access;
             struct client_text prefixes;
             uint64_t lifetime_ms;
-        } grant; /* INVITE_CLIENT; REVOKE_CLIENT: name */
+        } grant; /* INVITE_CLIENT; REVOKE_CLIENT: name; SET_CLIENT: name, access, prefixes */
         struct {
             bool from_start;
             uint8_t key[ACCESS_KEY_SIZE]; /* strictly after it */
+            bool with_times;              /* the client can decode `connected_ms` */
         } records;
         struct fence_entry fence; /* FENCE_LOAD; FENCES: strictly after its id, which is empty at first */
         struct {

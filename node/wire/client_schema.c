@@ -397,8 +397,12 @@ static const struct field granting_ticket_fields[] = {F_FIXED(struct client_tick
                                                       F_BOOL(struct client_ticket, for_client),
                                                       F_STRUCT(struct client_ticket, grant, access_grant_schema)};
 static const struct schema granting_ticket_schema = {SCHEMA(struct client_ticket, granting_ticket_fields)};
-static const struct field records_fields[] = {F_BOOL(message, u.records.from_start), F_FIXED(message, u.records.key)};
+static const struct field records_fields[] = {F_BOOL(message, u.records.from_start), F_FIXED(message, u.records.key),
+                                              F_BOOL(message, u.records.with_times)};
 static const struct field revoke_client_fields[] = {F_TEXT(message, u.grant.name, ACCESS_NAME_SIZE - 1)};
+static const struct field set_client_fields[] = {F_TEXT(message, u.grant.name, ACCESS_NAME_SIZE - 1),
+                                                 F_RANGE(message, u.grant.access, 0, ACCESS_CLASSES - 1),
+                                                 F_TEXT(message, u.grant.prefixes, ACCESS_PREFIXES_SIZE - 1)};
 
 /* ---- backup and restore ---------------------------------------------------------------------------------------- */
 

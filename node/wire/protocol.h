@@ -46,7 +46,8 @@
     X(STOP_DOMAINS, 10, "checking the stop of a host or a zone") \
     X(FS, 10, "buckets with the layout fs")                      \
     X(ENCRYPTION, 10, "encrypted buckets")                       \
-    X(OFFERS, 10, "skipping chunks that the swarm has")
+    X(OFFERS, 10, "skipping chunks that the swarm has")          \
+    X(CLIENT_CHANGES, 10, "write prefixes and changing a client's rights")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -155,6 +155,34 @@ refused 1 "can leave this client" "a list that could leave them" submit dev --ea
 refused 1 "can leave this client" "a template that could leave them" submit dev --each "$work/list" --template --out 'jobs/default{.}'
 refused 1 "service/web" "a service outside the prefixes" "$SHOAL" job -s dev add web --port http -- true
 
+# --- write prefixes, and changes of rights ----------------------------------------------------------------------------
+
+refused 2 "extend read access" "write prefixes for a writer" shoal 1 invite --client --allow write --write-prefix app/
+log_in scanner --name scanner --prefix secret/ --write-prefix inbox/
+[ "$(shoal 1 client show --json scanner | jq -c '[.access, .prefixes, .write_prefixes]')" = \
+    '["read",["inbox/","secret/"],["inbox/"]]' ] || fail "the write prefixes are not shown"
+expect 0 "a copy from a prefix that it only reads" "$SHOAL" cp -s scanner secret/file inbox/copy
+expect 0 "a lock under a write prefix" "$SHOAL" lock -s scanner inbox/lock -- true
+refused 1 "write prefixes" "a move from there" "$SHOAL" mv -s scanner secret/file inbox/moved
+refused 1 "write prefixes" "a key there" "$SHOAL" kv -s scanner put secret/space key value
+was_connected() { shoal 1 client show --json scanner | jq -e .last_connected >/dev/null; }
+wait_for 30 "the connection is recorded" was_connected
+expect 0 "a key under a write prefix" "$SHOAL" kv -s scanner put inbox/space key before
+"$SHOAL" kv -s scanner watch inbox/space >"$work/watch" 2>&1 &
+watcher=$!
+pids="$pids $watcher"
+wait_for 30 "the watch begins" grep -q before "$work/watch"
+refused 2 "with --allow" "a change without a class" shoal 1 client set scanner --prefix inbox/
+refused 3 "no such client" "a change of nobody" shoal 1 client set nobody --allow read
+refused 1 "needs admin access" "a client changes itself" "$SHOAL" client -s scanner set scanner --allow admin
+expect 0 "a change of rights" shoal 1 client set scanner --allow read --write-prefix secret/
+refused 1 "write prefixes" "a right that it has lost" "$SHOAL" rm -s scanner inbox/copy
+expect 0 "a right that it has gained" "$SHOAL" kv -s scanner put secret/space key value
+expect 0 "a key that it now only reads" shoal 1 kv put inbox/space key after
+wait_for 30 "its watch continues" grep -q after "$work/watch"
+kill "$watcher"
+audited "local uid $(id -u): give client scanner read access to all names write:secret/$"
+
 # --- monitors ---------------------------------------------------------------------------------------------------------
 
 refused 2 "takes no prefixes" "a monitor with a prefix" shoal 1 invite --client --allow monitor --prefix app/

@@ -58,6 +58,7 @@ const char *net_peer_name(const struct net_conn *c) { return "attacker"; }
 const struct service_params *service_node(const struct service *s) { return &s->params; }
 const uint8_t *roster_swarm_id(const struct roster *r) { return swarm; }
 uint64_t roster_wall_ms(struct roster *r) { return 1000; }
+void roster_note_connection(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE]) {}
 uint32_t roster_access_nodes(struct roster *r, struct access_node out[ACCESS_NODES_MAX]) { return 0; }
 int connection_new(const struct connection_params *params, struct connection **ret_connection) { CHECK(!"admitted"); return 0; }
 void connection_free(struct connection *c) { CHECK(!"admitted"); }

@@ -29,6 +29,7 @@ struct roster {
 uint64_t clock_now_ms(const struct clock *c) { return c->now_ms; }
 uint64_t roster_wall_ms(struct roster *r) { return 1; }
 void roster_log_in(struct roster *r, const struct access_hello *hello, roster_status_cb *done, void *ctx) { fail(); }
+void roster_note_connection(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE]) {}
 void log_event(struct log *l, enum log_kind kind, const struct log_field *fields, const char *format, ...) {}
 // clang-format on
 
@@ -91,8 +92,15 @@ static void another_clients_revocation_changes_nothing(void **state) {
 
 static void a_revoked_key_that_logs_in_again_loses_its_old_rights(void **state) {
     (void)state;
-    const struct access_record reader = {.key = {1}, .grant = {.name = "app", .rights.access = ACCESS_READ}};
+    const struct access_record reader = {
+        .key = {1}, .grant = {.name = "app", .rights.access = ACCESS_READ}, .created_ms = 1};
     assert_int_equal(status_after(reader), ERR_AUTH);
+}
+
+static void a_client_with_new_rights_is_disconnected_and_may_retry(void **state) {
+    (void)state;
+    const struct access_record reader = {.key = {1}, .grant = {.name = "app", .rights.access = ACCESS_READ}};
+    assert_int_equal(status_after(reader), ERR_UNAVAILABLE);
 }
 
 static void a_revoked_key_that_logs_in_again_loses_its_old_name(void **state) {
@@ -150,6 +158,7 @@ int main(void) {
         cmocka_unit_test(another_clients_revocation_changes_nothing),
         cmocka_unit_test(a_revoked_key_that_logs_in_again_loses_its_old_rights),
         cmocka_unit_test(a_revoked_key_that_logs_in_again_loses_its_old_name),
+        cmocka_unit_test(a_client_with_new_rights_is_disconnected_and_may_retry),
         cmocka_unit_test(an_outage_admits_only_monitors_that_the_node_knows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 14)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 16)
 
 /* Samples of the root group's commands. */
 static struct command root_sample(unsigned i) {
@@ -180,6 +180,8 @@ static struct command client_sample(unsigned i) {
         {.kind = COMMAND_CLIENT_LOGIN,
          .u.login = {.key = {1}, .logs_in = true, .ticket = {2}, .proof = {3}, .name = "n"}},
         {.kind = COMMAND_CLIENT_REVOKE, .u.revoke = {.name = "laptop", .key = {4}}},
+        {.kind = COMMAND_CLIENT_SET, .u.revoke = {.name = "laptop", .rights = {ACCESS_READ, "write:a/\n"}}},
+        {.kind = COMMAND_CLIENT_SEEN, .u.revoke.key = {4}},
         {.kind = COMMAND_TICKET_ADD,
          .u.ticket = {.creator = {5}, .for_client = true, .grant = {"n", {ACCESS_WRITE, "a/\n"}, 7, "local"}}},
         {.kind = COMMAND_ERA_RAISE, .u.era = 3},

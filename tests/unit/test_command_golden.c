@@ -327,6 +327,11 @@ static void golden_clients(struct golden *g) {
     golden_command(g, "client-login", &c);
     c = (struct command){.kind = COMMAND_CLIENT_REVOKE, .u.revoke.name = "laptop"};
     golden_command(g, "client-revoke", &c);
+    c = (struct command){.kind = COMMAND_CLIENT_SET,
+                         .u.revoke = {.name = "laptop", .rights = {ACCESS_READ, "write:a/\n"}}};
+    golden_command(g, "client-set", &c);
+    c = (struct command){.kind = COMMAND_CLIENT_SEEN, .u.revoke.key = {1}};
+    golden_command(g, "client-seen", &c);
 
     buf_init(&value, GOLDEN_MAX);
     schema_encode(&access_record_schema, &record, &value);
@@ -606,7 +611,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 109);
+    assert_int_equal(g.count, 111);
     assert_int_equal(g.faults, 0);
 }
 
@@ -614,7 +619,7 @@ static void test_commands_withstand_corruption(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 109);
+    assert_int_equal(g.count, 111);
 }
 
 int main(void) {

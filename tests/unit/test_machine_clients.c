@@ -210,6 +210,37 @@ static void rows_pass_the_snapshot_check_only_under_their_own_keys(void **state)
     free(chunks);
 }
 
+static void new_rights_raise_the_revision_and_revoke_the_clients_ticket(void **state) {
+    struct world *w = *state;
+    struct command set = {.kind = COMMAND_CLIENT_SET, .u.revoke = {.name = "ci", .rights = {ACCESS_ADMIN, "a/\n"}}};
+    assert_int_equal(apply(w, set), ERR_NOT_FOUND);
+    assert_int_equal(apply(w, client_ticket(1, 2, (struct access_grant){.name = "ci", .rights.access = ACCESS_ADMIN})),
+                     0);
+    assert_int_equal(apply(w, login(1, 5)), 0);
+    assert_int_equal(apply(w, set), ERR_INVALID);
+    const uint64_t revision = find(w, 5).revision;
+    set.u.revoke.rights = (struct access_rights){ACCESS_READ, "write:a/\n"};
+    assert_int_equal(apply(w, set), 0);
+    const struct found f = find(w, 5);
+    assert_true(f.revision > revision && f.record.grant.rights.access == ACCESS_READ);
+    assert_string_equal(f.record.grant.rights.prefixes, "write:a/\n");
+    assert_int_equal(apply(w, login(1, 6)), ERR_AUTH);
+}
+
+static void a_late_note_of_a_connection_revives_no_client(void **state) {
+    struct world *w = *state;
+    const struct command seen = {.kind = COMMAND_CLIENT_SEEN, .u.revoke.key = {5}};
+    assert_int_equal(apply(w, client_ticket(1, 1, (struct access_grant){0})), 0);
+    assert_int_equal(apply(w, login(1, 5)), 0);
+    const struct found before = find(w, 5);
+    assert_int_equal(apply(w, seen), 0);
+    assert_true(before.record.connected_ms == 0 && find(w, 5).record.connected_ms >= before.record.created_ms);
+    assert_int_equal(find(w, 5).revision, before.revision);
+    assert_int_equal(apply(w, revocation("", 5)), 0);
+    assert_int_equal(apply(w, seen), ERR_NOT_FOUND);
+    assert_false(find(w, 5).exists);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void) {
@@ -221,6 +252,8 @@ int main(void) {
         TEST(names_are_unique_and_pages_are_complete),
         TEST(revocation_also_revokes_the_clients_tickets),
         TEST(logout_keeps_a_shared_ticket),
+        TEST(new_rights_raise_the_revision_and_revoke_the_clients_ticket),
+        TEST(a_late_note_of_a_connection_revives_no_client),
         TEST(tickets_and_records_expire),
         TEST(rescue_revokes_all_clients),
         TEST(rows_pass_the_snapshot_check_only_under_their_own_keys),

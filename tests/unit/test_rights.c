@@ -92,6 +92,7 @@ static const struct row {
     [CLIENT_INVITES] = {SWARM, ACCESS_ADMIN, {0}},
     [CLIENT_REVOKE] = {SWARM, ACCESS_ADMIN, {0}},
     [CLIENT_RECORDS] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_SET_CLIENT] = {SWARM, ACCESS_ADMIN, {0}},
     [CLIENT_REVOKE_CLIENT] = {SWARM, ACCESS_ADMIN, {0}},
 };
 
@@ -310,8 +311,8 @@ static void listings_visit_the_remaining_prefixes_in_order(void **state) {
 static int check_body(const struct access_rights *rights, enum client_kind kind, struct buf *body) {
     char why[CLIENT_MESSAGE_MAX];
     assert_true(rights_need_body(rights, &service_operation(kind)->rule));
-    int rc =
-        rights_check_body(rights, &service_operation(kind)->rule, (struct space_bytes){body->bytes, body->size}, why);
+    int rc = rights_check_body(rights, &service_operation(kind)->rule, true,
+                               (struct space_bytes){body->bytes, body->size}, why);
     buf_release(body);
     return rc;
 }
@@ -407,6 +408,73 @@ static void a_reader_may_only_compare_and_get(void **state) {
     }
 }
 
+static const struct access_rights inbox_writer = {ACCESS_READ, "app/\napple/\nwrite:app/\n"};
+
+/* Only the source of a copy is read by a request that writes. */
+static void write_prefixes_extend_a_reader(void **state) {
+    const struct access_rights clients[] = {inbox_writer, {ACCESS_READ, "write:app/\n"}};
+    (void)state;
+    for (unsigned i = 0; i < CLIENT_KINDS * COUNT(clients) * 4; i++) {
+        const struct row *row = &rows[i % CLIENT_KINDS];
+        const struct access_rights *rights = &clients[i / CLIENT_KINDS / 4];
+        const unsigned outside = i / CLIENT_KINDS % 4;
+        struct client_message m = {.kind = i % CLIENT_KINDS};
+        bool writable = true;
+        for (unsigned k = 0; k < COUNT(row->fields) && row->fields[k] != 0; k++) {
+            struct client_text name = client_text_of(outside >> k & 1 ? "apple/x" : "app/x");
+            name.size -= row->scope == BUCKET ? strlen("/x") : 0;
+            memcpy((char *)&m + row->fields[k], &name, sizeof(name));
+            writable = writable && (!(outside >> k & 1) || (m.kind == CLIENT_COPY && k == 0));
+        }
+        const bool expected = row->access == ACCESS_READ ? row->scope != SWARM || !rights_have_prefixes(rights)
+                                                         : row->access == ACCESS_WRITE && writable;
+        if (row->scope != 0 && allows(rights, &m) != expected) {
+            fail_msg("%s with '%s', names outside: %u", client_kind_name(m.kind), rights->prefixes, outside);
+        }
+    }
+    struct client_message m = {.kind = CLIENT_COPY,
+                               .u.copy = {.from = {"apple/x", 7}, .to = {"app/x", 5}, .moves = true}};
+    assert_false(allows(&inbox_writer, &m));
+    m.u.copy.moves = false;
+    m.u.copy.from = client_text_of("secret/x");
+    assert_false(allows(&inbox_writer, &m));
+}
+
+static void write_prefixes_apply_to_bodies(void **state) {
+    const struct space_step put = {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = {"k", 1}};
+    char why[CLIENT_MESSAGE_MAX];
+    struct buf body;
+    (void)state;
+    buf_init(&body, RIGHTS_BODY_MAX);
+    for (int writable = 0; writable < 2; writable++) {
+        const char *name = writable ? "queue/app/x" : "queue/apple/x";
+        const struct space_text space = {name, strlen(name)};
+        client_parts_encode(&(struct client_part){.kind = CLIENT_PART_SPACE, .name = {space.bytes, space.size}}, 1,
+                            &body);
+        assert_int_equal(check_body(&inbox_writer, CLIENT_COMMIT, &body), writable ? 0 : ERR_DENIED);
+        space_steps_encode(&put, 1, &body);
+        assert_int_equal(rights_check_body(&inbox_writer, &service_operation(CLIENT_TRANSACT)->rule,
+                                           rights_may_change_space(&inbox_writer, space),
+                                           (struct space_bytes){body.bytes, body.size}, why),
+                         writable ? 0 : ERR_DENIED);
+        buf_release(&body);
+    }
+    buf_append(&body, "apple/a\napp/b", strlen("apple/a\napp/b"));
+    assert_int_equal(check_body(&inbox_writer, CLIENT_COMPOSE, &body), 0);
+}
+
+static void only_canonical_write_prefixes_of_a_reader_are_valid(void **state) {
+    const struct access_rights invalid[] = {{ACCESS_WRITE, "write:a/\n"},      {ACCESS_ADMIN, "write:a/\n"},
+                                            {ACCESS_READ, "b/\nwrite:a/\n"},   {ACCESS_READ, "write:a/\na/\n"},
+                                            {ACCESS_READ, "write:\n"},         {ACCESS_READ, "write:a/"},
+                                            {ACCESS_READ, "write:write:a/\n"}, {ACCESS_READ, "write:b/\nwrite:a/\n"}};
+    (void)state;
+    assert_true(access_rights_valid(&inbox_writer));
+    for (size_t i = 0; i < COUNT(invalid); i++) {
+        assert_false(access_rights_valid(&invalid[i]));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_request_kind_has_a_row_and_a_rule),
@@ -425,6 +493,9 @@ int main(void) {
         cmocka_unit_test(every_committed_name_is_checked),
         cmocka_unit_test(only_an_admin_reaches_the_spaces_of_s3),
         cmocka_unit_test(a_reader_may_only_compare_and_get),
+        cmocka_unit_test(write_prefixes_extend_a_reader),
+        cmocka_unit_test(write_prefixes_apply_to_bodies),
+        cmocka_unit_test(only_canonical_write_prefixes_of_a_reader_are_valid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

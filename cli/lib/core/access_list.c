@@ -20,6 +20,12 @@ static void list_step(struct client_op *op) {
         client_op_free(p->call);
         p->call = NULL;
     }
+    if (p->call && p->call->status == ERR_VERSION && p->request.kind == CLIENT_RECORDS &&
+        p->request.u.records.with_times) {
+        p->request.u.records.with_times = false; /* for release 0.3.0 */
+        client_op_free(p->call);
+        p->call = NULL;
+    }
     client_pager_step(p);
 }
 
@@ -48,7 +54,7 @@ struct client_op *client_list_access(struct client *c, enum client_kind kind) {
     l->pager = (struct client_pager){
         .owner = &l->op, .verb = kind == CLIENT_RECORDS ? "client ls" : "invite", .request.kind = kind};
     if (kind == CLIENT_RECORDS) {
-        l->pager.request.u.records.from_start = true;
+        l->pager.request.u.records.from_start = l->pager.request.u.records.with_times = true;
     } else {
         l->pager.request.u.tickets.from_start = true;
     }

@@ -140,13 +140,16 @@ static bool address_valid(const char *address) {
 
 static void note_admission(struct client_conn *conn, const struct client_message *m) {
     struct client_remote *r = conn->client->remote;
+    char txn_ids[ACCESS_TXN_IDS_SIZE] = "";
     r->record = (struct access_record){.grant.rights.access = m->u.access.access};
     memcpy(r->record.key, r->credentials.identity.public_key, sizeof(r->record.key));
     memcpy(r->record.grant.name, m->u.access.name.bytes, m->u.access.name.size);
     memcpy(r->record.grant.rights.prefixes, m->u.access.prefixes.bytes, m->u.access.prefixes.size);
     r->expires_ms = m->u.access.expires_ms;
     r->credentials.login = (struct access_hello){0};
-    access_txn_ids_prefix(&r->record.grant.rights, r->credentials.txn_ids);
+    access_txn_ids_prefix(&r->record.grant.rights, txn_ids);
+    r->endpoints_revision += strcmp(txn_ids, r->credentials.txn_ids) != 0; /* its prefixes have changed */
+    memcpy(r->credentials.txn_ids, txn_ids, sizeof(txn_ids));
     r->endpoints_revision += !conn->session->admitted && conn->node != 0; /* the next process starts with this node */
     conn->session->admitted = true;
 }

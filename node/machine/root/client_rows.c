@@ -15,7 +15,7 @@ int access_row_decode(struct slice key, struct slice value, struct access_record
     return valid ? 0 : ERR_PROTOCOL;
 }
 
-/* The log index never repeats, so a node can detect from it whether any record was deleted since its last check. */
+/* The log index never repeats, so a node can detect from it whether any client has lost rights since its last check. */
 int machine_note_revocation(struct apply_context *a) {
     struct row_key key;
     row_key_root(ROOT_REVOCATION, NULL, 0, &key);

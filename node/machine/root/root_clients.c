@@ -1,4 +1,4 @@
-/* The root group's records of remote clients: login with a ticket, and revocation. */
+/* The root group's records of remote clients: login with a ticket, changes, and revocation. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,6 +11,13 @@
 #define SUFFIX_SIZE 7 /* Bytes of the key that make a name unique. */
 
 _Static_assert(ACCESS_NAME_MAX + 1 + HEX_SIZE(SUFFIX_SIZE) <= ACCESS_NAME_SIZE, "a name has space for its suffix");
+
+static int put_record(struct apply_context *a, const struct access_record *record) {
+    struct row_key key;
+    machine_client_key(record->key, &key);
+    schema_encode(&access_record_schema, record, &a->row);
+    return apply_put_row(a, TABLE_ROOT, &key);
+}
 
 /* ---- login ------------------------------------------------------------------------------------------------------ */
 
@@ -37,7 +44,6 @@ static int choose_name(struct apply_context *a, const char *requested, struct ac
 static int add_record(struct apply_context *a, const struct access_hello *hello, struct ticket_value *ticket,
                       int *ret_status) {
     struct access_record record = {.grant = ticket->grant, .created_ms = a->wall_ms};
-    struct row_key key;
     memcpy(record.key, hello->key, sizeof(record.key));
     memcpy(record.ticket, hello->ticket, sizeof(record.ticket));
     record.expires_stamp_ms = record.grant.lifetime_ms > 0 ? a->stamp_ms + record.grant.lifetime_ms : 0;
@@ -48,12 +54,7 @@ static int add_record(struct apply_context *a, const struct access_hello *hello,
     CHECK(ticket->for_client && ticket->uses > 0);
     ticket->uses--;
     rc = machine_ticket_put(a, hello->ticket, ticket);
-    if (rc == 0) {
-        machine_client_key(record.key, &key);
-        schema_encode(&access_record_schema, &record, &a->row);
-        rc = apply_put_row(a, TABLE_ROOT, &key);
-    }
-    return rc;
+    return rc ? rc : put_record(a, &record);
 }
 
 bool ticket_admits_client(const struct ticket_value *ticket, const struct access_hello *hello) {
@@ -112,6 +113,42 @@ static int client_revoke(struct apply_context *a, const struct command *c, struc
     return rc;
 }
 
+/* ---- changes ---------------------------------------------------------------------------------------------------- */
+
+/* The client could regain its former rights with its own ticket or with those that it created, so they are revoked. */
+static int client_set(struct apply_context *a, const struct command *c, struct command_result *r) {
+    struct record_search s = {.name = c->u.revoke.name};
+    struct row_key ticket;
+    int rc = machine_client_search(a, &s);
+    r->status = !s.found ? ERR_NOT_FOUND : access_rights_valid(&c->u.revoke.rights) ? 0 : ERR_INVALID;
+    if (rc != 0 || r->status != 0) {
+        return rc;
+    }
+    s.record.grant.rights = c->u.revoke.rights;
+    row_key_root(ROOT_TICKET, s.record.ticket, TICKET_ID_SIZE, &ticket);
+    rc = put_record(a, &s.record);
+    rc = rc ? rc : machine_note_revocation(a);
+    rc = rc ? rc : apply_del_row(a, TABLE_ROOT, &ticket);
+    return rc ? rc : machine_tickets_revoke_of_client(a, s.record.key);
+}
+
+static int client_seen(struct apply_context *a, const struct command *c, struct command_result *r) {
+    struct access_record record;
+    struct row_key key;
+    struct slice value;
+    machine_client_key(c->u.revoke.key, &key);
+    const int rc = apply_get_row(a, TABLE_ROOT, &key, &value);
+    if (rc == ERR_NOT_FOUND || apply_tolerates_corruption(a, rc)) {
+        r->status = ERR_NOT_FOUND;
+        return 0;
+    }
+    if (rc != 0 || access_row_decode(row_key_slice(&key), value, &record) != 0) {
+        return rc ? rc : ERR_CORRUPT;
+    }
+    record.connected_ms = a->wall_ms;
+    return put_record(a, &record);
+}
+
 /* ---- queries ---------------------------------------------------------------------------------------------------- */
 
 static int put_revision(struct txn *t, struct page *page) {
@@ -156,6 +193,11 @@ static const struct field login_fields[] = {F_STRUCT(struct command, u.login, ac
 
 static const struct field revoke_fields[] = {F_STRING(struct command, u.revoke.name),
                                              F_FIXED(struct command, u.revoke.key)};
+static const struct field set_fields[] = {F_STRING(struct command, u.revoke.name),
+                                          F_PART(struct command, u.revoke.rights, access_rights_schema)};
+static const struct field seen_fields[] = {F_FIXED(struct command, u.revoke.key)};
 
 const struct command_row command_client_login = {COMMAND_FIELDS(login_fields), .apply = client_login};
 const struct command_row command_client_revoke = {COMMAND_FIELDS(revoke_fields), .apply = client_revoke};
+const struct command_row command_client_set = {COMMAND_FIELDS(set_fields), .apply = client_set};
+const struct command_row command_client_seen = {COMMAND_FIELDS(seen_fields), .apply = client_seen};

@@ -1,0 +1,48 @@
+#include "cli/term/rights_args.h"
+
+#include <string.h>
+#include <strings.h>
+
+int rights_read_access(const struct cli_value *v) {
+    struct shoal_invite_options *o = &((struct rights_args *)v->state)->options;
+    for (o->access = SHOAL_ACCESS_READ; o->access <= SHOAL_ACCESS_MONITOR; o->access++) {
+        if (strcasecmp(v->text, shoal_access_name(o->access)) == 0) {
+            return CLI_END;
+        }
+    }
+    return cli_refuse(v->args, "--allow %s: expected monitor, read, write or admin", v->text);
+}
+
+static int add_prefix(const struct cli_value *v, const char **list, size_t *count) {
+    if (*count == RIGHTS_PREFIXES_MAX) {
+        return cli_refuse(v->args, "too many prefixes: give at most %d", RIGHTS_PREFIXES_MAX);
+    }
+    list[(*count)++] = v->text;
+    return CLI_END;
+}
+
+int rights_read_prefix(const struct cli_value *v) {
+    struct rights_args *r = v->state;
+    r->options.prefixes = r->prefixes;
+    return add_prefix(v, r->prefixes, &r->options.prefix_count);
+}
+
+int rights_read_write_prefix(const struct cli_value *v) {
+    struct rights_args *r = v->state;
+    r->options.write_prefixes = r->write_prefixes;
+    return add_prefix(v, r->write_prefixes, &r->options.write_prefix_count);
+}
+
+static void note_prefixes(const char *const *list, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        if (!strchr(list[i], '/')) {
+            cli_error("note: the prefix '%s' selects names in the default bucket; for a whole bucket, write '%s/'",
+                      list[i], list[i]);
+        }
+    }
+}
+
+void rights_note_default_bucket(const struct rights_args *r) {
+    note_prefixes(r->prefixes, r->options.prefix_count);
+    note_prefixes(r->write_prefixes, r->options.write_prefix_count);
+}
