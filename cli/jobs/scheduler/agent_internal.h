@@ -166,6 +166,10 @@ void jobs_commit(struct jobs_agent *a, struct jobs_attempt *at, const struct job
 
 /* When a ready instance has been ready for long enough to replace another. */
 uint64_t jobs_healthy_at_ms(const struct jobs_job *job, const struct jobs_task *task);
+/* Whether the instances that the service wants, except `task`, are ready, and with `updated` also of its last
+ * generation. An instance that no agent could start does not count, because it would block the others for ever. */
+bool jobs_others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task,
+                           bool updated);
 /* Whether the attempt would be the same if it started now. */
 bool jobs_is_current(const struct jobs_attempt *at, const struct jobs_job *job);
 /* Whether this only instance of a service may have its successor beside it, on the same agent. */
@@ -175,10 +179,6 @@ bool jobs_may_have_collided(const struct jobs_job *job, const struct jobs_task *
 
 /* ---- moves.c ---- */
 
-/* Whether the instances that the service wants, except `task`, are ready, and with `updated` also of its last
- * generation. An instance that no agent could start does not count, because it would block the others for ever. */
-bool jobs_others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task,
-                           bool updated);
 /* Why a running attempt that holds its claim must stop now. */
 enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task);
 /* Begins or cancels an update or a move of such an attempt, if it is time for that. */

@@ -8,23 +8,6 @@ static bool is_mobile(const struct jobs_spec *spec) {
     return spec->kind == JOBS_SERVICE || spec->movable;
 }
 
-bool jobs_others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task,
-                           bool updated) {
-    JOBS_EACH(struct jobs_task, other, job->tasks) {
-        const struct jobs_task_record *r = &other->record;
-        const bool needs_start = other->phase == JOBS_WAITING || (updated && r->generation != job->job.spec.generation);
-        if (other == task || other->number >= job->job.spec.count ||
-            (needs_start && !jobs_has_destination(&a->pool, job, other, true))) {
-            continue;
-        }
-        if (needs_start || !r->ready || r->move == JOBS_MOVE_STOPPING ||
-            !jobs_is_due(a, jobs_healthy_at_ms(job, other))) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* A surplus instance serves until the remaining ones have been updated. */
 enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
     const struct jobs_spec *spec = &job->job.spec;

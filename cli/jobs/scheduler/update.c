@@ -5,6 +5,7 @@
 
 #include "crypto/errors.h"
 #include "cli/jobs/scheduler/agent_internal.h"
+#include "cli/jobs/scheduler/placement.h"
 
 #define SETTLE_MS 1000        /* an instance must have been ready for this long before the next one stops */
 #define EXIT_NOT_EXECUTED 126 /* or one more, as in a shell */
@@ -12,6 +13,23 @@
 uint64_t jobs_healthy_at_ms(const struct jobs_job *job, const struct jobs_task *task) {
     const bool is_new = jobs_is_updating(job) && task->record.generation == job->job.spec.generation;
     return task->seen_ms + (is_new && job->update.healthy_ms > SETTLE_MS ? job->update.healthy_ms : SETTLE_MS);
+}
+
+bool jobs_others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task,
+                           bool updated) {
+    JOBS_EACH(struct jobs_task, other, job->tasks) {
+        const struct jobs_task_record *r = &other->record;
+        const bool needs_start = other->phase == JOBS_WAITING || (updated && r->generation != job->job.spec.generation);
+        if (other == task || other->number >= job->job.spec.count ||
+            (needs_start && !jobs_has_destination(&a->pool, job, other, true))) {
+            continue;
+        }
+        if (needs_start || !r->ready || r->move == JOBS_MOVE_STOPPING ||
+            !jobs_is_due(a, jobs_healthy_at_ms(job, other))) {
+            return false;
+        }
+    }
+    return true;
 }
 
 bool jobs_is_current(const struct jobs_attempt *at, const struct jobs_job *job) {
