@@ -1,6 +1,9 @@
 """What the tests of the Python package share. tests/e2e/test_python.sh starts their nodes in $WORK."""
 
 import os
+import signal
+import socket
+import struct
 import subprocess
 import sys
 import textwrap
@@ -8,6 +11,7 @@ import threading
 import time
 import unittest
 from concurrent.futures import Future
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import shoal
@@ -39,6 +43,29 @@ def background(function):
 
     threading.Thread(target=run, daemon=True).start()
     return future
+
+
+def remote_credentials(*options):
+    return command("login", "--print", input=command("invite", "--client", *options)).decode()
+
+
+def received_bytes():
+    """Sums tcpi_bytes_received over the TCP connections of this process."""
+    total = 0
+    for fd in map(int, os.listdir("/proc/self/fd")):
+        with suppress(OSError), socket.fromfd(fd, socket.AF_INET, socket.SOCK_STREAM) as connection:
+            total += struct.unpack_from("Q", connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 136), 128)[0]
+    return total
+
+
+@contextmanager
+def frozen_node():
+    pid = int((WORK / "1.pid").read_text())
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
 
 
 class Case(unittest.TestCase):

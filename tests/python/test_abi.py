@@ -10,7 +10,7 @@ import tomllib
 from pathlib import Path
 
 from common import Case, python
-from shoal import _abi, _library, errors
+from shoal import __version__, _abi, _library, errors
 
 TOP = Path(__file__).resolve().parents[2]
 HEADERS = sorted(TOP.glob("cli/lib/shoal*.h"))
@@ -41,7 +41,7 @@ def assertions():
                 field = getattr(value, member)
                 yield f"offsetof({struct}, {member}) == {field.offset}"
                 yield f"sizeof((({struct} *)0)->{member}) == {field.size}"
-    for struct in (_abi.Step, _abi.Meta):  # the elements of arrays
+    for struct in (_abi.Step, _abi.Meta, _abi.Piece, _abi.Reason, _abi.BucketSettings):  # the elements of arrays
         yield f"sizeof({c_name(struct)}) == {ctypes.sizeof(struct)}"
     for status in errors.BY_STATUS:
         yield f"SHOAL_ERR_{status} < 0"
@@ -75,6 +75,7 @@ class Declarations(Case):
 
     def test_release(self):
         project = tomllib.loads((TOP / "cli/python/pyproject.toml").read_text())["project"]
+        self.assertEqual(project["version"], __version__)
         self.assertEqual(project["version"], _library.library().shoal_release().decode())
 
 
@@ -92,6 +93,13 @@ class Loading(Case):
         subprocess.run(["cc", "-shared", "-fPIC", "-o", old, "-xc", "-"], input=source, check=True)
         result = python("shoal.connect()", SHOAL_LIBRARY=str(old))
         self.assertRegex(result.stderr, "LibraryError: .*0.2.10 is too old.*install the package libshoal0")
+
+    def test_function_that_the_library_lacks(self):
+        old = self.folder / "old.so"
+        source = b'const char *shoal_release(void) { return "0.3.0"; }'
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", old, "-xc", "-"], input=source, check=True)
+        result = python("shoal.generate_bucket_key()", SHOAL_LIBRARY=str(old))
+        self.assertRegex(result.stderr, "LibraryError: .*0.3.0 lacks shoal_bucket_key_generate")
 
     def test_library_beside_the_program(self):
         for name in ("bin", "lib"):

@@ -25,6 +25,11 @@ class Locks(Case):
             command("lock", "release", self.name, str(lock.token))
             self.wait_for(lambda: not lock.held)
 
+    def test_dropped_lock(self):
+        with self.assertWarnsRegex(ResourceWarning, "dropped while it was held"):
+            self.client.lock(self.name, ttl=600)
+        self.client.lock(self.name, timeout=LIMIT).release()
+
     def test_shared_lock_semaphore_and_election(self):
         c = self.client
         with c.lock(self.name, shared=True), c.lock(self.name, shared=True, timeout=0):
@@ -36,7 +41,7 @@ class Locks(Case):
         self.assertEqual(c.contenders(self.name, "election"), [])
 
     def test_barrier(self):
-        self.assertRaises(TimeoutError, self.client.barrier, self.name, 2, timeout=0.1)
+        self.assertRaises(TimeoutError, self.client.barrier, self.name, 2, timeout=0)
         other = background(lambda: self.client.barrier(self.name, 2))
         self.client.barrier(self.name, 2, timeout=LIMIT)
         other.result(LIMIT)

@@ -3,11 +3,12 @@
 import io
 import os
 import tempfile
+import types
 import zipfile
 from pathlib import Path
 
 import shoal
-from common import MIB, Case, command
+from common import MIB, Case, command, received_bytes, remote_credentials
 
 
 class WholeFiles(Case):
@@ -58,6 +59,48 @@ class WholeFiles(Case):
         self.assertFalse(c.exists(f"{bucket}/moved"))
         self.assertRaises(FileNotFoundError, c.remove, f"{bucket}/moved")
         c.remove(f"{bucket}/moved", missing_ok=True)
+
+    def test_folders_and_other_sources(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        pieces = iter([bytearray(b"a"), b"b", b""])
+        self.client.upload(types.SimpleNamespace(read=lambda _: next(pieces)), f"{self.name}/d/file")
+        self.client.download(f"{self.name}/d/file", folder)
+        self.assertEqual((folder / "file").read_bytes(), b"ab")
+        names = (f"{self.name}/", f"{self.name}/d/", f"{self.name}/d", f"{self.name}/d/file/", "no-bucket/")
+        self.assertEqual([self.client.exists(name) for name in names], [True, True, False, False, False])
+
+    def test_ranges(self):
+        for content in (b"", b"0123456789", os.urandom(2 * MIB)):
+            self.client.put(self.file, content)
+            for offset, length in ((0, 0), (3, 4), (3, None), (10, 1), (11, None), (MIB - 1, 2), (5, 2**64 - 1)):
+                got = self.client.get(self.file, offset=offset, length=length)
+                self.assertTrue(got == content[offset:][:length], (len(content), offset, length))
+        self.assertRaises(shoal.InvalidError, self.client.get, self.file, offset=-1)
+
+    def test_undo_and_compose(self):
+        c, other = self.client, f"{self.name}/other"
+        c.put(self.file, b"1")
+        c.put(self.file, b"2")
+        self.assertRaises(FileExistsError, c.undo, self.file, if_absent=True)
+        c.undo(self.file)
+        self.assertEqual(c.compose([self.file, self.file], other).size, 2)
+        c.remove(other)
+        c.undo(other)
+        self.assertEqual(c.get(other), b"11")
+
+    def test_trees(self):
+        c, top = self.client, Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (top / "in/a/empty").mkdir(parents=True)
+        (top / "in/a/é").write_bytes(b"text")
+        self.assertEqual((c.upload_tree(top / "in", self.name), c.download_tree(self.name, top / "out")), (1, 1))
+        self.assertEqual(((top / "out/a/é").read_bytes(), (top / "out/a/empty").is_dir()), (b"text", True))
+        (top / "in/link").symlink_to("a")
+        self.assertRaisesRegex(shoal.InvalidError, "link", c.upload_tree, top / "in", self.name)
+        command("put", "-r", top / "in", f"{self.name}/linked/")
+        self.assertRaisesRegex(shoal.InvalidError, "link is", c.download_tree, f"{self.name}/linked", top / "out")
+        c.put(f"{self.name}/odd/../escaped", b"")
+        self.assertRaisesRegex(shoal.InvalidError, "no safe", c.download_tree, f"{self.name}/odd", top / "out")
+        self.assertRaises(FileNotFoundError, c.download_tree, f"{self.name}/none", top / "out")
 
     def test_conditions(self):
         first = self.client.put(self.file, b"1", if_absent=True)
@@ -124,6 +167,25 @@ class FileObjects(Case):
             self.assertEqual(file.seek(-2 * MIB, os.SEEK_END), MIB)
             self.assertTrue(file.read() == content[MIB:])
         self.assertRaises(ValueError, file.read)
+
+    def test_reads_fetch_little_more_than_they_return(self):
+        content = os.urandom(12 * MIB)
+        self.client.put(self.file, content)
+        with shoal.connect(credentials=remote_credentials()) as remote, remote.open(self.file, "rb") as file:
+            for offset, size, count in ((5 * MIB, 100, 1), (MIB + 1, MIB, 1), (7 * MIB, 1000, 500), (0, 70000, 200)):
+                before = received_bytes()
+                file.seek(offset)
+                got = b"".join(file.read(size) for _ in range(count))
+                remote.exists(self.file)  # its response follows any content that is under way
+                self.assertTrue(got == content[offset : offset + size * count])
+                self.assertLess(received_bytes() - before, len(got) * (1 if count == 1 else 2) + 100_000)
+
+    def test_sequential_reads_verify_the_digest(self):
+        self.client.put(self.file, os.urandom(MIB))
+        with self.client.open(self.file, "rb") as file:
+            file.read(100)
+            file.raw._prefix[0] = bytes(len(file.raw._prefix[0]))
+            self.assertRaises(shoal.CorruptError, file.read)
 
     def test_zip_archive(self):
         with self.client.open(self.file, "wb") as file, zipfile.ZipFile(file, "w") as archive:

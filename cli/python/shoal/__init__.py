@@ -2,6 +2,7 @@
 
 from ._download import Reader
 from ._upload import TextWriter, Writer
+from .buckets import BucketInfo, export_bucket_key, forget_bucket_key, generate_bucket_key
 from .client import Client, connect
 from .counters import Counter
 from .errors import (
@@ -32,13 +33,18 @@ from .errors import (
 from .file_info import Fence, FileInfo
 from .keys import Entry, Event, Space, Watch
 from .locks import Contender, Lock
+from .pools import JobInfo, Pool, TaskInfo
 from .queues import Job, Queue
 from .services import Instance, Registration, Service
+from .status import NodeInfo, Reason, Status
 from .storage import StoragePolicy
 from .transactions import Transaction, TransactionResult
 
+__version__ = "0.4.0"
+
 __all__ = [
     "AuthError",
+    "BucketInfo",
     "Client",
     "ClosedError",
     "Contender",
@@ -57,20 +63,26 @@ __all__ = [
     "Instance",
     "InvalidError",
     "Job",
+    "JobInfo",
     "LibraryError",
     "Lock",
     "LockLostError",
     "NoMemoryError",
+    "NodeInfo",
     "NotFoundError",
+    "Pool",
     "PreconditionError",
     "Queue",
     "Reader",
+    "Reason",
     "Registration",
     "Service",
     "ShoalError",
     "Space",
     "StaleError",
+    "Status",
     "StoragePolicy",
+    "TaskInfo",
     "TextWriter",
     "TimedOutError",
     "TooLargeError",
@@ -83,4 +95,7 @@ __all__ = [
     "Watch",
     "Writer",
     "connect",
+    "export_bucket_key",
+    "forget_bucket_key",
+    "generate_bucket_key",
 ]

@@ -11,6 +11,10 @@ STEP_PUT_FILE, STEP_REMOVE_FILE = 39, 40
 EQUAL, NOT_EQUAL, LESS, GREATER = range(4)
 WATCH_KEY, WATCH_RESET, WATCH_PROGRESS, WATCH_CUT_OFF = range(1, 5)
 KIND_LOCK, KIND_SEMAPHORE, KIND_ELECTION = range(3)
+LAYOUT_FLAT, LAYOUT_FS = range(2)
+TO_END = 2**64 - 1
+RECOVERY_KEY_SIZE = 91
+STATE_SUCCEEDED = 2
 QUEUE_DONE, QUEUE_FAILED, QUEUE_ABANDONED = range(3)
 
 
@@ -303,6 +307,198 @@ class Instance(Structure):
     _fields_ = [("address", c_char_p), ("info", c_char_p), ("lost", c_bool)]
 
 
+class Piece(Structure):
+    _fields_ = [
+        ("name", c_char_p),
+        ("version", Version),
+        ("offset", c_uint64),
+        ("length", c_uint64),
+        ("part", c_uint32),
+    ]
+
+
+class BucketSettings(Structure):
+    _fields_ = [
+        ("changed_ms", c_uint64),
+        ("versions", c_uint32),
+        ("keep_ms", c_uint64),
+        ("files_max", c_uint64),
+        ("bytes_max", c_uint64),
+    ]
+
+
+class BucketRecord(Structure):
+    _fields_ = [
+        ("created_ms", c_uint64),
+        ("owner", c_char_p),
+        ("versioning", c_int),
+        ("object_lock", c_bool),
+        ("default_retention", c_int),
+        ("default_days", c_uint32),
+        ("default_years", c_uint32),
+    ]
+
+
+class Bucket(Structure):
+    _fields_ = [
+        ("name", c_char_p),
+        ("settings", BucketSettings),
+        ("files", c_uint64),
+        ("bytes", c_uint64),
+        ("old_versions", c_uint64),
+        ("old_bytes", c_uint64),
+        ("record", BucketRecord),
+    ]
+
+
+class KeyId(Structure):
+    _fields_ = [("bytes", c_uint8 * 16)]
+
+
+class BucketOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("owner", c_char_p),
+        ("created_ms", c_uint64),
+        ("adopt", c_bool),
+        ("if_created_ms", c_uint64),
+        ("versioning", c_int),
+        ("object_lock", c_bool),
+        ("default_retention", c_int),
+        ("default_days", c_uint32),
+        ("default_years", c_uint32),
+        ("layout", c_uint64),
+        ("key_id", KeyId),
+    ]
+
+
+class Reason(Structure):
+    _fields_ = [
+        ("name", c_char_p),
+        ("health", c_int),
+        ("text", c_char_p),
+        ("remedy", c_char_p),
+    ]
+
+
+class Node(Structure):
+    _fields_ = [
+        ("number", c_uint32),
+        ("id", c_uint8 * 32),
+        ("name", c_char_p),
+        ("address", c_char_p),
+        ("zone", c_char_p),
+        ("host", c_char_p),
+        ("state", c_int),
+        ("state_name", c_char_p),
+        ("reachable", c_bool),
+        ("capacity", c_uint64),
+        ("leaders", c_uint32),
+        ("replicas", c_uint32),
+        ("maintenance_ms", c_uint64),
+        ("unreachable_ms", c_uint64),
+        ("out_after_ms", c_uint64),
+        ("disk", c_char_p),
+        ("used", c_uint64),
+    ]
+
+
+class Swarm(Structure):
+    _fields_ = [
+        ("health", c_int),
+        ("reasons", POINTER(Reason)),
+        ("reason_count", c_size_t),
+        ("id", c_uint8 * 32),
+        ("self", c_uint32),
+        ("epoch", c_uint64),
+        ("replicas", c_uint32),
+        ("arcs", c_uint32),
+        ("arcs_healthy", c_uint32),
+        ("arcs_under_replicated", c_uint32),
+        ("arcs_leaderless", c_uint32),
+        ("copies", c_void_p),
+        ("copies_count", c_size_t),
+        ("clocks_differ_ms", c_uint64),
+        ("corruption", c_void_p),
+        ("corruption_count", c_size_t),
+        ("nodes", POINTER(POINTER(Node))),
+        ("node_count", c_size_t),
+    ]
+
+
+class JobSecret(Structure):
+    _fields_ = [("bytes", c_uint8 * 32)]
+
+
+class JobSpec(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("name", c_char_p),
+        ("kind", c_int),
+        ("command", POINTER(c_char_p)),
+        ("environment", POINTER(c_char_p)),
+        ("settings", POINTER(c_char_p)),
+        ("needs", POINTER(c_char_p)),
+        ("selector", POINTER(c_char_p)),
+        ("inputs", POINTER(c_char_p)),
+        ("outputs", POINTER(c_char_p)),
+        ("cpu_milli", c_uint32),
+        ("memory_bytes", c_uint64),
+        ("grace_ms", c_uint64),
+        ("tries", c_uint32),
+        ("movable", c_bool),
+        ("items", POINTER(c_char_p)),
+        ("item_count", c_size_t),
+    ]
+
+
+class Submission(Structure):
+    _fields_ = [
+        ("id", c_uint64),
+        ("generation", c_uint64),
+        ("revision", c_uint64),
+    ]
+
+
+class JobInfo(Structure):
+    _fields_ = [
+        ("spec", POINTER(JobSpec)),
+        ("state", c_int),
+        ("id", c_uint64),
+        ("generation", c_uint64),
+        ("files", c_char_p),
+        ("key", c_uint8 * 32),
+        ("submitted_ms", c_uint64),
+        ("expires_ms", c_uint64),
+        ("tasks", c_uint64),
+        ("pending", c_uint64),
+        ("running", c_uint64),
+        ("ready", c_uint64),
+        ("succeeded", c_uint64),
+        ("failed", c_uint64),
+        ("lost", c_uint64),
+        ("stopped", c_uint64),
+    ]
+
+
+class TaskInfo(Structure):
+    _fields_ = [
+        ("task", c_uint64),
+        ("state", c_int),
+        ("ready", c_bool),
+        ("moving", c_bool),
+        ("agent", c_char_p),
+        ("token", c_uint64),
+        ("generation", c_uint64),
+        ("files", c_char_p),
+        ("started_ms", c_uint64),
+        ("ended_ms", c_uint64),
+        ("exit_status", c_int),
+        ("signal", c_int),
+        ("message", c_char_p),
+    ]
+
+
 # The type of the result, and then those of the arguments.
 FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "shoal_status_name": (c_char_p, c_int),
@@ -317,6 +513,10 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "shoal_op_error": (c_char_p, c_void_p),
     "shoal_op_set_timeout": (c_void_p, c_void_p, c_uint64),
     "shoal_op_set_wait": (c_void_p, c_void_p, c_uint64),
+    "shoal_op_notify": (c_void_p, c_void_p, c_void_p, c_void_p),
+    "shoal_run": (c_int, c_void_p, c_uint64),
+    "shoal_fd": (c_int, c_void_p),
+    "shoal_poll_timeout": (c_int, c_void_p),
     "shoal_check_name": (c_int, c_char_p, c_size_t, c_char_p),
     "shoal_file_info": (c_int, c_void_p, POINTER(c_void_p)),
     "shoal_put_bytes": (c_void_p, c_void_p, c_char_p, c_void_p, c_size_t, POINTER(ChangeOptions)),
@@ -326,11 +526,50 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "shoal_get": (c_void_p, c_void_p, c_char_p, POINTER(GetOptions)),
     "shoal_read": (c_int, c_void_p, POINTER(c_void_p), POINTER(c_size_t)),
     "shoal_stat": (c_void_p, c_void_p, c_char_p, POINTER(Version)),
+    "shoal_get_have": (c_int, c_void_p, c_void_p, c_size_t),
+    "shoal_head": (c_void_p, c_void_p, c_char_p, POINTER(Version)),
+    "shoal_restore": (c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)),
+    "shoal_compose": (c_void_p, c_void_p, c_char_p, c_void_p, c_size_t, POINTER(ChangeOptions)),
+    "shoal_upload_begin": (c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)),
+    "shoal_upload_complete": (
+        c_void_p,
+        c_void_p,
+        c_char_p,
+        POINTER(Version),
+        POINTER(Piece),
+        c_size_t,
+        POINTER(ChangeOptions),
+    ),
+    "shoal_upload_abort": (c_void_p, c_void_p, c_char_p, POINTER(Version)),
     "shoal_remove": (c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)),
     "shoal_copy": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ChangeOptions)),
     "shoal_move": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ChangeOptions)),
     "shoal_list": (c_void_p, c_void_p, c_char_p, POINTER(ListOptions)),
     "shoal_file_next": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_bucket_list": (c_void_p, c_void_p, c_char_p),
+    "shoal_bucket_next": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_bucket_set": (c_void_p, c_void_p, c_char_p, POINTER(BucketSettings)),
+    "shoal_bucket_create": (c_void_p, c_void_p, c_char_p, POINTER(BucketOptions)),
+    "shoal_bucket_delete": (c_void_p, c_void_p, c_char_p, POINTER(BucketOptions)),
+    "shoal_bucket_key_id": (c_void_p, c_void_p, c_char_p),
+    "shoal_bucket_key_id_result": (c_int, c_void_p, POINTER(KeyId)),
+    "shoal_bucket_key_generate": (c_int, c_char_p),
+    "shoal_bucket_key_parse": (c_int, c_char_p, c_size_t, POINTER(KeyId)),
+    "shoal_bucket_key_import": (c_int, c_char_p, c_char_p, c_size_t),
+    "shoal_bucket_key_export": (c_int, c_char_p, c_char_p),
+    "shoal_bucket_key_forget": (c_int, c_char_p),
+    "shoal_status_get": (c_void_p, c_void_p, c_bool),
+    "shoal_status_result": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_health_name": (c_char_p, c_int),
+    "shoal_job_submit": (c_void_p, c_void_p, c_char_p, POINTER(JobSpec), POINTER(JobSecret)),
+    "shoal_job_submission": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_job_stop": (c_void_p, c_void_p, c_char_p, c_char_p),
+    "shoal_job_remove": (c_void_p, c_void_p, c_char_p, c_char_p),
+    "shoal_job_state_name": (c_char_p, c_int),
+    "shoal_pool_watch": (c_void_p, c_void_p, c_char_p),
+    "shoal_pool_next": (c_int, c_void_p, POINTER(c_uint64)),
+    "shoal_pool_job": (c_int, c_void_p, c_char_p, c_size_t, POINTER(c_void_p)),
+    "shoal_pool_task": (c_int, c_void_p, c_char_p, c_size_t, POINTER(c_void_p)),
     "shoal_kv_get": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)),
     "shoal_kv_list": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)),
     "shoal_key_next": (c_int, c_void_p, POINTER(c_void_p)),

@@ -5,6 +5,7 @@ import math
 import operator
 import os
 from collections.abc import Sequence
+from datetime import UTC, datetime
 from typing import TypeVar
 
 from . import _abi
@@ -36,12 +37,18 @@ def optional_text(value: str | None) -> bytes | None:
     return None if value is None else text(value)
 
 
+def texts(name: str, values: Sequence[str]) -> list[bytes]:
+    if isinstance(values, str):
+        raise TypeError(f"{name} takes a list of strings, not a str")
+    return [text(value) for value in values]
+
+
 def secret(value: str) -> bytes:
     """As text(), but the error does not quote the value."""
     try:
         return text(value)
     except InvalidError:
-        raise InvalidError("the credentials contain a NUL or another invalid character") from None
+        raise InvalidError("the secret contains a NUL or another invalid character") from None
 
 
 def path(value: FilePath) -> bytes:
@@ -107,6 +114,10 @@ def version(value: str | None) -> _abi.Version:
 
 def options(struct: type[Options], **members: object) -> Options:
     return struct(size=ctypes.sizeof(struct), **members)
+
+
+def date(milliseconds: int) -> datetime | None:
+    return datetime.fromtimestamp(milliseconds / 1000, UTC) if milliseconds else None
 
 
 def decode(value: bytes) -> str:

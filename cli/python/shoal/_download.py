@@ -18,50 +18,94 @@ from .file_info import FileInfo, take_info
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
 
-BUFFER_SIZE = 256 * 1024
+BUFFER_SIZE = 32 * 1024
+STREAM_AFTER = 4 * 1024 * 1024  # the library's window, which is how far a request without an end runs ahead
 
 
 class Download(io.RawIOBase):
-    """A read after a seek or an exception starts a new request for the same version."""
+    """Requests the bytes that a read needs, or as many as have been read in sequence if that is more.
+
+    The first request is for `length` bytes at `offset`, and `timeout` limits it. All others are for the same version.
+    """
 
     mode = "rb"
 
-    def __init__(self, handle: Handle, name: str, version: str | None) -> None:
+    def __init__(
+        self,
+        handle: Handle,
+        name: str,
+        version: str | None,
+        offset: int = 0,
+        length: int | None = None,
+        timeout: float | None = None,
+    ) -> None:
         self._op: Operation | None = None
         self.name = name
         self._handle = handle
-        self._position = 0
+        self._position = offset
         self._piece = memoryview(b"")  # the bytes that were received last
-        self._received = 0  # the offset of the end of that piece
+        self._received = offset  # the offset of the end of that piece
+        self._run_start = offset  # where the sequential reads began
+        # All bytes so far, while they come in ranges. The last request needs them to verify the file's digest.
+        self._prefix: list[bytes] | None = [] if offset == 0 and length else None
         self._corruption: CorruptError | None = None
-        self._op = self._start(version)
-        self.info = take_info(self._op)
+        self._op = self._start(version, length, timeout=timeout)
+        try:
+            self.info = take_info(self._op)
+        except BaseException:
+            self._stop()
+            raise
+        self._end = min(offset + length, self.info.size) if length else self.info.size  # of the current request
 
-    def _start(self, version: str | None) -> Operation:
-        options = _convert.options(_abi.GetOptions, version=_convert.version(version), offset=self._position)
-        return self._handle.start("shoal_get", _convert.text(self.name), options)
+    def _start(
+        self, version: str | None, length: int | None, *, resume: bool = False, timeout: float | None = None
+    ) -> Operation:
+        options = _convert.options(
+            _abi.GetOptions, version=_convert.version(version), offset=self._position, length=length or 0, resume=resume
+        )
+        return self._handle.start("shoal_get", _convert.text(self.name), options, timeout=timeout)
 
     def _stop(self) -> None:
         op, self._op = self._op, None
         if op:
             op.close()
 
-    def _receive(self) -> None:
+    def _request(self, wanted: int) -> Operation:
+        run = self._position - self._run_start
+        length = max(run, wanted + BUFFER_SIZE if wanted > BUFFER_SIZE else wanted)  # a Reader then fills its buffer
+        streams = run + (0 if self._prefix is None else wanted) >= STREAM_AFTER
+        self._end = self.info.size if streams else min(self._position + length, self.info.size)
+        if self._end < self.info.size:
+            self._op = self._start(self.info.version, length)
+            return self._op
+        prefix, self._prefix = self._prefix, None
+        self._op = self._start(self.info.version, None, resume=bool(prefix))
+        for piece in prefix or ():
+            self._op.call("shoal_get_have", piece, len(piece))
+        return self._op
+
+    def _receive(self, wanted: int) -> None:
         if self._corruption:
             raise self._corruption
-        if not self._op or self._position != self._received:
+        if self._position != self._received:
             self._stop()
-            self._op = self._start(self.info.version)
+            self._piece, self._prefix = memoryview(b""), [] if self._position == 0 else None
+            self._received = self._run_start = self._position
+        op = self._op or self._request(wanted)
         address, size = ctypes.c_void_p(), ctypes.c_size_t()
         pieces: list[bytes] = []
-        self._op.call("shoal_read", address, size, then=lambda: pieces.append(ctypes.string_at(address, size.value)))
+        op.call("shoal_read", address, size, then=lambda: pieces.append(ctypes.string_at(address, size.value)))
         if not pieces:
             raise CorruptError(f"{self.name}: the content ended after {self._position} of {self.info.size} bytes")
         end = self._position + len(pieces[0])
-        if end == self.info.size:  # verify the digest now, because the caller need not read again
-            self._op.finish("shoal_read", address, size)
+        if end == self._end:  # verify the digest now, because the caller need not read again
+            op.finish("shoal_read", address, size)
             self._op = None
         self._piece, self._received = memoryview(pieces[0]), end
+        if self._prefix is not None and self._end <= 2 * STREAM_AFTER + BUFFER_SIZE:
+            self._prefix.append(pieces[0])
+        else:
+            self._prefix = None
 
     def _check(self) -> None:
         if self.closed:
@@ -74,7 +118,7 @@ class Download(io.RawIOBase):
             return memoryview(b"")
         if not 0 < self._received - self._position <= len(self._piece):
             try:
-                self._receive()
+                self._receive(limit)
             except BaseException as error:
                 self._stop()
                 if isinstance(error, CorruptError):  # a request from an offset would not verify the digest
@@ -90,14 +134,19 @@ class Download(io.RawIOBase):
         target[: len(part)] = part
         return len(part)
 
-    def pieces(self) -> Iterator[memoryview]:
-        while part := self._read(self.info.size):
+    def pieces(self, end: int = _convert.INT64_MAX) -> Iterator[memoryview]:
+        while part := self._read(end - self._position):
             yield part
 
-    def readall(self) -> bytes:
+    def read_until(self, end: int) -> bytes:
         content = io.BytesIO()
-        content.writelines(self.pieces())
+        content.writelines(self.pieces(end))
         return content.getvalue()
+
+    def readall(self) -> bytes:
+        if not self._piece and self._end < self.info.size:  # the library verifies a whole file faster than its rest
+            self._stop()
+        return self.read_until(_convert.INT64_MAX)
 
     def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
         self._check()
@@ -126,7 +175,7 @@ class Reader(io.BufferedReader):
         self.info: FileInfo = download.info
 
 
-def save(download: Download, path: _convert.FilePath) -> None:
+def save(handle: Handle, download: Download, path: _convert.FilePath) -> None:
     """Replaces a regular file only with complete and durable content. Writes into anything else, such as a pipe."""
     try:
         mode = os.stat(path).st_mode
@@ -145,7 +194,7 @@ def save(download: Download, path: _convert.FilePath) -> None:
                 os.fchmod(file.fileno(), permissions)  # the umask may have removed some
             file.writelines(download.pieces())
             file.flush()
-            os.fsync(file.fileno())
+            handle.offload(lambda: os.fsync(file.fileno()))
         os.replace(temporary, target)
     except BaseException:
         with suppress(OSError):

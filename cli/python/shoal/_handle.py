@@ -12,7 +12,7 @@ import weakref
 from collections.abc import Callable, Iterator
 from typing import Any, Self, TypeVar
 
-from . import _abi
+from . import _abi, _convert
 from ._library import error_of, library
 from .errors import ClosedError, ShoalError, TimedOutError
 
@@ -22,12 +22,12 @@ SLICE_MS = 100  # Python runs signal handlers only between calls, so no call wai
 
 
 class Handle:
-    """A `struct shoal`. `timeout_ms` limits each request, unless it is 0."""
+    """A `struct shoal`. `timeout` is the client's limit, in seconds. Its operations block the calling thread."""
 
-    def __init__(self, options: _abi.OpenOptions, timeout_ms: int) -> None:
+    def __init__(self, options: _abi.OpenOptions, timeout: float | None) -> None:
         self.pointer = ctypes.c_void_p()
         self.closed = False
-        self.timeout_ms = timeout_ms
+        self.timeout = timeout
         self._getpid = os.getpid  # finalizers may run after the module's globals are gone
         self._pid = os.getpid()
         self._mutex = threading.RLock()
@@ -46,17 +46,11 @@ class Handle:
         if self.closed:
             raise ClosedError("the client is closed")
 
-    def start(self, function: str, *arguments: object) -> "Operation":
-        """Starts an operation that may last for any time."""
-        return self._start(function, arguments, 0)
-
-    def request(self, function: str, *arguments: object) -> "Operation":
-        """Starts an operation that is subject to the client's timeout."""
-        return self._start(function, arguments, self.timeout_ms)
-
-    def _start(self, function: str, arguments: tuple[object, ...], timeout_ms: int) -> "Operation":
+    def start(self, function: str, *arguments: object, timeout: float | None = None) -> "Operation":
+        """Starts an operation that may last for `timeout`. Without that, the client's timeout limits each wait."""
         self.check()
-        op = Operation(self)
+        timeout_ms = _convert.option_ms("timeout", timeout)
+        op = Operation(self, self.timeout if timeout is None else None)
         with self._mutex:
             self._operations[id(op)] = weakref.ref(op)
         try:
@@ -65,6 +59,36 @@ class Handle:
             op.close()
             raise
         return op
+
+    def request(self, function: str, *arguments: object, timeout: float | None = None) -> "Operation":
+        """Starts an operation that may last for `timeout`, or else for the client's."""
+        return self.start(function, *arguments, timeout=self.timeout if timeout is None else timeout)
+
+    def start_waiting(self, function: str, *arguments: object, wait: float | None, options: object) -> "Operation":
+        """Starts a wait for other clients. The client's timeout applies only to a single attempt."""
+        op = self.start(function, *arguments, _convert.wait_ms("timeout", wait), options)
+        if wait != 0:
+            op.idle_timeout = None
+        return op
+
+    # The asyncio client overrides the next five methods.
+
+    def prepare(self, op: "Operation", pointer: int | None) -> None:
+        """Sets how long each attempt of a new operation blocks."""
+        self.lib.shoal_op_set_wait(pointer, SLICE_MS)
+
+    def touched(self) -> None:
+        """Follows each call into the library."""
+
+    def pause(self, op: "Operation", seconds: float | None) -> None:
+        """Follows a pending attempt. It may wait for progress, for at most that long."""
+
+    def offload(self, action: Callable[[], T]) -> T:
+        """Runs local IO that may take long."""
+        return action()
+
+    def detach(self) -> None:
+        """Precedes the end of the handle."""
 
     def forget(self, op: "Operation") -> None:
         self._operations.pop(id(op), None)
@@ -75,6 +99,7 @@ class Handle:
             if self.closed and not self._operations:
                 pointer, self.pointer.value = self.pointer.value, None
                 if pointer:
+                    self.detach()
                     self.lib.shoal_close(pointer)
 
     def close(self) -> None:
@@ -91,18 +116,19 @@ class Handle:
 
 
 class Operation:
-    """A `struct shoal_op`. Closing it cancels it."""
+    """A `struct shoal_op`. Closing it cancels it. It fails if one wait lasts for `idle_timeout` seconds."""
 
-    def __init__(self, handle: Handle) -> None:
+    def __init__(self, handle: Handle, idle_timeout: float | None) -> None:
         self.closed = False
-        self._handle = handle
+        self.idle_timeout = idle_timeout
+        self.handle = handle
         self._lib = handle.lib
         self._pointer: int | None = None
         self._mutex = threading.RLock()
         self._busy = False
 
     def check(self) -> None:
-        self._handle.check()
+        self.handle.check()
         if self.closed:
             raise ClosedError("the operation is closed")
 
@@ -118,14 +144,15 @@ class Operation:
                     return action()
                 finally:
                     self._busy = False
+                    self.handle.touched()
         finally:
             if self.closed:  # a close during the call could not free it
                 self.close()
 
     def begin(self, function: str, arguments: tuple[object, ...], timeout_ms: int) -> None:
         def action() -> None:
-            self._pointer = getattr(self._lib, function)(self._handle.pointer, *arguments)
-            self._lib.shoal_op_set_wait(self._pointer, SLICE_MS)
+            self._pointer = getattr(self._lib, function)(self.handle.pointer, *arguments)
+            self.handle.prepare(self, self._pointer)
             if timeout_ms:
                 self._lib.shoal_op_set_timeout(self._pointer, timeout_ms)
 
@@ -144,24 +171,39 @@ class Operation:
 
         return self._exclusively(action)
 
+    def pause(self, began: float, timeout: float | None = None) -> None:
+        """Follows a pending attempt of a wait that began at that time. The operation continues after `timeout`."""
+        waited = time.monotonic() - began
+        if timeout is not None and waited >= timeout:
+            raise TimedOutError("no result arrived within the timeout")
+        left = [limit - waited for limit in (timeout, self.idle_timeout) if limit is not None and limit > waited]
+        if self.idle_timeout is not None and waited >= self.idle_timeout:
+            self._exclusively(lambda: self._lib.shoal_op_set_timeout(self._pointer, 0))  # it knows if a change was sent
+        self.handle.pause(self, min(left, default=None))
+
     def call(
         self, function: str, *arguments: object, then: Callable[[], None] | None = None, timeout: float | None = None
     ) -> int:
-        """Repeats the attempt while it is pending. The operation continues after a timeout."""
+        """Repeats the attempt while it is pending."""
         began = time.monotonic()
         while (status := self.attempt(function, *arguments, then=then)) == _abi.PENDING:
-            if timeout is not None and time.monotonic() - began >= timeout:
-                raise TimedOutError("no result arrived within the timeout")
+            self.pause(began, timeout)
         return status
 
     def next(
-        self, function: str, struct: type[ctypes.Structure], copy: Callable[[Any], T], timeout: float | None = None
+        self,
+        function: str,
+        struct: type[ctypes.Structure],
+        copy: Callable[[Any], T],
+        timeout: float | None = None,
+        arguments: tuple[object, ...] = (),
     ) -> T | None:
         """Returns a copy of the function's next result, or None if there is none."""
         address = ctypes.c_void_p()
         results: list[T] = []
         self.call(
             function,
+            *arguments,
             address,
             then=lambda: results.append(copy(struct.from_address(address.value or 0))),
             timeout=timeout,
@@ -187,7 +229,7 @@ class Operation:
 
     def close(self) -> None:
         self.closed = True
-        if self._handle.inherited:
+        if self.handle.inherited:
             return
         with self._mutex:
             if self._busy:
@@ -198,7 +240,7 @@ class Operation:
                 self._lib.shoal_op_free(pointer)
             finally:
                 self._busy = False
-        self._handle.forget(self)
+        self.handle.forget(self)
 
     def __enter__(self) -> Self:
         return self

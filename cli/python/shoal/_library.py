@@ -24,6 +24,8 @@ def _candidates() -> Iterator[str]:
     if chosen := os.environ.get("SHOAL_LIBRARY"):
         yield chosen
         return
+    if (bundled := Path(__file__).with_name(SONAME)).exists():
+        yield str(bundled)
     yield SONAME
     folders, prefixes = [], [Path("/usr/local")]
     if program := shutil.which("shoal"):
@@ -38,6 +40,10 @@ def _numbers(release: str) -> list[int]:
     return [int(number) for number in re.findall(r"\d+", release)[:3]]
 
 
+def _missing(message: str, *_: object) -> None:
+    raise LibraryError(message)
+
+
 def _bind(path: str) -> ctypes.CDLL:
     lib = ctypes.CDLL(path)
     lib.shoal_release.restype = ctypes.c_char_p
@@ -45,8 +51,10 @@ def _bind(path: str) -> ctypes.CDLL:
     if _numbers(release) < _numbers(RELEASE_MIN):
         raise OSError(f"{path}: release {release} is too old")
     for name, (result, *arguments) in _abi.FUNCTIONS.items():
-        function = getattr(lib, name)
-        function.restype, function.argtypes = result, arguments
+        if function := getattr(lib, name, None):
+            function.restype, function.argtypes = result, arguments
+        else:
+            setattr(lib, name, functools.partial(_missing, f"{path}: release {release} lacks {name}; upgrade it"))
     return lib
 
 

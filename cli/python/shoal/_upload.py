@@ -3,14 +3,16 @@
 import codecs
 import ctypes
 import dis
+import functools
 import gc
 import io
 import sys
 import threading
+import time
 import warnings
 from contextlib import suppress
 from types import FrameType
-from typing import TYPE_CHECKING, BinaryIO, Self
+from typing import TYPE_CHECKING, Any, Protocol, Self
 
 from . import _abi, _convert
 from ._handle import Handle, Operation
@@ -36,19 +38,31 @@ _ARCHIVES = {
 _COLLECTED = "the garbage collector closed a wrapper, which can lose buffered data"
 
 
+class Source(Protocol):
+    def read(self, size: int, /) -> "ReadableBuffer": ...
+
+
 def _write(op: Operation, piece: bytes) -> bool:
     """Returns false if the upload must be rewound."""
-    written = ctypes.c_size_t()
+    written, began = ctypes.c_size_t(), time.monotonic()
     while (status := op.attempt("shoal_write", piece, len(piece), written)) == _abi.PENDING:
-        piece = piece[written.value :]
+        if written.value:
+            piece, began = piece[written.value :], time.monotonic()
+        op.pause(began)
     return status != _abi.REWIND
 
 
-def _send(op: Operation, source: BinaryIO) -> FileInfo | None:
+def _read(handle: Handle, source: Source) -> bytes:
+    read = functools.partial(source.read, PIECE_SIZE)
+    piece = read() if isinstance(source, io.BytesIO) else handle.offload(read)
+    if not isinstance(piece, bytes | bytearray | memoryview):
+        raise TypeError(f"the source returned {type(piece).__name__}; open it in binary, blocking mode")
+    return bytes(piece)
+
+
+def _send(op: Operation, source: Source) -> FileInfo | None:
     """Returns None if the upload must be rewound."""
-    while (piece := source.read(PIECE_SIZE)) != b"":
-        if not isinstance(piece, bytes):
-            raise TypeError(f"the source returned {type(piece).__name__}; open it in binary, blocking mode")
+    while piece := _read(op.handle, source):
         if not _write(op, piece):
             return None
     if op.call("shoal_write_end") == _abi.REWIND:
@@ -56,12 +70,14 @@ def _send(op: Operation, source: BinaryIO) -> FileInfo | None:
     return op.next("shoal_file_info", _abi.File, copy_info)
 
 
-def upload(handle: Handle, source: BinaryIO, name: str, options: _abi.ChangeOptions) -> FileInfo:
-    options.rewindable = source.seekable()
-    start = source.tell() if options.rewindable else 0
-    with handle.start("shoal_put", _convert.text(name), options) as op, reporting_existence(options.if_absent):
+def upload(handle: Handle, source: Source, name: str, options: _abi.ChangeOptions, timeout: float | None) -> FileInfo:
+    file: Any = source
+    options.rewindable = hasattr(file, "seekable") and file.seekable()
+    start = file.tell() if options.rewindable else 0
+    op = handle.start("shoal_put", _convert.text(name), options, timeout=timeout)
+    with op, reporting_existence(options.if_absent):
         while (info := _send(op, source)) is None:
-            source.seek(start)
+            file.seek(start)
         return info
 
 

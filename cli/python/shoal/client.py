@@ -1,20 +1,24 @@
 """Connecting to a swarm."""
 
+from collections.abc import Sequence
 from typing import Self
 
 from . import _abi, _convert
 from ._handle import Handle
+from .buckets import Buckets
 from .counters import Counter
-from .files import Files
 from .keys import Space
 from .locks import Locks
+from .pools import Pool
 from .queues import Queue
 from .services import Service
+from .status import Status, read_status
 from .storage import Storage
 from .transactions import Transaction
+from .trees import Trees
 
 
-class Client(Files, Locks, Storage):
+class Client(Trees, Buckets, Locks, Storage):
     """A connection to a swarm, from connect(). Threads may share it; a child of fork() needs its own."""
 
     def __init__(self, handle: Handle) -> None:
@@ -35,6 +39,13 @@ class Client(Files, Locks, Storage):
 
     def service(self, name: str) -> Service:
         return Service(self._handle, name)
+
+    def pool(self, name: str = "default") -> Pool:
+        return Pool(self._handle, name)
+
+    def status(self) -> Status:
+        """Returns the swarm's health and nodes, as the responding node sees them."""
+        return read_status(self._handle)
 
     @property
     def closed(self) -> bool:
@@ -65,8 +76,21 @@ def connect(
     login; and `credentials`, the text from 'shoal login --print'.
 
     `retry` is how many seconds a failed request is retried: 30 by default, and 0 with a single local node. `timeout`
-    limits each request in seconds, except for transfers, listings, watches, and waits for other clients.
+    limits each request in seconds, and each wait for progress in a transfer or a listing. It does not apply to watches,
+    or to waits for other clients.
     """
+    return open_client(Handle, dirs, swarm, credentials, retry, timeout)
+
+
+def open_client(
+    handle_type: type[Handle],
+    dirs: Sequence[_convert.FilePath],
+    swarm: str | None,
+    credentials: str | None,
+    retry: float | None,
+    timeout: float | None,
+) -> Client:
+    _convert.wait_ms("timeout", timeout)
     options = _convert.options(
         _abi.OpenOptions,
         dirs=_convert.array([_convert.path(folder) for folder in dirs]),
@@ -75,7 +99,7 @@ def connect(
         credentials=None if credentials is None else _convert.secret(credentials),
         retry_ms=_convert.option_ms("retry", retry),
     )
-    handle = Handle(options, _convert.option_ms("timeout", timeout))
+    handle = handle_type(options, timeout)
     try:
         handle.request("shoal_connect").finish()
     except BaseException:

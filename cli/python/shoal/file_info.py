@@ -24,6 +24,7 @@ class FileInfo:
     is_folder: bool
     is_old: bool
     is_marker: bool = False
+    mode: int = 0  # the type and permissions that 'shoal put' has recorded, as in os.stat()
 
 
 class Fence(NamedTuple):
@@ -85,6 +86,7 @@ def copy_info(file: _abi.File) -> FileInfo:
         is_folder=file.is_folder,
         is_old=file.is_old,
         is_marker=file.is_marker,
+        mode=file.attributes.mode & 0xFFFF,
     )
 
 

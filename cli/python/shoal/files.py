@@ -2,13 +2,13 @@
 
 import io
 import os
-from collections.abc import Iterator
-from typing import BinaryIO, Literal, Unpack, overload
+from collections.abc import Iterator, Sequence
+from typing import Literal, Unpack, overload
 
 from . import _abi, _convert
-from ._download import Download, Reader, save
+from ._download import BUFFER_SIZE, Download, Reader, save
 from ._handle import Handle
-from ._upload import PIECE_SIZE, TextWriter, Writer, upload
+from ._upload import PIECE_SIZE, Source, TextWriter, Writer, upload
 from .errors import InvalidError, NotFoundError
 from .file_info import (
     CopyOptions,
@@ -39,6 +39,8 @@ class Files:
     A name that ends in a slash is a folder. upload() of a path, copy() and move() put the file into it.
 
     A change accepts conditions: `if_absent` (ExistsError), `if_version` (PreconditionError) and `fence` (StaleError).
+
+    `timeout` limits a whole transfer, in place of the client's timeout.
     """
 
     _handle: Handle
@@ -95,7 +97,7 @@ class Files:
         if (options if reads else version is not None) or (binary and (encoding, errors, newline) != (None,) * 3):
             raise InvalidError(f"{name}: an option does not apply to mode {mode!r}")
         if reads:
-            reader = Reader(Download(self._handle, name, version))
+            reader = Reader(Download(self._handle, name, version, length=BUFFER_SIZE if binary else None))
             return reader if binary else io.TextIOWrapper(reader, encoding or "utf-8", errors, newline)
         _refuse_folder(name)
         if mode[0] == "x":
@@ -103,33 +105,66 @@ class Files:
         writer = Writer(self._handle, name, change_options(**options))
         return writer if binary else TextWriter(writer, encoding or "utf-8", errors, newline)
 
-    def put(self, name: str, content: _convert.Data, **options: Unpack[PutOptions]) -> FileInfo:
+    def put(
+        self, name: str, content: _convert.Data, *, timeout: float | None = None, **options: Unpack[PutOptions]
+    ) -> FileInfo:
         """Stores bytes, or text as UTF-8, and returns when the file is durable."""
         content, change = _convert.data(content), change_options(**options)
         if content:
             _refuse_folder(name)
         if len(content) > PIECE_SIZE:
             change.expected_size = len(content)
-            return upload(self._handle, io.BytesIO(content), name, change)
-        return self._change("shoal_put_bytes", change, _convert.text(name), content, len(content))
+            return upload(self._handle, io.BytesIO(content), name, change, timeout)
+        return self._change("shoal_put_bytes", change, _convert.text(name), content, len(content), timeout=timeout)
 
-    def get(self, name: str, *, version: str | None = None) -> bytes:
-        """Returns the verified content of a file."""
-        with Download(self._handle, name, version) as download:
-            return download.readall()
+    def get(
+        self,
+        name: str,
+        *,
+        version: str | None = None,
+        offset: int = 0,
+        length: int | None = None,
+        timeout: float | None = None,
+    ) -> bytes:
+        """Returns the verified content of a file, or `length` bytes from `offset`. It stops at the end."""
+        offset = _convert.integer("offset", offset, 0, _convert.INT64_MAX)
+        end = _convert.INT64_MAX
+        if length is not None:
+            end = min(end, offset + _convert.integer("length", length))
+            length = max(1, end - offset)  # C takes 0 for the rest of the file
+        try:
+            download = Download(self._handle, name, version, offset, length, timeout)
+        except InvalidError:
+            if offset and offset > self.stat(name, version=version).size:
+                return b""
+            raise
+        with download:
+            return download.read_until(end)
 
-    def upload(self, source: _convert.FilePath | BinaryIO, name: str, **options: Unpack[PutOptions]) -> FileInfo:
-        """Stores a local file, or the rest of a binary stream. A seekable source is read again if the node fails."""
+    def upload(
+        self,
+        source: _convert.FilePath | Source,
+        name: str,
+        *,
+        timeout: float | None = None,
+        **options: Unpack[PutOptions],
+    ) -> FileInfo:
+        """Stores a local file, or the rest of any object with read(). A seekable one survives a failover."""
+        change = change_options(**options)
         if not isinstance(source, str | os.PathLike):
             _refuse_folder(name)
-            return upload(self._handle, source, name, change_options(**options))
+            return upload(self._handle, source, name, change, timeout)
         with open(source, "rb") as file:
-            return upload(self._handle, file, _target_name(name, os.fspath(source)), change_options(**options))
+            return upload(self._handle, file, _target_name(name, os.fspath(source)), change, timeout)
 
-    def download(self, name: str, path: _convert.FilePath, *, version: str | None = None) -> FileInfo:
-        """Writes a file to a local path, which keeps its old content unless the whole download succeeds."""
-        with Download(self._handle, name, version) as download:
-            save(download, path)
+    def download(
+        self, name: str, path: _convert.FilePath, *, version: str | None = None, timeout: float | None = None
+    ) -> FileInfo:
+        """Writes a file to a local path or into a directory. The old content stays if the download fails."""
+        if os.path.isdir(path) or os.fspath(path).endswith("/"):
+            path = os.path.join(path, name.rpartition("/")[2])
+        with Download(self._handle, name, version, timeout=timeout) as download:
+            save(self._handle, download, path)
             return download.info
 
     def stat(self, name: str, *, version: str | None = None) -> FileInfo:
@@ -137,19 +172,26 @@ class Files:
             return take_info(op)
 
     def exists(self, name: str) -> bool:
+        """A folder exists if any name begins with it."""
         try:
-            self.stat(name)
+            if not _convert.text(name).endswith(b"/"):
+                return self.stat(name) is not None
+            options = _convert.options(_abi.ListOptions, folders=True, page_size=1)
+            with self._handle.request("shoal_list", _convert.text(name), options) as op:
+                return op.next("shoal_file_next", _abi.File, copy_info) is not None
         except NotFoundError:
             return False
-        return True
 
-    def list(self, prefix: str = "", *, folders: bool = False, old_versions: bool = False) -> Iterator[FileInfo]:
+    def list(
+        self, prefix: str = "", *, folders: bool = False, old_versions: bool = False, timeout: float | None = None
+    ) -> Iterator[FileInfo]:
         """Yields the names of one bucket that begin with `prefix`, in order. The listing is not a snapshot.
 
-        With `folders`, each folder below the prefix appears once in place of its files.
+        With `folders`, each folder below the prefix appears once in place of its files. `timeout` limits the whole
+        listing, including the caller's own time.
         """
         options = _convert.options(_abi.ListOptions, folders=folders, old_versions=old_versions)
-        op = self._handle.start("shoal_list", _convert.text(prefix), options)
+        op = self._handle.start("shoal_list", _convert.text(prefix), options, timeout=timeout)
         return op.drain("shoal_file_next", _abi.File, copy_info)
 
     def remove(
@@ -180,6 +222,21 @@ class Files:
         target = _target_name(target, source)
         return self._change("shoal_move", change_options(**options), _convert.text(source), _convert.text(target))
 
-    def _change(self, function: str, change: _abi.ChangeOptions, *arguments: object) -> FileInfo:
-        with self._handle.request(function, *arguments, change) as op, reporting_existence(change.if_absent):
-            return take_info(op)
+    def undo(self, name: str, *, version: str | None = None, if_absent: bool = False) -> FileInfo:
+        """Makes the latest old version of a replaced or removed file current again, or else that version."""
+        change = change_options(if_absent=if_absent)
+        change.version = _convert.version(version)
+        return self._change("shoal_restore", change, _convert.text(name))
+
+    def compose(self, parts: Sequence[str], target: str, **options: Unpack[PutOptions]) -> FileInfo:
+        """Concatenates stored files without transferring their content."""
+        _refuse_folder(target)
+        names = _convert.array(_convert.texts("parts", parts))
+        return self._change("shoal_compose", change_options(**options), _convert.text(target), names, len(names))
+
+    def _change(
+        self, function: str, change: _abi.ChangeOptions, *arguments: object, timeout: float | None = None
+    ) -> FileInfo:
+        with self._handle.request(function, *arguments, change, timeout=timeout) as op:
+            with reporting_existence(change.if_absent):
+                return take_info(op)

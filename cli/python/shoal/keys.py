@@ -75,6 +75,7 @@ class Watch(Iterator[Event]):
 
     def __init__(self, op: Operation, progress: bool) -> None:
         self._op = op
+        self._op.idle_timeout = None
         self._progress = progress
         self._stopped = False
 

@@ -34,12 +34,14 @@ class Lock(Leased):
         super().__init__(op)
         self.name = name
         self._fences = fences
-        self._released = False
         try:
             self.token = lease_id(op)
         except BaseException:
             op.close()
             raise
+
+    def __repr__(self) -> str:
+        return f"<shoal.Lock {self.name!r}>"
 
     @property
     def fence(self) -> Fence:
@@ -50,8 +52,7 @@ class Lock(Leased):
 
     def release(self) -> None:
         """Raises LockLostError if the lock was lost earlier. A second call does nothing."""
-        if not self._released:
-            self._released = True
+        if not self._ended:
             self._end("shoal_unlock")
 
     def _leave(self, error: BaseException | None) -> None:
@@ -66,8 +67,9 @@ def _options(ttl: float | None, holder: str | None) -> _abi.LockOptions:
 class Locks:
     """The methods of a client that wait for other clients. Clients are served in the order of arrival.
 
-    Each raises TimedOutError after `timeout` seconds; 0 tries once. If a client stops for `ttl` seconds (15 by
-    default), it loses its lock. `holder` names the client in listings.
+    Each raises TimedOutError after `timeout` seconds, or within one more second a transient error if the node does not
+    respond. A timeout of 0 tries once. If a client stops for `ttl` seconds (15 by default), it loses its lock.
+    `holder` names the client in listings.
     """
 
     _handle: Handle
@@ -75,7 +77,7 @@ class Locks:
     def _join(
         self, function: str, name: str, timeout: float | None, options: _abi.LockOptions, *limit: int
     ) -> Operation:
-        return self._handle.start(function, _convert.text(name), *limit, _convert.wait_ms("timeout", timeout), options)
+        return self._handle.start_waiting(function, _convert.text(name), *limit, wait=timeout, options=options)
 
     def lock(
         self,
@@ -88,11 +90,9 @@ class Locks:
         guards: Sequence[str] = (),
     ) -> Lock:
         """Acquires a lock. The files in `guards` first begin to refuse changes without its `fence`."""
-        if isinstance(guards, str):
-            raise TypeError("guards takes a list of names, not a str")
         options = _options(ttl, holder)
         options.shared = shared
-        options.guards, options.guard_count = _convert.array([_convert.text(guard) for guard in guards]), len(guards)
+        options.guards, options.guard_count = _convert.array(_convert.texts("guards", guards)), len(guards)
         return Lock(self._join("shoal_lock", name, timeout, options), name, True)
 
     def semaphore(

@@ -9,6 +9,8 @@ from ._lease import Leased
 from .errors import EmptyError, NotFoundError
 from .keys import entries, finish_write
 
+_PAUSE_MAX = 2  # seconds that fail() may wait for the retry delay
+
 
 def _copy_job(job: _abi.QueueJob) -> tuple[bytes, int]:
     return ctypes.string_at(job.value, job.value_size), job.tries
@@ -31,14 +33,17 @@ class Job(Leased):
     SystemExit. All three raise LockLostError if the claim was lost, so that another worker may have the value.
     """
 
-    def __init__(self, op: Operation) -> None:
+    def __init__(self, op: Operation, queue: str, retry_delay: float) -> None:
         super().__init__(op)
-        self._settled = False
+        self._queue = queue
+        self._pause = min(retry_delay, _PAUSE_MAX)
         self.value, self.tries = _await_job(op)
 
+    def __repr__(self) -> str:
+        return f"<shoal.Job of {self._queue!r}>"
+
     def _settle(self, outcome: int) -> None:
-        self._settled = True
-        self._end("shoal_queue_finish", outcome)
+        self._end("shoal_queue_finish", outcome, pause=self._pause if outcome == _abi.QUEUE_FAILED else 0)
 
     def done(self) -> None:
         """Removes the value from the queue."""
@@ -53,7 +58,7 @@ class Job(Leased):
         self._settle(_abi.QUEUE_ABANDONED)
 
     def _leave(self, error: BaseException | None) -> None:
-        if self._settled:
+        if self._ended:
             return
         if error is None:
             self.done()
@@ -64,7 +69,10 @@ class Job(Leased):
 
 
 class Queue:
-    """Delivers values first in, first out. pop() and take() raise EmptyError after `timeout` seconds."""
+    """Delivers values first in, first out. pop() and take() raise EmptyError after `timeout` seconds.
+
+    If the node does not respond, they raise a transient error within one more second. A timeout of 0 tries once.
+    """
 
     def __init__(self, handle: Handle, name: str) -> None:
         self.name = name
@@ -81,7 +89,7 @@ class Queue:
     def pop(self, *, timeout: float | None = None, failed: bool = False) -> bytes:
         """Removes the first value of the queue or its failed list. Unlike with take(), a crash loses the value."""
         options = _convert.options(_abi.QueueOptions, failed=failed)
-        with self._handle.start("shoal_queue_pop", self._name, _convert.wait_ms("timeout", timeout), options) as op:
+        with self._handle.start_waiting("shoal_queue_pop", self._name, wait=timeout, options=options) as op:
             return _await_job(op)[0]
 
     def take(
@@ -101,7 +109,8 @@ class Queue:
             tries=_convert.positive("tries", tries),
             retry_delay_ms=_convert.wait_ms("retry_delay", retry_delay),
         )
-        return Job(self._handle.start("shoal_queue_take", self._name, _convert.wait_ms("timeout", timeout), options))
+        op = self._handle.start_waiting("shoal_queue_take", self._name, wait=timeout, options=options)
+        return Job(op, self.name, retry_delay)
 
     def list(self, *, failed: bool = False) -> Iterator[bytes]:
         """Yields the values of the queue or its failed list, without removing them."""

@@ -40,8 +40,8 @@ def _read_result(op: Operation) -> TransactionResult:
     return TransactionResult(succeeded, revisions, entries, truncated, False)
 
 
-class Transaction:
-    """Collects conditions and steps. commit(), or the end of a `with` block without an exception, applies them.
+class Steps:
+    """The conditions and steps of a transaction.
 
     All steps see the state before the transaction, and no two may change the same key. `space` overrides the
     transaction's space for one step.
@@ -122,8 +122,7 @@ class Transaction:
         self._otherwise = True
         return self
 
-    def commit(self) -> TransactionResult:
-        """A failed condition raises PreconditionError. After otherwise(), it gives `succeeded` false instead."""
+    def _commit(self) -> TransactionResult:
         self._check()
         self._ended = True
         steps = (_abi.Step * len(self._steps))(*self._steps)
@@ -136,10 +135,21 @@ class Transaction:
             self.result = _read_result(op)
         return self.result
 
+    def _leave(self, error: BaseException | None) -> None:
+        if error is None and not self._ended:
+            self._commit()
+        self._ended = True
+
+
+class Transaction(Steps):
+    """Collects conditions and steps. commit(), or the end of a `with` block without an exception, applies them."""
+
+    def commit(self) -> TransactionResult:
+        """A failed condition raises PreconditionError. After otherwise(), it gives `succeeded` false instead."""
+        return self._commit()
+
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if kind is None and not self._ended:
-            self.commit()
-        self._ended = True
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        self._leave(error)

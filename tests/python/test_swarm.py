@@ -1,0 +1,60 @@
+"""Buckets, their keys, the status and jobs."""
+
+import shoal
+from common import WORK, Case, command
+
+
+class Buckets(Case):
+    def test_life_of_a_bucket(self):
+        c = self.client
+        self.assertRaises(FileNotFoundError, c.set_bucket, self.name, versions=1)
+        c.create_bucket(self.name)
+        self.assertRaises(FileExistsError, c.create_bucket, self.name)
+        c.set_bucket(self.name, versions=3, max_files=1)
+        c.set_bucket(self.name, keep=60)
+        c.put(self.file, b"abc")
+        b = c.bucket(self.name)
+        self.assertEqual((b.files, b.size, b.versions, b.keep, b.max_files), (1, 3, 3, 60, 1))
+        self.assertIn(b, c.buckets())
+        self.assertRaises(shoal.PreconditionError, c.remove_bucket, self.name)
+        c.remove(self.file, purge=True)
+        c.remove_bucket(self.name)
+        self.assertRaises(FileNotFoundError, c.bucket, self.name)
+
+    def test_encrypted_bucket(self):
+        c, key = self.client, shoal.generate_bucket_key()
+        c.create_bucket(self.name, key=key)
+        c.put(self.file, b"0123456789" * 10000)
+        self.assertEqual((c.get(self.file, offset=70001, length=3), shoal.export_bucket_key(self.name)), (b"123", key))
+        shoal.forget_bucket_key(self.name)
+        with shoal.connect() as other:
+            self.assertRaises(PermissionError, other.get, self.file)
+            self.assertRaises(PermissionError, other.import_bucket_key, self.name, shoal.generate_bucket_key())
+            other.import_bucket_key(self.name, key)
+            with other.open(self.file, "rb") as file:
+                self.assertEqual(file.read(1) + file.read(), b"0123456789" * 10000)
+
+    def test_plain_bucket_gets_no_key(self):
+        self.client.put(self.file, b"")
+        self.assertRaises(FileExistsError, self.client.create_bucket, self.name, key=shoal.generate_bucket_key())
+        self.assertRaises(FileNotFoundError, shoal.export_bucket_key, self.name)
+
+
+class Swarm(Case):
+    def test_status(self):
+        status = self.client.status()
+        self.assertEqual([(node.state, node.reachable) for node in status.nodes], [("up", True)])
+        self.assertIn(status.health, ("ok", "degraded"))
+
+    def test_job_without_an_agent(self):
+        pool = self.client.pool(self.name)
+        self.assertRaises(shoal.InvalidError, pool.submit, "j", ["true"], key=WORK / "1.pid")
+        command("job", "key")
+        pool.submit("j", ["echo", "{}"], each=["a", "b"], env={"A": "b"})
+        self.assertEqual([(job.name, job.state, job.tasks) for job in pool.jobs()], [("j", "pending", 2)])
+        self.assertEqual([task.state for task in pool.tasks("j")], ["pending"] * 2)
+        self.assertRaises(TimeoutError, pool.wait, "j", timeout=0.1)
+        pool.stop("j")
+        self.assertEqual(pool.wait("j").state, "stopped")
+        pool.remove("j")
+        self.assertRaises(FileNotFoundError, pool.wait, "j")
