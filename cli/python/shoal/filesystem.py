@@ -1,0 +1,317 @@
+"""The fsspec file system for shoal://BUCKET/KEY. It needs the package fsspec."""
+
+import errno
+import os
+import threading
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from datetime import datetime
+from functools import partial
+from typing import Any
+
+import fsspec  # type: ignore[import-not-found, import-untyped, unused-ignore]
+
+from . import _convert
+from ._fsspec_files import ReadFile, StagedFile, WriteFile
+from .client import Client, connect
+from .errors import DeniedError, ExistsError, InvalidError, NotFoundError
+from .file_info import FileInfo, change_options, take_info
+
+Entry = dict[str, Any]
+
+RANGES_AT_ONCE = 16
+
+
+def _directory(name: str) -> Entry:
+    return {"name": name, "size": 0, "type": "directory"}
+
+
+def _entry(info: FileInfo) -> Entry:
+    name = info.name if "/" in info.name else f"default/{info.name}"
+    if name.endswith("/"):
+        return _directory(name[:-1])
+    return {"name": name, "size": info.size, "type": "file", "mtime": info.modified, "version": info.version}
+
+
+def _os_error(number: int, path: str) -> OSError:
+    return OSError(number, os.strerror(number), path)
+
+
+class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
+    """The root lists the buckets. A folder exists while it holds a file, or after mkdir(). Nothing is cached.
+
+    The options are those of shoal.connect(); `dirs` is one data directory or a list of them.
+    """
+
+    protocol = "shoal"
+
+    def __init__(
+        self,
+        dirs: _convert.FilePath | Sequence[_convert.FilePath] = (),
+        swarm: str | None = None,
+        credentials: str | None = None,
+        retry: float | None = None,
+        timeout: float | None = None,
+        **options: Any,
+    ) -> None:
+        super().__init__(**options)
+        folders = [dirs] if isinstance(dirs, str | os.PathLike) else dirs
+        self._connect = partial(connect, *folders, swarm=swarm, credentials=credentials, retry=retry, timeout=timeout)
+        self._client: Client | None = None
+        self._connecting = threading.Lock()
+
+    @property
+    def client(self) -> Client:
+        """It connects on first use, and again in a child of fork()."""
+        with self._connecting:
+            if self._client is None or self._client.closed or self._client._handle.inherited:
+                self._client = self._connect()
+            return self._client
+
+    @classmethod
+    def _strip_protocol(cls, path: Any) -> Any:
+        path = super()._strip_protocol(path)
+        return path if isinstance(path, list) else path.lstrip("/")
+
+    def _file_name(self, path: str) -> str:
+        """The client would take a name without a slash for a key of the bucket "default"."""
+        name: str = self._strip_protocol(path)
+        if "/" not in name:
+            raise IsADirectoryError(errno.EISDIR, "Is a bucket; give shoal://BUCKET/KEY", name)
+        return name
+
+    # Descriptions
+
+    def _head(self, name: str) -> FileInfo:
+        """Unlike stat(), it does not count the replicas of each chunk."""
+        with self.client._handle.request("shoal_head", _convert.text(name), None) as op:
+            if (info := take_info(op)).is_marker:
+                raise NotFoundError(f"{name}: no such file")
+            return info
+
+    def info(self, path: str, **_: Any) -> Entry:
+        name = self._strip_protocol(path)
+        if "/" not in name:
+            if name and not self.client.exists(f"{name}/"):
+                self.client.bucket(name)
+            return _directory(name)
+        try:
+            return _entry(self._head(name))
+        except (NotFoundError, DeniedError) as error:  # the rights for a folder do not cover its name without a slash
+            if self.client.exists(f"{name}/"):
+                return _directory(name)
+            raise (_os_error(errno.ENOENT, name) if isinstance(error, NotFoundError) else error) from None
+
+    def _type(self, path: str) -> str | None:
+        """The base class would report a file as missing after any error."""
+        try:
+            return str(self.info(path)["type"])
+        except FileNotFoundError:
+            return None
+
+    def exists(self, path: str, **_: Any) -> bool:
+        return self._type(path) is not None
+
+    def isfile(self, path: str) -> bool:
+        return self._type(path) == "file"
+
+    def isdir(self, path: str) -> bool:
+        return self._type(path) == "directory"
+
+    def modified(self, path: str) -> datetime:
+        return self._head(self._file_name(path)).modified
+
+    def _list(self, name: str, *, folders: bool) -> Iterator[Entry]:
+        if not name:
+            yield from (_directory(bucket.name) for bucket in self.client.buckets())
+            return
+        with suppress(NotFoundError):
+            entries = map(_entry, self.client.list(f"{name}/", folders=folders))
+            yield from (entry for entry in entries if entry["name"].rstrip("/") != name)
+
+    def ls(self, path: str, detail: bool = True, **_: Any) -> list[Any]:
+        name = self._strip_protocol(path)
+        entries = list(self._list(name, folders=True))
+        if not entries and (entry := self.info(name))["type"] == "file":
+            entries = [entry]
+        return entries if detail else [entry["name"] for entry in entries]
+
+    def _descend(self, name: str, depth: int | None) -> Iterator[Entry]:
+        """Without a depth, one listing covers all of a folder."""
+        by_level = depth is not None or not name
+        for entry in self._list(name, folders=by_level):
+            yield entry
+            if by_level and entry["type"] == "directory" and depth != 1:
+                yield from self._descend(entry["name"], depth and depth - 1)
+
+    def find(
+        self, path: str, maxdepth: int | None = None, withdirs: bool = False, detail: bool = False, **_: Any
+    ) -> list[str] | dict[str, Entry]:
+        if maxdepth is not None and maxdepth < 1:
+            raise InvalidError("maxdepth must be at least 1")
+        name = self._strip_protocol(path)
+        found: dict[str, Entry] = {}
+        for entry in self._descend(name, maxdepth):
+            if entry["type"] == "file" or entry["name"] not in found:
+                found[entry["name"]] = entry
+            parent = entry["name"]
+            while len(parent := parent.rpartition("/")[0]) >= max(1, len(name)) and parent not in found:
+                found[parent] = _directory(parent)
+        if name and not found:
+            with suppress(FileNotFoundError):
+                found[name] = self.info(name)
+        names = sorted(key for key, entry in found.items() if withdirs or entry["type"] == "file")
+        return {key: found[key] for key in names} if detail else names
+
+    # Content
+
+    def _open(
+        self, path: str, mode: str = "rb", autocommit: bool = True, version: str | None = None, **_: Any
+    ) -> ReadFile | WriteFile:
+        name, handle = self._file_name(path), self.client._handle
+        if mode == "rb":
+            return ReadFile(self, name, version)
+        if mode not in ("wb", "xb", "ab"):
+            raise InvalidError(f"{name}: mode {mode!r} is not supported; use r, w, x or a")
+        base = None
+        if mode != "wb":
+            with suppress(NotFoundError):
+                base = self._head(name)
+        if base and mode == "xb":
+            raise ExistsError(f"{name}: the file exists already")
+        if_absent = mode != "wb" and not base
+        if autocommit and not base:
+            return WriteFile(handle, name, change_options(if_absent=if_absent))
+        return StagedFile(handle, name, base=base, if_absent=if_absent, autocommit=autocommit)
+
+    def cat_file(
+        self, path: str, start: int | None = None, end: int | None = None, version: str | None = None, **_: Any
+    ) -> bytes:
+        name, start = self._file_name(path), start or 0
+        if start < 0 or (end or 0) < 0:
+            info = self.client.stat(name, version=version) if version else self._head(name)
+            version, (start, end, _step) = info.version, slice(start, end).indices(info.size)
+        return self.client.get(name, version=version, offset=start, length=None if end is None else max(0, end - start))
+
+    def cat_ranges(
+        self, paths: list[str], starts: Any, ends: Any, max_gap: None = None, on_error: str = "return", **options: Any
+    ) -> list[bytes | Exception]:
+        """Fetches the ranges concurrently."""
+        if not isinstance(paths, list):
+            raise TypeError(f"paths takes a list, not {type(paths).__name__}")
+        starts, ends = (limit if isinstance(limit, list | tuple) else [limit] * len(paths) for limit in (starts, ends))
+
+        def fetch(wanted: tuple[str, int | None, int | None]) -> bytes | Exception:
+            try:
+                return self.cat_file(*wanted, **options)
+            except Exception as error:
+                if on_error != "return":
+                    raise
+                return error
+
+        ranges = list(zip(paths, starts, ends, strict=True))
+        with ThreadPoolExecutor(RANGES_AT_ONCE) as pool:
+            return list(pool.map(fetch, ranges))
+
+    def pipe_file(self, path: str, value: bytes, mode: str = "overwrite", **_: Any) -> None:
+        if self._intrans:
+            with self.open(path, "xb" if mode == "create" else "wb") as file:
+                file.write(value)
+        else:
+            self.client.put(self._file_name(path), value, if_absent=mode == "create")
+
+    def put_file(
+        self, lpath: str, rpath: str, callback: Any = fsspec.callbacks.NoOpCallback(), mode: str = "overwrite", **_: Any
+    ) -> None:
+        if os.path.isdir(lpath):
+            if "/" in self._strip_protocol(rpath) and not os.listdir(lpath):
+                self.mkdir(rpath)
+        elif self._intrans:
+            super().put_file(lpath, rpath, callback=callback, mode=mode)
+        else:
+            callback.set_size(os.path.getsize(lpath))
+            callback.absolute_update(self.client.upload(lpath, self._file_name(rpath), if_absent=mode == "create").size)
+
+    def get_file(self, rpath: str, lpath: Any, callback: Any = fsspec.callbacks.NoOpCallback(), **options: Any) -> None:
+        """The local file keeps its old content unless the whole download succeeds."""
+        if not isinstance(lpath, str | os.PathLike) or options.get("outfile") or self.isdir(rpath):
+            super().get_file(rpath, lpath, callback=callback, **options)
+            return
+        os.makedirs(os.path.dirname(os.path.abspath(lpath)), exist_ok=True)
+        size = self.client.download(self._file_name(rpath), lpath).size
+        callback.set_size(size)
+        callback.absolute_update(size)
+
+    # Names
+
+    def cp_file(self, path1: str, path2: str, moved_folders: list[str] | None = None, **_: Any) -> None:
+        """Copies inside the swarm. mv() passes `moved_folders`, which collects the folders that it must remove."""
+        source, target = self._strip_protocol([path1, path2])
+        if source == target:
+            return
+        change = self.client.copy if moved_folders is None else self.client.move
+        try:
+            change(self._file_name(source), self._file_name(target))
+        except (NotFoundError, IsADirectoryError):
+            if not self.isdir(source):
+                raise
+            if "/" in target and self._is_empty(source):
+                self.mkdir(target)
+            if moved_folders is not None:
+                moved_folders.append(source)
+
+    def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **_: Any) -> None:
+        """Renames each file. The base class would remove a file that it has copied onto itself."""
+        folders: list[str] = []
+        if not recursive and isinstance(path1, str) and not fsspec.core.has_magic(path1) and self.isdir(path1):
+            raise _os_error(errno.EISDIR, path1)
+        self.copy(path1, path2, recursive=recursive, maxdepth=maxdepth, on_error="raise", moved_folders=folders)
+        for folder in reversed(folders):
+            self._remove_if_empty(folder)
+
+    def _is_empty(self, name: str) -> bool:
+        return not any(self._list(name, folders=True))
+
+    def _remove_if_empty(self, name: str) -> None:
+        """An empty folder is a name that ends in a slash."""
+        if "/" in name and self._is_empty(name):
+            self.client.remove(f"{name}/", missing_ok=True)
+
+    def rm_file(self, path: str) -> None:
+        self.client.remove(self._file_name(path))
+
+    def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
+        """A bucket itself stays; rmdir() removes it."""
+        names = self.expand_path(path, recursive=recursive, maxdepth=maxdepth)
+        if "" in names:
+            raise InvalidError("the root cannot be removed; name a bucket")
+        for name in reversed(names):
+            try:
+                self.rm_file(name)
+            except (NotFoundError, IsADirectoryError):
+                if recursive:
+                    self._remove_if_empty(name)
+                elif self.isdir(name):
+                    raise _os_error(errno.EISDIR, name) from None
+                else:
+                    raise
+
+    def mkdir(self, path: str, create_parents: bool = True, **_: Any) -> None:
+        """Creates a bucket or an empty folder. A file needs neither, so makedirs() does nothing."""
+        name = self._strip_protocol(path)
+        if "/" not in name:
+            if self.exists(name):
+                raise _os_error(errno.EEXIST, name)
+            self.client.create_bucket(name)
+        elif not self._intrans and not self.client.exists(f"{name}/"):
+            self.client.put(f"{name}/", b"")
+
+    def rmdir(self, path: str) -> None:
+        name = self._strip_protocol(path)
+        if "/" not in name:
+            self.client.remove_bucket(name)
+        elif not self._is_empty(name):
+            raise _os_error(errno.ENOTEMPTY, name)
+        else:
+            self._remove_if_empty(name)
