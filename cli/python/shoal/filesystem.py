@@ -225,7 +225,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         self, lpath: str, rpath: str, callback: Any = fsspec.callbacks.NoOpCallback(), mode: str = "overwrite", **_: Any
     ) -> None:
         if os.path.isdir(lpath):
-            if "/" in self._strip_protocol(rpath) and not os.listdir(lpath):
+            if "/" in self._strip_protocol(rpath):
                 self.mkdir(rpath)
         elif self._intrans:
             super().put_file(lpath, rpath, callback=callback, mode=mode)
@@ -256,7 +256,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         except (NotFoundError, IsADirectoryError):
             if not self.isdir(source):
                 raise
-            if "/" in target and self._is_empty(source):
+            if "/" in target:
                 self.mkdir(target)
             if moved_folders is not None:
                 moved_folders.append(source)
