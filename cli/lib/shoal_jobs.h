@@ -298,6 +298,7 @@ struct shoal_attempt_result {
     const char *message;     /* at most 200 bytes are kept */
     uint64_t log_size;       /* in bytes; it tells a reader when the log is complete */
     bool lost;               /* the caller has stopped it by itself, because the lease was about to end */
+    uint8_t padding[7];
 };
 
 /* Registers an agent and claims tasks for it. It outlasts any outage of the swarm, and waits while its name is in use.

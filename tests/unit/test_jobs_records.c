@@ -142,21 +142,25 @@ static void restart(struct jobs_marks *marks, struct buf *log, uint64_t wall_ms)
 }
 
 static void a_mark_is_dropped_only_when_every_generation_has_expired(void **state) {
-    struct jobs_spec service = batch(3, 0), later = batch(4, 5), other = batch(4, 5);
+    struct jobs_spec service = batch(3, 0), later = batch(4, 5), other = batch(4, 5), movable = batch(4, 5);
     struct jobs_marks marks;
     struct buf log;
     (void)state;
     other.name[0] = 'k';
+    movable.name[0] = 'm'; /* it may move after its expiry, so its mark stays */
+    service.movable = later.movable = other.movable = false;
     buf_init(&log, SIZE_MAX);
     assert_int_equal(jobs_marks_init(&marks, (struct space_bytes){0}), 0);
     assert_null(jobs_marks_admit(&marks, &service, 10));
     assert_null(jobs_marks_admit(&marks, &later, 11));
     assert_null(jobs_marks_admit(&marks, &other, 12));
+    assert_null(jobs_marks_admit(&marks, &movable, 12));
     restart(&marks, &log, 0);
     restart(&marks, &log, DAY_MS);
     assert_non_null(jobs_marks_admit(&marks, &other, 13));
     restart(&marks, &log, 2 * DAY_MS);
-    assert_int_equal(marks.table.count, 1);
+    assert_int_equal(marks.table.count, 2);
+    assert_non_null(jobs_marks_admit(&marks, &movable, 13));
     assert_non_null(jobs_marks_admit(&marks, &service, 10));
     jobs_marks_release(&marks);
     buf_release(&log);
