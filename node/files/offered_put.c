@@ -42,7 +42,7 @@ static void chunk_found(void *ctx, const uint8_t *content, size_t size) {
     struct offered_put *o = ctx;
     o->offer = NULL;
     if (!content) {
-        put_fail(o->put, ERR_UNAVAILABLE, "a chunk that the client did not send is no longer available; retry");
+        put_abort(o->put, ERR_UNAVAILABLE, "a chunk that the client did not send is no longer available; retry");
         return;
     }
     files_put_data(o->put, content, size);
@@ -63,7 +63,7 @@ static size_t take_next(struct offered_put *o, const uint8_t *bytes, size_t size
         return 1;
     }
     if (bytes[0] != OFFER_DIGEST || (o->ended && size < OFFER_DIGEST_RECORD_SIZE)) {
-        put_fail(o->put, ERR_INVALID, "the upload has a malformed record");
+        put_abort(o->put, ERR_INVALID, "the upload has a malformed record");
         return size;
     }
     if (size < OFFER_DIGEST_RECORD_SIZE || !files_put_wants(o->put)) {

@@ -142,6 +142,14 @@ void put_fail(struct files_put *p, int status, const char *remedy) {
     put_over(p);
 }
 
+void put_abort(struct files_put *p, int status, const char *remedy) {
+    if (p->tree) {
+        tree_put_fail(p->tree, status, remedy);
+    } else {
+        put_fail(p, status, remedy);
+    }
+}
+
 void put_refuse(struct files_put *p, const struct files_result *why) {
     if (p->state != PUT_OVER) {
         put_fail(p, why->status, NULL);
@@ -294,13 +302,33 @@ static void put_quota_checked(void *ctx, const char *full) {
 
 static void check_quota(struct files_put *p) {
     const uint64_t added = p->size > p->freed ? p->size - p->freed : 0;
-    p->state = PUT_CHECKING_QUOTA;
     if ((p->in_place && added == 0) || quota_allows(p->files, &p->name, added, p->in_place)) {
         put_name(p);
         return;
     }
     p->refs++;
     quota_fetch(p->files, &p->name, added, p->in_place, put_quota_checked, p);
+}
+
+static void move_checked(void *ctx, int status) {
+    struct files_put *p = ctx;
+    if (status != 0) {
+        put_fail(p, status, NULL);
+    } else if (p->state == PUT_CHECKING_QUOTA) {
+        check_quota(p);
+    }
+    put_unref(p);
+}
+
+/* A move is a transaction, so it does not pass the check of policy_command. */
+static void check_bucket(struct files_put *p) {
+    p->state = PUT_CHECKING_QUOTA;
+    if (p->moves && p->params.plain_only && !files_knows_plain(p->files, &p->name)) {
+        p->refs++;
+        files_check_plain(p->files, &p->name, move_checked, p);
+    } else {
+        check_quota(p);
+    }
 }
 
 /* Called when all data chunks are durable. Computes the digest and writes the last chunk lists. */
@@ -329,7 +357,7 @@ static void put_advance(struct files_put *p) {
         put_close(p);
     }
     if (p->state == PUT_CLOSING && p->active == 0) {
-        check_quota(p);
+        check_bucket(p);
     }
 }
 
@@ -966,12 +994,7 @@ void files_put_abandon(struct files_put *p) {
     CHECK(p->magic == PUT_MAGIC);
     p->abandoned = true;
     p->params.more = NULL;
-    if (p->tree) {
-        tree_put_fail(p->tree, ERR_CLOSED, NULL);
-    }
-    if (p->state != PUT_OVER) {
-        put_fail(p, ERR_CLOSED, NULL);
-    }
+    put_abort(p, ERR_CLOSED, NULL);
 }
 
 enum files_step files_step(const struct files *f) {

@@ -96,6 +96,8 @@ void tree_put_free(struct tree_put *t); /* Accepts NULL. */
 void tree_put_data(struct tree_put *t, const uint8_t *bytes, size_t size);
 void tree_put_end(struct tree_put *t);
 void tree_put_fail(struct tree_put *t, int status, const char *remedy);
+/* Fails a put in either layout. put_fail has no effect on one that continues in a tree. */
+void put_abort(struct files_put *p, int status, const char *remedy);
 bool tree_put_is_over(const struct tree_put *t);
 bool tree_put_wants(const struct tree_put *t);
 size_t tree_put_held(const struct tree_put *t);

@@ -418,6 +418,28 @@ void scenario_remote_offers(struct script *s) {
     fixture_end(d);
 }
 
+/* The put has continued in the tree by the time that its second record, a digest, turns out to be unknown. */
+void scenario_remote_offers_tree(struct script *s) {
+    const struct client_message create = {.kind = CLIENT_BUCKET_CHANGE,
+                                          .u.bucket = {.bucket = client_text_of("app"),
+                                                       .change = {.action = BUCKET_CREATE, .layout = LAYOUT_FS}}},
+                                put = {.kind = CLIENT_PUT,
+                                       .u.put = {.name = client_text_of("app/1"), .size = 2 * MIB, .offered = true}},
+                                stat = {.kind = CLIENT_STAT, .u.get.name = put.u.put.name};
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 2});
+    if (!s->failed) {
+        const size_t size = 1 + MIB + OFFER_DIGEST_RECORD_SIZE;
+        const struct buf body = {.bytes = memset(fixture_alloc(d, size), 7, size), .size = size};
+        body.bytes[0] = OFFER_CONTENT;
+        body.bytes[1 + MIB] = OFFER_DIGEST;
+        struct sim_driver *c = remote_client(d, log_in(d, "all", ""), 1);
+        expect_status(d, run(d, c, &create, NULL), 0, "a new bucket");
+        script_expect(s, run(d, c, &put, &body)->status < 0, "a put succeeds without one of its chunks");
+        expect_status(d, run(d, c, &stat, NULL), ERR_NOT_FOUND, "the file of the failed put");
+    }
+    fixture_end(d);
+}
+
 void scenario_remote_narrow(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES});
     const struct offered_file f = {.name = "app/1", .content = 2, .size = OFFERED_SIZE};

@@ -397,6 +397,7 @@
     X(pipelines, "pipelines", "I13, clients send the next put without waiting for the response")                       \
     X(remote_login, "remote-login", "a login that works on every node at once, false keys, and a failed node")         \
     X(remote_offers, "remote-offers", "a remote put skips the chunks that its client may read, and no others")         \
+    X(remote_offers_tree, "remote-offers-tree", "a put into a file system fails if an offered chunk is missing")       \
     X(remote_resume, "remote-resume", "a remote put continues although its link keeps breaking, and repeats little")   \
     X(remote_nearest, "remote-nearest", "a remote client moves to a nearer node, unless that one hangs")               \
     X(remote_narrow, "remote-narrow", "a remote put at 0.5 Mbit/s keeps its connection, and sends nothing twice")      \

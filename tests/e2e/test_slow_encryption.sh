@@ -120,7 +120,9 @@ for command in "put $big private/MARKER" 'put tree/MARKER.1 private/MARKER' 'ls 
     refused 1 'key is missing' "without the key, $command" elsewhere shoal 1 $command
 done
 refused 1 'conditional put' 'without the key, a transaction' elsewhere shoal 1 txn txn
-for command in "cp $stored public/c" "compose public/c $stored" 'cp public/plain private/MARKER'; do
+shoal 1 bucket create plain-fs layout=fs >/dev/null && echo plain | put 1 - plain-fs/a >/dev/null || fail 'a file system'
+for command in "cp $stored public/c" "compose public/c $stored" 'cp public/plain private/MARKER' \
+    'mv public/plain private/MARKER' 'cp plain-fs/a private/MARKER' "compose public/c plain-fs/a $stored"; do
     # shellcheck disable=SC2086 # a list
     refused 1 'bucket is encrypted' "without the key, $command" elsewhere shoal 1 $command
 done
