@@ -98,6 +98,9 @@ struct jobs_agent {
 
 /* ---- agent_state.c ---- */
 
+/* Fails the agent and returns NULL if memory runs out. */
+struct jobs_attempt *jobs_attempt_new(struct jobs_agent *a, const struct jobs_job *job, struct jobs_task *task);
+void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *at);
 /* Whether this time has come. If not, the agent will step again then. */
 bool jobs_is_due(struct jobs_agent *a, uint64_t at_ms);
 /* Queues a message for the driver's log, unless it repeats the last one. */
@@ -138,12 +141,6 @@ bool jobs_has_expired(const struct jobs_agent *a, const struct jobs_spec *spec);
 const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task);
 /* Undoes that for an attempt whose command has not run. */
 void jobs_retract_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_start *start);
-
-/* ---- attempt.c ---- */
-
-/* Fails the agent and returns NULL if memory runs out. */
-struct jobs_attempt *jobs_attempt_new(struct jobs_agent *a, const struct jobs_job *job, struct jobs_task *task);
-void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *at);
 
 /* ---- checkpoint.c ---- */
 

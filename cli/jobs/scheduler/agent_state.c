@@ -1,6 +1,7 @@
-/* The timers, messages and requests that all parts of an agent use. */
+/* The attempts, timers, messages and requests that all parts of an agent use. */
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "crypto/errors.h"
 #include "cli/jobs/scheduler/agent_internal.h"
@@ -17,6 +18,27 @@ const char *jobs_stop_text(enum jobs_stop reason) {
                                                   [JOBS_STOP_REPLACED] = "replaced by another attempt",
                                                   [JOBS_STOP_LOST] = "stopped because its agent lost the swarm"};
     return (unsigned)reason < JOBS_STOPS ? texts[reason] : "stopped";
+}
+
+struct jobs_attempt *jobs_attempt_new(struct jobs_agent *a, const struct jobs_job *job, struct jobs_task *task) {
+    struct jobs_attempt *at = calloc(1, sizeof(*at));
+    if (!at) {
+        client_op_fail_as(&a->op, NULL);
+        return NULL;
+    }
+    memcpy(at->job, job->name, sizeof(at->job));
+    at->start.task = task->number;
+    at->reserves = job->job.spec.reserves;
+    buf_init(&at->bytes, SIZE_MAX);
+    TAILQ_INSERT_TAIL(&a->attempts, at, link);
+    task->attempt = at;
+    return at;
+}
+
+void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *at) {
+    TAILQ_REMOVE(&a->attempts, at, link);
+    buf_release(&at->bytes);
+    free(at);
 }
 
 bool jobs_is_due(struct jobs_agent *a, uint64_t at_ms) {

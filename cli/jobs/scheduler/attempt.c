@@ -1,37 +1,15 @@
 /* Follows each attempt from its claim to its end. */
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "cli/jobs/scheduler/agent_internal.h"
 #include "cli/jobs/scheduler/placement.h"
 
 #define TAKE_BACK_MS 10000 /* that other agents have to retry a failed successor */
 
-void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *at) {
-    TAILQ_REMOVE(&a->attempts, at, link);
-    buf_release(&at->bytes);
-    free(at);
-}
-
 static void drop(struct jobs_agent *a, struct jobs_attempt *at) {
     client_op_free(at->slot.op);
     client_op_free(at->move);
     jobs_attempt_free(a, at);
-}
-
-struct jobs_attempt *jobs_attempt_new(struct jobs_agent *a, const struct jobs_job *job, struct jobs_task *task) {
-    struct jobs_attempt *at = calloc(1, sizeof(*at));
-    if (!at) {
-        client_op_fail_as(&a->op, NULL);
-        return NULL;
-    }
-    memcpy(at->job, job->name, sizeof(at->job));
-    at->start.task = task->number;
-    at->reserves = job->job.spec.reserves;
-    buf_init(&at->bytes, SIZE_MAX);
-    TAILQ_INSERT_TAIL(&a->attempts, at, link);
-    task->attempt = at;
-    return at;
 }
 
 /* ---- starting and stopping -------------------------------------------------------------------------------------- */
