@@ -23,7 +23,9 @@ static const struct {
             {"job/j/owner", NULL},
             {"agent/a", &jobs_agent_schema},
             {"agent/b", &jobs_agent_schema},
-            {"drain/a", &jobs_drain_schema}};
+            {"drain/a", &jobs_drain_schema},
+            {"job/j/update", &jobs_update_schema},
+            {"job/j/fallback", NULL}};
 #define KEYS (sizeof(keys) / sizeof(keys[0]))
 
 static void check_canonical(const struct schema *schema, struct space_bytes value) {
