@@ -123,9 +123,10 @@ pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(UTF8PROC REQUIRED IMPORTED_TARGET libutf8proc)
 # Its pkg-config file defines UTF8PROC_EXPORTS, which is meant for building the library itself.
 set_property(TARGET PkgConfig::UTF8PROC PROPERTY INTERFACE_COMPILE_OPTIONS "")
-# Headers only: these two are loaded when they are needed, so that short commands do not pay for them.
+# Headers only: these three are loaded when they are needed, so that short commands do not pay for them.
 pkg_check_modules(MICROHTTPD REQUIRED libmicrohttpd>=0.9.71)
 pkg_check_modules(FUSE REQUIRED fuse3>=3.8)
+pkg_check_modules(ARCHIVE REQUIRED libarchive>=3.4)
 
 shoal_library(shoal_port node/port)
 shoal_library(shoal_store node/store shoal_base PkgConfig::LMDB PkgConfig::ISAL PkgConfig::ZSTD)
@@ -159,7 +160,7 @@ add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_daemon shoal_node shoal_uv shoal_import
                       PRIVATE shoal_options PkgConfig::JANSSON PkgConfig::EXPAT PkgConfig::UTF8PROC)
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS}
-                           ${FUSE_INCLUDE_DIRS})
+                           ${FUSE_INCLUDE_DIRS} ${ARCHIVE_INCLUDE_DIRS})
 target_link_libraries(shoal_cli PRIVATE ${CMAKE_DL_LIBS})
 include(cli/source_commit.cmake)
 include(cli/gateways/web/assets.cmake)

@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "cli/term/bucket_keys.h"
-#include "cli/term/used_links.h"
+#include "cli/term/web_spaces.h"
 #include "crypto/check.h"
 
 #define FILES_KEY "files-complete"
@@ -48,7 +48,7 @@ static int end_search(struct shoal_op *op, int status, const char *kind, const c
 
 /* An operator may look at the new swarm in the dashboard first. */
 static bool has_data(const struct shoal_space *space) {
-    return space->keys > 0 && strcmp(space->name, USED_LINKS_SPACE) != 0;
+    return space->keys > 0 && !is_web_space(space->name);
 }
 
 static int check_empty(struct shoal *s) {

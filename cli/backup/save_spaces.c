@@ -1,5 +1,6 @@
 /* Saves the spaces and the fences. */
 #include "cli/backup/save.h"
+#include "cli/term/web_spaces.h"
 
 #define SPACE_ATTEMPTS_MAX 10
 
@@ -53,7 +54,7 @@ int save_spaces(struct shoal *s, struct catalog *out, uint64_t *ret_leased_keys)
     int status = 0, rc = CLI_DONE;
     *ret_leased_keys = 0;
     while (rc == CLI_DONE && (status = shoal_space_next(op, &space)) == 0) {
-        rc = save_space(s, space, out, ret_leased_keys);
+        rc = is_web_space(space->name) ? CLI_DONE : save_space(s, space, out, ret_leased_keys);
     }
     rc = rc ? rc : cli_report(op, status);
     shoal_op_free(op);

@@ -21,7 +21,7 @@ struct web_command {
     struct web_options server;
     const char *hosts[HOSTS_MAX];
     const char *access_log;
-    char url[WEB_URL_SIZE], host[WEB_HOST_SIZE];
+    char url[WEB_URL_SIZE], host[WEB_HOST_SIZE], base_path[WEB_PATH_SIZE];
     uint64_t token_ms;
 };
 
@@ -96,7 +96,7 @@ static const struct web_verb {
     const char *options;
     int (*run)(struct web_command *c, struct shoal *s); /* closes the handle */
 } verbs[] = {
-    {"", "when serving", "listen cert key host open-metrics access-log assets", serve},
+    {"", "when serving", "listen cert key host base-path open-metrics access-log assets", serve},
     {"login", "with 'login'", "url offline", print_link},
     {"token", "with 'token'", "valid-for", print_token},
 };
@@ -114,11 +114,18 @@ static int read_host(const struct cli_value *v) {
     return CLI_END;
 }
 
+static int read_base_path(const struct cli_value *v) {
+    struct web_command *c = v->state;
+    return web_parse_path(v->text, c->base_path)
+               ? CLI_END
+               : cli_refuse(v->args, "--base-path needs a path of letters, digits and . _ - ~, such as /shoal");
+}
+
 static int read_url(const struct cli_value *v) {
     struct web_command *c = v->state;
     return web_parse_url(v->text, c->url, c->host)
                ? CLI_END
-               : cli_refuse(v->args, "--url needs an address without a path, such as https://shoal.example.com");
+               : cli_refuse(v->args, "--url needs the address of the dashboard, such as https://shoal.example.com");
 }
 
 /* Returns NULL if the command is over. */
@@ -149,6 +156,7 @@ static int web_run(struct cli_args *args) {
         .token_ms = TOKEN_DEFAULT_MS};
     struct shoal *s;
     c.server.hosts = c.hosts;
+    c.server.base_path = c.base_path;
     const struct web_verb *verb = read_arguments(&c);
     if (!verb) {
         return args->exit;
@@ -168,6 +176,7 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct web_command, server.http.key_path)},
     {"host", 0, "NAME", "Accept this host name, besides localhost and numeric addresses.", .read = read_host,
      .repeats = true},
+    {"base-path", 0, "PATH", "Serve below this path of a reverse proxy, such as /shoal.", .read = read_base_path},
     {"open-metrics", 0, NULL, "Serve /metrics without a login.", CLI_FLAG(struct web_command, server.open_metrics)},
     {"access-log", 0, "FILE", "Append a line for each request to this file, or to standard output for -.",
      CLI_TEXT(struct web_command, access_log)},
@@ -193,6 +202,7 @@ const struct cli_command command_web = {
         "'login' prints a link that logs one browser in. Open it within 10 minutes. 'token' prints a secret\n"
         "for the header 'Authorization: Bearer' of scripts and Prometheus. Both have the rights of the client\n"
         "that runs the command, and end when that client is revoked.\n\n"
+        "The login page also takes an S3 key, or the credentials from 'shoal login --print'.\n\n"
         "GET /healthz returns 200 while the dashboard reaches a node, and 503 otherwise. GET /metrics\n"
         "returns the metrics of all nodes with a 'node' label.\n\n"
         "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reloads\n"

@@ -13,7 +13,7 @@ mkdir -p "$apt/archives/partial"
 : >"$apt/status"
 apt-get satisfy --yes --download-only --no-install-recommends -o APT::Sandbox::User=root -o Dir::Cache="$apt" \
     -o Dir::State::status="$apt/status" -o APT::Architecture="$arch" -o APT::Architectures="$arch" \
-    "$(dpkg-deb --field "$deb" Depends | sed 's/adduser, //'), libcurl4, busybox-static"
+    "$(dpkg-deb --field "$deb" Depends | sed 's/adduser, //'), libcurl4, libarchive13, busybox-static"
 
 # Vulnerability scanners read status.d, as in the distroless images.
 mkdir -p "$root/var/lib/dpkg/status.d"
@@ -28,6 +28,7 @@ find usr/share/doc -type f ! -name copyright ! -path '*/shoal/*' -delete
 cp -r /usr/share/common-licenses usr/share/
 cp /etc/os-release /etc/debian_version etc/
 install -D -m 644 /etc/ssl/certs/ca-certificates.crt etc/ssl/certs/ca-certificates.crt
+install -D -m 644 /usr/lib/locale/C.utf8/LC_CTYPE usr/lib/locale/C.utf8/LC_CTYPE # for the names in zip files
 ln -s busybox bin/sh
 printf 'root:x:0:0::/:/bin/sh\nshoal:x:10001:10001::/:/bin/sh\n' >etc/passwd
 printf 'root:x:0:\nshoal:x:10001:\n' >etc/group

@@ -7,17 +7,18 @@
 #include "cli/tree/metadata.h"
 #include "crypto/digest.h"
 
-static void put_version(struct json_writer *w, const struct shoal_file *f) {
-    JSON_PUT(w, json_uint("size", f->size), json_time("modified", f->modified_ms),
+void file_json_version(struct json_writer *w, const struct shoal_file *f) {
+    JSON_PUT(w, json_text("name", f->name), json_uint("size", f->size), json_time("modified", f->modified_ms),
              json_hex("version", f->version.bytes, sizeof(f->version.bytes)),
              json_hex("digest", f->digest.bytes, sizeof(f->digest.bytes)));
 }
 
 void file_json_entry(struct json_writer *w, const struct shoal_file *e, bool is_folder, bool versions) {
     json_open_object(w, NULL);
-    JSON_PUT(w, json_text("name", e->name));
-    if (!is_folder) {
-        put_version(w, e);
+    if (is_folder) {
+        JSON_PUT(w, json_text("name", e->name));
+    } else {
+        file_json_version(w, e);
     }
     JSON_PUT(w, json_if(versions, json_bool("kept", e->is_old)), json_if(e->is_marker, json_bool("marker", true)));
     json_close(w);
@@ -62,8 +63,7 @@ static void put_attributes(struct json_writer *w, const struct shoal_file *f) {
 }
 
 void file_json_details(struct json_writer *w, const struct shoal_file *f) {
-    JSON_PUT(w, json_text("name", f->name));
-    put_version(w, f);
+    file_json_version(w, f);
     JSON_PUT(w, json_bool("composed", f->composed), json_uint("chunks", f->chunks), json_bool("inline", f->is_inline),
              json_uint("arc", f->arc), json_or_null(f->leader != 0, json_uint("leader", f->leader)));
     json_open_array(w, "replicas");

@@ -10,6 +10,8 @@
 
 #define FILE_MODE_SIZE 16
 
+/* Adds the name, size, time, version and digest to an open object. */
+void file_json_version(struct json_writer *w, const struct shoal_file *f);
 /* An entry of a listing. `versions` adds whether it is a kept version. */
 void file_json_entry(struct json_writer *w, const struct shoal_file *e, bool is_folder, bool versions);
 /* Adds the result of shoal_stat to an open object. */

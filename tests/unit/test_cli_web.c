@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "cli/gateways/web/activity.h"
+#include "cli/gateways/web/attempts.h"
 #include "cli/gateways/web/exposition.h"
 #include "cli/gateways/web/origin.h"
 #include "cli/gateways/web/sessions.h"
@@ -18,29 +19,31 @@
 
 static const uint8_t seed[32] = {1};
 
-static int log_in(struct web_sessions *all, const char *key, unsigned link, uint64_t now_ms,
-                  char cookie[WEB_SECRET_SIZE]) {
-    char text[64];
-    (void)snprintf(text, sizeof(text), "%s %u", key, link);
-    return web_session_start(all, &(const struct shoal_attestation){text, key, now_ms, now_ms + WEB_LINK_MS, 1}, now_ms,
-                             cookie);
+#define COOKIE_SIZE 64
+
+static int log_in(struct web_sessions *all, const char *subject, unsigned link, uint64_t now_ms,
+                  char cookie[COOKIE_SIZE]) {
+    struct web_session s = {.started_ms = now_ms, .expires_ms = now_ms + WEB_SESSION_MS};
+    (void)snprintf(s.subject, sizeof(s.subject), "%s", subject);
+    (void)snprintf(cookie, COOKIE_SIZE, "%s %u", subject, link);
+    return web_session_add(all, &s, cookie, cookie, now_ms);
 }
 
 static void a_session_expires(void **state) {
-    struct web_sessions *all = web_sessions_new(seed);
-    char cookie[WEB_SECRET_SIZE];
+    struct web_sessions *all = web_sessions_new();
+    char cookie[COOKIE_SIZE];
     (void)state;
     assert_int_equal(log_in(all, "a", 0, START_MS, cookie), 0);
     const struct web_session *s = web_session_find(all, cookie, START_MS + WEB_SESSION_MS - 1);
-    assert_string_equal(s->client_key, "a");
-    assert_null(web_session_find(all, s->csrf, START_MS));
+    assert_string_equal(s->subject, "a");
+    assert_null(web_session_find(all, "a 1", START_MS));
     assert_null(web_session_find(all, cookie, START_MS + WEB_SESSION_MS));
     web_sessions_free(all);
 }
 
 static void neither_a_logout_nor_other_logins_revive_a_link(void **state) {
-    struct web_sessions *all = web_sessions_new(seed);
-    char cookie[WEB_SECRET_SIZE];
+    struct web_sessions *all = web_sessions_new();
+    char cookie[COOKIE_SIZE];
     (void)state;
     for (unsigned i = 0; i < WEB_SESSIONS_PER_CLIENT; i++) {
         assert_int_equal(log_in(all, "a", i, START_MS, cookie), 0);
@@ -52,8 +55,8 @@ static void neither_a_logout_nor_other_logins_revive_a_link(void **state) {
 }
 
 static void a_client_displaces_only_its_own_oldest_session(void **state) {
-    struct web_sessions *all = web_sessions_new(seed);
-    char other[WEB_SECRET_SIZE], cookies[WEB_SESSIONS_PER_CLIENT + 1][WEB_SECRET_SIZE];
+    struct web_sessions *all = web_sessions_new();
+    char other[COOKIE_SIZE], cookies[WEB_SESSIONS_PER_CLIENT + 1][COOKIE_SIZE];
     const uint64_t end_ms = START_MS + WEB_SESSIONS_PER_CLIENT * MINUTE_MS;
     (void)state;
     assert_int_equal(log_in(all, "b", 0, START_MS, other), 0);
@@ -64,6 +67,23 @@ static void a_client_displaces_only_its_own_oldest_session(void **state) {
     assert_non_null(web_session_find(all, cookies[1], end_ms));
     assert_non_null(web_session_find(all, other, end_ms));
     web_sessions_free(all);
+}
+
+static void failed_attempts_are_limited_for_each_name(void **state) {
+    struct web_attempts *all = web_attempts_new();
+    (void)state;
+    for (unsigned i = 0; i < 3 * WEB_ATTEMPTS_BURST; i++) {
+        assert_int_equal(web_attempt_begin(all, WEB_ATTEMPT_KEY, "a", START_MS), 0);
+        if (i < 2 * WEB_ATTEMPTS_BURST) {
+            web_attempt_forgive(all, WEB_ATTEMPT_KEY, "a");
+        }
+    }
+    assert_int_equal(web_attempt_begin(all, WEB_ATTEMPT_KEY, "a", START_MS + 1), WEB_ATTEMPT_MS - 1);
+    assert_int_equal(web_attempt_begin(all, WEB_ATTEMPT_KEY, "b", START_MS), 0);
+    assert_int_equal(web_attempt_begin(all, WEB_ATTEMPT_ADDRESS, "a", START_MS), 0);
+    assert_int_equal(web_attempt_begin(all, WEB_ATTEMPT_KEY, "a", START_MS + WEB_ATTEMPT_MS), 0);
+    assert_int_equal(web_attempt_begin(all, WEB_ATTEMPT_KEY, "a", START_MS + WEB_ATTEMPT_MS), WEB_ATTEMPT_MS);
+    web_attempts_free(all);
 }
 
 static void every_character_of_an_attestation_matters(void **state) {
@@ -93,8 +113,10 @@ static void addresses_are_read_as_people_type_them(void **state) {
     static const char *const rows[][3] = {{"8080", "http://127.0.0.1:8080", "127.0.0.1:8080"},
                                           {":8080", "http://127.0.0.1:8080", "127.0.0.1:8080"},
                                           {"HTTPS://Shoal.example:443/", "https://Shoal.example:443", "shoal.example"},
+                                          {"a/b/c/", "http://a/b/c", "a"},
                                           {"[::1]:3901", "http://[::1]:3901", "[::1]:3901"}};
-    static const char *const bad[] = {"", "http://", "a/b", "ftp://a", "a:0", "a:65536", "[::1", "a b", "u@a"};
+    static const char *const bad[] = {"",    "http://", "a/b?c", "a/../b", "ftp://a",
+                                      "a:0", "a:65536", "[::1",  "a b",    "u@a"};
     char url[WEB_URL_SIZE], host[WEB_HOST_SIZE];
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -141,6 +163,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_session_expires),
                                        cmocka_unit_test(neither_a_logout_nor_other_logins_revive_a_link),
                                        cmocka_unit_test(a_client_displaces_only_its_own_oldest_session),
+                                       cmocka_unit_test(failed_attempts_are_limited_for_each_name),
                                        cmocka_unit_test(every_character_of_an_attestation_matters),
                                        cmocka_unit_test(addresses_are_read_as_people_type_them),
                                        cmocka_unit_test(quantiles_interpolate_within_their_bucket),

@@ -7,7 +7,8 @@ import path from 'node:path';
 import { LIMIT_MS } from './swarm.js';
 
 // Unlike import, require follows $NODE_PATH.
-const { chromium } = createRequire(import.meta.url)('playwright-core');
+const require = createRequire(import.meta.url);
+const { chromium } = require('playwright-core');
 
 export const WIDE = { width: 1280, height: 900 };
 export const NARROW = { width: 375, height: 740 };
@@ -25,10 +26,10 @@ export function launchBrowser() {
 }
 
 /**
- * Opens a login link in a new profile. `page.problems` collects what no page may cause: an uncaught exception, a
+ * Opens an address in a new profile. `page.problems` collects what no page may cause: an uncaught exception, a
  * violation of the content security policy, an alert, or a request to another origin.
  */
-export async function logIn(browser, link, options = {}) {
+export async function openPage(browser, link, options = {}) {
     const context = await browser.newContext({ viewport: WIDE, ...options });
     context.setDefaultTimeout(LIMIT_MS);
     const page = await context.newPage();
@@ -44,11 +45,16 @@ export async function logIn(browser, link, options = {}) {
         }
     });
     page.on('request', request => {
-        if (new URL(request.url()).origin !== new URL(link).origin) {
+        if (request.url().startsWith('http') && new URL(request.url()).origin !== new URL(link).origin) {
             page.problems.push(`request to ${request.url()}`);
         }
     });
     await page.goto(link);
+    return page;
+}
+
+export async function logIn(browser, link, options) {
+    const page = await openPage(browser, link, options);
     await button(page, 'Log out').waitFor();
     return page;
 }
@@ -85,4 +91,13 @@ export function verdictIs(page, title) {
 export function overflowPx(page) {
     return page.locator('html, .table, td').evaluateAll(elements =>
         Math.max(...elements.map(element => element.scrollWidth - element.clientWidth)));
+}
+
+/** Returns the findings of axe-core on the page as it is. */
+export async function accessibilityFaults(page) {
+    if (!await page.evaluate(() => 'axe' in window)) {
+        await page.evaluate(require('axe-core').source);
+    }
+    return page.evaluate(async () => (await window.axe.run({ iframes: false, preload: false })).violations
+        .map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`));
 }

@@ -107,9 +107,16 @@ class Dashboard:
         return shoal("web", "login", *login, "--url", self.url)
 
     def browser(self, login=()):
-        user = User(self, {"Cookie": self.nobody.open(self.link(login)).headers["Set-Cookie"].split(";")[0]})
+        return self.session(self.nobody.open(self.link(login)))
+
+    def session(self, response):
+        user = User(self, {"Cookie": response.headers["Set-Cookie"].split(";")[0]})
         user.headers["X-Shoal-CSRF"] = user.ok("GET /api/session")["csrf"]
         return user
+
+    def log_in(self, secret, access_key=None):
+        headers = {"Content-Type": "application/json"}
+        return self.nobody.send("POST /api/login", {"access_key": access_key, "secret": secret}, headers=headers)
 
     def script(self, *options):
         return User(self, {"Authorization": "Bearer " + shoal("web", "token", *options)})

@@ -9,13 +9,17 @@ import os from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { NARROW, WIDE, button, dialog, launchBrowser, logIn, overflowPx, verdictIs, visit } from './browser.js';
+import {
+    NARROW, WIDE, accessibilityFaults, button, dialog, launchBrowser, logIn, openPage, overflowPx, verdictIs, visit,
+} from './browser.js';
 import { pretendLargeSwarm } from './large_swarm.js';
+import { pdfFile, videoFile, wavFile } from './media.js';
 import { CAN_RUN_AGENTS, Swarm } from './swarm.js';
 
 const [folder, pattern = ''] = process.argv.slice(2);
 assert.ok(folder, 'usage: screenshots.js FOLDER [PATTERN]');
 const TRAFFIC_MS = 55_000;
+const MANY_NAMES = 20_000;
 const SIZES = { wide: WIDE, tablet: { width: 800, height: 1000 }, narrow: NARROW };
 const PICTURE = '<svg xmlns="http://www.w3.org/2000/svg" width="480" height="240">'
     + '<path d="M0 0h480v240H0" fill="#bde"/><circle cx="380" cy="60" r="30" fill="#fd7"/>'
@@ -29,16 +33,33 @@ async function openDialog(page, address, ...buttons) {
     await page.locator('dialog[open]:not(:has(.loading, .dry-run.idle))').waitFor();
 }
 
+async function openPreview(page, name) {
+    await openDialog(page, 'files?path=docs/', name);
+    await page.locator('.preview').waitFor();
+    await sleep(name.endsWith('.pdf') ? 2000 : 200); // the browser's viewers report no progress
+}
+
+async function selectSome(page) {
+    await visit(page, 'files?path=scans/&page=117');
+    for (const index of [0, 2]) {
+        await page.locator('tbody input').nth(index).check();
+    }
+}
+
 const VIEWS = {
     overview: page => visit(page, 'overview').then(() => page.locator('canvas[width]').last().waitFor()),
     nodes: page => visit(page, 'nodes'),
     buckets: page => visit(page, 'files'),
     folder: page => visit(page, 'files?path=photos/2026/'),
+    many: selectSome,
+    missing: page => visit(page, 'files?path=fotos/'),
+    shares: page => visit(page, 'files?shares=1'),
     removed: page => visit(page, 'files?path=photos/&removed=1'),
     spaces: page => visit(page, 'coordination'),
     keys: page => visit(page, 'coordination?space=app/settings'),
     locks: page => visit(page, 'coordination?view=locks'),
     queues: page => visit(page, 'coordination?view=queues'),
+    failed: page => visit(page, 'coordination?view=queues&failed=resize'),
     services: page => visit(page, 'coordination?view=services'),
     jobs: page => visit(page, 'jobs'),
     job: page => visit(page, 'jobs?job=thumbnails'),
@@ -51,6 +72,14 @@ const VIEWS = {
         .then(() => button(page, 'Copy ticket').waitFor()),
     settings: page => openDialog(page, 'files', 'Settings photos'),
     file: page => openDialog(page, 'files?path=photos/2026/', 'mountains.svg'),
+    text: page => openPreview(page, 'notes.txt'),
+    pdf: page => openPreview(page, 'report.pdf'),
+    audio: page => openPreview(page, 'interview.wav'),
+    video: page => openPreview(page, 'clip.webm'),
+    move: page => selectSome(page).then(() => button(page, 'Move').click()),
+    link: page => openDialog(page, 'files?shares=1', 'Show link docs/report.pdf'),
+    key: page => openDialog(page, 'coordination?space=app/settings', 'Edit limits'),
+    rights: page => openDialog(page, 'access', 'Edit scanner'),
     client: page => openDialog(page, 'access', 'New client'),
     upload: async page => {
         await visit(page, 'files?path=docs/');
@@ -60,7 +89,7 @@ const VIEWS = {
     },
 };
 
-async function addFiles(swarm) {
+async function addFiles(swarm, browser) {
     await swarm.shoal(['bucket', 'create', 'photos', 'versions=5', 'size=200MB']);
     for (const name of ['IMG_0412.jpg', 'IMG_0413.jpg', 'At the lake (edited).jpg', 'raw/IMG_0412.dng', 'x.jpg']) {
         await swarm.put(`photos/2026/${name}`, randomBytes(name.length * 300_000));
@@ -68,7 +97,22 @@ async function addFiles(swarm) {
     await swarm.shoal(['rm', 'photos/2026/x.jpg']);
     await swarm.put('photos/2026/mountains.svg', PICTURE.replace('#fd7', '#f97'));
     await swarm.put('photos/2026/mountains.svg', PICTURE, '--meta', 'author=Anna');
-    await swarm.put('docs/report.pdf', randomBytes(1_500_000));
+    await swarm.put('docs/report.pdf', await pdfFile(browser));
+    await swarm.put('docs/interview.wav', wavFile(60));
+    await swarm.put('docs/notes.txt', 'Scan the remaining boxes.\nAsk Anna about the negatives.\n');
+}
+
+async function addManyFiles(swarm) {
+    fs.mkdirSync(swarm.path('scans', 'negatives'), { recursive: true });
+    for (let n = 0; n < MANY_NAMES; n++) {
+        fs.writeFileSync(swarm.path('scans', `page ${n}.txt`), 'x'.repeat(n % 977));
+    }
+    await swarm.shoal(['put', '-r', swarm.path('scans'), 'scans/']);
+}
+
+async function addShare(page) {
+    await openDialog(page, 'files?path=docs/', 'report.pdf', 'Share', 'Create link');
+    await button(page, 'Copy link').waitFor();
 }
 
 async function addServices(swarm) {
@@ -81,6 +125,8 @@ async function addServices(swarm) {
     for (const command of commands) {
         await swarm.shoal(command.split(' '));
     }
+    await swarm.shoal(['queue', 'pop', 'resize', '--tries', '1', '--', 'false']).catch(() => {});
+    await swarm.addClient('scanner', '--prefix', 'docs/', '--write-prefix', 'scans/');
     await swarm.addClient('laptop', '--prefix', 'photos/', '--prefix', 'docs/');
     await swarm.addClient('ci', '--allow', 'read', '--valid-for', '90d');
     for (const name of ['holder', 'waiter']) {
@@ -120,9 +166,10 @@ async function capture(page, state, views) {
                     await page.setViewportSize(viewport);
                     await page.emulateMedia({ colorScheme });
                     await open(page);
-                    const fullPage = await dialog(page).count() === 0;
+                    const fullPage = await dialog(page).count() === 0 && view !== 'many';
                     await page.screenshot({ path: path.join(folder, `${name}.png`), fullPage });
-                    console.log(name, await overflowPx(page) > 0 ? 'overflows' : '');
+                    const faults = await accessibilityFaults(page);
+                    console.log(name, await overflowPx(page) > 0 ? 'overflows' : '', ...faults);
                     if (view === 'upload') {
                         await button(page, 'Close').click();
                     }
@@ -152,13 +199,18 @@ const swarm = new Swarm();
 const browser = await launchBrowser();
 try {
     await swarm.open();
-    await addFiles(swarm);
+    await addFiles(swarm, browser);
     await addServices(swarm);
     await swarm.startDashboard();
     const page = await logIn(browser, await swarm.loginLink());
     const { overview, nodes } = VIEWS;
     await captureForReadme(page, swarm);
+    await swarm.put('docs/clip.webm', await videoFile(page));
+    await addShare(page);
+    await addManyFiles(swarm);
     await capture(page, 'healthy', VIEWS);
+    const stranger = await openPage(browser, swarm.url);
+    await capture(stranger, 'healthy', { login: () => verdictIs(stranger, 'Log in to Shoal') });
 
     const large = await logIn(browser, await swarm.loginLink());
     await pretendLargeSwarm(large);

@@ -30,6 +30,10 @@ function isRunning(child) {
     return child.exitCode === null && child.signalCode === null;
 }
 
+function assetOptions() {
+    return process.env.ASSETS ? ['--assets', path.resolve(process.env.ASSETS)] : [];
+}
+
 export class Swarm {
     work = fs.mkdtempSync(path.join(os.tmpdir(), 'shoal-web.'));
     /** The address of the dashboard. */
@@ -120,8 +124,7 @@ export class Swarm {
     }
 
     async startDashboard() {
-        const assets = process.env.ASSETS ? ['--assets', path.resolve(process.env.ASSETS)] : [];
-        await this.#listen('web', ['web', ...assets]);
+        await this.#listen('web', ['web', ...assetOptions()]);
         this.url = `http://127.0.0.1:${this.#ports.get('web')}`;
     }
 
@@ -150,6 +153,12 @@ export class Swarm {
     /** Creates a remote client with a stored login of the same name. */
     async addClient(name, ...rights) {
         await this.shoal(['login', '--as', name, await this.shoal(['invite', '--client', '--name', name, ...rights])]);
+    }
+
+    /** Starts a second dashboard below a path, and returns its address. */
+    async startDashboardBelow(base) {
+        await this.#listen('below', ['web', ...assetOptions(), '--base-path', base]);
+        return `http://127.0.0.1:${this.#ports.get('below')}${base}`;
     }
 
     /** Returns a login link for a remote client, or else for the owner of alpha. */

@@ -1,12 +1,17 @@
 /** The dashboard's pages as a user sees them, against a real swarm of three nodes. The tests run in order. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { after, afterEach, before, describe, test } from 'node:test';
 
-import { NARROW, WIDE, button, dialog, launchBrowser, logIn, overflowPx, row, verdictIs, visit } from './browser.js';
+import {
+    NARROW, WIDE, accessibilityFaults, button, dialog, launchBrowser, logIn, openPage, overflowPx, row, verdictIs,
+    visit,
+} from './browser.js';
 import { NODES, pretendLargeSwarm } from './large_swarm.js';
+import { pdfFile, videoFile, wavFile } from './media.js';
 import { CAN_RUN_AGENTS, Swarm, waitFor } from './swarm.js';
 
 const ARCS = 16;
@@ -14,7 +19,10 @@ const ARCS = 16;
 const SHORT_MARKUP = '<script>alert(1)<b>';
 const MARKUP = '<img src=x onerror=alert(1)><script>alert(2)</script>&amp;';
 const PAGES = ['overview', 'nodes', 'files', 'files?path=docs/', 'files?path=docs/&removed=1', 'coordination',
-    'coordination?view=locks', 'coordination?view=queues', 'coordination?view=services', 'jobs'];
+    'coordination?view=locks', 'coordination?view=queues', 'coordination?view=services', 'jobs', 'files?shares=1',
+    'coordination?space=app/settings', 'coordination?view=queues&failed=mail', 'jobs?job=nightly&pool=idle'];
+
+const NEEDS_AGENT = { skip: !CAN_RUN_AGENTS && 'an agent needs root' };
 
 const swarm = new Swarm();
 let browser;
@@ -49,6 +57,40 @@ async function uploadsEndWith(title) {
 async function confirm(label) {
     await button(dialog(page), label).click();
     await dialog(page).waitFor({ state: 'detached' });
+}
+
+async function select(...entries) {
+    for (const name of entries) {
+        await page.getByLabel(`Select ${name}`, { exact: true }).check();
+    }
+}
+
+/** Fills the only field of a dialog of the selection, and confirms it. */
+async function actOnSelection(label, text) {
+    await button(page.locator('.selection'), label).click();
+    await dialog(page).getByRole('textbox').fill(text);
+    await confirm(label);
+}
+
+function shownNames() {
+    return page.locator('tbody .entry').allInnerTexts();
+}
+
+async function downloaded(link) {
+    const [download] = await Promise.all([page.waitForEvent('download'), link.click()]);
+    return { name: download.suggestedFilename(), path: await download.path() };
+}
+
+function loginShows(scope) {
+    return verdictIs(scope, 'Log in to Shoal');
+}
+
+async function submitLogin(scope, title, fields) {
+    const form = scope.getByRole('form', { name: title });
+    for (const [label, text] of Object.entries(fields)) {
+        await form.getByLabel(label).fill(text);
+    }
+    await button(form, 'Log in').click();
 }
 
 function secret(label) {
@@ -95,10 +137,35 @@ function loginTests() {
         const link = await swarm.loginLink();
         const second = await logIn(browser, link);
         await button(second, 'Log out').click();
-        await second.getByText('You are logged out').waitFor();
+        await loginShows(second);
         assert.equal((await second.goto(link)).status(), 401);
-        assert.equal((await second.goto(swarm.url)).status(), 401);
+        await second.goto(swarm.url);
+        await loginShows(second);
+        assert.deepEqual(await accessibilityFaults(second), []);
         await second.context().close();
+    });
+
+    test('below a base path, a phone logs in with an S3 key, and then with credentials', async () => {
+        await swarm.put('album/a.txt', 'a');
+        await swarm.put('private/a.txt', 'a');
+        const key = await swarm.json(['key', 'new', 'phone']);
+        await swarm.shoal(['key', 'allow', 'phone', 'album', '--read']);
+        const phone = await openPage(browser, await swarm.startDashboardBelow('/tools/shoal'), { viewport: NARROW });
+        phone.on('request', request => request.url().includes('/tools/shoal/') || phone.problems.push(request.url()));
+        await submitLogin(phone, 'With an S3 key', { 'Access key': key.access_key, 'Secret key': 'wrong' });
+        await phone.getByText('the secret key is wrong').waitFor();
+        await submitLogin(phone, 'With an S3 key', { 'Secret key': key.secret_key });
+        await phone.getByRole('link', { name: 'album' }).waitFor();
+        assert.deepEqual(await phone.locator('#navigation a, tbody a').allInnerTexts(), ['Files', 'album']);
+        await button(phone, 'Log out').click();
+
+        const credentials = await swarm.shoal(['login', '--print', await swarm.shoal(['invite', '--client'])]);
+        await submitLogin(phone, 'As a client', { Credentials: credentials });
+        await phone.locator('canvas[width]').first().waitFor();
+        assert.deepEqual(phone.problems, []);
+        await phone.context().close();
+        await swarm.stop('below');
+        await swarm.shoal(['key', 'rm', 'phone']);
     });
 }
 
@@ -115,10 +182,10 @@ function transferTests() {
         for (const [name, content] of Object.entries(tree)) {
             assert.deepEqual(await stored(`docs/project/${name}`), Buffer.from(content));
         }
-        await page.getByRole('link', { name: 'project' }).click();
-        const [download] = await Promise.all([page.waitForEvent('download'), page.getByLabel('Download big').click()]);
-        assert.equal(download.suggestedFilename(), 'big.bin');
-        assert.ok(fs.readFileSync(await download.path()).equals(tree['big.bin']));
+        await page.getByRole('link', { name: 'project', exact: true }).click();
+        const download = await downloaded(page.getByLabel('Download big'));
+        assert.equal(download.name, 'big.bin');
+        assert.ok(fs.readFileSync(download.path).equals(tree['big.bin']));
     });
 
     test('a dropped folder is uploaded whole, and listed in pages', async () => {
@@ -134,10 +201,17 @@ function transferTests() {
 
         await visit(page, 'files?path=docs/many/');
         assert.equal(await row(page, '.txt').count(), 100);
-        await button(page, 'Next').click();
+        await button(page, 'Refresh').focus();
+        for (const key of ['Tab', 'Tab', 'Tab', 'Enter']) {
+            await page.keyboard.press(key);
+        }
+        await page.waitForURL(/page=2/);
+        await page.reload();
         await row(page, '1129.txt').waitFor();
         assert.equal(await row(page, '.txt').count(), 30);
         await page.getByLabel('Name starts with').fill('105');
+        await page.waitForURL(/search=105$/);
+        await page.reload();
         await row(page, '1050.txt').waitFor();
         assert.equal(await row(page, '.txt').count(), 10);
     });
@@ -151,17 +225,124 @@ function transferTests() {
         await button(page, 'Replace').click();
         await uploadsEndWith('Uploaded 1 file');
         assert.equal(`${await stored('docs/notes.txt')}`, 'second');
+        assert.equal((await swarm.json(['stat', 'docs/notes.txt'])).meta['content-type'], 'text/plain');
         await button(page, 'notes.txt').click();
         await button(dialog(page), 'Restore').click();
         await waitFor('the first version', async () => `${await stored('docs/notes.txt')}` === 'first');
     });
+}
 
-    test('a share link works without a login', async () => {
+function shareTests() {
+    test('a share link works without a login, warns of a loopback address, and ends when it is revoked', async () => {
         await visit(page, 'files?path=docs/project/sub/');
         await button(page, 'ä b+c%20#?&.txt').click();
         await button(page, 'Share').click();
         await button(page, 'Create link').click();
-        assert.equal(await (await fetch(await secret('Link'))).text(), 'odd name');
+        const link = await secret('Link');
+        assert.equal(await (await fetch(link)).text(), 'odd name');
+        await dialog(page).getByText('127.0.0.1 is a loopback address').waitFor();
+        await visit(page, 'files?shares=1');
+        await page.getByRole('button', { name: 'Revoke docs/project/sub/' }).click();
+        await confirm('Revoke');
+        await page.getByText('There are no share links').waitFor();
+        assert.equal((await fetch(link)).status, 401);
+    });
+}
+
+function orderTests() {
+    test('folders come first, and the order is in the address', async () => {
+        const tree = writeTree('work', { a10: '1', a9: '333', b: '22', 'z/f': 'f' });
+        await swarm.shoal(['put', '-r', tree, 'work/d/']);
+        await visit(page, 'files?path=work/d/');
+        assert.deepEqual(await shownNames(), ['z', 'a9', 'a10', 'b']);
+        await button(page, 'Size').click();
+        await button(page, 'Size').click();
+        await page.reload();
+        await row(page, 'a9').waitFor();
+        assert.deepEqual(await shownNames(), ['z', 'a9', 'b', 'a10']);
+    });
+
+    test('a missing bucket is reported', async () => {
+        await visit(page, 'files?path=wrok/d/');
+        await page.getByText('There is no bucket named “wrok”').waitFor();
+        assert.equal(await button(page, 'Upload files').count(), 0);
+    });
+
+    test('a folder and a selection are downloaded as zip files', async () => {
+        const listed = file => execFileSync('python3', ['-m', 'zipfile', '-l', file]).toString()
+            .match(/^\S+/gm).slice(1);
+        await visit(page, 'files?path=work/');
+        const folder = await downloaded(page.getByLabel('Download d/'));
+        assert.deepEqual([folder.name, ...listed(folder.path)], ['d.zip', 'a10', 'a9', 'b', 'z/', 'z/f']);
+        await visit(page, 'files?path=work/d/');
+        await select('z/', 'b');
+        assert.deepEqual(listed((await downloaded(page.getByText('Download zip'))).path), ['z/', 'z/f', 'b']);
+    });
+}
+
+function moveTests() {
+    const files = async prefix => (await names(prefix)).filter(name => !name.endsWith('/'));
+
+    test('a selection is copied and moved, and replaces no file', async () => {
+        await visit(page, 'files?path=work/d/');
+        await select('z/', 'b');
+        await actOnSelection('Copy', 'work/copy');
+        assert.deepEqual(await files('work/copy/'), ['work/copy/b', 'work/copy/z/f']);
+        for (const [to, failure] of [['work/d/z/inside/', 'must not lie inside'], ['work/copy/', 'is in use']]) {
+            await button(page, 'Move').click();
+            await dialog(page).getByRole('textbox').fill(to);
+            await button(dialog(page), 'Move').click();
+            await dialog(page).locator('.failure', { hasText: failure }).waitFor();
+            await confirm('Cancel');
+        }
+        await actOnSelection('Move', 's3://other/');
+        await row(page, 'z').waitFor({ state: 'detached' });
+        assert.deepEqual(await files('other/'), ['other/b', 'other/z/f']);
+    });
+
+    test('a file and a folder are renamed, also in a file system', async () => {
+        await swarm.shoal(['bucket', 'create', 'tree', 'layout=fs']);
+        await swarm.shoal(['cp', '-r', 'other/', 'tree/']);
+        for (const bucket of ['other', 'tree']) {
+            await visit(page, `files?path=${bucket}/`);
+            for (const [from, to] of [['b', 'c'], ['z/', 'y']]) {
+                await select(from);
+                await actOnSelection('Rename', to);
+                await page.getByText('2 items').waitFor();
+            }
+            assert.deepEqual(await shownNames(), ['y', 'c']);
+            assert.deepEqual(await files(`${bucket}/`), [`${bucket}/c`, `${bucket}/y/f`]);
+        }
+    });
+}
+
+function previewTests() {
+    async function open(name, content) {
+        await swarm.put(`media/${name}`, content);
+        await visit(page, 'files?path=media/');
+        await button(page, name).click();
+        return page.locator('.preview');
+    }
+
+    test('text is shown as text', async () => {
+        assert.equal(await (await open('page.html', MARKUP)).textContent(), MARKUP);
+        await showsAsText(dialog(page), MARKUP);
+        assert.deepEqual(await accessibilityFaults(page), []);
+    });
+
+    test('audio can be sought, and video plays', async () => {
+        const audio = await open('long.wav', wavFile(600));
+        await waitFor('the duration', () => audio.evaluate(element => element.duration === 600));
+        await audio.evaluate(element => Object.assign(element, { currentTime: 590 }).seeking);
+        await waitFor('the seek', () => audio.evaluate(element => !element.seeking && element.currentTime === 590));
+        const video = await open('clip.webm', await videoFile(page));
+        await waitFor('the picture', () => video.evaluate(element => element.videoWidth === 320));
+    });
+
+    test('a PDF file is shown by the viewer of the browser, which has its own origin', async () => {
+        const frame = await open('report.pdf', await pdfFile(browser));
+        await waitFor('the viewer', () => page.frames().some(other => other.url().startsWith('chrome-extension:')));
+        assert.equal(await frame.evaluate(element => element.contentDocument?.body.innerText ?? ''), '');
     });
 }
 
@@ -191,13 +372,14 @@ function interruptionTests() {
 }
 
 function removalTests() {
-    test('a removal is undone', async () => {
+    test('a removal leaves the focus in the list, and is undone', async () => {
         await swarm.put('docs/precious', 'only copy');
         await visit(page, 'files?path=docs/');
         await button(page, 'Remove precious').click();
         await confirm('Remove');
         await row(page, 'precious').waitFor({ state: 'detached' });
         assert.deepEqual(await names('docs/precious'), []);
+        assert.equal(await page.evaluate(() => document.activeElement.ariaLabel), 'Remove notes.txt');
         await button(page, 'Undo').click();
         await row(page, 'precious').waitFor();
         assert.equal(`${await stored('docs/precious')}`, 'only copy');
@@ -211,23 +393,47 @@ function removalTests() {
         await row(page, 'reused').waitFor({ state: 'detached' });
         await swarm.put('docs/reused', 'newer');
         await button(page, 'Undo').click();
-        await button(page.locator('.toast', { hasText: 'The name reused is in use again' }), 'Dismiss').click();
+        await button(page.locator('.toast', { hasText: 'reused: the name is in use again' }), 'Dismiss').click();
         assert.equal(`${await stored('docs/reused')}`, 'newer');
     });
 
-    test('a folder is removed without its neighbour, and restored', async () => {
-        await swarm.put('docs/project.txt', 'neighbour');
-        const all = await names('docs/project');
+    test('undo restores the last removal after a reload, and nothing that was removed or moved earlier', async () => {
+        for (const name of ['docs/project.txt', 'docs/project/deleted', 'docs/project/moved', 'docs/single']) {
+            await swarm.put(name, 'x');
+        }
+        await swarm.shoal(['rm', 'docs/project/deleted']);
+        await swarm.shoal(['mv', 'docs/project/moved', 'docs/moved']);
+        const all = await names('docs/');
         await visit(page, 'files?path=docs/');
-        await button(page, 'Remove project/').click();
-        await confirm('Remove all');
+        await select('project/', 'single');
+        await button(page, 'Remove').click();
+        await confirm('Remove');
         assert.deepEqual(await names('docs/project'), ['docs/project.txt']);
+        await page.reload();
+        await button(page, 'Undo last removal (4 files)').click();
+        await page.getByText('Restored 4 files').waitFor();
+        assert.deepEqual(await names('docs/'), all);
+
         await visit(page, 'files?path=docs/project/&removed=1');
-        await button(page, 'Restore all').click();
-        await confirm('Restore all');
-        assert.deepEqual(await names('docs/project'), all);
+        await select('deleted');
+        await button(page, 'Restore').click();
+        await row(page, 'deleted').waitFor({ state: 'detached' });
+        assert.deepEqual(await shownNames(), ['moved']);
     });
 
+    test('no undo is offered where nothing is kept', async () => {
+        await swarm.shoal(['bucket', 'create', 'scratch', 'versions=0']);
+        await swarm.put('scratch/f', 'x');
+        await visit(page, 'files?path=scratch/');
+        await button(page, 'Remove f').click();
+        await dialog(page).getByText('cannot be undone').waitFor();
+        await confirm('Remove');
+        await page.getByText('Nothing was kept').waitFor();
+        assert.equal(await page.getByRole('button', { name: 'Undo' }).count(), 0);
+    });
+}
+
+function settingsTests() {
     test('a bad bucket setting shows its error, and a good one is saved', async () => {
         await visit(page, 'files');
         await button(page, 'Settings docs').click();
@@ -267,7 +473,7 @@ function markupTests() {
         await showsAsText(row(page, SHORT_MARKUP), MARKUP);
     });
 
-    test('a job log', { skip: !CAN_RUN_AGENTS && 'an agent needs root' }, async () => {
+    test('a job log', NEEDS_AGENT, async () => {
         await swarm.startAgent('north');
         await swarm.shoal(['run', '--detach', '--name', 'hello', '--', 'echo', MARKUP]);
         await visit(page, 'jobs');
@@ -308,6 +514,61 @@ function coordinationTests() {
     });
 }
 
+function actionTests() {
+    test('a key is created, edited and removed', async () => {
+        const value = () => swarm.shoal(['kv', 'get', 'app/settings', 'colour']).catch(() => null);
+        await visit(page, 'coordination?space=app/settings');
+        await button(page, 'New key').click();
+        await dialog(page).getByLabel('Key').fill('colour');
+        await dialog(page).getByLabel('Value').fill('blue');
+        await confirm('Save');
+        await button(page, 'Edit colour').click();
+        assert.equal(await dialog(page).getByLabel('Value').inputValue(), 'blue');
+        await dialog(page).getByLabel('Value').fill('green');
+        await confirm('Save');
+        assert.equal(await value(), 'green');
+        await row(page, 'green').getByText('Remove').click();
+        await confirm('Remove');
+        assert.equal(await value(), null);
+    });
+
+    test('a failed value of a queue is retried', async () => {
+        for (const value of ['first', 'second']) {
+            await swarm.shoal(['queue', 'push', 'mail', value]);
+            const { receipt } = await swarm.json(['queue', 'take', 'mail', '--tries', '1']);
+            await swarm.shoal(['queue', 'nack', 'mail', `${receipt}`, '--retry-delay', '0s']);
+        }
+        await swarm.shoal(['queue', 'take', 'mail', '--tries', '1']).catch(() => {});
+        await visit(page, 'coordination?view=queues');
+        await page.getByRole('link', { name: '2 failed' }).click();
+        await button(row(page, 'first'), 'Retry').click();
+        await row(page, 'first').waitFor({ state: 'detached' });
+        assert.equal(await swarm.shoal(['queue', 'pop', 'mail']), 'first');
+    });
+
+    test('a schedule is run now, and a service is restarted and stopped', NEEDS_AGENT, async () => {
+        const act = async label => {
+            await button(page, label).click();
+            await confirm(label);
+        };
+        const instance = async () => (await swarm.json(['job', 'show', 'daemon'])).tasks
+            .find(task => task.state === 'running')?.token;
+        await swarm.startAgent('north');
+        await swarm.shoal(['job', 'add', 'yearly', '--cron', '@yearly', '--', 'true']);
+        await swarm.shoal(['job', 'add', 'daemon', '--', 'sleep', '600']);
+        await visit(page, 'jobs?job=yearly');
+        await act('Run now');
+        await row(page, 'exit status 0').waitFor();
+        await visit(page, 'jobs?job=daemon');
+        const before = await waitFor('an instance', instance);
+        await act('Restart');
+        await waitFor('another instance', async () => (await instance() ?? before) !== before);
+        await act('Stop');
+        await page.locator('.facts .badge', { hasText: 'stopped' }).waitFor();
+        await swarm.stop('north');
+    });
+}
+
 function accessTests() {
     test('an S3 key is created and revoked', async () => {
         await visit(page, 'access');
@@ -339,6 +600,7 @@ function accessTests() {
             await visit(viewer, address);
             await collect();
         }
+        await viewer.getByLabel('Select notes.txt').check();
         await button(viewer, 'notes.txt').click();
         await dialog(viewer).getByText('Versions').waitFor();
         await collect();
@@ -348,19 +610,31 @@ function accessTests() {
         await visit(viewer, 'overview');
         await button(page, 'Revoke viewer').click();
         await confirm('Revoke');
-        await viewer.getByText('You are logged out').waitFor();
+        await loginShows(viewer);
         assert.deepEqual(viewer.problems, []);
         await viewer.context().close();
     });
 
-    test('a login with a prefix starts at its files, and can upload only there', async () => {
+    test('a login with a prefix starts at its files, uploads only there, and follows a change of rights', async () => {
         await swarm.addClient('limited', '--prefix', 'docs/project/');
         const limited = await logIn(browser, await swarm.loginLink('limited'));
         await limited.getByRole('link', { name: 'docs' }).click();
         await row(limited, 'project').waitFor();
         assert.equal(await button(limited, 'Upload files').count(), 0);
-        await limited.getByRole('link', { name: 'project' }).click();
+        await limited.getByRole('link', { name: 'project', exact: true }).click();
         await button(limited, 'Upload files').waitFor();
+
+        await visit(page, 'access');
+        await row(page, 'limited').locator('[data-title="Last connected"]', { hasText: ':' }).waitFor();
+        await button(page, 'Edit limited').click();
+        await dialog(page).locator('[name=access]').selectOption('read');
+        await dialog(page).locator('[name=write_prefixes]').fill('docs/project/sub/');
+        await confirm('Save');
+        await waitFor('the new rights', () => limited.evaluate(() =>
+            fetch('api/session').then(response => response.json()).then(({ access }) => access === 'read')));
+        await limited.reload();
+        await button(limited, 'Remove sub/').waitFor();
+        assert.equal(await limited.getByRole('button', { name: /^(Upload|Remove big)/ }).count(), 0);
         await limited.context().close();
     });
 }
@@ -373,6 +647,16 @@ function layoutTests() {
             assert.equal(await overflowPx(page), 0, address);
         }
         await page.setViewportSize(WIDE);
+    });
+
+    test('axe-core reports nothing on any page, in either scheme', async () => {
+        for (const address of [...PAGES, 'access']) {
+            await visit(page, address);
+            for (const colorScheme of ['dark', 'light']) {
+                await page.emulateMedia({ colorScheme });
+                assert.deepEqual(await accessibilityFaults(page), [], `${address} ${colorScheme}`);
+            }
+        }
     });
 
     test('the overview names all of 60 nodes within one screen', async () => {
@@ -395,14 +679,14 @@ function layoutTests() {
         assert.equal(await page.evaluate(() => document.activeElement.textContent), 'beta');
     });
 
-    test('a hidden tab stops polling, and resumes when it is shown', async () => {
+    test('a hidden tab stops updating its page, and resumes when it is shown', async () => {
         const tab = await logIn(browser, await swarm.loginLink());
         await tab.clock.install();
         await visit(tab, 'coordination?view=queues');
         const requestsWhile = hidden => tab.evaluate(async hidden => {
             window.requests = 0;
             window.realFetch ??= window.fetch;
-            window.fetch = (...args) => (window.requests++, window.realFetch(...args));
+            window.fetch = (...args) => (window.requests += args[0].includes('queues'), window.realFetch(...args));
             Object.defineProperty(document, 'hidden', { value: hidden, configurable: true });
             document.dispatchEvent(new Event('visibilitychange'));
         }, hidden).then(() => tab.clock.runFor(60_000)).then(() => tab.evaluate(() => window.requests));
@@ -412,7 +696,7 @@ function layoutTests() {
     });
 }
 
-function membershipTests() {
+function healthTests() {
     test('a killed node changes the verdict and the ring, and its return restores them', async () => {
         await visit(page, 'overview');
         await verdictIs(page, 'Healthy');
@@ -420,12 +704,34 @@ function membershipTests() {
         await verdictIs(page, 'Degraded');
         await ringShows(`0 healthy, ${ARCS} under-replicated`);
         await page.locator('.verdict li', { hasText: 'unreachable' }).first().waitFor();
-        await page.getByRole('button', { name: 'gamma: unreachable' }).waitFor();
+        await page.getByRole('button', { name: 'gamma unreachable' }).waitFor();
+        await page.getByText('Waiting for gamma to return').waitFor();
+        assert.deepEqual(await accessibilityFaults(page), []);
+        await visit(page, 'files');
+        await page.locator('#health', { hasText: 'Degraded' }).waitFor();
+        assert.equal(await page.title(), 'Degraded · Files · Shoal');
+        await visit(page, 'overview');
         await swarm.startNode('gamma');
         await verdictIs(page, 'Healthy');
         await ringShows(`${ARCS} healthy`);
     });
 
+    test('events are filtered, and leadership changes are shown on request', async () => {
+        const events = [['leaders', 'took 3 leaderships'], ['disk', 'the disk is full'], ['scrub', 'a scrub ended']]
+            .map(([kind, message], id) => ({ id, time_ms: id, node: 1, level: 'info', kind, message }));
+        const shown = () => page.locator('.events li > :last-child').allInnerTexts();
+        await page.route('**/api/events*', route =>
+            route.fulfill({ json: { events: route.request().url().includes('after') ? [] : events } }));
+        await visit(page, 'overview');
+        assert.deepEqual(await shown(), ['a scrub ended', 'the disk is full']);
+        await page.getByLabel('Leadership changes').check();
+        await page.getByLabel('Filter events').fill('LEADER');
+        await waitFor('one event', async () => (await shown()).join() === 'took 3 leaderships');
+        await page.unrouteAll({ behavior: 'wait' });
+    });
+}
+
+function membershipTests() {
     test('an invited machine joins and fills', async () => {
         await visit(page, 'nodes');
         await button(page, 'Invite a machine').click();
@@ -437,7 +743,7 @@ function membershipTests() {
         await row(page, 'delta').locator('[data-title=Replicas]', { hasText: /^[1-9]/ }).waitFor();
         await swarm.awaitHealthy();
         await visit(page, 'overview');
-        await page.getByRole('button', { name: /^delta: up, [1-9]/ }).waitFor();
+        await page.getByRole('button', { name: /delta [1-9]/ }).waitFor();
         await ringShows(`${ARCS} healthy`);
     });
 
@@ -473,18 +779,20 @@ function membershipTests() {
         assert.ok(await page.locator('#stale').isHidden());
     });
 
-    test('the overview reports stale data while the dashboard is down, and then asks for a new login', async () => {
+    test('the overview reports stale data while the dashboard is down, and the login outlasts that', async () => {
         await swarm.stop('web', 'SIGKILL');
         await page.locator('#stale', { hasText: 'does not respond' }).waitFor();
         await verdictIs(page, 'Unknown');
         await swarm.startDashboard();
-        await page.getByText('You are logged out').waitFor();
+        await verdictIs(page, 'Healthy');
     });
 }
 
 describe('the dashboard', () => {
     before(async () => {
         await swarm.open(['--arcs', `${ARCS}`]);
+        await swarm.shoal(['job', 'key']);
+        await swarm.shoal(['job', 'add', '--pool', 'idle', 'nightly', '--cron', '@daily', '--', 'true']);
         await swarm.startDashboard();
         browser = await launchBrowser();
         page = await logIn(browser, await swarm.loginLink());
@@ -495,11 +803,18 @@ describe('the dashboard', () => {
     });
     suite('login', loginTests);
     suite('transfers', transferTests);
+    suite('share links', shareTests);
     suite('interrupted uploads', interruptionTests);
-    suite('removal and settings', removalTests);
+    suite('order and zip files', orderTests);
+    suite('moves and copies', moveTests);
+    suite('previews', previewTests);
+    suite('removal', removalTests);
+    suite('settings', settingsTests);
     suite('markup stays text', markupTests);
     suite('coordination', coordinationTests);
+    suite('actions', actionTests);
     suite('access', accessTests);
     suite('layout', layoutTests);
+    suite('health', healthTests);
     suite('membership', membershipTests);
 });

@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import ctypes
+import io
 import json
 import os
 import re
@@ -11,6 +12,7 @@ import signal
 import socket
 import subprocess
 import unittest
+import zipfile
 from urllib.parse import parse_qs, urlencode, urlsplit
 
 from dashboard import TIMEOUT, TOP, WORK, Dashboard, User, new_client, route_table, shoal, shoal_json, wait_for
@@ -24,6 +26,7 @@ CONNECTIONS_MAX = 256
 SAMPLES = {
     "GET /login": {"code": "x"},
     "GET /share": {"name": "secret/file", "version": NO_VERSION, "code": "x"},
+    "POST /api/login": {"secret": "x"},
     "POST /api/nodes/maintain": {"node": 3},
     "POST /api/nodes/drain": {"node": 3},
     "POST /api/nodes/remove": {"node": 3, "force": True},
@@ -38,7 +41,18 @@ SAMPLES = {
     "GET /api/content": {"name": "secret/file"},
     "PUT /api/content": {"name": "secret/file"},
     "POST /api/share": {"name": "secret/file"},
+    "DELETE /api/shares": {},  # setUpModule adds the id of the admin's link
+    "POST /api/copy": {"from": "secret/file", "to": "secret/copy"},
+    "POST /api/move": {"from": "secret/file", "to": "secret/moved"},
+    "GET /api/zip": {"prefix": "secret/"},
     "GET /api/keys": {"space": "secret/space"},
+    "POST /api/keys": {"space": "secret/space", "key": "secret-key", "value": "x", "if_revision": 1},
+    "DELETE /api/keys": {"space": "secret/space", "key": "secret-key"},
+    "POST /api/queues/retry": {"name": "secret/queue", "key": "failed/1"},
+    "POST /api/job/stop": {"pool": "secret", "name": "secret-job"},
+    "POST /api/job/restart": {"pool": "secret", "name": "secret-job"},
+    "POST /api/job/run": {"pool": "secret", "name": "secret-job"},
+    "PATCH /api/clients": {"name": "reader", "access": "read"},
     "GET /api/jobs": {"pool": "secret"},
     "GET /api/job": {"pool": "secret", "name": "secret-job"},
     "GET /api/job/log": {"pool": "secret", "name": "secret-job"},
@@ -46,6 +60,8 @@ SAMPLES = {
     "POST /api/s3-keys": {"name": "secret-new"},
     "DELETE /api/s3-keys": {"name": "secret-key"},
 }
+PUBLIC = ("GET /healthz", "GET /", "GET /assets/*")
+LOGIN = "POST /api/login"
 LOGOUT = "DELETE /api/session"
 OFFLINE = ("--offline",)
 
@@ -71,6 +87,7 @@ def setUpModule():
     admin.ok("PUT /api/content", b"secret old", name="secret/file")
     admin.ok("PUT /api/content", b"secret content", name="secret/file")
     admin.ok("POST /api/s3-keys", name="secret-key")
+    SAMPLES["DELETE /api/shares"]["id"] = admin.ok("POST /api/share", name="secret/file")["id"]
     shoal("kv", "put", "secret/space", "secret-key", "secret-value")
     shoal("queue", "push", "secret/queue", "secret-value")
     shoal("job", "add", "--pool", "secret", "secret-job", "--", "true")
@@ -81,6 +98,7 @@ def setUpModule():
 
 def sample(user, route, extra=None, headers=None):
     parameters = {**SAMPLES.get(route, {}), **(extra or {})}
+    headers = {"Content-Type": "application/json", **(headers or {})} if route == LOGIN else headers
     return user.send(route.replace("*", "main.js"), parameters, b"x" if route.startswith("PUT") else None, headers)
 
 
@@ -89,7 +107,7 @@ def routes(*needs):
 
 
 def changing_routes():
-    return [route for route in ROUTES if not route.startswith("GET")]
+    return [route for route in ROUTES if not route.startswith("GET") and route != LOGIN]
 
 
 def user_routes():
@@ -111,8 +129,12 @@ class Case(unittest.TestCase):
             members = [(m["node"], m["state"], m["maintenance_ms"]) for m in shoal_json("status")["members"]]
             listings = [admin.ok(f"GET /api/{what}") for what in ("buckets", "clients", "tickets", "s3-keys")]
             listings[0] = [b for b in listings[0]["buckets"] if b["name"] != "jobs"]
+            listings[1] = [{**c, "last_connected": None} for c in listings[1]["clients"]]
+            listings += [admin.ok("GET /api/keys", space="secret/space"), admin.ok("GET /api/files", prefix="secret/")]
+            listings.append([share for share in admin.ok("GET /api/shares")["shares"] if share["id"] == shared])
             return members, listings, admin.ok("GET /api/versions", name="secret/file")
 
+        shared = SAMPLES["DELETE /api/shares"]["id"]
         before = state()
         yield
         self.assertEqual(state(), before)
@@ -134,19 +156,19 @@ class Table(Case):
 
 
 class Rights(Case):
-    def test_without_a_login_only_healthz_answers(self):
+    def test_without_a_login_only_healthz_and_the_pages_answer(self):
         cookie = admin.headers["Cookie"].split("=")[0] + "=" + "0" * 64
         with self.nothing_changes():
             for headers in ({}, {"Cookie": cookie}, {"Authorization": "Bearer x"}, {"Authorization": "Basic eDp4"}):
                 for route in [*ROUTES, "GET /missing", "OPTIONS /api/overview"]:
                     response = sample(web.nobody, route, headers=headers)
-                    self.expect(200 if route == "GET /healthz" else 401, response, route)
+                    self.expect(200 if route in PUBLIC else 401, response, route)
 
     def test_opening_the_metrics_opens_nothing_else(self):
         other = Dashboard("--open-metrics")
         self.addCleanup(other.stop)
         for route in ROUTES:
-            self.expect(200 if route in ("GET /healthz", "GET /metrics") else 401, sample(other.nobody, route), route)
+            self.expect(200 if route in (*PUBLIC, "GET /metrics") else 401, sample(other.nobody, route), route)
         self.assertNotIn(b"secret", other.nobody.send("GET /metrics").body)
 
     def test_a_reader_reads_and_changes_nothing(self):
@@ -186,6 +208,20 @@ class Rights(Case):
         limited.ok("PUT /api/content", b"mine", name="own/file")
         self.assertEqual([b["name"] for b in limited.ok("GET /api/buckets")["buckets"]], ["own"])
         self.assertEqual(web.nobody.open(limited.ok("POST /api/share", name="own/file")["url"]).body, b"mine")
+
+    def test_write_prefixes_open_only_their_names_and_can_be_changed(self):
+        user = web.browser(new_client("mixed", "--write-prefix", "inbox/"))
+        with self.nothing_changes():
+            for route in routes("WRITE", "ADMIN"):
+                if route not in ("POST /api/queues/retry", "POST /api/job/run"):  # see Coordination
+                    self.expect(403, sample(user, route), route)
+        user.ok("POST /api/copy", **{"from": "secret/file", "to": "inbox/copy"})
+        shared = user.ok("POST /api/share", name="inbox/copy")["url"]
+        self.assertEqual(web.nobody.open(shared).body, b"secret content")
+        admin.ok("PATCH /api/clients", name="mixed", access="read", prefixes=["inbox/"])
+        wait_for(lambda: user.send("GET /api/session").json().get("write_prefixes") == [])
+        self.expect(403, user.send("DELETE /api/file", {"name": "inbox/copy"}))
+        self.expect(401, web.nobody.open(shared))
 
     def test_only_an_admin_sees_audit_events_and_they_name_the_client(self):
         web.browser(new_client("boss", "--allow", "admin")).ok("POST /api/clients", name="audited")
@@ -287,7 +323,7 @@ class Library(Case):
         self.expect(401, web.nobody.send("GET /login", {"code": self.attest("reader", f"web login {web.address}", 1)}))
         code = self.attest("reader", f"web offline login {web.address}", 1)
         self.assertIn(b"not made on the socket", web.nobody.send("GET /login", {"code": code, "offline": 1}).body)
-        self.expect(401, User(web, {"Authorization": "Bearer " + self.attest(None, "web token", 2)}).send("GET /"))
+        self.expect(401, User(web, {"Authorization": "Bearer " + self.attest(None, "web token", 2)}).send("GET /metrics"))
 
 
 class Logins(Case):
@@ -362,12 +398,129 @@ class Logins(Case):
         script, shared = web.script("--valid-for", "1s"), admin.ok("POST /api/share", name="secret/file", expires="1s")
         wait_for(lambda: b"expired" in script.send("GET /api/session").body)
         wait_for(lambda: b"expired" in web.nobody.open(shared["url"]).body)
+        admin.ok("POST /api/share", name="secret/file")
+        self.assertNotIn(shared["id"], shoal("kv", "ls", "s3-system/web-shares"))
         with self.assertRaisesRegex(AssertionError, "at most 24 hours"):
             shoal("web", "token", "--valid-for", "2d")
 
     def test_behind_tls_the_cookie_is_secure(self):
         response = web.nobody.send("GET /login?" + urlsplit(web.link()).query, headers={"X-Forwarded-Proto": "https"})
         self.assertTrue(response.headers["Set-Cookie"].endswith("; Secure"))
+
+
+class Sessions(Case):
+    def test_a_session_holds_at_every_dashboard_until_its_logout(self):
+        first = Dashboard()
+        users = [first.browser(), first.browser(("-s", "reader"))]
+        offline, leaver = first.browser(OFFLINE), first.browser()
+        leaver.ok(LOGOUT)
+        first.stop()
+        self.addCleanup(Dashboard(listen=first.address).stop)
+        self.assertEqual([user.ok("GET /api/session")["name"] for user in users], ["local", "reader"])
+        for user in (offline, leaver):
+            self.expect(401, user.send("GET /api/session"))
+        elsewhere = User(web, {**users[1].headers, "Host": first.address})
+        elsewhere.ok("GET /api/session")
+        users[1].ok(LOGOUT)
+        wait_for(lambda: elsewhere.send("GET /api/session").status == 401)
+
+    def test_credentials_log_in_and_failures_are_limited(self):
+        def credentials(*options):
+            return shoal("login", "--print", stdin=shoal("invite", "--client", *options).encode())
+
+        own = Dashboard()
+        self.addCleanup(own.stop)
+        good = credentials("--name", "phone", "--allow", "read")
+        self.assertEqual(own.session(own.log_in(f" {good}\n")).ok("GET /api/session")["name"], "phone")
+        self.expect(400, own.nobody.send(LOGIN, {"secret": good}, headers={"Content-Type": "text/plain"}))
+        self.expect(403, own.log_in(credentials("--allow", "monitor")))
+        for _ in range(5):
+            self.expect(401, own.log_in(re.sub("key=.{8}", "key=00000000", good)))
+        self.assertIn("Retry-After", self.expect(429, own.log_in(good)).headers)
+        key = admin.ok("POST /api/s3-keys", name="guessed")
+        self.expect(200, own.log_in(key["secret_key"], key["access_key"]))
+        for _ in range(5):
+            self.assertNotIn("Set-Cookie", self.expect(401, own.log_in("wrong", key["access_key"])).headers)
+        self.expect(429, own.log_in(key["secret_key"], key["access_key"]))
+
+    def test_a_base_path_may_be_passed_on_or_removed(self):
+        own = Dashboard("--base-path", "tools/shoal/")
+        self.addCleanup(own.stop)
+        response = own.nobody.open(shoal("web", "login", "--url", f"{own.url}/tools/shoal/"))
+        self.assertIn("; Path=/tools/shoal/;", response.headers["Set-Cookie"])
+        url = own.session(response).ok("POST /tools/shoal/api/share", name="secret/file")["url"]
+        self.assertTrue(url.startswith(f"{own.url}/tools/shoal/share?"), url)
+        self.expect(200, own.nobody.open(url))
+        self.assertEqual(self.expect(308, own.nobody.send("GET /tools/shoal")).headers["Location"], "/tools/shoal/")
+
+
+def s3_login(name, **rights):
+    key = admin.ok("POST /api/s3-keys", name=name, **rights)
+    return web.session(web.log_in(key["secret_key"], key["access_key"]))
+
+
+class S3Keys(Case):
+    def test_a_key_without_rights_gets_nothing(self):
+        user = s3_login("outsider", bucket="elsewhere", allow="owner")
+        with self.nothing_changes():
+            for route in user_routes():
+                if route in ("GET /api/session", "GET /api/buckets", "GET /api/shares"):
+                    self.assertNotIn(b"secret", self.expect(200, sample(user, route), route).body, route)
+                elif route != LOGOUT:
+                    self.expect(403, sample(user, route), route)
+        self.expect(404, user.send("PUT /api/content", {"name": "elsewhere/f"}, b"x"))
+
+    def test_its_rules_apply_to_each_name_and_end_with_it(self):
+        def names(prefix, **parameters):
+            return [f["name"] for f in user.ok("GET /api/files", prefix=prefix, **parameters)["files"]]
+
+        for key in ("top", "a/b/open", "a/b/closed/f", "a/other", "z/f"):
+            admin.ok("PUT /api/content", b"x", name=f"ruled/{key}")
+        user = s3_login("ruled", bucket="ruled/a/b/", allow="write")
+        shoal("key", "deny", "ruled", "ruled/a/b/closed/")
+        self.assertEqual([(b["name"], b["files"]) for b in user.ok("GET /api/buckets")["buckets"]], [("ruled", 0)])
+        self.assertEqual(names("ruled/"), ["ruled/a/"])
+        self.assertEqual(names("ruled/", recursive=1), ["ruled/a/b/open"])
+        self.assertEqual(zip_of(user, prefix="ruled/"), {"a/b/open": b"x"})
+        for route in ("POST /api/copy", "POST /api/move"):
+            self.expect(403, user.send(route, {"from": "ruled/a/b/closed/f", "to": "ruled/a/b/mine"}))
+            self.expect(403, user.send(route, {"from": "ruled/a/b/open", "to": "ruled/top"}))
+        user.ok("POST /api/move", **{"from": "ruled/a/b/open", "to": "ruled/a/b/moved"})
+        shared = user.ok("POST /api/share", name="ruled/a/b/moved")["url"]
+        self.expect(200, web.nobody.open(shared))
+
+        statement = {"Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::ruled/*"}
+        for effect, status in (("Deny", 403), ("Allow", 200)):
+            policy = json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": effect, **statement}]})
+            shoal("kv", "put", "s3-system/config", "bucket/ruled/0/policy", policy)
+            self.expect(status, web.nobody.open(shared), effect)
+            self.expect(403, user.send("GET /api/content", {"name": "ruled/top"}))
+        admin.ok("DELETE /api/s3-keys", name="ruled")
+        admin.ok("POST /api/s3-keys", name="ruled", bucket="*")
+        self.expect(401, user.send("GET /api/session"))
+        self.expect(401, web.nobody.open(shared))
+
+    def test_no_move_of_a_directory_frees_a_denied_file(self):
+        shoal("bucket", "create", "ruled-tree", "layout=fs")
+        admin.ok("PUT /api/content", b"x", name="ruled-tree/d/closed")
+        user = s3_login("mover", bucket="ruled-tree")
+        shoal("key", "deny", "mover", "ruled-tree/d/closed")
+        for end in ("", "/"):
+            user.send("POST /api/move", {"from": f"ruled-tree/d{end}", "to": f"ruled-tree/e{end}"})
+            self.assertEqual(shoal("cat", "ruled-tree/d/closed"), "x")
+
+    def test_it_owns_the_bucket_that_it_creates(self):
+        user = s3_login("maker", create_buckets=True)
+        user.ok("POST /api/buckets", name="made")
+        user.ok("PUT /api/content", b"x", name="made/f")
+        self.assertEqual([(b["name"], b["files"]) for b in user.ok("GET /api/buckets")["buckets"]], [("made", 1)])
+
+
+def zip_of(user, **parameters):
+    response = user.send("GET /api/zip", parameters)
+    assert response.status == 200, response.body
+    with zipfile.ZipFile(io.BytesIO(response.body)) as archive:
+        return {name: archive.read(name) for name in archive.namelist()}
 
 
 class BadInput(Case):
@@ -402,7 +555,8 @@ class BadInput(Case):
                 for name in (p.rstrip("?") for p in parameters):
                     for value in ["/" + "é" * 2000, *([{"a": []}, [[]], 1.5] if in_body else [])]:
                         status = sample(admin, route, {name: value}).status
-                        allowed = (200, 400, 413) if name == "after" else (400, 401, 404, 413)
+                        # Any text is a value, so the sample's condition refuses it.
+                        allowed = {"after": (200, 400, 413), "value": (400, 409)}.get(name, (400, 401, 404, 413))
                         self.assertIn(status, allowed, (route, name, str(value)[:9]))
 
     def test_unknown_paths_and_methods(self):
@@ -486,6 +640,45 @@ class Files(Case):
                 self.assertRegex(response.headers["Content-Disposition"], r"^attachment; filename\*=UTF-8''[\w.%]+$")
                 self.assertIn("; sandbox;", response.headers["Content-Security-Policy"])
                 self.assertNotIn("script-src", response.headers["Content-Security-Policy"])
+
+    def test_an_upload_keeps_its_type_and_only_a_safe_one_is_sent(self):
+        for stored, sent in (("video/webm", "video/webm"), ("application/pdf", "application/pdf"), ("text/html", None)):
+            self.expect(200, admin.send("PUT /api/content", {"name": "files/typed"}, b"x", {"Content-Type": stored}))
+            self.assertEqual(shoal_json("stat", "files/typed")["meta"], {"content-type": stored})
+            headers = admin.send("GET /api/content", {"name": "files/typed", "preview": 1}).headers
+            self.assertEqual(headers["Content-Type"], sent or "application/octet-stream")
+            self.assertEqual(headers["Content-Disposition"].startswith("inline"), sent == "application/pdf")
+            self.assertIn("; sandbox;", headers["Content-Security-Policy"])
+
+    def test_a_zip_file_has_the_folder_or_the_selection_and_no_path_leaves_it(self):
+        files = {"a": b"1", "ab": b"", "sub/é": os.urandom(3 * 2**20 + 1), "sub/empty/": b""}
+        for key, content in {**files, "../x\\..": b"2"}.items():
+            admin.ok("PUT /api/content", content, name=f"zipped/d/{key}")
+        admin.ok("PUT /api/content", b"neighbour", name="zipped/d2")
+        self.assertTrue(zip_of(reader, prefix="zipped/d/") == {**files, "_../x__..": b"2"})
+        self.assertEqual(list(zip_of(reader, prefix="zipped/d/", only='["a", "sub/"]')), ["a", "sub/empty/", "sub/é"])
+        self.expect(404, reader.send("GET /api/zip", {"prefix": "zipped/none/"}))
+
+    def test_a_removal_reports_whether_its_version_is_kept(self):
+        for bucket, setting, kept in (("keeps", "versions=1", True), ("forgets", "versions=0", False),
+                                      ("marks", "versioning=enabled", True)):  # fmt: skip
+            shoal("bucket", "create", bucket, setting)
+            name = {"name": f"{bucket}/f"}
+            version = [writer.ok("PUT /api/content", text, **name)["version"] for text in (b"1", b"2")][-1]
+            removal = writer.send("DELETE /api/file", name, headers={"If-Match": f'"{version}"'})
+            self.assertEqual(removal.json(), {"kept": kept}, bucket)
+            self.expect(200 if kept else 404, writer.send("POST /api/undo", {**name, "version": version, "if_absent": True}))
+
+    def test_share_links_are_listed_and_revoked_by_their_creator_or_an_admin(self):
+        writer.ok("PUT /api/content", b"shared", name="files/listed")
+        links = [writer.ok("POST /api/share", name="files/listed", expires=f"{days}d") for days in (2, 3, 4)]
+        listed = [s for s in self.pages("GET /api/shares", "shares") if s["name"] == "files/listed"]
+        self.assertEqual([(s["url"], s["created_by"]) for s in listed], [(s["url"], "writer") for s in links])
+        self.assertEqual({s["created_by"] for s in writer.ok("GET /api/shares")["shares"]}, {"writer"})
+        self.expect(403, limited.send("DELETE /api/shares", {"id": links[0]["id"]}))
+        writer.ok("DELETE /api/shares", id=links[0]["id"])
+        admin.ok("DELETE /api/shares", id=links[1]["id"])
+        self.assertEqual([web.nobody.open(link["url"]).status for link in links], [401, 401, 200])
 
     def pages(self, route, member, **parameters):
         items, after = [], ""
@@ -607,6 +800,26 @@ class Coordination(Case):
             shoal("queue", "take", "work", "--tries", "1", "--ttl", "1h")
         self.assertIn({"name": "work", "waiting": 3, "taken": 2, "failed": 1}, reader.ok("GET /api/queues")["queues"])
 
+        (failed,) = reader.ok("GET /api/keys", space="queue/work", prefix="failed/")["keys"]
+        retry = {"name": "work", "key": failed["key"]}
+        self.expect(403, web.browser(new_client("picker", "--write-prefix", "x/")).send("POST /api/queues/retry", retry))
+        writer.ok("POST /api/queues/retry", **retry)
+        self.expect(404, writer.send("POST /api/queues/retry", retry))
+        self.assertEqual([shoal("queue", "pop", "work") for _ in range(4)], list("defa"))
+
+    def test_an_edit_keeps_the_lease_and_loses_no_other_change(self):
+        def key():
+            return reader.ok("GET /api/keys", space="edited/space")["keys"][0]
+
+        shoal("kv", "put", "--lease", "1h", "edited/space", "k", "old")
+        old, place = key(), {"space": "edited/space", "key": "k"}
+        writer.ok("POST /api/keys", **place, value=" new\n", if_revision=old["revision"], lease=old["lease"])
+        for revision in (0, old["revision"]):
+            self.expect(409, writer.send("POST /api/keys", {**place, "value": "late", "if_revision": revision}))
+            self.expect(409, writer.send("DELETE /api/keys", {**place, "if_revision": revision}))
+        self.assertEqual((key()["value"], key()["lease"]), (" new\n", old["lease"]))
+        self.expect(403, admin.send("POST /api/keys", {"space": "s3-system/config", "key": "key/x", "value": ""}))
+
     def test_holders_waiters_and_instances(self):
         background("lock", "secret/lock", "--", "true")
         wait_for(lambda: [e["holds"] for e in reader.ok("GET /api/locks")["locks"][0]["entries"]] == [True, False])
@@ -618,6 +831,12 @@ class Coordination(Case):
         job = reader.ok("GET /api/job", pool="secret", name="secret-job")
         self.assertEqual(job, shoal_json("job", "show", "--pool", "secret", "secret-job"))
         self.expect(404, reader.send("GET /api/job", {"name": "missing"}))
+
+    @unittest.skipUnless(os.environ["AGENT"], "an agent needs root")
+    def test_only_a_writer_of_its_pool_runs_a_schedule(self):
+        shoal("job", "add", "yearly", "--cron", "@yearly", "--", "true")
+        self.expect(403, web.browser(new_client("runner", "--write-prefix", "x/")).send("POST /api/job/run", {"name": "yearly"}))
+        writer.ok("POST /api/job/run", name="yearly")
 
     @unittest.skipUnless(os.environ["AGENT"], "an agent needs root")
     def test_a_log_is_text_and_continues(self):
@@ -637,6 +856,7 @@ class Access(Case):
     def test_clients_and_tickets(self):
         created = admin.ok("POST /api/clients", name="app", access="read", prefixes=["app/"], valid_for="2 days")
         shoal("login", "--as", "app", stdin=created["ticket"].encode())
+        wait_for(lambda: shoal_json("client", "show", "app")["last_connected"])
         self.assertEqual(admin.ok("GET /api/clients")["clients"], shoal_json("client", "ls"))
         self.assertEqual(shoal_json("client", "show", "app")["prefixes"], ["app/"])
         admin.ok("POST /api/nodes/invite", uses=7)

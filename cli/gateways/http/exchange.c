@@ -142,7 +142,7 @@ static ssize_t fill(struct http_exchange *x, uint8_t *out, size_t size) {
     ssize_t filled = x->aborted ? -1 : handlers_of(x)->fill(&x->request, out, size);
     CHECK(filled <= (ssize_t)size);
     if (filled < 0 || x->aborted) {
-        return -1;
+        return x->aborted ? -1 : filled;
     }
     x->request.sent_bytes += (size_t)filled;
     if (filled == 0) {
@@ -154,6 +154,9 @@ static ssize_t fill(struct http_exchange *x, uint8_t *out, size_t size) {
 static ssize_t block_wanted(void *ctx, uint64_t position, char *out, size_t size) {
     (void)position;
     ssize_t filled = fill(ctx, (uint8_t *)out, size);
+    if (filled == HTTP_STREAM_END) {
+        return (ssize_t)MHD_CONTENT_READER_END_OF_STREAM;
+    }
     return filled < 0 ? (ssize_t)MHD_CONTENT_READER_END_WITH_ERROR : filled;
 }
 

@@ -9,6 +9,7 @@
 #include <sys/types.h>
 
 #define HTTP_SIZE_UNKNOWN UINT64_MAX
+#define HTTP_STREAM_END (-2)
 #define HTTP_HEAD_MAX 32768 /* bytes of the target and the headers */
 #define HTTP_HEADERS_MAX 256
 #define HTTP_ADDRESS_SIZE 64
@@ -46,7 +47,8 @@ struct http_handlers {
     /* Returns the number of bytes taken. After fewer than `size`, the rest is offered after http_resume. */
     size_t (*body)(struct http_request *request, const uint8_t *bytes, size_t size);
     void (*body_end)(struct http_request *request);
-    /* Fills a streamed response, and returns the number of bytes. 0 waits for http_resume, and -1 aborts. */
+    /* Fills a streamed response, and returns the number of bytes. 0 waits for http_resume, and -1 aborts.
+     * HTTP_STREAM_END ends a response of HTTP_SIZE_UNKNOWN. */
     ssize_t (*fill)(struct http_request *request, uint8_t *out, size_t size);
     /* The response has been sent, or the connection has been lost. It is called once for each call of `head`. */
     void (*finished)(struct http_request *request);

@@ -49,34 +49,25 @@ void web_route_invite_node(struct web_request *r) {
     }
 }
 
-static void read_prefixes(struct web_request *r, struct shoal_invite_options *o) {
-    const json_t *list = json_object_get(r->parameters, "prefixes");
-    const char **prefixes = (const char **)http_arena_alloc(&r->arena, (json_array_size(list) + 1) * sizeof(char *));
-    bool valid = !list || json_is_null(list) || json_is_array(list);
-    for (size_t i = 0; valid && i < json_array_size(list); i++) {
-        prefixes[i] = json_string_value(json_array_get(list, i));
-        valid = prefixes[i] && prefixes[i][0] != '\0';
-    }
-    if (!valid) {
-        web_fail(r, SHOAL_ERR_INVALID, "prefixes: expected an array of texts such as \"photos/\"");
-    }
-    o->prefixes = prefixes;
-    o->prefix_count = json_array_size(list);
-}
-
-void web_route_invite_client(struct web_request *r) {
-    struct shoal_invite_options *o = read_invitation(r);
-    const char *access = web_text(r, "access", "write"), *name = web_text(r, "name", "");
-    o->client = true;
-    o->client_name = name[0] != '\0' ? name : NULL;
-    o->client_lifetime_ms = web_duration(r, "valid_for", 0, CLIENT_MAX_MS);
-    read_prefixes(r, o);
+static void read_client_rights(struct web_request *r, struct shoal_invite_options *o) {
+    o->prefixes = web_texts(r, "prefixes", &o->prefix_count);
+    o->write_prefixes = web_texts(r, "write_prefixes", &o->write_prefix_count);
+    const char *access = web_text(r, "access", o->write_prefix_count > 0 ? "read" : "write");
     for (enum shoal_access a = SHOAL_ACCESS_READ; a <= SHOAL_ACCESS_MONITOR; a++) {
         o->access = strcmp(access, shoal_access_name(a)) == 0 ? a : o->access;
     }
     if (o->access == 0) {
         web_fail(r, SHOAL_ERR_INVALID, "access: expected monitor, read, write or admin");
     }
+}
+
+void web_route_invite_client(struct web_request *r) {
+    struct shoal_invite_options *o = read_invitation(r);
+    const char *name = web_text(r, "name", "");
+    o->client = true;
+    o->client_name = name[0] != '\0' ? name : NULL;
+    o->client_lifetime_ms = web_duration(r, "valid_for", 0, CLIENT_MAX_MS);
+    read_client_rights(r, o);
     if (!r->over) {
         web_follow(r, shoal_invite(r->shoal, o), ticket_created);
     }
@@ -118,6 +109,15 @@ static void clients_arrived(struct web_request *r) {
 void web_route_clients(struct web_request *r) {
     json_open_array(&r->json, "clients");
     web_follow(r, shoal_client_list(r->shoal), clients_arrived);
+}
+
+void web_route_set_client(struct web_request *r) {
+    struct shoal_invite_options o = {.size = sizeof(o)};
+    const char *name = web_text(r, "name", "");
+    read_client_rights(r, &o);
+    if (!r->over) {
+        web_finish(r, shoal_client_set(r->shoal, name, &o));
+    }
 }
 
 void web_route_revoke_client(struct web_request *r) {

@@ -13,7 +13,7 @@
 /* Trusted Types without a policy make the browser refuse every string that a script would insert as markup. */
 #define POLICY                                                                                                        \
     WEB_POLICY_NOTHING "; script-src 'self'; style-src 'self'; img-src 'self'; font-src 'self'; connect-src 'self'; " \
-                       "require-trusted-types-for 'script'; trusted-types 'none'"
+                       "media-src 'self'; frame-src 'self'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 static const char *type_of(const char *path) {
     static const char *const types[][2] = {{".html", "text/html; charset=utf-8"},

@@ -2,17 +2,20 @@
 
 #include <strings.h>
 
-#include "cli/term/used_links.h"
 #include "cli/gateways/web/monitor.h"
-#include "cli/gateways/web/parameters.h"
+#include "cli/gateways/web/handles.h"
+#include "cli/gateways/web/records.h"
+#include "cli/gateways/web/s3_user.h"
 #include "cli/gateways/web/sessions.h"
+#include "crypto/digest.h"
 #include "node/system/system.h"
 
 #define RIGHTS_TIMEOUT_MS 6000 /* a node takes up to 4.5 seconds to confirm or refuse a client */
 #define RECORD_TIMEOUT_MS 10000
+#define RECHECK_MS 5000 /* a logout at another dashboard takes this long to apply here */
+#define RECHECK_TIMEOUT_MS 1000
 #define BEARER "Bearer "
-#define NEW_LINK "run 'shoal web login', and open the link that it prints"
-#define NEW_OFFLINE_LINK "run 'shoal web login --offline' on the dashboard's node"
+#define NOT_LOGGED_IN "you are not logged in; open the login page, or " WEB_NEW_LINK
 
 /* ---- the user --------------------------------------------------------------------------------------------------- */
 
@@ -30,7 +33,13 @@ static void rights_arrived(struct web_request *r) {
 }
 
 /* A request for the rights precedes every route, so that a revoked client also loses the routes that need no node. */
-void web_become(struct web_request *r, const char *client_key, web_step *next) {
+void web_become(struct web_request *r, const char *subject, web_step *next) {
+    r->subject = http_arena_printf(&r->arena, "%s", subject ? subject : "");
+    if (web_is_s3_subject(r->subject)) {
+        web_s3_become(r, next);
+        return;
+    }
+    const char *client_key = r->subject[0] != '\0' ? r->subject : NULL;
     int rc = client_key ? web_handle_acquire(r->service->handles, client_key, &r->handle) : 0;
     if (rc != 0) {
         web_fail(r, SHOAL_ERR_BUSY, "the dashboard cannot connect for another client: %s", shoal_status_text(rc));
@@ -64,9 +73,8 @@ static void token_verified(struct web_request *r) {
     }
 }
 
-static void use_token(struct web_request *r, const char *header, web_step *next) {
+static void use_token(struct web_request *r, const char *header) {
     const char *token = strncasecmp(header, BEARER, strlen(BEARER)) == 0 ? header + strlen(BEARER) : "";
-    r->identified = next;
     web_follow(r, shoal_verify(r->service->shoal, WEB_PURPOSE_TOKEN, http_trim(&r->arena, token, strlen(token))),
                token_verified);
 }
@@ -79,10 +87,10 @@ static const char *cookie_name(struct web_request *r) {
     return http_arena_printf(&r->arena, "shoal_session%s=", colon && !strchr(colon, ']') ? colon + 1 : "");
 }
 
-static void set_cookie(struct web_request *r, const char *value, uint64_t lifetime_ms) {
+void web_set_cookie(struct web_request *r, const char *value, uint64_t lifetime_ms) {
     http_add_header(r->http, "Set-Cookie",
-                    http_arena_printf(&r->arena, "%s%s; Path=/; Max-Age=%" PRIu64 "; HttpOnly; SameSite=Strict%s",
-                                      cookie_name(r), value, lifetime_ms / 1000,
+                    http_arena_printf(&r->arena, "%s%s; Path=%s/; Max-Age=%" PRIu64 "; HttpOnly; SameSite=Strict%s",
+                                      cookie_name(r), value, r->service->base_path, lifetime_ms / 1000,
                                       strcmp(web_scheme(r), "https") == 0 ? "; Secure" : ""));
 }
 
@@ -94,6 +102,19 @@ static const char *find_cookie(struct web_request *r) {
         }
     }
     return NULL;
+}
+
+static const char *derive(struct web_request *r, const char *use, const char *cookie) {
+    const struct digest_part parts[] = {{use, strlen(use) + 1}, {cookie, strlen(cookie)}};
+    char *text = http_arena_alloc(&r->arena, HEX_SIZE(DIGEST_SIZE));
+    struct digest d;
+    digest_of_parts(parts, 2, &d);
+    hex_encode(d.bytes, DIGEST_SIZE, text);
+    return text;
+}
+
+const char *web_session_key(struct web_request *r, const char *cookie) {
+    return http_arena_printf(&r->arena, "%.*s%s", WEB_EXPIRY_DIGITS, cookie, derive(r, "web session", cookie));
 }
 
 /* SameSite does not separate the ports or the subdomains of a site, so a change also needs the session's secret. */
@@ -118,148 +139,88 @@ static bool signer_has_left(const struct web_request *r, const struct web_sessio
     return false;
 }
 
-void web_authenticate(struct web_request *r, web_step *next) {
-    const char *authorization = web_header(r, "Authorization"), *cookie = find_cookie(r);
-    const struct web_session *s = cookie ? web_session_find(r->service->sessions, cookie, sys_wall_ms()) : NULL;
-    /* A browser may add the credentials of a proxy in front of the dashboard. */
-    if (authorization && (!s || strncasecmp(authorization, BEARER, strlen(BEARER)) == 0)) {
-        use_token(r, authorization, next);
-        return;
-    }
-    if (!s) {
-        web_fail(r, SHOAL_ERR_AUTH, "you are not logged in; " NEW_LINK);
-        return;
-    }
+static void use_session(struct web_request *r, const struct web_session *s) {
+    r->csrf = derive(r, "web csrf", r->cookie);
+    r->expires_ms = s->expires_ms;
     if (signer_has_left(r, s)) {
-        web_fail(r, SHOAL_ERR_AUTH, "the node that made your login link has left the swarm; " NEW_LINK);
-        return;
-    }
-    r->cookie = cookie;
-    r->csrf = http_arena_copy(&r->arena, s->csrf, strlen(s->csrf));
-    r->expires_ms = s->started_ms + WEB_SESSION_MS;
-    if (is_from_own_page(r)) {
-        web_become(r, s->client_key[0] ? s->client_key : NULL, next);
+        web_fail(r, SHOAL_ERR_AUTH, "the node that made your login link has left the swarm; " WEB_NEW_LINK);
+    } else if (is_from_own_page(r)) {
+        web_become(r, s->subject, r->identified);
     } else {
         web_fail(r, SHOAL_ERR_DENIED,
                  "the request comes from another site, or lacks the header X-Shoal-CSRF; reload the page");
     }
 }
 
-/* ---- login links ------------------------------------------------------------------------------------------------- */
-
-struct web_login {
-    bool offline;
-    struct shoal_attestation link;
-    char cookie[WEB_SECRET_SIZE];
-};
-
-/* Returns false, and sends nothing, unless the status is a fault of the link. */
-static bool refuse_link(struct web_request *r, int rc) {
-    const char *fault = rc == SHOAL_ERR_INVALID   ? "is incomplete, or is for another address or swarm (see --url)"
-                        : rc == SHOAL_ERR_EXPIRED ? "has expired"
-                        : rc == SHOAL_ERR_USED_UP ? "was already used"
-                                                  : NULL;
-    if (fault) {
-        web_fail(r, SHOAL_ERR_AUTH, "this login link %s; " NEW_LINK, fault);
-    }
-    return fault != NULL;
-}
-
-/* After a redirect, a browser would withhold the strict cookie if the link was on another site's page. */
-static void send_session(struct web_request *r) {
-    static const char page[] = "<!doctype html><meta http-equiv=\"refresh\" content=\"0; url=/\"><title>Shoal</title>"
-                               "<a href=\"/\">Continue to the dashboard</a>\n";
-    const struct web_login *login = r->state;
-    set_cookie(r, login->cookie, WEB_SESSION_MS);
-    web_send_bytes(r, 200, "text/html; charset=utf-8", page, strlen(page));
-}
-
-static void link_recorded(struct web_request *r) {
-    const struct web_login *login = r->state;
-    const int rc = shoal_wait(r->op);
-    if (rc < 0) {
-        web_session_end(r->service->sessions, login->cookie);
-    }
-    if (rc == SHOAL_ERR_PRECONDITION) {
-        (void)refuse_link(r, SHOAL_ERR_USED_UP);
-    } else if (rc < 0) {
-        web_fail(r, SHOAL_ERR_UNAVAILABLE, "the swarm cannot record this login link as used (%s); " NEW_OFFLINE_LINK,
-                 shoal_status_text(rc));
-    } else if (rc != SHOAL_PENDING) {
-        send_session(r);
+/* A session that this dashboard knows continues while its record cannot be read. */
+static void record_arrived(struct web_request *r) {
+    struct web_sessions *all = r->service->sessions;
+    const uint64_t now_ms = sys_wall_ms();
+    const struct web_session *known = web_session_find(all, r->cookie, now_ms);
+    const struct shoal_key *record;
+    const int rc = shoal_key_next(r->op, &record);
+    const char *subject = rc == 0 ? web_record_text(r, record, "subject") : NULL;
+    if (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && !subject)) {
+        web_session_end(all, r->cookie);
+        web_fail(r, SHOAL_ERR_AUTH, NOT_LOGGED_IN);
+    } else if (known && rc != SHOAL_PENDING) {
+        use_session(r, known);
+    } else if (web_has_result(r, rc) && subject) {
+        struct web_session s = {.signer = (uint32_t)web_record_number(record, "signer"),
+                                .checked_ms = now_ms,
+                                .expires_ms = web_code_expiry(r->cookie)};
+        (void)snprintf(s.subject, sizeof(s.subject), "%s", subject);
+        (void)web_session_add(all, &s, r->cookie, NULL, now_ms);
+        use_session(r, &s);
     }
 }
 
-/* The dashboard's own handle writes the record, because the user may have no right to write. */
-static void record_link(struct web_request *r) {
-    const struct web_login *login = r->state;
-    const struct shoal_write_options once = {.size = sizeof(once), .if_absent = true, .ttl_ms = WEB_REMEMBER_MS};
-    struct digest id;
-    char key[HEX_SIZE(DIGEST_SIZE)];
-    digest_of(login->link.text, strlen(login->link.text), &id);
-    hex_encode(id.bytes, DIGEST_SIZE, key);
-    struct shoal_op *put = shoal_kv_put(r->service->shoal, USED_LINKS_SPACE, key, "", 0, &once);
-    web_follow_stream(r, shoal_op_set_timeout(put, RECORD_TIMEOUT_MS), link_recorded);
-}
-
-/* The session comes first, so that the limit on a client's sessions also limits its records. */
-static void start_session(struct web_request *r) {
-    struct web_login *login = r->state;
-    const int rc = web_session_start(r->service->sessions, &login->link, sys_wall_ms(), login->cookie);
-    if (rc == 0 && login->offline) {
-        send_session(r);
-    } else if (rc == 0) {
-        record_link(r);
-    } else if (!refuse_link(r, rc)) {
-        web_fail(r, rc, "there have been too many logins; retry in 20 minutes");
-    }
-}
-
-/* The swarm has no record of an offline link, so it must not work at another node or after a restart. */
-static const char *offline_fault(const struct web_service *service, const struct shoal_attestation *link) {
-    if (link->client_key || link->signer != service->own_node) {
-        return "was not made on the socket that this dashboard uses";
-    }
-    return link->issued_ms < service->started_ms ? "is from before the dashboard started" : NULL;
-}
-
-static void link_verified(struct web_request *r) {
-    struct web_login *login = r->state;
-    const struct shoal_attestation *a;
-    const int rc = shoal_attestation_result(r->op, &a);
-    if (refuse_link(r, rc) || !web_has_result(r, rc)) {
+void web_authenticate(struct web_request *r, web_step *next) {
+    const char *authorization = web_header(r, "Authorization"), *cookie = find_cookie(r);
+    const uint64_t now_ms = sys_wall_ms();
+    const bool has_cookie = cookie && web_code_expiry(cookie) > now_ms;
+    r->identified = next;
+    /* A browser may add the credentials of a proxy in front of the dashboard. */
+    if (authorization && (!has_cookie || strncasecmp(authorization, BEARER, strlen(BEARER)) == 0)) {
+        use_token(r, authorization);
         return;
     }
-    const char *fault = login->offline ? offline_fault(r->service, a) : NULL;
-    if (fault) {
-        web_fail(r, SHOAL_ERR_AUTH, "this offline login link %s; " NEW_OFFLINE_LINK, fault);
+    if (!has_cookie) {
+        web_fail(r, SHOAL_ERR_AUTH, NOT_LOGGED_IN);
         return;
     }
-    login->link = *a;
-    login->link.text = http_arena_printf(&r->arena, "%s", a->text);
-    login->link.client_key = a->client_key ? http_arena_printf(&r->arena, "%s", a->client_key) : NULL;
-    web_become(r, login->link.client_key, start_session);
+    struct web_session *s = web_session_find(r->service->sessions, cookie, now_ms);
+    r->cookie = cookie;
+    if (s && (s->offline || now_ms - s->checked_ms < RECHECK_MS)) {
+        use_session(r, s);
+        return;
+    }
+    if (s) {
+        s->checked_ms = now_ms;
+    }
+    struct shoal_op *get = shoal_kv_get(r->service->shoal, WEB_SESSIONS_SPACE, web_session_key(r, cookie), NULL);
+    web_follow_stream(r, shoal_op_set_timeout(get, s ? RECHECK_TIMEOUT_MS : RECORD_TIMEOUT_MS), record_arrived);
 }
 
 /* ---- routes ------------------------------------------------------------------------------------------------------ */
 
-/* Programs that check links send HEAD, which must not use one up. */
-void web_route_login(struct web_request *r) {
-    struct web_login *login = web_new_state(r, sizeof(*login));
-    login->offline = web_flag(r, "offline");
-    const char *purpose =
-        http_arena_printf(&r->arena, "%s%s", login->offline ? WEB_PURPOSE_OFFLINE_LOGIN : WEB_PURPOSE_LOGIN, r->host);
-    if (strcmp(r->http->method, "HEAD") == 0) {
-        web_fail(r, SHOAL_ERR_AUTH, "a login link needs GET");
-    } else if (!r->over) {
-        web_follow(r, shoal_verify(r->service->shoal, purpose, web_text(r, "code", "")), link_verified);
-    }
+void web_route_session(struct web_request *r) {
+    const struct shoal_client *user = r->user;
+    WEB_SEND(r, json_text("name", user->name), json_text("access", shoal_access_name(user->access)),
+             json_texts("prefixes", user->prefixes, user->prefix_count),
+             json_texts("write_prefixes", user->write_prefixes, user->write_prefix_count),
+             json_bool("local", r->subject[0] == '\0'), json_bool("s3_key", r->s3 != NULL), json_text("csrf", r->csrf),
+             json_time("expires", r->expires_ms), json_text("release", shoal_release()));
 }
 
-void web_route_session(struct web_request *r) {
-    WEB_SEND(r, json_text("name", r->user->name), json_text("access", shoal_access_name(r->user->access)),
-             json_texts("prefixes", r->user->prefixes, r->user->prefix_count), json_bool("local", !r->handle),
-             json_text("csrf", r->csrf), json_time("expires", r->expires_ms), json_text("release", shoal_release()));
+static void record_removed(struct web_request *r) {
+    const int rc = shoal_wait(r->op);
+    if (rc < 0 && rc != SHOAL_ERR_NOT_FOUND) {
+        web_fail(r, rc, "this browser is logged out, but the swarm cannot delete the record of its session: %s",
+                 shoal_status_text(rc));
+    } else if (rc != SHOAL_PENDING) {
+        web_send(r);
+    }
 }
 
 void web_route_logout(struct web_request *r) {
@@ -267,7 +228,15 @@ void web_route_logout(struct web_request *r) {
         web_fail(r, SHOAL_ERR_INVALID, "a token has no session; it ends when it expires or its client is revoked");
         return;
     }
+    const struct web_session *s = web_session_find(r->service->sessions, r->cookie, sys_wall_ms());
+    const bool offline = s && s->offline;
     web_session_end(r->service->sessions, r->cookie);
-    set_cookie(r, "", 0);
-    web_send(r);
+    web_set_cookie(r, "", 0);
+    if (offline) {
+        web_send(r);
+        return;
+    }
+    struct shoal_op *removal =
+        shoal_kv_remove(r->service->shoal, WEB_SESSIONS_SPACE, web_session_key(r, r->cookie), NULL);
+    web_follow_stream(r, shoal_op_set_timeout(removal, RECORD_TIMEOUT_MS), record_removed);
 }

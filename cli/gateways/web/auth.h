@@ -1,5 +1,8 @@
-/* Identifies the user of a request. Login links, tokens and share links are attestations (shoal_gateway.h) with
- * different purposes, so none of them can serve as another. */
+/* Identifies the user of a request. Login links, tokens and the share links of release 0.3.0 are attestations
+ * (shoal_gateway.h) with different purposes, so none of them can serve as another.
+ *
+ * A subject names a user: it is "" for a client of a node's socket, the key of a remote client in hexadecimal, or the
+ * text of web_s3_subject. */
 #ifndef SHOAL_WEB_AUTH_H
 #define SHOAL_WEB_AUTH_H
 
@@ -10,12 +13,18 @@
 #define WEB_PURPOSE_TOKEN "web token"
 #define WEB_PURPOSE_SHARE "web share " /* followed by the version, a space and the name */
 
+#define WEB_NEW_LINK "run 'shoal web login', and open the link that it prints"
+
 /* A client of a node's socket cannot be revoked, so its token must expire soon. */
 #define WEB_LOCAL_TOKEN_MAX_MS WEB_DAY_MS
 
 /* Takes the user from the request's token or cookie, and then calls `next`. Otherwise it sends an error. */
 void web_authenticate(struct web_request *r, web_step *next);
-/* Sets `r->shoal` and `r->user` for the client with this key, and then calls `next`. NULL is a client of a socket. */
-void web_become(struct web_request *r, const char *client_key, web_step *next);
+/* Sets `r->shoal` and `r->user` for this subject, and then calls `next`. NULL is the same as "". */
+void web_become(struct web_request *r, const char *subject, web_step *next);
+
+void web_set_cookie(struct web_request *r, const char *value, uint64_t lifetime_ms);
+/* The key of a session's record, which does not reveal the cookie. */
+const char *web_session_key(struct web_request *r, const char *cookie);
 
 #endif

@@ -1,6 +1,7 @@
 /* The routes of buckets and their settings. */
 #include "cli/term/bucket_text.h"
 #include "cli/gateways/web/parameters.h"
+#include "cli/gateways/web/s3_user.h"
 
 /* Takes the result of shoal_bucket_storage. The policy of a bucket that the user may see only in part stays hidden. */
 static bool take_policy(struct web_request *r, struct shoal_storage_policy *out) {
@@ -8,6 +9,14 @@ static bool take_policy(struct web_request *r, struct shoal_storage_policy *out)
     const int rc = shoal_bucket_storage_result(r->op, &policy);
     *out = rc == 0 ? *policy : (struct shoal_storage_policy){.size = sizeof(*out)};
     return rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_DENIED || web_has_result(r, rc);
+}
+
+static const char *bucket_name(struct web_request *r) {
+    const char *name = web_text(r, "name", ""), *probe = http_arena_printf(&r->arena, "%s/x", name);
+    if (name[0] == '\0' || strchr(name, '/') || shoal_check_name(probe, strlen(probe), NULL) != 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "name: expected up to %d characters from [a-z0-9.-]", SHOAL_BUCKET_MAX);
+    }
+    return name;
 }
 
 /* ---- listing ---------------------------------------------------------------------------------------------------- */
@@ -54,34 +63,31 @@ static void buckets_arrived(struct web_request *r) {
     const struct shoal_bucket *b;
     int rc;
     while ((rc = shoal_bucket_next(r->op, &b)) == 0 && l->count < WEB_PAGE_MAX) {
-        l->buckets[l->count++] = copy_bucket(r, b);
+        l->buckets[l->count] = copy_bucket(r, b);
+        l->count += web_s3_may_see(r, &l->buckets[l->count]);
     }
-    if (web_has_result(r, rc)) {
+    if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
         l->more = rc == 0;
         print_next_bucket(r);
     }
 }
 
 void web_route_buckets(struct web_request *r) {
+    const char *name = web_text(r, "name", NULL) ? bucket_name(r) : NULL;
     (void)web_new_state(r, sizeof(struct web_bucket_list));
-    json_open_array(&r->json, "buckets");
-    web_follow(r, shoal_bucket_list(r->shoal, NULL), buckets_arrived);
+    if (!r->over) {
+        json_open_array(&r->json, "buckets");
+        web_follow(r, shoal_bucket_list(r->shoal, name), buckets_arrived);
+    }
 }
 
 /* ---- changes ---------------------------------------------------------------------------------------------------- */
 
-static const char *bucket_name(struct web_request *r) {
-    const char *name = web_text(r, "name", ""), *probe = http_arena_printf(&r->arena, "%s/x", name);
-    if (name[0] == '\0' || strchr(name, '/') || shoal_check_name(probe, strlen(probe), NULL) != 0) {
-        web_fail(r, SHOAL_ERR_INVALID, "name: expected up to %d characters from [a-z0-9.-]", SHOAL_BUCKET_MAX);
-    }
-    return name;
-}
-
 void web_route_create_bucket(struct web_request *r) {
     const char *name = bucket_name(r);
     if (!r->over) {
-        web_finish(r, shoal_bucket_create(r->shoal, name, NULL));
+        web_finish(r, shoal_bucket_create(r->shoal, name,
+                                          SHOAL_OPTIONS(shoal_bucket_options, .owner = r->s3 ? r->user->name : NULL)));
     }
 }
 

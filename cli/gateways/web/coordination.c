@@ -1,4 +1,4 @@
-/* The routes of spaces, keys, locks, queues and services. They only read. */
+/* The routes of spaces, keys, locks, queues and services. */
 #include <sys/param.h>
 
 #include "cli/coord/key_format.h"
@@ -74,6 +74,48 @@ void web_route_keys(struct web_request *r) {
                                  SHOAL_OPTIONS(shoal_read_options, .end = continues ? LAST_KEY : NULL)),
                    keys_arrived);
     }
+}
+
+/* These spaces hold the records of S3 keys, sessions and share links, which have their own routes. */
+static const char *changed_space(struct web_request *r) {
+    const char *space = web_text(r, "space", "");
+    if (http_starts_with(space, "s3-system/")) {
+        web_fail(r, SHOAL_ERR_DENIED, "permission denied: the dashboard does not edit the spaces below s3-system/");
+    }
+    return space;
+}
+
+static void key_changed(struct web_request *r) {
+    const int rc = shoal_wait(r->op);
+    if (rc == SHOAL_ERR_PRECONDITION) {
+        web_fail(r, rc, "the key was created or changed meanwhile; read it again");
+    } else if (web_has_result(r, rc)) {
+        web_send(r);
+    }
+}
+
+/* The revision of a missing key is 0. */
+static void change_key(struct web_request *r, int kind) {
+    const char *space = changed_space(r), *key = web_text(r, "key", ""), *value = web_text(r, "value", NULL);
+    const struct shoal_step steps[] = {
+        {.kind = SHOAL_IF_REVISION, .key = key, .number = web_count(r, "if_revision", 0, 0, INT64_MAX)},
+        {.kind = kind,
+         .key = key,
+         .value = value,
+         .value_size = value ? strlen(value) : 0,
+         .number = web_count(r, "lease", 0, 0, INT64_MAX)}};
+    const size_t first = web_text(r, "if_revision", NULL) ? 0 : 1;
+    if (!r->over) {
+        web_follow(r, shoal_txn(r->shoal, space, steps + first, 2 - first, NULL), key_changed);
+    }
+}
+
+void web_route_put_key(struct web_request *r) {
+    change_key(r, SHOAL_STEP_PUT);
+}
+
+void web_route_remove_key(struct web_request *r) {
+    change_key(r, SHOAL_STEP_REMOVE);
 }
 
 /* ---- locks ------------------------------------------------------------------------------------------------------ */
@@ -170,6 +212,47 @@ void web_route_queues(struct web_request *r) {
     static const struct web_walk_kind kind = {
         .member = "queues", .prefixes = prefixes, .limit = VISITED_MAX, .visit = visit_queue};
     web_walk(r, &kind);
+}
+
+static const char *queue_space(struct web_request *r) {
+    return http_arena_printf(&r->arena, "queue/%s", web_text(r, "name", ""));
+}
+
+/* Returns false while the result is pending, or after sending an error. */
+static bool value_was_there(struct web_request *r, int rc) {
+    if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) {
+        web_fail(r, SHOAL_ERR_NOT_FOUND, "the value is no longer in the failed list");
+    }
+    return !r->over && web_has_result(r, rc);
+}
+
+static void value_retried(struct web_request *r) {
+    if (value_was_there(r, shoal_wait(r->op))) {
+        web_send(r);
+    }
+}
+
+/* One transaction moves the value to the end of the queue, so it is neither lost nor doubled. */
+static void failed_value_found(struct web_request *r) {
+    const struct shoal_key *failed;
+    if (value_was_there(r, shoal_key_next(r->op, &failed))) {
+        const struct shoal_step steps[] = {
+            {.kind = SHOAL_IF_REVISION, .key = failed->key, .number = failed->revision},
+            {.kind = SHOAL_STEP_REMOVE, .key = failed->key},
+            {.kind = SHOAL_STEP_APPEND, .key = "item/", .value = failed->value, .value_size = failed->value_size}};
+        web_follow(r, shoal_txn(r->shoal, queue_space(r), steps, sizeof(steps) / sizeof(steps[0]), NULL),
+                   value_retried);
+    }
+}
+
+void web_route_retry_value(struct web_request *r) {
+    const char *space = queue_space(r), *key = web_text(r, "key", "");
+    if (!http_starts_with(key, "failed/")) {
+        web_fail(r, SHOAL_ERR_INVALID, "key: expected a key of the queue's space that begins with failed/");
+    }
+    if (!r->over) {
+        web_follow(r, shoal_kv_get(r->shoal, space, key, NULL), failed_value_found);
+    }
 }
 
 /* ---- services --------------------------------------------------------------------------------------------------- */

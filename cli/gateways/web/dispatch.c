@@ -4,6 +4,7 @@
 #include "cli/gateways/web/auth.h"
 #include "cli/gateways/web/origin.h"
 #include "cli/gateways/web/parameters.h"
+#include "cli/gateways/web/s3_user.h"
 
 static const struct web_route routes[] = {
 #define WEB_ROUTE_ROW(method, path, need, handler, parameters) \
@@ -54,7 +55,7 @@ static size_t collect_body(struct web_request *r, const uint8_t *bytes, size_t s
 
 static void body_collected(struct web_request *r) {
     if (web_parse_body(r)) {
-        r->route->handler(r);
+        web_s3_authorize(r, r->route->handler);
     }
 }
 
@@ -74,7 +75,7 @@ static void run_route(struct web_request *r) {
         r->body_ended = body_collected;
         http_read_body(r->http);
     } else if (web_parse_query(r)) {
-        r->route->handler(r);
+        web_s3_authorize(r, r->route->handler);
     }
 }
 
@@ -91,7 +92,10 @@ static void user_identified(struct web_request *r) {
                                      : need == WEB_WRITE ? SHOAL_ACCESS_WRITE
                                                          : SHOAL_ACCESS_READ;
     const bool is_status = need == WEB_MONITOR || need == WEB_METRICS;
-    if (r->user->access < access || (r->user->monitor && !is_status)) {
+    const bool writes_somewhere = need == WEB_WRITE && r->user->write_prefix_count > 0;
+    if (r->s3 && !web_s3_may_use(r->route)) {
+        web_fail(r, SHOAL_ERR_DENIED, "permission denied: an S3 key gives access only to files");
+    } else if ((r->user->access < access && !writes_somewhere) || (r->user->monitor && !is_status)) {
         web_fail(r, SHOAL_ERR_DENIED, "permission denied: this needs %s access, and client %s has %s access",
                  shoal_access_name(access), r->user->name, client_access_name(r->user));
     } else if ((need == WEB_SWARM || is_status) && r->user->prefix_count > 0 && !r->user->monitor) {
@@ -109,12 +113,23 @@ static bool needs_user(const struct web_request *r) {
 
 /* ---- events of the server --------------------------------------------------------------------------------------- */
 
+/* A proxy may pass the base path on, or remove it. */
+static const char *without_base(const char *path, const char *base) {
+    return http_starts_with(path, base) && path[strlen(base)] == '/' ? path + strlen(base) : path;
+}
+
+/* The addresses in the pages are relative. */
+static void add_slash(struct web_request *r) {
+    http_add_header(r->http, "Location", http_arena_printf(&r->arena, "%s/", r->path));
+    web_send_bytes(r, 308, "text/plain", "", 0);
+}
+
 static void head_arrived(struct http_request *http, void *ctx) {
     struct web_service *service = ctx;
     struct web_request *r = http->data = web_request_new(service, http);
     const char *host = web_header(r, "Host");
     service->request_count++;
-    r->path = http_arena_copy(&r->arena, http->target, strcspn(http->target, "?"));
+    r->path = without_base(http_arena_copy(&r->arena, http->target, strcspn(http->target, "?")), service->base_path);
     r->route = find_route(http->method, r->path);
     if (http->head_too_large) {
         web_fail_as(r, 431, SHOAL_ERR_TOO_LARGE, "the address and the headers exceed 32 KiB");
@@ -122,6 +137,8 @@ static void head_arrived(struct http_request *http, void *ctx) {
                !web_host_is_allowed(r->host, service->hosts, service->host_count)) {
         web_fail_as(r, 421, SHOAL_ERR_DENIED,
                     "the dashboard does not serve this host name; add it with 'shoal web --host NAME'");
+    } else if (!r->route && r->path[0] != '\0' && strcmp(r->path, service->base_path) == 0) {
+        add_slash(r);
     } else if (needs_user(r)) {
         web_authenticate(r, user_identified);
     } else {

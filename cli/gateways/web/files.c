@@ -1,7 +1,8 @@
-/* The routes of listings, versions and undo. */
+/* The routes of listings, versions, removal, undo, copies and moves. */
 #include "cli/tree/file_json.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/preconditions.h"
+#include "cli/gateways/web/s3_user.h"
 
 #define REMOVED_SCAN_MAX 5000 /* names that one page of removed files examines */
 
@@ -15,15 +16,20 @@ struct web_listing {
 
 /* Returns false if the page is full. */
 static bool take_entry(struct web_request *r, struct web_listing *l, const struct shoal_file *f) {
-    if (l->removed && strcmp(f->key, l->last) == 0) {
-        return true; /* a further version */
+    if ((l->removed && strcmp(f->key, l->last) == 0) || !web_s3_may_list(r, f)) {
+        return true; /* a further version, or a hidden name */
     }
     if (json_count(&r->json) == l->limit || l->scanned++ == REMOVED_SCAN_MAX) {
         return false;
     }
     (void)snprintf(l->last, sizeof(l->last), "%s", f->key);
-    if (!l->removed || f->is_old) {
+    if (!l->removed) {
         file_json_entry(&r->json, f, f->is_folder, false);
+    } else if (f->is_old) {
+        json_open_object(&r->json, NULL);
+        file_json_version(&r->json, f);
+        JSON_PUT(&r->json, json_or_null(f->ended_ms != 0, json_time("removed", f->ended_ms)));
+        json_close(&r->json);
     }
     return true;
 }
@@ -52,12 +58,12 @@ void web_route_files(struct web_request *r) {
     }
     (void)snprintf(l->last, sizeof(l->last), "%s", after);
     json_open_array(&r->json, "files");
-    web_follow(
-        r,
-        shoal_list(r->shoal, prefix,
-                   SHOAL_OPTIONS(shoal_list_options, .folders = !recursive && !l->removed, .old_versions = l->removed,
-                                 .after = after, .page_size = l->removed ? 0 : (uint32_t)l->limit + 1)),
-        entries_arrived);
+    web_follow(r,
+               shoal_list(r->shoal, prefix,
+                          SHOAL_OPTIONS(shoal_list_options, .folders = !recursive && !l->removed,
+                                        .old_versions = l->removed, .end_times = l->removed, .after = after,
+                                        .page_size = l->removed ? 0 : (uint32_t)l->limit + 1)),
+               entries_arrived);
 }
 
 /* ---- one file --------------------------------------------------------------------------------------------------- */
@@ -71,7 +77,7 @@ static void file_described(struct web_request *r) {
 }
 
 void web_route_file(struct web_request *r) {
-    const char *name = web_file_name(r);
+    const char *name = web_file_name(r, "name");
     const struct shoal_version version = web_version(r);
     if (!r->over) {
         web_follow(r, shoal_stat(r->shoal, name, &version), file_described);
@@ -94,7 +100,7 @@ static void versions_arrived(struct web_request *r) {
 }
 
 void web_route_versions(struct web_request *r) {
-    const char *name = *(const char **)web_new_state(r, sizeof(name)) = web_file_name(r);
+    const char *name = *(const char **)web_new_state(r, sizeof(name)) = web_file_name(r, "name");
     if (!r->over) {
         json_open_array(&r->json, "versions");
         web_follow(
@@ -105,28 +111,64 @@ void web_route_versions(struct web_request *r) {
     }
 }
 
+static void removed_version_found(struct web_request *r) {
+    const struct shoal_file *f;
+    const int rc = shoal_file_info(r->op, &f);
+    if (rc != SHOAL_PENDING) {
+        WEB_SEND(r, json_or_null(rc == 0 || rc == SHOAL_ERR_NOT_FOUND, json_bool("kept", rc == 0)));
+    }
+}
+
+/* Only a conditional removal knows its version. */
+static void file_removed(struct web_request *r) {
+    if (!web_has_result(r, shoal_wait(r->op))) {
+        return;
+    }
+    if (web_is_conditional(r)) {
+        web_follow(r, shoal_stat(r->shoal, *(const char **)r->state, &r->condition.if_version), removed_version_found);
+    } else {
+        web_send(r);
+    }
+}
+
 static void start_removal(struct web_request *r) {
     const char *name = *(const char **)r->state;
     if (r->condition.if_absent) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no such file");
     } else {
-        web_finish(r, shoal_remove(r->shoal, name, &r->condition));
+        web_follow(r, shoal_remove(r->shoal, name, &r->condition), file_removed);
     }
 }
 
 void web_route_remove_file(struct web_request *r) {
-    const char *name = *(const char **)web_new_state(r, sizeof(name)) = web_file_name(r);
+    const char *name = *(const char **)web_new_state(r, sizeof(name)) = web_file_name(r, "name");
     if (!r->over) {
         web_check_preconditions(r, name, start_removal);
     }
 }
 
 void web_route_undo(struct web_request *r) {
-    const char *name = web_file_name(r);
+    const char *name = web_file_name(r, "name");
     const struct shoal_version version = web_version(r);
     const struct shoal_change_options options = {
         .size = sizeof(options), .version = version, .if_absent = web_flag(r, "if_absent")};
     if (!r->over) {
         web_finish(r, shoal_restore(r->shoal, name, &options));
     }
+}
+
+static void transfer(struct web_request *r, bool moves) {
+    const char *from = web_file_name(r, "from"), *to = web_file_name(r, "to");
+    const struct shoal_change_options options = {.size = sizeof(options), .if_absent = web_flag(r, "if_absent")};
+    if (!r->over) {
+        web_finish(r, (moves ? shoal_move : shoal_copy)(r->shoal, from, to, &options));
+    }
+}
+
+void web_route_copy(struct web_request *r) {
+    transfer(r, false);
+}
+
+void web_route_move(struct web_request *r) {
+    transfer(r, true);
 }

@@ -1,4 +1,4 @@
-/* The routes of pools, agents, jobs and their logs. They only read. */
+/* The routes of pools, agents, jobs and their logs. */
 #include "cli/jobs/agent_admin.h"
 #include "cli/jobs/job_print.h"
 #include "cli/jobs/log_format.h"
@@ -69,6 +69,27 @@ static void send_job(struct web_request *r) {
 
 void web_route_job(struct web_request *r) {
     read_pool(r, send_job);
+}
+
+typedef struct shoal_op *job_control(struct shoal *s, const char *pool, const char *name);
+
+static void control_job(struct web_request *r, job_control *control) {
+    const char *pool = web_text(r, "pool", NULL), *name = web_text(r, "name", "");
+    if (!r->over) {
+        web_finish(r, control(r->shoal, pool, name));
+    }
+}
+
+void web_route_stop_job(struct web_request *r) {
+    control_job(r, shoal_job_stop);
+}
+
+void web_route_restart_job(struct web_request *r) {
+    control_job(r, shoal_job_restart);
+}
+
+void web_route_run_job(struct web_request *r) {
+    control_job(r, shoal_job_run);
 }
 
 /* ---- logs ------------------------------------------------------------------------------------------------------- */

@@ -36,17 +36,29 @@ bool web_normalize_host(const char *text, char out[WEB_HOST_SIZE]) {
     return true;
 }
 
+bool web_parse_path(const char *text, char out[WEB_PATH_SIZE]) {
+    text += text[0] == '/';
+    size_t size = strlen(text);
+    if (size >= WEB_PATH_SIZE - 1 || strspn(text, NAME_CHARACTERS "~/") != size || text[0] == '/' ||
+        strstr(text, "//") || strstr(text, "..")) {
+        return false;
+    }
+    size -= size > 0 && text[size - 1] == '/';
+    (void)snprintf(out, WEB_PATH_SIZE, "%s%.*s", size > 0 ? "/" : "", (int)size, text);
+    return true;
+}
+
 bool web_parse_url(const char *text, char out_url[WEB_URL_SIZE], char out_host[WEB_HOST_SIZE]) {
-    char host[WEB_HOST_SIZE];
+    char host[WEB_HOST_SIZE], path[WEB_PATH_SIZE];
     const bool tls = strncasecmp(text, "https://", 8) == 0;
     text += tls ? 8 : strncasecmp(text, "http://", 7) == 0 ? 7 : 0;
     const size_t size = strcspn(text, "/");
     const char *before = text[0] == ':' ? "127.0.0.1" : size > 0 && strspn(text, DIGITS) == size ? "127.0.0.1:" : "";
-    if ((text[size] != '\0' && text[size + 1] != '\0') || size + strlen(before) >= sizeof(host)) {
+    if (!web_parse_path(text + size, path) || size + strlen(before) >= sizeof(host)) {
         return false;
     }
     (void)snprintf(host, sizeof(host), "%s%.*s", before, (int)size, text);
-    (void)snprintf(out_url, WEB_URL_SIZE, "%s://%s", tls ? "https" : "http", host);
+    (void)snprintf(out_url, WEB_URL_SIZE, "%s://%s%s", tls ? "https" : "http", host, path);
     return web_normalize_host(host, out_host);
 }
 

@@ -6,9 +6,12 @@
 
 /* Writes HOST[:PORT] in lowercase, and without the ports 80 and 443. Returns false if the text is anything else. */
 bool web_normalize_host(const char *text, char out[WEB_HOST_SIZE]);
-/* Reads http[s]://HOST[:PORT][/]. Without a scheme it is http, and a port alone is on 127.0.0.1. Writes the URL without
- * its last slash, and its normalized host. */
-#define WEB_URL_SIZE (WEB_HOST_SIZE + 16)
+/* Reads a path with or without the slashes at its ends, and writes "" or "/PATH". */
+#define WEB_PATH_SIZE 128
+bool web_parse_path(const char *text, char out[WEB_PATH_SIZE]);
+/* Reads http[s]://HOST[:PORT][/PATH]. Without a scheme it is http, and a port alone is on 127.0.0.1. Writes the URL
+ * without its last slash, and its normalized host. */
+#define WEB_URL_SIZE (WEB_HOST_SIZE + WEB_PATH_SIZE + 16)
 bool web_parse_url(const char *text, char out_url[WEB_URL_SIZE], char out_host[WEB_HOST_SIZE]);
 /* Whether a normalized host is localhost, a numeric address or one of the names. No other site can make a browser send
  * these by rebinding its own name in the DNS. */

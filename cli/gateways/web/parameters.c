@@ -160,14 +160,33 @@ struct shoal_version web_version(struct web_request *r) {
     return version;
 }
 
-const char *web_file_name(struct web_request *r) {
-    const char *text = web_text(r, "name", "");
+const char *web_file_name(struct web_request *r, const char *parameter) {
+    const char *text = web_text(r, parameter, "");
     char *name = http_arena_alloc(&r->arena, SHOAL_NAME_MAX + 1);
     if (shoal_check_name(text, strlen(text), name) != 0) {
         web_fail(r, SHOAL_ERR_INVALID,
-                 "name: expected BUCKET/KEY, with a bucket of up to %d characters from [a-z0-9.-] "
+                 "%s: expected BUCKET/KEY, with a bucket of up to %d characters from [a-z0-9.-] "
                  "and a key of 1 to %d bytes",
-                 SHOAL_BUCKET_MAX, SHOAL_FILE_KEY_MAX);
+                 parameter, SHOAL_BUCKET_MAX, SHOAL_FILE_KEY_MAX);
     }
     return name;
+}
+
+/* In a query, the array is JSON text. */
+const char *const *web_texts(struct web_request *r, const char *name, size_t *ret_count) {
+    json_t *value = json_object_get(r->parameters, name);
+    json_t *list = json_is_string(value) ? json_loads(json_string_value(value), 0, NULL) : json_incref(value);
+    const char **texts = (const char **)http_arena_alloc(&r->arena, (json_array_size(list) + 1) * sizeof(char *));
+    bool valid = !value || json_is_null(value) || json_is_array(list);
+    for (size_t i = 0; valid && i < json_array_size(list); i++) {
+        const json_t *item = json_array_get(list, i);
+        valid = json_string_length(item) > 0;
+        texts[i] = valid ? http_arena_copy(&r->arena, json_string_value(item), json_string_length(item)) : NULL;
+    }
+    if (!valid) {
+        web_fail(r, SHOAL_ERR_INVALID, "%s: expected an array of texts such as [\"photos/\"]", name);
+    }
+    *ret_count = valid ? json_array_size(list) : 0;
+    json_decref(list);
+    return texts;
 }

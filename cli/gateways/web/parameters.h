@@ -21,7 +21,9 @@ uint64_t web_count(struct web_request *r, const char *name, uint64_t fallback, u
 uint64_t web_duration(struct web_request *r, const char *name, uint64_t fallback_ms, uint64_t most_ms);
 /* The parameter "version"; zeros without it. */
 struct shoal_version web_version(struct web_request *r);
-/* The parameter "name", as listings show it. */
-const char *web_file_name(struct web_request *r);
+/* The name of a file, as listings show it. */
+const char *web_file_name(struct web_request *r, const char *parameter);
+/* An array of texts that are not empty, or none without the parameter. */
+const char *const *web_texts(struct web_request *r, const char *name, size_t *ret_count);
 
 #endif

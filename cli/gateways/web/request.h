@@ -42,10 +42,12 @@ struct web_service {
     struct shoal *shoal; /* has admin access */
     struct web_handles *handles;
     struct web_sessions *sessions;
+    struct web_attempts *attempts;
     struct web_monitor *monitor;
     struct web_scraper *scraper;
     const char *const *hosts; /* besides localhost and numeric addresses */
     size_t host_count;
+    const char *base_path;
     bool open_metrics;
     const char *assets_dir; /* or NULL */
     uint64_t started_ms;    /* since 1970, by the swarm's clock */
@@ -58,13 +60,15 @@ struct web_request {
     struct http_request *http;
     struct http_arena arena;
     const struct web_route *route; /* NULL: there is none */
-    const char *path;
-    char host[WEB_HOST_SIZE]; /* normalized */
-    json_t *parameters;       /* an object */
+    const char *path;              /* without the base path */
+    char host[WEB_HOST_SIZE];      /* normalized */
+    json_t *parameters;            /* an object */
 
     /* The user. These are NULL until the request has been authenticated. */
+    const char *subject; /* see auth.h */
     struct shoal *shoal;
     const struct shoal_client *user;
+    struct web_s3_user *s3;    /* NULL unless the user is an S3 key */
     struct web_handle *handle; /* NULL if `shoal` is that of the service */
     struct shoal_op *user_op;
     web_step *identified;
@@ -73,6 +77,7 @@ struct web_request {
 
     struct shoal_change_options condition; /* see preconditions.h */
     web_step *checked;
+    struct web_new_record *record; /* see records.h */
 
     struct shoal_op *op;
     web_step *step;

@@ -1,14 +1,15 @@
 #include "cli/gateways/web/server.h"
 
 #include <signal.h>
-#include <sys/random.h>
 #include <uv.h>
 
 #include "cli/gateways/http/heap.h"
 #include "cli/proc/notify.h"
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
+#include "cli/gateways/web/attempts.h"
 #include "cli/gateways/web/dispatch.h"
+#include "cli/gateways/web/handles.h"
 #include "cli/gateways/web/monitor.h"
 #include "cli/gateways/web/scraper.h"
 #include "cli/gateways/web/sessions.h"
@@ -59,10 +60,8 @@ static void announce(const struct web_server *w, bool tls) {
 
 static void serve(struct web_server *w, const struct web_options *options) {
     struct web_service *service = &w->service;
-    uint8_t seed[32];
-    CHECK(getentropy(seed, sizeof(seed)) == 0);
-    service->sessions = web_sessions_new(seed);
-    explicit_bzero(seed, sizeof(seed));
+    service->sessions = web_sessions_new();
+    service->attempts = web_attempts_new();
     service->handles = web_handles_open(options->swarm, &w->loop);
     service->monitor = web_monitor_open(service->shoal, &w->loop);
     service->scraper = web_scraper_new(service->shoal);
@@ -81,6 +80,7 @@ static void serve(struct web_server *w, const struct web_options *options) {
     web_monitor_close(service->monitor);
     web_handles_close(service->handles);
     web_sessions_free(service->sessions);
+    web_attempts_free(service->attempts);
     uv_close((uv_handle_t *)&w->interrupt, NULL);
     uv_close((uv_handle_t *)&w->terminate, NULL);
     uv_close((uv_handle_t *)&w->timer, NULL);
@@ -126,6 +126,7 @@ int web_server_run(struct shoal *s, const struct web_options *options) {
     struct web_server w = {.service = {.shoal = s,
                                        .hosts = options->hosts,
                                        .host_count = options->host_count,
+                                       .base_path = options->base_path,
                                        .open_metrics = options->open_metrics,
                                        .assets_dir = options->assets_dir}};
     if (uv_loop_init(&w.loop) != 0) {

@@ -10,6 +10,7 @@ struct web_options {
     const struct shoal_open_options *swarm; /* those of the handle; each client gets another one with them */
     const char *const *hosts;
     size_t host_count;
+    const char *base_path; /* "", or a path without a slash at its end */
     bool open_metrics;
     const char *assets_dir; /* or NULL */
 };

@@ -6,6 +6,7 @@
 #include "cli/gateways/web/preconditions.h"
 
 #define LARGE_BYTES (16 << 20)
+#define TYPE_MAX 255 /* bytes */
 #define PROBES 2
 #define PROBE_TIMEOUT_MS 1000
 
@@ -99,14 +100,26 @@ static void probe_returned(struct shoal_op *op, void *ctx) {
     }
 }
 
+/* Clients send these two types when they know none. */
+static const char *content_type(struct web_request *r) {
+    const char *type = web_header(r, "Content-Type");
+    const bool known = type && type[0] != '\0' && strlen(type) <= TYPE_MAX && http_is_utf8(type, strlen(type)) &&
+                       strcmp(type, "application/octet-stream") != 0 &&
+                       strcmp(type, "application/x-www-form-urlencoded") != 0;
+    return known ? type : NULL;
+}
+
 static void start_upload(struct web_request *r) {
     const struct web_upload *u = r->state;
+    const struct shoal_meta type = {"content-type", content_type(r)};
     struct shoal_change_options options = r->condition;
     if (u->if_absent) {
         options = (struct shoal_change_options){.size = sizeof(options), .if_absent = true};
     }
     options.expected_size = r->http->body_size == HTTP_SIZE_UNKNOWN ? 0 : r->http->body_size;
     options.rewindable = true;
+    options.meta = type.value ? &type : NULL;
+    options.meta_count = type.value != NULL;
     r->sink = write_body;
     r->body_ended = finish_upload;
     web_follow_stream(r, shoal_put(r->shoal, u->name, &options), upload_progressed);
@@ -121,7 +134,7 @@ static void start_upload(struct web_request *r) {
 void web_route_upload(struct web_request *r) {
     struct web_upload *u = web_new_state(r, sizeof(*u));
     u->if_absent = web_flag(r, "if_absent");
-    u->name = web_file_name(r);
+    u->name = web_file_name(r, "name");
     if (web_header(r, "Content-Range")) { /* RFC 9110 §14.5 */
         web_fail(r, SHOAL_ERR_INVALID, "an upload replaces the whole file, and cannot have a Content-Range");
     }

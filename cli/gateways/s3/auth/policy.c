@@ -316,6 +316,15 @@ bool s3_policy_is_public(const struct s3_policy *policy) {
     return policy->is_public;
 }
 
+bool s3_policy_has_deny(const struct s3_policy *policy) {
+    for (size_t i = 0; i < policy->count; i++) {
+        if (policy->statements[i].denies) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *s3_policy_flaw(const struct s3_policy *policy) {
     return policy->flaw;
 }

@@ -40,5 +40,7 @@ const char *s3_policy_flaw(const struct s3_policy *policy);
 enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct s3_attempt *attempt);
 /* Whether it allows anything to callers that it identifies neither by name nor by a narrow range of addresses. */
 bool s3_policy_is_public(const struct s3_policy *policy);
+/* Whether any of its statements is a Deny. */
+bool s3_policy_has_deny(const struct s3_policy *policy);
 
 #endif

@@ -1,4 +1,4 @@
-/** Remote clients: their list, their tickets and their revocation. */
+/** Remote clients: their list, their tickets, their rights and their revocation. */
 import { api } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { dateTime, visible } from '../lib/format.js';
@@ -10,16 +10,57 @@ import { button, muted } from '../ui/widgets.js';
 
 /** @import { Client, Invitation } from '../lib/types.js' */
 
+const ACCESS = { read: 'Read', write: 'Read and write', admin: 'Admin', monitor: 'Status and metrics only' };
+
+/** @param {Client} [client] */
+function rightsFields(client) {
+    return [
+        choiceField('access', 'Access', ACCESS, client?.access),
+        linesField('prefixes', 'Prefixes',
+            { value: client?.prefixes.join('\n'), hint: 'One on each line, such as app/. Leave empty for all names.' }),
+        linesField('write_prefixes', 'Also write to',
+            { value: client?.write_prefixes.join('\n'), hint: 'With read access: prefixes that it may change too.' }),
+    ];
+}
+
+/** @param {import('../ui/form.js').Values} values */
+function rightsOf({ access, prefixes, write_prefixes: writePrefixes }) {
+    /** @param {string} text */
+    const lines = text => text.split('\n').map(line => line.trim()).filter(Boolean);
+    return { access, prefixes: lines(prefixes), write_prefixes: lines(writePrefixes) };
+}
+
+/**
+ * @param {Client} client
+ * @param {() => void} onChange
+ */
+function editRights(client, onChange) {
+    openForm({
+        title: `Rights of ${visible(client.name)}`,
+        body: [
+            rightsFields(client),
+            h('p', {}, 'The client keeps its key. Its own ticket and the tickets that it has created are revoked.'),
+        ],
+        confirm: 'Save',
+        submit: values => api.patch('clients', { name: client.name, ...rightsOf(values) }).then(onChange),
+    });
+}
+
+/** @param {Client} client */
+function prefixCell({ access, prefixes, write_prefixes: writePrefixes }) {
+    return h('ul', {},
+        prefixes.length === 0 && h('li', {}, muted(access === 'monitor' ? 'no names' : 'all names')),
+        prefixes.map(prefix => h('li', {}, h('code', {}, visible(prefix)))),
+        writePrefixes.map(prefix => h('li', {}, muted('writes '), h('code', {}, visible(prefix)))));
+}
+
 /** @param {() => void} onChange */
 export function createClient(onChange) {
     openForm({
         title: 'New client',
         body: [
             textField('name', 'Name', { required: true }),
-            choiceField('access', 'Access', {
-                read: 'Read', write: 'Read and write', admin: 'Admin', monitor: 'Status and metrics only',
-            }),
-            linesField('prefixes', 'Prefixes', 'One on each line, such as app/. Leave empty for all names.'),
+            rightsFields(),
             textField('valid_for', 'Valid for', { hint: 'Such as 90d. Leave empty for a key that does not expire.' }),
         ],
         confirm: 'Create ticket',
@@ -27,8 +68,7 @@ export function createClient(onChange) {
             /** @type {Invitation} */
             const { ticket, command, expires } = await api.post('clients', {
                 name: values.name,
-                access: values.access,
-                prefixes: values.prefixes.split('\n').map(line => line.trim()).filter(Boolean),
+                ...rightsOf(values),
                 valid_for: values.valid_for || undefined,
             });
             close();
@@ -62,18 +102,17 @@ export function clientTable(clients, onChange) {
     return table(clients, client => client.name, 'There are no remote clients.', [
         { title: 'Name', cell: client => visible(client.name) },
         { title: 'Access', cell: client => client.access },
-        {
-            title: 'Prefixes',
-            cell: ({ access, prefixes }) => prefixes.length === 0
-                ? muted(access === 'monitor' ? 'no names' : 'all names')
-                : h('ul', {}, prefixes.map(prefix => h('li', {}, h('code', {}, visible(prefix))))),
-        },
+        { title: 'Prefixes', kind: 'long', cell: prefixCell },
         { title: 'Created', kind: 'time', cell: client => dateTime(client.created) },
+        { title: 'Last connected', kind: 'time', cell: client => dateTime(client.last_connected) },
         { title: 'Expires', kind: 'time', cell: ({ expires }) => expires === null ? 'never' : dateTime(expires) },
         {
             title: 'Actions',
             kind: 'actions',
-            cell: client => button('Revoke', () => confirmRevoke(client, onChange), 'quiet danger', client.name),
+            cell: client => [
+                button('Edit', () => editRights(client, onChange), 'quiet', client.name),
+                button('Revoke', () => confirmRevoke(client, onChange), 'quiet danger', client.name),
+            ],
         },
     ]);
 }

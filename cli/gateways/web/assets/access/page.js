@@ -26,10 +26,8 @@ export function mount(root, { signal }) {
     const refresh = poll(signal, INTERVAL_MS, async () => {
         const [{ clients }, { tickets }, { keys }] = await Promise.all(
             [api.get('clients'), api.get('tickets'), api.get('s3-keys')]);
-        const clientPage = pageOf(clientPager, clients);
-        const keyPage = pageOf(keyPager, keys);
-        render(clientList, clientTable(clientPage.rows, refresh), clientPage.controls);
+        render(clientList, pageOf(clientPager, clients, rows => clientTable(rows, refresh)));
         render(ticketList, openTickets(tickets.filter(ticket => ticket.client), refresh));
-        render(keyList, s3KeyTable(keyPage.rows, refresh), keyPage.controls);
+        render(keyList, pageOf(keyPager, keys, rows => s3KeyTable(rows, refresh)));
     });
 }

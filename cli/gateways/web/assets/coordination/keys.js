@@ -1,14 +1,17 @@
-/** The spaces, and the keys of one space. */
+/** The spaces, the keys of one space, and the failed values of a queue. */
 import { api } from '../lib/api.js';
 import { h, render } from '../lib/dom.js';
 import { number, size, visible } from '../lib/format.js';
 import { ON_DEMAND, poll } from '../lib/poll.js';
+import { mayChangeSpace } from '../lib/rights.js';
 import { link } from '../lib/route.js';
 import { dialogFooter, openDialog } from '../ui/dialog.js';
 import { searchField } from '../ui/fields.js';
 import { PAGE_ROWS, Pager, pageOf } from '../ui/pager.js';
 import { table, truncationNote } from '../ui/table.js';
+import { reportErrors, toast } from '../ui/toast.js';
 import { badge, breadcrumbs, button, muted, placeholder } from '../ui/widgets.js';
+import { confirmRemoveKey, editKey, isEditable } from './key_forms.js';
 
 /** @import { Key, Page } from '../lib/types.js' */
 
@@ -27,11 +30,11 @@ export function mountSpaces(root, { signal }) {
         list);
     const refresh = poll(signal, ON_DEMAND, async () => {
         const { spaces, more } = await api.get('spaces');
-        const { rows, controls } = pageOf(pager, spaces.filter(({ name }) => name.includes(search.value.trim())));
+        const found = spaces.filter(({ name }) => name.includes(search.value.trim()));
         const whenEmpty = spaces.length > 0
             ? 'No space matches the filter.'
             : ['There are no spaces. ', h('code', {}, 'shoal kv put'), ' creates one.'];
-        render(list, table(rows, space => space.name, whenEmpty, [
+        render(list, pageOf(pager, found, rows => table(rows, space => space.name, whenEmpty, [
             {
                 title: 'Space',
                 cell: ({ name }) => h('a', { href: link('coordination', { space: name }) }, visible(name)),
@@ -39,14 +42,15 @@ export function mountSpaces(root, { signal }) {
             { title: 'Keys', kind: 'number', cell: space => number(space.keys) },
             { title: 'Size', kind: 'number', cell: space => size(space.size) },
             { title: 'Leases', kind: 'number', cell: space => number(space.leases) },
-        ]), controls, truncationNote(more));
+        ])), truncationNote(more));
     });
 }
 
 /** @param {Key} key */
 function valueCell({ key, value, hex }) {
     const text = value ?? hex ?? '';
-    const showAll = () => openDialog(visible(key), h('pre', { class: 'log' }, text), dialogFooter('Close'));
+    const showAll = () => openDialog(visible(key),
+        h('pre', { class: 'log', tabindex: 0, role: 'group', 'aria-label': 'Value' }, text), dialogFooter('Close'));
     return [
         value === undefined && muted('hex '),
         h('code', {}, visible(text.slice(0, SHOWN_CHARACTERS_MAX))),
@@ -55,8 +59,9 @@ function valueCell({ key, value, hex }) {
 }
 
 /** @type {Page['mount']} */
-export function mountKeys(root, { params, signal }) {
+export function mountKeys(root, { session, params, signal }) {
     const space = params.get('space') ?? '';
+    const writable = mayChangeSpace(session, space);
     const list = placeholder();
     /** @type {Pager<string>} */
     const pager = new Pager(() => refresh());
@@ -64,15 +69,55 @@ export function mountKeys(root, { params, signal }) {
     root.append(
         h('header', {},
             h('h2', {}, breadcrumbs([['Spaces', link('coordination')], [space, '']])),
-            h('div', { class: 'controls' }, search)),
+            h('div', { class: 'controls' },
+                search, writable && button('New key', () => editKey(space, null, refresh)))),
         list);
     const refresh = poll(signal, INTERVAL_MS, async () => {
         const prefix = search.value || null;
         const { keys, next } = await api.get('keys', { space, prefix, after: pager.after, limit: PAGE_ROWS });
-        render(list, table(keys, key => key.key, prefix ? 'No key starts with this text.' : 'The space has no keys.', [
+        const whenEmpty = prefix ? 'No key starts with this text.' : 'The space has no keys.';
+        render(list, pager.around(table(keys, key => key.key, whenEmpty, [
             { title: 'Key', cell: key => [visible(key.key), ' ', key.lease !== undefined && badge('leased', 'busy')] },
             { title: 'Value', kind: 'long', cell: valueCell },
             { title: 'Revision', kind: 'number', cell: key => key.revision },
-        ]), pager.controls(next));
+            writable && {
+                title: 'Actions',
+                kind: 'actions',
+                cell: key => [
+                    isEditable(key) && button('Edit', () => editKey(space, key, refresh), 'quiet', key.key),
+                    button('Remove', () => confirmRemoveKey(space, key, refresh), 'quiet danger', key.key),
+                ],
+            },
+        ]), next));
+    });
+}
+
+/** @type {Page['mount']} */
+export function mountFailedValues(root, { session, params, signal }) {
+    const name = params.get('failed') ?? '';
+    const space = `queue/${name}`;
+    const list = placeholder();
+    /** @type {Pager<string>} */
+    const pager = new Pager(() => refresh());
+    const queues = link('coordination', { view: 'queues' });
+    root.append(
+        h('header', {}, h('h2', {}, breadcrumbs([['Queues', queues], [`Failed values of ${name}`, '']]))), list);
+    /** @param {Key} key */
+    const retry = ({ key }) => reportErrors(() => api.post('queues/retry', { name, key })
+        .then(() => toast('The value is at the end of the queue.')).finally(refresh));
+    const refresh = poll(signal, INTERVAL_MS, async () => {
+        const { keys, next } = await api.get('keys',
+            { space, prefix: 'failed/', after: pager.after, limit: PAGE_ROWS });
+        render(list, pager.around(table(keys, key => key.key, 'No value has failed.', [
+            { title: 'Value', cell: valueCell },
+            mayChangeSpace(session, space) && {
+                title: 'Actions',
+                kind: 'actions',
+                cell: key => [
+                    button('Retry', retry(key), 'quiet'),
+                    button('Remove', () => confirmRemoveKey(space, key, refresh), 'quiet danger'),
+                ],
+            },
+        ]), next));
     });
 }

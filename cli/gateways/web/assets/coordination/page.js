@@ -2,7 +2,7 @@
 import { h } from '../lib/dom.js';
 import { link } from '../lib/route.js';
 import { pageHeader, tabs } from '../ui/widgets.js';
-import { mountKeys, mountSpaces } from './keys.js';
+import { mountFailedValues, mountKeys, mountSpaces } from './keys.js';
 import { mountLocks, mountQueues, mountServices } from './recipes.js';
 
 const VIEWS = [
@@ -20,5 +20,6 @@ export function mount(root, context) {
         pageHeader('Coordination',
             tabs(VIEWS.map(({ name, title }) => [title, link('coordination', { view: name }), name === view.name]))),
         content);
-    (context.params.has('space') ? mountKeys : view.mount)(content, context);
+    const { params } = context;
+    (params.has('space') ? mountKeys : params.has('failed') ? mountFailedValues : view.mount)(content, context);
 }

@@ -3,6 +3,7 @@ import { api } from '../lib/api.js';
 import { h, render } from '../lib/dom.js';
 import { number, visible } from '../lib/format.js';
 import { poll } from '../lib/poll.js';
+import { link } from '../lib/route.js';
 import { table, truncationNote } from '../ui/table.js';
 import { badge, muted, placeholder } from '../ui/widgets.js';
 
@@ -44,6 +45,12 @@ export const mountLocks = polledView(async () => {
     ]), truncationNote(more || locks.some(lock => lock.more))];
 });
 
+/** @param {{name: string, failed: number}} queue */
+function failedCell({ name, failed }) {
+    const href = link('coordination', { view: 'queues', failed: name });
+    return failed > 0 ? h('a', { href }, badge(`${number(failed)} failed`, 'bad')) : '0';
+}
+
 export const mountQueues = polledView(async () => {
     const { queues, more } = await api.get('queues');
     const whenEmpty = ['There are no queues. ', h('code', {}, 'shoal queue push'), ' creates one.'];
@@ -51,7 +58,7 @@ export const mountQueues = polledView(async () => {
         { title: 'Queue', cell: queue => visible(queue.name) },
         { title: 'Waiting', kind: 'number', cell: queue => number(queue.waiting) },
         { title: 'Taken', kind: 'number', cell: queue => number(queue.taken) },
-        { title: 'Failed', kind: 'number', cell: ({ failed }) => failed > 0 ? badge(number(failed), 'bad') : '0' },
+        { title: 'Failed', kind: 'number', cell: failedCell },
     ]), truncationNote(more)];
 });
 

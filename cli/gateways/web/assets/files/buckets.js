@@ -3,7 +3,7 @@ import { api } from '../lib/api.js';
 import { h, render } from '../lib/dom.js';
 import { number, size } from '../lib/format.js';
 import { ON_DEMAND, poll } from '../lib/poll.js';
-import { isAdmin } from '../lib/rights.js';
+import { isAdmin, mayChangeAnything } from '../lib/rights.js';
 import { link } from '../lib/route.js';
 import { dialogFooter, openDialog } from '../ui/dialog.js';
 import { textField } from '../ui/fields.js';
@@ -84,15 +84,15 @@ export function mountBuckets(root, { session, signal }) {
     root.append(
         pageHeader('Files',
             button('Refresh', () => refresh()),
-            session.access !== 'read' && button('New bucket', createBucket, 'primary')),
+            h('a', { class: 'button', href: link('files', { shares: 1 }) }, 'Share links'),
+            mayChangeAnything(session) && button('New bucket', createBucket, 'primary')),
         h('section', { class: 'card' }, list));
 
     const refresh = poll(signal, ON_DEMAND, async () => {
         const { buckets, more } = await api.get('buckets');
-        const { rows, controls } = pageOf(pager, buckets);
         /** @param {Bucket} bucket */
         const openSettings = bucket => isAdmin(session) ? editSettings(bucket, refresh) : showSettings(bucket);
-        render(list, table(rows, bucket => bucket.name, 'There are no buckets yet.', [
+        render(list, pageOf(pager, buckets, rows => table(rows, bucket => bucket.name, 'There are no buckets yet.', [
             {
                 title: 'Bucket',
                 cell: ({ name }) => h('a', { href: link('files', { path: `${name}/` }) }, entryLabel('bucket', name)),
@@ -109,6 +109,6 @@ export function mountBuckets(root, { session, signal }) {
                 kind: 'actions',
                 cell: bucket => button('Settings', () => openSettings(bucket), 'quiet', bucket.name),
             },
-        ]), controls, truncationNote(more));
+        ])), truncationNote(more));
     });
 }

@@ -1,35 +1,16 @@
 /** The dialog for one file: its preview, metadata, versions and share links. */
-import { api, apiUrl, hasCode } from '../lib/api.js';
+import { api, hasCode } from '../lib/api.js';
 import { h, render } from '../lib/dom.js';
 import { dateTime, errorText, sentence, size, visible } from '../lib/format.js';
 import { mayChange } from '../lib/rights.js';
 import { dialogFooter, openDialog } from '../ui/dialog.js';
-import { textField } from '../ui/fields.js';
-import { openForm } from '../ui/form.js';
-import { showSecrets } from '../ui/secret.js';
 import { table, truncationNote } from '../ui/table.js';
 import { badge, button, facts, placeholder } from '../ui/widgets.js';
 import { baseName, downloadLink } from './entry.js';
+import { preview } from './preview.js';
+import { share } from './shares.js';
 
 /** @import { FileDetails, Session, Version } from '../lib/types.js' */
-
-/** A browser runs no script in an image element, not even that of an SVG file. */
-const IMAGE_NAME = /\.(png|jpe?g|gif|webp|avif|bmp|svg)$/i;
-const PREVIEW_BYTES_MAX = 32 * 1024 * 1024;
-
-/**
- * @param {string} name
- * @param {FileDetails} file
- */
-function preview(name, { version, size: bytes }) {
-    return IMAGE_NAME.test(name) && bytes <= PREVIEW_BYTES_MAX && h('img', {
-        class: 'preview',
-        'data-key': version,
-        src: apiUrl('content', { name, version, preview: true }),
-        alt: `Preview of ${visible(baseName(name))}`,
-        onerror: event => event.target.setAttribute('hidden', ''),
-    });
-}
 
 /** @param {FileDetails} file */
 function properties(file) {
@@ -72,24 +53,6 @@ function versionTable(name, versions, restore) {
     ]);
 }
 
-/** @param {string} name */
-function share(name) {
-    openForm({
-        title: `Share ${visible(baseName(name))}`,
-        body: [
-            h('p', {}, 'Anyone who has the link and can reach this dashboard can download the file.'),
-            textField('expires', 'The link expires after', { value: '1d', required: true, hint: 'At most 30d' }),
-        ],
-        confirm: 'Create link',
-        submit: async (values, close) => {
-            const { url, expires } = await api.post('share', { name, expires: values.expires });
-            close();
-            showSecrets('Share link', `The link works until ${dateTime(expires)}, or until the file is changed.`,
-                { Link: new URL(url, location.href).href });
-        },
-    });
-}
-
 /**
  * @param {Session} session
  * @param {string} name The file may have been removed.
@@ -97,10 +60,11 @@ function share(name) {
  */
 export function openFile(session, name, onChange) {
     const writable = mayChange(session, name);
+    const picture = h('div');
     const content = placeholder();
     const failure = h('p', { class: 'failure', role: 'alert' });
     const actions = h('div', { class: 'controls' });
-    const dialog = openDialog(visible(baseName(name)), content, failure, dialogFooter('Close', actions));
+    const dialog = openDialog(visible(baseName(name)), picture, content, failure, dialogFooter('Close', actions));
     /** @param {unknown} error */
     const showFailure = error => render(failure, sentence(errorText(error)));
     /** @param {Version} version */
@@ -113,7 +77,7 @@ export function openFile(session, name, onChange) {
         ]);
         render(failure);
         render(content,
-            file ? [preview(name, file), properties(file)] : h('p', {}, 'This file has been removed.'),
+            file ? properties(file) : h('p', {}, 'This file has been removed.'),
             h('h3', {}, 'Versions'),
             versionTable(name, versions, writable ? restore : null),
             truncationNote(more));
@@ -121,6 +85,7 @@ export function openFile(session, name, onChange) {
             dialog.close();
             share(name);
         }));
+        render(picture, file && await preview(name, file).catch(() => null));
     }
     load().catch(error => {
         render(content);

@@ -1,7 +1,7 @@
 /** The parts of a row in a list of files. */
 import { apiUrl } from '../lib/api.js';
 import { h, svg } from '../lib/dom.js';
-import { visible } from '../lib/format.js';
+import { count, visible } from '../lib/format.js';
 
 const ICONS = {
     bucket: 'M2.5 4c0-2.4 11-2.4 11 0s-11 2.4-11 0l1.5 8.5c.3 1.8 7.7 1.8 8 0L13.5 4',
@@ -20,17 +20,27 @@ export function entryLabel(kind, name) {
 }
 
 /** @param {string} name */
+export function isFolder(name) {
+    return name.endsWith('/');
+}
+
+/** @param {string} name Returns its last part, which for a folder has the slash. */
 export function baseName(name) {
-    return name.slice(name.lastIndexOf('/') + 1);
+    return name.slice(name.lastIndexOf('/', name.length - 2) + 1);
+}
+
+/** @param {{name: string}[]} entries Returns the name of the only one, or their number. */
+export function describe(entries) {
+    return entries.length === 1 ? visible(baseName(entries[0].name)) : count(entries.length, 'item');
 }
 
 /**
- * The browser streams the download to the disk.
+ * The browser streams the download to the disk. A folder becomes a zip file.
  * @param {string} name
  * @param {string} [version]
  */
 export function downloadLink(name, version) {
-    const href = apiUrl('content', { name, version });
+    const href = isFolder(name) ? apiUrl('zip', { prefix: name }) : apiUrl('content', { name, version });
     const label = `Download ${visible(baseName(name))}`;
-    return h('a', { class: 'button quiet', href, download: baseName(name), 'aria-label': label }, 'Download');
+    return h('a', { class: 'button quiet', href, download: true, 'aria-label': label }, 'Download');
 }

@@ -1,38 +1,49 @@
-/** One folder: a page of its entries, or of its removed files. */
-import { api } from '../lib/api.js';
+/** One folder: its entries, or its removed files. */
+import { api, hasCode } from '../lib/api.js';
 import { h, render } from '../lib/dom.js';
-import { dateTime, size, visible } from '../lib/format.js';
+import { count, number, visible } from '../lib/format.js';
 import { ON_DEMAND, poll } from '../lib/poll.js';
-import { mayChange, mayUploadTo, withBucket } from '../lib/rights.js';
-import { link } from '../lib/route.js';
+import { mayUploadTo } from '../lib/rights.js';
+import { link, updateRoute } from '../lib/route.js';
 import { searchField, textField } from '../ui/fields.js';
 import { openForm } from '../ui/form.js';
-import { PAGE_ROWS, Pager } from '../ui/pager.js';
-import { table } from '../ui/table.js';
 import { reportErrors } from '../ui/toast.js';
-import { breadcrumbs, button, pageHeader, placeholder, tabs } from '../ui/widgets.js';
-import { openFile } from './details.js';
-import { downloadLink, entryLabel } from './entry.js';
+import { breadcrumbs, button, empty, pageHeader, tabs } from '../ui/widgets.js';
+import { listing } from './batch.js';
+import { isFolder } from './entry.js';
+import { EntryList } from './entry_list.js';
+import { lastRemoval } from './last_removal.js';
 import { acceptDrops, pickFiles } from './picker.js';
-import { confirmRemoveFolder, confirmRestoreFolder, confirmRemoveFile, restoreFile } from './removal.js';
+import { restoreFiles } from './removal.js';
 import { onUploaded } from './uploads.js';
 
-/** @import { Context, Session, StoredFile } from '../lib/types.js' */
+/** @import { Context, StoredFile } from '../lib/types.js' */
 
-/** A page of removed files may be empty although more follow. This many are skipped before the user has to page on. */
-const EMPTY_PAGES_MAX = 20;
+/** The swarm lists names in byte order, so any other order needs all of them. A request returns up to 1,000. */
+const REQUESTS_MAX = 50;
 
 /**
  * @param {string} prefix
  * @param {boolean} removed
- * @param {string | undefined} after
+ * @param {AbortSignal} signal
  */
-async function loadPage(prefix, removed, after) {
-    let page = await api.get('files', { prefix, removed, after, limit: PAGE_ROWS });
-    for (let skipped = 0; page.files.length === 0 && page.next !== null && skipped < EMPTY_PAGES_MAX; skipped++) {
-        page = await api.get('files', { prefix, removed, after: page.next, limit: PAGE_ROWS });
+async function loadEntries(prefix, removed, signal) {
+    /** @type {StoredFile[]} */
+    const entries = [];
+    let requests = 0;
+    for await (const { files, more } of listing({ prefix, removed })) {
+        entries.push(...files);
+        if (more && (++requests === REQUESTS_MAX || signal.aborted)) {
+            return { entries, cut: true };
+        }
     }
-    return { files: page.files.map(file => ({ ...file, name: withBucket(file.name) })), next: page.next };
+    return { entries, cut: false };
+}
+
+/** @param {string} name Returns undefined if there is no such bucket. */
+function findBucket(name) {
+    return api.get('buckets', { name }).then(({ buckets }) => buckets.at(0),
+        error => hasCode(error, 'INVALID') ? undefined : Promise.reject(error));
 }
 
 /** @param {string} folder */
@@ -55,44 +66,14 @@ function newFolder(folder) {
 }
 
 /**
- * @param {Session} session
  * @param {string} folder
- * @param {boolean} removed
  * @param {() => void} onChange
- * @returns {import('../ui/table.js').Column<StoredFile>[]}
  */
-function columns(session, folder, removed, onChange) {
-    /** @param {StoredFile} file */
-    const isFolder = file => file.name.endsWith('/');
-    /** @param {StoredFile} file */
-    const nameCell = file => {
-        const shown = file.name.slice(folder.length);
-        if (isFolder(file)) {
-            const label = entryLabel('folder', shown.slice(0, -1) || '/');
-            return removed ? label : h('a', { href: link('files', { path: file.name }) }, label);
-        }
-        const open = () => openFile(session, file.name, onChange);
-        return h('button', { type: 'button', class: 'link', onclick: open }, entryLabel('file', shown));
-    };
-    /** @param {StoredFile} file */
-    const actions = file => {
-        const { name } = file;
-        const shown = name.slice(folder.length);
-        const allowed = mayChange(session, name);
-        if (removed) {
-            return allowed && button('Restore', reportErrors(() => restoreFile(name, onChange)), 'quiet', shown);
-        }
-        const remove = isFolder(file)
-            ? () => confirmRemoveFolder(name, onChange)
-            : () => confirmRemoveFile(name, onChange);
-        return [!isFolder(file) && downloadLink(name), allowed && button('Remove', remove, 'quiet danger', shown)];
-    };
-    return [
-        { title: 'Name', cell: nameCell },
-        { title: 'Size', kind: 'number', cell: file => !isFolder(file) && size(file.size) },
-        { title: 'Modified', kind: 'time', cell: file => !isFolder(file) && dateTime(file.modified) },
-        { title: 'Actions', kind: 'actions', cell: actions },
-    ];
+function undoButton(folder, onChange) {
+    const files = lastRemoval();
+    const label = `Undo last removal (${count(files.filter(({ name }) => !isFolder(name)).length, 'file')})`;
+    return files.some(({ name }) => name.startsWith(folder))
+        && button(label, reportErrors(() => restoreFiles(files, onChange)));
 }
 
 /**
@@ -102,41 +83,47 @@ function columns(session, folder, removed, onChange) {
  */
 export function mountFolder(root, { session, params, signal }, folder) {
     const removed = params.has('removed');
+    const [bucketName] = folder.split('/');
     const uploads = !removed && mayUploadTo(session, folder);
-    const list = placeholder();
-    /** @type {Pager<string>} */
-    const pager = new Pager(() => refresh());
-    const search = searchField('Name starts with', () => pager.rewind());
-    const restoreAll = () => confirmRestoreFolder(folder + search.value, refresh);
-    root.append(
-        pageHeader(trail(folder),
-            uploads && [
-                button('New folder', () => newFolder(folder)),
-                button('Upload folder', () => pickFiles(folder, true)),
-                button('Upload files', () => pickFiles(folder, false), 'primary'),
-            ],
-            removed && mayChange(session, folder) && button('Restore all', restoreAll)),
-        h('section', { class: 'card files' },
-            h('header', {},
-                tabs([
-                    ['Current', link('files', { path: folder }), !removed],
-                    ['Removed', link('files', { path: folder, removed: 1 }), removed],
-                ]),
-                h('div', { class: 'controls' }, search, button('Refresh', () => refresh()))),
-            list));
+    const list = new EntryList({ session, folder, removed, onChange: () => refresh() });
+    const actions = h('div', { class: 'controls' });
+    const note = h('p', { class: 'footnote' });
+    const search = searchField('Name starts with', () => {
+        if (!signal.aborted) {
+            updateRoute({ search: search.value || null, page: null }, false);
+            refresh();
+        }
+    });
+    search.value = params.get('search') ?? '';
+    const views = tabs([
+        ['Current', link('files', { path: folder }), !removed],
+        ['Removed', link('files', { path: folder, removed: 1 }), removed],
+    ]);
+    const content = h('section', { class: 'card files' },
+        h('header', {}, views, h('div', { class: 'controls' }, search, button('Refresh', () => refresh()))),
+        note, list.element);
+    root.append(pageHeader(trail(folder), actions), content);
 
     const refresh = poll(signal, ON_DEMAND, async () => {
         const typed = search.value;
-        const { files, next } = await loadPage(folder + typed, removed, pager.after);
-        const whenEmpty = next !== null ? 'This page has no entries, but more pages follow.'
-            : typed !== '' ? `No name starts with “${visible(typed)}”.`
-                : removed ? 'No removed file can be restored here.'
-                    : `This folder is empty.${uploads ? ' Drop files or folders here to upload them.' : ''}`;
+        const bucket = await findBucket(bucketName);
+        if (!bucket) {
+            render(content, empty(`There is no bucket named “${visible(bucketName)}”. `,
+                h('a', { href: link('files') }, 'Show all buckets')));
+            return;
+        }
+        const { entries, cut } = await loadEntries(folder + typed, removed, signal);
+        render(actions, undoButton(folder, refresh), uploads && [
+            button('New folder', () => newFolder(folder)),
+            button('Upload folder', () => pickFiles(folder, true)),
+            button('Upload files', () => pickFiles(folder, false), 'primary'),
+        ]);
+        render(note, cut && `These are only the first ${number(entries.length)} names. Type the start of any other.`);
         // A folder that `put -r` has stored has an entry for its own metadata.
-        const entries = files.filter(file => file.name !== folder);
-        render(list,
-            table(entries, file => file.name, whenEmpty, columns(session, folder, removed, refresh)),
-            pager.controls(next));
+        list.show(entries.filter(file => file.name !== folder), bucket,
+            typed !== '' ? `No name starts with “${visible(typed)}”.`
+                : removed ? 'No removed file can be restored here.'
+                    : `This folder is empty.${uploads ? ' Drop files or folders here to upload them.' : ''}`);
     });
     onUploaded(refresh, signal);
     if (uploads) {

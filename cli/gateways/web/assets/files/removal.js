@@ -1,126 +1,102 @@
-/** Removes and restores files and folders. */
-import { ApiError, api, hasCode } from '../lib/api.js';
-import { h, render } from '../lib/dom.js';
-import { count, errorText, visible } from '../lib/format.js';
-import { withBucket } from '../lib/rights.js';
+/** Removes files and folders, and restores exactly the versions that were removed. */
+import { api, hasCode } from '../lib/api.js';
+import { h } from '../lib/dom.js';
+import { count } from '../lib/format.js';
 import { openForm } from '../ui/form.js';
 import { toast } from '../ui/toast.js';
-import { baseName } from './entry.js';
+import { Batch } from './batch.js';
+import { describe, isFolder } from './entry.js';
+import { lastRemoval, rememberRemoval } from './last_removal.js';
 
-const PARALLEL_REQUESTS = 4;
-const RETENTION = 'can be restored for as long as the bucket keeps old versions. The default is one hour.';
+/** @import { Bucket, StoredFile } from '../lib/types.js' */
+/** @import { Removed } from './last_removal.js' */
 
-/** @param {string} name A removed file. A file that has been stored under this name since then stays. */
-function undoRemoval(name) {
-    return api.post('undo', { name, if_absent: true }).catch(error => {
-        throw hasCode(error, 'EXISTS', 'PRECONDITION')
-            ? new ApiError('EXISTS', `the name ${visible(baseName(name))} is in use again; open it to see its versions`)
-            : error;
+/** @param {Removed} file A file that has been stored under its name since then stays. */
+function restore({ name, version }) {
+    return api.post('undo', { name, version, if_absent: true }).catch(error => {
+        throw hasCode(error, 'EXISTS', 'PRECONDITION') ? new Error('the name is in use again')
+            : hasCode(error, 'NOT_FOUND') ? new Error('the bucket no longer keeps it') : error;
     });
 }
 
 /**
- * @param {string} name
+ * @param {Removed[]} files
  * @param {() => void} onChange
  */
-export async function restoreFile(name, onChange) {
-    await undoRemoval(name);
-    toast(`Restored ${visible(baseName(name))}.`);
+export async function restoreFiles(files, onChange) {
+    const progress = h('span', {}, 'Restoring…');
+    const notice = toast(progress, { stays: true });
+    const batch = new Batch(progress);
+    const restored = new Set();
+    await batch.each(files, file => restore(file).then(() => restored.add(`${file.version} ${file.name}`)));
+    rememberRemoval(lastRemoval().filter(file => !restored.has(`${file.version} ${file.name}`)));
+    notice.remove();
     onChange();
+    batch.check();
+    toast(`Restored ${count(batch.done, 'file')}.`);
+}
+
+/** @param {Bucket | undefined} bucket */
+function retention(bucket) {
+    const { versions, keep, versioning } = bucket?.settings ?? {};
+    if (versioning === 'enabled' || (versions !== '0' && keep === 'forever')) {
+        return 'The bucket keeps removed files, so you can restore them.';
+    }
+    return versions === '0' ? 'The bucket keeps no old versions, so this cannot be undone.'
+        : keep ? `The bucket keeps removed files for ${keep}.` : '';
 }
 
 /**
- * It asks first, because a bucket may keep no old versions.
- * @param {string} name
+ * @param {number} done
+ * @param {Removed[]} kept
  * @param {() => void} onChange
  */
-export function confirmRemoveFile(name, onChange) {
+function reportRemoval(done, kept, onChange) {
+    const lost = done - kept.filter(({ name }) => !isFolder(name)).length;
+    const note = lost === done ? ' Nothing was kept.' : ` ${count(lost, 'file')} cannot be restored.`;
+    rememberRemoval(kept);
+    toast(`Removed ${count(done, 'file')}.${lost > 0 ? note : ''}`,
+        { undo: kept.length > 0 ? () => restoreFiles(kept, onChange) : undefined });
+}
+
+/**
+ * A file is removed only if it is still the listed version.
+ * @param {StoredFile[]} selected
+ * @param {Bucket | undefined} bucket
+ * @param {() => void} onChange
+ */
+export function confirmRemoval(selected, bucket, onChange) {
+    const progress = h('p', { class: 'muted' });
+    const hasFolder = selected.some(({ name }) => isFolder(name));
+    /** @type {Removed[]} A retry after a failure belongs to the same removal. */
+    const kept = [];
+    let removed = 0;
+    /** @param {StoredFile} file */
+    const remove = async ({ name, version }) => {
+        const result = await api.delete('file', { name }, { 'If-Match': `"${version}"` }).catch(error => {
+            throw hasCode(error, 'PRECONDITION') ? new Error('it has changed since it was listed') : error;
+        });
+        removed += isFolder(name) ? 0 : 1;
+        if (result.kept !== false) {
+            kept.push({ name, version });
+        }
+    };
     openForm({
-        title: `Remove ${visible(baseName(name))}`,
-        body: h('p', {}, `The file ${RETENTION}`),
+        title: `Remove ${describe(selected)}`,
+        body: [h('p', {}, hasFolder && 'A folder is removed with all its files. ', retention(bucket)), progress],
         confirm: 'Remove',
         danger: true,
         submit: async () => {
-            await api.delete('file', { name });
-            toast(`Removed ${visible(baseName(name))}.`, { undo: () => restoreFile(name, onChange) });
-            onChange();
-        },
-    });
-}
-
-/**
- * Applies `change` to each listed name, a page at a time. It continues after a failure, and throws at the end.
- * @param {import('../lib/api.js').Query} listing
- * @param {(name: string) => Promise<unknown>} change
- * @param {HTMLElement} progress The work stops when this element leaves the document.
- * @returns {Promise<number>} The number of changed files.
- */
-async function changeEach(listing, change, progress) {
-    let changed = 0;
-    let failed = 0;
-    let firstFailure = '';
-    /** @param {IterableIterator<{name: string}>} files The workers share it. */
-    const work = async files => {
-        for (const { name } of files) {
-            if (!progress.isConnected) {
-                return;
-            }
+            const batch = new Batch(progress);
             try {
-                await change(withBucket(name));
-                changed += name.endsWith('/') ? 0 : 1;
-            } catch (error) {
-                if (!hasCode(error, 'NOT_FOUND')) {
-                    failed++;
-                    firstFailure ||= errorText(error);
+                await batch.each(await batch.eachFile(selected, remove), remove, 1);
+            } finally {
+                if (removed + kept.length > 0) {
+                    reportRemoval(removed, kept, onChange);
                 }
+                onChange();
             }
-            render(progress, `${count(changed, 'file')} done`);
-        }
-    };
-    /** @type {string | null} */
-    let after = null;
-    do {
-        /** @type {import('../lib/types.js').Reads['files']} */
-        const page = await api.get('files', { ...listing, after });
-        const files = page.files.values();
-        await Promise.all(Array.from({ length: PARALLEL_REQUESTS }, () => work(files)));
-        after = page.next;
-    } while (after !== null && progress.isConnected);
-    if (failed > 0) {
-        throw new Error(`${count(failed, 'file')} failed, the first with: ${firstFailure}`);
-    }
-    return changed;
-}
-
-/**
- * @param {string} folder
- * @param {() => void} onChange
- */
-export function confirmRemoveFolder(folder, onChange) {
-    const progress = h('p', { class: 'muted' });
-    openForm({
-        title: `Remove ${visible(folder)}`,
-        body: [h('p', {}, `This removes all files in the folder and its subfolders. They ${RETENTION}`), progress],
-        confirm: 'Remove all',
-        danger: true,
-        submit: () => changeEach({ prefix: folder, recursive: true }, name => api.delete('file', { name }), progress)
-            .then(changed => toast(`Removed ${count(changed, 'file')}.`))
-            .finally(onChange),
-    });
-}
-
-/**
- * @param {string} prefix
- * @param {() => void} onChange
- */
-export function confirmRestoreFolder(prefix, onChange) {
-    const progress = h('p', { class: 'muted' });
-    openForm({
-        title: 'Restore all',
-        body: [h('p', {}, `This restores every removed file whose name starts with ${visible(prefix)}.`), progress],
-        confirm: 'Restore all',
-        submit: () => changeEach({ prefix, removed: true }, undoRemoval, progress)
-            .then(changed => toast(`Restored ${count(changed, 'file')}.`))
-            .finally(onChange),
+            batch.check();
+        },
     });
 }

@@ -3,10 +3,12 @@ import { api } from '../lib/api.js';
 import { h, render } from '../lib/dom.js';
 import { commandLine, dateTime, number, visible } from '../lib/format.js';
 import { poll } from '../lib/poll.js';
+import { mayChangeSpace } from '../lib/rights.js';
 import { link } from '../lib/route.js';
 import { Pager, pageOf } from '../ui/pager.js';
 import { table } from '../ui/table.js';
 import { breadcrumbs, button, card, facts, muted, pageHeader, placeholder } from '../ui/widgets.js';
+import { jobButtons } from './actions.js';
 import { LogView } from './log.js';
 import { stateBadge, taskCounts } from './state.js';
 
@@ -63,16 +65,17 @@ function taskTable(tasks, showLog) {
  * @param {Context} context
  * @param {string} pool
  */
-export function mountJob(root, { params, signal }, pool) {
+export function mountJob(root, { session, params, signal }, pool) {
     const name = params.get('job') ?? '';
     const about = placeholder();
+    const actions = h('div', { class: 'controls' });
     const taskList = h('div');
     const logTitle = muted();
     const log = new LogView(pool, name);
     /** @type {Pager<number>} */
     const pager = new Pager(() => refresh());
     root.append(
-        pageHeader(breadcrumbs([['Jobs', link('jobs', { pool })], [name, '']])),
+        pageHeader(breadcrumbs([['Jobs', link('jobs', { pool })], [name, '']]), actions),
         h('section', { class: 'card' }, about), card('Log', log.element, logTitle), card('Tasks', taskList));
 
     /** @type {number | undefined} */
@@ -85,10 +88,10 @@ export function mountJob(root, { params, signal }, pool) {
     };
     const refresh = poll(signal, INTERVAL_MS, async () => {
         const job = await api.get('job', { pool, name });
-        const { rows, controls } = pageOf(pager, job.tasks);
         const task = job.tasks.find(({ task }) => task === chosen) ?? mostRelevant(job);
         render(about, summary(job));
-        render(taskList, taskTable(rows, showLog), controls);
+        render(actions, mayChangeSpace(session, `jobs/${pool}`) && jobButtons(pool, job, refresh));
+        render(taskList, pageOf(pager, job.tasks, rows => taskTable(rows, showLog)));
         render(logTitle, task && `task ${task.task}`);
         if (task && task.attempts > 0 && await log.follow(task)) {
             refresh();

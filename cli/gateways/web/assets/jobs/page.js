@@ -15,6 +15,11 @@ import { stateBadge, taskCounts } from './state.js';
 const INTERVAL_MS = 3000;
 
 /** @param {Job} job */
+function kindCell({ kind, schedule }) {
+    return [h('span', { class: 'words' }, kind), schedule && h('small', {}, schedule)];
+}
+
+/** @param {Job} job */
 function commandCell(job) {
     return h('code', { class: 'clamp' }, visible(commandLine(job.command)));
 }
@@ -28,7 +33,7 @@ function jobTable(jobs, pool) {
     return table(jobs, job => job.name, whenEmpty, [
         { title: 'Job', cell: ({ name }) => h('a', { href: link('jobs', { pool, job: name }) }, visible(name)) },
         { title: 'State', cell: job => stateBadge(job.state) },
-        { title: 'Kind', cell: job => [job.kind, job.schedule && h('small', {}, job.schedule)] },
+        { title: 'Kind', cell: kindCell },
         { title: 'Tasks', cell: job => h('span', { class: 'words' }, taskCounts(job)) },
         { title: 'Command', kind: 'long', cell: commandCell },
         { title: 'Submitted', kind: 'time', cell: job => dateTime(job.submitted) },
@@ -73,8 +78,7 @@ export function mount(root, context) {
         render(poolTabs,
             pools.length > 1 && tabs(pools.map(name => [visible(name), link('jobs', { pool: name }), name === pool])));
         const { jobs, agents } = await api.get('jobs', { pool });
-        const { rows, controls } = pageOf(pager, jobs);
-        render(jobList, jobTable(rows, pool), controls);
+        render(jobList, pageOf(pager, jobs, rows => jobTable(rows, pool)));
         render(agentList, agentTable(agents));
     });
 }

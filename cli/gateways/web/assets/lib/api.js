@@ -39,7 +39,7 @@ export function queryString(query) {
  * @param {Query} [query]
  */
 export function apiUrl(route, query = {}) {
-    return `/api/${route}${queryString(query)}`;
+    return `api/${route}${queryString(query)}`;
 }
 
 /**
@@ -62,11 +62,12 @@ function resultOf(status, body) {
  * @param {string} method
  * @param {string} url
  * @param {object} [body]
+ * @param {Record<string, string>} [headers]
  */
-async function request(method, url, body) {
+async function request(method, url, body, headers) {
     const response = await fetch(url, {
         method,
-        headers: { 'X-Shoal-CSRF': csrf, ...body && { 'Content-Type': 'application/json' } },
+        headers: { 'X-Shoal-CSRF': csrf, ...body && { 'Content-Type': 'application/json' }, ...headers },
         body: JSON.stringify(body),
         signal: method === 'GET' ? AbortSignal.timeout(READ_TIMEOUT_MS) : null,
     }).catch(() => {
@@ -82,8 +83,8 @@ export const api = {
     post: (route, body) => request('POST', apiUrl(route), body),
     /** @type {(route: string, body: object) => Promise<unknown>} */
     patch: (route, body) => request('PATCH', apiUrl(route), body),
-    /** @type {(route: string, query?: Query) => Promise<unknown>} */
-    delete: (route, query) => request('DELETE', apiUrl(route, query)),
+    /** @type {(route: string, query?: Query, headers?: Record<string, string>) => Promise<any>} */
+    delete: (route, query, headers) => request('DELETE', apiUrl(route, query), undefined, headers),
 };
 
 /**

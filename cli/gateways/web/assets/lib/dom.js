@@ -1,4 +1,5 @@
 /** Builds and updates elements. Strings always become text nodes, so no data can become markup. */
+import { watchFocus } from './focus.js';
 
 /** @typedef {Node | string | number | false | null | undefined} Leaf */
 /** @typedef {Leaf | (Leaf | Leaf[])[]} Child */
@@ -70,7 +71,10 @@ function update(old, fresh) {
         }
     }
     Reflect.set(old, 'onclick', Reflect.get(fresh, 'onclick'));
-    render(old, [...fresh.childNodes]);
+    if (old instanceof HTMLInputElement) {
+        old.checked = fresh.hasAttribute('checked');
+    }
+    updateChildren(old, [...fresh.childNodes]);
 }
 
 /** @param {Node} node */
@@ -79,14 +83,10 @@ function identity(node) {
 }
 
 /**
- * Makes the content of `parent` equal to `children`. It keeps the existing nodes where it can, so that an update
- * preserves the focus, the selection and scroll positions. An element is never reused for another `data-key`.
- * Of the event handlers, only `onclick` is updated.
  * @param {Element} parent
- * @param {Child[]} children
+ * @param {Node[]} nodes
  */
-export function render(parent, ...children) {
-    const nodes = toNodes(children);
+function updateChildren(parent, nodes) {
     nodes.forEach((fresh, index) => {
         const old = parent.childNodes[index];
         if (!old) {
@@ -102,4 +102,17 @@ export function render(parent, ...children) {
     while (parent.childNodes.length > nodes.length) {
         parent.lastChild?.remove();
     }
+}
+
+/**
+ * Makes the content of `parent` equal to `children`. It keeps the existing nodes where it can, so that an update
+ * preserves the focus, the selection and scroll positions. An element is never reused for another `data-key`.
+ * Of the event handlers, only `onclick` is updated.
+ * @param {Element} parent
+ * @param {Child[]} children
+ */
+export function render(parent, ...children) {
+    const restoreFocus = watchFocus(parent);
+    updateChildren(parent, toNodes(children));
+    restoreFocus();
 }

@@ -30,3 +30,14 @@ export function memberState(member) {
     }
     return member.maintenance_ms === null ? { label: 'up', tone: 'good' } : { label: 'maintenance', tone: 'busy' };
 }
+
+/**
+ * A host that was not named with --host is a hash of its machine id. It takes the name of its first node, which by
+ * default is the machine's host name.
+ * @param {Member} member
+ * @param {Member[]} members
+ */
+export function hostName({ host }, members) {
+    const first = host !== null && /^[0-9a-f]{16}$/.test(host) && members.find(other => other.host === host);
+    return first ? `host of ${memberName(first)}` : visible(host ?? '–');
+}

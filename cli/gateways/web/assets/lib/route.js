@@ -13,3 +13,13 @@ export function currentRoute() {
 export function link(page, params = {}) {
     return `#/${page}${queryString(params).replaceAll('%2F', '/')}`;
 }
+
+/**
+ * Changes parameters of the address without mounting the page again. Null removes one.
+ * @param {import('./api.js').Query} changes
+ * @param {boolean} isStep Whether the browser's Back button returns to the previous address.
+ */
+export function updateRoute(changes, isStep) {
+    const { name, params } = currentRoute();
+    history[isStep ? 'pushState' : 'replaceState'](null, '', link(name, { ...Object.fromEntries(params), ...changes }));
+}

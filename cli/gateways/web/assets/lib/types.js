@@ -9,7 +9,15 @@
 /** @typedef {{mount: (root: HTMLElement, context: Context) => void}} Page */
 /** @typedef {'good' | 'warn' | 'bad' | 'busy' | 'idle'} Tone */
 
-/** @typedef {{name: string, access: 'read' | 'write' | 'admin', prefixes: string[], csrf: string | null}} Session */
+/**
+ * @typedef {object} Session
+ * @property {string} name
+ * @property {'read' | 'write' | 'admin'} access
+ * @property {string[]} prefixes
+ * @property {string[]} write_prefixes
+ * @property {boolean} s3_key
+ * @property {string | null} csrf
+ */
 /** @typedef {{age_ms: number, stale: boolean, error: string | null}} Reading */
 
 /**
@@ -87,9 +95,11 @@
  * @property {number} size_max
  * @property {Record<string, string>} settings
  */
-/** @typedef {{name: string, size: number, modified: string, version: string, digest: string}} StoredFile */
+/** @typedef {{name: string, size: number, modified: string, version: string, removed?: string | null}} StoredFile */
+/** @typedef {{id: string, url: string, name: string, created_by: string, created: string, expires: string}} Share */
 /** @typedef {StoredFile & {kept: boolean, marker?: boolean}} Version */
-/** @typedef {StoredFile & {meta: Record<string, string>, replicas: number[], retain_until?: string}} FileDetails */
+/** @typedef {{meta: Record<string, string>, digest: string, replicas: number[], retain_until?: string}} Details */
+/** @typedef {StoredFile & Details} FileDetails */
 
 /** @typedef {{key: string, value?: string, hex?: string, revision: number | string, lease?: number | string}} Key */
 /** @typedef {{token: number | string, holds: boolean, shared: boolean, who: string}} LockEntry */
@@ -134,7 +144,10 @@
  * @property {string[]} labels
  */
 
-/** @typedef {{name: string, access: string, prefixes: string[], created?: string, expires: string | null}} Client */
+/**
+ * @typedef {{name: string, access: string, prefixes: string[], write_prefixes: string[], created?: string,
+ *     last_connected: string | null, expires: string | null}} Client
+ */
 /** @typedef {{bucket: string, prefix: string, allow: string[], deny: string[]}} S3Right */
 /**
  * @typedef {{name: string, access_key: string, created: string, created_by: string | null, create_buckets: boolean,
@@ -155,6 +168,7 @@
  *     files: {files: StoredFile[], next: string | null},
  *     file: FileDetails,
  *     versions: {versions: Version[], more: boolean},
+ *     shares: {shares: Share[], next: string | null},
  *     spaces: {spaces: {name: string, keys: number, size: number, leases: number}[], more: boolean},
  *     keys: {keys: Key[], next: string | null},
  *     locks: {locks: {kind: string, name: string, entries: LockEntry[], more: boolean}[], more: boolean},

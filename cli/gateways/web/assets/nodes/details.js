@@ -1,7 +1,7 @@
 /** The dialog for one node. */
 import { h } from '../lib/dom.js';
 import { dateTime, duration, number, percent, size, visible } from '../lib/format.js';
-import { memberName, memberState } from '../lib/members.js';
+import { hostName, memberName, memberState } from '../lib/members.js';
 import { dialogFooter, openDialog } from '../ui/dialog.js';
 import { badge, button, facts } from '../ui/widgets.js';
 import { actionsFor, confirmAction } from './actions.js';
@@ -21,10 +21,11 @@ export function scrubText({ scrub }) {
 
 /**
  * @param {Member} member
+ * @param {Member[]} members
  * @param {boolean} admin
  * @param {() => void} onChange
  */
-export function openNode(member, admin, onChange) {
+export function openNode(member, members, admin, onChange) {
     const { label, tone } = memberState(member);
     const { damage, scrub } = member;
     const actions = admin ? actionsFor(member) : [];
@@ -35,7 +36,7 @@ export function openNode(member, admin, onChange) {
             ['Number', member.node],
             ['Identity', h('code', {}, member.id)],
             ['Address', member.addr],
-            ['Host', member.host && visible(member.host)],
+            ['Host', member.host && h('span', { title: member.host }, hostName(member, members))],
             ['Zone', member.zone !== '' && visible(member.zone)],
             ['Disk', `${member.used === null ? 'unknown use' : size(member.used)} of ${size(member.capacity)}`],
             ['Free', member.usable !== null && size(member.usable)],

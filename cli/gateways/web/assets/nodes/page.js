@@ -2,7 +2,7 @@
 import { api } from '../lib/api.js';
 import { h, render } from '../lib/dom.js';
 import { duration, number, size, visible } from '../lib/format.js';
-import { memberName, memberState } from '../lib/members.js';
+import { hostName, memberName, memberState } from '../lib/members.js';
 import { poll } from '../lib/poll.js';
 import { isAdmin } from '../lib/rights.js';
 import { searchField } from '../ui/fields.js';
@@ -43,9 +43,13 @@ function stateCell(member) {
     return [badge(label, tone), note && h('small', {}, note)];
 }
 
-/** @param {Member} member */
-function hostCell({ host, addr }) {
-    return [h('span', { class: 'clip', title: host }, visible(host ?? '–')), h('small', {}, visible(addr))];
+/**
+ * @param {Member} member
+ * @param {Member[]} members
+ */
+function hostCell(member, members) {
+    const { host, addr } = member;
+    return [h('span', { class: 'clip', title: host }, hostName(member, members)), h('small', {}, visible(addr))];
 }
 
 /** @param {Member} member */
@@ -62,11 +66,12 @@ function diskCell({ used, capacity }) {
  * @param {() => void} onChange
  */
 function nodeTable(nodes, search, admin, onChange) {
+    const all = nodes.status.members;
     /** @param {Member} member */
-    const open = member => openNode(member, admin, onChange);
+    const open = member => openNode(member, all, admin, onChange);
     const releases = new Map(nodes.releases.map(({ node, release }) => [node, release]));
-    const members = nodes.status.members.filter(member =>
-        [memberName(member), member.host, member.zone, member.addr, memberState(member).label]
+    const members = all.filter(member =>
+        [memberName(member), hostName(member, all), member.zone, member.addr, memberState(member).label]
             .some(text => text?.toLowerCase().includes(search)));
     members.sort((a, b) => Number(needsAttention(b)) - Number(needsAttention(a)));
     return table(members, member => member.node, 'No node matches the filter.', [
@@ -77,7 +82,7 @@ function nodeTable(nodes, search, admin, onChange) {
         },
         { title: 'State', cell: stateCell },
         { title: 'Version', cell: member => releases.get(member.node) ?? '–' },
-        { title: 'Host', cell: hostCell },
+        { title: 'Host', kind: 'long', cell: member => hostCell(member, all) },
         { title: 'Zone', cell: member => visible(member.zone) || '–' },
         { title: 'Disk', cell: diskCell },
         { title: 'Replicas', kind: 'number', cell: member => number(member.replicas) },

@@ -14,7 +14,7 @@ import { card, muted } from '../ui/widgets.js';
  * @property {{label: string, measure: Measure, colour: string}[]} series A colour is a class and a CSS variable.
  */
 
-const LIBRARY = '/assets/vendor/chart.js';
+const LIBRARY = '../vendor/chart.js';
 /** The time axis grows through these lengths as samples arrive. */
 const WINDOWS_MS = [60_000, 120_000, 240_000, 360_000, 600_000];
 /** A line is broken between samples that are further apart. Without an open page, a large swarm has one a minute. */

@@ -5,32 +5,29 @@ import { poll } from '../lib/poll.js';
 import { card, placeholder } from '../ui/widgets.js';
 import { capacity, repairProgress } from './capacity.js';
 import { Charts } from './charts.js';
-import { eventList } from './events.js';
+import { EventView } from './events.js';
 import { RingView } from './ring.js';
 import { verdict } from './verdict.js';
 
-/** @import { LogEvent, Page, Ring } from '../lib/types.js' */
+/** @import { Page, Ring } from '../lib/types.js' */
 
 const INTERVAL_MS = 1000;
-const EVENTS_MAX = 100;
 
 /** @type {Page['mount']} */
 export function mount(root, { signal }) {
     const top = placeholder();
     const side = h('div', { class: 'stack' });
-    const recent = h('div');
+    const events = new EventView();
     const ringView = new RingView();
     const charts = new Charts(signal);
     const details = h('div', { class: 'stack', hidden: true },
         h('div', { class: 'overview' }, card('Ring', ringView.element), side),
         charts.element,
-        card('Recent events', recent));
+        events.element);
     root.append(top, details);
 
     /** @type {Ring | undefined} */
     let ring;
-    /** @type {LogEvent[]} */
-    let events = [];
     let lastEvent = 0;
 
     poll(signal, INTERVAL_MS, async () => {
@@ -39,15 +36,14 @@ export function mount(root, { signal }) {
         const [newRing, { samples }, news] = await Promise.all([
             ring?.version === overview.ring_version ? ring : api.get('ring'),
             api.get('charts', { after: charts.lastTimeMs }),
-            overview.last_event === lastEvent ? { events: [] } : api.get('events', { after: events.at(-1)?.id }),
+            overview.last_event === lastEvent ? { events: [] } : api.get('events', { after: events.lastId }),
         ]);
         ring = newRing;
         lastEvent = overview.last_event;
-        events = [...events, ...news.events].slice(-EVENTS_MAX);
         details.hidden = false;
         render(top, verdict(status));
         render(side, capacity(overview), repairProgress(overview));
-        render(recent, eventList(events, status.members));
+        events.add(news.events, status.members);
         ringView.show(ring, status.members);
         charts.add(samples);
         return overview;

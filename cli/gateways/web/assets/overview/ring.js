@@ -144,7 +144,6 @@ export class RingView {
             type: 'button',
             class: tone,
             title: describe(member, share),
-            'aria-label': describe(member, share),
             'aria-pressed': String(member.node === this.#chosen),
             onclick: () => this.#choose(member.node),
         };

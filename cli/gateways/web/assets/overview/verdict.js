@@ -1,15 +1,9 @@
 /** The verdict of `shoal status`, with its reasons and remedies. */
 import { h } from '../lib/dom.js';
 import { count, sentence } from '../lib/format.js';
+import { VERDICTS } from '../lib/health.js';
 
-/** @import { Health, Status, Tone } from '../lib/types.js' */
-
-/** @type {Record<Health, {title: string, tone: Tone, meaning: string}>} */
-const VERDICTS = {
-    ok: { title: 'Healthy', tone: 'good', meaning: 'Every arc has all its replicas.' },
-    degraded: { title: 'Degraded', tone: 'warn', meaning: 'The swarm is serving, but needs attention.' },
-    unavailable: { title: 'Unavailable', tone: 'bad', meaning: 'Some files cannot be read or written.' },
-};
+/** @import { Status } from '../lib/types.js' */
 
 /** @param {string} remedy Its quoted commands become code. */
 function withCommands(remedy) {

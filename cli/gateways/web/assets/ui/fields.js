@@ -40,20 +40,21 @@ export function textField(name, label, { hint, ...attributes } = {}) {
 /**
  * @param {string} name
  * @param {string} label
- * @param {string} hint
+ * @param {{hint?: string, value?: string, rows?: number}} options
  */
-export function linesField(name, label, hint) {
-    return labelled(label, h('textarea', { name, rows: 2, ...LITERAL }), hint);
+export function linesField(name, label, { hint, value, rows = 2 }) {
+    return labelled(label, h('textarea', { name, rows, ...LITERAL }, value), hint);
 }
 
 /**
  * @param {string} name
  * @param {string} label
- * @param {Record<string, string>} choices The label of each value. The first is the default.
+ * @param {Record<string, string>} choices The label of each value.
+ * @param {string} [chosen] The default is the first.
  */
-export function choiceField(name, label, choices) {
-    return labelled(label,
-        h('select', { name }, Object.entries(choices).map(([value, text]) => h('option', { value }, text))));
+export function choiceField(name, label, choices, chosen) {
+    return labelled(label, h('select', { name },
+        Object.entries(choices).map(([value, text]) => h('option', { value, selected: value === chosen }, text))));
 }
 
 /**

@@ -2,7 +2,32 @@
 import { h } from '../lib/dom.js';
 import { muted } from './widgets.js';
 
+/** @import { Child } from '../lib/dom.js' */
+
 export const PAGE_ROWS = 100;
+
+/**
+ * Puts the controls before a table, where the keyboard reaches them first, and after it.
+ * @param {Child} content
+ * @param {string} position
+ * @param {(() => void) | false} previous
+ * @param {(() => void) | false} next
+ */
+export function paged(content, position, previous, next) {
+    /** @type {(label: string, go: (() => void) | false) => HTMLElement} A disabled button would lose the focus. */
+    const step = (label, go) => h('button', {
+        type: 'button',
+        'aria-disabled': !go && 'true',
+        onclick: go && (event => {
+            event.target.closest('.card').querySelector('.pager').scrollIntoView({ block: 'nearest' });
+            go();
+        }),
+    }, label);
+    /** @param {string} label */
+    const controls = label => (previous || next) && h('nav', { class: 'pager', 'aria-label': label },
+        step('Previous', previous), muted(position), step('Next', next));
+    return h('div', {}, h('div', {}, controls('Pages of the list')), content, controls('Pages, after the list'));
+}
 
 /** @template Cursor */
 export class Pager {
@@ -29,33 +54,27 @@ export class Pager {
         this.#onChange();
     }
 
-    /** @param {Cursor | null} next The start of the following page. */
-    controls(next) {
+    /**
+     * @param {Child} content
+     * @param {Cursor | null} next The start of the following page.
+     */
+    around(content, next) {
         const trail = this.#trail;
-        /** @type {(label: string, to: Cursor[] | false) => HTMLElement} */
-        const step = (label, to) => h('button', {
-            type: 'button',
-            disabled: !to,
-            onclick: to && (event => {
-                event.target.closest('.card').scrollIntoView({ block: 'start' });
-                this.#go(to);
-            }),
-        }, label);
-        return (trail.length > 0 || next !== null) && h('nav', { class: 'pager', 'aria-label': 'Pages of the list' },
-            step('Previous', trail.length > 0 && trail.slice(0, -1)),
-            muted(`Page ${trail.length + 1}`),
-            step('Next', next !== null && [...trail, next]));
+        return paged(content, `Page ${trail.length + 1}`,
+            trail.length > 0 && (() => this.#go(trail.slice(0, -1))),
+            next !== null && (() => this.#go([...trail, next])));
     }
 }
 
 /**
- * Cuts the current page out of a list that is loaded whole.
+ * Draws the current page of a list that is loaded whole.
  * @template T
  * @param {Pager<number>} pager
  * @param {T[]} all
+ * @param {(rows: T[]) => Child} draw
  */
-export function pageOf(pager, all) {
+export function pageOf(pager, all, draw) {
     const start = pager.after ?? 0;
     const end = start + PAGE_ROWS;
-    return { rows: all.slice(start, end), controls: pager.controls(end < all.length ? end : null) };
+    return pager.around(draw(all.slice(start, end)), end < all.length ? end : null);
 }

@@ -8,7 +8,7 @@ import { button } from './widgets.js';
  * @param {string} text
  */
 function copyable(label, text) {
-    const code = h('code', { role: 'group', 'aria-label': label }, text);
+    const code = h('code', { role: 'group', tabindex: 0, 'aria-label': label }, text);
     const copy = button('Copy', async () => {
         // The clipboard is not available on a plain HTTP connection to another machine.
         try {
@@ -26,8 +26,9 @@ function copyable(label, text) {
  * @param {string} title
  * @param {string} explanation
  * @param {Record<string, string>} texts The text for each label.
+ * @param {import('../lib/dom.js').Child} [warning]
  */
-export function showSecrets(title, explanation, texts) {
-    openDialog(title, h('p', {}, explanation),
+export function showSecrets(title, explanation, texts, warning) {
+    openDialog(title, h('p', {}, explanation), warning,
         Object.entries(texts).map(([label, text]) => copyable(label, text)), dialogFooter('Close'));
 }

@@ -1,6 +1,6 @@
 /** Tables. On a narrow screen, each row becomes a block whose cells show their column's title. */
 import { h } from '../lib/dom.js';
-import { empty } from './widgets.js';
+import { button, empty } from './widgets.js';
 
 /** @import { Child } from '../lib/dom.js' */
 
@@ -8,6 +8,7 @@ import { empty } from './widgets.js';
  * @template T
  * @typedef {object} Column
  * @property {string} title
+ * @property {{direction: 'ascending' | 'descending' | false, onclick: () => void}} [sort]
  * @property {(row: T) => Child} cell
  * @property {'number' | 'time' | 'actions' | 'long'} [kind] A long cell takes a whole line of a narrow screen.
  */
@@ -24,8 +25,9 @@ export function table(rows, keyOf, whenEmpty, allColumns) {
         return empty(whenEmpty);
     }
     const columns = allColumns.filter(column => column !== false);
-    const titles = columns.map(({ title, kind }) =>
-        h('th', { scope: 'col', class: kind }, kind === 'actions' ? h('span', { class: 'unseen' }, title) : title));
+    const titles = columns.map(({ title, kind, sort }) =>
+        h('th', { scope: 'col', class: kind, 'aria-sort': sort?.direction },
+            sort ? button(title, sort.onclick, 'link') : h('span', { class: kind === 'actions' && 'unseen' }, title)));
     const body = rows.map(row => h('tr', { 'data-key': keyOf(row) },
         columns.map(({ title, kind, cell }) => h('td', { class: kind, 'data-title': title }, cell(row)))));
     return h('div', { class: 'table' }, h('table', {}, h('thead', {}, h('tr', {}, titles)), h('tbody', {}, body)));

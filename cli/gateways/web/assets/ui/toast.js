@@ -8,26 +8,33 @@ const TOASTS_MAX = 3;
 
 /**
  * A failure, or a message with an undo button, stays until it is dismissed or displaced.
- * @param {string} text
- * @param {{failed?: boolean, undo?: () => Promise<unknown>}} [options]
+ * @param {string | HTMLElement} text
+ * @param {{failed?: boolean, stays?: boolean, undo?: () => Promise<unknown>}} [options]
  */
-export function toast(text, { failed, undo } = {}) {
+export function toast(text, { failed, stays, undo } = {}) {
     const list = byId('toasts');
+    const dismiss = () => {
+        if (element.contains(document.activeElement)) {
+            byId('page').focus({ preventScroll: true });
+        }
+        element.remove();
+    };
     /** @type {HTMLElement} */
     const element = h('div', { class: failed ? 'toast bad' : 'toast' },
         h('span', {}, text),
         undo && button('Undo', reportErrors(() => {
-            element.remove();
+            dismiss();
             return undo();
         })),
-        button('Dismiss', () => element.remove(), 'quiet'));
+        button('Dismiss', dismiss, 'quiet'));
     list.append(element);
     if (list.children.length > TOASTS_MAX) {
         list.firstChild?.remove();
     }
-    if (!failed && !undo) {
-        setTimeout(() => element.remove(), SHOWN_MS);
+    if (!failed && !stays && !undo) {
+        setTimeout(dismiss, SHOWN_MS);
     }
+    return element;
 }
 
 /**

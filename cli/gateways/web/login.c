@@ -1,0 +1,254 @@
+/* Starts sessions: from a login link, an S3 key or a client's credentials. */
+#include "cli/gateways/s3/auth/access_key.h"
+#include "cli/gateways/web/attempts.h"
+#include "cli/gateways/web/auth.h"
+#include "cli/gateways/web/parameters.h"
+#include "cli/gateways/web/records.h"
+#include "cli/gateways/web/s3_user.h"
+#include "cli/gateways/web/sessions.h"
+#include "crypto/identity.h"
+#include "node/system/system.h"
+
+#define RECORD_TIMEOUT_MS 10000
+#define NEW_OFFLINE_LINK "run 'shoal web login --offline' on the dashboard's node"
+#define BLANKS " \t\r\n"
+
+struct web_login {
+    struct web_session session;
+    const char *cookie;
+    const char *link; /* NULL for a login with a secret */
+};
+
+/* Returns false, and sends nothing, unless the status is a fault of the link. */
+static bool refuse_link(struct web_request *r, int rc) {
+    const char *fault = rc == SHOAL_ERR_INVALID   ? "is incomplete, or is for another address or swarm (see --url)"
+                        : rc == SHOAL_ERR_EXPIRED ? "has expired"
+                        : rc == SHOAL_ERR_USED_UP ? "was already used"
+                                                  : NULL;
+    if (fault) {
+        web_fail(r, SHOAL_ERR_AUTH, "this login link %s; " WEB_NEW_LINK, fault);
+    }
+    return fault != NULL;
+}
+
+/* ---- the session ------------------------------------------------------------------------------------------------ */
+
+/* After a redirect, a browser would withhold the strict cookie if the link was on another site's page. */
+static void send_session(struct web_request *r) {
+    static const char page[] = "<!doctype html><meta http-equiv=\"refresh\" content=\"0; url=./\"><title>Shoal</title>"
+                               "<a href=\"./\">Continue to the dashboard</a>\n";
+    const struct web_login *login = r->state;
+    web_set_cookie(r, login->cookie, login->session.expires_ms - login->session.started_ms);
+    if (login->link) {
+        web_send_bytes(r, 200, "text/html; charset=utf-8", page, strlen(page));
+    } else {
+        web_send(r);
+    }
+}
+
+/* Returns whether the write has succeeded. Otherwise it is pending, or the login has failed. */
+static bool is_recorded(struct web_request *r) {
+    const struct web_login *login = r->state;
+    const int rc = shoal_wait(r->op);
+    if (rc < 0) {
+        web_session_end(r->service->sessions, login->cookie);
+    }
+    if (rc == SHOAL_ERR_PRECONDITION) {
+        (void)refuse_link(r, SHOAL_ERR_USED_UP);
+    } else if (rc < 0) {
+        web_fail(r, SHOAL_ERR_UNAVAILABLE, "the swarm cannot record this login (%s); " NEW_OFFLINE_LINK,
+                 shoal_status_text(rc));
+    }
+    return rc == 0;
+}
+
+static void session_recorded(struct web_request *r) {
+    if (is_recorded(r)) {
+        send_session(r);
+    }
+}
+
+static void record_session(struct web_request *r) {
+    const struct web_login *login = r->state;
+    web_record_add(r, WEB_SESSIONS_SPACE, web_session_key(r, login->cookie),
+                   json_pack("{sssI}", "subject", r->subject, "signer", (json_int_t)login->session.signer),
+                   session_recorded);
+}
+
+static void link_recorded(struct web_request *r) {
+    if (is_recorded(r)) {
+        record_session(r);
+    }
+}
+
+/* The dashboard's own handle writes the record, because the user may have no right to write. */
+static void record_link(struct web_request *r) {
+    const struct web_login *login = r->state;
+    const struct shoal_write_options once = {.size = sizeof(once), .if_absent = true, .ttl_ms = WEB_REMEMBER_MS};
+    struct digest id;
+    char key[HEX_SIZE(DIGEST_SIZE)];
+    digest_of(login->link, strlen(login->link), &id);
+    hex_encode(id.bytes, DIGEST_SIZE, key);
+    struct shoal_op *put = shoal_kv_put(r->service->shoal, WEB_USED_LINKS_SPACE, key, "", 0, &once);
+    web_follow_stream(r, shoal_op_set_timeout(put, RECORD_TIMEOUT_MS), link_recorded);
+}
+
+/* The session comes first, so that the limit on a subject's new sessions also limits its records. */
+static void start_session(struct web_request *r) {
+    struct web_login *login = r->state;
+    struct web_session *s = &login->session;
+    (void)snprintf(s->subject, sizeof(s->subject), "%s", r->subject);
+    s->started_ms = s->checked_ms = sys_wall_ms();
+    s->expires_ms = s->started_ms + (r->subject[0] == '\0' ? WEB_LOCAL_SESSION_MS : WEB_SESSION_MS);
+    login->cookie = web_code_new(r, s->expires_ms);
+    const int rc = web_session_add(r->service->sessions, s, login->cookie, login->link, s->started_ms);
+    if (rc == 0) {
+        (s->offline ? send_session : login->link ? record_link : record_session)(r);
+    } else if (!refuse_link(r, rc)) {
+        web_fail(r, rc, "there have been too many logins; retry in 20 minutes");
+    }
+}
+
+/* ---- links ------------------------------------------------------------------------------------------------------ */
+
+/* The swarm has no record of an offline link, so it must not work at another node or after a restart. */
+static const char *offline_fault(const struct web_service *service, const struct shoal_attestation *link) {
+    if (link->client_key || link->signer != service->own_node) {
+        return "was not made on the socket that this dashboard uses";
+    }
+    return link->issued_ms < service->started_ms ? "is from before the dashboard started" : NULL;
+}
+
+static void link_verified(struct web_request *r) {
+    struct web_login *login = r->state;
+    const struct shoal_attestation *a;
+    const int rc = shoal_attestation_result(r->op, &a);
+    if (refuse_link(r, rc) || !web_has_result(r, rc)) {
+        return;
+    }
+    const char *fault = login->session.offline ? offline_fault(r->service, a) : NULL;
+    if (fault) {
+        web_fail(r, SHOAL_ERR_AUTH, "this offline login link %s; " NEW_OFFLINE_LINK, fault);
+    } else if (a->expires_ms - a->issued_ms > WEB_LINK_MS) {
+        (void)refuse_link(r, SHOAL_ERR_INVALID);
+    } else {
+        login->link = http_arena_printf(&r->arena, "%s", a->text);
+        login->session.signer = a->signer;
+        web_become(r, a->client_key, start_session);
+    }
+}
+
+/* Programs that check links send HEAD, which must not use one up. */
+void web_route_login(struct web_request *r) {
+    struct web_login *login = web_new_state(r, sizeof(*login));
+    const bool offline = login->session.offline = web_flag(r, "offline");
+    const char *purpose =
+        http_arena_printf(&r->arena, "%s%s", offline ? WEB_PURPOSE_OFFLINE_LOGIN : WEB_PURPOSE_LOGIN, r->host);
+    if (strcmp(r->http->method, "HEAD") == 0) {
+        web_fail(r, SHOAL_ERR_AUTH, "a login link needs GET");
+    } else if (!r->over) {
+        web_follow(r, shoal_verify(r->service->shoal, purpose, web_text(r, "code", "")), link_verified);
+    }
+}
+
+/* ---- secrets ---------------------------------------------------------------------------------------------------- */
+
+/* Returns false after sending an error. */
+static bool begin_attempt(struct web_request *r, enum web_attempt_kind kind, const char *name) {
+    const uint64_t wait_ms = web_attempt_begin(r->service->attempts, kind, name, shoal_now_ms());
+    if (wait_ms > 0) {
+        const char *seconds = http_arena_printf(&r->arena, "%" PRIu64, (wait_ms + 999) / 1000);
+        http_add_header(r->http, "Retry-After", seconds);
+        web_fail_as(r, 429, SHOAL_ERR_BUSY,
+                    http_arena_printf(&r->arena, "too many logins have failed; retry in %s s", seconds));
+    }
+    return wait_ms == 0;
+}
+
+/* `key` is NULL if no key has the access key. */
+static void check_s3_secret(struct web_request *r, const struct s3_key *key) {
+    if (!(key ? begin_attempt(r, WEB_ATTEMPT_KEY, key->name)
+              : begin_attempt(r, WEB_ATTEMPT_ADDRESS, r->http->client_address))) {
+        return;
+    }
+    if (key && web_secrets_equal(key->secret_key, web_text(r, "secret", ""))) {
+        web_attempt_forgive(r->service->attempts, WEB_ATTEMPT_KEY, key->name);
+        r->subject = web_s3_subject(r, key);
+        start_session(r);
+    } else {
+        web_fail(r, SHOAL_ERR_AUTH, "the access key or the secret key is wrong");
+    }
+}
+
+static void s3_keys_arrived(struct web_request *r) {
+    const struct shoal_key *row;
+    bool found = false;
+    int rc = 0;
+    while (!found && (rc = shoal_key_next(r->op, &row)) == 0) {
+        struct s3_key key;
+        found = s3_key_decode(row->value, row->value_size, &key) &&
+                strcmp(key.access_key, web_text(r, "access_key", "")) == 0;
+        if (found) {
+            check_s3_secret(r, &key);
+        }
+        s3_key_release(&key);
+    }
+    if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_DONE) {
+        check_s3_secret(r, NULL);
+    } else if (rc < 0) {
+        web_fail(r, rc, "the S3 keys cannot be read: %s", shoal_status_text(rc));
+    }
+}
+
+/* Derives the client's public key. The dashboard keeps no secret key, and dials none of the addresses in the text. */
+static bool read_credentials(const char *text, char out_key[HEX_SIZE(IDENTITY_PUBLIC_SIZE)]) {
+    uint8_t seed[IDENTITY_SEED_SIZE];
+    struct identity identity;
+    while (text[0] != '\0' && !http_starts_with(text, "key=")) {
+        text += strcspn(text, BLANKS);
+        text += strspn(text, BLANKS);
+    }
+    const bool valid = strcspn(text, BLANKS) == strlen("key=") + 2 * sizeof(seed) &&
+                       http_parse_hex(text + strlen("key="), sizeof(seed), seed) &&
+                       identity_from_seed(seed, &identity) == 0;
+    if (valid) {
+        hex_encode(identity.public_key, sizeof(identity.public_key), out_key);
+    }
+    explicit_bzero(seed, sizeof(seed));
+    explicit_bzero(&identity, sizeof(identity));
+    return valid;
+}
+
+static void client_identified(struct web_request *r) {
+    web_attempt_forgive(r->service->attempts, WEB_ATTEMPT_ADDRESS, r->http->client_address);
+    if (r->user->monitor) {
+        web_fail(r, SHOAL_ERR_DENIED, "client %s is a monitor, which has no pages", r->user->name);
+    } else {
+        start_session(r);
+    }
+}
+
+/* A page of another site could otherwise log the browser in as that site's user. It cannot send this content type. */
+static bool may_come_from_own_page(const struct web_request *r) {
+    const char *type = web_header(r, "Content-Type");
+    return type && http_starts_with(type, "application/json");
+}
+
+void web_route_log_in_with_secret(struct web_request *r) {
+    const char *access_key = web_text(r, "access_key", ""), *secret = web_text(r, "secret", "");
+    char client_key[HEX_SIZE(IDENTITY_PUBLIC_SIZE)];
+    (void)web_new_state(r, sizeof(struct web_login));
+    if (!may_come_from_own_page(r)) {
+        web_fail(r, SHOAL_ERR_INVALID, "a login needs the header 'Content-Type: application/json'");
+    }
+    if (r->over) {
+        return;
+    }
+    if (access_key[0] != '\0') {
+        web_follow(r, shoal_kv_list(r->service->shoal, S3_CONFIG_SPACE, S3_KEY_ROW, NULL), s3_keys_arrived);
+    } else if (!read_credentials(secret, client_key)) {
+        web_fail(r, SHOAL_ERR_AUTH, "these are not the credentials of a client; 'shoal login --print' prints them");
+    } else if (begin_attempt(r, WEB_ATTEMPT_ADDRESS, r->http->client_address)) {
+        web_become(r, client_key, client_identified);
+    }
+}

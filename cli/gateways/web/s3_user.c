@@ -1,0 +1,252 @@
+#include "cli/gateways/web/s3_user.h"
+
+#include "cli/gateways/s3/auth/policy.h"
+#include "cli/gateways/s3/buckets/config.h"
+#include "cli/gateways/web/parameters.h"
+#include "crypto/digest.h"
+
+#define SUBJECT_PREFIX "s3:"
+#define NAMES_MAX 2 /* of one route */
+#define READ_WRITE (S3_RIGHT_READ | S3_RIGHT_WRITE)
+
+struct web_s3_need {
+    const char *parameter;
+    unsigned rights; /* S3_RIGHT_ANY: the handler filters with web_s3_may_list */
+};
+
+enum web_s3_effect { EFFECT_OTHER, EFFECT_STORES, EFFECT_MOVES, EFFECT_CREATES_BUCKET };
+
+/* A route without a row is refused. One that stores or moves a file does so under its last name. */
+static const struct web_s3_rule {
+    const char *method, *path;
+    struct web_s3_need names[NAMES_MAX];
+    enum web_s3_effect effect;
+} rules[] = {
+    {"GET", "/api/session", {{0}}, EFFECT_OTHER},
+    {"DELETE", "/api/session", {{0}}, EFFECT_OTHER},
+    {"GET", "/api/buckets", {{0}}, EFFECT_OTHER},
+    {"POST", "/api/buckets", {{0}}, EFFECT_CREATES_BUCKET},
+    {"GET", "/api/shares", {{0}}, EFFECT_OTHER},
+    {"DELETE", "/api/shares", {{0}}, EFFECT_OTHER},
+    {"GET", "/api/files", {{"prefix", S3_RIGHT_ANY}}, EFFECT_OTHER},
+    {"GET", "/api/zip", {{"prefix", S3_RIGHT_ANY}}, EFFECT_OTHER},
+    {"GET", "/api/file", {{"name", S3_RIGHT_READ}}, EFFECT_OTHER},
+    {"GET", "/api/versions", {{"name", S3_RIGHT_READ}}, EFFECT_OTHER},
+    {"GET", "/api/content", {{"name", S3_RIGHT_READ}}, EFFECT_OTHER},
+    {"PUT", "/api/content", {{"name", S3_RIGHT_WRITE}}, EFFECT_STORES},
+    {"DELETE", "/api/file", {{"name", S3_RIGHT_WRITE}}, EFFECT_OTHER},
+    {"POST", "/api/undo", {{"name", READ_WRITE}}, EFFECT_OTHER},
+    {"POST", "/api/share", {{"name", READ_WRITE}}, EFFECT_OTHER},
+    {"GET", "/share", {{"name", READ_WRITE}}, EFFECT_OTHER},
+    {"POST", "/api/copy", {{"from", S3_RIGHT_READ}, {"to", S3_RIGHT_WRITE}}, EFFECT_STORES},
+    {"POST", "/api/move", {{"from", READ_WRITE}, {"to", S3_RIGHT_WRITE}}, EFFECT_MOVES},
+};
+
+struct web_s3_user {
+    struct s3_key key; /* in the arena, and without its secrets */
+    struct shoal_client client;
+    web_step *next;
+    const struct web_s3_rule *rule;
+    size_t checked; /* names of the rule */
+    /* The name that is being checked, or was last: */
+    const char *bucket, *name;
+    bool owns;
+};
+
+/* ---- the key ---------------------------------------------------------------------------------------------------- */
+
+const char *web_s3_subject(struct web_request *r, const struct s3_key *key) {
+    const struct digest_part parts[] = {{key->access_key, strlen(key->access_key) + 1},
+                                        {key->secret_key, strlen(key->secret_key)}};
+    char digits[HEX_SIZE(DIGEST_SIZE)];
+    struct digest d;
+    digest_of_parts(parts, 2, &d);
+    hex_encode(d.bytes, DIGEST_SIZE, digits);
+    return http_arena_printf(&r->arena, SUBJECT_PREFIX "%s:%s", key->name, digits);
+}
+
+bool web_is_s3_subject(const char *subject) {
+    return http_starts_with(subject, SUBJECT_PREFIX);
+}
+
+static bool may_write_anywhere(const struct s3_key *key) {
+    bool may = key->creates_buckets;
+    for (size_t i = 0; i < key->rule_count; i++) {
+        may = may || (key->rules[i].allowed & S3_RIGHT_WRITE);
+    }
+    return may;
+}
+
+/* Returns false unless the record is that of the subject's key. */
+static bool take_key(struct web_request *r, const struct shoal_key *row, struct s3_key *out) {
+    struct s3_key key;
+    const bool same =
+        s3_key_decode(row->value, row->value_size, &key) && strcmp(web_s3_subject(r, &key), r->subject) == 0;
+    memcpy(out->name, key.name, sizeof(key.name));
+    out->creates_buckets = key.creates_buckets;
+    out->rule_count = key.rule_count;
+    out->rules = http_arena_alloc(&r->arena, (key.rule_count + 1) * sizeof(*key.rules));
+    for (size_t i = 0; i < key.rule_count; i++) {
+        out->rules[i] = key.rules[i];
+        out->rules[i].bucket = http_arena_printf(&r->arena, "%s", key.rules[i].bucket);
+        out->rules[i].prefix = http_arena_printf(&r->arena, "%s", key.rules[i].prefix);
+    }
+    s3_key_release(&key);
+    return same;
+}
+
+static void key_arrived(struct web_request *r) {
+    struct web_s3_user *u = r->s3;
+    const struct shoal_key *row;
+    const int rc = shoal_key_next(r->op, &row);
+    if (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && !take_key(r, row, &u->key))) {
+        web_fail(r, SHOAL_ERR_AUTH, "the S3 key behind this login or link was removed");
+    } else if (web_has_result(r, rc)) {
+        u->client = (struct shoal_client){
+            .name = u->key.name, .access = may_write_anywhere(&u->key) ? SHOAL_ACCESS_WRITE : SHOAL_ACCESS_READ};
+        r->user = &u->client;
+        r->shoal = r->service->shoal;
+        u->next(r);
+    }
+}
+
+void web_s3_become(struct web_request *r, web_step *next) {
+    const char *name = r->subject + strlen(SUBJECT_PREFIX);
+    const char *row = http_arena_printf(&r->arena, S3_KEY_ROW "%.*s", (int)strcspn(name, ":"), name);
+    r->s3 = http_arena_alloc(&r->arena, sizeof(*r->s3));
+    r->s3->next = next;
+    web_follow(r, shoal_kv_get(r->service->shoal, S3_CONFIG_SPACE, row, NULL), key_arrived);
+}
+
+/* ---- rights ----------------------------------------------------------------------------------------------------- */
+
+static bool has_rights(const struct s3_key *key, const char *bucket, bool owns, const char *name, unsigned rights) {
+    bool has = rights != S3_RIGHT_ANY || owns || s3_key_reaches(key, bucket);
+    for (unsigned right = S3_RIGHT_READ; right <= S3_RIGHT_WRITE; right <<= 1) {
+        const enum s3_decision verdict = s3_key_verdict(key, bucket, name, right);
+        has = has && (!(rights & right) || verdict == S3_ALLOWED || (verdict == S3_UNDECIDED && owns));
+    }
+    return has;
+}
+
+static bool is_owner(const struct web_s3_user *u, const struct shoal_bucket *b) {
+    return b->record.owner && strcmp(b->record.owner, u->key.name) == 0;
+}
+
+/* A folder is also shown if it leads to a readable prefix. */
+bool web_s3_may_list(const struct web_request *r, const struct shoal_file *entry) {
+    const struct web_s3_user *u = r->s3;
+    bool may = !u || has_rights(&u->key, u->bucket, u->owns, entry->key, S3_RIGHT_READ);
+    for (size_t i = 0; !may && entry->is_folder && i < u->key.rule_count; i++) {
+        const char *prefix = u->key.rules[i].prefix;
+        may = http_starts_with(prefix, entry->key) && has_rights(&u->key, u->bucket, u->owns, prefix, S3_RIGHT_READ);
+    }
+    return may;
+}
+
+bool web_s3_may_see(const struct web_request *r, struct shoal_bucket *bucket) {
+    const struct web_s3_user *u = r->s3;
+    if (u && !has_rights(&u->key, bucket->name, is_owner(u, bucket), "", S3_RIGHT_READ)) {
+        bucket->files = bucket->bytes = bucket->old_versions = bucket->old_bytes = bucket->retained = 0;
+    }
+    return !u || has_rights(&u->key, bucket->name, is_owner(u, bucket), "", S3_RIGHT_ANY);
+}
+
+/* ---- requests --------------------------------------------------------------------------------------------------- */
+
+static const struct web_s3_rule *rule_of(const struct web_route *route) {
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        if (strcmp(rules[i].method, route->method) == 0 && strcmp(rules[i].path, route->path) == 0) {
+            return &rules[i];
+        }
+    }
+    return NULL;
+}
+
+bool web_s3_may_use(const struct web_route *route) {
+    return rule_of(route) != NULL;
+}
+
+static void check_next_name(struct web_request *r);
+
+/* Returns NULL, or the reason why only an S3 gateway can apply this setting of the bucket. */
+static const char *obstacle_in(struct web_request *r, const struct shoal_key *row) {
+    const char *setting = strrchr(row->key, '/') + 1;
+    const struct web_s3_rule *rule = r->s3->rule;
+    const bool stores = rule->effect != EFFECT_OTHER && (r->s3->checked > 0 || !rule->names[1].parameter);
+    if (strcmp(setting, s3_setting_name(S3_SETTING_POLICY)) == 0) {
+        const struct s3_policy *policy =
+            s3_policy_parse(&r->arena, r->s3->bucket, row->value, row->value_size, &(struct s3_refusal){0});
+        return !policy || s3_policy_has_deny(policy) ? "has a policy that denies requests" : NULL;
+    }
+    return stores && strcmp(setting, s3_setting_name(S3_SETTING_ENCRYPTION)) == 0 ? "encrypts new objects" : NULL;
+}
+
+static void settings_arrived(struct web_request *r) {
+    const struct shoal_key *row;
+    const char *obstacle = NULL;
+    int rc = 0;
+    while (!obstacle && (rc = shoal_key_next(r->op, &row)) == 0) {
+        obstacle = obstacle_in(r, row);
+    }
+    if (obstacle) {
+        web_fail(r, SHOAL_ERR_DENIED, "permission denied: bucket %s %s; use an S3 client, or log in as a client",
+                 r->s3->bucket, obstacle);
+    } else if (web_has_result(r, rc)) {
+        r->s3->checked++;
+        check_next_name(r);
+    }
+}
+
+static void bucket_arrived(struct web_request *r) {
+    struct web_s3_user *u = r->s3;
+    const struct shoal_bucket *b = NULL;
+    const int rc = shoal_bucket_next(r->op, &b);
+    if (rc != SHOAL_ERR_NOT_FOUND && !web_has_result(r, rc)) {
+        return;
+    }
+    u->owns = rc == 0 && is_owner(u, b);
+    if (!has_rights(&u->key, u->bucket, u->owns, u->name, u->rule->names[u->checked].rights)) {
+        web_fail(r, SHOAL_ERR_DENIED, "permission denied: the S3 key %s lacks this right on %s/%s", u->key.name,
+                 u->bucket, u->name);
+    } else if (rc != 0 || !(s3_bucket_is_visible(b) || b->old_versions > 0)) {
+        web_fail(r, SHOAL_ERR_NO_BUCKET, "there is no bucket %s", u->bucket);
+    } else {
+        const char *rows = http_arena_printf(&r->arena, S3_BUCKET_ROW_FORMAT, u->bucket, b->record.created_ms, "");
+        web_follow(r, shoal_kv_list(r->shoal, S3_CONFIG_SPACE, rows, NULL), settings_arrived);
+    }
+}
+
+static void check_next_name(struct web_request *r) {
+    struct web_s3_user *u = r->s3;
+    if (u->checked == NAMES_MAX || !u->rule->names[u->checked].parameter) {
+        u->next(r);
+        return;
+    }
+    const char *name = web_text(r, u->rule->names[u->checked].parameter, ""), *slash = strchr(name, '/');
+    u->bucket = slash ? http_arena_copy(&r->arena, name, (size_t)(slash - name)) : "default";
+    u->name = slash ? slash + 1 : name;
+    if (u->bucket[0] == '\0') {
+        web_fail(r, SHOAL_ERR_INVALID, "a name begins with its bucket");
+    }
+    /* A file system renames a directory with all its files, whatever the rights on those are. */
+    if (u->rule->effect == EFFECT_MOVES && u->name[0] != '\0' && u->name[strlen(u->name) - 1] == '/') {
+        web_fail(r, SHOAL_ERR_DENIED, "permission denied: an S3 key moves a folder file by file");
+    }
+    if (!r->over) {
+        web_follow(r, shoal_bucket_list(r->shoal, u->bucket), bucket_arrived);
+    }
+}
+
+void web_s3_authorize(struct web_request *r, web_step *next) {
+    struct web_s3_user *u = r->s3;
+    if (!u) {
+        next(r);
+    } else if (rule_of(r->route)->effect == EFFECT_CREATES_BUCKET && !u->key.creates_buckets) {
+        web_fail(r, SHOAL_ERR_DENIED, "permission denied: the S3 key %s may not create buckets", u->key.name);
+    } else {
+        u->rule = rule_of(r->route);
+        u->next = next;
+        check_next_name(r);
+    }
+}

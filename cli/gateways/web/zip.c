@@ -1,0 +1,206 @@
+/* Sends the files of a folder as one zip file, while it reads them.
+ *
+ * A file that cannot be opened is left out, and named in a last entry. A failure within a file aborts the response, so
+ * that the client does not take the zip file for a whole one. */
+#include <sys/param.h>
+
+#include "cli/gateways/web/download.h"
+#include "cli/gateways/web/parameters.h"
+#include "cli/gateways/web/s3_user.h"
+#include "cli/gateways/web/zip_writer.h"
+#include "node/system/system.h"
+
+#define ZIP_FILES_MAX 200000 /* the central directory stays in memory */
+#define OUTPUT_MAX ((size_t)512 << 20)
+#define REPORT_MAX ((size_t)1 << 20)
+#define REPORT_NAME "FILES-LEFT-OUT.txt"
+#define WINDOW_BYTES (2 << 20)
+
+struct web_zip {
+    const char *prefix;
+    const char *const *only; /* files and folders after the prefix; "" is everything */
+    size_t only_count, only_index;
+    size_t files;
+    char name[SHOAL_NAME_MAX + 1], path[2 * SHOAL_NAME_MAX]; /* of the current file */
+    uint64_t size, modified_ms;
+    struct shoal_op *get; /* NULL between two files; `r->op` is the listing */
+    bool has_header, ended;
+    struct zip_writer *writer;
+    struct buf output, report;
+    size_t sent; /* of `output` */
+};
+
+static void release_zip(struct web_request *r) {
+    struct web_zip *z = r->state;
+    shoal_op_free(z->get);
+    z->output.error = SHOAL_ERR_CLOSED; /* libarchive would pad an unfinished file to its size */
+    zip_writer_close(z->writer);
+    buf_release(&z->output);
+    buf_release(&z->report);
+}
+
+/* A key may contain anything, but a path must not lead out of the folder into which it is extracted. */
+static void make_path(const char *key, char *out) {
+    do {
+        const size_t size = strcspn(key, "/\\");
+        if (size == strspn(key, ".") && size <= 2) {
+            *out++ = '_';
+        }
+        memcpy(out, key, size);
+        out += size;
+        key += size;
+        if (*key != '\0') {
+            *out++ = *key++ == '/' ? '/' : '_';
+        }
+    } while (*key != '\0');
+    *out = '\0';
+}
+
+static void zip_progressed(struct web_request *r);
+
+static void file_progressed(struct shoal_op *op, void *ctx) {
+    (void)op;
+    zip_progressed(ctx);
+}
+
+static void list_selection(struct web_request *r, struct web_zip *z) {
+    const char *prefix = http_arena_printf(&r->arena, "%s%s", z->prefix, z->only[z->only_index]);
+    web_follow_stream(r, shoal_list(r->shoal, prefix, NULL), zip_progressed);
+}
+
+static int finish(struct web_zip *z) {
+    z->ended = true;
+    const bool reported =
+        z->report.size == 0 || (zip_writer_begin(z->writer, REPORT_NAME, z->report.size, sys_wall_ms()) &&
+                                zip_writer_add(z->writer, z->report.bytes, z->report.size));
+    return reported && zip_writer_finish(z->writer) ? 0 : SHOAL_ERR_IO;
+}
+
+static int open_file(struct web_request *r, struct web_zip *z, const struct shoal_file *f, const char *relative) {
+    if (++z->files > ZIP_FILES_MAX) {
+        return SHOAL_ERR_TOO_LARGE;
+    }
+    (void)snprintf(z->name, sizeof(z->name), "%s", f->name);
+    make_path(relative, z->path);
+    z->size = f->size;
+    z->modified_ms = f->attributes.mode != 0 ? f->attributes.mtime_ns / 1000000 : f->modified_ms;
+    if (relative[strlen(relative) - 1] == '/') {
+        return zip_writer_begin(z->writer, z->path, 0, z->modified_ms) ? 0 : SHOAL_ERR_IO;
+    }
+    z->has_header = false;
+    z->get = shoal_op_notify(
+        shoal_get(r->shoal, z->name, SHOAL_OPTIONS(shoal_get_options, .version = f->version, .window = WINDOW_BYTES)),
+        file_progressed, r);
+    return z->get ? 0 : SHOAL_ERR_NOMEM;
+}
+
+/* A selected file is listed as a prefix, so longer names follow it. */
+static int take_entry(struct web_request *r, struct web_zip *z) {
+    const char *selected = z->only[z->only_index];
+    const bool is_folder = selected[0] == '\0' || selected[strlen(selected) - 1] == '/';
+    const struct shoal_file *f;
+    const int rc = shoal_file_next(r->op, &f);
+    const char *relative = rc == 0 ? f->key + strlen(strchr(z->prefix, '/') + 1) : "";
+    if (rc == 0 && (is_folder || strcmp(relative, selected) == 0)) {
+        return relative[0] != '\0' && web_s3_may_list(r, f) ? open_file(r, z, f, relative) : 0;
+    }
+    if (rc != 0 && rc != SHOAL_DONE) {
+        return rc;
+    }
+    if (++z->only_index == z->only_count) {
+        return finish(z);
+    }
+    list_selection(r, z);
+    return 0;
+}
+
+static int take_content(struct web_zip *z) {
+    const uint8_t *bytes = NULL;
+    size_t size = 0;
+    int rc = shoal_read(z->get, &bytes, &size);
+    if (rc == SHOAL_PENDING || (rc < 0 && (z->has_header || shoal_status_is_transient(rc)))) {
+        return rc;
+    }
+    if (rc < 0) {
+        char line[2 * SHOAL_NAME_MAX];
+        (void)snprintf(line, sizeof(line), "%s: %s\n", z->name, shoal_op_error(z->get));
+        buf_append(&z->report, line, strlen(line));
+    } else if ((!z->has_header && !zip_writer_begin(z->writer, z->path, z->size, z->modified_ms)) ||
+               !zip_writer_add(z->writer, bytes, rc == 0 ? size : 0)) {
+        return SHOAL_ERR_IO;
+    }
+    z->has_header = true;
+    if (rc != 0) {
+        shoal_op_free(z->get);
+        z->get = NULL;
+    }
+    return 0;
+}
+
+/* Returns 0 when there is output to send, or the zip file has ended. */
+static int produce(struct web_request *r, struct web_zip *z) {
+    int rc = 0;
+    while (rc == 0 && z->sent == z->output.size && !z->ended) {
+        buf_clear(&z->output);
+        z->sent = 0;
+        rc = z->get ? take_content(z) : take_entry(r, z);
+    }
+    return rc;
+}
+
+static ssize_t fill_zip(struct web_request *r, uint8_t *out, size_t size) {
+    struct web_zip *z = r->state;
+    const int rc = produce(r, z);
+    if (rc != 0) {
+        return rc == SHOAL_PENDING ? 0 : -1;
+    }
+    size = MIN(size, z->output.size - z->sent);
+    if (size == 0) {
+        return HTTP_STREAM_END;
+    }
+    memcpy(out, z->output.bytes + z->sent, size);
+    z->sent += size;
+    return (ssize_t)size;
+}
+
+/* The head waits for the first bytes, so that a refusal or an empty folder gets an error status. */
+static void zip_progressed(struct web_request *r) {
+    struct web_zip *z = r->state;
+    const int rc = r->over ? SHOAL_PENDING : produce(r, z);
+    if (r->source) {
+        http_resume(r->http);
+    } else if (rc < 0) {
+        web_fail(r, rc, "%s", shoal_op_error(z->get ? z->get : r->op));
+    } else if (rc == 0 && z->files == 0) {
+        web_fail(r, SHOAL_ERR_NOT_FOUND, "there are no such files");
+    } else if (rc == 0) {
+        r->over = true;
+        r->source = fill_zip;
+        web_add_content_headers(r, http_arena_printf(&r->arena, "%.*s.zip", (int)strlen(z->prefix) - 1, z->prefix),
+                                "application/zip");
+        http_respond_stream(r->http, 200, HTTP_SIZE_UNKNOWN);
+    }
+}
+
+void web_route_zip(struct web_request *r) {
+    static const char *const everything[] = {""};
+    struct web_zip *z = web_new_state(r, sizeof(*z));
+    buf_init(&z->output, OUTPUT_MAX);
+    buf_init(&z->report, REPORT_MAX);
+    r->release = release_zip;
+    z->prefix = web_text(r, "prefix", "");
+    z->only = web_texts(r, "only", &z->only_count);
+    if (z->only_count == 0) {
+        z->only = everything;
+        z->only_count = 1;
+    }
+    if (z->prefix[0] == '\0' || z->prefix[strlen(z->prefix) - 1] != '/') {
+        web_fail(r, SHOAL_ERR_INVALID, "prefix: expected a folder such as photos/2026/");
+    }
+    z->writer = r->over ? NULL : zip_writer_open(&z->output);
+    if (z->writer) {
+        list_selection(r, z);
+    } else {
+        web_fail(r, SHOAL_ERR_REFUSED, "a zip file needs libarchive and the locale C.UTF-8; install libarchive13");
+    }
+}

@@ -1,0 +1,17 @@
+/* The spaces in which dashboards keep their records. The records hold for one swarm, so backups leave them out. */
+#ifndef SHOAL_WEB_SPACES_H
+#define SHOAL_WEB_SPACES_H
+
+#include <stdbool.h>
+#include <string.h>
+
+#define WEB_SPACES "s3-system/web-" /* the nodes reserve only "s3-system/" for admins */
+#define WEB_USED_LINKS_SPACE WEB_SPACES "logins"
+#define WEB_SESSIONS_SPACE WEB_SPACES "sessions"
+#define WEB_SHARES_SPACE WEB_SPACES "shares"
+
+static inline bool is_web_space(const char *name) {
+    return strncmp(name, WEB_SPACES, strlen(WEB_SPACES)) == 0;
+}
+
+#endif
