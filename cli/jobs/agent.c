@@ -36,6 +36,7 @@ struct agent {
     struct marks marks;
     struct shoal *shoal;
     struct shoal_op *membership;
+    uint64_t lease;
     int signal_fd;
     uint64_t exit_at_ms; /* SHOAL_FOREVER until the agent has left */
     int exit_code;
@@ -52,6 +53,7 @@ static void set_fault(struct agent *a, const char *reason) {
     if (reason && !a->metrics.broken) {
         site_log("error", "taking no tasks: %s", reason);
     } else if (!reason && a->metrics.broken) {
+        lease_record_store(&a->site, a->options->pool, a->lease); /* a full disk may have prevented it */
         site_log("info", "taking tasks again");
     }
     if (reason || a->metrics.broken) {
@@ -133,6 +135,7 @@ static void stop_attempt(const struct shoal_agent_event *e) {
 /* ---- the library's events ---------------------------------------------------------------------------------------- */
 
 static void joined(struct agent *a, uint64_t lease) {
+    a->lease = lease;
     lease_record_store(&a->site, a->options->pool, lease);
     if (a->metrics.joins_total++ > 0) {
         site_log("info", "registered again in the pool %s", a->options->pool);
@@ -200,6 +203,11 @@ static void reload_trust(const struct agent *a) {
 static void restart(const struct agent *a) {
     if (a->leaving) {
         site_log("warning", "not restarting: the agent is leaving the pool");
+        return;
+    }
+    struct trust trust;
+    if (!site_may_trust(&a->site.account, a->options->trust) || !trust_load(a->options->trust, false, &trust)) {
+        site_log("warning", "not restarting: the trust file is unusable");
         return;
     }
     site_log("info", "restarting as %s", process_program());

@@ -43,7 +43,7 @@ struct runner {
     struct site site;
     struct shoal *shoal;
     int stop_fd;
-    uint64_t attended_ms; /* when it last saw an agent */
+    uint64_t alone_since_ms; /* when it first found no agent; 0 while there is one */
     bool is_orphaned, has_leftovers;
     struct workspace workspace;
     struct launch launch;
@@ -75,9 +75,10 @@ static int look_ms(const struct runner *r) {
 static bool is_orphaned(struct runner *r) {
     struct pollfd reader = {.fd = RUNNER_REPORTS_FD};
     if (poll(&reader, 1, 0) <= 0) {
-        r->attended_ms = shoal_now_ms();
-    } else if (r->slot->assigned == 0 || shoal_now_ms() >= r->attended_ms + r->site.ttl_ms) {
-        r->is_orphaned = true;
+        r->alone_since_ms = 0;
+    } else {
+        r->alone_since_ms = r->alone_since_ms ? r->alone_since_ms : shoal_now_ms();
+        r->is_orphaned |= r->slot->assigned == 0 || shoal_now_ms() >= r->alone_since_ms + r->site.ttl_ms;
     }
     return r->is_orphaned;
 }
@@ -161,12 +162,18 @@ static bool open_pipe(const struct runner *r, int own_end, int *ret_own, int *re
     return fcntl(*ret_own, F_SETFL, O_NONBLOCK) == 0;
 }
 
+/* How long processes may outlive the command. Unless they may be writing outputs, they must not cause a timeout. */
+static uint64_t linger_ms(const struct runner *r) {
+    const bool has_outputs = r->spec->outputs && r->spec->outputs[0];
+    return r->spec->kind == SHOAL_SERVICE || (r->settings.timeout_ms != 0 && !has_outputs) ? 0 : r->spec->grace_ms;
+}
+
 static bool start_command(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
     struct supervisor_params p = {.stdio = {-1, -1, -1},
                                   .deadline = deadline_of(r),
                                   .grace_ms = r->spec->grace_ms,
                                   .background = SUPERVISOR_KILL,
-                                  .linger_ms = r->spec->kind == SHOAL_SERVICE ? 0 : r->spec->grace_ms,
+                                  .linger_ms = linger_ms(r),
                                   .in_series = r->spec->item_count > 0,
                                   .stop_signal = r->settings.stop_signal};
     int input = -1;
@@ -474,7 +481,7 @@ static _Noreturn void finish(struct runner *r) {
 
 /* Without its slot, the runner cannot have started anything: its agent has died just after creating it. */
 void runner_main(const char *name, const char *number) {
-    struct runner r = {.slot = slot_attach((int)strtol(number, NULL, 10), name), .attended_ms = shoal_now_ms()};
+    struct runner r = {.slot = slot_attach((int)strtol(number, NULL, 10), name)};
     if (!r.slot) {
         (void)unlinkat(RUNNER_WORKSPACE_FD, SLOT_LINK, 0);
         cli_error("agent: only an agent can start a runner");

@@ -75,14 +75,18 @@ void task_list_drop_dots(struct task_list *list) {
 
 /* ---- items that could run as code -------------------------------------------------------------------------------- */
 
-static bool is_shell(const char *path) {
-    static const char *const shells[] = {"sh", "ash", "bash", "dash", "ksh", "mksh", "zsh", "csh", "tcsh", "fish"};
+static bool is_one_of(const char *path, const char *const *programs) {
     const char *slash = strrchr(path, '/');
-    bool found = false;
-    for (size_t i = 0; i < sizeof(shells) / sizeof(shells[0]); i++) {
-        found |= strcmp(slash ? slash + 1 : path, shells[i]) == 0;
+    while (*programs && strcmp(slash ? slash + 1 : path, *programs) != 0) {
+        programs++;
     }
-    return found;
+    return *programs != NULL;
+}
+
+static bool is_shell(const char *path) {
+    static const char *const shells[] = {"sh",  "ash", "bash", "dash", "ksh", "mksh",
+                                         "zsh", "csh", "tcsh", "fish", NULL};
+    return is_one_of(path, shells);
 }
 
 /* The script is the first operand after the shell's options, if they include -c. The shell may follow a wrapper such as
@@ -111,13 +115,16 @@ static bool is_plain(const char *item) {
     return *item == '\0';
 }
 
+/* Any program's -c is taken to introduce a command, unless it is known to have another meaning. */
 static bool is_command_line(const char *const *argv, size_t index) {
+    static const char *const filters[] = {"grep", "egrep", "fgrep", "zgrep", "pgrep", "rg", "jq", "gzip", "wc", NULL};
     bool found = strncmp(argv[index], "--command=", strlen("--command=")) == 0;
-    for (size_t i = index; !found && i > 0 && argv[i - 1][0] == '-'; i--) {
+    size_t i = index;
+    for (; i > 0 && argv[i - 1][0] == '-'; i--) {
         const char *option = argv[i - 1];
-        found = option[1] == '-' ? strcmp(option, "--command") == 0 : option[strlen(option) - 1] == 'c';
+        found |= option[1] == '-' ? strcmp(option, "--command") == 0 : option[strlen(option) - 1] == 'c';
     }
-    return found && strpbrk(argv[index], " \t\n;|<>(");
+    return found && !(i == 1 && is_one_of(argv[0], filters)) && strpbrk(argv[index], " \t\n;|<>(");
 }
 
 /* The quotation mark that is open at `end`, by the rules of the shell, or NUL. */
@@ -144,6 +151,12 @@ enum task_risk task_risk_of(const char *const *argv, size_t index, bool is_templ
     }
     for (; at && is_command_line(argv, index); at = placeholder_find(at + size, is_template, &size)) {
         const char quote = open_quote(argument, at);
+        const size_t before = (size_t)(at - argument);
+        /* Quoting begins anew in a command substitution. */
+        const bool is_nested = quote == '"' && (memmem(argument, before, "$(", 2) || memchr(argument, '`', before));
+        if (is_nested && strpbrk(item, "';|&<>\n)")) {
+            return TASK_IS_CODE;
+        }
         if (quote == '\'' ? strchr(item, quote) != NULL
                           : strpbrk(item, quote == '"' ? "`\"" : "`;|&<>\n") || strstr(item, "$(")) {
             return TASK_IS_CODE;

@@ -74,6 +74,10 @@ void scenario_jobs_update(struct script *s) {
     struct sim_job *lone =
         add_service(j, (struct sim_job){.name = "lone", .count = 1, .bad_status = 1, .bad_ms = 6000});
     update(j, lone, "bad", (struct update_outcome){"first", 1, 1});
+    /* An exclusive instance ends before its successor starts, even if that is not exclusive. */
+    struct sim_job *single = add_service(j, (struct sim_job){.name = "single", .count = 1, .exclusive = true});
+    single->exclusive = false;
+    update(j, single, "second", (struct update_outcome){"second", 1, 0});
     struct sim_job *web = add_service(j, (struct sim_job){.name = "web", .count = 3, .bad_status = 1, .bad_ms = 6000});
     update(j, web, "bad", (struct update_outcome){"first", 2, 2});
     update(j, web, "second", (struct update_outcome){"second", 3, 2});

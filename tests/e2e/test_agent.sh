@@ -97,6 +97,7 @@ expect 0 "a writer that outlives the command" job --out res/late '{ echo one; sl
 [ "$("$SHOAL" cat res/late | xargs)" = 'one two' ] || fail "its output is truncated"
 refused 1 'may be incomplete' "a writer that must be killed" job --grace 100ms --out res/cut 'sleep 600 >res/cut &'
 ! "$SHOAL" stat res/cut >/dev/null 2>&1 || fail "its output was published"
+expect 0 "a process that outlives the command causes no timeout" job --timeout 100s --grace 200s 'sleep 600 &'
 seq 20 >list
 expect 0 "the tasks of a list" "$SHOAL" run --each list -- sh -c \
     'echo "$1$(ls -A . "$TMPDIR" | grep left) $SHOAL_ITEM $PPID" && touch left "$TMPDIR/left" && chmod 0 .' sh {}
@@ -213,6 +214,8 @@ reload 1 'reloaded.*2 keys'
 wait_for 60 "the job of an added key starts" grep -q 'job second, task 0: starting' ant.log
 echo garbage >trust
 reload 1 'keeping the old'
+signal USR2 "$(agent_pid ant)"
+wait_for 30 "the agent does not restart with that file" grep -q 'not restarting' ant.log
 : >trust
 reload 1 'reloaded.*0 keys'
 cp trust.old trust

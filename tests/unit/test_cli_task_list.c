@@ -101,6 +101,8 @@ static void an_item_is_judged_by_its_place(void **state) {
     assert_int_equal(RISK("a;id", "bash", "--rcfile", "F", "-xc", "--", "cat<{}"), TASK_IS_CODE);
     assert_int_equal(RISK("`id`", "su", "--command=echo \"{}\""), TASK_IS_CODE);
     assert_int_equal(RISK("');id('", "python3", "-c", "print('{}')"), TASK_IS_CODE);
+    assert_int_equal(RISK("a;id", "flock", "F", "-c", "echo \"$(cat {})\""), TASK_IS_CODE);
+    assert_int_equal(RISK("/a?x=1&y=2", "/bin/grep", "-c", "GET {}"), TASK_MAY_BE_CODE);
     assert_int_equal(RISK("a&b (1)", "python3", "-c", "print('{}')"), TASK_MAY_BE_CODE);
     assert_int_equal(RISK("$(id)", "ssh", "host", "echo {}"), TASK_MAY_BE_CODE);
     assert_int_equal(RISK("b/;e id", "sed", "s/a/{}/"), TASK_MAY_BE_CODE);

@@ -62,7 +62,7 @@ static enum jobs_move next_move(struct jobs_agent *a, const struct jobs_attempt 
     if (must_leave && !can_leave) {
         return JOBS_MOVE_NONE;
     }
-    if (can_leave && is_service && !spec->movable && !spec->exclusive) {
+    if (can_leave && is_service && !spec->movable && !spec->exclusive && !at->start.fenced) {
         return JOBS_MOVE_HANDOVER;
     }
     if (!must_leave && !(is_outdated && jobs_has_destination(&a->pool, job, task, true)) &&
