@@ -716,6 +716,18 @@ function healthTests() {
         await ringShows(`${ARCS} healthy`);
     });
 
+    test('a host that is only a hash is named after its first node', async () => {
+        await page.route('**/api/nodes', async route => {
+            const json = await (await route.fetch()).json();
+            json.status.members.slice(1).forEach(member => Object.assign(member, { host: '0123456789abcdef' }));
+            await route.fulfill({ json });
+        });
+        await visit(page, 'nodes');
+        const hosts = await page.locator('[data-title=Host] .clip').allInnerTexts();
+        assert.deepEqual(hosts.sort(), ['alpha-host', 'host of beta', 'host of beta']);
+        await page.unrouteAll({ behavior: 'wait' });
+    });
+
     test('events are filtered, and leadership changes are shown on request', async () => {
         const events = [['leaders', 'took 3 leaderships'], ['disk', 'the disk is full'], ['scrub', 'a scrub ended']]
             .map(([kind, message], id) => ({ id, time_ms: id, node: 1, level: 'info', kind, message }));
