@@ -10,7 +10,7 @@
 #define PACE_SAVED_MS 100                 /* a bucket holds at most the tokens of this period */
 #define PACE_WAIT_MAX_MS 1000             /* longest wait, because the rate may change meanwhile */
 #define PACE_DOUBLES_MS 1000              /* while latency is low, the rate grows by its own value in this time */
-#define PACE_SLACK_US 2000                /* a latency increase below this is ignored */
+#define PACE_SLACK_US 1000                /* a latency increase below this is ignored */
 #define PACE_LEARN 8                      /* the baseline moves by 1/N of its difference from a window's latency */
 #define PACE_LEARN_LOADED 64              /* the same for an increase while repair is running */
 
@@ -36,9 +36,9 @@ static void judge(struct pace *p, uint64_t took_us, uint64_t lasted_ms) {
     uint64_t spent_rate = p->spent * 1000 / lasted_ms;
     if (!repairs || p->baseline_us == 0) {
         p->rate = PACE_RATE_MIN; /* new repair work starts slowly */
-    } else if (took_us > 2 * p->baseline_us + PACE_SLACK_US) {
+    } else if (took_us > p->baseline_us * 3 / 2 + PACE_SLACK_US) {
         p->rate = (spent_rate < p->rate ? spent_rate : p->rate) / 2;
-    } else if (took_us < p->baseline_us * 3 / 2 + PACE_SLACK_US) {
+    } else if (took_us < p->baseline_us * 5 / 4 + PACE_SLACK_US) {
         p->rate += p->rate * lasted_ms / PACE_DOUBLES_MS;
     }
     p->rate = p->rate < PACE_RATE_MIN ? PACE_RATE_MIN : p->rate > PACE_RATE_MAX ? PACE_RATE_MAX : p->rate;

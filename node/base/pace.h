@@ -2,8 +2,8 @@
  * Adaptive rate limit for repair work: group moves, outgoing snapshots and chunk fetches.
  *
  * The rate, in bytes per second, follows the latency of client proposals. It rises while that latency is near its
- * baseline without repair, and is halved when the latency exceeds twice the baseline. Without proposals there is no
- * limit.
+ * baseline without repair, and is halved when the latency exceeds the baseline by half. The goal is at most twice the
+ * baseline, but work that has begun continues, and so the latency rises further. Without proposals there is no limit.
  *
  * Each kind of work has its own token bucket, filled at that rate, so that no kind waits for another. Starting work may
  * overdraw the bucket. No more work of that kind starts until the debt is repaid.

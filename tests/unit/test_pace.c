@@ -81,6 +81,15 @@ static void users_wait_at_most_about_twice_as_long(void **state) {
     }
 }
 
+static void no_second_is_twice_as_slow(void **state) {
+    struct load l = {.now_ms = 1000, .user_us = QUIET_US, .us_per_mib_s = 500}; /* doubles at 10 MiB/s */
+    (void)state;
+    run(&l, 3000, 0);
+    for (int second = 0; second < 120; second++) {
+        assert_in_range(rate_of(&l, 1000, 1u << PACE_MOVES), PACE_RATE_MIN / 2, 8 * MIB);
+    }
+}
+
 static void a_client_that_arrives_during_repair_is_noticed(void **state) {
     struct load l = {.now_ms = 1000, .user_us = QUIET_US, .us_per_mib_s = 500};
     (void)state;
@@ -129,6 +138,7 @@ int main(void) {
         cmocka_unit_test(users_that_notice_nothing_slow_nothing_down),
         cmocka_unit_test(a_rare_user_is_no_reason_to_be_slow),
         cmocka_unit_test(users_wait_at_most_about_twice_as_long),
+        cmocka_unit_test(no_second_is_twice_as_slow),
         cmocka_unit_test(a_client_that_arrives_during_repair_is_noticed),
         cmocka_unit_test(unrelated_slowness_stops_no_repair),
         cmocka_unit_test(no_kind_of_work_waits_for_another),
