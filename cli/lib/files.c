@@ -289,6 +289,7 @@ struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal
     const struct client_get_params p = {.request = &m,
                                         .resumes = o.resume,
                                         .raw = o.raw,
+                                        .hashes_once = o.hash_once,
                                         .window = o.window,
                                         .hasher = s->no_thread ? NULL : &lib_threaded_hasher,
                                         .worker = s->no_thread ? NULL : &lib_threaded_worker};

@@ -158,7 +158,9 @@ struct shoal_get_options {
     bool as_object;  /* a marker, or an offset past the end, gives the description and no bytes */
     uint32_t window; /* bytes that the node may send ahead of shoal_read; the default is 4 MiB */
     bool raw;        /* return the ciphertext of an object with SSE-S3, instead of SHOAL_ERR_DENIED */
-    uint8_t padding[7];
+    /* With a `window` below 4 MiB, the node verifies each chunk. This skips the file's digest then, as for a range. */
+    bool hash_once;
+    uint8_t padding[6];
 };
 /* Reads a file. All bytes come from one version, which stays readable on that node even if it is replaced or removed.
  * Each chunk is verified before it is returned. A whole file is also compared with its digest at the end, so treat it

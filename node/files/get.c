@@ -235,6 +235,9 @@ static void stall_fire(struct timer *t) {
     struct files_get *g = CONTAINER(t, struct files_get, stall_timer);
     CHECK(g->magic == GET_MAGIC && g->paused);
     g->stalled = true;
+    if (g->tree) {
+        tree_get_stall(g->tree);
+    }
     place_leave(g); /* it would never use a slot that it waits for */
     let_next(g->files);
     give_back(g);
@@ -568,6 +571,9 @@ static void continue_in_tree(struct files_get *g) {
     g->state = GET_NAMING;
     g->tree = tree_get_begin(g->files, &g->name, &g->params, tree_read, g);
     tree_get_pause(g->tree, g->paused);
+    if (g->stalled) {
+        tree_get_stall(g->tree);
+    }
 }
 
 static void first_look(struct files_get *g, const struct name_row *row, int rc, struct sequence *chunks) {

@@ -24,7 +24,7 @@ struct tree_get {
     files_done_cb *done;
     void *ctx;
     uint32_t refs; /* pending callbacks */
-    bool is_reading, is_paused, is_over;
+    bool is_reading, is_paused, is_stalled, is_over;
     uint64_t inode, content;
     uint64_t at, end; /* the next offset to deliver, and the end of the range */
     uint64_t kept_ms;
@@ -104,7 +104,7 @@ static bool is_crowded(const struct files *f) {
     return f->tree_blocks >= f->params.tuning.gets_chunks;
 }
 
-/* On a crowded node a get reads only the block that it needs next, and keeps none while it is paused. */
+/* On a crowded node a get reads only the block that it needs next, and keeps none while it is stalled. */
 static void read_ahead(struct tree_get *g) {
     struct files *f = g->files;
     const struct name tree = tree_name(&g->name);
@@ -113,7 +113,7 @@ static void read_ahead(struct tree_get *g) {
         const struct fs_request q = {.op = FS_READ, .inode = g->inode, .offset = at / FS_BLOCK};
         const uint64_t end = (q.offset + 1) * FS_BLOCK < g->end ? (q.offset + 1) * FS_BLOCK : g->end;
         struct block_slot *s = &g->slots[q.offset % WINDOW];
-        if (g->is_paused && s->bytes && is_crowded(f)) {
+        if (g->is_stalled && s->bytes && is_crowded(f)) {
             slot_clear(s);
         } else if (!g->is_paused && !s->is_used && (i == 0 || !is_crowded(f))) {
             *s = (struct block_slot){.get = g, .is_used = true, .start = at, .end = end};
@@ -209,7 +209,15 @@ struct tree_get *tree_get_begin(struct files *f, const struct name *n, const str
 
 void tree_get_pause(struct tree_get *g, bool paused) {
     g->is_paused = paused;
+    g->is_stalled = g->is_stalled && paused;
     if (g->is_reading && !paused) {
+        get_soon(g);
+    }
+}
+
+void tree_get_stall(struct tree_get *g) {
+    g->is_stalled = true;
+    if (g->is_reading) {
         get_soon(g);
     }
 }

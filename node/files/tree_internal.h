@@ -40,6 +40,7 @@ struct tree_get;
 struct tree_get *tree_get_begin(struct files *f, const struct name *n, const struct files_get_params *params,
                                 files_done_cb *done, void *ctx);
 void tree_get_pause(struct tree_get *g, bool paused);
+void tree_get_stall(struct tree_get *g); /* its pause is long */
 void tree_get_abandon(struct tree_get *g);
 void tree_gets_release(struct files *f);
 

@@ -51,6 +51,7 @@ struct client_get_params {
     const struct client_message *request; /* a GET */
     bool resumes;                         /* client_get_have supplies the bytes before its offset */
     bool raw;                             /* also accept the ciphertext of an S3 gateway */
+    bool hashes_once;                     /* with a small window, rely on the node to verify each chunk */
     const struct client_hasher *hasher;   /* for content that arrives without chunk digests; may be NULL */
     const struct client_worker *worker;   /* for content that arrives with them; may be NULL */
     uint64_t window;                      /* as in client_call_params; 0: 4 MiB */

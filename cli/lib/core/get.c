@@ -25,7 +25,7 @@ struct client_get {
     char name[CLIENT_NAME_MAX];
     uint64_t window;
     uint64_t reads_at_ms; /* by the bandwidth limit */
-    bool resumes, raw;
+    bool resumes, raw, hashes_once;
     uint64_t resumed_size; /* the bytes that client_get_have must supply */
     bool has_head;
     bool is_inline; /* the whole file comes in one DATA, which the node has not verified */
@@ -99,7 +99,8 @@ static int begin_digest(struct client_get *g) {
     uint64_t size = g->head.u.head.size;
     bool is_whole =
         (g->request.u.get.offset == 0 || g->resumes) && g->request.u.get.offset + g->request.u.get.length == size;
-    if (!is_whole || (g->head.u.head.composed && (size == 0 || client_call_is_plain(g->call)))) {
+    const bool node_verifies = g->hashes_once && !may_hold_batches(g->window) && size > INLINE_MAX;
+    if (!is_whole || node_verifies || (g->head.u.head.composed && (size == 0 || client_call_is_plain(g->call)))) {
         return 0;
     }
     if (g->head.u.head.composed) {
@@ -465,6 +466,7 @@ struct client_op *stored_get(struct client *c, struct client_op *parent, const s
     buf_init(&g->head_frame, SIZE_MAX);
     g->resumes = params->resumes;
     g->raw = params->raw;
+    g->hashes_once = params->hashes_once && !params->resumes;
     g->hasher = params->hasher;
     g->worker = params->worker;
     g->window = limit_window(c, params->window ? params->window : GET_WINDOW);

@@ -136,6 +136,7 @@ class GetOptions(Structure):
         ("as_object", c_bool),
         ("window", c_uint32),
         ("raw", c_bool),
+        ("hash_once", c_bool),
     ]
 
 

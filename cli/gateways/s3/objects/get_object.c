@@ -278,10 +278,10 @@ void s3_get_object(struct s3_request *r) {
         s3_find_object(r, &g->address, object_found);
     } else if (g) {
         bool is_bounded = g->has_range && g->spec.last != UINT64_MAX;
-        const struct shoal_get_options *options =
-            SHOAL_OPTIONS(shoal_get_options, .window = s3_read_window(r), .version = g->address.version,
-                          .offset = g->has_range ? g->spec.first : 0,
-                          .length = is_bounded ? g->spec.last - g->spec.first + 1 : 0, .as_object = true, .raw = true);
+        const struct shoal_get_options *options = SHOAL_OPTIONS(
+            shoal_get_options, .window = s3_read_window(r), .version = g->address.version,
+            .offset = g->has_range ? g->spec.first : 0, .length = is_bounded ? g->spec.last - g->spec.first + 1 : 0,
+            .as_object = true, .raw = true, .hash_once = true);
         s3_follow(r, shoal_get(r->shoal, r->name, options), description_arrived);
     }
 }
