@@ -65,6 +65,10 @@ void chunks_start(struct chunks *c) {
     scrub_start(c);
 }
 
+void chunks_set_thin_uplink(struct chunks *c, bool is_thin) {
+    c->has_thin_uplink = is_thin;
+}
+
 void chunks_stop(struct chunks *c) {
     c->stopped = true;
     hashing_stop(c->hashing);

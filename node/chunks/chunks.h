@@ -57,6 +57,8 @@ void chunks_distrust(struct chunks *c);
 void chunks_start(struct chunks *c); /* call after the groups are loaded */
 void chunks_stop(struct chunks *c);
 void chunks_measure(struct chunks *c); /* updates this module's gauges */
+/* With a thin uplink, a put sends each chunk to one replica, and the others fetch it from there. */
+void chunks_set_thin_uplink(struct chunks *c, bool is_thin);
 
 /* Callbacks from node/groups; see struct groups_hooks. */
 void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effect *effects, size_t count);
@@ -101,6 +103,7 @@ struct chunk_writer {
     struct command reference;     /* the COMMAND_REF_ADD for the version's chunks, without a chunk */
     struct storage_policy policy; /* of the version's bucket; set by the caller before the first chunk */
     bool always_sends;            /* set by the caller: replicas receive the bytes even if they already store them */
+    bool next_is_stored;          /* set by the caller: the next chunk is a duplicate, and its client knows that */
     bool over;                    /* set by the caller: the writes are cancelled, and end one by one */
     bool begun;                   /* the write of a chunk has begun */
     bool before;                  /* the last durable chunk was a duplicate; at first, the node's last one */

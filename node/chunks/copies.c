@@ -26,6 +26,31 @@ void copies_plan(struct copies *c, const struct route *route) {
     }
 }
 
+static bool may_be_source(const struct chunks_params *p, const struct copy *copy) {
+    const struct raft_config *config = &copy->copies->config;
+    return copy->node != groups_self(p->groups) && !copy->has_failed && peers_reaches(p->peers, copy->node) &&
+           (config->count == 0 || raft_config_find_node(config, copy->node));
+}
+
+/* A source is always an earlier copy, so no two wait for each other. */
+const struct copy *copies_source(const struct chunks *chunks, const struct copy *copy) {
+    const struct groups *g = chunks->params.groups;
+    const struct copy *first = NULL;
+    if (copy->has_failed || copy->node == groups_self(g) ||
+        !(chunks->has_thin_uplink || groups_zones_differ(g, groups_self(g), copy->node))) {
+        return NULL;
+    }
+    for (const struct copy *earlier = copy->copies->all; earlier < copy; earlier++) {
+        if (may_be_source(&chunks->params, earlier)) {
+            if (!groups_zones_differ(g, earlier->node, copy->node)) {
+                return earlier;
+            }
+            first = first ? first : earlier;
+        }
+    }
+    return chunks->has_thin_uplink ? first : NULL;
+}
+
 static enum copy_state state_of(const struct copies *c, uint64_t replica) {
     const struct raft_replica *row = raft_config_find(&c->config, replica);
     for (uint32_t i = 0; row && i < c->count; i++) {

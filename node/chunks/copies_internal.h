@@ -20,12 +20,16 @@ struct copies {
         uint64_t request; /* REQUESTED from another node: its id */
         bool given;       /* is sent the bytes, and not only a claim */
         bool tried;       /* an earlier attempt sent the bytes, and may have stored them whatever its result */
+        bool forwarded;   /* its last request named a source */
+        bool has_failed;  /* a request has failed, so it neither has a source nor is one */
         bool before;      /* it had the chunk before this write sent it */
     } all[RAFT_REPLICAS_MAX];
 };
 
 /* Adds the nodes that need a copy: those of the route until the reference is committed, and then the voters. */
 void copies_plan(struct copies *c, const struct route *route);
+/* The copy from which this one should get the bytes, so that they cross a slow link once. NULL: from the writer. */
+const struct copy *copies_source(const struct chunks *chunks, const struct copy *copy);
 bool copies_durable(struct copies *c);
 bool copies_possible(struct copies *c);     /* it is durable, or may become so */
 bool copies_before(const struct copies *c); /* some node already had the chunk */

@@ -1,8 +1,7 @@
 /* Reads one chunk and verifies its digest. The local disk comes first, then the nodes that are likely to respond
  * soonest. Those of this node's zone are preferred, and among similar ones the power of two choices spreads the load
- * (Mitzenmacher 2001). A replica responds with the form that it holds, so a fetch
- * needs no knowledge of a conversion: it ends with the first whole copy, or with the first k shards that decode to the
- * digest.
+ * (Mitzenmacher 2001). A replica responds with the form that it holds, so a fetch needs no knowledge of a conversion:
+ * it ends with the first whole copy, or with the first k shards that decode to the digest.
  *
  *   LOCAL ──miss, shard──▶ REMOTE ──a whole copy, or k shards──▶ VERIFY ──ok──▶ done
  *     or too late            ▲ ▼ further nodes                     │ mismatch
@@ -165,6 +164,10 @@ static void send_get(struct chunks *c, uint32_t node, const struct digest *diges
     chunk_get_encode(&req, &body);
     peers_request(c->params.peers, node, LANE_BULK, OP_CHUNK_GET, &body, CHUNKS_ATTEMPT_MS, cb, ctx);
     buf_release(&body);
+}
+
+void fetch_request_copy(struct chunks *c, uint32_t node, const struct digest *digest, peers_reply_cb *cb, void *ctx) {
+    send_get(c, node, digest, false, cb, ctx);
 }
 
 /* ---- steps on the pool ------------------------------------------------------------------------------------------- */
@@ -479,7 +482,7 @@ static uint32_t take_candidate(struct fetch *x, uint32_t i) {
 }
 
 static bool is_in_other_zone(const struct fetch *x, uint32_t node) {
-    return groups_in_other_zone(x->chunks->params.groups, node);
+    return groups_zones_differ(x->chunks->params.groups, groups_self(x->chunks->params.groups), node);
 }
 
 /* A data shard needs no decoding, which outweighs small differences in latency. Only a replica knows the slots. */

@@ -33,7 +33,10 @@ struct chunks {
     TAILQ_HEAD(, marking) markings;
     TAILQ_HEAD(, confirmation) confirmations;
     TAILQ_HEAD(, lost_listing) lost_listings;
-    bool written_before; /* the last chunk that became durable was a duplicate */
+    bool has_thin_uplink;
+    uint64_t direct_until_ms;    /* after a replica failed to fetch a chunk from another, none is forwarded */
+    uint64_t announced_until_ms; /* a writer has recently announced a chunk to this node */
+    bool written_before;         /* the last chunk that became durable was a duplicate */
     struct written {
         struct digest digest;
         struct version version; /* for which it is durable */
@@ -101,6 +104,8 @@ void serve_chunk_copies(struct chunks *c, struct peers_call *call, const uint8_t
 void confirm_release(struct chunks *c);
 
 /* fetch.c */
+/* Requests the form of the chunk that one node holds. The callback must verify it. */
+void fetch_request_copy(struct chunks *c, uint32_t node, const struct digest *digest, peers_reply_cb *cb, void *ctx);
 /* Inside the callback of a successful fetch: the compressed form in which a peer sent the chunk, or NULL. */
 struct blob *fetch_frame(const struct fetch *x);
 /* Inside the callback of a failed fetch: the shard that this node sent, or NULL if it sent none with a valid checksum.

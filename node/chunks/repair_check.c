@@ -69,6 +69,10 @@ static bool may_be_queued(const struct repair_item *it) {
            repair_bulk_received(it->repair) - it->received_at_first < PEERS_BULK_UNSENT_MAX;
 }
 
+static bool waits_for_link(const struct chunks *c) {
+    return clock_now_ms(c->params.clock) < c->announced_until_ms || peers_receives_bulk(c->params.peers);
+}
+
 /* Periods end only at certain times, so that the chunks of a stream share their checks. */
 void repair_item_grace(struct repair_item *it) {
     const struct chunks_params *p = &it->repair->chunks->params;
@@ -101,7 +105,7 @@ static void check_done(struct disk_op *op, int status) {
                 swap_add(r->chunks, &it->digest);
             }
             repair_item_settled(it);
-        } else if (may_be_queued(it) && peers_receives_bulk(r->chunks->params.peers)) {
+        } else if (may_be_queued(it) && waits_for_link(r->chunks)) {
             it->graces++; /* A slow link needs more periods, and the queue's size limits them. */
             repair_item_grace(it);
         } else if (may_be_queued(it) && repair_bulk_received(r) - it->received_at_look >= REPAIR_FLOWING) {

@@ -3,15 +3,17 @@
 #include <string.h>
 
 #include "node/base/container.h"
+#include "node/base/shard.h"
 #include "node/chunks/copies_internal.h"
 #include "node/chunks/held.h"
 #include "node/store/compress.h"
 
 #define CHUNKS_WAITING_MAX (64 * 1024 * 1024) /* bytes held for references that have not arrived */
+#define ANNOUNCED_MS 4000                     /* for which repair waits after an announcement */
 
 /*
  * An OP_CHUNK_PUT. Its bytes are verified on the pool, and then stored by store_chunk_as. A claim carries no bytes, so
- * the local copy is verified instead.
+ * the local copy is verified instead. A request with a source carries none either, and they are fetched first.
  */
 
 struct incoming {
@@ -110,6 +112,29 @@ static void incoming_hash(struct incoming *in) {
     }
 }
 
+static void incoming_verify(struct incoming *in) {
+    if (in->form == CHUNK_WHOLE) {
+        incoming_hash(in);
+    } else {
+        in->op = (struct disk_op){.run = incoming_run, .done = incoming_done};
+        disk_work(in->chunks->params.disk, &in->op);
+    }
+}
+
+static void source_responded(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct incoming *in = ctx;
+    const bool is_copy = status == 0 && size >= CHUNK_HEADER_SIZE && size <= in->size && !shard_is(body, size);
+    in->bytes = is_copy && !in->chunks->stopped ? peers_keep_response(in->chunks->params.peers, body, size) : NULL;
+    if (!in->bytes) {
+        incoming_done(&in->op, ERR_NOT_FOUND);
+        return;
+    }
+    in->chunks->waiting_bytes -= in->size - size;
+    in->size = size;
+    in->form = chunk_is_compressed(body, size) ? CHUNK_ZSTD : CHUNK_WHOLE;
+    incoming_verify(in);
+}
+
 static bool is_claimed_shard(const struct incoming *in, const uint8_t *bytes, size_t size) {
     struct shard_info info;
     return in->form == CHUNK_SHARD && shard_parse(bytes, size, &info) == 0 && info.k == in->k &&
@@ -168,26 +193,36 @@ int serve_shard_refusal(const struct chunks *c, const struct digest *digest, siz
     return size > 0 && repair_is_corrupt(c, digest) ? ERR_EXISTS : serve_chunk_refusal(c, size);
 }
 
+/* A chunk from a source counts with the largest size until it arrives. */
+static size_t size_of_put(const struct chunk_put_request *req) {
+    return req->source != 0 ? CHUNK_STORED_MAX : req->size;
+}
+
+static int put_refusal(struct chunks *c, const struct chunk_put_request *req) {
+    const size_t size = size_of_put(req);
+    if (req->size > CHUNK_STORED_MAX || req->group != chunks_group_of(c, &req->digest) || req->form >= CHUNK_FORMS ||
+        (req->source != 0 && req->size > 0)) {
+        return ERR_INVALID;
+    }
+    const int rc = req->form == CHUNK_SHARD ? serve_shard_refusal(c, &req->digest, size) : serve_chunk_refusal(c, size);
+    c->params.metrics->disk_refusals[DISK_CHUNKS] += rc == ERR_NO_SPACE;
+    const bool is_futile = req->source != 0 ? !peers_reaches(c->params.peers, req->source)
+                                            : size == 0 && repair_is_corrupt(c, &req->digest);
+    return rc == 0 && is_futile ? ERR_NOT_FOUND : rc;
+}
+
 static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
     struct chunk_put_request req;
     int rc = chunk_put_decode(body, size, &req);
-    if (!rc && (req.size > CHUNK_STORED_MAX || req.group != chunks_group_of(c, &req.digest))) {
-        rc = ERR_INVALID;
+    if (rc == 0 && req.announces) {
+        c->announced_until_ms = clock_now_ms(c->params.clock) + ANNOUNCED_MS;
+        peers_reply(call, 0, NULL, 0);
+        return;
     }
-    if (!rc && req.form >= CHUNK_FORMS) {
-        rc = ERR_INVALID;
-    }
-    if (!rc) {
-        rc = req.form == CHUNK_SHARD ? serve_shard_refusal(c, &req.digest, req.size) : serve_chunk_refusal(c, req.size);
-    }
-    c->params.metrics->disk_refusals[DISK_CHUNKS] += rc == ERR_NO_SPACE;
-    bool claim = !rc && req.size == 0;
-    if (claim && repair_is_corrupt(c, &req.digest)) {
-        rc = ERR_NOT_FOUND;
-    }
+    rc = rc ? rc : put_refusal(c, &req);
     struct incoming *in = rc ? NULL : calloc(1, sizeof(*in));
-    struct blob *bytes = in && !claim ? peers_keep(call, req.bytes, req.size) : NULL;
-    if (!in || (!bytes && !claim)) {
+    struct blob *bytes = in && req.size > 0 ? peers_keep(call, req.bytes, req.size) : NULL;
+    if (!in || (!bytes && req.size > 0)) {
         free(in);
         peers_reply(call, rc ? rc : ERR_NOMEM, NULL, 0);
         return;
@@ -198,21 +233,20 @@ static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *
     in->digest = req.digest;
     memcpy(in->version.bytes, req.version, sizeof(in->version.bytes));
     in->bytes = bytes;
-    in->size = req.size;
+    in->size = size_of_put(&req);
     in->form = req.form;
     in->k = req.k;
     in->slot = req.slot;
     in->checksum = req.checksum;
-    c->waiting_bytes += req.size;
+    c->waiting_bytes += in->size;
     TAILQ_INSERT_TAIL(&c->incoming, in, link);
-    if (claim) {
+    if (req.source != 0) {
+        fetch_request_copy(c, req.source, &in->digest, source_responded, in);
+    } else if (bytes) {
+        incoming_verify(in);
+    } else {
         in->op = (struct disk_op){.run = claim_run, .done = claim_done};
         disk_read(c->params.disk, DISK_CHUNKS, &in->op);
-    } else if (in->form == CHUNK_WHOLE) {
-        incoming_hash(in);
-    } else {
-        in->op = (struct disk_op){.run = incoming_run, .done = incoming_done};
-        disk_work(c->params.disk, &in->op);
     }
 }
 

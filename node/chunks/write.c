@@ -9,6 +9,10 @@
  * A chunk that is coded while it is written commits its reference first, because the voters of that commit decide its
  * shards. If one of them does not store its shard, the chunk is written whole (CODING.md).
  *
+ * A copy with a source (copies_source) gets no bytes from this node. Once the source has stored the chunk, it is told
+ * to fetch it from there. It verifies the digest and responds itself, so no node vouches for another (I6, I10). If
+ * either fails, it gets the bytes directly, unless the chunk is durable by then; repair then supplies it.
+ *
  * In a bucket with compression, the chunk is compressed after it is hashed, and its full copies are that frame.
  *
  *   HASHING ──▶ CODING ──▶ FALLING BACK ──reference committed──▶ SENDING ──durable, or cancelled──▶ over
@@ -26,11 +30,15 @@
 #include "node/store/compress.h"
 
 #define WRITE_MAGIC 0x50434b21u
-#define WRITE_RETRY_MS 200       /* pause before a request to a node is retried */
-#define WRITE_MOVED_MS 1000      /* after a commit of the reference, before it may be committed again */
-#define WRITE_REFERENCE_MS 20000 /* for the reference to be committed */
-#define WRITE_BATCH_MS 40        /* in which a client on a gigabit link sends the other chunks of a batch */
-#define WRITE_WHOLE_MS 5000      /* for which a writer does not code after a voter has failed it */
+#define WRITE_RETRY_MS 200              /* pause before a request to a node is retried */
+#define WRITE_MOVED_MS 1000             /* after a commit of the reference, before it may be committed again */
+#define WRITE_REFERENCE_MS 20000        /* for the reference to be committed */
+#define WRITE_BATCH_MS 40               /* in which a client on a gigabit link sends the other chunks of a batch */
+#define WRITE_WHOLE_MS 5000             /* for which a writer does not code after a voter has failed it */
+#define WRITE_DIRECT_MS 10000           /* for which the node forwards nothing after a failure to do so */
+#define WRITE_FORWARD_MS 15000          /* for a replica to fetch and store a chunk */
+#define WRITE_ANNOUNCE_MS 800           /* between announcements to a replica that waits for the chunk */
+#define FORWARDED_SIZE_MIN (128 * 1024) /* a smaller chunk is not worth the additional round trip */
 
 struct chunk_write {
     uint32_t magic;
@@ -48,7 +56,11 @@ struct chunk_write {
     size_t compressed_size;
     struct blob *frame; /* NULL: full copies are whole */
     bool claims;        /* sends a claim before the bytes */
+    bool forwards;      /* copies may have a source */
+    bool is_durable;
+    uint64_t announced_ms;
     struct digest digest;
+    struct version version;
     struct chunk_ref *ref; /* the writer's */
     struct copies copies;
     uint64_t referenced_ms; /* UINT64_MAX while the reference is being committed */
@@ -128,12 +140,12 @@ static struct written *written_at(const struct chunk_write *c) {
 
 static bool is_repeated(const struct chunk_write *c) {
     const struct written *w = written_at(c);
-    const struct version *version = &c->writer->reference.u.refs.version;
-    return digest_equal(&w->digest, &c->digest) && memcmp(&w->version, version, sizeof(*version)) == 0;
+    return digest_equal(&w->digest, &c->digest) && memcmp(&w->version, &c->version, sizeof(c->version)) == 0;
 }
 
 static void write_durable(struct chunk_write *c, bool before) {
-    *written_at(c) = (struct written){.digest = c->digest, .version = c->writer->reference.u.refs.version};
+    *written_at(c) = (struct written){.digest = c->digest, .version = c->version};
+    c->is_durable = true;
     c->writer->before = c->chunks->written_before = before;
     write_finish(c, true);
 }
@@ -155,6 +167,67 @@ static void note_progress(struct chunk_write *c) {
     }
 }
 
+/* ---- forwarding ---- */
+
+static void sent(void *ctx, int status, const uint8_t *body, size_t size);
+
+static const struct copy *source_of(const struct chunk_write *c, const struct copy *copy) {
+    return c->forwards && copy->given && copy->state == COPY_IDLE ? copies_source(c->chunks, copy) : NULL;
+}
+
+/* On the bulk lane it would wait behind other chunks. */
+static uint64_t send_without_bytes(const struct chunk_write *c, struct copy *copy, struct chunk_put_request request,
+                                   peers_reply_cb *cb) {
+    struct buf body;
+    request.group = c->group;
+    request.digest = c->digest;
+    memcpy(request.version, c->version.bytes, sizeof(request.version));
+    buf_init(&body, PEER_BODY_MAX);
+    chunk_put_encode(&request, &body);
+    const uint64_t id = peers_request(c->chunks->params.peers, copy->node, LANE_CONTROL, OP_CHUNK_PUT, &body,
+                                      WRITE_FORWARD_MS, cb, copy);
+    buf_release(&body);
+    return id;
+}
+
+/* This continues after the chunk is durable, because the majority need not include these copies. */
+static void forward_all(struct chunk_write *c) {
+    const bool is_needed = !c->chunks->stopped && (c->writer ? !c->writer->over : c->is_durable);
+    for (struct copy *copy = c->copies.all; is_needed && copy < c->copies.all + c->copies.count; copy++) {
+        const struct copy *source = source_of(c, copy);
+        if (source && source->state == COPY_STORED && peers_reaches(c->chunks->params.peers, copy->node)) {
+            copy->state = COPY_REQUESTED;
+            copy->forwarded = true;
+            c->refs++;
+            copy->request = send_without_bytes(c, copy, (struct chunk_put_request){.source = source->node}, sent);
+        }
+    }
+}
+
+static void announced(void *ctx, int status, const uint8_t *body, size_t size) {
+    (void)ctx;
+    (void)status;
+    (void)body;
+    (void)size;
+}
+
+/* A replica that has the reference and receives nothing would soon pull the chunk over the slow link. */
+static void announce_all(struct chunk_write *c) {
+    const uint64_t now_ms = clock_now_ms(c->chunks->params.clock);
+    if (now_ms < c->announced_ms + WRITE_ANNOUNCE_MS) {
+        return;
+    }
+    c->announced_ms = now_ms;
+    for (struct copy *copy = c->copies.all; copy < c->copies.all + c->copies.count; copy++) {
+        const bool is_queued = c->forwards && c->chunks->has_thin_uplink && copy->state == COPY_REQUESTED;
+        if ((is_queued || source_of(c, copy)) && peers_reaches(c->chunks->params.peers, copy->node)) {
+            (void)send_without_bytes(c, copy, (struct chunk_put_request){.announces = true}, announced);
+        }
+    }
+}
+
+/* ---- whole copies ---- */
+
 static void on_response(void *ctx, int status, bool before) {
     struct copy *copy = ctx;
     struct chunk_write *c = CONTAINER(copy->copies, struct chunk_write, copies);
@@ -167,6 +240,12 @@ static void on_response(void *ctx, int status, bool before) {
     /* A node that does not support claims reports one as corrupt bytes. */
     bool is_missing = !copy->given && (status == ERR_NOT_FOUND || status == ERR_CORRUPT);
     copy->given = copy->given || is_missing;
+    copy->has_failed = copy->has_failed || (status != 0 && !is_missing);
+    if (copy->forwarded && copy->state == COPY_IDLE) {
+        c->chunks->direct_until_ms = clock_now_ms(c->chunks->params.clock) + WRITE_DIRECT_MS;
+    }
+    copy->forwarded = false;
+    forward_all(c);
     if (wanted(c)) {
         if (status == 0) {
             note_progress(c);
@@ -206,7 +285,7 @@ static bool keep_copy(struct chunk_write *c, struct copy *copy) {
     c->refs++;
     const struct store_request request = {.group = c->group,
                                           .digest = &c->digest,
-                                          .version = &c->writer->reference.u.refs.version,
+                                          .version = &c->version,
                                           .form = copy_form(c),
                                           .bytes = blob_ref(copy_bytes(c)),
                                           .wait = true};
@@ -220,7 +299,7 @@ static void encode_request(const struct chunk_write *c, bool with_bytes, struct 
                                     .form = copy_form(c),
                                     .bytes = copy_bytes(c)->bytes,
                                     .size = with_bytes ? copy_bytes(c)->size : 0};
-    memcpy(req.version, c->writer->reference.u.refs.version.bytes, sizeof(req.version));
+    memcpy(req.version, c->version.bytes, sizeof(req.version));
     chunk_put_encode(&req, out);
 }
 
@@ -251,11 +330,14 @@ static void send_all(struct chunk_write *c) {
         struct copy *copy = &c->copies.all[i];
         if (copy->state == COPY_IDLE && peers_reaches(p->peers, copy->node)) {
             copy->given = copy->given || !c->claims;
-            send_copy(c, copy, copy->given ? &bytes : &claim);
+            if (!source_of(c, copy)) {
+                send_copy(c, copy, copy->given ? &bytes : &claim);
+            }
         }
     }
     buf_release(&claim);
     buf_release(&bytes);
+    forward_all(c);
 }
 
 static void referenced(void *ctx, int status, const struct raft_config *config, const struct command_result *result);
@@ -303,6 +385,7 @@ static void write_fire(struct timer *t) {
             commit_reference(c, false, referenced);
         }
         send_all(c);
+        announce_all(c);
         retry_after(c, WRITE_RETRY_MS);
     }
     write_unref(c);
@@ -354,13 +437,13 @@ static void send_shards(struct chunk_write *c, const struct raft_config *config,
     const uint32_t marked_k = result->node;
     const struct shard_write_params params = {.group = c->group,
                                               .digest = c->digest,
-                                              .version = c->writer->reference.u.refs.version,
+                                              .version = c->version,
                                               .chunk = c->bytes,
                                               .config = config,
                                               .k = mark_k_for(c->chunks, c->group, config),
                                               .coded_index = result->epoch,
                                               .marked = marked_k != 0,
-                                              .claims = (c->claims || marked_k != 0) && !c->writer->always_sends,
+                                              .claims = c->claims || (marked_k != 0 && !c->writer->always_sends),
                                               .report = shards_reported,
                                               .ctx = c};
     if (params.k == 0 || params.coded_index == 0 || (params.marked && marked_k != params.k)) {
@@ -409,6 +492,9 @@ static bool shards_may_succeed(const struct chunk_write *c) {
 static void reference_and_send(struct chunk_write *c) {
     c->group = chunks_group_of(c->chunks, &c->digest);
     c->holds_back = wants_shards(c);
+    c->announced_ms = clock_now_ms(c->chunks->params.clock);
+    c->forwards = copy_bytes(c)->size >= FORWARDED_SIZE_MIN && c->announced_ms >= c->chunks->direct_until_ms &&
+                  groups_has_feature(c->chunks->params.groups, FEATURE_FORWARDING);
     if (!c->holds_back) {
         commit_reference(c, false, referenced);
     } else if (shards_may_succeed(c)) {
@@ -468,11 +554,12 @@ void chunk_write(struct chunk_writer *w, struct chunk_ref *ref, uint8_t *stored,
     c->chunks = w->chunks;
     c->writer = w;
     c->ref = ref;
+    c->version = w->reference.u.refs.version;
     c->bytes = blob_take(stored, size);
     c->size = size;
     w->before = w->begun ? w->before : c->chunks->written_before;
     w->begun = true;
-    c->claims = w->before && !w->always_sends;
+    c->claims = w->next_is_stored || (w->before && !w->always_sends);
     c->timer.fire = write_fire;
     c->refs = 1;
     TAILQ_INSERT_TAIL(&c->chunks->writes, c, link);

@@ -64,7 +64,6 @@ struct files_result {
     struct digest chunk; /* put with a chunk_version */
 };
 typedef void files_done_cb(void *ctx, const struct files_result *result);
-typedef bool files_may_read_cb(void *ctx, const struct name *name);
 /* The default error text for a status. */
 const char *files_remedy(int status);
 
@@ -122,7 +121,7 @@ struct files_put_params {
      * `modified_ms` of the result is the time of the reference. */
     struct version chunk_version;
     struct idempotency_key key;
-    files_may_read_cb *may_read; /* offered_put_begin: as for an offer */
+    uint32_t version_tag; /* unless 0, the first bytes of the version; see offer.c */
     void (*more)(void *ctx);
     files_done_cb *done;
     void *ctx;
@@ -135,9 +134,12 @@ void files_put_set_system(struct files_put *p, const struct system_part *system)
 void files_put_end(struct files_put *p);
 void files_put_abandon(struct files_put *p);
 
-/* The same for a put whose data is a series of records (node/wire/offer.h). `system` may be blank. */
+/* The same for a put whose data is a series of records (node/wire/offer.h). `system` may be blank, and `rights` are as
+ * for an offer. */
 struct offered_put;
-struct offered_put *offered_put_begin(struct files *f, const struct files_put_params *params);
+struct access_rights;
+struct offered_put *offered_put_begin(struct files *f, const struct files_put_params *params,
+                                      const struct access_rights *rights);
 void offered_put_data(struct offered_put *o, const uint8_t *bytes, size_t size);
 bool offered_put_wants(const struct offered_put *o);
 size_t offered_put_held(const struct offered_put *o);
@@ -148,7 +150,7 @@ void offered_put_abandon(struct offered_put *o);
 struct files_offer;
 struct files_offer_params {
     struct digest digest;
-    files_may_read_cb *may_read; /* only references of these names count; NULL: all do */
+    const struct access_rights *rights; /* of a client with prefixes, or NULL; kept until `done` or the cancellation */
     void (*done)(void *ctx, const uint8_t *content, size_t size);
     void *ctx;
 };

@@ -127,6 +127,8 @@ void pins_release(struct files *f);         /* pin.c */
 void offers_release(struct files *f);       /* offer.c */
 void offered_puts_release(struct files *f); /* offered_put.c */
 
+uint32_t offer_version_tag(const struct access_rights *rights); /* offer.c; 0 for NULL */
+
 /*
  * put.c: appends chunks that are already stored, instead of data. Takes ownership of the array. files_put_wants()
  * becomes true again when the new version references all of them.

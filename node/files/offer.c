@@ -1,14 +1,17 @@
-/* Finds a chunk whose digest a client offers. A client with prefixes gets only a chunk that a name within them
- * references, so the response does not depend on the content of other clients. The pending references of an interrupted
- * put count too. They may exist without the bytes, so only a verified fetch proves that the swarm has the chunk.
+/* Finds a chunk whose digest a client offers. The pending references of an interrupted put count too. They may exist
+ * without the bytes, so only a verified fetch proves that the swarm has the chunk.
+ *
+ * For a client with prefixes, neither the response nor its delay may depend on the content of others. A search through
+ * the chunk's references would take longer if others have many. The versions of such a client's offered puts therefore
+ * begin with a tag that is derived from its prefixes. References are sorted by digest and version, so one row decides.
  *
  *   QUEUED ──▶ QUERYING ──a reference──▶ FETCHING ──▶ done */
 #include <stdlib.h>
 
 #include "node/files/internal.h"
+#include "node/wire/access.h"
 
 #define OFFERS_RUNNING_MAX 8 /* each may hold a chunk */
-#define OFFER_PAGE_ROWS 128
 
 struct files_offer {
     struct files *files;
@@ -18,14 +21,14 @@ struct files_offer {
     struct fetch *fetch;
 };
 
-static void query_references(struct files_offer *o, const struct version *after);
+static void query_reference(struct files_offer *o);
 
 static void start_queued(struct files *f) {
     struct files_offer *o = TAILQ_FIRST(&f->offers);
     for (int i = 0; o && i < OFFERS_RUNNING_MAX && !f->stopped; i++, o = TAILQ_NEXT(o, link)) {
         if (!o->running) {
             o->running = true;
-            query_references(o, &(const struct version){0});
+            query_reference(o);
         }
     }
 }
@@ -45,36 +48,42 @@ static void chunk_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     free(stored);
 }
 
-static void references_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
-                            size_t size) {
+uint32_t offer_version_tag(const struct access_rights *rights) {
+    struct digest digest;
+    if (!rights) {
+        return 0;
+    }
+    digest_of((const uint8_t *)rights->prefixes, strlen(rights->prefixes), &digest);
+    return get_u32(digest.bytes) | 1;
+}
+
+/* The tag only finds the row. Its name decides, because any version may begin with the same bytes. */
+static bool may_use(const struct access_rights *rights, const struct ref_row *row) {
+    char text[NAME_TEXT_MAX + 1];
+    return !rights || (get_u32(row->version.bytes) == offer_version_tag(rights) &&
+                       access_covers(rights, text, name_text(&row->name, text)));
+}
+
+static void reference_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                           size_t size) {
     struct files_offer *o = ctx;
     const struct files_offer_params *p = &o->params;
     struct page_reader page;
     struct ref_row row;
-    uint32_t rows = 0;
     (void)config;
-    int rc = status ? status : !p->done ? ERR_CLOSED : page_open(result, size, &page);
-    while (rc == 0 && (rc = page_ref_next(&page, &row)) == 0 && digest_equal(&row.digest, &p->digest)) {
-        if (!p->may_read || p->may_read(p->ctx, &row.name)) {
-            o->fetch = fetch_begin(o->files->params.chunks, &p->digest, FETCH_READ, chunk_fetched, o);
-            return;
-        }
-        rows++;
-    }
-    if (rc == ERR_NOT_FOUND && rows > 0 && page.more) {
-        query_references(o, &row.version);
+    if (status == 0 && p->done && page_open(result, size, &page) == 0 && page_ref_next(&page, &row) == 0 &&
+        digest_equal(&row.digest, &p->digest) && may_use(p->rights, &row)) {
+        o->fetch = fetch_begin(o->files->params.chunks, &p->digest, FETCH_READ, chunk_fetched, o);
     } else {
         offer_finish(o, NULL, 0);
     }
 }
 
-static void query_references(struct files_offer *o, const struct version *after) {
+static void query_reference(struct files_offer *o) {
     const struct files_params *f = &o->files->params;
-    const struct query q = {.kind = QUERY_REFS,
-                            .limit = o->params.may_read ? chunks_page_rows(f->chunks, OFFER_PAGE_ROWS) : 1,
-                            .after_digest = o->params.digest,
-                            .after_version = *after};
-    groups_query(f->groups, chunks_group_of(f->chunks, &q.after_digest), &q, FILES_TIMEOUT_MS, references_read, o);
+    struct query q = {.kind = QUERY_REFS, .limit = 1, .after_digest = o->params.digest};
+    put_u32(q.after_version.bytes, offer_version_tag(o->params.rights));
+    groups_query(f->groups, chunks_group_of(f->chunks, &q.after_digest), &q, FILES_TIMEOUT_MS, reference_read, o);
 }
 
 struct files_offer *files_offer(struct files *f, const struct files_offer_params *params) {

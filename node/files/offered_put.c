@@ -9,6 +9,7 @@ struct offered_put {
     struct files *files;
     TAILQ_ENTRY(offered_put) link;
     struct files_put_params params;
+    const struct access_rights *rights;
     struct files_put *put;
     struct buf body;           /* the part that waits behind a digest; the client's credit bounds it */
     size_t used;               /* of `body` */
@@ -32,11 +33,6 @@ static void cancel_offer(struct offered_put *o) {
 
 static void advance(struct offered_put *o);
 
-static bool may_read(void *ctx, const struct name *name) {
-    const struct offered_put *o = ctx;
-    return o->params.may_read(o->params.ctx, name);
-}
-
 /* The client retries after this error, and then offers the chunk again. */
 static void chunk_found(void *ctx, const uint8_t *content, size_t size) {
     struct offered_put *o = ctx;
@@ -45,7 +41,10 @@ static void chunk_found(void *ctx, const uint8_t *content, size_t size) {
         put_abort(o->put, ERR_UNAVAILABLE, "a chunk that the client did not send is no longer available; retry");
         return;
     }
+    /* After a partial chunk, the next one would have content that the client has chosen. */
+    o->put->writer.next_is_stored = files_put_held(o->put) == 0;
     files_put_data(o->put, content, size);
+    o->put->writer.next_is_stored = false;
     advance(o);
     o->params.more(o->params.ctx);
 }
@@ -69,7 +68,7 @@ static size_t take_next(struct offered_put *o, const uint8_t *bytes, size_t size
     if (size < OFFER_DIGEST_RECORD_SIZE || !files_put_wants(o->put)) {
         return 0;
     }
-    struct files_offer_params p = {.may_read = o->params.may_read ? may_read : NULL, .done = chunk_found, .ctx = o};
+    struct files_offer_params p = {.rights = o->rights, .done = chunk_found, .ctx = o};
     memcpy(p.digest.bytes, bytes + 1, sizeof(p.digest.bytes));
     o->offer = files_offer(o->files, &p);
     return OFFER_DIGEST_RECORD_SIZE;
@@ -120,13 +119,15 @@ static void put_ended(void *ctx, const struct files_result *result) {
     offered_free(o);
 }
 
-struct offered_put *offered_put_begin(struct files *f, const struct files_put_params *params) {
+struct offered_put *offered_put_begin(struct files *f, const struct files_put_params *params,
+                                      const struct access_rights *rights) {
     struct offered_put *o = calloc(1, sizeof(*o));
     struct files_put_params inner = *params;
     CHECK(o && params->more);
-    *o = (struct offered_put){.files = f, .params = *params};
+    *o = (struct offered_put){.files = f, .params = *params, .rights = rights};
     buf_init(&o->body, SIZE_MAX);
     TAILQ_INSERT_TAIL(&f->offered_puts, o, link);
+    inner.version_tag = offer_version_tag(rights);
     inner.more = put_wants_more;
     inner.done = put_ended;
     inner.ctx = o;

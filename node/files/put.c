@@ -954,6 +954,9 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     buf_init(&p->fill, CHUNK_STORED_MAX);
     put_u64(p->version.bytes, random_u64(f->params.random));
     put_u64(p->version.bytes + sizeof(uint64_t), random_u64(f->params.random));
+    if (params->version_tag != 0) {
+        put_u32(p->version.bytes, params->version_tag);
+    }
     p->version = stores_one_chunk(p) ? params->chunk_version : p->version;
     p->writer = (struct chunk_writer){.chunks = f->params.chunks,
                                       .always_sends = params->hides_deduplication,

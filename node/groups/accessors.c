@@ -32,10 +32,10 @@ enum member_state groups_member_state(const struct groups *g, uint32_t node) {
     return m ? m->state : MEMBER_UP;
 }
 
-bool groups_in_other_zone(const struct groups *g, uint32_t node) {
-    const struct member *own = g->members ? members_find(g->members, g->self) : NULL;
-    const struct member *other = own ? members_find(g->members, node) : NULL;
-    return other && strcmp(other->zone, own->zone) != 0;
+bool groups_zones_differ(const struct groups *g, uint32_t a, uint32_t b) {
+    const struct member *first = g->members ? members_find(g->members, a) : NULL;
+    const struct member *second = first ? members_find(g->members, b) : NULL;
+    return second && strcmp(first->zone, second->zone) != 0;
 }
 
 bool groups_is_gone(const struct groups *g, uint32_t node) {

@@ -196,7 +196,7 @@ uint32_t groups_known_leader(const struct groups *g, uint32_t group); /* The lea
 unsigned groups_placed(const struct groups *g, uint32_t group, const uint32_t **ret_nodes);
 /* Returns the node's state in the local member table, or MEMBER_UP if the table does not list it yet. */
 enum member_state groups_member_state(const struct groups *g, uint32_t node);
-bool groups_in_other_zone(const struct groups *g, uint32_t node); /* than this node, by the local member table */
+bool groups_zones_differ(const struct groups *g, uint32_t a, uint32_t b); /* false if either node is unknown */
 void groups_arc(const struct groups *g, uint32_t group, struct machine_arc *out);
 
 struct groups_info {

@@ -42,6 +42,7 @@ static void row_done(struct disk_op *op, int status) {
     struct bandwidth_op *b = CONTAINER(op, struct bandwidth_op, op);
     if (status == 0 && (!b->request || changes(&b->wanted))) {
         net_set_send_rate(b->node->net, b->limits.upload);
+        chunks_set_thin_uplink(b->node->chunks, b->limits.upload > 0);
         groups_pace(b->node->groups)->limit = (struct throttle){.rate = b->limits.background};
     }
     if (b->request && status == 0) {

@@ -33,14 +33,8 @@ static bool may_use_later_fields(struct service_request *r, const struct client_
 
 /* ---- put -------------------------------------------------------------------------------------------------------- */
 
-/* The blocks of a file system belong to no single name. */
-static bool may_read(void *ctx, const struct name *name) {
-    const struct access_rights *rights = &((const struct service_request *)ctx)->channel->principal->rights;
-    char text[NAME_TEXT_MAX + 1];
-    if (fs_is_name_of_blocks(name)) {
-        return rights_cover_bucket(rights, client_text_of(name->bucket)) == BUCKET_COVERED;
-    }
-    return access_covers(rights, text, name_text(name, text));
+static const struct access_rights *limited_rights(const struct service_request *r) {
+    return hides_deduplication(r) ? &r->channel->principal->rights : NULL;
 }
 
 static void offer_found(void *ctx, const uint8_t *content, size_t size) {
@@ -50,7 +44,7 @@ static void offer_found(void *ctx, const uint8_t *content, size_t size) {
 
 static void offer_begin(struct service_request *r, const struct client_message *m) {
     const struct files_offer_params p = {
-        .digest = m->u.put.digest, .may_read = hides_deduplication(r) ? may_read : NULL, .done = offer_found, .ctx = r};
+        .digest = m->u.put.digest, .rights = limited_rights(r), .done = offer_found, .ctx = r};
     r->work = files_offer(r->node->files, &p);
 }
 
@@ -90,12 +84,12 @@ static void put_begin(struct service_request *r, const struct client_message *m)
                                  .hides_deduplication = hides_deduplication(r),
                                  .plain_only = r->channel->plain_only,
                                  .key = r->channel->key,
-                                 .may_read = hides_deduplication(r) ? may_read : NULL,
                                  .more = put_more,
                                  .done = put_stored,
                                  .ctx = r};
     r->offered = m->u.put.offered;
-    r->work = r->offered ? (void *)offered_put_begin(r->node->files, &p) : files_put_begin(r->node->files, &p);
+    r->work = r->offered ? (void *)offered_put_begin(r->node->files, &p, limited_rights(r))
+                         : files_put_begin(r->node->files, &p);
 }
 
 static void put_end(struct service_request *r, const struct system_part *system) {

@@ -295,6 +295,9 @@ struct chunk_put_request {
     /* A check for CHUNK_SHARD accepts a full copy or this shard. A checksum of 0 matches any. */
     uint8_t k, slot;
     uint64_t checksum;
+    /* With FEATURE_FORWARDING, in a request without bytes: */
+    uint32_t source; /* the receiver fetches the chunk from this replica, and stores it; NOT_FOUND: it cannot */
+    bool announces;  /* the chunk will follow, so repair should wait; nothing is checked or stored */
 };
 struct chunk_stored {
     bool before; /* the receiver already had the chunk */

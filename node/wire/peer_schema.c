@@ -163,8 +163,9 @@ static const struct field chunk_put_fields[] = {
     F_UINT(struct chunk_put_request, group),   F_FIXED(struct chunk_put_request, version),
     F_FIXED(struct chunk_put_request, digest), F_BYTES(struct chunk_put_request, bytes, size, PEER_BODY_MAX),
     F_UINT(struct chunk_put_request, form),    F_UINT(struct chunk_put_request, k),
-    F_UINT(struct chunk_put_request, slot),    F_UINT(struct chunk_put_request, checksum)};
-const struct schema chunk_put_schema = {SCHEMA(struct chunk_put_request, chunk_put_fields), .later = 4};
+    F_UINT(struct chunk_put_request, slot),    F_UINT(struct chunk_put_request, checksum),
+    F_UINT(struct chunk_put_request, source),  F_BOOL(struct chunk_put_request, announces)};
+const struct schema chunk_put_schema = {SCHEMA(struct chunk_put_request, chunk_put_fields), .later = 6};
 
 static const struct field chunk_stored_fields[] = {F_BOOL(struct chunk_stored, before)};
 const struct schema chunk_stored_schema = {SCHEMA(struct chunk_stored, chunk_stored_fields)};

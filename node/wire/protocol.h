@@ -18,36 +18,37 @@
 
 /* X(id, first protocol version, name in error messages). A feature stays off until the swarm's active version reaches
  * its row (I16). */
-#define FEATURES(X)                                              \
-    X(VERSION_CHECKS, 7, "checking the versions of peers")       \
-    X(VERSION_TIMES, 7, "reading files as of a past time")       \
-    X(CHUNK_FILES, 8, "storing chunks in several files")         \
-    X(RELAYS, 8, "relaying between nodes behind NAT")            \
-    X(HOSTS, 8, "placement by host")                             \
-    X(REPLICA_COUNT, 8, "changing the replica count")            \
-    X(TABLE_PROOFS, 8, "signed member tables")                   \
-    X(REMOTE_CLIENTS, 8, "remote access")                        \
-    X(STATUS_FACTS, 8, "status details from other nodes")        \
-    X(OBJECTS, 8, "S3 buckets and objects")                      \
-    X(DELIMITERS, 8, "listing with a delimiter")                 \
-    X(CONTROL_KEYS, 8, "control characters in keys")             \
-    X(UPLOADS, 8, "composing ranges and multipart uploads")      \
-    X(PINS, 8, "pinning versions for readers")                   \
-    X(BACKUP, 8, "backup and restore")                           \
-    X(CODED_CHUNKS, 9, "erasure coding")                         \
-    X(COMPRESSION, 9, "compression")                             \
-    X(TELEMETRY, 9, "metrics and events of other nodes")         \
-    X(BACKLOG, 10, "catching up from a backlog")                 \
-    X(RETURNS, 10, "counting the returns of a version")          \
-    X(LOST_CHUNKS, 10, "listing the lost data of other nodes")   \
-    X(NEIGHBOURS, 10, "connecting to neighbours only")           \
-    X(FEEDS, 10, "event notifications")                          \
-    X(TIGHT_BOUNDS, 10, "tighter bounds on a node's load")       \
-    X(STOP_DOMAINS, 10, "checking the stop of a host or a zone") \
-    X(FS, 10, "buckets with the layout fs")                      \
-    X(ENCRYPTION, 10, "encrypted buckets")                       \
-    X(OFFERS, 10, "skipping chunks that the swarm has")          \
-    X(CLIENT_CHANGES, 10, "write prefixes and changing a client's rights")
+#define FEATURES(X)                                                        \
+    X(VERSION_CHECKS, 7, "checking the versions of peers")                 \
+    X(VERSION_TIMES, 7, "reading files as of a past time")                 \
+    X(CHUNK_FILES, 8, "storing chunks in several files")                   \
+    X(RELAYS, 8, "relaying between nodes behind NAT")                      \
+    X(HOSTS, 8, "placement by host")                                       \
+    X(REPLICA_COUNT, 8, "changing the replica count")                      \
+    X(TABLE_PROOFS, 8, "signed member tables")                             \
+    X(REMOTE_CLIENTS, 8, "remote access")                                  \
+    X(STATUS_FACTS, 8, "status details from other nodes")                  \
+    X(OBJECTS, 8, "S3 buckets and objects")                                \
+    X(DELIMITERS, 8, "listing with a delimiter")                           \
+    X(CONTROL_KEYS, 8, "control characters in keys")                       \
+    X(UPLOADS, 8, "composing ranges and multipart uploads")                \
+    X(PINS, 8, "pinning versions for readers")                             \
+    X(BACKUP, 8, "backup and restore")                                     \
+    X(CODED_CHUNKS, 9, "erasure coding")                                   \
+    X(COMPRESSION, 9, "compression")                                       \
+    X(TELEMETRY, 9, "metrics and events of other nodes")                   \
+    X(BACKLOG, 10, "catching up from a backlog")                           \
+    X(RETURNS, 10, "counting the returns of a version")                    \
+    X(LOST_CHUNKS, 10, "listing the lost data of other nodes")             \
+    X(NEIGHBOURS, 10, "connecting to neighbours only")                     \
+    X(FEEDS, 10, "event notifications")                                    \
+    X(TIGHT_BOUNDS, 10, "tighter bounds on a node's load")                 \
+    X(STOP_DOMAINS, 10, "checking the stop of a host or a zone")           \
+    X(FS, 10, "buckets with the layout fs")                                \
+    X(ENCRYPTION, 10, "encrypted buckets")                                 \
+    X(OFFERS, 10, "skipping chunks that the swarm has")                    \
+    X(CLIENT_CHANGES, 10, "write prefixes and changing a client's rights") \
+    X(FORWARDING, 10, "replicas that forward chunks")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -16,17 +16,21 @@ static void set_limits(struct sim_fixture *d, uint32_t node, uint64_t upload, ui
     raw_close(c);
 }
 
-static uint64_t received_bytes(struct sim_fixture *d) {
-    struct metrics all = {0};
-    swarm_metrics(&d->stage.swarm, &all);
-    return all.peer_received_bytes[LANE_BULK];
+/* Bytes count as sent as soon as they are queued, so this counts those that arrive at node 3, or from node 1. */
+static uint64_t limited_bytes(struct sim_fixture *d, uint32_t node) {
+    uint64_t bytes = 0;
+    for (uint32_t host = node == 1 ? 2 : 3; host <= 3 && !d->script->failed; host++) {
+        const struct metrics *m = node_metrics(swarm_node(&d->stage.swarm, host)->node);
+        bytes += m->peer_received_bytes[LANE_BULK] - (node == 1 ? m->peer_sent_bytes[LANE_BULK] : 0);
+    }
+    return bytes;
 }
 
-static void expect_rate(struct sim_fixture *d, const char *limit) {
+static void expect_rate(struct sim_fixture *d, uint32_t node, const char *limit) {
     fixture_run_for(d, 5000);
-    const uint64_t before = received_bytes(d);
+    const uint64_t before = limited_bytes(d, node);
     fixture_run_for(d, MEASURED_MS);
-    const uint64_t rate = (received_bytes(d) - before) * 1000 / MEASURED_MS;
+    const uint64_t rate = (limited_bytes(d, node) - before) * 1000 / MEASURED_MS;
     script_expect(d->script, rate >= RATE * 9 / 10 && rate <= RATE * 11 / 10,
                   "the limit on %s gives %" PRIu64 " bytes a second", limit, rate);
 }
@@ -35,7 +39,7 @@ void scenario_bandwidth(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .unique = true});
     set_limits(d, 1, RATE, UINT64_MAX);
     const struct fixture_call *put = fixture_send(d, 1, USER_PUT, "first", FILE_SIZE, CLIENT_ANY);
-    expect_rate(d, "uploads");
+    expect_rate(d, 1, "uploads");
     set_limits(d, 1, 0, UINT64_MAX);
     script_expect(s, fixture_wait_response(d, put, 5000) && put->result.status == 0, "a removed limit still holds");
     fixture_run_for(d, 5000);
@@ -44,6 +48,6 @@ void scenario_bandwidth(struct script *s) {
     fixture_crash(d, 3, SIM_CRASH_POWER);
     script_expect(s, fixture_put(d, 1, "second", FILE_SIZE) == 0, "a file cannot be stored");
     fixture_start(d, 3);
-    expect_rate(d, "background work");
+    expect_rate(d, 3, "background work");
     fixture_end(d);
 }

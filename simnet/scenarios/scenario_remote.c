@@ -308,6 +308,12 @@ static uint64_t received_bytes(struct sim_fixture *d) {
     return all.client_received_bytes;
 }
 
+static uint64_t replicated_bytes(struct sim_fixture *d) {
+    struct metrics all = {0};
+    swarm_metrics(&d->stage.swarm, &all);
+    return all.peer_sent_bytes[LANE_BULK];
+}
+
 static void fill_block(const struct offered_file *f, uint64_t at, uint8_t *block, size_t size) {
     content_fill(at < f->changed ? f->content + 1 : f->content, at, block, size);
 }
@@ -405,11 +411,15 @@ void scenario_remote_offers(struct script *s) {
     const uint64_t size = OFFERED_SIZE;
     expect_sent(d, all, (struct offered_file){.name = "secret/1", .content = 2, .size = size}, size, size);
     expect_sent(d, all, (struct offered_file){.name = "secret/2", .content = 2, .size = size}, 0, 0);
+    expect_sent(d, log_in(d, "other", "secret/\n"),
+                (struct offered_file){.name = "secret/2", .content = 2, .size = size}, size, size);
     script_expect(s, put_digest(d, app, 2, OFFER_DIGEST_RECORD_SIZE) < 0, "a digest gives access to another's chunk");
     expect_sent(d, app, (struct offered_file){.name = "app/1", .content = 2, .size = size}, size, size);
     script_expect(s, put_digest(d, app, 2, OFFER_DIGEST_RECORD_SIZE) == 0, "a client cannot use its own chunk");
     script_expect(s, put_digest(d, app, 2, DIGEST_SIZE) == ERR_INVALID, "a truncated record is accepted");
+    const uint64_t replicated = replicated_bytes(d);
     expect_sent(d, app, (struct offered_file){.name = "app/2", .content = 2, .size = size, .changed = MIB}, MIB, MIB);
+    script_expect(s, replicated_bytes(d) - replicated < size, "skipped chunks are sent to the replicas again");
     struct offered_file cut = {.name = "app/3", .content = 6, .size = size, .drop_every = 2 * MIB + BLOCK_SIZE};
     cut.gives_up = true;
     script_require(s, put_offered(d, app, &cut) == 0, "a put is interrupted");

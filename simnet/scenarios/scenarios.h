@@ -141,6 +141,11 @@
     X(downloads_fair, "downloads-fair", "48 downloads with unequal windows share a connection equally")                \
     X(downloads_stalled, "downloads-stalled", "a small read overtakes 200 downloads whose callers stop reading")       \
     X(sites_zones, "sites-zones", "six nodes in three zones, 30 ms apart, read from their own zone")                   \
+    X(sites_fs, "sites-fs", "the blocks of a bucket with the layout fs come from the reader's zone too")               \
+    X(sites_forward, "sites-forward", "a chunk enters a zone once, although two replicas are there")                   \
+    X(sites_uplink, "sites-uplink", "a node with an upload limit of 1 Mbit/s sends each chunk once")                   \
+    X(forward_fails, "forward-fails", "I6, a replica whose source fails gets the chunk from the writer")               \
+    X(sites_round_trips, "sites-round-trips", "the round trips between sites of small puts, gets and locks")           \
     X(sites_latency, "sites-latency", "without zones, a node reads from the replica that responds soonest")            \
     X(narrow_once, "narrow-once", "I14, no chunk is sent twice over an uplink of 1 Mbit/s")                            \
     X(bandwidth, "bandwidth", "a node's limits hold within a tenth, can be changed, and survive a restart")            \
@@ -396,7 +401,7 @@
     X(deaf, "deaf", "I13, clients request a file and never read it, beside one that does")                             \
     X(pipelines, "pipelines", "I13, clients send the next put without waiting for the response")                       \
     X(remote_login, "remote-login", "a login that works on every node at once, false keys, and a failed node")         \
-    X(remote_offers, "remote-offers", "a remote put skips the chunks that its client may read, and no others")         \
+    X(remote_offers, "remote-offers", "a remote put with prefixes skips its own chunks, and no others")                \
     X(remote_offers_tree, "remote-offers-tree", "a put into a file system fails if an offered chunk is missing")       \
     X(remote_resume, "remote-resume", "a remote put continues although its link keeps breaking, and repeats little")   \
     X(remote_nearest, "remote-nearest", "a remote client moves to a nearer node, unless that one hangs")               \

@@ -40,8 +40,8 @@ timed "a remote get at --upload 2MiB" 24576 "$shoal" get -s bench b/large -
 "$shoal" bandwidth -d "$dir/1" --upload 122KiB >/dev/null
 before=$(metric 1 'peer_sent_bytes_total{lane="bulk"}')
 head -c 3M /dev/urandom >"$dir/slow"
-timed "two copies of a put at --upload 122KiB (1 Mbit/s)" 6144 "$shoal" put -d "$dir/1" "$dir/slow" b/slow
-echo "bytes sent for them: $((($(metric 1 'peer_sent_bytes_total{lane="bulk"}') - before) * 100 / 6291456)) %"
+timed "a put at --upload 122KiB (1 Mbit/s)" 3072 "$shoal" put -d "$dir/1" "$dir/slow" b/slow
+echo "bytes sent for it: $((($(metric 1 'peer_sent_bytes_total{lane="bulk"}') - before) * 100 / 3145728)) %"
 
 "$shoal" bandwidth -d "$dir/1" --upload none >/dev/null
 kill "$third"

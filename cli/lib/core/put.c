@@ -29,10 +29,15 @@ struct client_put {
     struct client_message result;
 };
 
+/* A short body of digests may stand for gigabytes, which the node processes after the END. */
 static void begin_call(struct client_put *p, const struct client_message *request) {
-    p->call = client_call(p->op.client, &p->op,
-                          &(const struct client_call_params){
-                              .request = request, .verb = "put", .effect = CLIENT_EFFECT_ONCE, .streams = true});
+    p->call = client_call(
+        p->op.client, &p->op,
+        &(const struct client_call_params){.request = request,
+                                           .verb = "put",
+                                           .effect = CLIENT_EFFECT_ONCE,
+                                           .streams = true,
+                                           .idle_timeout_ms = request->u.put.offered ? CLIENT_STREAM_TIMEOUT_MS : 0});
     if (!p->call) {
         client_op_fail_as(&p->op, NULL);
     }
