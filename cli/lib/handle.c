@@ -13,6 +13,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
+#include "cli/lib/core/queue.h"
 #include "node/system/system.h"
 
 #define UNDO_WAIT_MS 1000
@@ -117,12 +118,19 @@ int shoal_open_for(const struct shoal_open_options *options, const char *client_
     return open_handle(options, key, ret_handle);
 }
 
+/* A claim or a lock returns by itself when its lease expires, but a popped value would be lost. */
+static uint64_t undo_deadline_ms(const struct shoal *s, uint64_t began_ms) {
+    const uint64_t pop_ms = client_queue_undo_wait_ms(s->core);
+    const uint64_t wait_ms = pop_ms > UNDO_WAIT_MS ? pop_ms : UNDO_WAIT_MS;
+    return wait_ms < CLIENT_NEVER - began_ms ? began_ms + wait_ms : CLIENT_NEVER;
+}
+
 static void finish_undoing(struct shoal *s) {
-    const uint64_t until_ms = shoal_now_ms() + UNDO_WAIT_MS;
+    const uint64_t began_ms = shoal_now_ms();
     struct lib_waiter w;
     lib_waiter_init(&w, false);
-    while (client_is_undoing(s->core) && shoal_now_ms() < until_ms) {
-        lib_waiter_block(s, &w, until_ms);
+    while (client_is_undoing(s->core) && shoal_now_ms() < undo_deadline_ms(s, began_ms)) {
+        lib_waiter_block(s, &w, undo_deadline_ms(s, began_ms));
     }
     lib_waiter_release(s, &w);
 }

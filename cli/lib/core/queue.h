@@ -55,6 +55,9 @@ struct client_op *client_queue_take(struct client *c, struct client_op *parent,
 const struct client_job *client_queue_job(const struct client_op *op);
 /* Reverses a take whose value the caller has not seen. The operation must be freed next. */
 void client_queue_undo(struct client_op *op);
+/* While a pop is being reversed, only this client has the value. Returns how long the driver should wait for that
+ * before it frees the client: the retry time, or CLIENT_RETRY_MS if there is none. Otherwise returns 0. */
+uint64_t client_queue_undo_wait_ms(const struct client *c);
 /* As client_lock_state. */
 int client_job_state(const struct client_op *op, struct client_lease *out);
 /* Ends a held job, and then the operation. It cancels one that is still waiting, with ERR_ABORTED. */

@@ -1,8 +1,11 @@
 /* Reverses a take whose value never reached the caller. A popped value returns to its position, and a claim ends
  * without using a try. */
+#include "crypto/digest.h"
+#include "cli/lib/core/internal.h"
 #include "cli/lib/core/queue_internal.h"
 
 #define RETRY_MS 10000
+#define ID_SIZE 16
 
 struct queue_undo {
     struct client_op op;
@@ -13,7 +16,12 @@ struct queue_undo {
     struct buf value;
 };
 
+/* Runs once for each undo. Without the id, a retry could return a value that another client has popped meanwhile. */
 static void send_undo(struct queue_undo *u) {
+    uint8_t random[ID_SIZE];
+    char id[2 * ID_SIZE + 1];
+    client_random(u->op.client, random, sizeof(random));
+    hex_encode(random, sizeof(random), id);
     struct queue_steps s = {.position = &u->claim.position};
     if (u->popped_from) {
         queue_add_change(&s, SPACE_PUT, u->popped_from)->value = (struct space_bytes){u->value.bytes, u->value.size};
@@ -27,6 +35,7 @@ static void send_undo(struct queue_undo *u) {
     const struct client_txn_params p = {.space = u->claim.space,
                                         .steps = s.all,
                                         .count = s.count,
+                                        .id = u->popped_from ? id : NULL,
                                         .persist_until_ms = client_now_ms(u->op.client) + RETRY_MS};
     (void)client_op_replace(&u->op, &u->undoing, client_txn(u->op.client, &u->op, &p));
 }
@@ -65,4 +74,15 @@ void queue_undo_take(struct client *c, struct client_op **claiming, const struct
         buf_init(value, 0);
         u->claiming = client_op_begin_undo(&u->op, claiming);
     }
+}
+
+uint64_t client_queue_undo_wait_ms(const struct client *c) {
+    const struct client_op *op;
+    LIST_FOREACH(op, &c->ops, sibling) {
+        if (op->type->step == undo_step && op->status == CLIENT_PENDING &&
+            ((const struct queue_undo *)op)->popped_from) {
+            return c->retry_ms ? c->retry_ms : CLIENT_RETRY_MS;
+        }
+    }
+    return 0;
 }
