@@ -168,10 +168,21 @@ class FileObjects(Case):
             self.assertTrue(file.read() == content[MIB:])
         self.assertRaises(ValueError, file.read)
 
-    def test_reads_fetch_little_more_than_they_return(self):
+    def test_an_open_file_outlives_its_version(self):
+        content = os.urandom(24 * MIB)  # more than the library receives ahead
+        self.client.put(self.file, content)
+        with self.client.open(self.file, "rb") as whole, self.client.open(self.file, "rb") as in_parts:
+            self.client.remove(self.file, purge=True)
+            self.assertTrue(whole.read() == content)
+            self.assertTrue(b"".join(iter(lambda: in_parts.read(100_000), b"")) == content)
+
+    def test_reads_after_a_seek_fetch_little_more(self):
         content = os.urandom(12 * MIB)
         self.client.put(self.file, content)
         with shoal.connect(credentials=remote_credentials()) as remote, remote.open(self.file, "rb") as file:
+            file.seek(11 * MIB)
+            file.read(1)  # ends the request of open()
+            remote.exists(self.file)
             for offset, size, count in ((5 * MIB, 100, 1), (MIB + 1, MIB, 1), (7 * MIB, 1000, 500), (0, 70000, 200)):
                 before = received_bytes()
                 file.seek(offset)
@@ -183,6 +194,9 @@ class FileObjects(Case):
     def test_sequential_reads_verify_the_digest(self):
         self.client.put(self.file, os.urandom(MIB))
         with self.client.open(self.file, "rb") as file:
+            file.seek(MIB // 2)
+            file.read(1)
+            file.seek(0)
             file.read(100)
             file.raw._prefix[0] = bytes(len(file.raw._prefix[0]))
             self.assertRaises(shoal.CorruptError, file.read)

@@ -12,11 +12,12 @@ def limited_calls(name, seconds):
     """Prepares calls that each have this limit: their own, or that of their client."""
     plain, timed = shoal.connect(), shoal.connect(timeout=LIMIT)
     file, large = f"{name}/file", bytes(32 * MIB)
-    plain.put(file, large[: 2 * MIB])
+    plain.put(file, large)
     plain.queue(f"{name}-full").push(b"")
     reader, writer = timed.open(file, "rb"), timed.open(file, "wb")
     lock, job = timed.lock(f"{name}-held", ttl=600), timed.queue(f"{name}-full").take(ttl=600)
-    timed._handle.timeout = reader.raw._op.idle_timeout = writer._op.idle_timeout = seconds  # the setup has no limit
+    timed._handle.timeout = timed._handle.stall_timeout = seconds  # the setup has no limit
+    reader.raw._op.idle_timeout = writer._op.idle_timeout = seconds
     return {
         "lock": lambda: plain.lock(name, timeout=seconds, ttl=600),
         "semaphore": lambda: plain.semaphore(name, 2, timeout=seconds, ttl=600),
@@ -54,3 +55,23 @@ class FrozenNode(Case):
                     error = future.exception(SOONER)
                     self.assertIsInstance(error, shoal.TimedOutError | shoal.UnavailableError | shoal.UnsureError)
         self.client.lock(self.name, timeout=LIMIT).release()  # the slot that its late request created is gone
+
+    def test_the_timeout_of_a_client_spares_transfers_and_listings(self):
+        c, space = self.enterContext(shoal.connect(timeout=LIMIT)), self.client.kv(self.name)
+        c.put(self.file, b"content")
+        space.put("key", "value")
+        c.queue(self.name).push("value")
+        c._handle.timeout = 0.1
+        calls = (
+            lambda: c.get(self.file),
+            lambda: c.upload(io.BytesIO(b"content"), self.file),
+            lambda: list(c.list(f"{self.name}/")),
+            lambda: list(c.kv(self.name).list()),
+            lambda: list(c.queue(self.name).list()),
+        )
+        with frozen_node():
+            futures = [background(call) for call in calls]
+            for _ in range(5):
+                self.assertRaises(shoal.TimedOutError, c.stat, self.file)
+        for future in futures:
+            self.assertTrue(future.result(LIMIT))

@@ -114,6 +114,20 @@ class Client(unittest.IsolatedAsyncioTestCase):
                 value = await cancel_soon(client.queue(self.name).pop(), turn / 10000)
             await queue.push(value or await queue.pop(timeout=LIMIT))
 
+    async def test_close_waits_for_the_value_of_a_pop(self):
+        queue, client = self.client.queue(self.name), await aio.connect()
+        await queue.push("value")
+        with client._inner._handle.start_waiting("shoal_queue_pop", self.name.encode(), wait=None, options=None):
+            async with asyncio.timeout(LIMIT):
+                while [value async for value in queue.list()]:
+                    await asyncio.sleep(0.02)
+            with frozen_node():
+                closing = asyncio.create_task(client.close())
+                await asyncio.wait([closing], timeout=1.5)  # any other undo gets one second
+                self.assertFalse(closing.done())
+        await closing
+        self.assertEqual([value async for value in queue.list()], [b"value"])
+
     async def test_cancelled_waits_leave_no_slot(self):
         for turn in range(30):
             if lock := await cancel_soon(self.client.lock(self.name, ttl=3600), turn / 5000):
@@ -122,8 +136,7 @@ class Client(unittest.IsolatedAsyncioTestCase):
             pass
 
     async def test_limits_hold(self):
-        c = await self.enterAsyncContext(aio.connect(timeout=LIMIT))
-        c._inner._handle.timeout = 0.2
+        c = await self.enterAsyncContext(aio.connect(stall_timeout=0.2))
         with frozen_node():
             calls = c.get(self.file), c.put(self.file, bytes(32 * MIB)), c.queue(self.name).take(timeout=0.2)
             errors = await asyncio.wait_for(asyncio.gather(*calls, return_exceptions=True), LIMIT / 2)

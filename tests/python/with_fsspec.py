@@ -81,6 +81,28 @@ class TestShoal(Fixtures):
         with pytest.raises(IsADirectoryError):
             fs.rm(f"{fs_path}/d")
 
+    def test_no_source_is_overwritten(self, fs, fs_path):
+        files = {f"{fs_path}/d/a": b"new", f"{fs_path}/d/old/a": b"old"}
+        fs.pipe(files)
+        for change in (fs.mv, fs.cp):
+            with pytest.raises(shoal.InvalidError, match="both a source"):
+                change(f"{fs_path}/d/", f"{fs_path}/d/old/", recursive=True)
+        with pytest.raises(shoal.InvalidError, match="several sources"):
+            fs.mv(list(files), f"{fs_path}/e/")
+        assert fs.cat(fs.find(fs_path)) == files
+
+    @pytest.mark.parametrize("key", ["../outside", "a/../b", "./b", "a//b"])
+    def test_get_refuses_unsafe_names(self, fs, fs_path, tmp_path, key):
+        name = f"{fs_path}/{key}"
+        fs.pipe({name: b"content", f"{fs_path}/z": b""})
+        with pytest.raises(ValueError):  # newer versions of fsspec refuse some names themselves
+            fs.get(fs_path, f"{tmp_path}/target", recursive=True)
+        with pytest.raises(shoal.InvalidError):
+            fs.get_file(name, f"{tmp_path}/target/{key}")
+        assert not any(path.is_file() for path in tmp_path.rglob("*"))
+        fs.get_file(name, tmp_path / "chosen")
+        assert (tmp_path / "chosen").read_bytes() == b"content"
+
     @pytest.mark.parametrize("kind", ["flat", "fs", "encrypted"])
     def test_kinds_of_buckets(self, fs, kind):
         options = {"key": shoal.generate_bucket_key()} if kind == "encrypted" else {"layout": kind}

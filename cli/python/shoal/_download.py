@@ -63,7 +63,7 @@ class Download(io.RawIOBase):
         options = _convert.options(
             _abi.GetOptions, version=_convert.version(version), offset=self._position, length=length or 0, resume=resume
         )
-        return self._handle.start("shoal_get", _convert.text(self.name), options, timeout=timeout)
+        return self._handle.stream("shoal_get", _convert.text(self.name), options, timeout=timeout)
 
     def _stop(self) -> None:
         op, self._op = self._op, None

@@ -22,12 +22,13 @@ SLICE_MS = 100  # Python runs signal handlers only between calls, so no call wai
 
 
 class Handle:
-    """A `struct shoal`. `timeout` is the client's limit, in seconds. Its operations block the calling thread."""
+    """A `struct shoal`. Its operations block the calling thread. The two timeouts are those of connect()."""
 
     def __init__(self, options: _abi.OpenOptions, timeout: float | None) -> None:
         self.pointer = ctypes.c_void_p()
         self.closed = False
         self.timeout = timeout
+        self.stall_timeout: float | None = None
         self._getpid = os.getpid  # finalizers may run after the module's globals are gone
         self._pid = os.getpid()
         self._mutex = threading.RLock()
@@ -64,6 +65,12 @@ class Handle:
         """Starts an operation that may last for `timeout`, or else for the client's."""
         return self.start(function, *arguments, timeout=self.timeout if timeout is None else timeout)
 
+    def stream(self, function: str, *arguments: object, timeout: float | None = None) -> "Operation":
+        """Starts a transfer or a listing that may last for `timeout`. Otherwise `stall_timeout` limits each wait."""
+        op = self.start(function, *arguments, timeout=timeout)
+        op.idle_timeout = self.stall_timeout if timeout is None else None
+        return op
+
     def start_waiting(self, function: str, *arguments: object, wait: float | None, options: object) -> "Operation":
         """Starts a wait for other clients. The client's timeout applies only to a single attempt."""
         op = self.start(function, *arguments, _convert.wait_ms("timeout", wait), options)
@@ -87,8 +94,9 @@ class Handle:
         """Runs local IO that may take long."""
         return action()
 
-    def detach(self) -> None:
-        """Precedes the end of the handle."""
+    def free(self, pointer: int) -> None:
+        """It waits while the value of a cancelled pop is being returned."""
+        self.lib.shoal_close(pointer)
 
     def forget(self, op: "Operation") -> None:
         self._operations.pop(id(op), None)
@@ -99,8 +107,7 @@ class Handle:
             if self.closed and not self._operations:
                 pointer, self.pointer.value = self.pointer.value, None
                 if pointer:
-                    self.detach()
-                    self.lib.shoal_close(pointer)
+                    self.free(pointer)
 
     def close(self) -> None:
         self.closed = True

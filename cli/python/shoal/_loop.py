@@ -1,4 +1,4 @@
-"""Runs the blocking client on an asyncio loop. Only local files are read and synced on another thread.
+"""Runs the blocking client on an asyncio loop. Only local files and the end of a handle use another thread.
 
 Each call runs in a greenlet. Where it would block, it hands an awaitable to its coroutine, and continues with the
 result. A cancellation becomes an exception at that point, so the call cleans up as it does after Ctrl-C.
@@ -50,7 +50,8 @@ class LoopHandle(Handle):
     def __init__(self, options: _abi.OpenOptions, timeout: float | None) -> None:
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
-        self._arming = False
+        self._arming = self._awaits_close = False
+        self._closing: asyncio.Future[None] | None = None
         self._waiters: dict[int, list[asyncio.Future[None]]] = {}  # by the id of the operation
         self._notified: dict[int, int] = {}  # the id of the operation for its pointer
         self._callback = _CALLBACK(self._notified.__setitem__)  # ctypes would swallow Ctrl-C in a Python function
@@ -110,7 +111,21 @@ class LoopHandle(Handle):
         self.touched()
         super().forget(op)
 
-    def detach(self) -> None:
+    def free(self, pointer: int) -> None:
         self._loop.remove_reader(self._fd)
         if self._timer:
             self._timer.cancel()
+        if self._awaits_close:
+            self._closing = self._loop.run_in_executor(None, self.lib.shoal_close, pointer)
+        else:
+            super().free(pointer)
+
+    async def close_in_background(self) -> None:
+        """Unlike close(), it does not block the loop."""
+        self._awaits_close = True
+        try:
+            self.close()
+        finally:
+            self._awaits_close = False
+        if self._closing:
+            await asyncio.shield(self._closing)

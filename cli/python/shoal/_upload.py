@@ -74,7 +74,7 @@ def upload(handle: Handle, source: Source, name: str, options: _abi.ChangeOption
     file: Any = source
     options.rewindable = hasattr(file, "seekable") and file.seekable()
     start = file.tell() if options.rewindable else 0
-    op = handle.start("shoal_put", _convert.text(name), options, timeout=timeout)
+    op = handle.stream("shoal_put", _convert.text(name), options, timeout=timeout)
     with op, reporting_existence(options.if_absent):
         while (info := _send(op, source)) is None:
             file.seek(start)
@@ -147,7 +147,7 @@ class Writer(io.BufferedIOBase):
                 f"{name[:80]!r} is not a valid name; use BUCKET/KEY, with a bucket of lowercase letters, digits, '.' "
                 "and '-', and a key of at most 1024 bytes"
             )
-        self._op = handle.start("shoal_put", encoded, options)
+        self._op = handle.stream("shoal_put", encoded, options)
         self.write(b"")
 
     def _usable(self) -> Operation:

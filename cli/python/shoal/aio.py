@@ -7,7 +7,7 @@ are coroutines, listings and watches are asynchronous iterators, and `async with
 import asyncio
 import functools
 from collections.abc import Callable, Coroutine, Generator, Iterator
-from typing import Any, Concatenate, Generic, Literal, ParamSpec, Self, TypeVar, Unpack, overload
+from typing import Any, Concatenate, Generic, Literal, ParamSpec, Self, TypeVar, Unpack, cast, overload
 
 import shoal
 
@@ -367,7 +367,13 @@ class Client(_Block[shoal.Client]):
     set_storage_policy = _coroutine(shoal.Client.set_storage_policy)
     stored_size = _coroutine(shoal.Client.stored_size)
     status = _coroutine(shoal.Client.status)
-    close = _coroutine(shoal.Client.close)
+
+    async def close(self) -> None:
+        """As shoal.Client.close()."""
+        await cast(LoopHandle, self._inner._handle).close_in_background()
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
 
 
 def connect(
@@ -376,6 +382,7 @@ def connect(
     credentials: str | None = None,
     retry: float | None = None,
     timeout: float | None = None,
+    stall_timeout: float | None = None,
 ) -> _Opening[Client]:
     """As shoal.connect(). Use it with `await` or `async with`."""
-    return _Opening(Client, lambda: open_client(LoopHandle, dirs, swarm, credentials, retry, timeout))
+    return _Opening(Client, lambda: open_client(LoopHandle, dirs, swarm, credentials, retry, timeout, stall_timeout))

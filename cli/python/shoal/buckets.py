@@ -102,7 +102,7 @@ class Buckets:
     _handle: Handle
 
     def buckets(self) -> list[BucketInfo]:
-        op = self._handle.start("shoal_bucket_list", None)
+        op = self._handle.stream("shoal_bucket_list", None)
         return list(op.drain("shoal_bucket_next", _abi.Bucket, _copy_bucket))
 
     def bucket(self, name: str) -> BucketInfo:
@@ -166,7 +166,7 @@ class Buckets:
             raise PreconditionError(f"bucket {name} has files or old versions; remove them with purge=True")
         if bucket.created:
             self._handle.request("shoal_bucket_delete", _bucket_name(name), None).finish()
-        op = self._handle.start(
+        op = self._handle.stream(
             "shoal_list", _bucket_name(name) + b"/", _convert.options(_abi.ListOptions, uploads=True)
         )
         for upload in op.drain("shoal_file_next", _abi.File, copy_info):

@@ -69,6 +69,7 @@ def connect(
     credentials: str | None = None,
     retry: float | None = None,
     timeout: float | None = None,
+    stall_timeout: float | None = None,
 ) -> Client:
     """Connects to a swarm, or raises UnreachableError. Without arguments it chooses one as the commands do.
 
@@ -76,10 +77,10 @@ def connect(
     login; and `credentials`, the text from 'shoal login --print'.
 
     `retry` is how many seconds a failed request is retried: 30 by default, and 0 with a single local node. `timeout`
-    limits each request in seconds, and each wait for progress in a transfer or a listing. It does not apply to watches,
-    or to waits for other clients.
+    limits each request in seconds, except for transfers, listings, watches, and waits for other clients.
+    `stall_timeout` limits each wait for progress in a transfer or a listing.
     """
-    return open_client(Handle, dirs, swarm, credentials, retry, timeout)
+    return open_client(Handle, dirs, swarm, credentials, retry, timeout, stall_timeout)
 
 
 def open_client(
@@ -89,8 +90,10 @@ def open_client(
     credentials: str | None,
     retry: float | None,
     timeout: float | None,
+    stall_timeout: float | None,
 ) -> Client:
     _convert.wait_ms("timeout", timeout)
+    _convert.wait_ms("stall_timeout", stall_timeout)
     options = _convert.options(
         _abi.OpenOptions,
         dirs=_convert.array([_convert.path(folder) for folder in dirs]),
@@ -100,6 +103,7 @@ def open_client(
         retry_ms=_convert.option_ms("retry", retry),
     )
     handle = handle_type(options, timeout)
+    handle.stall_timeout = stall_timeout
     try:
         handle.request("shoal_connect").finish()
     except BaseException:

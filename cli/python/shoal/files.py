@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import Literal, Unpack, overload
 
 from . import _abi, _convert
-from ._download import BUFFER_SIZE, Download, Reader, save
+from ._download import Download, Reader, save
 from ._handle import Handle
 from ._upload import PIECE_SIZE, Source, TextWriter, Writer, upload
 from .errors import InvalidError, NotFoundError
@@ -40,7 +40,7 @@ class Files:
 
     A change accepts conditions: `if_absent` (ExistsError), `if_version` (PreconditionError) and `fence` (StaleError).
 
-    `timeout` limits a whole transfer, in place of the client's timeout.
+    `timeout` limits a whole transfer, in place of the client's limits.
     """
 
     _handle: Handle
@@ -97,7 +97,7 @@ class Files:
         if (options if reads else version is not None) or (binary and (encoding, errors, newline) != (None,) * 3):
             raise InvalidError(f"{name}: an option does not apply to mode {mode!r}")
         if reads:
-            reader = Reader(Download(self._handle, name, version, length=BUFFER_SIZE if binary else None))
+            reader = Reader(Download(self._handle, name, version))  # its open request keeps the version readable
             return reader if binary else io.TextIOWrapper(reader, encoding or "utf-8", errors, newline)
         _refuse_folder(name)
         if mode[0] == "x":
@@ -191,7 +191,7 @@ class Files:
         listing, including the caller's own time.
         """
         options = _convert.options(_abi.ListOptions, folders=folders, old_versions=old_versions)
-        op = self._handle.start("shoal_list", _convert.text(prefix), options, timeout=timeout)
+        op = self._handle.stream("shoal_list", _convert.text(prefix), options, timeout=timeout)
         return op.drain("shoal_file_next", _abi.File, copy_info)
 
     def remove(

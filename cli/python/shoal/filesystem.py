@@ -38,6 +38,22 @@ def _os_error(number: int, path: str) -> OSError:
     return OSError(number, os.strerror(number), path)
 
 
+def _refuse_unsafe_path(name: str, path: _convert.FilePath) -> None:
+    """get() builds local paths from stored names, whose components may lead out of the target or onto another file."""
+    if {"", ".", ".."} & set(name.split("/")) & set(os.fspath(path).strip("/").split("/")):
+        raise InvalidError(f"{name} has no safe local path; fetch it with get_file() to a path of your choice")
+
+
+def _refuse_overlap(pairs: list[tuple[str, str]], *, moves: bool) -> None:
+    sources, targets = {source for source, _ in pairs}, set()
+    for source, target in pairs:
+        if target != source and target in sources:
+            raise InvalidError(f"{target} is both a source and the target of {source}; choose another target")
+        if moves and target in targets:
+            raise InvalidError(f"{target} is the target of several sources; move them separately")
+        targets.add(target)
+
+
 class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
     """The root lists the buckets. A folder exists while it holds a file, or after mkdir(). Nothing is cached.
 
@@ -53,11 +69,20 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         credentials: str | None = None,
         retry: float | None = None,
         timeout: float | None = None,
+        stall_timeout: float | None = None,
         **options: Any,
     ) -> None:
         super().__init__(**options)
         folders = [dirs] if isinstance(dirs, str | os.PathLike) else dirs
-        self._connect = partial(connect, *folders, swarm=swarm, credentials=credentials, retry=retry, timeout=timeout)
+        self._connect = partial(
+            connect,
+            *folders,
+            swarm=swarm,
+            credentials=credentials,
+            retry=retry,
+            timeout=timeout,
+            stall_timeout=stall_timeout,
+        )
         self._client: Client | None = None
         self._connecting = threading.Lock()
 
@@ -235,6 +260,8 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
 
     def get_file(self, rpath: str, lpath: Any, callback: Any = fsspec.callbacks.NoOpCallback(), **options: Any) -> None:
         """The local file keeps its old content unless the whole download succeeds."""
+        if isinstance(lpath, str | os.PathLike):
+            _refuse_unsafe_path(self._strip_protocol(rpath), lpath)
         if not isinstance(lpath, str | os.PathLike) or options.get("outfile") or self.isdir(rpath):
             super().get_file(rpath, lpath, callback=callback, **options)
             return
@@ -245,9 +272,38 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
 
     # Names
 
-    def cp_file(self, path1: str, path2: str, moved_folders: list[str] | None = None, **_: Any) -> None:
-        """Copies inside the swarm. mv() passes `moved_folders`, which collects the folders that it must remove."""
+    def copy(
+        self,
+        path1: Any,
+        path2: Any,
+        recursive: bool = False,
+        maxdepth: int | None = None,
+        on_error: str | None = None,
+        **options: Any,
+    ) -> None:
+        """Checks all pairs first, because the base class would overwrite a source that it has yet to copy."""
+        pairs: list[tuple[str, str]] = []
+        super().copy(path1, path2, recursive=recursive, maxdepth=maxdepth, planned=pairs)
+        _refuse_overlap(pairs, moves="moved_folders" in options)
+        sources, targets = [source for source, _ in pairs], [target for _, target in pairs]
+        super().copy(sources, targets, recursive=recursive, on_error=on_error, **options)
+
+    def cp_file(
+        self,
+        path1: str,
+        path2: str,
+        planned: list[tuple[str, str]] | None = None,
+        moved_folders: list[str] | None = None,
+        **_: Any,
+    ) -> None:
+        """Copies inside the swarm, or only adds the pair to `planned`.
+
+        mv() passes `moved_folders`, which collects the folders that it must remove.
+        """
         source, target = self._strip_protocol([path1, path2])
+        if planned is not None:
+            planned.append((source, target))
+            return
         if source == target:
             return
         change = self.client.copy if moved_folders is None else self.client.move

@@ -135,7 +135,7 @@ class Space:
     def list(self, prefix: str = "", *, revision: int | None = None, stale: bool = False) -> Iterator[Entry]:
         """Yields the keys that begin with `prefix`, in order and as of one revision."""
         options = _convert.options(_abi.ReadOptions, revision=_convert.positive("revision", revision), stale=stale)
-        return entries(self._handle.start("shoal_kv_list", self._name, _convert.text(prefix), options))
+        return entries(self._handle.stream("shoal_kv_list", self._name, _convert.text(prefix), options))
 
     def put(
         self,

@@ -114,5 +114,5 @@ class Queue:
 
     def list(self, *, failed: bool = False) -> Iterator[bytes]:
         """Yields the values of the queue or its failed list, without removing them."""
-        op = self._handle.start("shoal_queue_list", self._name, _convert.options(_abi.QueueOptions, failed=failed))
+        op = self._handle.stream("shoal_queue_list", self._name, _convert.options(_abi.QueueOptions, failed=failed))
         return (entry.value for entry in entries(op))
