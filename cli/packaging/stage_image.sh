@@ -1,7 +1,7 @@
 #!/bin/sh
 # stage_image.sh DEB ROOT: fills the new directory ROOT with the files of the container image: the package, the
 # libraries that it needs, and BusyBox as a shell. It only unpacks packages, so it works for any architecture that apt
-# has lists for.
+# has lists for. $EXTRA_PACKAGES names further packages, separated by commas.
 set -eu
 deb=$1 root=$2
 apt=$(mktemp -d)
@@ -13,7 +13,7 @@ mkdir -p "$apt/archives/partial"
 : >"$apt/status"
 apt-get satisfy --yes --download-only --no-install-recommends -o APT::Sandbox::User=root -o Dir::Cache="$apt" \
     -o Dir::State::status="$apt/status" -o APT::Architecture="$arch" -o APT::Architectures="$arch" \
-    "$(dpkg-deb --field "$deb" Depends | sed 's/adduser, //'), libcurl4, libarchive13, busybox-static"
+    "$(dpkg-deb --field "$deb" Depends | sed 's/adduser, //'), libcurl4, busybox-static${EXTRA_PACKAGES:+, $EXTRA_PACKAGES}"
 
 # Vulnerability scanners read status.d, as in the distroless images.
 mkdir -p "$root/var/lib/dpkg/status.d"
