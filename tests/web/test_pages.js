@@ -300,6 +300,19 @@ function moveTests() {
         assert.deepEqual(await files('other/'), ['other/b', 'other/z/f']);
     });
 
+    test('a move into a selected folder moves each file once', async () => {
+        await swarm.shoal(['put', '-r', writeTree('nest', { 'x/x/z': '1', 'x/y/f': '2', 'y/g': '3' }), 'nest/x/']);
+        await visit(page, 'files?path=nest/x/');
+        await select('x/', 'y/');
+        const recursive = url => url.searchParams.has('recursive');
+        await page.route(recursive, route => route.continue({
+            url: route.request().url().replace(/limit=\d+/, 'limit=1'),
+        }));
+        await actOnSelection('Move', 'nest/');
+        await page.unroute(recursive);
+        assert.deepEqual(await files('nest/'), ['nest/x/x/z', 'nest/x/y/f', 'nest/y/g']);
+    });
+
     test('a file and a folder are renamed, also in a file system', async () => {
         await swarm.shoal(['bucket', 'create', 'tree', 'layout=fs']);
         await swarm.shoal(['cp', '-r', 'other/', 'tree/']);

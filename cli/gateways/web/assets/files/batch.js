@@ -70,24 +70,24 @@ export class Batch {
 
     /**
      * Changes the selected files, and all files in the selected folders. Returns the entries that folders have for
-     * their own metadata, which `put -r` and a mount store, the deepest first.
+     * their own metadata, which `put -r` and a mount store, the deepest first. The listing ends before the first
+     * change, because a move or a copy can add names to a selected folder.
      * @param {StoredFile[]} selected
      * @param {(file: StoredFile) => Promise<unknown>} change
      */
     async eachFile(selected, change) {
-        /** @type {StoredFile[]} */
-        const folders = [];
-        await this.each(selected.filter(({ name }) => !isFolder(name)), change);
+        const entries = selected.filter(({ name }) => !isFolder(name));
         for (const { name: prefix } of selected.filter(({ name }) => isFolder(name))) {
             for await (const { files } of listing({ prefix, recursive: true })) {
-                folders.push(...files.filter(({ name }) => isFolder(name)));
-                await this.each(files.filter(({ name }) => !isFolder(name)), change);
+                entries.push(...files);
+                render(this.#progress, `${count(entries.length, 'name')} found`);
                 if (this.stopped) {
                     return [];
                 }
             }
         }
-        return folders.reverse();
+        await this.each(entries.filter(({ name }) => !isFolder(name)), change);
+        return entries.filter(({ name }) => isFolder(name)).reverse();
     }
 
     /** Throws if a change has failed. */
