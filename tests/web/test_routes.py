@@ -3,6 +3,8 @@
 import concurrent.futures
 import contextlib
 import ctypes
+import hashlib
+import http.client
 import io
 import json
 import os
@@ -11,6 +13,7 @@ import selectors
 import signal
 import socket
 import subprocess
+import time
 import unittest
 import zipfile
 from urllib.parse import parse_qs, urlencode, urlsplit
@@ -21,6 +24,8 @@ ROUTES = route_table()
 MARKUP = "<script>alert(\"x\")</script>'&"
 NO_VERSION = "01" * 16
 CONNECTIONS_MAX = 256
+ZIPS_MAX = 8
+SHARES_MAX = 1000
 
 # Parameters for each route that needs some. All names lie outside the prefix "own/", and contain "secret".
 SAMPLES = {
@@ -408,7 +413,27 @@ class Logins(Case):
         self.assertTrue(response.headers["Set-Cookie"].endswith("; Secure"))
 
 
+def code_for(hours: int, number: int = 0) -> str:
+    """A cookie or the code of a share link, which expires after that time."""
+    return f"{int(time.time() + hours * 3600) * 1000:012x}{number:040x}"
+
+
 class Sessions(Case):
+    def test_a_planted_record_lasts_no_longer_than_a_real_one(self) -> None:
+        key, cookie_name = shoal_json("client", "show", "reader")["key"], admin.headers["Cookie"].split("=")[0]
+        for subject, hours, status in (("", 12, 200), ("", 13, 401), (key, 720, 200), (key, 721, 401)):
+            cookie = code_for(hours)
+            parts = b"".join(len(part).to_bytes(8, "big") + part for part in (b"web session\0", cookie.encode()))
+            digest = hashlib.blake2b(parts, digest_size=32).hexdigest()
+            shoal("kv", "put", "s3-system/web-sessions", cookie[:12] + digest, json.dumps({"subject": subject}))
+            self.expect(status, User(web, {"Cookie": f"{cookie_name}={cookie}"}).send("GET /api/session"), hours)
+        file = {"name": "secret/file", "version": admin.ok("GET /api/file", name="secret/file")["version"]}
+        for hours, status in ((720, 200), (721, 401)):
+            code = code_for(hours)
+            shoal("kv", "put", "s3-system/web-shares", code, json.dumps({**file, "subject": ""}))
+            self.expect(status, web.nobody.send("GET /share", {**file, "code": code}), hours)
+            admin.ok("DELETE /api/shares", id=code)
+
     def test_a_session_holds_at_every_dashboard_until_its_logout(self):
         first = Dashboard()
         users = [first.browser(), first.browser(("-s", "reader"))]
@@ -457,6 +482,19 @@ class Sessions(Case):
 def s3_login(name, **rights):
     key = admin.ok("POST /api/s3-keys", name=name, **rights)
     return web.session(web.log_in(key["secret_key"], key["access_key"]))
+
+
+def delete_bucket_at_gateway(key_name: str, bucket: str) -> None:
+    """Unlike `shoal bucket rm`, a gateway deletes a bucket that still has old versions."""
+    key = shoal_json("key", "show", "--secret", key_name)
+    signature = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{key['access_key']}:{key['secret_key']}"]
+    request = ["-X", "DELETE", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
+    with subprocess.Popen([os.environ["SHOAL"], "s3", "--listen", "127.0.0.1:0"], stdout=subprocess.PIPE) as gateway:
+        try:
+            url = f"{gateway.stdout.readline().decode().split()[-1]}/{bucket}"
+            subprocess.run(["curl", "-fsS", "--noproxy", "*", *signature, *request, url], check=True, timeout=TIMEOUT)
+        finally:
+            gateway.terminate()
 
 
 class S3Keys(Case):
@@ -514,6 +552,39 @@ class S3Keys(Case):
         user.ok("POST /api/buckets", name="made")
         user.ok("PUT /api/content", b"x", name="made/f")
         self.assertEqual([(b["name"], b["files"]) for b in user.ok("GET /api/buckets")["buckets"]], [("made", 1)])
+
+    def test_it_creates_only_the_buckets_that_a_gateway_allows(self) -> None:
+        user = s3_login("founder", create_buckets=True)
+        shoal("key", "deny", "founder", "forbidden")
+        for name, status in (("default", 403), ("jobs", 403), ("forbidden", 403), ("ab", 400), ("secret", 409)):
+            self.expect(status, user.send("POST /api/buckets", {"name": name}), name)
+        self.assertEqual(user.ok("GET /api/buckets")["buckets"], [])
+
+    def test_the_old_versions_of_a_deleted_bucket_stay_hidden(self) -> None:
+        first, second = s3_login("first", create_buckets=True), s3_login("second", create_buckets=True)
+        first.ok("POST /api/buckets", name="reused")
+        name = {"name": "reused/f"}
+        theirs = {**name, "version": first.ok("PUT /api/content", b"theirs", **name)["version"]}
+        first.ok("DELETE /api/file", **name)
+        delete_bucket_at_gateway("first", "reused")
+        shoal("key", "allow", "first", "reused")
+        self.expect(404, first.send("PUT /api/content", name, b"x"))
+        second.ok("POST /api/buckets", name="reused")
+        self.assertEqual(admin.send("GET /api/content", theirs).body, b"theirs")
+        self.assertEqual(second.ok("GET /api/files", prefix="reused/", removed=1)["files"], [])
+        self.assertEqual(second.ok("GET /api/versions", **name)["versions"], [])
+        for route in ("GET /api/file", "GET /api/content", "POST /api/undo"):
+            for parameters in (name, theirs):
+                self.expect(404, second.send(route, parameters), route)
+        self.expect(404, second.send("POST /api/share", name))
+        self.expect(404, second.send("POST /api/copy", {"from": "reused/f", "to": "reused/g"}))
+
+        own = {**name, "version": second.ok("PUT /api/content", b"own", **name)["version"]}
+        for parameters in (name, own):
+            second.ok("DELETE /api/file", **name)
+            self.assertEqual(len(second.ok("GET /api/files", prefix="reused/", removed=1)["files"]), 1)
+            second.ok("POST /api/undo", **parameters)
+            self.assertEqual(second.send("GET /api/content", own).body, b"own")
 
 
 def zip_of(user, **parameters):
@@ -658,6 +729,35 @@ class Files(Case):
         self.assertTrue(zip_of(reader, prefix="zipped/d/") == {**files, "_../x__..": b"2"})
         self.assertEqual(list(zip_of(reader, prefix="zipped/d/", only='["a", "sub/"]')), ["a", "sub/empty/", "sub/é"])
         self.expect(404, reader.send("GET /api/zip", {"prefix": "zipped/none/"}))
+
+    def test_zip_files_are_limited_in_number(self) -> None:
+        admin.ok("PUT /api/content", bytes(2**20), name="stalled/f")
+        query = urlencode({"prefix": "stalled/", "only": json.dumps(["f"] * 1000)})
+        with contextlib.ExitStack() as stack:
+            for status in [200] * ZIPS_MAX + [503]:
+                connection = stack.enter_context(contextlib.closing(http.client.HTTPConnection(web.address, timeout=TIMEOUT)))
+                connection.request("GET", f"/api/zip?{query}", headers=reader.headers)
+                self.assertEqual(stack.enter_context(connection.getresponse()).status, status)
+        wait_for(lambda: reader.send("GET /api/zip", {"prefix": "stalled/"}).status == 200)
+
+    def test_a_zip_file_is_aborted_when_its_paths_exceed_the_limit(self) -> None:
+        for number in range(40):
+            admin.ok("PUT /api/content", b"", name=f"long/d/{number:01000}/")
+        with self.assertRaises((http.client.IncompleteRead, ConnectionResetError)):
+            reader.send("GET /api/zip", {"prefix": "long/", "only": json.dumps(["d/"] * 850)})
+
+    def test_share_links_are_limited_for_each_client(self) -> None:
+        user, name = web.browser(new_client("sharer")), {"name": "secret/file"}
+        record = json.dumps({"subject": shoal_json("client", "show", "sharer")["key"]})
+        codes = [code_for(1, number) for number in range(SHARES_MAX - 1)]
+        for start in range(0, len(codes), 125):
+            steps = [{"put": code, "value": record} for code in codes[start : start + 125]]
+            shoal("txn", stdin=json.dumps({"space": "s3-system/web-shares", "then": steps}).encode())
+        last = user.ok("POST /api/share", **name)
+        self.assertIn(b"limit of 1000", self.expect(409, user.send("POST /api/share", name)).body)
+        writer.ok("DELETE /api/shares", id=writer.ok("POST /api/share", **name)["id"])
+        user.ok("DELETE /api/shares", id=last["id"])
+        user.ok("POST /api/share", **name)
 
     def test_a_removal_reports_whether_its_version_is_kept(self):
         for bucket, setting, kept in (("keeps", "versions=1", True), ("forgets", "versions=0", False),
@@ -974,6 +1074,14 @@ class Withdrawal(Case):
         wait_for(lambda: len(admin.ok("GET /api/nodes")["status"]["members"]) == 2)
         for user in (browser, script):
             self.expect(401, user.send("POST /api/nodes/invite"))
+
+    def test_without_their_spaces_sessions_and_share_links_end(self) -> None:
+        url = admin.ok("POST /api/share", name="secret/file")["url"]
+        for space in ("sessions", "shares"):
+            shoal("space", "rm", "--all", f"s3-system/web-{space}")
+        self.expect(401, web.nobody.open(url))
+        wait_for(lambda: admin.send("GET /api/session").status == 401)
+        web.browser().ok("POST /api/share", name="secret/file")
 
 
 if __name__ == "__main__":

@@ -87,6 +87,10 @@ static const char *cookie_name(struct web_request *r) {
     return http_arena_printf(&r->arena, "shoal_session%s=", colon && !strchr(colon, ']') ? colon + 1 : "");
 }
 
+uint64_t web_session_lifetime_ms(const char *subject) {
+    return subject[0] == '\0' ? WEB_LOCAL_SESSION_MS : WEB_SESSION_MS;
+}
+
 void web_set_cookie(struct web_request *r, const char *value, uint64_t lifetime_ms) {
     http_add_header(r->http, "Set-Cookie",
                     http_arena_printf(&r->arena, "%s%s; Path=%s/; Max-Age=%" PRIu64 "; HttpOnly; SameSite=Strict%s",
@@ -160,7 +164,8 @@ static void record_arrived(struct web_request *r) {
     const struct shoal_key *record;
     const int rc = shoal_key_next(r->op, &record);
     const char *subject = rc == 0 ? web_record_text(r, record, "subject") : NULL;
-    if (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && !subject)) {
+    if (rc == SHOAL_ERR_NOT_FOUND ||
+        (rc == 0 && (!subject || web_code_outlasts(r->cookie, web_session_lifetime_ms(subject))))) {
         web_session_end(all, r->cookie);
         web_fail(r, SHOAL_ERR_AUTH, NOT_LOGGED_IN);
     } else if (known && rc != SHOAL_PENDING) {

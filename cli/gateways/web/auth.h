@@ -23,6 +23,7 @@ void web_authenticate(struct web_request *r, web_step *next);
 /* Sets `r->shoal` and `r->user` for this subject, and then calls `next`. NULL is the same as "". */
 void web_become(struct web_request *r, const char *subject, web_step *next);
 
+uint64_t web_session_lifetime_ms(const char *subject);
 void web_set_cookie(struct web_request *r, const char *value, uint64_t lifetime_ms);
 /* The key of a session's record, which does not reveal the cookie. */
 const char *web_session_key(struct web_request *r, const char *cookie);

@@ -91,11 +91,13 @@ static void versions_arrived(struct web_request *r) {
     int rc;
     while ((rc = shoal_file_next(r->op, &f)) == 0 && strcmp(f->name, name) == 0 &&
            json_count(&r->json) < WEB_PAGE_MAX) {
-        file_json_entry(&r->json, f, false, true);
+        if (web_s3_may_list(r, f)) {
+            file_json_entry(&r->json, f, false, true);
+        }
     }
     if (web_has_result(r, rc)) {
         json_close(&r->json);
-        WEB_SEND(r, json_bool("more", rc == 0 && strcmp(f->name, name) == 0));
+        WEB_SEND(r, json_bool("more", rc == 0 && strcmp(f->name, name) == 0 && web_s3_may_list(r, f)));
     }
 }
 

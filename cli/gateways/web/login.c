@@ -99,7 +99,7 @@ static void start_session(struct web_request *r) {
     struct web_session *s = &login->session;
     (void)snprintf(s->subject, sizeof(s->subject), "%s", r->subject);
     s->started_ms = s->checked_ms = sys_wall_ms();
-    s->expires_ms = s->started_ms + (r->subject[0] == '\0' ? WEB_LOCAL_SESSION_MS : WEB_SESSION_MS);
+    s->expires_ms = s->started_ms + web_session_lifetime_ms(r->subject);
     login->cookie = web_code_new(r, s->expires_ms);
     const int rc = web_session_add(r->service->sessions, s, login->cookie, login->link, s->started_ms);
     if (rc == 0) {

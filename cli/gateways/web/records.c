@@ -10,6 +10,7 @@
 #define DELETED_MAX 100 /* for each new record */
 #define TIMEOUT_MS 10000
 #define FIRST_KEY "0"
+#define CLOCK_SKEW_MAX_MS ((uint64_t)10 * 60 * 1000) /* between dashboards */
 
 const char *web_code_new(struct web_request *r, uint64_t expires_ms) {
     uint8_t random[RANDOM_SIZE];
@@ -27,6 +28,10 @@ uint64_t web_code_expiry(const char *code) {
     }
     memcpy(digits, code, WEB_EXPIRY_DIGITS);
     return strtoull(digits, NULL, 16);
+}
+
+bool web_code_outlasts(const char *code, uint64_t lifetime_ms) {
+    return web_code_expiry(code) > sys_wall_ms() + lifetime_ms + CLOCK_SKEW_MAX_MS;
 }
 
 struct web_new_record {

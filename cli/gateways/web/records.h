@@ -14,6 +14,8 @@
 const char *web_code_new(struct web_request *r, uint64_t expires_ms);
 /* Returns 0 unless the text has the form of such a code. */
 uint64_t web_code_expiry(const char *code);
+/* Whether the code expires later than one with this lifetime can, so that no dashboard has written its record. */
+bool web_code_outlasts(const char *code, uint64_t lifetime_ms);
 
 /* Stores the value, which it releases, and then calls `next`. That step takes the result from shoal_wait. */
 void web_record_add(struct web_request *r, const char *space, const char *key, json_t *value, web_step *next);

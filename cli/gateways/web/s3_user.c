@@ -3,6 +3,8 @@
 #include "cli/gateways/s3/auth/policy.h"
 #include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/web/parameters.h"
+#include "cli/gateways/web/preconditions.h"
+#include "crypto/check.h"
 #include "crypto/digest.h"
 
 #define SUBJECT_PREFIX "s3:"
@@ -14,7 +16,14 @@ struct web_s3_need {
     unsigned rights; /* S3_RIGHT_ANY: the handler filters with web_s3_may_list */
 };
 
-enum web_s3_effect { EFFECT_OTHER, EFFECT_STORES, EFFECT_MOVES, EFFECT_CREATES_BUCKET };
+enum web_s3_effect {
+    EFFECT_OTHER,
+    EFFECT_READS_VERSION,
+    EFFECT_RESTORES,
+    EFFECT_STORES,
+    EFFECT_MOVES,
+    EFFECT_CREATES_BUCKET
+};
 
 /* A route without a row is refused. One that stores or moves a file does so under its last name. */
 static const struct web_s3_rule {
@@ -30,12 +39,12 @@ static const struct web_s3_rule {
     {"DELETE", "/api/shares", {{0}}, EFFECT_OTHER},
     {"GET", "/api/files", {{"prefix", S3_RIGHT_ANY}}, EFFECT_OTHER},
     {"GET", "/api/zip", {{"prefix", S3_RIGHT_ANY}}, EFFECT_OTHER},
-    {"GET", "/api/file", {{"name", S3_RIGHT_READ}}, EFFECT_OTHER},
+    {"GET", "/api/file", {{"name", S3_RIGHT_READ}}, EFFECT_READS_VERSION},
     {"GET", "/api/versions", {{"name", S3_RIGHT_READ}}, EFFECT_OTHER},
-    {"GET", "/api/content", {{"name", S3_RIGHT_READ}}, EFFECT_OTHER},
+    {"GET", "/api/content", {{"name", S3_RIGHT_READ}}, EFFECT_READS_VERSION},
     {"PUT", "/api/content", {{"name", S3_RIGHT_WRITE}}, EFFECT_STORES},
     {"DELETE", "/api/file", {{"name", S3_RIGHT_WRITE}}, EFFECT_OTHER},
-    {"POST", "/api/undo", {{"name", READ_WRITE}}, EFFECT_OTHER},
+    {"POST", "/api/undo", {{"name", READ_WRITE}}, EFFECT_RESTORES},
     {"POST", "/api/share", {{"name", READ_WRITE}}, EFFECT_OTHER},
     {"GET", "/share", {{"name", READ_WRITE}}, EFFECT_OTHER},
     {"POST", "/api/copy", {{"from", S3_RIGHT_READ}, {"to", S3_RIGHT_WRITE}}, EFFECT_STORES},
@@ -51,6 +60,7 @@ struct web_s3_user {
     /* The name that is being checked, or was last: */
     const char *bucket, *name;
     bool owns;
+    uint64_t created_ms; /* of its bucket; 0 without a record */
 };
 
 /* ---- the key ---------------------------------------------------------------------------------------------------- */
@@ -133,9 +143,13 @@ static bool is_owner(const struct web_s3_user *u, const struct shoal_bucket *b) 
     return b->record.owner && strcmp(b->record.owner, u->key.name) == 0;
 }
 
-/* A folder is also shown if it leads to a readable prefix. */
+/* A folder is also shown if it leads to a readable prefix. Old versions outlast the deletion of their bucket, so those
+ * from before its creation may be another owner's. */
 bool web_s3_may_list(const struct web_request *r, const struct shoal_file *entry) {
     const struct web_s3_user *u = r->s3;
+    if (u && entry->is_old && entry->modified_ms < u->created_ms) {
+        return false;
+    }
     bool may = !u || has_rights(&u->key, u->bucket, u->owns, entry->key, S3_RIGHT_READ);
     for (size_t i = 0; !may && entry->is_folder && i < u->key.rule_count; i++) {
         const char *prefix = u->key.rules[i].prefix;
@@ -169,17 +183,22 @@ bool web_s3_may_use(const struct web_route *route) {
 
 static void check_next_name(struct web_request *r);
 
+/* Whether the request stores a file under the name that is being checked. */
+static bool stores(const struct web_s3_user *u) {
+    return (u->rule->effect == EFFECT_STORES || u->rule->effect == EFFECT_MOVES) &&
+           (u->checked > 0 || !u->rule->names[1].parameter);
+}
+
 /* Returns NULL, or the reason why only an S3 gateway can apply this setting of the bucket. */
 static const char *obstacle_in(struct web_request *r, const struct shoal_key *row) {
     const char *setting = strrchr(row->key, '/') + 1;
-    const struct web_s3_rule *rule = r->s3->rule;
-    const bool stores = rule->effect != EFFECT_OTHER && (r->s3->checked > 0 || !rule->names[1].parameter);
     if (strcmp(setting, s3_setting_name(S3_SETTING_POLICY)) == 0) {
         const struct s3_policy *policy =
             s3_policy_parse(&r->arena, r->s3->bucket, row->value, row->value_size, &(struct s3_refusal){0});
         return !policy || s3_policy_has_deny(policy) ? "has a policy that denies requests" : NULL;
     }
-    return stores && strcmp(setting, s3_setting_name(S3_SETTING_ENCRYPTION)) == 0 ? "encrypts new objects" : NULL;
+    return stores(r->s3) && strcmp(setting, s3_setting_name(S3_SETTING_ENCRYPTION)) == 0 ? "encrypts new objects"
+                                                                                         : NULL;
 }
 
 static void settings_arrived(struct web_request *r) {
@@ -206,10 +225,11 @@ static void bucket_arrived(struct web_request *r) {
         return;
     }
     u->owns = rc == 0 && is_owner(u, b);
+    u->created_ms = rc == 0 ? b->record.created_ms : 0;
     if (!has_rights(&u->key, u->bucket, u->owns, u->name, u->rule->names[u->checked].rights)) {
         web_fail(r, SHOAL_ERR_DENIED, "permission denied: the S3 key %s lacks this right on %s/%s", u->key.name,
                  u->bucket, u->name);
-    } else if (rc != 0 || !(s3_bucket_is_visible(b) || b->old_versions > 0)) {
+    } else if (rc != 0 || !(s3_bucket_is_visible(b) || (b->old_versions > 0 && !stores(u)))) {
         web_fail(r, SHOAL_ERR_NO_BUCKET, "there is no bucket %s", u->bucket);
     } else {
         const char *rows = http_arena_printf(&r->arena, S3_BUCKET_ROW_FORMAT, u->bucket, b->record.created_ms, "");
@@ -217,10 +237,49 @@ static void bucket_arrived(struct web_request *r) {
     }
 }
 
+static bool names_version(struct web_request *r) {
+    const struct shoal_version version = web_version(r), none = {0};
+    return memcmp(&version, &none, sizeof(none)) != 0;
+}
+
+/* An undo without a version gets the latest old one as its parameter, so that no concurrent change selects another. */
+static void versions_arrived(struct web_request *r) {
+    const struct shoal_version wanted = web_version(r);
+    const bool named = names_version(r);
+    const struct shoal_file *f;
+    int rc;
+    while ((rc = shoal_file_next(r->op, &f)) == 0 && strcmp(f->key, r->s3->name) == 0) {
+        if ((named ? memcmp(&f->version, &wanted, sizeof(wanted)) == 0 : f->is_old) && web_s3_may_list(r, f)) {
+            CHECK(json_object_set_new(r->parameters, "version", json_string(web_version_text(r, &f->version))) == 0);
+            r->s3->next(r);
+            return;
+        }
+    }
+    if (web_has_result(r, rc)) {
+        web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no such version");
+    }
+}
+
+/* A key may use only a version that it may list. */
+static void check_version(struct web_request *r) {
+    const struct web_s3_user *u = r->s3;
+    if (u->created_ms == 0 ||
+        !(u->rule->effect == EFFECT_RESTORES || (u->rule->effect == EFFECT_READS_VERSION && names_version(r)))) {
+        u->next(r);
+        return;
+    }
+    const char *name = web_file_name(r, "name");
+    (void)web_version(r); /* refuses a malformed one */
+    if (!r->over) {
+        web_follow(r, shoal_list(r->shoal, name, SHOAL_OPTIONS(shoal_list_options, .old_versions = true)),
+                   versions_arrived);
+    }
+}
+
 static void check_next_name(struct web_request *r) {
     struct web_s3_user *u = r->s3;
     if (u->checked == NAMES_MAX || !u->rule->names[u->checked].parameter) {
-        u->next(r);
+        check_version(r);
         return;
     }
     const char *name = web_text(r, u->rule->names[u->checked].parameter, ""), *slash = strchr(name, '/');
@@ -240,10 +299,12 @@ static void check_next_name(struct web_request *r) {
 
 void web_s3_authorize(struct web_request *r, web_step *next) {
     struct web_s3_user *u = r->s3;
+    struct s3_refusal why;
     if (!u) {
         next(r);
-    } else if (rule_of(r->route)->effect == EFFECT_CREATES_BUCKET && !u->key.creates_buckets) {
-        web_fail(r, SHOAL_ERR_DENIED, "permission denied: the S3 key %s may not create buckets", u->key.name);
+    } else if (rule_of(r->route)->effect == EFFECT_CREATES_BUCKET &&
+               !s3_bucket_may_create(&u->key, web_text(r, "name", ""), &why)) {
+        web_fail(r, why.error == S3_InvalidBucketName ? SHOAL_ERR_INVALID : SHOAL_ERR_DENIED, "%s", why.message);
     } else {
         u->rule = rule_of(r->route);
         u->next = next;

@@ -11,11 +11,13 @@
 
 #define SHARE_DEFAULT_MS WEB_DAY_MS
 #define SHARE_MAX_MS (30 * WEB_DAY_MS)
+#define SHARES_PER_SUBJECT 1000 /* unexpired; concurrent requests can each add one more */
 #define AFTER_ALL_CODES "g"
 
 struct web_share {
     const char *name, *version, *code;
     uint64_t returns, lifetime_ms;
+    size_t others; /* links of the same subject */
 };
 
 /* The query parameter and the signed text are those of release 0.3.0 unless the version has returned. */
@@ -44,6 +46,18 @@ static bool read_record(struct web_request *r, const struct shoal_key *record, s
                               .code = record->key};
     *ret_subject = web_record_text(r, record, "subject");
     return out->name && out->version && *ret_subject;
+}
+
+/* It sorts before the codes of all unexpired links. */
+static const char *code_of_now(struct web_request *r) {
+    return http_arena_printf(&r->arena, "%0*" PRIx64, WEB_EXPIRY_DIGITS, sys_wall_ms());
+}
+
+static void list_records(struct web_request *r, const char *first, web_step *step) {
+    web_follow(r,
+               shoal_kv_list(r->service->shoal, WEB_SHARES_SPACE, first,
+                             SHOAL_OPTIONS(shoal_read_options, .end = AFTER_ALL_CODES)),
+               step);
 }
 
 /* The node checks only that the user may read the file. */
@@ -81,6 +95,22 @@ static void file_found(struct web_request *r) {
     }
 }
 
+static void count_links(struct web_request *r) {
+    struct web_share *s = r->state;
+    const struct shoal_key *record;
+    int rc;
+    while ((rc = shoal_key_next(r->op, &record)) == 0) {
+        const char *subject = web_record_text(r, record, "subject");
+        s->others += subject && strcmp(subject, r->subject) == 0;
+    }
+    if (s->others >= SHARES_PER_SUBJECT) {
+        web_fail(r, SHOAL_ERR_REFUSED, "%s has reached the limit of %d share links; revoke one first", r->user->name,
+                 SHARES_PER_SUBJECT);
+    } else if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
+        web_follow(r, shoal_stat(r->shoal, s->name, NULL), file_found);
+    }
+}
+
 void web_route_share(struct web_request *r) {
     struct web_share *s = web_new_state(r, sizeof(*s));
     s->name = web_file_name(r, "name");
@@ -89,7 +119,7 @@ void web_route_share(struct web_request *r) {
         web_fail(r, SHOAL_ERR_DENIED, "permission denied: sharing a file needs write access to it");
     }
     if (!r->over) {
-        web_follow(r, shoal_stat(r->shoal, s->name, NULL), file_found);
+        list_records(r, code_of_now(r), count_links);
     }
 }
 
@@ -131,7 +161,7 @@ static void records_arrived(struct web_request *r) {
 
 void web_route_shares(struct web_request *r) {
     struct web_share_page *p = web_new_state(r, sizeof(*p));
-    const char *now = http_arena_printf(&r->arena, "%0*" PRIx64, WEB_EXPIRY_DIGITS, sys_wall_ms());
+    const char *now = code_of_now(r);
     const char *after = web_text(r, "after", "");
     p->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
     p->last = strcmp(after, now) > 0 ? after : now;
@@ -140,10 +170,7 @@ void web_route_shares(struct web_request *r) {
     }
     if (!r->over) {
         json_open_array(&r->json, "shares");
-        web_follow(r,
-                   shoal_kv_list(r->service->shoal, WEB_SHARES_SPACE, p->last,
-                                 SHOAL_OPTIONS(shoal_read_options, .end = AFTER_ALL_CODES)),
-                   records_arrived);
+        list_records(r, p->last, records_arrived);
     }
 }
 
@@ -225,6 +252,8 @@ void web_route_shared_file(struct web_request *r) {
         web_follow(r, shoal_verify(r->service->shoal, purpose_of(r, s), s->code), attestation_verified);
     } else if (expires_ms <= sys_wall_ms()) {
         refuse_link(r, "has expired");
+    } else if (web_code_outlasts(s->code, SHARE_MAX_MS)) {
+        refuse_link(r, "is invalid");
     } else {
         web_follow(r, shoal_kv_get(r->service->shoal, WEB_SHARES_SPACE, s->code, NULL), used_record_found);
     }

@@ -10,7 +10,10 @@
 #include "cli/gateways/web/zip_writer.h"
 #include "node/system/system.h"
 
-#define ZIP_FILES_MAX 200000 /* the central directory stays in memory */
+/* The central directory of each zip file stays in memory, with all paths. */
+#define ZIPS_MAX 8
+#define ZIP_FILES_MAX 200000
+#define ZIP_PATH_BYTES_MAX ((size_t)32 << 20)
 #define OUTPUT_MAX ((size_t)512 << 20)
 #define REPORT_MAX ((size_t)1 << 20)
 #define REPORT_NAME "FILES-LEFT-OUT.txt"
@@ -20,7 +23,7 @@ struct web_zip {
     const char *prefix;
     const char *const *only; /* files and folders after the prefix; "" is everything */
     size_t only_count, only_index;
-    size_t files;
+    size_t files, path_bytes;
     char name[SHOAL_NAME_MAX + 1], path[2 * SHOAL_NAME_MAX]; /* of the current file */
     uint64_t size, modified_ms;
     struct shoal_op *get; /* NULL between two files; `r->op` is the listing */
@@ -32,6 +35,7 @@ struct web_zip {
 
 static void release_zip(struct web_request *r) {
     struct web_zip *z = r->state;
+    r->service->zip_count--;
     shoal_op_free(z->get);
     z->output.error = SHOAL_ERR_CLOSED; /* libarchive would pad an unfinished file to its size */
     zip_writer_close(z->writer);
@@ -77,11 +81,12 @@ static int finish(struct web_zip *z) {
 }
 
 static int open_file(struct web_request *r, struct web_zip *z, const struct shoal_file *f, const char *relative) {
-    if (++z->files > ZIP_FILES_MAX) {
+    make_path(relative, z->path);
+    z->path_bytes += strlen(z->path);
+    if (++z->files > ZIP_FILES_MAX || z->path_bytes > ZIP_PATH_BYTES_MAX) {
         return SHOAL_ERR_TOO_LARGE;
     }
     (void)snprintf(z->name, sizeof(z->name), "%s", f->name);
-    make_path(relative, z->path);
     z->size = f->size;
     z->modified_ms = f->attributes.mode != 0 ? f->attributes.mtime_ns / 1000000 : f->modified_ms;
     if (relative[strlen(relative) - 1] == '/') {
@@ -188,6 +193,7 @@ void web_route_zip(struct web_request *r) {
     buf_init(&z->output, OUTPUT_MAX);
     buf_init(&z->report, REPORT_MAX);
     r->release = release_zip;
+    r->service->zip_count++;
     z->prefix = web_text(r, "prefix", "");
     z->only = web_texts(r, "only", &z->only_count);
     if (z->only_count == 0) {
@@ -196,6 +202,9 @@ void web_route_zip(struct web_request *r) {
     }
     if (z->prefix[0] == '\0' || z->prefix[strlen(z->prefix) - 1] != '/') {
         web_fail(r, SHOAL_ERR_INVALID, "prefix: expected a folder such as photos/2026/");
+    }
+    if (r->service->zip_count > ZIPS_MAX) {
+        web_fail(r, SHOAL_ERR_BUSY, "the dashboard is already sending %d zip files; retry later", ZIPS_MAX);
     }
     z->writer = r->over ? NULL : zip_writer_open(&z->output);
     if (z->writer) {

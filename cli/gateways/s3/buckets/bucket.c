@@ -10,6 +10,9 @@
 #include "cli/gateways/s3/auth/policy.h"
 #include "crypto/check.h"
 
+#define COMMANDS_BUCKET "default"
+#define JOBS_BUCKET "jobs"
+
 struct s3_bucket *s3_bucket_new(const char *name, const struct shoal_bucket_record *record) {
     struct http_arena arena = {0};
     struct s3_bucket *b = http_arena_alloc(&arena, sizeof(*b));
@@ -49,6 +52,28 @@ bool s3_bucket_name_is_valid(const char *name) {
     return name[size] == '\0' && size >= 3 && size <= SHOAL_BUCKET_MAX && !strchr(".-", name[0]) &&
            !strchr(".-", name[size - 1]) && !strstr(name, "..") && !strstr(name, ".-") && !strstr(name, "-.") &&
            inet_pton(AF_INET, name, &(struct in_addr){0}) != 1;
+}
+
+bool s3_bucket_may_create(const struct s3_key *key, const char *name, struct s3_refusal *why) {
+    const enum s3_decision by_rule = s3_key_verdict(key, name, "", S3_RIGHT_OWNER);
+    if (!s3_bucket_name_is_valid(name)) {
+        return s3_refuse(why, S3_InvalidBucketName,
+                         "A bucket name has 3 to 63 lowercase letters, digits, dots and hyphens, has a letter "
+                         "or a digit at both ends and beside each dot, and is not an IP address.");
+    }
+    if (by_rule == S3_DENIED || (by_rule == S3_UNDECIDED && !key->creates_buckets)) {
+        return s3_refuse(why, S3_AccessDenied,
+                         "The key %s may not create this bucket; see 'shoal key allow --create-buckets'.", key->name);
+    }
+    if (by_rule != S3_ALLOWED && strcmp(name, COMMANDS_BUCKET) == 0) {
+        return s3_refuse(why, S3_BucketAlreadyExists,
+                         "This bucket holds the files that commands store without a bucket name.");
+    }
+    if (by_rule != S3_ALLOWED && strcmp(name, JOBS_BUCKET) == 0) {
+        return s3_refuse(why, S3_BucketAlreadyExists,
+                         "This bucket holds the input, logs and state of the swarm's jobs.");
+    }
+    return true;
 }
 
 /* ---- settings --------------------------------------------------------------------------------------------------- */

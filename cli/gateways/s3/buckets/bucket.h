@@ -58,5 +58,8 @@ const char *s3_setting_name(enum s3_setting setting);
 bool s3_bucket_is_visible(const struct shoal_bucket *b);
 /* Whether the name follows the rules of S3 for new buckets, which are stricter than the swarm's. */
 bool s3_bucket_name_is_valid(const char *name);
+struct s3_key;
+/* Whether the key may create a bucket of this name, and so own it. */
+bool s3_bucket_may_create(const struct s3_key *key, const char *name, struct s3_refusal *why);
 
 #endif

@@ -9,8 +9,6 @@
 #include "cli/gateways/s3/routes.h"
 
 #define DEFAULT_REGION "us-east-1"
-#define COMMANDS_BUCKET "default"
-#define JOBS_BUCKET "jobs"
 #define LISTED_BUCKETS_MAX 10000
 #define RETENTION_YEARS_MAX 100
 
@@ -180,22 +178,12 @@ void s3_create_bucket(struct s3_request *r) {
     if (!read_configuration(r, draft)) {
         return;
     }
-    enum s3_decision by_rule = s3_key_verdict(r->caller, r->bucket, "", S3_RIGHT_OWNER);
     if (!read_first_settings(r, draft, &why)) {
         s3_fail_as(r, &why);
     } else if (r->settings) {
         report_existing(r);
-    } else if (!s3_bucket_name_is_valid(r->bucket)) {
-        s3_failf(r, S3_InvalidBucketName,
-                 "A bucket name has 3 to 63 lowercase letters, digits, dots and hyphens, has a letter "
-                 "or a digit at both ends and beside each dot, and is not an IP address.");
-    } else if (by_rule == S3_DENIED || (by_rule == S3_UNDECIDED && !r->caller->creates_buckets)) {
-        s3_failf(r, S3_AccessDenied, "The key %s may not create this bucket; see 'shoal key allow --create-buckets'.",
-                 r->caller->name);
-    } else if (by_rule != S3_ALLOWED && strcmp(r->bucket, COMMANDS_BUCKET) == 0) {
-        s3_failf(r, S3_BucketAlreadyExists, "This bucket holds the files that commands store without a bucket name.");
-    } else if (by_rule != S3_ALLOWED && strcmp(r->bucket, JOBS_BUCKET) == 0) {
-        s3_failf(r, S3_BucketAlreadyExists, "This bucket holds the input, logs and state of the swarm's jobs.");
+    } else if (!s3_bucket_may_create(r->caller, r->bucket, &why)) {
+        s3_fail_as(r, &why);
     } else if (s3_acl_is_acceptable(r, draft, draft->acl)) {
         const struct shoal_bucket_options *options =
             SHOAL_OPTIONS(shoal_bucket_options, .owner = r->caller->name, .object_lock = draft->record.object_lock);
