@@ -197,10 +197,6 @@ static void continue_in_tree(struct files_put *p) {
     files_stored(p->files, storing);
 }
 
-void put_stays_flat(struct files_put *p) {
-    p->stays_flat = true;
-}
-
 /* ---- the name ---------------------------------------------------------------------------------------------------- */
 
 /* Returns the error text, or NULL for the status's default. */
@@ -693,10 +689,6 @@ void put_chunks(struct files_put *p, struct chunk_ref *chunks, uint32_t count) {
     reference_stored(p);
 }
 
-void put_imports(struct files_put *p) {
-    p->imports = true;
-}
-
 const struct chunk_ref *put_unconfirmed(const struct files_put *p) {
     return p->unconfirmed.count > 0 ? &p->unconfirmed.chunks[p->unconfirmed.count - 1] : NULL;
 }
@@ -716,40 +708,8 @@ void put_describe(struct files_put *p, const struct attributes *attributes) {
     p->attributes.are.system.lock = (struct object_lock){0};
 }
 
-/* The old name keeps the moved version, so that undo restores that one and not an older one. */
-void put_moves(struct files_put *p, const struct name *from, const struct version *version) {
-    bool scarce = groups_free_space_low(p->files->params.groups);
-    p->moves = true;
-    p->from = (struct command){.kind = COMMAND_NAME_RM,
-                               .u.rm = {.name = *from,
-                                        .condition = CONDITION_MATCH,
-                                        .match = *version,
-                                        .removal = scarce ? REMOVAL_LOW_SPACE : REMOVAL_KEEPS,
-                                        .fence = p->params.fence}};
-}
-
-void put_in_place(struct files_put *p) {
-    p->in_place = true;
-}
-
-void put_frees(struct files_put *p, uint64_t bytes) {
-    p->freed += bytes;
-}
-
-void put_completes(struct files_put *p, const struct upload_completion *completion) {
-    p->completes = *completion;
-}
-
 bool put_is_over(const struct files_put *p) {
     return p->state == PUT_OVER;
-}
-
-void put_replace(struct files_put *p, const struct version *match) {
-    if (p->params.condition == CONDITION_ANY) {
-        p->params.condition = CONDITION_MATCH;
-        p->params.match = *match;
-        p->replaces = true;
-    }
 }
 
 /* ---- the result of an earlier attempt ---------------------------------------------------------------------------- */

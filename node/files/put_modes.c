@@ -1,0 +1,42 @@
+/* The settings by which a copy, a move, a composition or an import differs from an ordinary put. */
+#include "node/files/put_internal.h"
+
+void put_stays_flat(struct files_put *p) {
+    p->stays_flat = true;
+}
+
+void put_imports(struct files_put *p) {
+    p->imports = true;
+}
+
+/* The old name keeps the moved version, so that undo restores that one and not an older one. */
+void put_moves(struct files_put *p, const struct name *from, const struct version *version) {
+    bool scarce = groups_free_space_low(p->files->params.groups);
+    p->moves = true;
+    p->from = (struct command){.kind = COMMAND_NAME_RM,
+                               .u.rm = {.name = *from,
+                                        .condition = CONDITION_MATCH,
+                                        .match = *version,
+                                        .removal = scarce ? REMOVAL_LOW_SPACE : REMOVAL_KEEPS,
+                                        .fence = p->params.fence}};
+}
+
+void put_in_place(struct files_put *p) {
+    p->in_place = true;
+}
+
+void put_frees(struct files_put *p, uint64_t bytes) {
+    p->freed += bytes;
+}
+
+void put_completes(struct files_put *p, const struct upload_completion *completion) {
+    p->completes = *completion;
+}
+
+void put_replace(struct files_put *p, const struct version *match) {
+    if (p->params.condition == CONDITION_ANY) {
+        p->params.condition = CONDITION_MATCH;
+        p->params.match = *match;
+        p->replaces = true;
+    }
+}
