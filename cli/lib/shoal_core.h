@@ -120,7 +120,7 @@ struct shoal_open_options {
  * cause. */
 int shoal_open(const struct shoal_open_options *options, struct shoal **ret_handle);
 /* Frees the handle and all its operations. No other thread may be using it. NULL is fine. It waits up to a second if
- * the value or the lock of a cancelled wait is still being returned. */
+ * the lock of a cancelled wait is still being returned, and up to the retry time for the value of a pop. */
 void shoal_close(struct shoal *s);
 /* The message of the calling thread's last failure in a function that leaves no operation behind, such as shoal_open
  * or shoal_finish. It is one line with the object, the cause and the remedy. */
