@@ -23,6 +23,8 @@ import cbor2
 SOCKET = "shoal.sock"
 TIMEOUT_SECONDS = 60
 RESULT = 14  # The kind of the message whose first field is a status.
+RESULT_SIZE = 5  # The place of the field in which the response to MULTIPLEX has the newest socket protocol.
+MULTIPLEX = 46
 SELECT, CREDIT, PING, PONG = 48, 50, 51, 52
 
 # How the response is compared, the command, and its standard input.
@@ -141,6 +143,14 @@ def comparable(frame, compare):
     return message[: 2 if message[0] == RESULT else 1], shape(message)
 
 
+def as_of(recorded, frame):
+    """Lowers the protocol in a response to MULTIPLEX to the recorded one. Clients accept any that is newer."""
+    old, new = cbor2.loads(recorded[4:]), cbor2.loads(frame[4:])
+    if old[0] == new[0] == RESULT:
+        new[RESULT_SIZE] = min(old[RESULT_SIZE], new[RESULT_SIZE])
+    return frame[:4] + cbor2.dumps(new)
+
+
 class Responses:
     """Sorts the frames that a node has sent by their request. Without multiplexing, all belong to request 0."""
 
@@ -168,6 +178,7 @@ def replay(node_dir, path):
         exchanges = json.load(recording)
     for exchange in exchanges:
         expected, received = Responses(), Responses()
+        negotiates = cbor2.loads(bytes.fromhex(exchange["frames"][0][2:])[4:])[0] == MULTIPLEX
         with connect(node_dir) as node:
             for line in exchange["frames"]:
                 recorded = bytes.fromhex(line[2:])
@@ -178,6 +189,8 @@ def replay(node_dir, path):
                 if not expected.frames[expected.selected]:
                     continue
                 frame = received.read(expected.selected, node)
+                if frame and negotiates:
+                    frame, negotiates = as_of(recorded, frame), False
                 wanted = comparable(expected.frames[expected.selected].popleft(), exchange["compare"])
                 got = comparable(frame, exchange["compare"]) if frame else "a closed connection"
                 if got != wanted:

@@ -88,7 +88,9 @@ for name in logs/app-1 logs/db-1 secret/file; do
 done
 expect 0 "the client's bucket without a slash, while it is empty" as_app ls app
 expect 0 "a tree within the prefixes" as_app put -r "$work/tree" app/tree/
-grep -q '; 0 B sent$' "$work/stdout" || fail "the content of logs/app-1 was sent again: $(cat "$work/stdout")"
+! grep -q '; 0 B sent$' "$work/stdout" || fail "the client learns that another has stored this content"
+expect 0 "a second copy of it" as_app put -r "$work/tree" app/tree/again/
+grep -q '; 0 B sent$' "$work/stdout" || fail "the client's own content was sent again: $(cat "$work/stdout")"
 expect 0 "the same tree back" as_app get -r app/tree/ "$work/back"
 cmp -s "$work/tree/large" "$work/back/large" || fail "the remote client got other bytes"
 [ "$(as_app ls logs/)" = logs/app-1 ] || fail "ls does not show exactly the client's part of a bucket"

@@ -80,7 +80,7 @@ static void an_acknowledged_write_is_on_a_majority(void **state) {
     (void)state;
     struct world *w = begin();
     take_away(w, 1);
-    look(w);
+    durability_check_all(&w->stage.load.durability_checker); /* No time passes, in which repair could restore it. */
     assert_string_equal(w->stage.swarm.failure, "");
     take_away(w, 2);
     look(w);
