@@ -23,7 +23,7 @@ import cbor2
 SOCKET = "shoal.sock"
 TIMEOUT_SECONDS = 60
 RESULT = 14  # The kind of the message whose first field is a status.
-RESULT_SIZE = 5  # The place of the field in which the response to MULTIPLEX has the newest socket protocol.
+RESULT_SIZE = 4  # The place of the field in which the response to MULTIPLEX has the newest socket protocol.
 MULTIPLEX = 46
 SELECT, CREDIT, PING, PONG = 48, 50, 51, 52
 

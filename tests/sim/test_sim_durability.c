@@ -79,8 +79,10 @@ static void look(struct world *w) {
 static void an_acknowledged_write_is_on_a_majority(void **state) {
     (void)state;
     struct world *w = begin();
+    /* Each replica checks once for a new chunk, and would fetch it again. */
+    sim_run_until(w->stage.swarm.sim, sim_now_us(w->stage.swarm.sim) + 30 * (uint64_t)SIM_SECOND);
     take_away(w, 1);
-    durability_check_all(&w->stage.load.durability_checker); /* No time passes, in which repair could restore it. */
+    look(w);
     assert_string_equal(w->stage.swarm.failure, "");
     take_away(w, 2);
     look(w);
