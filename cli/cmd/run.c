@@ -212,6 +212,7 @@ static int submit_and_follow(struct run_command *r, int signal_fd) {
         (void)cli_report(submit, rc);
         return rc == SHOAL_ERR_INVALID ? CLI_USAGE : cli_exit_of(rc);
     }
+    item_log_begin(&r->log);
     print_submission(r, submission);
     if (r->detach) {
         return detach(r, submission, signal_fd);

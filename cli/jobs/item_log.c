@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include <uthash.h>
 
@@ -181,8 +182,12 @@ static off_t read_log(FILE *file, struct task_list *list) {
 }
 
 bool item_log_open(struct item_log *log, const char *path, bool resumes, struct task_list *list) {
-    *log = (struct item_log){.out = fopen(path, resumes ? "a+e" : "we"), .list = list};
-    const off_t size = log->out && resumes ? read_log(log->out, list) : 0;
+    struct stat st;
+    const bool has_content = stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0;
+    *log = (struct item_log){.out = fopen(path, resumes || has_content ? "a+e" : "ae"), .list = list};
+    log->is_outdated = has_content && !resumes;
+    const off_t size =
+        log->out && (resumes || has_content) ? read_log(log->out, resumes ? list : &(struct task_list){0}) : 0;
     if (!log->out || ferror(log->out) || size < 0 ||
         (resumes && (ftruncate(fileno(log->out), size) != 0 || fseek(log->out, 0, SEEK_END) != 0)) ||
         (size == 0 && (fputs(HEADER, log->out) < 0 || fflush(log->out) != 0))) {
@@ -191,6 +196,12 @@ bool item_log_open(struct item_log *log, const char *path, bool resumes, struct 
         return false;
     }
     return true;
+}
+
+void item_log_begin(struct item_log *log) {
+    if (log->is_outdated && ftruncate(fileno(log->out), 0) == 0 && fseek(log->out, 0, SEEK_END) == 0) {
+        (void)fputs(HEADER, log->out); /* item_log_close() reports a failure */
+    }
 }
 
 bool item_log_close(struct item_log *log) {

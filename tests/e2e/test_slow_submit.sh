@@ -134,6 +134,10 @@ expect 0 "--resume, after a torn line" "$SHOAL" run --each six --joblog log --re
 prints '3\n4\n5\n6\n'
 expect 0 "nothing remains" "$SHOAL" run --each six --joblog log --resume -- false {}
 refused 1 'another kind of file' "the list in place of the log" "$SHOAL" run --each six --joblog two --resume -- echo {}
+refused 1 'another kind of file' "the same without --resume" "$SHOAL" run --each six --joblog six -- echo {}
+cp log log.before
+! "$SHOAL" run --name halted --each six --joblog log --in absent/{} -- true 2>/dev/null && cmp -s log log.before ||
+    fail "a refused list has changed the log"
 
 seq -f 'item %020g' 300 >many
 expect 1 "a list that keeps no successful tasks" "$SHOAL" run --name many --each many --joblog log -- \

@@ -150,3 +150,8 @@ class TestShoal(Fixtures):
             moved = received_bytes() - before
             print(f"{column} of {size / MIB:.1f} MiB in {row_groups} row groups: {moved / MIB:.2f} MiB moved")
             assert 8 * rows < moved < 2.5 * MIB
+
+
+def test_a_misspelt_option_is_refused():
+    with pytest.raises(TypeError, match="swarn"):
+        fsspec.filesystem("shoal", swarn="other")

@@ -21,6 +21,7 @@ from .file_info import FileInfo, change_options, take_info
 Entry = dict[str, Any]
 
 RANGES_AT_ONCE = 16
+_FSSPEC_OPTIONS = {"asynchronous", "loop", "use_listings_cache", "listings_expiry_time", "max_paths", "auto_mkdir"}
 
 
 def _directory(name: str) -> Entry:
@@ -72,6 +73,8 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         stall_timeout: float | None = None,
         **options: Any,
     ) -> None:
+        if unknown := options.keys() - _FSSPEC_OPTIONS:  # a misspelt `swarm` would select another login
+            raise TypeError(f"unknown storage option {min(unknown)!r}")
         super().__init__(**options)
         folders = [dirs] if isinstance(dirs, str | os.PathLike) else dirs
         self._connect = partial(
