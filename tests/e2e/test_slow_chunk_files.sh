@@ -114,7 +114,7 @@ while [ "$cuts" -lt "${POWER_CUTS:-6}" ]; do
     files=$(files_of 2)
     case $((cuts % 3)) in
     0) where="chunks/$files/:$((seed * 7 % 12 + 1))" ;;
-    1) where="chunks/$files/data.mdb:$((seed * 7 % 30 + 1))" ;;
+    1) where="chunks/$files/data.mdb:$((seed * 7 % 15 + 1))" ;; # five puts fill a file, with one commit or more each
     2) where="chunks/data.mdb:$((seed * 7 % 10 + 5))" ;;
     esac
     launch_recorded "$where"
