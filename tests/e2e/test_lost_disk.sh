@@ -18,6 +18,11 @@ disk_is() { # N MEMBER STATE
     [ "$(disk_of "$1" "$2")" = "$3" ]
 }
 
+# Each leader counts its own arcs and reports them in its next ping, so this follows the disk's state with a delay.
+no_arc_is_healthy() { # N
+    [ "$(status_json "$1" .arcs.healthy)" = 0 ]
+}
+
 said() { # N PHRASE
     grep -qF -- "$2" "$work/$1.log"
 }
@@ -48,7 +53,7 @@ wait_for 40 "hung chunks in the status of another node" disk_is 1 "$three" hung
 wait_for 20 "hung chunks in the log" said 3 'the disk under chunks/ hangs'
 must_be_same 3 more "$work/large"
 must_be_same 1 more "$work/large"
-[ "$(status_json 1 .arcs.healthy)" = 0 ] || fail "arcs count as healthy while a disk hangs"
+wait_for 20 "no healthy arc while a disk hangs" no_arc_is_healthy 1
 ok "it is said: $(sed -n 's/.*Z \(the disk under.*\)/\1/p' "$work/3.log" | head -n 1)"
 rm "$HANG_DISK"
 await_healthy 1 3
