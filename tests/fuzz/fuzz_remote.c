@@ -53,6 +53,7 @@ void net_pause(struct net_conn *c) {}
 void net_resume(struct net_conn *c) {}
 void net_set_read_limit(struct net_conn *c, size_t most) {}
 void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms) { CHECK(!"admitted"); }
+void net_set_bulk(struct net_conn *c) { CHECK(!"admitted"); }
 void net_close(struct net_conn *c) { CHECK(!c->closed); c->closed = true; }
 const char *net_peer_name(const struct net_conn *c) { return "attacker"; }
 const struct service_params *service_node(const struct service *s) { return &s->params; }
