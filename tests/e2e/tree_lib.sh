@@ -10,8 +10,10 @@ at_end() {
     umount -l "$m" 2>/dev/null
 }
 
-attach() { # N: mounts the bucket home at $m
-    "$SHOAL" mount -f -d "$work/$1" -o dev,suid home "$m" 2>>"$work/mount.log" &
+attach() { # N [OPTION...]: mounts the bucket home at $m
+    local node=$1
+    shift
+    "$SHOAL" mount -f -d "$work/$node" -o dev,suid "$@" home "$m" 2>>"$work/mount.log" &
     mounter=$!
     pids="$pids $mounter"
     wait_for 60 'the mount' mountpoint -q "$m"
