@@ -6,7 +6,6 @@
 #include "cli/term/options.h"
 #include "crypto/check.h"
 #include "cli/term/connect.h"
-#include "node/base/s3_record.h"
 
 struct compose {
     struct shoal_change_options change;
@@ -30,15 +29,6 @@ static int compose_read(struct cli_args *args, struct compose *c, const char **r
     return meta_attach(args, &c->meta, &c->change.attributes);
 }
 
-static void warn_of_ciphertext(struct shoal *s, const char *name) {
-    const struct shoal_file *f;
-    struct shoal_op *op = shoal_stat(s, name, NULL);
-    if (shoal_file_info(op, &f) == 0 && s3_record_is_encrypted(f->system.summary, f->system.summary_size)) {
-        cli_error(S3_RECORD_CIPHERTEXT_WARNING, name);
-    }
-    shoal_op_free(op);
-}
-
 static int compose_parts(struct cli_args *args, const char *name, const struct shoal_change_options *o) {
     size_t count = (size_t)args->operand_count - 1;
     char(*stored)[NAMES_TEXT_SIZE] = calloc(count, sizeof(*stored));
@@ -50,9 +40,6 @@ static int compose_parts(struct cli_args *args, const char *name, const struct s
     }
     int exit_code = cli_connect(args, NULL, -1, &s);
     exit_code = exit_code ? exit_code : cli_finish(shoal_compose(s, name, parts, count, o));
-    for (size_t i = 0; exit_code == CLI_DONE && i < count; i++) {
-        warn_of_ciphertext(s, parts[i]);
-    }
     shoal_close(s);
     free((void *)parts);
     free(stored);

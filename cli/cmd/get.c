@@ -15,7 +15,6 @@
 #include "cli/term/progress.h"
 #include "cli/tree/transfer.h"
 #include "crypto/check.h"
-#include "node/base/s3_record.h"
 
 #define PART_SIZE 4 /* bytes of the version that identify its partial file */
 
@@ -228,7 +227,7 @@ static int get_find_part(struct get *g, const struct node_guard *guard, struct s
         return CLI_FAILED;
     }
     bool unsure = stored->composed; /* its digest cannot verify the partial file */
-    if (g->had > stored->size || unsure) {
+    if (g->had > (g->request.raw ? stored->raw_size : stored->size) || unsure) {
         if (ftruncate(g->output.fd, 0) != 0) {
             cli_error("%s: %s", g->output.part, strerror(errno));
             return CLI_FAILED;
@@ -258,10 +257,6 @@ static int get_open(struct get *g, const struct node_guard *guard, const struct 
         cli_error("get %s: the file was replaced just now; retry", g->name);
         g->output.kept = false;
         return CLI_FAILED;
-    }
-    if (!g->request.raw && (*ret_stored)->size > 0 &&
-        s3_record_is_encrypted((*ret_stored)->system.summary, (*ret_stored)->system.summary_size)) {
-        cli_error(S3_RECORD_CIPHERTEXT_WARNING, g->name);
     }
     const char *path = g->resumes ? NULL : get_local_path(g, &(*ret_stored)->attributes);
     if (path && output_open(&g->output, path, g->base, guard) != 0) {
@@ -343,7 +338,7 @@ static const struct cli_option get_options[] = {
     {"range", 0, "A-B", "Fetch only bytes A to B, counted from 0. 'A-' means to the end.", .read = get_read_range},
     {"resume", 0, NULL, "Keep a partial download in a .shoal-part file, and continue from one.",
      CLI_FLAG(struct get, resumes)},
-    {"raw", 0, NULL, "Fetch the ciphertext of an object that an S3 gateway has encrypted.",
+    {"raw", 0, NULL, "Fetch the ciphertext of an object with server-side encryption.",
      CLI_FLAG(struct get, request.raw)},
     {"recursive", 'r', NULL, "Restore everything in FOLDER into DIRECTORY, and never outside of it.",
      CLI_FLAG(struct get, recursive)},

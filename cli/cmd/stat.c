@@ -55,6 +55,11 @@ static void stat_print_text(const struct shoal_file *f, const char *version, con
     format_name(stdout, f->name, strlen(f->name));
     printf("\nsize      %llu bytes (%s)\nmodified  %s\nversion   %s\ndigest    %s%s\n", (unsigned long long)f->size,
            size, modified, version, digest, f->composed ? " (composed: not what 'shoal digest' prints)" : "");
+    if (f->has_sse) {
+        printf("encrypted with %s; the digest is that of the ciphertext\n", file_encryption_name(f));
+    } else if (f->is_sealed) {
+        puts("encrypted with the key of its bucket");
+    }
     stat_print_attributes(f);
     if (f->is_inline) {
         printf("chunks    0 (stored with the name)\n");
@@ -110,7 +115,7 @@ static const struct cli_option options[] = {
     {"json", 0, NULL,
      "Print {name, size, modified, version, digest, composed, chunks, inline, arc, leader, replicas, "
      "chunk_replicas_min, type, mode, changed, uid, gid, meta}. An object lock adds {retention, retain_until, "
-     "legal_hold}.",
+     "legal_hold}. An encrypted file adds {encryption}: SSE-S3, SSE-C or client.",
      CLI_NO_FIELD},
     {0}};
 

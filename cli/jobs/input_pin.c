@@ -8,7 +8,11 @@
 #include "cli/tree/safe_path.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
-#include "node/base/s3_record.h"
+
+/* The library compares the bytes of any other file with the digest in its description. */
+static bool needs_hashing(const struct shoal_file *file) {
+    return file->composed || file->has_sse;
+}
 
 int input_fetch(struct shoal *s, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
                 char error[INPUT_ERROR_SIZE]) {
@@ -17,9 +21,8 @@ int input_fetch(struct shoal *s, const char *name, struct shoal_version version,
     size_t size;
     struct shoal_op *op = shoal_get(s, name, SHOAL_OPTIONS(shoal_get_options, .version = version));
     int rc = shoal_file_info(op, &file), write_error = 0;
-    /* The library compares the bytes of any other file with the digest in its description. */
-    const bool composed = rc == 0 && file->composed;
-    struct shoal_hasher *hasher = composed ? shoal_hasher_new() : NULL;
+    const bool hashes = rc == 0 && needs_hashing(file);
+    struct shoal_hasher *hasher = hashes ? shoal_hasher_new() : NULL;
     if (rc == 0) {
         *out = file->digest;
     }
@@ -27,7 +30,7 @@ int input_fetch(struct shoal *s, const char *name, struct shoal_version version,
         shoal_hasher_add(hasher, bytes, size);
         write_error = fd >= 0 ? file_write(fd, bytes, size, false) : 0;
     }
-    const int hashed = !composed ? 0 : hasher ? shoal_hasher_finish(hasher, out) : SHOAL_ERR_NOMEM;
+    const int hashed = !hashes ? 0 : hasher ? shoal_hasher_finish(hasher, out) : SHOAL_ERR_NOMEM;
     if (write_error != 0) {
         rc = SHOAL_ERR_IO;
         (void)snprintf(error, INPUT_ERROR_SIZE, "cannot write a local copy of %s: %s", name, strerror(write_error));
@@ -44,12 +47,7 @@ int input_fetch(struct shoal *s, const char *name, struct shoal_version version,
 int input_pin(struct shoal *s, const char *name, const struct shoal_file *file, struct shoal_digest *out,
               char error[INPUT_ERROR_SIZE]) {
     *out = file->digest;
-    /* The fetch of an SSE-S3 object fails here, and not later on each agent. */
-    const bool has_master_key = s3_record_has_master_key(file->system.details, file->system.details_size);
-    if (!has_master_key && s3_record_is_encrypted(file->system.summary, file->system.summary_size)) {
-        cli_error(S3_RECORD_CIPHERTEXT_WARNING, name);
-    }
-    return file->composed || has_master_key ? input_fetch(s, name, file->version, -1, out, error) : 0;
+    return needs_hashing(file) ? input_fetch(s, name, file->version, -1, out, error) : 0;
 }
 
 int input_pin_stat(struct shoal *s, const char *name, struct shoal_op *stat, struct shoal_job_pin *out,

@@ -97,7 +97,7 @@ static int take_change(struct shoal_op *op, void *ret_change) {
     f->file = (struct shoal_file){.size = row.size, .attributes = lib_attributes(&row.attributes)};
     memcpy(f->file.version.bytes, row.version, sizeof(f->file.version.bytes));
     memcpy(f->file.digest.bytes, row.digest.bytes, sizeof(f->file.digest.bytes));
-    lib_describe_system(&f->file, &row.attributes.system);
+    lib_describe_system(op->core, &f->file, &row.attributes.system);
     const size_t size = name_text_in(&f->bucket, row.key.bytes, row.key.size, name);
     rc = lib_describe_file(op, &f->file, (struct client_text){name, size});
     f->rows = rc == 0 ? rest : f->rows;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lib/core/content.h"
 #include "cli/lib/files_internal.h"
 #include "crypto/errors.h"
 #include "node/base/codec.h"
@@ -206,7 +207,13 @@ struct shoal_attributes lib_attributes(const struct attributes *a) {
     return (struct shoal_attributes){a->mode, a->changed_ns, a->user, a->user_size};
 }
 
-void lib_describe_system(struct shoal_file *f, const struct system_part *system) {
+void lib_describe_system(struct client_op *op, struct shoal_file *f, const struct system_part *system) {
+    const struct client_content content = client_content_of(op->client, f->size, system);
+    f->raw_size = f->size;
+    f->size = content.size;
+    f->is_sealed = client_file_is_sealed(op);
+    f->has_sse = content.has_sse;
+    f->has_customer_key = content.has_customer_key;
     f->system = (struct shoal_system){system->summary, system->summary_size, system->details, system->details_size};
     f->lock = (struct shoal_object_lock){system->lock.retention, system->lock.until_ms, system->lock.legal_hold};
     _Static_assert(SHOAL_RETURN_STEP == SYSTEM_RETURN_STEP, "the revision is passed on unchanged");

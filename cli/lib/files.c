@@ -9,6 +9,7 @@ struct lib_file_op {
     struct shoal_op base;
     enum client_kind kind;
     bool streams; /* a PUT whose content comes from shoal_write */
+    bool raw;     /* the option of a GET */
     char *name;
     struct shoal_file file; /* its name is NULL until it is complete */
     const struct client_message *response;
@@ -282,6 +283,7 @@ struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal
     if (!lib_options(options, &o, sizeof(o))) {
         return lib_refuse(op, ERR_INVALID, "get: " LIB_BAD_OPTIONS);
     }
+    ((struct lib_file_op *)op)->raw = o.raw;
     m.u.get.offset = o.offset;
     m.u.get.as_object = o.as_object;
     m.u.get.length = o.length ? o.length : CLIENT_SIZE_UNKNOWN;
@@ -307,7 +309,7 @@ static struct client_text describe(struct lib_file_op *op) {
                                  .deduplicated = m->u.result.before,
                                  .sent = op->streams ? m->u.result.sent : 0};
         memcpy(f->version.bytes, m->u.result.version, sizeof(f->version.bytes));
-        lib_describe_system(f, &(const struct system_part){.flags = m->u.result.flags});
+        lib_describe_system(op->base.core, f, &(const struct system_part){.flags = m->u.result.flags});
     } else if (m->kind == CLIENT_HEAD) {
         *f = (struct shoal_file){.size = m->u.head.size,
                                  .modified_ms = m->u.head.modified_ms,
@@ -315,7 +317,8 @@ static struct client_text describe(struct lib_file_op *op) {
                                  .composed = m->u.head.composed};
         memcpy(f->version.bytes, m->u.head.version, sizeof(f->version.bytes));
         memcpy(f->digest.bytes, m->u.head.digest, sizeof(f->digest.bytes));
-        lib_describe_system(f, &m->u.head.attributes.system);
+        lib_describe_system(op->base.core, f, &m->u.head.attributes.system);
+        f->size = op->raw ? f->raw_size : f->size;
     } else {
         *f = (struct shoal_file){.size = m->u.stat_reply.size,
                                  .modified_ms = m->u.stat_reply.modified_ms,
@@ -330,7 +333,7 @@ static struct client_text describe(struct lib_file_op *op) {
                                  .replica_count = m->u.stat_reply.replica_count};
         memcpy(f->version.bytes, m->u.stat_reply.version, sizeof(f->version.bytes));
         memcpy(f->digest.bytes, m->u.stat_reply.digest, sizeof(f->digest.bytes));
-        lib_describe_system(f, &m->u.stat_reply.attributes.system);
+        lib_describe_system(op->base.core, f, &m->u.stat_reply.attributes.system);
         return m->u.stat_reply.name;
     }
     return client_text_of(op->name);

@@ -18,7 +18,7 @@ const char *lib_apply_system(const struct shoal_system *system, const struct sho
 bool lib_version_is_set(const struct shoal_version *v /* or NULL */);
 struct shoal_attributes lib_attributes(const struct attributes *a);
 /* Sets the members of `f` that come from the system part. They point to the same bytes. */
-void lib_describe_system(struct shoal_file *f, const struct system_part *system);
+void lib_describe_system(struct client_op *op, struct shoal_file *f, const struct system_part *system);
 /* Decodes the pairs of f->attributes into the operation's scratch space, and copies the name there. ERR_NOMEM. */
 int lib_describe_file(struct shoal_op *op, struct shoal_file *f, struct client_text name);
 

@@ -70,7 +70,7 @@ static int take_file(struct shoal_op *op, void *ret_file) {
                              .part = l.entry.part};
     memcpy(f->version.bytes, l.entry.version, sizeof(f->version.bytes));
     memcpy(f->digest.bytes, l.entry.digest, sizeof(f->digest.bytes));
-    lib_describe_system(f, &l.entry.attributes.system);
+    lib_describe_system(op->core, f, &l.entry.attributes.system);
     *(const struct shoal_file **)ret_file = f;
     rc = lib_describe_file(op, f, l.entry.name);
     if (rc != 0) {

@@ -93,6 +93,11 @@ struct shoal_file {
     const char *key;   /* `name` without its bucket */
     uint32_t part;     /* from shoal_upload_parts */
     uint64_t sent;     /* from shoal_put: bytes of content that were sent to a node, in all attempts */
+    /* From shoal_get, shoal_stat and shoal_list; see shoal_encryption.h: */
+    uint64_t raw_size;     /* of the bytes that the option `raw` returns */
+    bool has_sse;          /* it has server-side encryption, so `digest` is that of the ciphertext */
+    bool has_customer_key; /* that is SSE-C; not from shoal_list */
+    bool is_sealed;        /* the handle has decrypted it with the key of its bucket */
 };
 #define SHOAL_RETURN_STEP 65536
 
@@ -157,7 +162,7 @@ struct shoal_get_options {
     bool resume;     /* the caller has the bytes before `offset`, and passes them to shoal_get_have before it reads */
     bool as_object;  /* a marker, or an offset past the end, gives the description and no bytes */
     uint32_t window; /* bytes that the node may send ahead of shoal_read; the default is 4 MiB */
-    bool raw;        /* return the ciphertext of an object with SSE-S3, instead of SHOAL_ERR_DENIED */
+    bool raw;        /* return the ciphertext of an object with server-side encryption, and its size */
     /* With a `window` below 4 MiB, the node verifies each chunk. This skips the file's digest then, as for a range. */
     bool hash_once;
     uint8_t padding[6];

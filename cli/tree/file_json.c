@@ -39,6 +39,13 @@ const char *file_retention_name(const struct shoal_object_lock *lock) {
     return lock->retention == SHOAL_RETENTION_COMPLIANCE ? "compliance" : "governance";
 }
 
+const char *file_encryption_name(const struct shoal_file *f) {
+    if (f->has_sse) {
+        return f->has_customer_key ? "SSE-C" : "SSE-S3";
+    }
+    return f->is_sealed ? "client" : NULL;
+}
+
 static void put_attributes(struct json_writer *w, const struct shoal_file *f) {
     const struct shoal_attributes *a = &f->attributes;
     char mode[FILE_MODE_SIZE], changed[FORMAT_TIME_MAX];
@@ -72,5 +79,8 @@ void file_json_details(struct json_writer *w, const struct shoal_file *f) {
     }
     json_close(w);
     JSON_PUT(w, json_uint("chunk_replicas_min", f->chunk_replicas_min));
+    if (file_encryption_name(f)) {
+        JSON_PUT(w, json_text("encryption", file_encryption_name(f)));
+    }
     put_attributes(w, f);
 }

@@ -22,5 +22,6 @@ bool file_source(const struct shoal_attributes *a, char mode[FILE_MODE_SIZE], ch
 const char *file_source_type(const struct shoal_attributes *a);
 /* The mode of a lock that has a retention. */
 const char *file_retention_name(const struct shoal_object_lock *lock);
+const char *file_encryption_name(const struct shoal_file *f); /* NULL for a plain file */
 
 #endif

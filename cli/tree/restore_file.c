@@ -7,7 +7,6 @@
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/restore_internal.h"
 #include "cli/tree/snapshot_listing.h"
-#include "node/base/s3_record.h"
 #include "node/system/system.h"
 
 #define STAGE_TAG_SIZE 8 /* bytes of a digest */
@@ -147,9 +146,6 @@ static int fetch(struct file_restoring *f) {
     }
     if (memcmp(&stored->version, &f->entry->version, sizeof(stored->version)) != 0) {
         f->entry->blocked = true; /* its hard links were planned for another version */
-    }
-    if (stored->size > 0 && s3_record_is_encrypted(stored->system.summary, stored->system.summary_size)) {
-        cli_error(S3_RECORD_CIPHERTEXT_WARNING, f->entry->name);
     }
     metadata_decode(&stored->attributes, &f->metadata);
     return write_entry(f, stored->size);

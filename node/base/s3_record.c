@@ -107,11 +107,6 @@ bool s3_record_is_encrypted(const uint8_t *summary, size_t size) {
     return size > 0 && s3_record_summary_decode(summary, size, &s) == 0 && s.encrypted;
 }
 
-bool s3_record_has_master_key(const uint8_t *details, size_t size) {
-    struct s3_record_details d;
-    return size > 0 && s3_record_details_decode(details, size, &d) == 0 && d.encryption.size > S3_RECORD_SSE_C_SIZE;
-}
-
 bool s3_record_append_without_owner(const uint8_t *summary, size_t size, struct buf *out) {
     struct s3_record_summary scratch;
     return append_without(&summary_schema, offsetof(struct s3_record_summary, owner), &scratch,

@@ -43,11 +43,7 @@ int s3_record_details_decode(const uint8_t *bytes, size_t size, struct s3_record
 
 /* Whether the stored content is the ciphertext of SSE-C or SSE-S3. The input may be empty, or any other bytes. */
 bool s3_record_is_encrypted(const uint8_t *summary, size_t size);
-/* Whether it is that of SSE-S3. Routes of release 0.3.0 refuse only this kind, because they have always returned the
- * ciphertext of SSE-C. */
-bool s3_record_has_master_key(const uint8_t *details, size_t size);
 #define S3_RECORD_SSE_C_SIZE 32 /* of `encryption`, which is longer for SSE-S3 */
-#define S3_RECORD_CIPHERTEXT_WARNING "warning: %s is encrypted with SSE-C, so its bytes are ciphertext"
 #define S3_RECORD_ENCRYPTED "the object has server-side encryption; read it through an S3 gateway"
 
 /* These append a summary with an empty owner, or details with an empty ACL. All other bytes are kept, including items

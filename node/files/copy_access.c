@@ -26,5 +26,5 @@ void put_describe_private(struct files_put *p, const struct attributes *source) 
 
 bool compose_hides_encryption(const struct files_compose_params *request, const struct attributes *source) {
     return request->kind != FILES_COPY && request->kind != FILES_MOVE && !request->as_object &&
-           s3_record_has_master_key(source->system.details, source->system.details_size);
+           s3_record_is_encrypted(source->system.summary, source->system.summary_size);
 }

@@ -164,7 +164,7 @@ void buckets_release(struct files *f);
 
 /* copy_access.c: as put_describe, but an S3 object becomes a private one of the bucket's owner. */
 void put_describe_private(struct files_put *p, const struct attributes *source);
-/* Whether the result would hold SSE-S3 ciphertext without the S3 record that marks it. A gateway supplies one. */
+/* Whether the result would hold SSE ciphertext without the S3 record that marks it. A gateway supplies one. */
 bool compose_hides_encryption(const struct files_compose_params *request, const struct attributes *source);
 
 /* quota.c: `full` is the reason why the file exceeds the bucket's quota, or NULL if it fits. */

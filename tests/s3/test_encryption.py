@@ -20,8 +20,7 @@ from test_signatures import post
 SEGMENT = 64 * 1024
 KEY, OTHER_KEY = ({"SSECustomerAlgorithm": "AES256", "SSECustomerKey": letter * 32} for letter in "ab")
 SSE = {"ServerSideEncryption": "AES256"}
-WITH_SSE_S3 = ["s3", "copy"]
-ENCRYPTED = ["c", *WITH_SSE_S3]
+ENCRYPTED = ["c", "s3", "copy"]
 NUMBERS = itertools.count(1)
 REFUSAL = b"read it through an S3 gateway"
 NOT_IMPLEMENTED = (501, "NotImplemented")
@@ -104,7 +103,7 @@ def test_nothing_is_readable_without_the_key(s3, swarm, bucket):
     assert error_of(read, s3, bucket, "a") == (400, "InvalidRequest")
     assert error_of(read, s3, bucket, "a", **OTHER_KEY) == (400, "InvalidArgument")
     assert error_of(s3.copy_object, Bucket=bucket, Key="b", CopySource=f"{bucket}/a") == (400, "InvalidRequest")
-    stored = swarm.run("get", f"{bucket}/a", "-").stdout
+    stored = swarm.run("get", "--raw", f"{bucket}/a", "-").stdout
     assert len(stored) > len(data) and data not in stored
 
 
@@ -235,48 +234,49 @@ def test_a_form_and_a_website_use_sse_s3(keyed: Any, keyed_gateway: Gateway, saf
     assert keyed_gateway.raw("GET", "/", {"host": f"{safe}.web.test"}, key=None).body == b"page"
 
 
-def test_no_command_returns_sse_s3(keyed: Any, small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
+def test_no_command_returns_ciphertext(keyed: Any, small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
     out, backup = tmp_path / "out", tmp_path / "backup"
     out.mkdir()
-    for name in (f"{mixed}/{key}" for key in WITH_SSE_S3):
+    for name in (f"{mixed}/{key}" for key in ENCRYPTED):
         for command in ["get", "--resume", name, out], ["cat", name], ["compose", f"{mixed}/joined", name, f"{mixed}/plain"]:
             result = small.run(*command)
             assert (result.returncode, result.stdout, REFUSAL in result.stderr) == (1, b"", True), command
     assert small.run("sync", "--back", out, f"{mixed}/").returncode == 1
     small.shoal("backup", backup)
     assert small.run("restore", "--to", out / "restored", backup, f"{mixed}/").returncode == 1
-    assert sorted(f.name for f in out.rglob("*") if f.is_file()) == ["c", "plain", "plain"]
+    assert sorted(f.name for f in out.rglob("*") if f.is_file()) == ["plain", "plain"]
     assert len(list(out.rglob("folder/copy"))) == 2
     small.shoal("rm", "--now", f"{mixed}/copy")
     small.shoal("restore", backup, f"{mixed}/copy")
     assert read(keyed, mixed, "copy") == content(MIB)
 
 
-def test_commands_return_sse_c_with_a_warning(small: Swarm, mixed: str, safe: str, tmp_path: pathlib.Path) -> None:
-    name, warning = f"{mixed}/c", f"warning: {mixed}/c is encrypted with SSE-C".encode()
-    stored = small.run("get", "--raw", name, "-").stdout
-    for command in ["get", name, tmp_path / "got"], ["cat", name], ["compose", f"{safe}/joined", name, name]:
+def test_ciphertext_replaces_no_local_file(small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
+    (tmp_path / "c").write_bytes(b"good")
+    for command in ["sync", "--back", "--only", "c", tmp_path, f"{mixed}/"], ["get", f"{mixed}/c", tmp_path / "c"]:
         result = small.run(*command)
-        assert (result.returncode, warning in result.stderr) == (0, True), command
-    assert warning in small.run("sync", "--back", tmp_path, f"{mixed}/").stderr
-    assert len(stored) == len(b"data") + 28
-    assert (tmp_path / "got").read_bytes() == (tmp_path / "c").read_bytes() == stored
-    assert small.run("cat", f"{safe}/joined").stdout == 2 * stored
+        assert (result.returncode, REFUSAL in result.stderr, (tmp_path / "c").read_bytes()) == (1, True, b"good")
 
 
-def test_the_dashboard_refuses_only_sse_s3(small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
+def test_only_raw_bytes_have_the_size_of_the_ciphertext(small: Swarm, mixed: str) -> None:
+    listed = {f["name"]: f["size"] for f in json.loads(small.shoal("ls", "-r", "--json", f"{mixed}/"))}
+    for key, size, raw_size, sse in ("c", 4, 32, "SSE-C"), ("s3", MIB, MIB + 16 * 28, "SSE-S3"), ("plain", 4, 4, None):
+        name = f"{mixed}/{key}"
+        stat = json.loads(small.shoal("stat", "--json", name))
+        assert (listed[name], stat["size"], stat.get("encryption")) == (size, size, sse)
+        assert len(small.run("get", "--raw", name, "-").stdout) == raw_size
+
+
+def test_the_dashboard_returns_no_ciphertext(small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
     headers = {"Authorization": "Bearer " + small.shoal("web", "token").strip()}
     web = Process(tmp_path / "web", "web", "-d", small.data(1), "--listen", "127.0.0.1:0")
     try:
-        for name in (f"{mixed}/{key}" for key in WITH_SSE_S3):
+        for name in (f"{mixed}/{key}" for key in ENCRYPTED):
             for request in ("GET", f"/api/content?name={name}"), ("POST", "/api/share", json.dumps({"name": name})):
                 with contextlib.closing(http.client.HTTPConnection("127.0.0.1", web.port)) as connection:
                     connection.request(*request, headers=headers)
                     response = connection.getresponse()
                     assert (response.status, REFUSAL in response.read()) == (403, True), request
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", web.port)) as connection:
-            connection.request("GET", f"/api/content?name={mixed}/c", headers=headers)
-            assert connection.getresponse().read() == small.run("cat", f"{mixed}/c").stdout
     finally:
         web.stop()
 

@@ -43,8 +43,8 @@ uint64_t web_shared_returns(struct web_request *r) {
     return web_count(r, "returns", 0, 0, UINT32_MAX / SHOAL_RETURN_STEP);
 }
 
-bool web_check_no_master_key(struct web_request *r, const struct shoal_file *f) {
-    if (s3_record_has_master_key(f->system.details, f->system.details_size)) {
+bool web_check_no_sse(struct web_request *r, const struct shoal_file *f) {
+    if (f->has_sse) {
         web_fail(r, SHOAL_ERR_DENIED, S3_RECORD_ENCRYPTED);
     }
     return !r->over;
@@ -176,7 +176,7 @@ static void file_found(struct web_request *r) {
                                                    web_returns_of(f) != web_shared_returns(r))))) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "the shared file was replaced or removed");
     }
-    if (r->over || !web_has_result(r, rc) || !web_check_no_master_key(r, f)) {
+    if (r->over || !web_has_result(r, rc) || !web_check_no_sse(r, f)) {
         return;
     }
     d->file_size = f->size;

@@ -82,7 +82,7 @@ static void share_recorded(struct web_request *r) {
 static void file_found(struct web_request *r) {
     struct web_share *s = r->state;
     const struct shoal_file *f;
-    if (web_has_result(r, shoal_file_info(r->op, &f)) && web_check_no_master_key(r, f)) {
+    if (web_has_result(r, shoal_file_info(r->op, &f)) && web_check_no_sse(r, f)) {
         const uint64_t now_ms = sys_wall_ms();
         s->version = web_version_text(r, &f->version);
         s->returns = web_returns_of(f);

@@ -5,6 +5,7 @@
  * forwards to a sealed operation, or to a stored one if the key has been removed meanwhile. */
 #include <string.h>
 
+#include "cli/lib/core/content.h"
 #include "cli/lib/core/internal.h"
 #include "cli/lib/core/keyring.h"
 #include "cli/lib/core/sealed_internal.h"
@@ -135,6 +136,11 @@ static struct client_gate *gate_new(struct client *c, struct client_op *parent, 
 /* Returns NULL for a stored operation. */
 static struct client_gate *gate_of(struct client_op *op) {
     return op->type == &gate_type ? (struct client_gate *)op : NULL;
+}
+
+bool client_file_is_sealed(struct client_op *op) {
+    const struct client_gate *g = gate_of(op);
+    return g && g->lookup.has_key;
 }
 
 /* The child of a gate that has failed has no results, unless it has failed itself. */

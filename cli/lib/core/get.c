@@ -9,6 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/chunk_queue_internal.h"
+#include "cli/lib/core/content.h"
 #include "cli/lib/core/stored_internal.h"
 #include "node/base/s3_record.h"
 #include "node/wire/file_layout.h"
@@ -179,7 +180,7 @@ static struct client_op *begin_call(struct client_get *g, const struct client_me
 
 static void take_head(struct client_get *g, const struct client_message *m) {
     const struct system_part *system = &m->u.head.attributes.system;
-    if (!g->raw && m->u.head.size > 0 && s3_record_has_master_key(system->details, system->details_size)) {
+    if (!g->raw && m->u.head.size > 0 && client_content_of(g->op.client, m->u.head.size, system).has_sse) {
         client_op_fail(&g->op, ERR_DENIED, "get %.*s: " S3_RECORD_ENCRYPTED, (int)g->request.u.get.name.size, g->name);
         return;
     }

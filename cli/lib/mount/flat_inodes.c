@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "cli/lib/core/content.h"
 #include "cli/lib/mount/flat_internal.h"
 
 #define TABLE_SIZE 65536
@@ -73,11 +74,12 @@ static uint64_t number_of(struct client_text key, const uint8_t version[FLAT_VER
 }
 
 /* A stored set-user-ID bit would give the rights of the user who has mounted the bucket, so it is dropped. */
-static void describe_file(const struct client_entry *e, struct fs_inode *inode) {
+static void describe_file(const struct client *c, const struct client_entry *e, struct fs_inode *inode) {
+    const uint64_t size = client_content_of(c, e->size, &e->attributes.system).size;
     const uint32_t mode = e->attributes.mode;
-    const bool is_link = (mode & FS_TYPE) == FS_SYMLINK && e->size > 0 && e->size <= FS_TARGET_MAX;
+    const bool is_link = (mode & FS_TYPE) == FS_SYMLINK && size > 0 && size <= FS_TARGET_MAX;
     inode->mode = (is_link ? FS_SYMLINK : FS_FILE) | (mode & (FS_TYPE | ACCESS_BITS) ? mode & ACCESS_BITS : FILE_MODE);
-    inode->size = inode->stored = e->size;
+    inode->size = inode->stored = size;
     inode->changed_ns = (int64_t)(e->modified_ms * 1000000);
     inode->modified_ns = e->attributes.changed_ns ? (int64_t)e->attributes.changed_ns : inode->changed_ns;
     inode->accessed_ns = inode->modified_ns;
@@ -112,7 +114,7 @@ const struct flat_inode *flat_inode_add(struct mount *m, uint64_t parent, struct
         kind->bytes += sizeof(*n) + key.size;
     }
     if (file) {
-        describe_file(file, &n->inode);
+        describe_file(m->op.client, file, &n->inode);
     }
     n->inode.links = 1; /* for a folder, this tells find(1) that the number of subfolders is unknown */
     n->inode.change = ++all->changes;

@@ -7,7 +7,6 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/files.h"
 #include "cli/lib/mount/flat_internal.h"
-#include "node/base/s3_record.h"
 
 #define RETRY_EVERY_MS 250
 
@@ -128,12 +127,6 @@ static int lookup(struct flat_query *q) {
     return 0;
 }
 
-static bool returns_ciphertext(struct client_op *get) {
-    const struct client_message *m;
-    return client_get_head(get, &m) == 0 &&
-           s3_record_is_encrypted(m->u.head.attributes.system.summary, m->u.head.attributes.system.summary_size);
-}
-
 static int read_block(struct flat_query *q) {
     struct client_message m = {
         .kind = CLIENT_GET,
@@ -145,9 +138,6 @@ static int read_block(struct flat_query *q) {
         memcpy(m.u.get.version, q->version, sizeof(q->version));
         buf_clear(&q->data);
         q->child = client_get(q->op.client, &q->op, &(const struct client_get_params){.request = &m});
-    }
-    if (q->child && returns_ciphertext(q->child)) {
-        return ERR_DENIED;
     }
     while ((rc = q->child ? client_get_read(q->child, &bytes, &size) : ERR_NOMEM) == 0) {
         fs_patches_write(&q->data, fs_patches_end(fs_bytes_of(&q->data)), bytes, (uint32_t)size);

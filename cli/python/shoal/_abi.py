@@ -100,6 +100,10 @@ class File(Structure):
         ("key", c_char_p),
         ("part", c_uint32),
         ("sent", c_uint64),
+        ("raw_size", c_uint64),
+        ("has_sse", c_bool),
+        ("has_customer_key", c_bool),
+        ("is_sealed", c_bool),
     ]
 
 

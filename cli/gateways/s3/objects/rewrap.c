@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "cli/term/connect.h"
-#include "node/base/s3_record.h"
 
 #define ATTEMPTS_MAX 8
 
@@ -84,7 +83,7 @@ static int rewrap_listed(struct s3_rewrap *w, const char *prefix, bool uploads) 
     const struct shoal_file *f;
     int status = 0, exit_code = CLI_DONE;
     while (exit_code == CLI_DONE && (status = shoal_file_next(op, &f)) == 0) {
-        int rc = s3_record_is_encrypted(f->system.summary, f->system.summary_size) ? SHOAL_ERR_PRECONDITION : 0;
+        int rc = f->has_sse ? SHOAL_ERR_PRECONDITION : 0;
         for (unsigned attempt = 0; rc == SHOAL_ERR_PRECONDITION && attempt < ATTEMPTS_MAX; attempt++) {
             rc = rewrap_version(w, f, uploads);
         }

@@ -1,0 +1,24 @@
+#include "cli/lib/core/content.h"
+
+#include "cli/lib/core/internal.h"
+#include "cli/lib/core/keyring.h"
+#include "node/base/s3_record.h"
+
+static bool has_customer_key(const struct system_part *system) {
+    struct s3_record_details details;
+    return system->details_size > 0 && s3_record_details_decode(system->details, system->details_size, &details) == 0 &&
+           details.encryption.size == S3_RECORD_SSE_C_SIZE;
+}
+
+struct client_content client_content_of(const struct client *c, uint64_t stored_size,
+                                        const struct system_part *system) {
+    struct s3_record_summary summary;
+    if (system->summary_size == 0 || s3_record_summary_decode(system->summary, system->summary_size, &summary) != 0 ||
+        !summary.encrypted) {
+        return (struct client_content){.size = stored_size};
+    }
+    const bool sees_stored = !c->keyring || c->keyring->reads_ciphertext;
+    return (struct client_content){.has_sse = true,
+                                   .has_customer_key = has_customer_key(system),
+                                   .size = sees_stored ? stored_size : summary.size};
+}
