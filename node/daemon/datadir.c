@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -257,6 +258,22 @@ static int datadir_lock(struct datadir *d) {
     return 0;
 }
 
+/* Creates the directory and its missing parents. A power cut must not lose their entries, and an operator may have
+ * created any of them a moment ago, so all are synced. Those that are unreadable or read-only cannot be. */
+static bool make_durably(const char *path) {
+    char above[PATH_MAX];
+    if (!sys_make_parents(path, 0755) || !sys_make_directory(AT_FDCWD, path, 0700) || !realpath(path, above)) {
+        return false;
+    }
+    for (char *slash; (slash = strrchr(above, '/')); *slash = '\0') {
+        if (!sys_sync_parent(AT_FDCWD, above) && errno != EACCES && errno != EPERM && errno != EINVAL &&
+            errno != EROFS) {
+            return false;
+        }
+    }
+    return true;
+}
+
 int datadir_open(struct datadir *d, const char *path, bool make) {
     memset(d, 0, sizeof(*d));
     d->fd = -1;
@@ -271,7 +288,7 @@ int datadir_open(struct datadir *d, const char *path, bool make) {
         compatibility_of_directory(path, d->error, sizeof(d->error)) != COMPATIBILITY_CURRENT) {
         return ERR_VERSION;
     }
-    if (make && !(sys_make_parents(path, 0755) && sys_make_directory(AT_FDCWD, path, 0700))) {
+    if (make && !make_durably(path)) {
         return datadir_fail(d, ERR_IO, "%s: %s", path, strerror(errno));
     }
     d->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

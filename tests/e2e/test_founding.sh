@@ -218,3 +218,12 @@ for lone in 6 7; do
     must_be_same $lone kept "$work/file.0"
 done
 ok "where nobody else has chunks, get and status go on saying so"
+
+if [ -z "${SANITIZE:-}" ] && strace -o /dev/null true 2>/dev/null; then
+    expect 0 "founding below new parents" \
+        strace -y -e trace=fsync -o "$work/syncs" "$SHOAL" init -d "$work/outer/inner/data" --arcs 16
+    for parent in "${work##*/}" outer inner; do
+        grep -q "/$parent>) *= 0" "$work/syncs" || fail "the directory $parent is not synced"
+    done
+    ok "the parents of a new data directory are synced"
+fi
