@@ -1,7 +1,7 @@
 /*
  * The scrub reads this node's rows and chunks once per period, so that corruption of unused data is found while an
- * intact copy still exists. Reading verifies, and corrupt data is repaired from other nodes. scrub_page.c lists the
- * tables.
+ * intact copy still exists. Reading verifies, and corrupt data is repaired from other nodes. scrub_internal.h lists
+ * the tables.
  *
  *   LOADING ──▶ IDLE ──due, or requested──▶ READING ──page──▶ PAUSE ──▶ READING ... ──last page──▶ IDLE
  *
@@ -28,7 +28,6 @@
 
 #define SCRUB_REPORT_MAX 256
 #define SCRUB_MAGIC 0x53435255u
-#define SCRUB_FORMAT 1
 #define SCRUB_ROW_MAX 1024
 #define SCRUB_SLEEP_MAX_MS (3600 * 1000) /* longest sleep before a pass, because the wall clock may jump */
 #define SCRUB_RETRY_MS 1000              /* after a read error, or when repair cannot track more chunks */
@@ -85,53 +84,6 @@ static void fire_after(struct scrub *s, uint64_t ms) {
 }
 
 /* ---- the row ---------------------------------------------------------------------------------------------------- */
-
-void scrub_row_encode(const struct scrub_row *row, struct buf *b) {
-    const struct chunks_scrub *i = &row->info;
-    cbor_put_array(b, 13);
-    cbor_put_uint(b, SCRUB_FORMAT);
-    cbor_put_uint(b, i->rate);
-    cbor_put_uint(b, i->ended_ms);
-    cbor_put_uint(b, row->last_began_ms);
-    cbor_put_bool(b, i->running);
-    cbor_put_bool(b, row->requested);
-    cbor_put_uint(b, row->place.stage);
-    cbor_put_bytes(b, row->place.key, row->place.key_size);
-    cbor_put_uint(b, i->rows);
-    cbor_put_uint(b, i->chunks);
-    cbor_put_uint(b, i->found);
-    cbor_put_uint(b, i->last_rows);
-    cbor_put_uint(b, i->last_chunks);
-}
-
-int scrub_row_decode(struct slice value, struct scrub_row *out) {
-    struct chunks_scrub i = {0};
-    struct scrub_position place = {0};
-    struct cbor_reader r;
-    cbor_reader_init(&r, value.bytes, value.size);
-    cbor_expect_array(&r, 13);
-    bool known = cbor_get_uint(&r, UINT64_MAX) == SCRUB_FORMAT;
-    i.rate = cbor_get_uint(&r, UINT64_MAX);
-    i.ended_ms = cbor_get_uint(&r, UINT64_MAX);
-    uint64_t began_ms = cbor_get_uint(&r, UINT64_MAX);
-    i.running = cbor_get_bool(&r);
-    bool requested = cbor_get_bool(&r);
-    place.stage = (enum scrub_stage)cbor_get_uint(&r, SCRUB_STAGES); /* SCRUB_STAGES: the pass was complete */
-    const uint8_t *key = cbor_get_bytes(&r, sizeof(place.key), &place.key_size);
-    i.rows = cbor_get_uint(&r, UINT64_MAX);
-    i.chunks = cbor_get_uint(&r, UINT64_MAX);
-    i.found = cbor_get_uint(&r, UINT64_MAX);
-    i.last_rows = cbor_get_uint(&r, UINT64_MAX);
-    i.last_chunks = cbor_get_uint(&r, UINT64_MAX);
-    if (cbor_finish(&r) || !known) {
-        return ERR_CORRUPT;
-    }
-    if (place.key_size > 0) {
-        memcpy(place.key, key, place.key_size);
-    }
-    *out = (struct scrub_row){.info = i, .last_began_ms = began_ms, .requested = requested, .place = place};
-    return 0;
-}
 
 static void encode(const struct scrub *s, struct buf *b) {
     const struct scrub_row row = {

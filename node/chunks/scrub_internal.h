@@ -3,24 +3,24 @@
 #define SHOAL_SCRUB_H
 
 #include "node/chunks/internal.h"
+#include "node/machine/tables.h"
 
 #define SCRUB_ROWS 256           /* per page */
 #define SCRUB_BYTES (256 * 1024) /* a page of rows ends with the row that reaches this size */
 #define SCRUB_FINDS 16           /* a page ends after this many corrupt rows */
 
-/* The tables in the order of a pass. These numbers are stored, so changing them changes the format of the row. */
+/* The tables in the order of a pass, which the stored position depends on. Incoming snapshots and backlogs are left
+ * out: they are temporary copies, and are verified when they are used. */
 enum scrub_stage {
     SCRUB_LOCAL,
     SCRUB_HARD,
     SCRUB_LOG,
     SCRUB_APPLIED,
     SCRUB_ROOT,
-    SCRUB_NAMES,
-    SCRUB_REFS,
-    SCRUB_OUTBOX,
-    SCRUB_ABORTED,
-    SCRUB_CLIENTS,
-    SCRUB_CHUNKS,
+#define SCRUB_STAGE(id, name) SCRUB_##id,
+    ARC_TABLES(SCRUB_STAGE)
+#undef SCRUB_STAGE
+        SCRUB_CHUNKS,
     SCRUB_STAGES /* the pass is complete */
 };
 

@@ -13,18 +13,15 @@ static const struct {
     enum txn_table table;
     enum disk_env env;
     const char *name;
-} STAGES[SCRUB_STAGES] = {
-    [SCRUB_LOCAL] = {TABLE_LOCAL, DISK_LOG, "local"},
-    [SCRUB_HARD] = {TABLE_HARD, DISK_LOG, "hard"},
-    [SCRUB_LOG] = {TABLE_LOG, DISK_LOG, "log"},
-    [SCRUB_APPLIED] = {TABLE_APPLIED, DISK_META, "applied"},
-    [SCRUB_ROOT] = {TABLE_ROOT, DISK_META, "root"},
-    [SCRUB_NAMES] = {TABLE_NAMES, DISK_META, "names"},
-    [SCRUB_REFS] = {TABLE_REFS, DISK_META, "refs"},
-    [SCRUB_OUTBOX] = {TABLE_OUTBOX, DISK_META, "outbox"},
-    [SCRUB_ABORTED] = {TABLE_ABORTED, DISK_META, "aborted"},
-    [SCRUB_CLIENTS] = {TABLE_CLIENTS, DISK_META, "clients"},
-    [SCRUB_CHUNKS] = {TABLE_CHUNKS, DISK_CHUNKS, "chunks"},
+} STAGES[SCRUB_STAGES] = {[SCRUB_LOCAL] = {TABLE_LOCAL, DISK_LOG, "local"},
+                          [SCRUB_HARD] = {TABLE_HARD, DISK_LOG, "hard"},
+                          [SCRUB_LOG] = {TABLE_LOG, DISK_LOG, "log"},
+                          [SCRUB_APPLIED] = {TABLE_APPLIED, DISK_META, "applied"},
+                          [SCRUB_ROOT] = {TABLE_ROOT, DISK_META, "root"},
+                          [SCRUB_CHUNKS] = {TABLE_CHUNKS, DISK_CHUNKS, "chunks"},
+#define ARC_STAGE(id, name) [SCRUB_##id] = {TABLE_##id, DISK_META, name},
+                          ARC_TABLES(ARC_STAGE)
+#undef ARC_STAGE
 };
 
 enum disk_env scrub_env(enum scrub_stage stage) {

@@ -6,6 +6,7 @@
 
 #include "crypto/errors.h"
 #include "node/runtime/merge.h"
+#include "node/store/store.h"
 #include "simnet/scenarios/space_exchange.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
@@ -21,6 +22,7 @@
 #define SOON_MS 20000
 #define SETTLE_MS 20000
 #define SETTLED_MS 150000 /* Every pending reference is confirmed or dropped. */
+#define SCRUB_MS 10000
 #define CUT_STEP_EVENTS 37
 #define CAPACITY_BYTES ((uint64_t)1 << 32)
 
@@ -235,5 +237,89 @@ void scenario_rescued_copies(struct script *s) {
         sim_copy_free(copies[i]);
     }
     script_expect(s, references == (size_t)3 * FILES, "%zu references are left for %d files", references, FILES);
+    fixture_end(d);
+}
+
+/* ---- a corrupt row in each table --------------------------------------------------------------------------------- */
+
+/* A new table counts as part of an arc's state unless it is listed here. */
+static bool belongs_to_arcs(enum txn_table table) {
+    return table != TABLE_LOCAL && table != TABLE_LOG && table != TABLE_APPLIED && table != TABLE_ROOT &&
+           table != TABLE_STAGE && table != TABLE_CHUNKS;
+}
+
+static void add_corrupt_row(struct sim_host *h, enum txn_table table) {
+    static const uint8_t bytes[48] = {0xff};
+    const struct slice row = {bytes, sizeof(bytes)};
+    struct txn *t;
+    CHECK(store_begin(sim_host_store(h, DISK_META), true, &t) == 0);
+    CHECK(txn_put(t, table, row, row) == 0);
+    CHECK(store_commit(t) == 0);
+    CHECK(sim_disk_rot_row(h, DISK_META, table, row, 0));
+}
+
+static bool snapshot_notices(struct sim_host *h) {
+    struct machine_cursor cursor;
+    struct buf piece;
+    struct txn *t;
+    machine_cursor_init(&cursor);
+    buf_init(&piece, MACHINE_PIECE_MAX);
+    CHECK(store_begin(sim_host_store(h, DISK_META), false, &t) == 0);
+    int rc = machine_export(t, &(const struct machine_arc){.last = UINT64_MAX}, &cursor, MACHINE_PIECE_MAX, &piece);
+    store_abort(t);
+    buf_release(&piece);
+    return rc == ERR_DAMAGED;
+}
+
+static bool rescue_notices(struct sim_host *h) {
+    struct merge_fixture w = {0};
+    struct sim_copy *copy = sim_disk_copy(h);
+    uint64_t events = UINT64_MAX;
+    w.sim = sim_new(&(const struct sim_options){.seed = 1, .hosts = 2, .capacity_bytes = CAPACITY_BYTES},
+                    &(const struct sim_program){.boot = host_booted, .dead = host_died, .ctx = &w});
+    sim_disk_restore(sim_host(w.sim, 1), copy, SIM_ENVS_ALL);
+    sim_copy_free(copy);
+    sim_host_start(sim_host(w.sim, 1));
+    sim_host_start(sim_host(w.sim, 2));
+    const struct merge_params params = {
+        .sources = {w.ports[1].disk},
+        .source_count = 1,
+        .random = w.ports[2].random,
+        .events = {.lost = file_lost, .progress = progress_made, .done = step_done, .ctx = &w}};
+    CHECK(merge_new(&params, &w.merge) == 0);
+    CHECK(run_step(&w, &events));
+    merge_build(w.merge, w.ports[2].disk, true);
+    const bool notices = run_step(&w, &events) && merge_report(w.merge)->corrupt_count == 1;
+    merge_stop(w.merge);
+    sim_host_crash(sim_host(w.sim, 1), SIM_CRASH_POWER);
+    sim_host_crash(sim_host(w.sim, 2), SIM_CRASH_POWER);
+    merge_free(w.merge);
+    sim_free(w.sim);
+    return notices;
+}
+
+/* The arc is idle and its replicas are not compared, so only the scrub reads a follower's rows. */
+void scenario_corrupt_tables(struct script *s) {
+    enum { LAST_GROUP = 2 };
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 3, .bits = 1, .scrub_ms = SCRUB_MS, .compare_ms = UINT32_MAX});
+    struct raft_checker *checker = d->stage.swarm.raft_checker;
+    fixture_run_for(d, SOON_MS);
+    const uint32_t victim = fixture_other(d, fixture_leader(d, LAST_GROUP), 0);
+    for (enum txn_table table = 0; table < TABLE_COUNT && !s->failed; table++) {
+        if (!belongs_to_arcs(table)) {
+            continue;
+        }
+        struct sim_host *h = fixture_host(d, victim);
+        fixture_crash(d, victim, SIM_CRASH_PROCESS);
+        checker_note_corruption(checker, victim, LAST_GROUP, CHECKER_CORRUPT);
+        add_corrupt_row(h, table);
+        script_expect(s, snapshot_notices(h), "a snapshot misses a corrupt row of table %d", table);
+        script_expect(s, rescue_notices(h), "a rescue misses a corrupt row of table %d", table);
+        fixture_start(d, victim);
+        fixture_run_for(d, SCRUB_MS + SOON_MS);
+        script_expect(s, checker_state_good(checker, victim, LAST_GROUP), "the scrub misses a corrupt row of table %d",
+                      table);
+    }
     fixture_end(d);
 }

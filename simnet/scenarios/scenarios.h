@@ -330,6 +330,7 @@
     X(scrub_chunks, "scrub-chunks", "I8, the scrub finds unread corrupt chunks")                                       \
     X(scrub_page, "scrub-page", "I8, a broken page in the tree of a store that is too large to check at a start")      \
     X(scrub_rows, "scrub-rows", "I8, the scrub finds unread corrupt rows")                                             \
+    X(corrupt_tables, "corrupt-tables", "I8, scrub, snapshot and rescue notice a corrupt row in each table")           \
     X(scrub_restarts, "scrub-restarts", "I8, a node restarts more often than a scrub takes")                           \
     X(shard_wrong_read, "shard-wrong-read", "I8, a get reads a wrong shard with a valid checksum")                     \
     X(shard_wrong_scrub, "shard-wrong-scrub", "I8, the scrub finds a wrong shard with a valid checksum")               \

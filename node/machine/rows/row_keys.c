@@ -4,6 +4,7 @@
 #include "crypto/check.h"
 #include "dht/ring.h"
 #include "node/machine/rows/rows_internal.h"
+#include "node/machine/tables.h"
 
 #define POSITION_SIZE 8
 
@@ -226,9 +227,9 @@ void row_key_root(enum root_tag tag, const void *id, size_t id_size, struct row_
 }
 
 const enum txn_table *machine_tables(const struct machine_arc *arc, size_t *ret_count) {
-    static const enum txn_table of_arc[] = {TABLE_NAMES,   TABLE_REFS,         TABLE_OUTBOX,  TABLE_ABORTED,
-                                            TABLE_CLIENTS, TABLE_OLD_VERSIONS, TABLE_BUCKETS, TABLE_SPACES,
-                                            TABLE_LEASES,  TABLE_FENCES,       TABLE_TXNS,    TABLE_FS};
+#define ARC_TABLE(id, name) TABLE_##id,
+    static const enum txn_table of_arc[] = {ARC_TABLES(ARC_TABLE)};
+#undef ARC_TABLE
     static const enum txn_table of_root[] = {TABLE_ROOT};
     *ret_count = arc->root ? sizeof(of_root) / sizeof(of_root[0]) : sizeof(of_arc) / sizeof(of_arc[0]);
     return arc->root ? of_root : of_arc;
