@@ -51,6 +51,15 @@ enum shoal_error {
 #undef ERR_ENUM
 };
 
+/* Returns the error of a call to the caller. A function that owns something uses `goto done` instead. */
+#define TRY(call)                  \
+    do {                           \
+        const int try_rc = (call); \
+        if (try_rc != 0) {         \
+            return try_rc;         \
+        }                          \
+    } while (0)
+
 /* The sentence for an error code; "ok" for 0, "unknown error" for a code outside the table. Never NULL. */
 const char *err_text(int code);
 /* The short name ("NOT_FOUND"), for traces and JSON. Never NULL. */

@@ -99,8 +99,15 @@ static const char *apply_options(const struct shoal_bucket_options *o, struct bu
     if (bucket_key_id_is_set(o->key_id.bytes) && (change->action != BUCKET_CREATE || o->layout != LAYOUT_FLAT)) {
         return "only a new bucket with the layout flat can be encrypted";
     }
-    memcpy(change->key_id, o->key_id.bytes, sizeof(change->key_id));
-    change->layout = (uint8_t)o->layout;
+    if (o->sse > SHOAL_SSE_REQUIRED) {
+        return "the mode of server-side encryption is unknown";
+    }
+    if (o->sse != SHOAL_SSE_UNCHANGED) {
+        change->sets_sse = true;
+        change->kind.sse = (uint8_t)(o->sse - SHOAL_SSE_OFF);
+    }
+    memcpy(change->kind.key_id, o->key_id.bytes, sizeof(change->kind.key_id));
+    change->kind.layout = (uint8_t)o->layout;
     bool enables = change->action == BUCKET_CREATE && o->object_lock && o->versioning == VERSIONING_OFF;
     change->adopt = o->adopt;
     change->if_created_ms = o->if_created_ms;

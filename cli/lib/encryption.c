@@ -92,7 +92,7 @@ int shoal_set_encryption(struct shoal *s, int encryption) {
 struct lib_key_id_op {
     struct shoal_op base;
     bool known;
-    struct shoal_key_id id;
+    struct bucket_kind kind;
 };
 
 static const struct lib_family key_id_family = {.size = sizeof(struct lib_key_id_op)};
@@ -105,20 +105,30 @@ struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket) {
 }
 
 /* A node of an earlier release has no encrypted buckets. */
-static int take_key_id(struct shoal_op *op, void *out) {
+static int take_kind(struct shoal_op *op, void *out) {
     struct lib_key_id_op *k = (struct lib_key_id_op *)op;
     const struct client_message *m;
     const int rc = k->known ? 0 : client_call_next(op->core, &m, NULL);
     if (rc == 0 && !k->known) {
         k->known = true;
-        memcpy(k->id.bytes, m->u.bucket.change.key_id, sizeof(k->id.bytes));
+        k->kind = m->u.bucket.change.kind;
     }
-    *(struct shoal_key_id *)out = k->id;
+    *(struct bucket_kind *)out = k->kind;
     return rc == ERR_VERSION ? 0 : rc;
 }
 
 int shoal_bucket_key_id_result(struct shoal_op *op, struct shoal_key_id *out) {
-    return lib_wait(op, &key_id_family, take_key_id, out);
+    struct bucket_kind kind = {0};
+    const int rc = lib_wait(op, &key_id_family, take_kind, &kind);
+    memcpy(out->bytes, kind.key_id, sizeof(out->bytes));
+    return rc;
+}
+
+int shoal_bucket_sse_result(struct shoal_op *op, int *ret_sse) {
+    struct bucket_kind kind = {0};
+    const int rc = lib_wait(op, &key_id_family, take_kind, &kind);
+    *ret_sse = SHOAL_SSE_OFF + kind.sse;
+    return rc;
 }
 
 struct shoal_op *shoal_check_plain(struct shoal *s, const char *name) {

@@ -296,7 +296,15 @@ struct shoal_key_id { /* identifies the key of an encrypted bucket; all zeros: n
     uint8_t bytes[16];
 };
 
-/* `created_ms`, `versioning` and `object_lock` need admin access, and so does a deletion. */
+/* The server-side encryption of a bucket. A refused file gives SHOAL_ERR_DENIED. */
+enum shoal_sse {
+    SHOAL_SSE_UNCHANGED,
+    SHOAL_SSE_OFF,
+    SHOAL_SSE_DEFAULT, /* clients with a master key encrypt, and plain text never replaces an encrypted object */
+    SHOAL_SSE_REQUIRED /* plain text is always refused; only for the layout flat */
+};
+
+/* `created_ms`, `versioning`, `object_lock` and `sse` need admin access, and so does a deletion. */
 struct shoal_bucket_options {
     size_t size;
     const char *owner;      /* of a new record */
@@ -312,6 +320,7 @@ struct shoal_bucket_options {
     uint8_t padding[4];
     uint64_t layout;            /* create: enum shoal_layout. It cannot be changed. */
     struct shoal_key_id key_id; /* create: encrypts a flat bucket for ever; see shoal_encryption.h */
+    uint64_t sse;               /* enum shoal_sse; it needs protocol version 11 */
 };
 /* Each changes the record atomically. The first fails with SHOAL_ERR_EXISTS, and the others with SHOAL_ERR_NO_BUCKET.
  * A deletion fails with SHOAL_ERR_IN_USE while there are files, or versions or markers that versioning keeps. */

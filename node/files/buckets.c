@@ -172,8 +172,8 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
     if (row->record.created_ms > b->record.created_ms) {
         b->record = row->record;
     }
-    if (bucket_key_id_is_set(row->key_id)) {
-        memcpy(b->key_id, row->key_id, sizeof(b->key_id));
+    if (memcmp(&row->kind, &(const struct bucket_kind){0}, sizeof(row->kind)) != 0) {
+        b->kind = row->kind;
     }
     if (w->record_only) {
         return;
@@ -485,6 +485,10 @@ static const char *change_remedy(int status) {
         return "versioning cannot be suspended in a bucket with object lock";
     case ERR_PRECONDITION:
         return "object lock needs versioning; enable versioning first";
+    case ERR_LAYOUT:
+        return "a bucket with the layout fs supports neither versioning nor sse=required; use a flat bucket";
+    case ERR_ENCRYPTED:
+        return "the bucket is encrypted by its clients, so it cannot also have server-side encryption";
     default:
         return NULL;
     }
@@ -525,9 +529,12 @@ static void key_id_found(void *ctx, const struct files_result *result, const str
         fail_later(w, result->status, NULL);
         return;
     }
-    memset(w->change.key_id, 0, sizeof(w->change.key_id));
+    memset(w->change.kind.key_id, 0, sizeof(w->change.kind.key_id));
     if (count > 0) {
-        memcpy(w->change.key_id, rows->key_id, sizeof(rows->key_id));
+        memcpy(w->change.kind.key_id, rows->kind.key_id, sizeof(rows->kind.key_id));
+    }
+    if (count > 0 && !w->change.sets_sse) {
+        w->change.kind.sse = rows->kind.sse;
     }
     commit_change(w);
 }

@@ -42,6 +42,10 @@ const char *files_remedy(int status) {
     case ERR_ENCRYPTED:
         return "the bucket is encrypted, and accepts only files that are sealed with its key; use release 0.4.0 or "
                "later on a machine that has the key";
+    case ERR_DENIED:
+        return "the bucket's server-side encryption refuses plain text here; set SHOAL_S3_SSE_KEYS_FILE to the key "
+               "file "
+               "and put the file, or write it through an S3 gateway that has the key";
     case ERR_BUSY:
         return "the node is overloaded; retry later";
     default:

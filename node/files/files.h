@@ -335,7 +335,7 @@ struct files_bucket {
     struct bucket_count count;
     struct bucket_record record;
     struct storage_policy storage;
-    uint8_t key_id[BUCKET_KEY_ID_SIZE];
+    struct bucket_kind kind; /* a listing of all buckets has no layouts */
 };
 typedef void files_buckets_cb(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
                               uint32_t count, bool more);

@@ -56,8 +56,8 @@ static void remember(const struct policy_query *q, const struct bucket_row *row)
     if (q->sent_ms >= c->read_ms) {
         *c = (struct cached_policy){.read_ms = q->sent_ms,
                                     .policy = row->storage,
-                                    .is_fs = row->is_fs,
-                                    .is_encrypted = bucket_key_id_is_set(row->key_id)};
+                                    .is_fs = row->kind.layout == LAYOUT_FS,
+                                    .is_encrypted = bucket_key_id_is_set(row->kind.key_id)};
         memcpy(c->bucket, q->name.bucket, sizeof(c->bucket));
     }
 }
@@ -97,13 +97,13 @@ static void policy_read(void *ctx, int status, const struct raft_config *config,
     if (rc == 0) {
         remember(q, &row);
     }
-    if (rc == 0 && !bucket_key_id_is_set(row.key_id)) {
+    if (rc == 0 && !bucket_key_id_is_set(row.kind.key_id)) {
         resume_in_order(q);
     } else { /* the change itself reports corruption, if it is affected */
         report_plain(q, rc == 0 ? ERR_ENCRYPTED : rc == ERR_DAMAGED || rc == ERR_CORRUPT ? 0 : rc);
     }
     if (q->done) {
-        q->done(q->ctx, rc, &row.storage, row.is_fs);
+        q->done(q->ctx, rc, &row.storage, row.kind.layout == LAYOUT_FS);
     }
     query_free(q);
 }

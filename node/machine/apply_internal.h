@@ -88,13 +88,17 @@ struct bucket_partition {
     struct row_key key;
     struct bucket_value value;
     bool unsure;            /* A row of unknown size was removed, so machine_partition_put must recount. */
-    bool is_fs;             /* The bucket has the layout fs. Only machine_partition_of sets it. */
     struct feed_state feed; /* Only machine_partition_of sets it, and only `started` and `count`. */
 };
 int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned shard,
                           struct bucket_partition *out);
 int machine_partition_of(struct apply_context *a, const struct name *n, struct bucket_partition *out);
 int machine_partition_put(struct apply_context *a, struct bucket_partition *s);
+/* Reads only the kind. A corrupt row of the bucket counts as one without encryption, so that it does not make the files
+ * unreadable (I18). */
+int machine_kind_get(struct txn *t, const char *bucket, size_t size, unsigned partition, struct bucket_kind *out);
+/* Sets *ret_status to 0 if the name's bucket keeps its files in NAMES, or else to the refusal. */
+int machine_flat_check(struct txn *t, const struct name *n, int *ret_status);
 /* Subtracts without going below 0, because corruption may have left the count too low. */
 void machine_count_subtract(uint64_t *count, uint64_t by);
 

@@ -187,7 +187,8 @@ struct command {
             struct fence fence;
             bool as_object; /* See OBJECTS.md. */
             struct upload_completion completes;
-        } put; /* With the name of an upload's record or part, it stores that row. */
+            bool needs_key; /* The bucket must have the key of the file's seal (FEATURE_KINDS). */
+        } put;              /* With the name of an upload's record or part, it stores that row. */
         struct {
             struct name name; /* The name of the upload's record. */
             bool aborts;      /* If false, an open upload ends only if it is idle. */
@@ -575,8 +576,7 @@ struct bucket_row {
     struct bucket_count count;
     struct bucket_record record;
     struct storage_policy storage;
-    uint8_t key_id[BUCKET_KEY_ID_SIZE];
-    bool is_fs; /* Only in the response to QUERY_BUCKET. */
+    struct bucket_kind kind; /* Only the response to QUERY_BUCKET has the layout. */
 };
 int page_bucket_next(struct page_reader *p, struct bucket_row *out);
 

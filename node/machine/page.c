@@ -457,8 +457,8 @@ int page_bucket_next(struct page_reader *p, struct bucket_row *out) {
                                    .count = value.count,
                                    .record = value.record,
                                    .storage = value.storage,
-                                   .is_fs = is_fs};
-        memcpy(out->key_id, value.key_id, sizeof(out->key_id));
+                                   .kind = value.kind};
+        out->kind.layout = is_fs ? LAYOUT_FS : LAYOUT_FLAT;
         memcpy(out->bucket, name.bucket, sizeof(out->bucket));
     }
     return rc;

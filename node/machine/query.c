@@ -505,26 +505,21 @@ static int page_of_fs_due(const struct query_context *a) {
     return response_page(a, fill_fs_due, page_limit(a->q, BUCKETS_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
-/* A corrupt row of the bucket does not make its files unreadable (I18). */
-static bool is_encrypted(struct txn *t, const struct name *n, unsigned partition) {
-    struct row_key key;
-    struct slice value;
-    struct bucket_value bucket;
-    row_key_bucket(n->bucket, n->bucket_size, partition, &key);
-    return txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value) == 0 && bucket_value_decode(value, &bucket) == 0 &&
-           bucket_key_id_is_set(bucket.key_id);
-}
-
 static int check_flat(const struct query_context *a, const struct query_row *row) {
     const struct name *n = &a->q->name;
-    const unsigned partition = row->belongs == name_belongs ? name_partition(n) : a->q->shard;
-    bool is_fs = false;
-    if (a->q->plain_only && is_encrypted(a->t, n, partition)) {
-        return ERR_ENCRYPTED;
+    struct bucket_kind kind;
+    if (!row->is_flat) {
+        return 0;
     }
-    const bool of_uploads = name_is_upload(n) || (a->q->kind == QUERY_ENTRIES && a->q->scope == LISTING_UPLOADS);
-    int rc = row->is_flat && !of_uploads ? fs_has_layout(a->t, n->bucket, n->bucket_size, partition, &is_fs) : 0;
-    return is_fs ? ERR_LAYOUT : rc;
+    const unsigned partition = row->belongs == name_belongs ? name_partition(n) : a->q->shard;
+    TRY(machine_kind_get(a->t, n->bucket, n->bucket_size, partition, &kind));
+    if (a->q->plain_only) {
+        TRY(bucket_kind_refusal(&kind, BUCKET_OP_PLAIN_NAMES));
+    }
+    if (name_is_upload(n) || (a->q->kind == QUERY_ENTRIES && a->q->scope == LISTING_UPLOADS)) {
+        return 0; /* Multipart uploads are flat in any bucket. */
+    }
+    return bucket_kind_refusal(&kind, BUCKET_OP_FLAT_NAMES);
 }
 
 /* ---- encodings ---- */

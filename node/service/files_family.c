@@ -520,14 +520,18 @@ static void key_found(void *ctx, const struct files_result *result, const struct
         request_result(r, result);
         return;
     }
-    if (count > 0 && r->channel && bucket_key_id_is_set(buckets->key_id)) {
+    if (count > 0 && r->channel && bucket_key_id_is_set(buckets->kind.key_id)) {
         if (rights_cover_bucket(&r->channel->principal->rights, client_text_of(buckets->name)) != BUCKET_COVERED) {
             request_refuse(r, ERR_ENCRYPTED,
                            "permission denied: an encrypted bucket needs a client whose prefix is the whole bucket; "
                            "see 'shoal login --status'");
             return;
         }
-        memcpy(m.u.bucket.change.key_id, buckets->key_id, sizeof(buckets->key_id));
+        memcpy(m.u.bucket.change.kind.key_id, buckets->kind.key_id, sizeof(buckets->kind.key_id));
+    }
+    if (count > 0 && r->channel && r->channel->client.protocol >= SOCKET_PROTOCOL_KINDS &&
+        rights_cover_bucket(&r->channel->principal->rights, client_text_of(buckets->name)) != BUCKET_HIDDEN) {
+        m.u.bucket.change.kind.sse = buckets->kind.sse;
     }
     request_reply(r, &m);
 }
@@ -537,11 +541,18 @@ static void key_begin(struct service_request *r, const struct client_message *m)
     files_bucket_partition(r->node->files, bucket.bytes, bucket.size, m->u.bucket.partition, key_found, r);
 }
 
+static bool sets_sse(const struct bucket_change *change) {
+    return change->sets_sse || change->kind.sse != BUCKET_SSE_OFF;
+}
+
 static void bucket_change_begin(struct service_request *r, const struct client_message *m) {
-    if (bucket_key_id_is_set(m->u.bucket.change.key_id) && !request_needs(r, FEATURE_ENCRYPTION)) {
+    if (bucket_key_id_is_set(m->u.bucket.change.kind.key_id) && !request_needs(r, FEATURE_ENCRYPTION)) {
         return;
     }
-    if (m->u.bucket.change.layout == LAYOUT_FS && !request_needs(r, FEATURE_FS)) {
+    if (m->u.bucket.change.kind.layout == LAYOUT_FS && !request_needs(r, FEATURE_FS)) {
+        return;
+    }
+    if (sets_sse(&m->u.bucket.change) && !request_needs(r, FEATURE_KINDS)) {
         return;
     }
     files_bucket_change(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, &m->u.bucket.change, changed,
@@ -561,7 +572,7 @@ static bool lifts_lock(const struct client_message *m) {
 static bool changes_modes(const struct client_message *m) {
     const struct bucket_change *b = &m->u.bucket.change;
     return b->action == BUCKET_DELETE || b->record.versioning != VERSIONING_OFF || b->record.object_lock ||
-           b->record.created_ms != 0;
+           b->record.created_ms != 0 || sets_sse(b);
 }
 
 static const struct operation operations[] = {

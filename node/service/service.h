@@ -59,6 +59,11 @@ struct channel_events {
     void (*cut_off)(struct channel *c);
 };
 
+/* The knowledge that a node has of the program at the other end of a connection. */
+struct client_profile {
+    uint32_t protocol; /* it supports at least this socket protocol */
+};
+
 struct channel { /* embedded in its carrier */
     struct service *service;
     const struct channel_events *events;
@@ -73,7 +78,8 @@ struct channel { /* embedded in its carrier */
     bool verifies_inline;            /* its client verifies inline files (multiplex.h) */
     bool verifies_chunks;            /* and whole chunks */
     bool plain_only;                 /* its client has no key for the request's files */
-    size_t most;                     /* as last passed to events->read */
+    struct client_profile client;
+    size_t most; /* as last passed to events->read */
     struct clients *clients;
     struct intake_source source; /* while its body is being received */
 };

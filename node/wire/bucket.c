@@ -38,6 +38,8 @@ static const struct field change_fields[] = {F_RANGE(struct bucket_change, actio
                                              F_BOOL(struct bucket_change, adopt),
                                              F_UINT(struct bucket_change, if_created_ms),
                                              F_STRUCT(struct bucket_change, record, bucket_record_schema),
-                                             F_RANGE(struct bucket_change, layout, 0, LAYOUT_FS),
-                                             F_FIXED(struct bucket_change, key_id)};
-const struct schema bucket_change_schema = {SCHEMA(struct bucket_change, change_fields), .later = 2};
+                                             F_RANGE(struct bucket_change, kind.layout, 0, LAYOUT_FS),
+                                             F_FIXED(struct bucket_change, kind.key_id),
+                                             F_RANGE(struct bucket_change, kind.sse, 0, BUCKET_SSE_REQUIRED),
+                                             F_BOOL(struct bucket_change, sets_sse)};
+const struct schema bucket_change_schema = {SCHEMA(struct bucket_change, change_fields), .later = 4};

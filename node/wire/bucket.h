@@ -2,8 +2,7 @@
 #ifndef SHOAL_BUCKET_H
 #define SHOAL_BUCKET_H
 
-#include "crypto/bucket_key.h"
-#include "node/wire/attributes.h"
+#include "node/wire/bucket_kind.h"
 
 #define BUCKET_VERSIONS_MAX 100 /* old versions of one name */
 
@@ -54,16 +53,14 @@ uint64_t bucket_retention_ms(const struct bucket_record *r);
 
 enum bucket_action { BUCKET_CREATE, BUCKET_UPDATE, BUCKET_DELETE };
 
-enum bucket_layout { LAYOUT_FLAT, LAYOUT_FS /* fs.h; needs FEATURE_FS */ };
-
 struct bucket_change {
     uint8_t action;         /* enum bucket_action */
     bool adopt;             /* CREATE: the bucket may have files. UPDATE: it may lack a record */
     uint64_t if_created_ms; /* UPDATE, DELETE: only the record with this date; 0: any */
     /* UPDATE sets the versioning unless that is OFF, and the default retention with `object_lock`. */
     struct bucket_record record;
-    uint8_t layout; /* CREATE: enum bucket_layout. It is no part of the record, which older clients decode. */
-    uint8_t key_id[BUCKET_KEY_ID_SIZE]; /* CREATE: it accepts only files with a seal of this key (FEATURE_ENCRYPTION) */
+    struct bucket_kind kind; /* of a new record; it is no part of `record`, which older clients decode */
+    bool sets_sse;           /* kind.sse also replaces that of an existing record (FEATURE_KINDS) */
 };
 extern const struct schema bucket_change_schema;
 

@@ -105,7 +105,7 @@
       ROWS(timed_entry, CLIENT_LIST_MAX))                                                                              \
     X(MULTIPLEX, RESULT, "switches the connection to many requests at a time (multiplex.h)", FIELDS(multiplex),        \
       .later = 1)                                                                                                      \
-    X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 2)                                      \
+    X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 4)                                      \
     X(SELECT, NOTHING, "the following frames belong to this request", FIELDS(select))                                  \
     X(CANCEL, NOTHING, "the client abandons a request", FIELDS(select))                                                \
     X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request", FIELDS(credit))                      \
@@ -138,7 +138,7 @@
     X(ERA, ERA_REPLY, "raises the era of every arc to at least this one; 0 only reads", FIELDS(era))                   \
     X(ERA_REPLY, NOTHING, "the highest era of any arc", FIELDS(era_reply))                                             \
     X(UPDATE, RESULT, "changes the attributes or the lock of a version in place", FIELDS(update))                      \
-    X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket", FIELDS(bucket_change), .later = 2)  \
+    X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket", FIELDS(bucket_change), .later = 4)  \
     X(ENTRIES, ENTRIES_REPLY, "one page of a listing (listing.h); continue with its last key, version and part",       \
       FIELDS(entries), .valid = entries_valid)                                                                         \
     X(ENTRIES_REPLY, NOTHING, "kind: 0 current, 1 old, 2 folder", FIELDS(list), ROWS(listed, LISTING_PAGE_MAX))        \
@@ -179,7 +179,8 @@
     X(FS_STORE, FS_REPLY, "stores a block as a chunk; followed by DATA with its patches, and END", FIELDS(fs))         \
     X(FS_REPLY, NOTHING, "", FIELDS(fs_reply))                                                                         \
     X(BUCKET_KEY, BUCKET_KEY_REPLY, "reads the id of a bucket's key; partition 16: from all", FIELDS(bucket_key))      \
-    X(BUCKET_KEY_REPLY, NOTHING, "zeros: the bucket is not encrypted", FIELDS(key_reply))                              \
+    X(BUCKET_KEY_REPLY, NOTHING, "zeros: the bucket has no key. sse: 0 off, 1 default, 2 required", FIELDS(key_reply), \
+      .later = 1)                                                                                                      \
     X(OFFER, RESULT, "size: that of the chunk if a PUT may skip it (offer.h), or else 0", FIELDS(offer))               \
     X(BANDWIDTH, BANDWIDTH_REPLY, "the node's limits in bytes per second; 0 is none, 2^64-1 is unchanged",             \
       FIELDS(bandwidth))                                                                                               \
@@ -347,7 +348,7 @@ struct client_message {
             bool one;
             struct bucket_settings settings; /* BUCKET_SET */
             bool record_only;                /* BUCKETS of one: reads a single partition, and no counts */
-            struct bucket_change change;     /* BUCKET_CHANGE; BUCKET_KEY_REPLY: key_id */
+            struct bucket_change change;     /* BUCKET_CHANGE; BUCKET_KEY_REPLY: kind, without its layout */
             uint8_t partition;               /* BUCKET_KEY */
             struct storage_policy storage;   /* BUCKET_STORAGE_REPLY, BUCKET_STORAGE_SET */
         } bucket;

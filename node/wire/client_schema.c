@@ -162,11 +162,14 @@ static const struct field bucket_change_fields[] = {F_TEXT(message, u.bucket.buc
                                                     F_BOOL(message, u.bucket.change.adopt),
                                                     F_UINT(message, u.bucket.change.if_created_ms),
                                                     F_STRUCT(message, u.bucket.change.record, bucket_record_schema),
-                                                    F_RANGE(message, u.bucket.change.layout, 0, LAYOUT_FS),
-                                                    F_FIXED(message, u.bucket.change.key_id)};
+                                                    F_RANGE(message, u.bucket.change.kind.layout, 0, LAYOUT_FS),
+                                                    F_FIXED(message, u.bucket.change.kind.key_id),
+                                                    F_RANGE(message, u.bucket.change.kind.sse, 0, BUCKET_SSE_REQUIRED),
+                                                    F_BOOL(message, u.bucket.change.sets_sse)};
 static const struct field bucket_key_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                                  F_RANGE(message, u.bucket.partition, 0, NAME_PARTITIONS)};
-static const struct field key_reply_fields[] = {F_FIXED(message, u.bucket.change.key_id)};
+static const struct field key_reply_fields[] = {F_FIXED(message, u.bucket.change.kind.key_id),
+                                                F_RANGE(message, u.bucket.change.kind.sse, 0, BUCKET_SSE_REQUIRED)};
 static const struct field bucket_set_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                                  F_PART(message, u.bucket.settings, bucket_settings_schema)};
 static const struct field feed_fields[] = {F_PART(message, u.feed, feed_request_schema)};
@@ -432,10 +435,10 @@ static const struct field lost_reply_fields[] = {F_BOOL(message, u.list.more), F
 
 static const struct field multiplex_fields[] = {F_FIXED(message, u.multiplex.session),
                                                 F_FIXED(message, u.multiplex.acts_for)};
-static const struct field open_fields[] = {F_NONZERO(message, u.open.id),     F_UINT(message, u.open.window),
-                                           F_UINT(message, u.open.key),       F_UINT(message, u.open.floor),
-                                           F_BOOL(message, u.open.retry),     F_BOOL(message, u.open.accepts_chunks),
-                                           F_BOOL(message, u.open.plain_only)};
+static const struct field open_fields[] = {
+    F_NONZERO(message, u.open.id),      F_UINT(message, u.open.window),   F_UINT(message, u.open.key),
+    F_UINT(message, u.open.floor),      F_BOOL(message, u.open.retry),    F_BOOL(message, u.open.accepts_chunks),
+    F_BOOL(message, u.open.plain_only), F_UINT(message, u.open.protocol), F_BOOL(message, u.open.as_stored)};
 static const struct field select_fields[] = {F_NONZERO(message, u.control.id)};
 static const struct field credit_fields[] = {F_NONZERO(message, u.control.id), F_UINT(message, u.control.bytes)};
 

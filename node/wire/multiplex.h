@@ -29,7 +29,11 @@
  * digest is in the HEAD. The node has verified all other DATA.
  *
  * From socket protocol 5 on, a client sets `plain_only` if it has no key for the files of the request. In an encrypted
- * bucket the request then fails with ERR_ENCRYPTED, and the node neither returns ciphertext nor stores content. */
+ * bucket the request then fails with ERR_ENCRYPTED, and the node neither returns ciphertext nor stores content.
+ *
+ * From socket protocol 6 on, a client states its own newest `protocol`, so that the node can refuse a bucket that the
+ * client would misread. It sets `as_stored` if it passes sealed files on unchanged, as a restore does. Any other sealed
+ * file is stored only in a bucket with the key of its seal. */
 #ifndef SHOAL_MULTIPLEX_H
 #define SHOAL_MULTIPLEX_H
 
@@ -49,6 +53,8 @@ struct multiplex_open {
     bool retry;          /* an earlier attempt with this key may have been applied */
     bool accepts_chunks; /* of a GET; see above */
     bool plain_only;
+    uint32_t protocol;
+    bool as_stored;
 };
 
 #endif

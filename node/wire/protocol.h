@@ -7,14 +7,15 @@
 #include <stdint.h>
 
 #define PROTOCOL_BASE 6 /* release 361ed56, which has no version fields */
-#define PROTOCOL_NEWEST 10
+#define PROTOCOL_NEWEST 11
 #define PROTOCOL_RELEASE_SIZE 32 /* of a release name such as "0.2.0", with its terminator */
 
 /* Versions of the local socket's protocol. A client that sends no HELLO gets the base version. */
 #define SOCKET_PROTOCOL_BASE 1
 #define SOCKET_PROTOCOL_CHUNKS 4     /* the client may verify chunks in place of the node (multiplex.h) */
 #define SOCKET_PROTOCOL_PLAIN_ONLY 5 /* a request may exclude encrypted buckets (multiplex.h) */
-#define SOCKET_PROTOCOL_NEWEST 5
+#define SOCKET_PROTOCOL_KINDS 6      /* a request states the version of its client (multiplex.h) */
+#define SOCKET_PROTOCOL_NEWEST 6
 
 /* X(id, first protocol version, name in error messages). A feature stays off until the swarm's active version reaches
  * its row (I16). */
@@ -48,7 +49,8 @@
     X(ENCRYPTION, 10, "encrypted buckets")                                 \
     X(OFFERS, 10, "skipping chunks that the swarm has")                    \
     X(CLIENT_CHANGES, 10, "write prefixes and changing a client's rights") \
-    X(FORWARDING, 10, "replicas that forward chunks")
+    X(FORWARDING, 10, "replicas that forward chunks")                      \
+    X(KINDS, 11, "server-side encryption as a setting of the bucket")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -6,6 +6,9 @@
 #define CBOR_UINT8 0x18
 #define VERSION_8_KINDS 42
 #define VERSION_9_KINDS 45
+#define VERSION_10_KINDS 49
+#define NAME_PUT 0
+#define VERSION_10_PUT_ITEMS 19
 #define NAME_RESTORE 17 /* Version 10 added an item to this kind. */
 
 /* The maximum array length of each command kind. */
@@ -44,4 +47,10 @@ bool version_9_entry(const uint8_t *bytes, size_t size) {
     size_t kind = 0, items = 0;
     return !read_head(bytes, size, &kind, &items) ||
            (kind < VERSION_9_KINDS && (kind != NAME_RESTORE || items <= items_max[kind]));
+}
+
+bool version_10_entry(const uint8_t *bytes, size_t size) {
+    size_t kind = 0, items = 0;
+    return !read_head(bytes, size, &kind, &items) ||
+           (kind < VERSION_10_KINDS && (kind != NAME_PUT || items <= VERSION_10_PUT_ITEMS));
 }

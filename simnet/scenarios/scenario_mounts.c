@@ -59,7 +59,7 @@ static struct mounted mount_through(struct sim_fixture *d, uint32_t node, bool w
 static uint64_t create_file(struct mounted *m) {
     const struct client_message request = {
         .kind = CLIENT_BUCKET_CHANGE,
-        .u.bucket = {.bucket = client_text_of(BUCKET), .change = {.action = BUCKET_CREATE, .layout = LAYOUT_FS}}};
+        .u.bucket = {.bucket = client_text_of(BUCKET), .change = {.action = BUCKET_CREATE, .kind.layout = LAYOUT_FS}}};
     struct client_op *op = client_file_request(sim_driver_client(m->driver), NULL, &request, NULL);
     CHECK(op);
     (void)fixture_run_until(m->d, CALL_MS, has_ended, op);

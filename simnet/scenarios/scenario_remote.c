@@ -432,7 +432,7 @@ void scenario_remote_offers(struct script *s) {
 void scenario_remote_offers_tree(struct script *s) {
     const struct client_message create = {.kind = CLIENT_BUCKET_CHANGE,
                                           .u.bucket = {.bucket = client_text_of("app"),
-                                                       .change = {.action = BUCKET_CREATE, .layout = LAYOUT_FS}}},
+                                                       .change = {.action = BUCKET_CREATE, .kind.layout = LAYOUT_FS}}},
                                 put = {.kind = CLIENT_PUT,
                                        .u.put = {.name = client_text_of("app/1"), .size = 2 * MIB, .offered = true}},
                                 stat = {.kind = CLIENT_STAT, .u.get.name = put.u.put.name};

@@ -121,7 +121,7 @@ void scenario_sites_zones(struct script *s) {
 void scenario_sites_fs(struct script *s) {
     const struct client_message create = {
         .kind = CLIENT_BUCKET_CHANGE,
-        .u.bucket = {.bucket = client_text_of("tree"), .change = {.action = BUCKET_CREATE, .layout = LAYOUT_FS}}};
+        .u.bucket = {.bucket = client_text_of("tree"), .change = {.action = BUCKET_CREATE, .kind.layout = LAYOUT_FS}}};
     struct sim_fixture *d = sites_new(s, 3, true);
     struct raw_client *c = raw_connect(d, 1, 1);
     script_require(s, raw_status(raw_open(c, &create)) == 0, "a bucket is created");

@@ -305,7 +305,13 @@ static bool oldest_member_reads(struct swarm *swarm, const struct raft_entry *e)
     if (programs_has_older(swarm, 8)) {
         return version_7_entry(e->data, e->size);
     }
-    return programs_has_older(swarm, 9) ? version_8_entry(e->data, e->size) : version_9_entry(e->data, e->size);
+    if (programs_has_older(swarm, 9)) {
+        return version_8_entry(e->data, e->size);
+    }
+    if (programs_has_older(swarm, 10)) {
+        return version_9_entry(e->data, e->size);
+    }
+    return version_10_entry(e->data, e->size);
 }
 
 static const char *check_formats(const struct raft_checker *w, const struct raft *r, uint64_t from, uint64_t last) {

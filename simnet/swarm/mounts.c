@@ -45,7 +45,7 @@ static struct client_op *configure_bucket(const struct mounts *m, struct client 
                                                       CLIENT_BUCKET_STORAGE_SET};
     const struct client_message request = {.kind = kinds[m->founded],
                                            .u.bucket = {.bucket = client_text_of(MOUNTS_BUCKET),
-                                                        .change = {.action = BUCKET_CREATE, .layout = LAYOUT_FS},
+                                                        .change = {.action = BUCKET_CREATE, .kind.layout = LAYOUT_FS},
                                                         .settings = {.changed_ms = 1}, /* It keeps no removed files. */
                                                         .storage = m->policy.storage}};
     return client_file_request(c, NULL, &request, NULL);

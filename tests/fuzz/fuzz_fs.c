@@ -80,7 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static struct fuzzed f;
     struct rows_reader rows = fs_rows(&fs_request_schema, (struct space_bytes){data, size}, REQUESTS_MAX);
     struct command create = {.kind = COMMAND_BUCKET_CHANGE,
-                             .u.bucket.change = {.record.created_ms = 1, .layout = LAYOUT_FS}};
+                             .u.bucket.change = {.record.created_ms = 1, .kind.layout = LAYOUT_FS}};
     struct store *store = NULL;
     f.arc.last = UINT64_MAX;
     f.index = 0;

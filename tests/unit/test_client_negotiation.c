@@ -157,7 +157,7 @@ static void a_retried_change_does_not_stay_with_a_node_that_seemed_old(void **st
 static const struct client_message plain_rm = {.kind = CLIENT_RM, .u.put.name = {"b/f", 3}};
 static const struct client_message keyed_rm = {.kind = CLIENT_RM, .u.put.name = {"k/f", 3}};
 static const struct client_message keyed_stat = {.kind = CLIENT_STAT, .u.get.name = {"k/f", 3}};
-static const struct client_message key_id = {.kind = CLIENT_BUCKET_KEY_REPLY, .u.bucket.change.key_id = {1}};
+static const struct client_message key_id = {.kind = CLIENT_BUCKET_KEY_REPLY, .u.bucket.change.kind.key_id = {1}};
 static int load_status;
 
 static int load_key(const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {

@@ -260,7 +260,7 @@ static void golden_file_systems(struct golden *g) {
     query_encode(&(const struct query){.kind = QUERY_FS_DUE, .name = name, .before_ms = 5, .no_room = true}, &g->buf);
     golden_done(g, "query", "fs-due");
     c = (struct command){.kind = COMMAND_BUCKET_CHANGE, .u.bucket = {.bucket = name, .shard = 15}};
-    c.u.bucket.change = (struct bucket_change){.record.created_ms = 1700000000000, .layout = LAYOUT_FS};
+    c.u.bucket.change = (struct bucket_change){.record.created_ms = 1700000000000, .kind.layout = LAYOUT_FS};
     golden_command(g, "bucket-create-fs", &c);
 }
 
@@ -281,10 +281,12 @@ static void golden_objects(struct golden *g) {
         .kind = COMMAND_NAME_UPDATE,
         .u.update = {name, version_of(1), true, {UPDATE_ALL, {.mode = 0644, .system = system}, true, true}}};
     golden_command(g, "name-update", &c);
-    c = (struct command){
-        .kind = COMMAND_BUCKET_CHANGE,
-        .u.bucket = {.bucket = name, .shard = 15, .change = {BUCKET_UPDATE, true, 5, record, LAYOUT_FLAT}}};
+    c = (struct command){.kind = COMMAND_BUCKET_CHANGE,
+                         .u.bucket = {.bucket = name, .shard = 15, .change = {BUCKET_UPDATE, true, 5, record, {0}}}};
     golden_command(g, "bucket-change", &c);
+    c.u.bucket.change.kind.sse = BUCKET_SSE_REQUIRED;
+    c.u.bucket.change.sets_sse = true;
+    golden_command(g, "bucket-change-sse", &c);
     c.kind = COMMAND_BUCKET_STORAGE;
     c.u.bucket.storage = (struct storage_policy){1700000000000, STORAGE_CODED, 60000, COMPRESSION_ZSTD};
     golden_command(g, "bucket-storage", &c);
@@ -611,7 +613,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 111);
+    assert_int_equal(g.count, 112);
     assert_int_equal(g.faults, 0);
 }
 
@@ -619,7 +621,7 @@ static void test_commands_withstand_corruption(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 111);
+    assert_int_equal(g.count, 112);
 }
 
 int main(void) {

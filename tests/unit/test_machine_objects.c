@@ -154,7 +154,7 @@ static void adoption_restores_the_key_id_of_a_partition_with_files(void **state)
     struct world *w = *state;
     struct command c = change(BUCKET_CREATE, (struct bucket_record){0});
     c.u.bucket.change.adopt = true;
-    c.u.bucket.change.key_id[0] = 1;
+    c.u.bucket.change.kind.key_id[0] = 1;
     assert_int_equal(apply(w, put_inline(NAME, 1, "x")), 0);
     assert_int_equal(apply(w, c), ERR_EXISTS);
     c.u.bucket.change.action = BUCKET_UPDATE;

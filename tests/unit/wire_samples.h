@@ -452,6 +452,17 @@ static inline void clear_later_fields(const struct schema *schema, void *value) 
     }
 }
 
+/* Release 0.4.0 has frozen the samples of these messages. */
+static inline void clear_fields_of_kinds(struct client_message *m) {
+    if (m->kind == CLIENT_OPEN) {
+        m->u.open.protocol = 0;
+        m->u.open.as_stored = false;
+    } else if (m->kind == CLIENT_BUCKET_CHANGE) {
+        m->u.bucket.change.kind.sse = BUCKET_SSE_OFF;
+        m->u.bucket.change.sets_sse = false;
+    }
+}
+
 /* Without `later`, the sample is one that the message's first release could send. */
 static inline void sample_client(struct samples *s, enum client_kind kind, bool most, bool later) {
     const struct schema *schema = client_schema(kind);
@@ -459,6 +470,7 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
     char name[64];
     (void)snprintf(name, sizeof(name), "%s%s", client_kind_name(kind), later ? ".later" : most ? ".most" : "");
     schema_fill(schema, &m, most);
+    clear_fields_of_kinds(&m);
     if (!later) {
         clear_later_fields(schema, &m);
     }
@@ -496,11 +508,14 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
     sample_done(s, "client", "client", name, FRAME_PREFIX);
 }
 
-static inline void sample_newest_fields(struct samples *s, enum client_kind kind) {
+static inline void sample_newest_fields(struct samples *s, enum client_kind kind, bool with_kinds) {
     struct client_message m = {.kind = kind};
     char name[64];
-    (void)snprintf(name, sizeof(name), "%s.newest", client_kind_name(kind));
+    (void)snprintf(name, sizeof(name), "%s.%s", client_kind_name(kind), with_kinds ? "kinds" : "newest");
     schema_fill(client_schema(kind), &m, true);
+    if (!with_kinds) {
+        clear_fields_of_kinds(&m);
+    }
     client_encode(&m, &s->buf);
     sample_done(s, "client", "client", name, FRAME_PREFIX);
 }
@@ -526,8 +541,10 @@ static inline void samples_each(sample_sink *sink, void *ctx) {
             sample_client(&s, (enum client_kind)kind, true, true);
         }
     }
-    sample_newest_fields(&s, CLIENT_PUT);
-    sample_newest_fields(&s, CLIENT_OPEN);
+    sample_newest_fields(&s, CLIENT_PUT, false);
+    sample_newest_fields(&s, CLIENT_OPEN, false);
+    sample_newest_fields(&s, CLIENT_OPEN, true);
+    sample_newest_fields(&s, CLIENT_BUCKET_CHANGE, true);
     buf_release(&s.buf);
 }
 

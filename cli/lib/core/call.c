@@ -259,13 +259,19 @@ static void send_request(struct client_call *call) {
         attempt_failed(call, ERR_UNAVAILABLE, NULL);
         return;
     }
-    call->params.accepts_chunks &= ch->conn->sends_chunks;
-    const struct multiplex_open open = {.window = call->params.window ? call->params.window : WINDOW_DEFAULT,
-                                        .key = call->key,
-                                        .floor = call->key ? TAILQ_FIRST(&call->op.client->keyed)->key : 0,
-                                        .retry = call->key != 0 && call->sent,
-                                        .accepts_chunks = call->params.accepts_chunks,
-                                        .plain_only = ch->conn->checks_plain && is_plain_only(call)};
+    call->params.accepts_chunks &= ch->conn->protocol >= SOCKET_PROTOCOL_CHUNKS;
+    struct multiplex_open open = {.window = call->params.window ? call->params.window : WINDOW_DEFAULT,
+                                  .key = call->key,
+                                  .floor = call->key ? TAILQ_FIRST(&call->op.client->keyed)->key : 0,
+                                  .retry = call->key != 0 && call->sent,
+                                  .accepts_chunks = call->params.accepts_chunks};
+    if (ch->conn->protocol >= SOCKET_PROTOCOL_PLAIN_ONLY) { /* an older node has no encrypted buckets */
+        open.plain_only = is_plain_only(call);
+    }
+    if (ch->conn->protocol >= SOCKET_PROTOCOL_KINDS) {
+        open.protocol = SOCKET_PROTOCOL_NEWEST;
+        open.as_stored = !call->op.client->keyring;
+    }
     if (!has_stream) {
         request_sent(call, call->key != 0 && !ch->conn->plain);
     }

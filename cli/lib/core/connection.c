@@ -283,8 +283,7 @@ static int finish_negotiation(struct client_conn *conn, const struct client_mess
     }
     conn->client->nodes[conn->node].closed_negotiation = false;
     if (m->u.result.status == 0) {
-        conn->sends_chunks = m->u.result.size >= SOCKET_PROTOCOL_CHUNKS;
-        conn->checks_plain = m->u.result.size >= SOCKET_PROTOCOL_PLAIN_ONLY;
+        conn->protocol = m->u.result.size;
         become_ready(conn);
     } else if (m->u.result.status == ERR_VERSION && may_fall_back(conn)) {
         reconnect(conn, true);

@@ -54,8 +54,7 @@ struct client_conn {
     enum client_conn_state state;
     uint32_t node;
     bool plain;
-    bool sends_chunks; /* the node supports accepts_chunks of OPEN */
-    bool checks_plain; /* and plain_only; an older node has no encrypted buckets */
+    uint64_t protocol; /* the node's newest socket protocol; 0 if that is before SOCKET_PROTOCOL_CHUNKS */
     void *socket;
     struct client_session *session; /* of a remote connection, once its socket has connected */
     LIST_ENTRY(client_conn) link;

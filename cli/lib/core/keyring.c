@@ -190,7 +190,7 @@ static int take_id(struct client_op *owner, struct key_lookup *l, const struct n
     if (rc != 0 && rc != ERR_VERSION) {
         return rc < 0 ? fail_as_call(owner, l->call, verb, name) : rc;
     }
-    const uint8_t *id = rc == 0 ? m->u.bucket.change.key_id : no_id;
+    const uint8_t *id = rc == 0 ? m->u.bucket.change.kind.key_id : no_id;
     if (memcmp(id, l->has_key ? l->key.id : no_id, BUCKET_KEY_ID_SIZE) == 0) {
         remember(owner->client, n, id, KNOWN_MS);
         client_op_free(l->call);

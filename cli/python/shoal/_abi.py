@@ -374,6 +374,7 @@ class BucketOptions(Structure):
         ("default_years", c_uint32),
         ("layout", c_uint64),
         ("key_id", KeyId),
+        ("sse", c_uint64),
     ]
 
 

@@ -60,6 +60,31 @@ static int recount(struct apply_context *a, struct bucket_partition *s) {
     return rc == 0 ? count_rows(a, TABLE_OLD_VERSIONS, &s->key, c) : rc;
 }
 
+static int layout_get(struct txn *t, const struct row_key *partition, struct bucket_kind *kind) {
+    const int rc = txn_get(t, TABLE_FS, row_key_slice(partition), NULL);
+    kind->layout = rc == 0 ? LAYOUT_FS : LAYOUT_FLAT;
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+int machine_kind_get(struct txn *t, const char *bucket, size_t size, unsigned partition, struct bucket_kind *out) {
+    struct row_key key;
+    struct slice row;
+    struct bucket_value value;
+    *out = (struct bucket_kind){0};
+    row_key_bucket(bucket, size, partition, &key);
+    if (txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &row) == 0 && bucket_value_decode(row, &value) == 0) {
+        *out = value.kind;
+    }
+    return layout_get(t, &key, out);
+}
+
+int machine_flat_check(struct txn *t, const struct name *n, int *ret_status) {
+    struct bucket_kind kind;
+    TRY(machine_kind_get(t, n->bucket, n->bucket_size, name_partition(n), &kind));
+    *ret_status = bucket_kind_refusal(&kind, BUCKET_OP_FLAT_NAMES);
+    return 0;
+}
+
 int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned shard,
                           struct bucket_partition *out) {
     struct slice value;
@@ -74,14 +99,15 @@ int machine_partition_get(struct apply_context *a, const char *bucket, size_t si
         out->value.settings = rc == ERR_NOT_FOUND ? out->value.settings : undo_settings_if_corrupt;
         rc = recount(a, out);
     }
-    return rc;
+    if (rc != 0) {
+        return rc;
+    }
+    return layout_get(a->t, &out->key, &out->value.kind);
 }
 
 int machine_partition_of(struct apply_context *a, const struct name *n, struct bucket_partition *out) {
-    int rc = machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), out);
-    rc = rc ? rc : txn_get(a->t, TABLE_FS, row_key_slice(&out->key), NULL);
-    out->is_fs = rc == 0;
-    return rc != 0 && rc != ERR_NOT_FOUND ? rc : feed_open(a, n, out);
+    TRY(machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), out));
+    return feed_open(a, n, out);
 }
 
 int machine_partition_put(struct apply_context *a, struct bucket_partition *s) {
@@ -167,7 +193,7 @@ static int change_record(const struct bucket_change *change, struct bucket_value
     if (change->action == BUCKET_CREATE && (exists || !(empty || change->adopt))) {
         return ERR_EXISTS;
     }
-    if (change->action == BUCKET_CREATE && bucket_key_id_is_set(change->key_id) &&
+    if (change->action == BUCKET_CREATE && bucket_key_id_is_set(change->kind.key_id) &&
         (!empty || v->count.old_versions > 0)) {
         return ERR_EXISTS; /* plain files would remain */
     }
@@ -177,15 +203,28 @@ static int change_record(const struct bucket_change *change, struct bucket_value
     }
     if (change->action == BUCKET_DELETE) {
         *record = (struct bucket_record){0};
-        memset(v->key_id, 0, sizeof(v->key_id));
+        v->kind = (struct bucket_kind){0};
         return empty ? 0 : ERR_IN_USE;
     }
     if (!exists) {
         record->created_ms = change->record.created_ms;
         memcpy(record->owner, change->record.owner, sizeof(record->owner));
-        memcpy(v->key_id, change->key_id, sizeof(v->key_id));
+        memcpy(v->kind.key_id, change->kind.key_id, sizeof(v->kind.key_id));
     }
-    return apply_modes(&change->record, record);
+    if (!exists || change->sets_sse) {
+        v->kind.sse = change->kind.sse;
+    }
+    TRY(apply_modes(&change->record, record));
+    if (change->kind.layout == LAYOUT_FS) {
+        if (v->kind.layout != LAYOUT_FS && !empty) {
+            return ERR_EXISTS; /* the tree would hide the files */
+        }
+        v->kind.layout = LAYOUT_FS;
+    }
+    if (record->versioning != VERSIONING_OFF) {
+        TRY(bucket_kind_refusal(&v->kind, BUCKET_OP_VERSIONING));
+    }
+    return bucket_kind_refusal(&v->kind, BUCKET_OP_EXIST);
 }
 
 /* The claim keeps the partition unchanged between the two phases, so a prepared change cannot be refused later. */
@@ -229,10 +268,10 @@ int machine_bucket(struct txn *t, const struct query *q, struct page *page) {
     struct row_key key;
     struct slice value;
     row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &key);
-    bool is_fs = false;
-    int rc = fs_has_layout(t, q->name.bucket, q->name.bucket_size, q->shard, &is_fs);
-    rc = rc ? rc : txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
-    if (rc == 0 && is_fs && page_has_space(page)) {
+    struct bucket_kind kind;
+    TRY(layout_get(t, &key, &kind));
+    const int rc = txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
+    if (rc == 0 && kind.layout == LAYOUT_FS && page_has_space(page)) {
         page_put_fs_bucket(page, (struct slice){(const uint8_t *)q->name.bucket, q->name.bucket_size}, value);
         return 0;
     }
@@ -286,9 +325,9 @@ static bool storage_valid(const struct command *c) {
 static bool change_valid(const struct command *c) {
     const struct bucket_change *change = &c->u.bucket.change;
     return change->record.created_ms != 0 && bucket_record_valid(&change->record) &&
-           (change->layout == LAYOUT_FLAT || change->action == BUCKET_CREATE) &&
-           (!bucket_key_id_is_set(change->key_id) ||
-            ((change->action == BUCKET_CREATE || change->adopt) && change->layout == LAYOUT_FLAT));
+           (change->kind.layout == LAYOUT_FLAT || change->action == BUCKET_CREATE) &&
+           (!bucket_key_id_is_set(change->kind.key_id) ||
+            ((change->action == BUCKET_CREATE || change->adopt) && change->kind.layout == LAYOUT_FLAT));
 }
 
 static void claim_change(const struct command *c, struct claims *out) {

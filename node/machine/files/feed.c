@@ -229,16 +229,21 @@ static int trim(struct apply_context *a, const struct feed_request *q, uint64_t 
 static int feed_apply(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct feed_request *q = &c->u.feed;
     uint64_t serial = 0, count = 0;
-    bool has_serial = false, started = false, is_fs = false;
+    bool has_serial = false, started = false;
     CHECK(c->kind == COMMAND_FEED);
-    int rc = number_load(a, TAG_SERIAL, q, &serial, &has_serial);
-    rc = rc ? rc : number_load(a, TAG_COUNT, q, &count, &started);
-    rc = rc || q->action != FEED_START ? rc : fs_has_layout(a->t, q->bucket, strlen(q->bucket), q->partition, &is_fs);
-    r->status = q->serial < serial ? ERR_STALE : is_fs ? ERR_LAYOUT : 0;
-    if (rc != 0 || r->status != 0) {
-        return rc;
+    TRY(number_load(a, TAG_SERIAL, q, &serial, &has_serial));
+    TRY(number_load(a, TAG_COUNT, q, &count, &started));
+    if (q->serial < serial) {
+        r->status = ERR_STALE;
+    } else if (q->action == FEED_START) {
+        struct bucket_kind kind;
+        TRY(machine_kind_get(a->t, q->bucket, strlen(q->bucket), q->partition, &kind));
+        r->status = bucket_kind_refusal(&kind, BUCKET_OP_FEED);
     }
-    rc = q->action == FEED_TRIM ? 0 : number_put(a, TAG_SERIAL, q, q->serial);
+    if (r->status != 0) {
+        return 0;
+    }
+    const int rc = q->action == FEED_TRIM ? 0 : number_put(a, TAG_SERIAL, q, q->serial);
     if (rc == 0 && q->action == FEED_START) {
         return number_put(a, TAG_COUNT, q, count);
     }

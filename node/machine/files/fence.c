@@ -78,7 +78,7 @@ int fence_row_check(struct slice value) {
 /* ---- the command ---- */
 
 static int name_fence(struct apply_context *a, const struct command *c, struct command_result *r) {
-    int rc = fs_refuse_name(a->t, &c->u.fence.name, &r->status);
+    int rc = machine_flat_check(a->t, &c->u.fence.name, &r->status);
     rc = rc || r->status ? rc : machine_fence_check(a, &c->u.fence.name, &c->u.fence.fence, &r->status);
     return rc == 0 && r->status == 0 ? machine_fence_see(a, &c->u.fence.name, &c->u.fence.fence) : rc;
 }

@@ -76,26 +76,34 @@ static int name_update(struct apply_context *a, const struct command *c, struct 
     struct bucket_partition s;
     struct updated_row row;
     CHECK(c->kind == COMMAND_NAME_UPDATE);
-    int rc = machine_partition_of(a, n, &s);
-    if (rc == 0 && c->u.update.as_object && s.value.record.created_ms == 0) {
-        rc = ERR_NO_BUCKET;
+    TRY(machine_partition_of(a, n, &s));
+    r->status = bucket_kind_refusal(&s.value.kind, BUCKET_OP_FLAT_NAMES);
+    if (c->u.update.as_object && s.value.record.created_ms == 0) {
+        r->status = ERR_NO_BUCKET;
     }
-    rc = rc == 0 && s.is_fs ? ERR_LAYOUT : rc;
-    rc = rc ? rc : find_row(a, n, &c->u.update.version, &row);
+    if (r->status != 0) {
+        return 0;
+    }
+    const int rc = find_row(a, n, &c->u.update.version, &row);
+    if (rc == ERR_NOT_FOUND) {
+        r->status = rc;
+        return 0;
+    }
     if (rc != 0) {
-        r->status = rc == ERR_NOT_FOUND || rc == ERR_NO_BUCKET || rc == ERR_LAYOUT ? rc : 0;
-        return r->status ? 0 : rc;
+        return rc;
     }
     r->version = row.head.version;
     r->modified_ms = row.head.modified_ms;
     r->flags = row.head.attributes.system.flags;
     r->status = refusal(a, &c->u.update.change, &row.head.attributes.system, &s.value.record);
     if (r->status == 0 && (c->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM))) {
-        rc = machine_fence_check(a, n, &(const struct fence){0}, &r->status);
-        r->status = bucket_key_id_is_set(s.value.key_id) ? ERR_ENCRYPTED : r->status;
+        r->status = bucket_kind_refusal(&s.value.kind, BUCKET_OP_UPDATE);
+        if (r->status == 0) {
+            TRY(machine_fence_check(a, n, &(const struct fence){0}, &r->status));
+        }
     }
-    if (rc != 0 || r->status != 0 || a->prepares) {
-        return rc;
+    if (r->status != 0 || a->prepares) {
+        return 0;
     }
     merge(&c->u.update.change, &row.head.attributes);
     name_head_encode(&row.head, &a->row);

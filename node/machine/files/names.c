@@ -4,7 +4,6 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "crypto/sealed_file.h"
 #include "node/machine/files/marks_internal.h"
 #include "node/machine/files/current_internal.h"
 #include "node/machine/files/feed_internal.h"
@@ -161,11 +160,13 @@ static bool completes_upload(const struct command *c) {
     return !version_is_zero(&c->u.put.completes.upload);
 }
 
-/* The parts of an upload need none, because a restore repairs chunks through them. */
-static bool lacks_seal(const struct command *c, const struct bucket_partition *s) {
-    const struct system_part *system = &c->u.put.attributes.system;
-    return bucket_key_id_is_set(s->value.key_id) && !name_is_upload(&c->u.put.name) &&
-           !seal_is_present(system->summary, system->summary_size, s->value.key_id);
+/* The parts of an upload may have any content, because a restore repairs chunks through them. */
+static int kind_refusal(const struct command *c, const struct current *now, const struct bucket_partition *s) {
+    const struct bucket_put put = {.system = &c->u.put.attributes.system,
+                                   .size = c->u.put.size,
+                                   .needs_key = c->u.put.needs_key,
+                                   .replaced = &now->head.attributes.system};
+    return name_is_upload(&c->u.put.name) ? 0 : bucket_kind_put_refusal(&s->value.kind, &put);
 }
 
 /* The record or a part of an upload has no old versions, and its lock has no effect. */
@@ -187,7 +188,7 @@ static int name_put(struct apply_context *a, const struct command *c, struct com
     CHECK(c->kind == COMMAND_NAME_PUT);
     int rc = machine_partition_of(a, &c->u.put.name, &s);
     rc = rc ? rc : current_get(a, &c->u.put.name, &key, &now);
-    if (rc != 0 || (s.is_fs && !name_is_upload(&c->u.put.name))) { /* Multipart uploads are flat in any bucket. */
+    if (rc != 0 || (bucket_kind_refusal(&s.value.kind, BUCKET_OP_FLAT_NAMES) && !name_is_upload(&c->u.put.name))) {
         r->status = ERR_LAYOUT;
         return rc;
     }
@@ -203,7 +204,7 @@ static int name_put(struct apply_context *a, const struct command *c, struct com
         return rc;
     }
     rc = a->decided ? 0 : refuse_put(a, c, &now, &s.value.record, &r->status);
-    r->status = r->status == 0 && lacks_seal(c, &s) ? ERR_ENCRYPTED : r->status;
+    r->status = r->status ? r->status : kind_refusal(c, &now, &s);
     r->status = r->status ? r->status : feed_refusal(a, &s);
     if (rc != 0 || r->status != 0) {
         return rc;
@@ -314,14 +315,14 @@ static int name_rm(struct apply_context *a, const struct command *c, struct comm
     if (!version_is_zero(&c->u.rm.version)) {
         return machine_remove_version(a, c, r);
     }
-    int rc = machine_partition_of(a, n, &s);
-    rc = rc ? rc : current_get(a, n, &key, &now);
-    if (rc != 0 || s.is_fs) {
-        r->status = ERR_LAYOUT;
-        return rc;
+    TRY(machine_partition_of(a, n, &s));
+    TRY(current_get(a, n, &key, &now));
+    r->status = bucket_kind_refusal(&s.value.kind, BUCKET_OP_FLAT_NAMES);
+    if (r->status != 0) {
+        return 0;
     }
     current_report(&now, r);
-    rc = refuse_rm(a, c, &now, &s, &r->status);
+    int rc = refuse_rm(a, c, &now, &s, &r->status);
     r->status = r->status ? r->status : feed_refusal(a, &s);
     if (rc != 0 || r->status != 0 || a->prepares) {
         return rc;
@@ -336,7 +337,7 @@ static int name_check(struct apply_context *a, const struct command *c, struct c
     struct row_key key;
     struct current now;
     int rc = current_get(a, &c->u.rm.name, &key, &now);
-    rc = rc ? rc : fs_refuse_name(a->t, &c->u.rm.name, &r->status);
+    rc = rc ? rc : machine_flat_check(a->t, &c->u.rm.name, &r->status);
     if (rc == 0 && r->status == 0) {
         current_report(&now, r);
         r->status = current_refusal(&now, c->u.rm.condition, &c->u.rm.match);
@@ -408,7 +409,7 @@ static int name_restore(struct apply_context *a, const struct command *c, struct
     CHECK(c->kind == COMMAND_NAME_RESTORE);
     int rc = current_get(a, n, &key, &now);
     current_report(&now, r);
-    rc = rc ? rc : fs_refuse_name(a->t, n, &r->status);
+    rc = rc ? rc : machine_flat_check(a->t, n, &r->status);
     if (rc != 0 || r->status != 0 || current_is(&now, &c->u.version.version)) {
         return rc;
     }
@@ -428,10 +429,10 @@ static int name_restore(struct apply_context *a, const struct command *c, struct
     if (rc != 0 || r->status != 0) {
         return rc;
     }
-    rc = machine_partition_of(a, n, &s);
-    r->status = rc ? 0 : s.is_fs ? ERR_LAYOUT : feed_refusal(a, &s);
-    if (rc != 0 || r->status != 0) {
-        return rc;
+    TRY(machine_partition_of(a, n, &s));
+    r->status = feed_refusal(a, &s);
+    if (r->status != 0) {
+        return 0;
     }
     rc = undoes ? restore_undo(a, c, &old_versions, &s, r) : restore_retained(a, c, &retained, &s, r);
     rc = rc ? rc : feed_add_current(a, n, FEED_STORED, &s);
@@ -629,6 +630,7 @@ static const struct command_optional put_later_fields[] = {
     {F_BOOL(struct command, u.put.as_object), NULL},
     {F_STRUCT(struct command, u.put.attributes.system, system_schema), NULL},
     {F_STRUCT(struct command, u.put.completes, completion_schema), completes_upload},
+    {F_BOOL(struct command, u.put.needs_key), NULL},
     COMMAND_LATER_END};
 
 const struct command_row command_name_put = {

@@ -96,17 +96,22 @@ int machine_remove_version(struct apply_context *a, const struct command *c, str
     const struct name *n = &c->u.rm.name;
     struct version_removal x;
     int rc = plan(a, n, &c->u.rm.version, &x);
-    if (rc == 0 && x.shard.is_fs) {
-        r->status = ERR_LAYOUT;
+    if (rc != 0) {
+        return rc;
+    }
+    r->status = bucket_kind_refusal(&x.shard.value.kind, BUCKET_OP_FLAT_NAMES);
+    if (r->status != 0) {
         return 0;
     }
-    if (rc == 0 && !x.is_current && !x.target.exists && !c->u.rm.as_object) {
+    if (!x.is_current && !x.target.exists && !c->u.rm.as_object) {
         return remove_undo(a, c, &x, r);
     }
-    r->status = rc ? 0 : refusal(a, c, &x);
-    r->status = rc || r->status ? r->status : feed_refusal(a, &x.shard);
+    r->status = refusal(a, c, &x);
+    if (r->status == 0) {
+        r->status = feed_refusal(a, &x.shard);
+    }
     bool changes_current = x.is_current || x.successor.exists;
-    if (rc == 0 && r->status == 0 && changes_current) {
+    if (r->status == 0 && changes_current) {
         rc = machine_fence_check(a, n, &c->u.rm.fence, &r->status);
     }
     if (rc != 0 || r->status != 0) {
@@ -154,7 +159,7 @@ static int old_version_drop(struct apply_context *a, const struct command *c, st
     CHECK(c->kind == COMMAND_OLD_VERSION_DROP);
     int rc = machine_undo_find(a->t, n, &c->u.version.version, &key);
     if (rc == ERR_NOT_FOUND) {
-        rc = fs_refuse_name(a->t, n, &r->status);
+        rc = machine_flat_check(a->t, n, &r->status);
         return rc || r->status ? rc : drop_retained(a, c, r);
     }
     rc = rc ? rc : machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), &s);

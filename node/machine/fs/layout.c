@@ -9,12 +9,6 @@ static int is_marked(struct txn *t, const struct row_key *partition, bool *ret_h
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-int fs_has_layout(struct txn *t, const char *bucket, size_t size, unsigned partition, bool *ret_has) {
-    struct row_key key;
-    row_key_bucket(bucket, size, partition, &key);
-    return is_marked(t, &key, ret_has);
-}
-
 int fs_holds_reference(struct txn *t, const struct name *n, const struct version *id, bool *ret_holds) {
     struct row_key key;
     row_key_bucket(n->bucket, n->bucket_size, name_partition(n), &key);
@@ -23,13 +17,6 @@ int fs_holds_reference(struct txn *t, const struct name *n, const struct version
     int rc = txn_get(t, TABLE_FS, row_key_slice(&key), NULL);
     *ret_holds = rc == 0;
     return rc == ERR_NOT_FOUND ? 0 : rc;
-}
-
-int fs_refuse_name(struct txn *t, const struct name *n, int *ret_status) {
-    bool has = false;
-    int rc = fs_has_layout(t, n->bucket, n->bucket_size, name_partition(n), &has);
-    *ret_status = has ? ERR_LAYOUT : 0;
-    return rc;
 }
 
 /* Returns false if another partition holds the tree. */
@@ -52,19 +39,13 @@ static int check_deletion(struct txn *t, const struct name *name, int *ret_statu
 
 int fs_layout_check(struct apply_context *a, const struct command *c, const struct bucket_partition *s,
                     struct command_result *r) {
-    const struct bucket_change *change = &c->u.bucket.change;
-    const struct bucket_count *count = &s->value.count;
     struct name name;
     bool has = false;
-    int rc = is_marked(a->t, &s->key, &has);
-    if (change->layout == LAYOUT_FS && !has && (count->names > 0 || count->retained > 0)) {
-        r->status = ERR_EXISTS;
-    } else if ((has || change->layout == LAYOUT_FS) && s->value.record.versioning != VERSIONING_OFF) {
-        r->status = ERR_LAYOUT;
-    } else if (rc == 0 && has && change->action == BUCKET_DELETE && tree_name(c, &name)) {
-        rc = check_deletion(a->t, &name, &r->status);
+    TRY(is_marked(a->t, &s->key, &has));
+    if (!has || c->u.bucket.change.action != BUCKET_DELETE || !tree_name(c, &name)) {
+        return 0;
     }
-    return rc;
+    return check_deletion(a->t, &name, &r->status);
 }
 
 /* The head stays, so that a later bucket of this name reuses no inode number. FS_REAP deletes the orphans. */
@@ -92,8 +73,8 @@ int fs_layout_apply(struct apply_context *a, const struct command *c, struct buc
     const struct bucket_change *change = &c->u.bucket.change;
     struct name name;
     bool has = false;
-    if (change->layout == LAYOUT_FS) {
-        cbor_put_uint(&a->row, change->layout);
+    if (change->kind.layout == LAYOUT_FS) {
+        cbor_put_uint(&a->row, change->kind.layout);
         return apply_put_row(a, TABLE_FS, &s->key);
     }
     int rc = change->action == BUCKET_DELETE ? is_marked(a->t, &s->key, &has) : 0;

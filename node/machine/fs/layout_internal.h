@@ -5,10 +5,6 @@
 #include "node/machine/apply_internal.h"
 #include "node/machine/page_internal.h"
 
-/* Whether the bucket has that layout. Each partition knows it. */
-int fs_has_layout(struct txn *t, const char *bucket, size_t size, unsigned partition, bool *ret_has);
-/* Sets *ret_status to ERR_LAYOUT if the bucket of the name has it. */
-int fs_refuse_name(struct txn *t, const struct name *n, int *ret_status);
 /* The layout's part in a BUCKET_CHANGE that the record allows. The first may set r->status. */
 int fs_layout_check(struct apply_context *a, const struct command *c, const struct bucket_partition *s,
                     struct command_result *r);

@@ -12,6 +12,7 @@
 #define BUCKET_RECORD_FIELDS 9 /* Later fields are omitted while they are blank. */
 #define BUCKET_STORAGE_FIELDS 10
 #define BUCKET_KEY_FIELDS 11
+#define BUCKET_SSE_FIELDS 12
 #define TICKET_FIELDS 6
 
 static struct cbor_reader reader_of(struct slice value) {
@@ -227,7 +228,10 @@ const struct schema retained_value_schema = {SCHEMA(struct retained_value, retai
 /* ---- BUCKETS ---- */
 
 static unsigned bucket_fields(const struct bucket_value *v) {
-    if (bucket_key_id_is_set(v->key_id)) {
+    if (v->kind.sse != BUCKET_SSE_OFF) {
+        return BUCKET_SSE_FIELDS;
+    }
+    if (bucket_key_id_is_set(v->kind.key_id)) {
         return BUCKET_KEY_FIELDS;
     }
     if (v->storage.changed_ms != 0) {
@@ -253,12 +257,15 @@ void bucket_value_encode(const struct bucket_value *v, struct buf *out) {
         schema_encode(&storage_policy_schema, &v->storage, out);
     }
     if (bucket_fields(v) >= BUCKET_KEY_FIELDS) {
-        cbor_put_bytes(out, v->key_id, sizeof(v->key_id));
+        cbor_put_bytes(out, v->kind.key_id, sizeof(v->kind.key_id));
+    }
+    if (bucket_fields(v) >= BUCKET_SSE_FIELDS) {
+        cbor_put_uint(out, v->kind.sse);
     }
 }
 
 void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
-    uint64_t fields = cbor_get_array(r, BUCKET_KEY_FIELDS);
+    uint64_t fields = cbor_get_array(r, BUCKET_SSE_FIELDS);
     *out = (struct bucket_value){0};
     out->shard = (unsigned)cbor_get_uint(r, NAME_PARTITIONS - 1);
     schema_get_array(&bucket_settings_schema, r, &out->settings);
@@ -275,7 +282,10 @@ void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
         schema_get_array(&storage_policy_schema, r, &out->storage);
     }
     if (fields > BUCKET_STORAGE_FIELDS) {
-        cbor_get_fixed(r, out->key_id, sizeof(out->key_id));
+        cbor_get_fixed(r, out->kind.key_id, sizeof(out->kind.key_id));
+    }
+    if (fields > BUCKET_KEY_FIELDS) {
+        out->kind.sse = (uint8_t)cbor_get_uint(r, BUCKET_SSE_REQUIRED);
     }
     cbor_require(r, fields == bucket_fields(out));
 }

@@ -140,7 +140,7 @@ struct bucket_value {
     struct bucket_count count;
     struct bucket_record record;
     struct storage_policy storage;
-    uint8_t key_id[BUCKET_KEY_ID_SIZE]; /* Zeros unless the bucket is encrypted. */
+    struct bucket_kind kind; /* The layout is stored as a marker row in FS, which a decoder does not read. */
 };
 void bucket_value_encode(const struct bucket_value *v, struct buf *out);
 void bucket_value_read(struct cbor_reader *r, struct bucket_value *out);

@@ -1,0 +1,90 @@
+#include "node/wire/bucket_kind.h"
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/sealed_file.h"
+#include "node/base/s3_record.h"
+
+/* The valid combinations of layout and encryption. */
+enum kind_column {
+    ORDINARY = 1 << 0,
+    SSE = 1 << 1,
+    SSE_ONLY = 1 << 2,
+    KEYED = 1 << 3,
+    TREE = 1 << 4,
+    TREE_SSE = 1 << 5,
+};
+
+/* An operation is refused in every kind that its row does not list. */
+static const struct kind_rule {
+    unsigned allowed;
+    int refusal; /* in a bucket without a key */
+} rules[BUCKET_OPS] = {
+    [BUCKET_OP_EXIST] = {ORDINARY | SSE | SSE_ONLY | KEYED | TREE | TREE_SSE, ERR_LAYOUT},
+    [BUCKET_OP_FLAT_NAMES] = {ORDINARY | SSE | SSE_ONLY | KEYED, ERR_LAYOUT},
+    [BUCKET_OP_PLAIN_NAMES] = {ORDINARY | SSE | SSE_ONLY | TREE | TREE_SSE, ERR_ENCRYPTED},
+    [BUCKET_OP_PUT_PLAIN] = {ORDINARY | SSE | TREE | TREE_SSE, ERR_DENIED},
+    [BUCKET_OP_PUT_OPAQUE] = {ORDINARY | SSE | SSE_ONLY | TREE | TREE_SSE, ERR_ENCRYPTED},
+    [BUCKET_OP_PUT_SEALED] = {KEYED, ERR_ENCRYPTED},
+    [BUCKET_OP_PUT_WRONG_KEY] = {0, ERR_ENCRYPTED},
+    [BUCKET_OP_DECRYPT] = {ORDINARY | KEYED | TREE, ERR_DENIED},
+    [BUCKET_OP_UPDATE] = {ORDINARY | SSE | SSE_ONLY | TREE | TREE_SSE, ERR_ENCRYPTED},
+    [BUCKET_OP_VERSIONING] = {ORDINARY | SSE | SSE_ONLY | KEYED, ERR_LAYOUT},
+    [BUCKET_OP_FEED] = {ORDINARY | SSE | SSE_ONLY | KEYED, ERR_LAYOUT},
+    [BUCKET_OP_BACKUP_0_3] = {ORDINARY | SSE, ERR_LAYOUT},
+    [BUCKET_OP_BACKUP_0_4] = {ORDINARY | SSE | KEYED | TREE | TREE_SSE, ERR_DENIED},
+};
+
+/* Returns 0 for an invalid combination. A mount writes plain text, so a tree cannot require SSE. */
+static unsigned column_of(const struct bucket_kind *kind) {
+    static const unsigned columns[][BUCKET_SSE_REQUIRED + 1] = {
+        [LAYOUT_FLAT] = {ORDINARY, SSE, SSE_ONLY}, [LAYOUT_FS] = {TREE, TREE_SSE, 0}};
+    CHECK(kind->layout <= LAYOUT_FS && kind->sse <= BUCKET_SSE_REQUIRED);
+    const unsigned column = columns[kind->layout][kind->sse];
+    if (!bucket_key_id_is_set(kind->key_id)) {
+        return column;
+    }
+    return column == ORDINARY ? KEYED : 0;
+}
+
+int bucket_kind_refusal(const struct bucket_kind *kind, enum bucket_operation operation) {
+    CHECK(operation < BUCKET_OPS && rules[operation].refusal != 0);
+    if (rules[operation].allowed & column_of(kind)) {
+        return 0;
+    }
+    return bucket_key_id_is_set(kind->key_id) ? ERR_ENCRYPTED : rules[operation].refusal;
+}
+
+static bool has_sse(const struct system_part *system) {
+    return s3_record_is_encrypted(system->summary, system->summary_size);
+}
+
+static enum bucket_operation operation_of(const struct bucket_kind *kind, const struct bucket_put *put) {
+    const struct system_part *system = put->system;
+    if (bucket_key_id_is_set(kind->key_id) && seal_is_present(system->summary, system->summary_size, kind->key_id)) {
+        return BUCKET_OP_PUT_SEALED;
+    }
+    if (put->needs_key) {
+        return BUCKET_OP_PUT_WRONG_KEY;
+    }
+    if (put->size == 0 || has_sse(system) || seal_is_present(system->summary, system->summary_size, NULL)) {
+        return BUCKET_OP_PUT_OPAQUE;
+    }
+    return BUCKET_OP_PUT_PLAIN;
+}
+
+int bucket_kind_replace_refusal(const struct bucket_kind *kind, const struct system_part *replaced,
+                                const struct system_part *replacement) {
+    if (!has_sse(replaced) || has_sse(replacement)) {
+        return 0;
+    }
+    return bucket_kind_refusal(kind, BUCKET_OP_DECRYPT);
+}
+
+int bucket_kind_put_refusal(const struct bucket_kind *kind, const struct bucket_put *put) {
+    const int status = bucket_kind_refusal(kind, operation_of(kind, put));
+    if (status != 0) {
+        return status;
+    }
+    return bucket_kind_replace_refusal(kind, put->replaced, put->system);
+}

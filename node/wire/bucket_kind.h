@@ -1,0 +1,59 @@
+/* The kind of a bucket, and the one table that decides which operations each kind allows (I20). Pure. */
+#ifndef SHOAL_BUCKET_KIND_H
+#define SHOAL_BUCKET_KIND_H
+
+#include "crypto/bucket_key.h"
+#include "node/wire/attributes.h"
+
+enum bucket_layout { LAYOUT_FLAT, LAYOUT_FS /* fs.h; needs FEATURE_FS */ };
+
+/* Server-side encryption. Any value but OFF needs FEATURE_KINDS. */
+enum bucket_sse {
+    BUCKET_SSE_OFF,
+    BUCKET_SSE_DEFAULT, /* clients that have a master key encrypt, and plain text never replaces an encrypted object */
+    BUCKET_SSE_REQUIRED /* the same, and plain text is always refused */
+};
+
+/* Every partition of the bucket has a copy, and one transaction changes them all. All zeros is an ordinary bucket. */
+struct bucket_kind {
+    uint8_t layout;                     /* enum bucket_layout; permanent */
+    uint8_t key_id[BUCKET_KEY_ID_SIZE]; /* of the key with which clients encrypt; permanent (FEATURE_ENCRYPTION) */
+    uint8_t sse;                        /* enum bucket_sse */
+};
+
+enum bucket_operation {
+    BUCKET_OP_EXIST,         /* have this combination of layout and encryption */
+    BUCKET_OP_FLAT_NAMES,    /* use the row of a name, as fences and transactions do; others can continue by path */
+    BUCKET_OP_PLAIN_NAMES,   /* any request of a client that has no key */
+    BUCKET_OP_PUT_PLAIN,     /* store content that is not encrypted */
+    BUCKET_OP_PUT_OPAQUE,    /* store no content, an SSE object, or a sealed file from the backup of another bucket */
+    BUCKET_OP_PUT_SEALED,    /* store a file that is sealed with the bucket's key */
+    BUCKET_OP_PUT_WRONG_KEY, /* store a file that its client has sealed with another key */
+    BUCKET_OP_DECRYPT,       /* replace an SSE object with a file that is not encrypted */
+    BUCKET_OP_UPDATE,        /* change attributes or a system part in place */
+    BUCKET_OP_VERSIONING,
+    BUCKET_OP_FEED,
+    BUCKET_OP_BACKUP_0_3, /* make a backup with the client of that release */
+    BUCKET_OP_BACKUP_0_4,
+    BUCKET_OPS
+};
+
+/* Returns 0 if the kind allows the operation. Otherwise the cause: ERR_LAYOUT, ERR_ENCRYPTED for the bucket's key, or
+ * ERR_DENIED for its server-side encryption. State machines apply this, so the result for a kind that a release can
+ * store must never change. */
+int bucket_kind_refusal(const struct bucket_kind *kind, enum bucket_operation operation);
+
+/* A file that is about to be stored. */
+struct bucket_put {
+    const struct system_part *system;
+    uint64_t size;
+    bool needs_key;                     /* its client has sealed it for this bucket */
+    const struct system_part *replaced; /* of the current version; blank if there is none */
+};
+/* As bucket_kind_refusal, for all operations that the put amounts to. */
+int bucket_kind_put_refusal(const struct bucket_kind *kind, const struct bucket_put *put);
+/* The same for one file that takes the place of another within the bucket. */
+int bucket_kind_replace_refusal(const struct bucket_kind *kind, const struct system_part *replaced,
+                                const struct system_part *replacement);
+
+#endif
