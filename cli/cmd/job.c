@@ -427,9 +427,8 @@ static uint64_t healthy_time_ms(const struct submit_args *a) {
 static int submit(struct job_command *j, const struct shoal_job_secret *secret, struct shoal_job_pin *pins) {
     struct submit_args *a = &j->args;
     const struct shoal_submission *submission;
-    const struct shoal_job_info *old;
     struct kept_inputs kept;
-    kept_inputs_init(&kept, shoal_pool_job(j->view, j->name, 0, &old) == 0 ? old : NULL, pins, a->inputs.count);
+    kept_inputs_init(&kept, j->view, j->name, pins, a->inputs.count);
     a->spec.pins = pins;
     a->spec.healthy_ms = a->spec.kind == SHOAL_SERVICE ? healthy_time_ms(a) : 0;
     struct shoal_op *op = shoal_job_submit(j->shoal, a->pool, &a->spec, secret);

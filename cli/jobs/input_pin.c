@@ -8,6 +8,7 @@
 #include "cli/tree/safe_path.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "node/base/job_copy.h"
 
 /* The library compares the bytes of any other file with the digest in its description. */
 static bool needs_hashing(const struct shoal_file *file) {
@@ -144,9 +145,19 @@ int input_pin_directory(struct shoal *s, const char *directory, struct shoal_dig
     return input_walk(s, directory, pin_member, s, out, error);
 }
 
-void input_kept_name(const char *files, const char *input, const struct shoal_job_pin *pin,
-                     char out[SHOAL_NAME_MAX + 1]) {
+struct input_copies input_copies_of(const char *files, const char *input, const struct shoal_job_pin *pin) {
     char digest[HEX_SIZE(sizeof(pin->digest.bytes))];
+    struct input_copies c;
     hex_encode(pin->digest.bytes, sizeof(pin->digest.bytes), digest);
-    (void)snprintf(out, SHOAL_NAME_MAX + 1, "%sin/%s%s", files, digest, input_is_directory(input) ? "/" : "");
+    (void)snprintf(c.name, sizeof(c.name), "%sfrom/%s/%s", files, digest, input);
+    (void)snprintf(c.name_0_4, sizeof(c.name_0_4), "%sin/%s%s", files, digest, input_is_directory(input) ? "/" : "");
+    return c;
+}
+
+bool input_is_allowed(const char *name, char error[INPUT_ERROR_SIZE]) {
+    if (job_copy_of(name, strlen(name)).kind == JOB_COPY_NONE) {
+        return true;
+    }
+    (void)snprintf(error, INPUT_ERROR_SIZE, "a job's copy of a file cannot be an input; use the original of %s", name);
+    return false;
 }

@@ -28,8 +28,15 @@ int input_walk(struct shoal *s, const char *directory, input_visitor *visit, voi
                char error[INPUT_ERROR_SIZE]);
 int input_pin_directory(struct shoal *s, const char *directory, struct shoal_digest *out, char error[INPUT_ERROR_SIZE]);
 
-/* The name under which a service or a periodic job, with this prefix of its files, keeps a copy of an input. */
-void input_kept_name(const char *files, const char *input, const struct shoal_job_pin *pin,
-                     char out[SHOAL_NAME_MAX + 1]);
+/* The names under which a service or a periodic job may keep a copy of an input; see node/base/job_copy.h. */
+struct input_copies {
+    char name[2 * SHOAL_NAME_MAX]; /* it may be too long to be stored */
+    char name_0_4[SHOAL_NAME_MAX + 1];
+};
+/* `files` is the prefix of the job's files. */
+struct input_copies input_copies_of(const char *files, const char *input, const struct shoal_job_pin *pin);
+/* Whether a job may have this file as an input. An agent reads with its own rights, so it must not pass on another
+ * job's copy of a file. */
+bool input_is_allowed(const char *name, char error[INPUT_ERROR_SIZE]);
 
 #endif

@@ -4,16 +4,43 @@
 #include <string.h>
 
 #include "cli/jobs/input_pin.h"
+#include "cli/jobs/settings.h"
+#include "cli/lib/shoal_encryption.h"
 #include "cli/term/command.h"
 
 struct input_copy {
     struct shoal *shoal;
-    char to[SHOAL_NAME_MAX + 1];
+    const char *to;
 };
 
-void kept_inputs_init(struct kept_inputs *k, const struct shoal_job_info *old, struct shoal_job_pin *pins,
+static bool offers(const struct shoal_agent_info *agent, const char *feature) {
+    for (shoal_strings at = agent->features; at && *at; at++) {
+        if (strcmp(*at, feature) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The agents of an empty pool may be of any release. */
+static bool may_have_agent_0_4(struct shoal_op *view) {
+    const struct shoal_agent_info *agent;
+    size_t count = 0;
+    for (; shoal_pool_agent(view, NULL, count, &agent) == 0; count++) {
+        if (!offers(agent, FEATURE_0_5)) {
+            return true;
+        }
+    }
+    return count == 0;
+}
+
+void kept_inputs_init(struct kept_inputs *k, struct shoal_op *view, const char *job, struct shoal_job_pin *pins,
                       size_t count) {
-    *k = (struct kept_inputs){.may_prune = old && !old->updating};
+    const struct shoal_job_info *old;
+    if (shoal_pool_job(view, job, 0, &old) != 0) {
+        old = NULL;
+    }
+    *k = (struct kept_inputs){.may_prune = old && !old->updating, .serves_0_4 = may_have_agent_0_4(view)};
     for (; old && old->spec->pins && old->spec->inputs[k->old_count]; k->old_count++) {
         const size_t i = k->old_count;
         k->old[i] = old->spec->pins[i];
@@ -26,8 +53,11 @@ void kept_inputs_init(struct kept_inputs *k, const struct shoal_job_info *old, s
 static int copy_file(void *ctx, const char *name, const char *path, struct shoal_digest *out,
                      char error[INPUT_ERROR_SIZE]) {
     const struct input_copy *copy = ctx;
-    char to[2 * sizeof(copy->to)];
+    char to[3 * SHOAL_NAME_MAX];
     (void)out;
+    if (!input_is_allowed(name, error)) {
+        return SHOAL_ERR_INVALID;
+    }
     (void)snprintf(to, sizeof(to), "%s%s", copy->to, path);
     struct shoal_op *op = shoal_copy(copy->shoal, name, to, NULL);
     const int rc = shoal_wait(op);
@@ -37,10 +67,9 @@ static int copy_file(void *ctx, const char *name, const char *path, struct shoal
 }
 
 static bool is_copy_of(const char *name, const char *files, const struct shoal_job_pin *pins, size_t count) {
-    char kept[SHOAL_NAME_MAX + 1];
     for (size_t i = 0; i < count; i++) {
-        input_kept_name(files, "", &pins[i], kept);
-        if (strncmp(name, kept, strlen(kept)) == 0) {
+        const struct input_copies c = input_copies_of(files, "", &pins[i]);
+        if (strncmp(name, c.name, strlen(c.name)) == 0 || strncmp(name, c.name_0_4, strlen(c.name_0_4)) == 0) {
             return true;
         }
     }
@@ -48,11 +77,11 @@ static bool is_copy_of(const char *name, const char *files, const struct shoal_j
 }
 
 /* A failure leaves the copies to the next update. */
-static void prune(const struct kept_inputs *k, struct shoal *s, const char *files, const struct shoal_job_pin *pins,
-                  size_t count) {
+static void prune(const struct kept_inputs *k, struct shoal *s, const char *files, const char *folder,
+                  const struct shoal_job_pin *pins, size_t count) {
     char prefix[SHOAL_NAME_MAX + 1];
     const struct shoal_file *file;
-    (void)snprintf(prefix, sizeof(prefix), "%sin/", files);
+    (void)snprintf(prefix, sizeof(prefix), "%s%s", files, folder);
     struct shoal_op *list = shoal_list(s, prefix, NULL);
     while (shoal_file_next(list, &file) == 0) {
         if (!is_copy_of(file->name, files, pins, count) && !is_copy_of(file->name, files, k->old, k->old_count)) {
@@ -62,22 +91,41 @@ static void prune(const struct kept_inputs *k, struct shoal *s, const char *file
     shoal_op_free(list);
 }
 
+static int copy_input(struct shoal *s, const char *name, const char *to, char error[INPUT_ERROR_SIZE]) {
+    struct input_copy copy = {s, to};
+    struct shoal_digest unused;
+    return input_is_directory(name) ? input_walk(s, name, copy_file, &copy, &unused, error)
+                                    : copy_file(&copy, name, "", &unused, error);
+}
+
+/* The name of release 0.4.0 is shorter, so it also serves an input whose name is too long for the other. */
+static int keep_input(const struct kept_inputs *k, struct shoal *s, const char *name, const struct input_copies *copies,
+                      char error[INPUT_ERROR_SIZE]) {
+    if (shoal_finish(shoal_check_plain(s, name)) == SHOAL_ERR_ENCRYPTED) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "its bucket is encrypted");
+        return SHOAL_ERR_ENCRYPTED;
+    }
+    const int rc = copy_input(s, name, copies->name, error);
+    if (rc == SHOAL_ERR_TOO_LARGE || rc == SHOAL_ERR_INVALID || (rc == 0 && k->serves_0_4)) {
+        return copy_input(s, name, copies->name_0_4, error);
+    }
+    return rc;
+}
+
 void kept_inputs_store(const struct kept_inputs *k, struct shoal *s, const struct shoal_job_spec *spec,
                        const struct shoal_submission *submission) {
     size_t count = 0;
     for (; spec->inputs && spec->inputs[count]; count++) {
         const char *name = spec->inputs[count];
-        struct input_copy copy = {.shoal = s};
-        struct shoal_digest unused;
+        const struct input_copies copies = input_copies_of(submission->files, name, &spec->pins[count]);
         char error[INPUT_ERROR_SIZE];
-        input_kept_name(submission->files, name, &spec->pins[count], copy.to);
-        if ((input_is_directory(name) ? input_walk(s, name, copy_file, &copy, &unused, error)
-                                      : copy_file(&copy, name, "", &unused, error)) != 0) {
+        if (keep_input(k, s, name, &copies, error) != 0) {
             cli_error("warning: cannot keep a copy of the input %s: %s; add the job again when that input changes",
                       name, error);
         }
     }
     if (k->may_prune && !submission->unchanged) {
-        prune(k, s, submission->files, spec->pins, count);
+        prune(k, s, submission->files, "from/", spec->pins, count);
+        prune(k, s, submission->files, "in/", spec->pins, count);
     }
 }

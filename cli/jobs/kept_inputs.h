@@ -1,5 +1,5 @@
 /* A service or a periodic job outlives the old versions of its inputs, so 'shoal job add' copies them to the job's own
- * files. A copy transfers no content, and is removed with the job. */
+ * files. A copy transfers no content, has the rights of its source, and is removed with the job. */
 #ifndef SHOAL_CLI_JOBS_KEPT_INPUTS_H
 #define SHOAL_CLI_JOBS_KEPT_INPUTS_H
 
@@ -8,12 +8,13 @@
 struct kept_inputs {
     struct shoal_job_pin old[SHOAL_JOB_FILES_MAX]; /* of the version that is replaced, for a rollback */
     size_t old_count;
-    bool may_prune; /* no earlier version can return */
+    bool may_prune;  /* no earlier version can return */
+    bool serves_0_4; /* an agent may know only the names of that release */
 };
 
-/* Call it before the submission; `old` is NULL for a new job. A pin whose content is unchanged gets its old version, so
+/* Call it before the submission, with a view of the pool. A pin whose content is unchanged gets its old version, so
  * that storing the same file again restarts nothing. */
-void kept_inputs_init(struct kept_inputs *k, const struct shoal_job_info *old, struct shoal_job_pin *pins,
+void kept_inputs_init(struct kept_inputs *k, struct shoal_op *view, const char *job, struct shoal_job_pin *pins,
                       size_t count);
 /* Makes the copies, and removes those that are no longer needed. It prints a warning if a copy fails. */
 void kept_inputs_store(const struct kept_inputs *k, struct shoal *s, const struct shoal_job_spec *spec,

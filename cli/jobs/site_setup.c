@@ -200,6 +200,7 @@ static bool find_features(const struct site *site, struct shoal *s, struct site_
         return false;
     }
     offer(out, FEATURE_0_4, true, NULL);
+    offer(out, FEATURE_0_5, true, NULL);
     struct shoal_op *op = shoal_is_remote(s) ? shoal_whoami(s) : NULL;
     const bool is_admin =
         !shoal_is_remote(s) || (shoal_whoami_result(op, &client) == 0 && client->access == SHOAL_ACCESS_ADMIN);

@@ -29,6 +29,7 @@ struct input_target {
     const struct task_files *files;
     const char *path; /* of the file or the directory, in the workspace */
     struct shoal_version version;
+    bool from_copy;
 };
 
 static int fetch_file(void *ctx, const char *name, const char *below, struct shoal_digest *out,
@@ -38,6 +39,9 @@ static int fetch_file(void *ctx, const char *name, const char *below, struct sho
     char path[SHOAL_NAME_MAX + 1];
     if (snprintf(path, sizeof(path), "%s%s", target->path, below) >= (int)sizeof(path) || !job_path_is_safe(path)) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "%s is not a valid path", name);
+        return SHOAL_ERR_INVALID;
+    }
+    if (!target->from_copy && !input_is_allowed(name, error)) {
         return SHOAL_ERR_INVALID;
     }
     name_unescape(path + strlen(target->path));
@@ -63,39 +67,65 @@ static int fetch_from(struct input_target target, const char *name, const struct
                : rc;
 }
 
-/* Each source replaces the content from the previous one. The same content may have been stored again. */
-static int fetch_one_file(struct input_target target, const char *name, const char *kept,
-                          const struct shoal_job_pin *pin, char error[INPUT_ERROR_SIZE]) {
-    int rc = kept ? fetch_from(target, kept, pin, error) : SHOAL_ERR_NOT_FOUND;
-    if ((rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) &&
-        memcmp(&pin->version, &unpinned.version, sizeof(pin->version)) != 0) {
-        rc = fetch_from((struct input_target){target.files, target.path, pin->version}, name, pin, error);
-    }
-    return rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION ? fetch_from(target, name, pin, error) : rc;
+static bool is_missing(int rc) {
+    return rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION;
 }
 
-/* It fetches from one source only, because a wrong one would leave files behind. The copy may still be incomplete. */
-static int fetch_directory(struct input_target target, const char *name, const char *kept,
-                           const struct shoal_job_pin *pin, char error[INPUT_ERROR_SIZE]) {
-    struct shoal_digest digest;
-    const int rc = kept ? input_pin_directory(target.files->shoal, kept, &digest, error) : SHOAL_ERR_NOT_FOUND;
-    if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
-        return rc;
+/* A directory is verified first, because a wrong one would leave files behind. The copy may still be incomplete. */
+static int fetch_copy(struct input_target target, const char *copy, const struct shoal_job_pin *pin,
+                      char error[INPUT_ERROR_SIZE]) {
+    if (shoal_check_name(copy, strlen(copy), NULL) != 0) {
+        return SHOAL_ERR_NOT_FOUND;
     }
-    return fetch_from(target, rc == 0 && memcmp(&digest, &pin->digest, sizeof(digest)) == 0 ? kept : name, pin, error);
+    if (input_is_directory(copy)) {
+        struct shoal_digest digest;
+        const int rc = input_pin_directory(target.files->shoal, copy, &digest, error);
+        if (rc != 0) {
+            return rc;
+        }
+        if (memcmp(&digest, &pin->digest, sizeof(digest)) != 0) {
+            return SHOAL_ERR_PRECONDITION;
+        }
+    }
+    target.from_copy = true;
+    const int rc = fetch_from(target, copy, pin, error);
+    if (is_missing(rc) && input_is_directory(copy)) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "the job's copy of %s has changed during its download", target.path);
+        return SHOAL_ERR_STALE;
+    }
+    return rc;
+}
+
+/* Each source replaces the content from the previous one. The same content may have been stored again. */
+static int fetch_pinned(struct input_target target, const char *name, const struct shoal_job_pin *pin,
+                        char error[INPUT_ERROR_SIZE]) {
+    const struct shoal_attempt *attempt = target.files->attempt;
+    int rc = SHOAL_ERR_NOT_FOUND;
+    if (attempt->spec->kind != SHOAL_BATCH) {
+        const struct input_copies copies = input_copies_of(attempt->job_files, name, pin);
+        rc = fetch_copy(target, copies.name, pin, error);
+        if (is_missing(rc)) {
+            rc = fetch_copy(target, copies.name_0_4, pin, error);
+        }
+    }
+    if (is_missing(rc) && !input_is_directory(name) &&
+        memcmp(&pin->version, &unpinned.version, sizeof(pin->version)) != 0) {
+        struct input_target old = target;
+        old.version = pin->version;
+        rc = fetch_from(old, name, pin, error);
+    }
+    return is_missing(rc) ? fetch_from(target, name, pin, error) : rc;
 }
 
 static bool fetch_input(struct task_files *t, const char *path, const struct shoal_job_pin *pin,
                         char message[JOB_MESSAGE_SIZE]) {
-    const struct input_target current = {t, path, unpinned.version};
-    char name[SHOAL_NAME_MAX + 1], kept[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
+    const struct input_target current = {.files = t, .path = path};
+    char name[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
     if (!name_escape_unless_text(path, name, sizeof(name))) {
         t->permanent = true;
         return job_fail(message, "the name of an input is too long");
     }
-    input_kept_name(t->attempt->job_files, name, pin, kept);
-    const int rc = (input_is_directory(name) ? fetch_directory : fetch_one_file)(
-        current, name, t->attempt->spec->kind != SHOAL_BATCH ? kept : NULL, pin, error);
+    const int rc = fetch_pinned(current, name, pin, error);
     t->permanent = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_PRECONDITION;
     if (rc == SHOAL_ERR_PRECONDITION) {
         return job_fail(message, "input %.100s does not match the digest that the job has signed; submit the job again",

@@ -7,7 +7,8 @@
  * The files of a job lie under jobs/POOL/NAME/ID/, and are removed with it:
  *
  *     tasks.DIGEST           a long task list
- *     in/DIGEST              a copy of an input of a service or a periodic job
+ *     from/DIGEST/INPUT      a copy of an input of a service or a periodic job; it needs the right to read INPUT
+ *     in/DIGEST              the same for agents of release 0.4.0; a client with prefixes cannot read it
  *     stdin/...              standard input, in segments that shoal_job_sign_input has signed
  *     task/TASK/TOKEN/log/   the output of an attempt; at least the last SHOAL_ATTEMPTS_KEPT of a task are kept
  *     task/TASK/TOKEN/out/N  its output files, until they are published; those of a directory are below out/N/

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/base/job_copy.h"
 #include "node/service/operation_internal.h"
 
 static struct client_text key_of(struct client_text name) {
@@ -62,32 +64,82 @@ struct partial_listing {
     char prefix[CLIENT_NAME_MAX], after[CLIENT_NAME_MAX], delimiter[LISTING_DELIMITER_MAX];
     struct access_prefix at;          /* in the principal's rights, and so valid while the request has a channel */
     char part[ACCESS_PREFIX_MAX + 1]; /* `at`, and a slash */
+    struct client_text listed;        /* `part`, or `prefix` if the rights cover it */
 };
-
-static void part_listed(void *ctx, const struct files_result *result, const struct client_entry *entries,
-                        uint32_t count, bool more) {
-    struct service_request *r = ctx;
-    struct partial_listing *l = r->work;
-    const struct client_message *m = &l->request;
-    const struct client_text after_key = m->kind == CLIENT_ENTRIES ? m->u.ls.after : key_of(m->u.ls.after);
-    bool next = !result->status && !more && r->channel &&
-                rights_next_listed(&r->channel->principal->rights, m->u.ls.prefix, after_key, &l->at);
-    if (next && count == 0) {
-        memcpy(l->part, l->at.bytes, l->at.size);
-        l->part[l->at.size] = '/';
-        list_page(r, m, (struct client_text){l->part, l->at.size + access_prefix_is_name(l->at)}, part_listed);
-        return;
-    }
-    free(l);
-    listed(r, result, entries, count, more || next);
-}
 
 static void keep_text(const char **text, size_t size, char *copy) {
     *text = size > 0 ? memcpy(copy, *text, size) : copy;
 }
 
+/* Leaves out the jobs' copies of files that the client may not read. */
+static uint32_t select_visible(const struct service_request *r, const struct client_entry *entries, uint32_t count,
+                               struct client_entry *out) {
+    const struct client_message *m = &((const struct partial_listing *)r->work)->request;
+    const bool are_current = !m->u.ls.past && m->u.ls.scope == LISTING_FILES;
+    uint32_t visible = 0;
+    for (uint32_t i = 0; r->channel && i < count; i++) {
+        if (m->u.ls.scope == LISTING_PARTS ||
+            rights_cover_original(&r->channel->principal->rights, entries[i].name, are_current)) {
+            out[visible++] = entries[i];
+        }
+    }
+    return visible;
+}
+
+static void continue_after(struct partial_listing *l, const struct client_entry *last) {
+    struct client_message *m = &l->request;
+    m->u.ls.after = m->kind == CLIENT_ENTRIES ? key_of(last->name) : last->name;
+    keep_text(&m->u.ls.after.bytes, m->u.ls.after.size, l->after);
+    memcpy(m->u.ls.after_version, last->version, sizeof(last->version));
+}
+
+static bool choose_next_part(struct partial_listing *l, const struct access_rights *rights) {
+    const struct client_message *m = &l->request;
+    const struct client_text after_key = m->kind == CLIENT_ENTRIES ? m->u.ls.after : key_of(m->u.ls.after);
+    if (l->listed.bytes == l->prefix || !rights_next_listed(rights, m->u.ls.prefix, after_key, &l->at)) {
+        return false;
+    }
+    memcpy(l->part, l->at.bytes, l->at.size);
+    l->part[l->at.size] = '/';
+    l->listed = (struct client_text){l->part, l->at.size + access_prefix_is_name(l->at)};
+    return true;
+}
+
+static void part_listed(void *ctx, const struct files_result *result, const struct client_entry *entries,
+                        uint32_t count, bool more) {
+    struct service_request *r = ctx;
+    struct partial_listing *l = r->work;
+    struct client_entry *visible = calloc((size_t)count + 1, sizeof(*visible));
+    if (!visible) {
+        free(l);
+        request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
+        return;
+    }
+    const uint32_t visible_count = select_visible(r, entries, count, visible);
+    const bool may_continue = !result->status && r->channel;
+    const bool has_next_part = may_continue && !more && choose_next_part(l, &r->channel->principal->rights);
+    const bool has_next_page = may_continue && more && count > 0;
+    if (has_next_page) {
+        continue_after(l, &entries[count - 1]);
+    }
+    if (visible_count == 0 && (has_next_part || has_next_page)) {
+        list_page(r, &l->request, l->listed, part_listed);
+    } else {
+        free(l);
+        listed(r, result, visible, visible_count, more || has_next_part);
+    }
+    free(visible);
+}
+
+static bool may_hide_copies(const struct access_rights *rights, struct client_text prefix) {
+    const size_t size = strlen(JOB_COPY_BUCKET "/");
+    return rights_have_prefixes(rights) && prefix.size >= size && memcmp(prefix.bytes, JOB_COPY_BUCKET "/", size) == 0;
+}
+
 static void ls_begin(struct service_request *r, const struct client_message *m) {
-    if (access_covers_all(&r->channel->principal->rights, m->u.ls.prefix.bytes, m->u.ls.prefix.size)) {
+    const struct access_rights *rights = &r->channel->principal->rights;
+    const bool is_covered = access_covers_all(rights, m->u.ls.prefix.bytes, m->u.ls.prefix.size);
+    if (is_covered && !may_hide_copies(rights, m->u.ls.prefix)) {
         list_page(r, m, m->u.ls.prefix, listed);
         return;
     }
@@ -97,7 +149,12 @@ static void ls_begin(struct service_request *r, const struct client_message *m) 
     keep_text(&l->request.u.ls.prefix.bytes, m->u.ls.prefix.size, l->prefix);
     keep_text(&l->request.u.ls.after.bytes, m->u.ls.after.size, l->after);
     keep_text(&l->request.u.ls.delimiter.bytes, m->u.ls.delimiter.size, l->delimiter);
-    part_listed(r, &(const struct files_result){0}, NULL, 0, false);
+    if (is_covered) {
+        l->listed = l->request.u.ls.prefix;
+        list_page(r, &l->request, l->listed, part_listed);
+    } else {
+        part_listed(r, &(const struct files_result){0}, NULL, 0, false);
+    }
 }
 
 static void ls_release(struct service_request *r) {

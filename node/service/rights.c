@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/job_copy.h"
 #include "node/wire/job_record.h"
 
 /* One check in progress. The functions below return false after writing the reason. */
@@ -13,6 +14,7 @@ struct rights_check {
     const struct access_rights *target; /* for its other names: those of access_for_changes if it is a change */
     char *why;
     bool may_change, malformed;
+    bool hidden; /* the denial is ERR_NOT_FOUND, after which an agent of any release reads the original */
 };
 
 static bool deny_name(struct rights_check *c, const char *name, size_t size) {
@@ -115,6 +117,32 @@ static bool file_allowed(struct rights_check *c, struct client_text name) {
     return access_covers(c->target, name.bytes, name.size) || deny_name(c, name.bytes, name.size);
 }
 
+bool rights_cover_original(const struct access_rights *rights, struct client_text name, bool may_publish) {
+    const struct job_copy copy = job_copy_of(name.bytes, name.size);
+    if (copy.kind == JOB_COPY_NONE || !rights_have_prefixes(rights)) {
+        return true;
+    }
+    if (copy.kind == JOB_COPY_INPUT) {
+        return access_covers(rights, copy.source, copy.source_size);
+    }
+    return copy.kind == JOB_COPY_OUTPUT && may_publish;
+}
+
+/* For a request that reveals the content of a file, or gives it another name. */
+static bool content_allowed(struct rights_check *c, struct client_text name, bool moves) {
+    if (!file_allowed(c, name)) {
+        return false;
+    }
+    if (rights_cover_original(c->rights, name, moves)) {
+        return true;
+    }
+    (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
+                   "permission denied: this is a job's copy of a file that may be outside this client's prefixes; "
+                   "read the original");
+    c->hidden = job_copy_of(name.bytes, name.size).kind == JOB_COPY_INPUT_0_4;
+    return false;
+}
+
 /* The same check for a name that a change only reads. */
 static struct rights_check reading(const struct rights_check *c) {
     return (struct rights_check){.rights = c->rights, .target = c->rights, .why = c->why};
@@ -122,7 +150,7 @@ static struct rights_check reading(const struct rights_check *c) {
 
 static bool source_allowed(const struct rights_check *c, struct client_text name) {
     struct rights_check reader = reading(c);
-    return file_allowed(&reader, name);
+    return content_allowed(&reader, name, false);
 }
 
 static bool space_allowed(struct rights_check *c, struct space_text name) {
@@ -149,16 +177,16 @@ static bool names_allowed(struct rights_check *c, enum rights_names names, const
     case NAMES_COMMIT:
         return true;
     case NAMES_GET:
-        return file_allowed(c, m->u.get.name);
+        return content_allowed(c, m->u.get.name, false);
     case NAMES_PUT: /* A fence names its lock by a digest and changes only the file's row, so the lock needs no right.
                      */
     case NAMES_COMPOSE:
     case NAMES_PIECES:
         return file_allowed(c, m->u.put.name);
     case NAMES_UPDATE:
-        return file_allowed(c, m->u.update.name);
+        return content_allowed(c, m->u.update.name, false);
     case NAMES_COPY:
-        return (m->u.copy.moves ? file_allowed(c, m->u.copy.from) : source_allowed(c, m->u.copy.from)) &&
+        return (m->u.copy.moves ? content_allowed(c, m->u.copy.from, true) : source_allowed(c, m->u.copy.from)) &&
                file_allowed(c, m->u.copy.to);
     case NAMES_LISTING:
         return listed_files(c, m);
@@ -330,7 +358,10 @@ int rights_check(const struct access_rights *rights, const struct rights_rule *r
     }
     bool checks_names = rights_have_prefixes(c.target) || rule->names == NAMES_SPACE || rule->names == NAMES_STEPS;
     bool allowed = has_class(&c, rights_class_of(rule, m)) && (!checks_names || names_allowed(&c, rule->names, m));
-    return allowed ? 0 : ERR_DENIED;
+    if (allowed) {
+        return 0;
+    }
+    return c.hidden ? ERR_NOT_FOUND : ERR_DENIED;
 }
 
 /* Bodies hold names, and the steps of a transaction also decide its class. A commit can name an admin's space. */

@@ -47,7 +47,7 @@ static inline enum access_class rights_class_of(const struct rights_rule *rule, 
     return rule->needs_admin && rule->needs_admin(m) ? ACCESS_ADMIN : rule->access;
 }
 
-/* Returns 0, or ERR_DENIED with the reason in `why`. */
+/* Returns 0, or ERR_DENIED or ERR_NOT_FOUND with the reason in `why`. */
 int rights_check(const struct access_rights *rights, const struct rights_rule *rule, const struct client_message *m,
                  char why[CLIENT_MESSAGE_MAX]);
 /* Whether the request's body must pass rights_check_body before the operation receives any of it. */
@@ -57,6 +57,9 @@ bool rights_need_body(const struct access_rights *rights, const struct rights_ru
 int rights_check_body(const struct access_rights *rights, const struct rights_rule *rule, bool may_change,
                       struct space_bytes body, char why[CLIENT_MESSAGE_MAX]);
 
+/* False for a job's copy of a file that the rights may not cover (node/base/job_copy.h). `may_publish` marks the
+ * requests with which an agent publishes outputs: a move, and a listing of current files. */
+bool rights_cover_original(const struct access_rights *rights, struct client_text name, bool may_publish);
 bool rights_may_change_space(const struct access_rights *rights, struct space_text name);
 bool rights_cover_space(const struct access_rights *rights, struct space_text name);
 enum bucket_coverage { BUCKET_HIDDEN, BUCKET_PARTLY_COVERED, BUCKET_COVERED }; /* in ascending order */

@@ -77,7 +77,7 @@ for version in 5 6; do
     echo "exit $version" | "$SHOAL" put - tools/run.sh >/dev/null || fail "cannot replace the script"
     expect 0 "the new input" "$SHOAL" job add daily --cron @yearly --in tools/run.sh -- sh tools/run.sh
 done
-[ "$("$SHOAL" ls -r jobs/default/daily/ | grep -c /in/)" -eq 2 ] || fail "copies of old inputs pile up"
+[ "$("$SHOAL" ls -r jobs/default/daily/ | grep -c /from/)" -eq 2 ] || fail "copies of old inputs pile up"
 expect 6 "a run that fails" "$SHOAL" job run daily --wait 60s
 listed_as daily 'last run failed'
 job_shows daily '.last_result == "exit status 6" and .last_success != null' || fail "the history is: $(job_json daily .)"

@@ -1,0 +1,85 @@
+#!/bin/sh
+# The right to use a pool gives no right to the files of its jobs, and none to start them.
+# shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2015 # fail exits
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/jobs_lib.sh
+. "$e2e/jobs_lib.sh"
+export HOME="$work/home" XDG_CONFIG_HOME="$work/config"
+cd "$work" || exit 1
+exec </dev/null
+
+log_in() { # NAME OPTION...
+    shoal 1 invite --client --name "$@" | "$SHOAL" login --as "$1" >/dev/null || fail "$1 cannot log in"
+}
+
+as() { # LOGIN COMMAND ARGUMENT...: without a job key
+    local login=$1 command=$2
+    shift 2
+    SHOAL_JOB_KEY=$work/absent "$SHOAL" "$command" -s "$login" "$@"
+}
+
+store() { # NAME TEXT
+    echo "$2" | shoal 1 put - "$1" >/dev/null || fail "cannot store $1"
+}
+
+found 1 --arcs 4
+log_in boss --allow admin
+log_in intern --prefix jobs/default
+log_in clerk --prefix jobs/default --prefix hr/ --prefix disk/
+
+# --- copies of inputs and outputs ---
+
+shoal 1 bucket create hr versions=0 >/dev/null && shoal 1 bucket create disk layout=fs >/dev/null &&
+    shoal 1 bucket create vault --encrypt >/dev/null 2>&1 || fail "cannot create the buckets"
+store hr/salaries 100
+store disk/staff/ann 20
+store vault/bonus 3
+# Without an agent in the pool, the copies also get the names of release 0.4.0.
+expect 0 "a yearly job" shoal 1 job add pay --cron @yearly --in hr/salaries --in disk/staff/ --out hr/report/ -- \
+    sh -c 'cat hr/salaries disk/staff/ann >hr/report/all'
+files=$(shoal 1 ls jobs/default/pay/)
+shoal 1 ls -r "$files" >copies
+[ "$(wc -l <copies)" -eq 4 ] || fail "the copies are: $(cat copies)"
+while read -r copy; do
+    for command in "cat $copy" "stat $copy" "cp $copy jobs/default/x" "mv $copy jobs/default/x" "compose jobs/default/x $copy"; do
+        # shellcheck disable=SC2086 # it has several words
+        ! as intern $command >stdout 2>stderr </dev/null || fail "a client of the pool can $command"
+    done
+done <copies
+copy=$(grep /hr/salaries copies)
+refused 1 "job's copy" "a copy without the right to its source" as intern cat "$copy"
+expect 0 "with that right" as clerk cat "$copy"
+prints '100\n'
+
+mkdir many && (cd many && seq 1100 | xargs touch) && shoal 1 put -r many "${copy%salaries}" >/dev/null || fail "cannot store many copies"
+store "${files}visible" 1
+for prefix in jobs/ "$files"; do
+    expect 0 "a listing of $prefix skips more than a page of copies" as intern ls -r "$prefix"
+    prints "${files}visible\n"
+done
+
+store hr/salaries 999
+store disk/staff/ann 99
+start_agent limited -s clerk --address 127.0.0.1
+expect 0 "an agent with prefixes reads the copies, and publishes" as boss job run pay --wait 60s
+[ "$(shoal 1 cat hr/report/all | xargs)" = '100 20' ] || fail "the job has not used its copies"
+staged=$(shoal 1 ls -r --versions "${files}task/" | grep /out/) || fail "the output has no old version"
+refused 1 "job's copy" "the old version of an output" as intern get --version "${staged%% *}" "${staged##* }" fetched
+! as intern undo "${staged##* }" 2>stderr || fail "a client of the pool restores an output"
+! as intern ls -r --versions "$files" | grep /out/ || fail "a client of the pool lists an output"
+stop_agents
+
+start_agent ant -d "$work/1"
+refused 126 'cannot be an input' "a copy as the input of another job" shoal 1 run --in "$copy" -- true
+shoal 1 rm -r --now "${files}from/" >/dev/null || fail "cannot remove the copies"
+expect 0 "a job with only the copies of release 0.4.0" as boss job run pay --wait 60s
+
+long=hr/$(seq -s / 1000 1198)
+store "$long" 4
+expect 0 "an encrypted input, and a long name" shoal 1 job add odd --cron @yearly --in vault/bonus --in "$long" -- true
+complains 'vault/bonus: its bucket is encrypted'
+[ "$(shoal 1 cat "$(shoal 1 ls -r jobs/default/odd/)")" = 4 ] || fail "the copies are: $(shoal 1 ls -r jobs/default/odd/)"
+store "$long" 5
+expect 0 "its run" as boss job run odd --wait 60s
+
+stop_agents
