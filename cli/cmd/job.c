@@ -265,13 +265,29 @@ static int job_wait(struct job_command *j) {
     return print_result(j, exit_code);
 }
 
+typedef struct shoal_op *job_request(struct shoal *s, const char *pool, const char *name,
+                                     const struct shoal_job_secret *secret);
+
+/* An admin needs no key, so only that of --key must be usable. */
+static int send_request(struct job_command *j, job_request *request) {
+    struct shoal_job_secret secret;
+    const char *path = j->args.key_path;
+    const bool has_key = (path || submit_key_has_default()) && submit_key_load(path, &secret);
+    if (path && !has_key) {
+        return CLI_FAILED;
+    }
+    struct shoal_op *op = request(j->shoal, j->args.pool, j->name, has_key ? &secret : NULL);
+    explicit_bzero(&secret, sizeof(secret));
+    return cli_finish(op);
+}
+
 /* The view is from before the request, so the requested run follows all that it lists. */
 static int job_run(struct job_command *j) {
     const struct shoal_task_info *task;
     for (size_t i = 0; shoal_pool_task(j->view, j->name, i, &task) == 0; i++) {
         j->awaited = task->task + 1;
     }
-    const int exit_code = cli_finish(shoal_job_run(j->shoal, j->args.pool, j->name));
+    const int exit_code = send_request(j, shoal_job_run_signed);
     return exit_code ? exit_code : job_wait(j);
 }
 
@@ -286,7 +302,7 @@ static bool has_restarted(struct job_command *j) {
 
 static int job_restart(struct job_command *j) {
     j->awaited = j->revision;
-    int exit_code = cli_finish(shoal_job_restart(j->shoal, j->args.pool, j->name));
+    int exit_code = send_request(j, shoal_job_restart_signed);
     exit_code = exit_code ? exit_code : await(j, has_restarted, "restarted");
     if (exit_code == CLI_DONE && has_finished(j)) {
         cli_error("job %s was stopped during its restart", j->name);
@@ -499,8 +515,8 @@ static const struct job_verb {
     {"items", job_items, "pool json", true, true},
     {"logs", job_logs, "pool json follow task", true, true},
     {"wait", job_wait, "pool json wait", true, true},
-    {"run", job_run, "pool json wait", true, true},
-    {"restart", job_restart, "pool json wait", true, true},
+    {"run", job_run, "pool json key wait", true, true},
+    {"restart", job_restart, "pool json key wait", true, true},
     {"stop", job_stop, "pool json wait", true, true},
     {"move", job_move, "pool json wait task to", true, true},
     {"rm", job_rm, "pool json", true, true},
@@ -569,6 +585,8 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct job_command, args.spec.schedule)},
     {"time-zone", 0, "ZONE", "Read the schedule in this zone, such as Europe/Berlin (default UTC).",
      CLI_TEXT(struct job_command, args.spec.zone)},
+    {"allow-run", 0, NULL, "Let every client that may write the pool run or restart the job.",
+     CLI_FIELD(submit_read_setting, struct submit_list, struct job_command, args.settings)},
     {CLI_INCLUDE(submit_options, struct job_command, args)},
     {"all", 0, NULL, "List the finished jobs of 'shoal run' too.", CLI_NO_FIELD},
     {"metrics", 0, NULL, "List the jobs as metrics, in the text format of Prometheus.", CLI_NO_FIELD},
@@ -604,7 +622,7 @@ const struct cli_command command_job = {
         "its exit status is that of 'shoal run'. 'stop' keeps the job and its logs, and 'rm' removes both.\n\n"
         "'items' prints the job log of a list, for 'shoal run --joblog FILE --resume'.\n\n"
         "'run' starts a periodic job now, and 'restart' replaces the instances of a service one at a time.\n"
-        "Both wait for the result.\n",
+        "Both wait for the result. They need a trusted key, admin access, or a job with --allow-run.\n",
     .run = job_main,
     .nonempty_values = true,
 };

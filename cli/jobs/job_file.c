@@ -15,7 +15,12 @@
 static const char *const option_names[] = {"count",     "check",  "check-every", "min-healthy", "exclusive", "cron",
                                            "time-zone", "on",     "in",          "out",         "env",       "tries",
                                            "cpus",      "memory", "pids",        "timeout",     "signal",    "grace",
-                                           "movable",   "port",   "grant",       "sandbox",     NULL};
+                                           "movable",   "port",   "grant",       "sandbox",     "allow-run", NULL};
+
+static bool is_flag(const char *name) {
+    return strcmp(name, "exclusive") == 0 || strcmp(name, "movable") == 0 || strcmp(name, "sandbox") == 0 ||
+           strcmp(name, "allow-run") == 0;
+}
 
 /* ---- printing ---------------------------------------------------------------------------------------------------- */
 
@@ -32,9 +37,9 @@ static void print_setting(struct json_writer *w, shoal_strings settings, const c
         }
     }
     if (values.count > 0) {
-        JSON_PUT(w, strcmp(name, "sandbox") == 0 ? json_bool(name, true)
-                    : values.count == 1          ? json_text(name, values.items[0])
-                                                 : optional_list(name, (shoal_strings)values.items));
+        JSON_PUT(w, is_flag(name)       ? json_bool(name, true)
+                    : values.count == 1 ? json_text(name, values.items[0])
+                                        : optional_list(name, (shoal_strings)values.items));
     }
     submit_list_release(&values);
 }
@@ -66,8 +71,7 @@ void job_file_print(const struct shoal_job_spec *spec) {
 
 static bool add_option(struct submit_list *words, const char *name, const json_t *value) {
     char option[WORD_SIZE], number[WORD_SIZE];
-    const bool is_flag = strcmp(name, "exclusive") == 0 || strcmp(name, "movable") == 0 || strcmp(name, "sandbox") == 0;
-    if (is_flag ? !json_is_boolean(value) : !json_is_string(value) && !json_is_number(value)) {
+    if (is_flag(name) ? !json_is_boolean(value) : !json_is_string(value) && !json_is_number(value)) {
         return false;
     }
     (void)snprintf(option, sizeof(option), "--%s", name);

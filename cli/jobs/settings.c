@@ -136,6 +136,11 @@ static const char *set_new_flag(struct job_settings *s, const char *value) {
     return strcmp(value, "yes") == 0 ? NULL : "expected yes";
 }
 
+static const char *set_allow_run(struct job_settings *s, const char *value) {
+    job_settings_need(s, FEATURE_0_5);
+    return strcmp(value, "yes") == 0 ? NULL : "expected yes";
+}
+
 static const char *set_template(struct job_settings *s, const char *value) {
     s->is_template = true;
     return set_new_flag(s, value);
@@ -162,7 +167,8 @@ static bool apply(struct job_settings *s, const char *setting, char error[JOB_SE
                 {"min-healthy", set_min_healthy},
                 {"jobs", set_jobs},
                 {"halt", set_new_flag},
-                {"template", set_template}};
+                {"template", set_template},
+                {"allow-run", set_allow_run}};
     const size_t size = strcspn(setting, "=");
     const char *value = setting + size + (setting[size] == '=');
     const char *problem = "unknown setting; upgrade the agent";

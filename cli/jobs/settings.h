@@ -10,9 +10,10 @@
  *     grant=PREFIX        Client credentials with write access to this prefix. Repeatable.
  *     sandbox=yes         Run under bubblewrap.
  *     min-healthy=DURATION  The submitter's record of `healthy_ms`.
- *     jobs=NUMBER         The most tasks that run at once. The scheduler reads this setting and the next two.
+ *     jobs=NUMBER         The most tasks that run at once. The scheduler reads this setting and the next three.
  *     halt=yes            The first failed task stops the job.
  *     template=yes        The job has all placeholders of node/base/placeholder.h.
+ *     allow-run=yes       Any client of the pool may run or restart the job.
  *     stdin=NONCE         Pass on standard input; see stdin_stream.h. */
 #ifndef SHOAL_JOB_SETTINGS_H
 #define SHOAL_JOB_SETTINGS_H

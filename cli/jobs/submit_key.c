@@ -17,17 +17,27 @@
 #define TEXT_SIZE 256
 #define FILE_SIZE_MAX 65536
 
-static bool find_file(const char *path, char out[PATH_MAX]) {
+static bool format_path(const char *path, char out[PATH_MAX]) {
     const char *given = path ? path : getenv("SHOAL_JOB_KEY"), *config = getenv("XDG_CONFIG_HOME");
     const char *home = getenv("HOME");
     const int size = given && given[0] != '\0'    ? snprintf(out, PATH_MAX, "%s", given)
                      : config && config[0] == '/' ? snprintf(out, PATH_MAX, "%s/shoal/job.key", config)
                      : home && home[0] != '\0'    ? snprintf(out, PATH_MAX, "%s/.config/shoal/job.key", home)
                                                   : -1;
-    if (size < 0 || size >= PATH_MAX) {
-        cli_error("cannot determine the file of the job key; use --key FILE or set SHOAL_JOB_KEY");
-    }
     return size >= 0 && size < PATH_MAX;
+}
+
+bool submit_key_has_default(void) {
+    char file[PATH_MAX];
+    return format_path(NULL, file) && access(file, R_OK) == 0;
+}
+
+static bool find_file(const char *path, char out[PATH_MAX]) {
+    if (!format_path(path, out)) {
+        cli_error("cannot determine the file of the job key; use --key FILE or set SHOAL_JOB_KEY");
+        return false;
+    }
+    return true;
 }
 
 static bool read_key(int fd, const char *file, struct shoal_job_secret *out) {

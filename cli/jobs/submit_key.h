@@ -10,5 +10,7 @@
 bool submit_key_load(const char *path, struct shoal_job_secret *out);
 /* Creates the key unless the file exists, and returns the name of the file. */
 bool submit_key_create(const char *path, char ret_path[PATH_MAX], bool *ret_created);
+/* Whether the default file exists. It prints nothing. */
+bool submit_key_has_default(void);
 
 #endif

@@ -225,6 +225,32 @@ struct shoal_op *shoal_job_restart(struct shoal *s, const char *pool, const char
     return control(s, pool, (struct jobs_control_params){.action = JOBS_RESTART, .name = name});
 }
 
+static struct shoal_op *control_signed(struct shoal *s, const char *pool, struct jobs_control_params p,
+                                       const struct shoal_job_secret *secret) {
+    struct identity signer;
+    if (!secret) {
+        return control(s, pool, p);
+    }
+    if (signer_of(secret, &signer) != 0) {
+        struct shoal_op *refused = lib_begin(s, &lib_plain_family);
+        return refused ? lib_refuse(refused, ERR_INVALID, "%s", shoal_error()) : NULL;
+    }
+    p.signer = &signer;
+    struct shoal_op *op = control(s, pool, p);
+    identity_release(&signer);
+    return op;
+}
+
+struct shoal_op *shoal_job_run_signed(struct shoal *s, const char *pool, const char *name,
+                                      const struct shoal_job_secret *secret) {
+    return control_signed(s, pool, (struct jobs_control_params){.action = JOBS_RUN_NOW, .name = name}, secret);
+}
+
+struct shoal_op *shoal_job_restart_signed(struct shoal *s, const char *pool, const char *name,
+                                          const struct shoal_job_secret *secret) {
+    return control_signed(s, pool, (struct jobs_control_params){.action = JOBS_RESTART, .name = name}, secret);
+}
+
 struct shoal_op *shoal_agent_drain(struct shoal *s, const char *pool, const char *agent, int drain) {
     return control(s, pool,
                    (struct jobs_control_params){.action = JOBS_DRAIN, .name = agent, .drain = (enum jobs_drain)drain});

@@ -120,7 +120,7 @@ struct shoal_op *shoal_job_submit(struct shoal *s, const char *pool, const struc
 /* Waits until the job is stored. An operation with `attached` continues after that. */
 int shoal_job_submission(struct shoal_op *op, const struct shoal_submission **ret_submission);
 
-/* These five and shoal_agent_drain fail with SHOAL_ERR_NOT_FOUND if there is no such job, task or agent. */
+/* These and shoal_agent_drain fail with SHOAL_ERR_NOT_FOUND if there is no such job, task or agent. */
 /* Ends when the request is stored. The job has stopped when its state is SHOAL_STATE_STOPPED. */
 struct shoal_op *shoal_job_stop(struct shoal *s, const char *pool, const char *name);
 /* Stops the job, waits until no attempt runs, and removes its records and files. */
@@ -134,6 +134,12 @@ struct shoal_op *shoal_job_run(struct shoal *s, const char *pool, const char *na
 /* Marks all instances of a service as outdated, so that the agents replace them one at a time. The error is
  * SHOAL_ERR_PRECONDITION if the job is no service, or is stopped. */
 struct shoal_op *shoal_job_restart(struct shoal *s, const char *pool, const char *name);
+/* Those two fail with SHOAL_ERR_DENIED unless the client is an admin, or the job has the setting "allow-run=yes". These
+ * also accept a key that the job's agents trust. `secret` may be NULL. */
+struct shoal_op *shoal_job_run_signed(struct shoal *s, const char *pool, const char *name,
+                                      const struct shoal_job_secret *secret);
+struct shoal_op *shoal_job_restart_signed(struct shoal *s, const char *pool, const char *name,
+                                          const struct shoal_job_secret *secret);
 
 enum shoal_drain {
     SHOAL_DRAIN_NONE,  /* cancels a drain */

@@ -25,7 +25,7 @@ static void describe(const struct operation *op, const struct client_message *m,
     }
 }
 
-static void log_change(struct service_request *r, const char *change) {
+void audit_change(struct service_request *r, const char *change) {
     char event[LOG_MESSAGE_SIZE];
     size_t size = strlen(change);
     while (size > AUDIT_CHANGE_SIZE - 4 && !cbor_is_text((const uint8_t *)change, size)) {
@@ -44,7 +44,7 @@ void audit_begin(struct service_request *r, const struct client_message *m) {
         describe(op, m, change);
     }
     if (change[0] != '\0') {
-        log_change(r, change);
+        audit_change(r, change);
     }
 }
 
@@ -116,7 +116,7 @@ void audit_steps(struct service_request *r, struct space_bytes body) {
         const bool writes = s->kind != SPACE_GET && s->kind != SPACE_GRANT && s->kind != SPACE_RELEASE;
         if (s->when != SPACE_IF && writes && space_keys_overlap(&s->keys, &all)) {
             describe_key_change(steps, count, s, change);
-            log_change(r, change);
+            audit_change(r, change);
         }
     }
 }

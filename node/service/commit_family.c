@@ -271,7 +271,17 @@ static void commit_end(struct commit *c) {
             refuse(c, ERR_INVALID, &c->parts[i], why);
             return;
         }
-        if (c->parts[i].kind == CLIENT_PART_SPACE && audit_covers_space(c->commands[i].u.space.name)) {
+        if (c->parts[i].kind != CLIENT_PART_SPACE) {
+            continue;
+        }
+        char pool[JOB_POOL_SIZE];
+        job_requests_pool(c->commands[i].u.space.name, pool);
+        why = job_requests_admit(c->request, pool, c->parts[i].bytes);
+        if (why) {
+            refuse(c, ERR_DENIED, &c->parts[i], why);
+            return;
+        }
+        if (audit_covers_space(c->commands[i].u.space.name)) {
             audit_steps(c->request, c->parts[i].bytes);
         }
     }

@@ -9,6 +9,7 @@
 #include "node/service/rights_internal.h"
 
 #define AUDIT_CHANGE_SIZE 448
+#define JOB_POOL_SIZE 64
 
 struct operation {
     enum client_kind request_kind;
@@ -81,14 +82,15 @@ struct service_request {
     const struct service_params *node; /* the node's modules */
     const struct operation *operation;
     uint64_t began_us;
-    int status;              /* of its response */
-    void *work;              /* state of the operation */
-    struct requests *all;    /* the requests in progress, including this one */
-    struct channel *channel; /* NULL if the client is gone; responses are then dropped */
-    bool offered;            /* PUT: `work` is a struct offered_put */
-    bool checks_body;        /* `body` collects the body for the rights check */
-    bool may_change_space;   /* TRANSACT: the rights allow steps that write */
-    bool audits_body;        /* `body` collects it for audit_steps */
+    int status;               /* of its response */
+    void *work;               /* state of the operation */
+    struct requests *all;     /* the requests in progress, including this one */
+    struct channel *channel;  /* NULL if the client is gone; responses are then dropped */
+    bool offered;             /* PUT: `work` is a struct offered_put */
+    bool checks_body;         /* `body` collects the body for the rights check */
+    bool may_change_space;    /* TRANSACT: the rights allow steps that write */
+    bool audits_body;         /* `body` collects it for audit_steps */
+    char pool[JOB_POOL_SIZE]; /* TRANSACT: the pool of jobs to which the space belongs, or "" */
     struct buf body;
     char *audit_event; /* NULL: it is not an administrative change */
     TAILQ_ENTRY(service_request) link;
@@ -124,11 +126,20 @@ void channel_refuse(struct channel *a, const char *name, int status, const char 
 
 /* audit.c: logs the request if it is an administrative change, and then its failure. */
 void audit_begin(struct service_request *r, const struct client_message *m);
+void audit_change(struct service_request *r, const char *change); /* for a change in the body */
 void audit_end(const struct service_request *r);
 /* S3 keys are rows of a space. For that space, audit_steps logs the changes among the steps of a transaction, and
  * audit_unmet logs that its conditions did not hold. */
 bool audit_covers_space(struct space_text name);
 void audit_steps(struct service_request *r, struct space_bytes body);
 void audit_unmet(const struct service_request *r);
+
+/* job_requests.c: writes the name of the pool that has this space, or "". */
+void job_requests_pool(struct space_text space, char out[JOB_POOL_SIZE]);
+/* A client of release 0.4.0 runs and restarts jobs without a request, so this adds an approval to those steps. Errors
+ * are those of the buffer. */
+void job_requests_complete(struct buf *body);
+/* Audits the requests among the steps and returns NULL, or returns the reason why the client may not send them. */
+const char *job_requests_admit(struct service_request *r, const char *pool, struct space_bytes body);
 
 #endif

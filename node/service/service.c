@@ -1,6 +1,7 @@
 /* Dispatches each client request to its operation, after the rights check and admission. */
 #include "node/service/service.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -68,11 +69,35 @@ static void begin(struct channel *a, const struct operation *op, const struct cl
     r->checks_body = rights_need_body(&a->principal->rights, &op->rule);
     r->may_change_space = m->kind == CLIENT_TRANSACT && rights_may_change_space(&a->principal->rights, m->u.space.name);
     r->audits_body = m->kind == CLIENT_TRANSACT && audit_covers_space(m->u.space.name);
-    r->checks_body = r->checks_body || r->audits_body;
+    if (m->kind == CLIENT_TRANSACT) {
+        job_requests_pool(m->u.space.name, r->pool);
+    }
+    r->checks_body = r->checks_body || r->audits_body || r->pool[0] != '\0';
     audit_begin(r, m);
     if (!op->gated || request_needs(r, op->feature)) {
         op->begin(r, m);
     }
+}
+
+static int check_body(struct service_request *r, char why[CLIENT_MESSAGE_MAX]) {
+    if (r->pool[0] != '\0' && !r->body.error) {
+        job_requests_complete(&r->body);
+    }
+    if (r->body.error) {
+        return r->body.error;
+    }
+    const struct space_bytes body = {r->body.bytes, r->body.size};
+    const int rc =
+        rights_check_body(&r->channel->principal->rights, &r->operation->rule, r->may_change_space, body, why);
+    if (rc) {
+        return rc;
+    }
+    const char *denial = job_requests_admit(r, r->pool, body);
+    if (denial) {
+        (void)snprintf(why, CLIENT_MESSAGE_MAX, "%s", denial);
+        return ERR_DENIED;
+    }
+    return 0;
 }
 
 /* Holds the body back from the operation until it is complete and has passed the rights check. */
@@ -83,10 +108,8 @@ static void check_input(struct service_request *r, const struct client_message *
         buf_append(&r->body, m->u.data.bytes, m->u.data.size);
         return;
     }
+    const int rc = check_body(r, why);
     const struct space_bytes body = {r->body.bytes, r->body.size};
-    int rc = r->body.error
-                 ? r->body.error
-                 : rights_check_body(&r->channel->principal->rights, &op->rule, r->may_change_space, body, why);
     if (rc == ERR_DENIED) {
         log_denial(r->channel, op, why);
     }

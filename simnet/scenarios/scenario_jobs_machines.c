@@ -99,21 +99,31 @@ void scenario_jobs_broken(struct script *s) {
 }
 
 void scenario_jobs_expiry(struct script *s) {
-    struct job_fixture *j = job_fixture_new(s, 3, 1);
+    struct job_fixture *j = job_fixture_new(s, 3, 2);
     const struct sim_job *counter =
         job_fixture_add(j, &(const struct sim_job){.name = "counter", .movable = true, .lifetime_ms = 8000});
-    const struct sim_job *list = job_fixture_add(
-        j, &(const struct sim_job){
-               .name = "list", .count = 3, .tries = 2, .failures = 1, .run_ms = 15000, .lifetime_ms = 8000});
+    const struct sim_job *list = job_fixture_add(j, &(const struct sim_job){.name = "list",
+                                                                            .label = "a1",
+                                                                            .cpu_milli = 1500,
+                                                                            .count = 3,
+                                                                            .tries = 2,
+                                                                            .failures = 1,
+                                                                            .run_ms = 15000,
+                                                                            .lifetime_ms = 8000});
     fixture_run_for(j->sim_fixture, LEASE_END_MS);
     job_fixture_finishes(j, list, JOBS_FAILED);
     script_expect(s, started(list) == 2 && job_fixture_job(j, list)->counts[JOBS_SUCCEEDED] == 1,
                   "after the expiry, a task is not tried again, or has its first start");
-    job_fixture_join(j, 2);
+    job_fixture_join(j, 3);
     job_fixture_control(j, (struct jobs_control_params){.action = JOBS_MOVE, .name = counter->name});
     job_fixture_starts(j, counter, 2);
-    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_DRAIN, .name = "a2", .drain = JOBS_DRAIN_EVICT});
+    job_fixture_control(
+        j, (struct jobs_control_params){.action = JOBS_DRAIN,
+                                        .name = job_fixture_agent(j, counter, 0)->number == 1 ? "a1" : "a2",
+                                        .drain = JOBS_DRAIN_EVICT});
     job_fixture_starts(j, counter, 3);
+    script_expect(s, jobs_table_find(&job_fixture_job(j, counter)->refusals, "a3") && j->pool.agents[2].started == 0,
+                  "an agent accepts a movable job that had expired before it joined");
     job_fixture_end(j);
 }
 

@@ -200,3 +200,131 @@ void scenario_jobs_trust(struct script *s) {
                    "needs 2.5 CPUs");
     job_fixture_end(j);
 }
+
+/* ---- runs and restarts ------------------------------------------------------------------------------------------ */
+
+static void expect_started(struct job_fixture *j, const struct sim_job *job, uint32_t count, const char *after) {
+    fixture_run_for(j->sim_fixture, SETTLE_MS);
+    const uint32_t started = judged_job_count(&job->judged, 0).started;
+    script_expect(j->script, started == count, "%s has started %" PRIu32 " times after %s", job->name, started, after);
+}
+
+/* Rewrites task 0 as a new run. */
+static void write_run(struct job_fixture *j, const struct sim_job *job, uint64_t tick_ms) {
+    const struct jobs_task_record run = {.generation = job_fixture_job(j, job)->job.spec.generation,
+                                         .tick_ms = tick_ms};
+    write_record(j, jobs_task_key(job->name, 0), &jobs_task_schema, &run);
+}
+
+static void expect_refused_run(struct job_fixture *j, const struct sim_job *job, const char *words) {
+    fixture_run_for(j->sim_fixture, SETTLE_MS);
+    const struct jobs_task_record *r = job_fixture_task(j, job, 0);
+    script_expect(j->script, r->phase == JOBS_FAILED && strstr(r->message, words),
+                  "a run of %s is not refused as '%s': %s", job->name, words, r->message);
+}
+
+static void forge_run(struct job_fixture *j, const struct sim_job *job, const struct jobs_request_record *request,
+                      const char *words) {
+    write_record(j, jobs_key(job->name, JOBS_REQUEST_LEAF), &jobs_request_schema, request);
+    write_run(j, job, 0);
+    expect_refused_run(j, job, words);
+}
+
+static void forge_requests(struct job_fixture *j) {
+    struct sim_job model = {.name = "pay", .kind = JOBS_PERIODIC, .schedule = "@yearly", .tries = 2, .run_ms = 1};
+    const struct sim_job *pay = job_fixture_add(j, &model);
+    struct jobs_request_record request = {0};
+    struct identity outsider;
+    CHECK(identity_from_seed((const uint8_t[IDENTITY_SEED_SIZE]){1}, &outsider) == 0);
+    job_fixture_control(j,
+                        (struct jobs_control_params){.action = JOBS_RUN_NOW, .name = "pay", .signer = &j->pool.signer});
+    expect_started(j, pay, 1, "a signed request");
+    struct jobs_request_record used = job_fixture_job(j, pay)->request.record;
+    forge_run(j, pay, &used, "replay");
+    used.revision = j->view->revision + 1;
+    forge_run(j, pay, &used, "needs admin");
+    forge_run(j, pay, &request, "needs admin");
+    jobs_request_sign(&request, &job_fixture_job(j, pay)->job, j->view->revision + 1, &outsider);
+    forge_run(j, pay, &request, "needs admin");
+
+    jobs_copy_text(model.name, sizeof(model.name), "open");
+    model.setting = "allow-run=yes";
+    const struct sim_job *open = job_fixture_add(j, &model);
+    jobs_request_sign(&request, &job_fixture_job(j, open)->job, j->view->revision + 1, &j->pool.signer);
+    forge_run(j, pay, &request, "needs admin");
+    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_RUN_NOW, .name = "open"});
+    expect_started(j, open, 1, "a request with its consent");
+
+    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_RUN_NOW, .name = "pay"});
+    expect_started(j, pay, 2, "an admin's approval");
+    stop_agents(j);
+    write_run(j, pay, 0);
+    restart_agents(j);
+    expect_refused_run(j, pay, "replay");
+}
+
+static void forge_ticks(struct job_fixture *j) {
+    const uint64_t period_ms = 60000;
+    stop_agents(j);
+    const struct sim_job *old =
+        job_fixture_add(j, &(const struct sim_job){.name = "old", .kind = JOBS_PERIODIC, .schedule = "@yearly"});
+    write_run(j, old, (uint64_t)365 * 24 * 3600 * 1000);
+    restart_agents(j);
+    expect_refused_run(j, old, "replay");
+
+    const struct sim_job *tick = job_fixture_add(
+        j, &(const struct sim_job){
+               .name = "tick", .kind = JOBS_PERIODIC, .schedule = "@every 1m", .tries = 2, .run_ms = 1});
+    const struct sim_job *slow = job_fixture_add(
+        j, &(const struct sim_job){.name = "slow", .kind = JOBS_PERIODIC, .schedule = "@every 1m", .label = "a1"});
+    job_fixture_starts(j, slow, 1);
+    fixture_run_for(j->sim_fixture, SETTLE_MS);
+    const uint64_t tick_ms = job_fixture_task(j, slow, 0)->tick_ms;
+    write_run(j, tick, tick_ms);
+    expect_refused_run(j, tick, "this run is over");
+    write_run(j, tick, tick_ms + period_ms);
+    expect_refused_run(j, tick, "not a current tick");
+    write_run(j, slow, tick_ms);
+    expect_refused_run(j, slow, "has started it before");
+}
+
+/* Marks the only instance as outdated. With two conditions, these are the steps of a client of release 0.4.0. */
+static void write_restart(struct job_fixture *j, const struct sim_job *job, uint32_t conditions) {
+    const struct jobs_path spec = jobs_key(job->name, "spec"), task = jobs_task_key(job->name, 0);
+    struct jobs_task_record record = *job_fixture_task(j, job, 0);
+    struct buf value;
+    record.generation = 0;
+    buf_init(&value, SIZE_MAX);
+    jobs_record_encode(&jobs_task_schema, &record, &value);
+    const struct space_step steps[] = {
+        {.kind = SPACE_IF_CHANGED, .relation = SPACE_UNEQUAL, .keys.key = space_text_from(spec.text)},
+        {.kind = SPACE_IF_CHANGED, .relation = SPACE_UNEQUAL, .keys.key = space_text_from(task.text)},
+        {.when = SPACE_THEN, .keys.key = space_text_from(task.text), .value = {value.bytes, value.size}}};
+    const struct client_txn_params p = {
+        .space = j->view->space.text, .steps = &steps[2 - conditions], .count = conditions + 1};
+    script_require(j->script, job_fixture_run(j, client_txn(job_fixture_client(j), NULL, &p)) == 0,
+                   "a restart is written");
+    buf_release(&value);
+}
+
+static void forge_restarts(struct job_fixture *j) {
+    const struct sim_job *web = job_fixture_add(j, &(const struct sim_job){.name = "web", .kind = JOBS_SERVICE});
+    expect_started(j, web, 1, "its submission");
+    write_restart(j, web, 0);
+    expect_started(j, web, 1, "a restart without a request");
+    job_fixture_control(j,
+                        (struct jobs_control_params){.action = JOBS_RESTART, .name = "web", .signer = &j->pool.signer});
+    expect_started(j, web, 2, "a signed restart");
+    write_restart(j, web, 0);
+    expect_started(j, web, 2, "a replayed restart");
+    write_restart(j, web, 2);
+    expect_started(j, web, 3, "a restart by an admin of release 0.4.0");
+}
+
+void scenario_jobs_runs(struct script *s) {
+    struct job_fixture *j = job_fixture_new(s, 2, 2);
+    forge_requests(j);
+    forge_restarts(j);
+    forge_ticks(j);
+    job_fixture_end(j);
+}

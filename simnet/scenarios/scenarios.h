@@ -391,6 +391,7 @@
     X(jobs_broken, "jobs-broken", "an agent with a full disk, and its recovery")                                       \
     X(jobs_expiry, "jobs-expiry", "moves, drains and retries of tasks after their job has expired")                    \
     X(jobs_starved, "jobs-starved", "a large service and a command beside a list that fills the pool")                 \
+    X(jobs_runs, "jobs-runs", "runs and restarts that a client of the pool has forged or replayed")                    \
     X(jobs_trust, "jobs-trust", "jobs that a member has replayed, altered or signed, and each agent's reason")         \
     X(crowd, "crowd", "I13, I14, clients stall in the middle of a put, beside one that works")                         \
     X(retried, "retried", "I5, I6, requests with an idempotency key that are retried through another node")            \

@@ -82,4 +82,31 @@ complains 'vault/bonus: its bucket is encrypted'
 store "$long" 5
 expect 0 "its run" as boss job run odd --wait 60s
 
+# --- runs and restarts ---
+
+audited() { # PATTERN
+    grep -qE " audit: $1\$" 1.log || fail "no audit event matches: $1"
+}
+
+"$SHOAL" job key --key other.key >/dev/null 2>&1
+expect 0 "a service" shoal 1 job add web --wait 60s -- sleep 600
+for request in run:pay restart:web; do
+    verb=${request%:*} job=${request#*:}
+    before=$(shoal 1 job show --json "$job" | jq .tasks)
+    refused 1 'needs admin access' "$verb without a key" as intern job "$verb" "$job"
+    refused 1 'needs admin access' "$verb with an untrusted key" as intern job "$verb" "$job" --key other.key
+    [ "$(shoal 1 job show --json "$job" | jq .tasks)" = "$before" ] || fail "a refused $verb has changed the job"
+    expect 0 "$verb with a trusted key" "$SHOAL" job -s intern "$verb" "$job" --wait 60s
+    audited "client intern: $verb job $job of pool default with the key [0-9a-f]{8}"
+    expect 0 "$verb by an admin with an untrusted key" as boss job "$verb" "$job" --key other.key --wait 60s
+    audited "client boss: $verb job $job of pool default"
+done
+refused 1 'needs admin access' "an approval as a plain key" as intern kv put jobs/default job/pay/approval x
+
+shoal 1 job add open --cron @yearly --allow-run -- true >/dev/null && shoal 1 job export open >open.json || fail "cannot add a job"
+expect 0 "an exported job keeps its consent" shoal 1 job apply open.json
+prints 'unchanged job open; its next run is at '"$(shoal 1 job show --json open | jq -r .next)"'\n'
+expect 0 "a run with that consent" as intern job run open --wait 60s
+audited 'client intern: run job open of pool default'
+
 stop_agents

@@ -933,8 +933,11 @@ class Coordination(Case):
         self.expect(404, reader.send("GET /api/job", {"name": "missing"}))
 
     @unittest.skipUnless(os.environ["AGENT"], "an agent needs root")
-    def test_only_a_writer_of_its_pool_runs_a_schedule(self):
-        shoal("job", "add", "yearly", "--cron", "@yearly", "--", "true")
+    def test_a_writer_of_its_pool_runs_a_schedule_only_with_consent(self):
+        shoal("job", "add", "closed", "--cron", "@yearly", "--", "true")
+        self.expect(403, writer.send("POST /api/job/run", {"name": "closed"}))
+        admin.ok("POST /api/job/run", name="closed")
+        shoal("job", "add", "yearly", "--cron", "@yearly", "--allow-run", "--", "true")
         self.expect(403, web.browser(new_client("runner", "--write-prefix", "x/")).send("POST /api/job/run", {"name": "yearly"}))
         writer.ok("POST /api/job/run", name="yearly")
 

@@ -7,7 +7,6 @@
 #include "cli/jobs/scheduler/agent_internal.h"
 #include "cli/jobs/scheduler/placement.h"
 
-#define CLOCK_SLACK_MS ((uint64_t)10 * 60 * 1000)
 #define MARK_EXTENSION_MS ((uint64_t)3600 * 1000)
 #define EXPIRED "it has expired; submit it again, or check the agent's clock"
 
@@ -34,7 +33,7 @@ static bool has_task_after_expiry(const struct jobs_job *job) {
 }
 
 /* Any member can claim that a task has started before. An expired job therefore continues only on an agent that saw it
- * in time, unless it is movable: such a job must reach new agents, as a service does. */
+ * in time. */
 static const char *check_spec(struct jobs_agent *a, const struct jobs_job *job) {
     const struct jobs_spec *spec = &job->job.spec;
     if (!jobs_is_trusted(&a->record, job->job.key)) {
@@ -47,7 +46,7 @@ static const char *check_spec(struct jobs_agent *a, const struct jobs_job *job) 
         return "it was signed for another swarm or pool; submit it again";
     }
     const struct jobs_mark *mark = jobs_table_find(&a->marks.table, job->admission.mark);
-    if (jobs_has_expired(a, spec) && !spec->movable && (!mark || mark->generation < spec->generation)) {
+    if (jobs_has_expired(a, spec) && (!mark || mark->generation < spec->generation)) {
         return EXPIRED;
     }
     return jobs_marks_admit(&a->marks, spec, job->revision);
@@ -71,6 +70,7 @@ static void check_job(struct jobs_agent *a, struct jobs_job *job) {
     if (!verdict->checked) {
         verdict->checked = true;
         jobs_mark_name(spec, verdict->mark);
+        jobs_request_mark_name(spec, verdict->request_mark);
         refuse(a, job, check_spec(a, job));
     }
     struct jobs_mark *mark = verdict->refusal ? NULL : jobs_table_find(&a->marks.table, verdict->mark);
@@ -89,6 +89,9 @@ static void check_job(struct jobs_agent *a, struct jobs_job *job) {
     }
     if (!verdict->refusal && !is_for_agent(a, job)) {
         verdict->refusal = "it is meant for other agents";
+    }
+    if (mark && !verdict->refusal && spec->kind == JOBS_PERIODIC) {
+        jobs_review_runs(a, job, mark);
     }
 }
 
@@ -230,11 +233,15 @@ void jobs_step_admission(struct jobs_agent *a) {
 
 /* ---- one start -------------------------------------------------------------------------------------------------- */
 
-static bool is_tick(const struct jobs_agent *a, const struct jobs_spec *spec, uint64_t tick_ms) {
-    char error[CRON_ERROR_MAX];
-    struct cron cron;
-    return tick_ms <= jobs_latest_time_ms(a) + CLOCK_SLACK_MS && jobs_parse_schedule(spec, &cron, error) &&
-           cron_next(&cron, tick_ms - 1) == tick_ms;
+static const char *admit_run(struct jobs_agent *a, const struct jobs_job *job, uint64_t tick_ms) {
+    const char *refusal = jobs_run_refusal(a, job, tick_ms);
+    if (refusal) {
+        return refusal;
+    }
+    struct jobs_mark *mark = jobs_run_mark(a, job, tick_ms);
+    mark->serial = jobs_run_serial(a, job, tick_ms);
+    jobs_marks_changed(&a->marks, mark);
+    return NULL;
 }
 
 const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
@@ -248,24 +255,27 @@ const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, c
     if (jobs_has_expired(a, spec) && !jobs_outlasts_expiry(spec, &task->record)) {
         return "refused: " EXPIRED;
     }
-    if (is_periodic && task->record.tick_ms != 0 && !is_tick(a, spec, task->record.tick_ms)) {
-        return "refused: its time is not a current tick of the schedule; check the clocks";
+    if (is_periodic) {
+        return admit_run(a, job, task->record.tick_ms);
     }
     if (spec->kind != JOBS_BATCH || (spec->has_items && spec->count > 1)) {
         return NULL;
     }
-    if (mark->tick_ms != 0 && !jobs_may_repeat(spec) && !spec->movable) {
+    if (mark->serial != 0 && !jobs_may_repeat(spec) && !spec->movable) {
         return "refused as a replay: this agent has started it before";
     }
-    mark->tick_ms = 1;
+    mark->serial = 1;
     jobs_marks_changed(&a->marks, mark);
     return NULL;
 }
 
 void jobs_retract_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_start *start) {
-    struct jobs_mark *mark = jobs_table_find(&a->marks.table, job->admission.mark);
-    if (mark && mark->generation == start->job.spec.generation && mark->tick_ms == 1) {
-        mark->tick_ms = 0;
+    const bool is_run = job->job.spec.kind == JOBS_PERIODIC;
+    const uint64_t serial = is_run ? jobs_run_serial(a, job, start->tick_ms) : 1;
+    struct jobs_mark *mark =
+        is_run ? jobs_run_mark(a, job, start->tick_ms) : jobs_table_find(&a->marks.table, job->admission.mark);
+    if (mark && mark->generation == start->job.spec.generation && serial != 0 && mark->serial == serial) {
+        mark->serial--;
         jobs_marks_changed(&a->marks, mark);
     }
 }

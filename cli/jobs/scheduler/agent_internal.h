@@ -142,6 +142,22 @@ const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, c
 /* Undoes that for an attempt whose command has not run. */
 void jobs_retract_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_start *start);
 
+/* ---- runs.c; `tick_ms` is 0 for a run outside the schedule ---- */
+
+/* The revision of the job's last authorized request for a run or a restart, or 0. */
+uint64_t jobs_requested_at(const struct jobs_agent *a, const struct jobs_job *job);
+/* Brings the marks of an admitted periodic job up to date. */
+void jobs_review_runs(struct jobs_agent *a, const struct jobs_job *job, struct jobs_mark *ticks);
+/* Why a run must not start here, or NULL. */
+const char *jobs_run_refusal(const struct jobs_agent *a, const struct jobs_job *job, uint64_t tick_ms);
+struct jobs_mark *jobs_run_mark(const struct jobs_agent *a, const struct jobs_job *job, uint64_t tick_ms);
+uint64_t jobs_run_serial(const struct jobs_agent *a, const struct jobs_job *job, uint64_t tick_ms);
+
+/* ---- pool_tasks.c ---- */
+
+/* Whether the agent has read the swarm's clock since this time. If not, it will. */
+bool jobs_has_read_clock_since(struct jobs_agent *a, uint64_t since_ms);
+
 /* ---- checkpoint.c ---- */
 
 /* Fills in `start` with copies, because the view may drop the job at any time. Returns false if memory runs out. */

@@ -59,12 +59,26 @@ static bool is_overloaded(const struct jobs_agent *a) {
     return used.cpu_milli > 2 * a->record.capacity.cpu_milli || used.memory_bytes > 2 * a->record.capacity.memory_bytes;
 }
 
+/* The last reading of the swarm's clock may be wrong by now, so only a new one refuses a tick. */
+static bool awaits_clock(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
+    const struct jobs_task_record *r = &task->record;
+    if (job->job.spec.kind != JOBS_PERIODIC || r->phase != JOBS_RUNNING || r->tick_ms == 0) {
+        return false;
+    }
+    if (!jobs_run_refusal(a, job, r->tick_ms) || jobs_has_read_clock_since(a, task->seen_ms)) {
+        return false;
+    }
+    (void)jobs_is_due(a, a->now_ms + JOBS_RETRY_MS);
+    return true;
+}
+
 static void claim_shown(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
                         const struct jobs_task *task) {
     const struct jobs_spec *spec = &job->job.spec;
     const struct jobs_task_record *r = &task->record;
     const char *refusal = NULL;
-    if (!job->stopped && !job->admission.refusal && (!job->admission.list || is_overloaded(a))) {
+    if (!job->stopped && !job->admission.refusal &&
+        (!job->admission.list || is_overloaded(a) || awaits_clock(a, job, task))) {
         return;
     }
     at->start.token = r->token;

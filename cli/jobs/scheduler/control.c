@@ -17,6 +17,8 @@ struct jobs_control {
     char name[JOBS_NAME_SIZE], to[JOBS_NAME_SIZE];
     uint64_t task;
     struct jobs_drain_record drain;
+    struct identity signer;
+    bool has_signer;
     struct client_op *request;
     uint64_t revision; /* of the last response; an older view is of no use */
     uint64_t resumes;  /* the instance with which a restart continues after the request, or 0 */
@@ -88,6 +90,36 @@ static void request_move(struct jobs_control *k, const struct jobs_job *job) {
     }
 }
 
+/* Whether every agent that would accept the job accepts the signer's request too. */
+static bool has_trusted_signer(const struct jobs_control *k, const struct jobs_job *job) {
+    if (!k->has_signer) {
+        return false;
+    }
+    bool is_known = memcmp(k->signer.public_key, job->job.key, sizeof(job->job.key)) == 0;
+    JOBS_EACH(struct jobs_member, m, k->pool.members) {
+        if (!jobs_is_trusted(&m->record, job->job.key) || !jobs_is_selected(&job->job.spec, m->name, &m->record)) {
+            continue;
+        }
+        if (!jobs_is_trusted(&m->record, k->signer.public_key)) {
+            return false;
+        }
+        is_known = true;
+    }
+    return is_known;
+}
+
+/* Without a key or the job's consent, the node decides by the client's rights. */
+static void put_request(const struct jobs_control *k, const struct jobs_job *job, struct jobs_txn *t) {
+    struct jobs_request_record record = {.restarts = k->action == JOBS_RESTART};
+    const char *leaf = JOBS_REQUEST_LEAF;
+    if (has_trusted_signer(k, job)) {
+        jobs_request_sign(&record, &job->job, k->pool.revision + 1, &k->signer);
+    } else if (!jobs_allows_any_request(&job->job.spec)) {
+        leaf = JOBS_APPROVAL_LEAF;
+    }
+    jobs_txn_put(t, jobs_key(k->name, leaf), &jobs_request_schema, &record, 0);
+}
+
 /* The run prefers an agent that accepts it, because an older one knows only runs with a tick. */
 static void request_run(struct jobs_control *k, const struct jobs_job *job) {
     struct jobs_task_record run = {.generation = job->job.spec.generation, .exit_status = -1};
@@ -118,6 +150,7 @@ static void request_run(struct jobs_control *k, const struct jobs_job *job) {
     jobs_txn_if_job(&t, job);
     jobs_txn_put(&t, jobs_task_key(k->name, progress.opened++), &jobs_task_schema, &run, 0);
     jobs_txn_put(&t, jobs_key(k->name, "progress"), &jobs_progress_schema, &progress, 0);
+    put_request(k, job, &t);
     send_txn(k, &t);
 }
 
@@ -141,6 +174,7 @@ static void request_restart(struct jobs_control *k, const struct jobs_job *job) 
         jobs_txn_if(&t, jobs_task_key(k->name, task->number), task->revision);
         jobs_txn_put(&t, jobs_task_key(k->name, task->number), &jobs_task_schema, &record, 0);
     }
+    put_request(k, job, &t);
     send_txn(k, &t);
 }
 
@@ -220,7 +254,9 @@ static void control_step(struct client_op *op) {
 }
 
 static void control_release(struct client_op *op) {
-    jobs_pool_release(&((struct jobs_control *)op)->pool);
+    struct jobs_control *k = (struct jobs_control *)op;
+    identity_release(&k->signer);
+    jobs_pool_release(&k->pool);
 }
 
 struct client_op *jobs_control(struct client *c, struct client_op *parent, const struct jobs_control_params *params) {
@@ -233,6 +269,10 @@ struct client_op *jobs_control(struct client *c, struct client_op *parent, const
         client_op_fail(&k->op, ERR_INVALID, "invalid name of a job or an agent: " JOBS_NAME_RULE);
     } else if ((unsigned)params->drain >= JOBS_DRAINS) {
         client_op_fail(&k->op, ERR_INVALID, "agent %s: the kind of drain is unknown", params->name);
+    }
+    if (params->signer) {
+        k->signer = *params->signer;
+        k->has_signer = true;
     }
     k->action = params->action;
     jobs_copy_text(k->name, sizeof(k->name), params->name);

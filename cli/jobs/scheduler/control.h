@@ -38,6 +38,7 @@ struct jobs_control_params {
     uint64_t task;    /* JOBS_MOVE */
     const char *to;   /* JOBS_MOVE; NULL: any other agent */
     enum jobs_drain drain;
+    const struct identity *signer; /* JOBS_RUN_NOW and JOBS_RESTART; it may be NULL */
 };
 
 /* It finishes when the request is stored, and JOBS_REMOVE when the job has stopped and is gone. */

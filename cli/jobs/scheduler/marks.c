@@ -11,7 +11,7 @@
 
 #define T struct jobs_mark
 static const struct field mark_fields[] = {F_STRING(T, name), F_UINT(T, generation), F_UINT(T, revision),
-                                           F_BOOL(T, closed), F_UINT(T, tick_ms),    F_UINT(T, expires_ms)};
+                                           F_BOOL(T, closed), F_UINT(T, serial),     F_UINT(T, expires_ms)};
 static const struct schema mark_schema = {SCHEMA(T, mark_fields)};
 #undef T
 
@@ -57,6 +57,19 @@ void jobs_mark_name(const struct jobs_spec *spec, char out[JOBS_NAME_SIZE]) {
     hex_encode(d.bytes, NAME_BYTES, out);
 }
 
+void jobs_request_mark_name(const struct jobs_spec *spec, char out[JOBS_NAME_SIZE]) {
+    jobs_mark_name(spec, out);
+    out[0] = 'r'; /* no other name begins with it */
+}
+
+struct jobs_mark *jobs_marks_add(struct jobs_marks *marks, const char *name) {
+    struct jobs_mark *mark = jobs_table_add(&marks->table, name, sizeof(*mark));
+    if (!mark) {
+        marks->unsaved.error = ERR_NOMEM;
+    }
+    return mark;
+}
+
 void jobs_marks_changed(struct jobs_marks *marks, const struct jobs_mark *mark) {
     schema_encode(&mark_schema, mark, &marks->unsaved);
     marks->logged++;
@@ -66,9 +79,8 @@ void jobs_marks_changed(struct jobs_marks *marks, const struct jobs_mark *mark) 
 const char *jobs_marks_admit(struct jobs_marks *marks, const struct jobs_spec *spec, uint64_t revision) {
     char name[JOBS_NAME_SIZE];
     jobs_mark_name(spec, name);
-    struct jobs_mark *mark = jobs_table_add(&marks->table, name, sizeof(*mark));
+    struct jobs_mark *mark = jobs_marks_add(marks, name);
     if (!mark) {
-        marks->unsaved.error = ERR_NOMEM;
         return err_text(ERR_NOMEM);
     }
     const bool is_new = mark->revision == 0;
@@ -85,7 +97,7 @@ const char *jobs_marks_admit(struct jobs_marks *marks, const struct jobs_spec *s
     mark->generation = spec->generation;
     mark->revision = revision;
     mark->closed = false;
-    mark->tick_ms = 0;
+    mark->serial = 0;
     jobs_marks_changed(marks, mark);
     return NULL;
 }

@@ -10,7 +10,7 @@ struct jobs_mark {
     char name[JOBS_NAME_SIZE];     /* a digest of the swarm, the pool and the name of the job */
     uint64_t generation, revision; /* the newest specification, and the revision that stored it */
     bool closed;                   /* that generation has finished or was stopped */
-    uint64_t tick_ms;              /* 1 if the only task of a batch has started here */
+    uint64_t serial;               /* 1 if the only task of a batch has started here; for a periodic job, see runs.c */
     uint64_t expires_ms;           /* when all generations have expired; 0: never */
 };
 
@@ -25,6 +25,10 @@ struct jobs_marks {
 int jobs_marks_init(struct jobs_marks *marks, struct space_bytes log);
 void jobs_marks_release(struct jobs_marks *marks);
 void jobs_mark_name(const struct jobs_spec *spec, char out[JOBS_NAME_SIZE]);
+/* The second mark of a periodic job. Agents of earlier releases keep it, and ignore it. */
+void jobs_request_mark_name(const struct jobs_spec *spec, char out[JOBS_NAME_SIZE]);
+/* Finds or creates a mark. Returns NULL, and sets the error of `unsaved`, if memory runs out. */
+struct jobs_mark *jobs_marks_add(struct jobs_marks *marks, const char *name);
 /* Records a verified specification. Returns NULL, or the reason why it is a replay. */
 const char *jobs_marks_admit(struct jobs_marks *marks, const struct jobs_spec *spec, uint64_t revision);
 void jobs_marks_changed(struct jobs_marks *marks, const struct jobs_mark *mark);

@@ -82,8 +82,9 @@ void jobs_consider_move(struct jobs_agent *a, struct jobs_attempt *at, const str
                         const struct jobs_task *task) {
     struct jobs_task_record record = task->record;
     struct jobs_txn t;
-    /* After a rollback, an instance that was never replaced is up to date again. */
-    const bool is_restored = job->job.spec.kind == JOBS_SERVICE && record.generation != 0 &&
+    const bool restarts = record.generation == 0 && jobs_requested_at(a, job) > at->start.token;
+    /* After a rollback or an unauthorized restart, an instance that was never replaced is up to date again. */
+    const bool is_restored = job->job.spec.kind == JOBS_SERVICE && !restarts &&
                              record.generation != job->job.spec.generation && jobs_is_current(at, job);
     record.move = is_restored ? JOBS_MOVE_NONE : (uint8_t)next_move(a, at, job, task, &record);
     if (is_restored) {

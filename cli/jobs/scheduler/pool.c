@@ -158,6 +158,14 @@ static int apply_refusal(struct jobs_job *job, const char *agent, const struct s
     return refusal ? 0 : ERR_NOMEM;
 }
 
+static void apply_request(struct jobs_request *request, const struct space_row *row) {
+    *request = (struct jobs_request){0};
+    if (row->version != 0 && jobs_record_decode(&jobs_request_schema, row->value, &request->record) == 0) {
+        request->revision = row->changed;
+        request->is_signed = jobs_request_is_signed(&request->record);
+    }
+}
+
 /* Returns the rest of the key, or NULL if it lacks the prefix. */
 static char *after(char *key, const char *prefix) {
     return strncmp(key, prefix, strlen(prefix)) == 0 ? key + strlen(prefix) : NULL;
@@ -184,6 +192,10 @@ static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const
     } else if (strcmp(leaf, "fallback") == 0) {
         rc = keep_value(row, &job->fallback);
         job->fallback_size = rc == 0 && row->version != 0 ? row->value.size : 0;
+    } else if (strcmp(leaf, JOBS_REQUEST_LEAF) == 0) {
+        apply_request(&job->request, row);
+    } else if (strcmp(leaf, JOBS_APPROVAL_LEAF) == 0) {
+        apply_request(&job->approval, row);
     } else if (strcmp(leaf, "stop") == 0) {
         job->has_stop = row->version != 0;
     } else if (strcmp(leaf, "owner") == 0) {
@@ -194,7 +206,8 @@ static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const
         rc = apply_refusal(job, rest, row);
     }
     if (job->revision == 0 && job->progress_revision == 0 && !job->has_stop && !job->has_owner &&
-        job->update_revision == 0 && job->fallback_size == 0 && job->tasks.count == 0 && job->refusals.count == 0) {
+        job->update_revision == 0 && job->fallback_size == 0 && job->tasks.count == 0 && job->refusals.count == 0 &&
+        job->request.revision == 0 && job->approval.revision == 0) {
         job_release(job);
         jobs_table_remove(&pool->jobs, name);
     }

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cli/lib/core/op.h"
-#include "node/wire/job_record.h"
+#include "node/wire/job_request.h"
 #include "cli/jobs/scheduler/table.h"
 
 struct jobs_attempt;
@@ -47,11 +47,17 @@ struct jobs_refusal {
     struct jobs_refusal_record record;
 };
 
+struct jobs_request {
+    uint64_t revision; /* that stored it; 0: there is none */
+    struct jobs_request_record record;
+    bool is_signed;
+};
+
 /* An agent's own verdict on a specification. It is cleared when the specification changes. */
 struct jobs_admission {
     bool checked;
     const char *refusal; /* a constant, or NULL */
-    char mark[JOBS_NAME_SIZE];
+    char mark[JOBS_NAME_SIZE], request_mark[JOBS_NAME_SIZE];
     uint8_t *list;     /* the verified task list, while the agent needs it */
     uint32_t *offsets; /* of its entries */
 };
@@ -74,6 +80,7 @@ struct jobs_job {
     uint64_t update_revision;
     uint8_t *fallback; /* a signed specification */
     size_t fallback_size;
+    struct jobs_request request, approval;
     struct jobs_table tasks, refusals;
     bool has_changed; /* since the facts were derived */
     /* Derived: */

@@ -53,7 +53,7 @@ static bool has_come(struct jobs_agent *a, uint64_t at_ms) {
 }
 
 /* The clock may have been wrong at the last reading, so each change of a schedule's progress waits for a new one. */
-static bool has_read_clock_since(struct jobs_agent *a, uint64_t since_ms) {
+bool jobs_has_read_clock_since(struct jobs_agent *a, uint64_t since_ms) {
     if (a->clock_read_ms < since_ms && a->clock_read_ms == a->clock_sent_ms) {
         a->clock_at_ms = 0;
     }
@@ -186,7 +186,7 @@ void jobs_step_pool_tasks(struct jobs_agent *a) {
         if (!has_task(a, job)) {
             job->task_ms = 0;
         } else if (has_turn(a, job) && jobs_slot_is_free(a, &a->task) &&
-                   (job->job.spec.kind != JOBS_PERIODIC || has_read_clock_since(a, job->task_ms))) {
+                   (job->job.spec.kind != JOBS_PERIODIC || jobs_has_read_clock_since(a, job->task_ms))) {
             run_task(a, job);
         }
     }
