@@ -115,16 +115,67 @@ static bool is_plain(const char *item) {
     return *item == '\0';
 }
 
-/* Any program's -c is taken to introduce a command, unless it is known to have another meaning. */
-static bool is_command_line(const char *const *argv, size_t index) {
-    static const char *const filters[] = {"grep", "egrep", "fgrep", "zgrep", "pgrep", "rg", "jq", "gzip", "wc", NULL};
-    bool found = strncmp(argv[index], "--command=", strlen("--command=")) == 0;
-    size_t i = index;
-    for (; i > 0 && argv[i - 1][0] == '-'; i--) {
-        const char *option = argv[i - 1];
-        found |= option[1] == '-' ? strcmp(option, "--command") == 0 : option[strlen(option) - 1] == 'c';
+/* A program whose option -c or --command introduces code. */
+struct script_program {
+    const char *name;
+    size_t operands_max;          /* before that option; a further one is a command, with options of its own */
+    const char *value_options[6]; /* those whose value is the next argument */
+};
+
+/* A name may end with a version, as in python3.11. */
+static const struct script_program *find_script_program(const char *path) {
+    static const struct script_program shell = {"sh", 0, {"-o", "-O", "--rcfile", "--init-file"}};
+    static const struct script_program programs[] = {
+        {"python", 0, {"-W", "-X"}},
+        {"pypy", 0, {"-W", "-X"}},
+        {"flock", 1, {"-w", "--wait", "--timeout", "-E"}},
+        {"runuser", 1, {"-s", "--shell", "-g", "-G"}},
+        {"sg", 1, {NULL}},
+        {"su", SIZE_MAX, {NULL}},
+        {"script", SIZE_MAX, {NULL}},
+        {"psql", SIZE_MAX, {NULL}},
+    };
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+    for (size_t i = 0; i < sizeof(programs) / sizeof(programs[0]); i++) {
+        const size_t size = strlen(programs[i].name);
+        if (strncmp(name, programs[i].name, size) == 0 && name[size + strspn(name + size, "0123456789.")] == '\0') {
+            return &programs[i];
+        }
     }
-    return found && !(i == 1 && is_one_of(argv[0], filters)) && strpbrk(argv[index], " \t\n;|<>(");
+    return is_shell(path) ? &shell : NULL;
+}
+
+/* Whether argv[index] is the script of the program argv[0]. */
+static bool is_script_of(const char *const *argv, size_t index) {
+    const struct script_program *program = find_script_program(argv[0]);
+    bool follows_option = false;
+    size_t operands = 0;
+    if (!program) {
+        return false;
+    }
+    for (size_t i = 1; i < index; i++) {
+        const char *word = argv[i];
+        if (word[0] != '-') {
+            operands += !is_one_of(argv[i - 1], program->value_options);
+            follows_option = false;
+        } else {
+            follows_option |= word[1] == '-' ? strcmp(word, "--command") == 0 : word[strlen(word) - 1] == 'c';
+        }
+    }
+    return operands <= program->operands_max &&
+           (follows_option || strncmp(argv[index], "--command=", strlen("--command=")) == 0);
+}
+
+static bool is_command_line(const char *const *argv, size_t index) {
+    static const char *const wrappers[] = {"env",  "timeout", "nice",  "ionice",  "nohup",   "setsid", "stdbuf",
+                                           "sudo", "time",    "flock", "taskset", "runuser", "xargs",  NULL};
+    const size_t programs = is_one_of(argv[0], wrappers) ? index : 1;
+    for (size_t i = 0; i < programs; i++) {
+        if (is_script_of(argv + i, index - i)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* The quotation mark that is open at `end`, by the rules of the shell, or NUL. */

@@ -36,11 +36,11 @@ void task_list_drop_dots(struct task_list *list);
 /* Whether the command gives a known shell a script with a placeholder, as in "sh -c 'echo {}'". */
 bool task_reaches_shell(const char *const *argv, size_t count, bool is_template);
 
-/* No list of programs can tell which arguments are code, so this judges the item and its place instead. */
+/* Any program may read an argument as code, but only a few are known to. */
 enum task_risk {
     TASK_IS_TEXT,     /* it is the whole argument, or has only characters that end no word or string in any language */
     TASK_MAY_BE_CODE, /* any other */
-    TASK_IS_CODE      /* the argument is a command line after -c or --command, and the item breaks out of its quoting */
+    TASK_IS_CODE      /* the argument is the script of a known program, and the item breaks out of its quoting */
 };
 enum task_risk task_risk_of(const char *const *argv, size_t index, bool is_template, const char *item);
 

@@ -86,6 +86,10 @@ job_shows endless '.state == "stopped"' || fail "a closed pipe has not stopped t
 printf '\357\273\277$(touch %s/run); `x`\r\n\r\n  "a b" \r\n{}*\r\n' "$shared" >list
 expect 0 "items stay text, in order" "$SHOAL" run --each list -- echo '<{}>'
 prints "<\$(touch $shared/run); \`x\`>\n<\"a b\">\n<{}*>\n"
+echo 'R&D' >list
+expect 0 "-c of a program that is no interpreter" "$SHOAL" run --each - -- echo -c 'user.name=Team {}' <list
+[ "$(cat stdout)" = '-c user.name=Team R&D' ] || fail "the item has changed: $(cat stdout)"
+complains 'warning: line 1'
 printf ' a\nb\0c\0' >list
 expect 0 "--null" "$SHOAL" run --each - --null -- echo '<{}>' <list
 prints '< a\nb>\n<c>\n'

@@ -102,6 +102,12 @@ static void an_item_is_judged_by_its_place(void **state) {
     assert_int_equal(RISK("`id`", "su", "--command=echo \"{}\""), TASK_IS_CODE);
     assert_int_equal(RISK("');id('", "python3", "-c", "print('{}')"), TASK_IS_CODE);
     assert_int_equal(RISK("a;id", "flock", "F", "-c", "echo \"$(cat {})\""), TASK_IS_CODE);
+    assert_int_equal(RISK("a;id", "nice", "flock", "-w", "5", "F", "-c", "echo {}"), TASK_IS_CODE);
+    assert_int_equal(RISK("R&D", "git", "-c", "user.name=Team {}"), TASK_MAY_BE_CODE);
+    assert_int_equal(RISK("R&D", "git", "-C", "script", "-c", "user.name=Team {}"), TASK_MAY_BE_CODE);
+    assert_int_equal(RISK("R&D", "flock", "F", "git", "-c", "user.name=Team {}"), TASK_MAY_BE_CODE);
+    assert_int_equal(RISK("R&D", "python3", "-u", "tool.py", "-c", "Team {}"), TASK_MAY_BE_CODE);
+    assert_int_equal(RISK("R&D", "sh", "tool.sh", "--command=Team {}"), TASK_MAY_BE_CODE);
     assert_int_equal(RISK("/a?x=1&y=2", "/bin/grep", "-c", "GET {}"), TASK_MAY_BE_CODE);
     assert_int_equal(RISK("a&b (1)", "python3", "-c", "print('{}')"), TASK_MAY_BE_CODE);
     assert_int_equal(RISK("$(id)", "ssh", "host", "echo {}"), TASK_MAY_BE_CODE);
