@@ -11,8 +11,6 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
-#include <sys/select.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -52,15 +50,6 @@ static bool become_user(const struct confinement *c) {
            prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
 }
 
-/* Many programs use select(2), or close every possible descriptor. The others can raise the limit again. */
-static void limit_descriptors(void) {
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur > FD_SETSIZE) {
-        limit.rlim_cur = FD_SETSIZE;
-        (void)setrlimit(RLIMIT_NOFILE, &limit);
-    }
-}
-
 bool confinement_enter(const struct confinement *c, bool in_cgroup) {
     CHECK(c->uid != 0 && c->environment);
     const int namespace_error = namespaces_enter(&c->namespaces) ? 0 : errno;
@@ -83,7 +72,6 @@ bool confinement_enter(const struct confinement *c, bool in_cgroup) {
     for (int number = 1; number < NSIG; number++) {
         (void)signal(number, SIG_DFL); /* fails only for signals that cannot be ignored either */
     }
-    limit_descriptors();
     umask(022);
     environ = c->environment;
     return true;

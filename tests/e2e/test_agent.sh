@@ -66,8 +66,9 @@ prints '0\n1\n2\n3\n' # the last is that of ls
 echo word >word
 expect 0 "which it can open by name" job 'cat /dev/stdin >/dev/stdout; : >/dev/stderr' <word
 prints 'word\n'
-expect 0 "a limit on descriptors that suits select(2)" job 'ulimit -Sn; ulimit -Hn'
-prints "1024\n$(ulimit -Hn)\n"
+expect 0 "the agent's limit on descriptors" job 'ulimit -Sn; ulimit -Hn'
+prints "$(ulimit -Hn)\n$(ulimit -Hn)\n"
+expect 0 "2,000 open files" job 'paste $(yes /dev/null | head -n 2000)'
 expect 0 "a clean environment" "$SHOAL" run --env SHOAL_RANK=7 --env LANG=C --port web -- env
 [ "$(grep -v '^SHOAL_' stdout | cut -d = -f 1 | sort | xargs)" = 'HOME LANG PATH PORT TMPDIR USER' ] &&
     [ "$(grep -E '^(LANG|SHOAL_(RANK|COUNT|DATA))=' stdout | sort | xargs)" = 'LANG=C SHOAL_COUNT=1 SHOAL_RANK=0' ] &&
