@@ -129,9 +129,10 @@ static struct runner_handle *start_runner(struct runners *all, char message[JOB_
     struct runner_handle *h = handle_new(all, name);
     struct workspace w = h->workspace;
     const bool created = site_has_space(all->site, message) && workspace_create(&w, message);
-    if (created && mkfifoat(w.fd, SLOT_ORDERS, 0600) == 0 && mkfifoat(w.fd, SLOT_STOP, 0600) == 0 &&
-        mkfifoat(w.fd, SLOT_REPORTS, 0600) == 0 && (number = spawn(all, h, w.fd, false)) >= 0 &&
-        snprintf(text, sizeof(text), "%d", number) > 0 && symlinkat(text, w.fd, SLOT_LINK) == 0) {
+    if (created && workspace_guard(all->site) && mkfifoat(w.fd, SLOT_ORDERS, 0600) == 0 &&
+        mkfifoat(w.fd, SLOT_STOP, 0600) == 0 && mkfifoat(w.fd, SLOT_REPORTS, 0600) == 0 &&
+        (number = spawn(all, h, w.fd, false)) >= 0 && snprintf(text, sizeof(text), "%d", number) > 0 &&
+        symlinkat(text, w.fd, SLOT_LINK) == 0) {
         close(w.fd);
         return h;
     }
@@ -210,6 +211,7 @@ static void take_report(struct runners *all, struct runner_handle *h) {
 static void runner_exited(struct runners *all, struct runner_handle *h) {
     if (h->slot->retires) {
         handle_free(all, h);
+        (void)workspace_guard(all->site);
         return;
     }
     site_log("error", "the runner in %s has died", h->workspace.path);

@@ -154,13 +154,12 @@ static bool probe(const struct site *site, bool sandbox, char message[JOB_MESSAG
     return works;
 }
 
-/* With namespaces, a job reaches its directory through a mount, so no other process of its user needs a way there. */
 static bool separate_jobs(struct site *site) {
     char message[JOB_MESSAGE_SIZE];
     const char *credentials = getenv("SHOAL_CREDENTIALS_FILE");
     site->separates = !site->account.is_own;
     site->separates = site->separates && probe(site, false, message);
-    if (fchmod(site->attempts_fd, site->separates ? 0700 : 0711) != 0) {
+    if (!workspace_guard(site)) {
         cli_error("agent: cannot change the mode of %s/attempts: %s", site->dir, strerror(errno));
         return false;
     }

@@ -32,9 +32,13 @@ static int open_directory(int at, const char *name) {
     return openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 }
 
-DIR *workspace_list(const struct site *site) {
+static DIR *open_listing(const struct site *site) {
     const int fd = open_directory(site->attempts_fd, ".");
-    DIR *listing = fd >= 0 ? fdopendir(fd) : NULL;
+    return fd >= 0 ? fdopendir(fd) : NULL;
+}
+
+DIR *workspace_list(const struct site *site) {
+    DIR *listing = open_listing(site);
     CHECK(listing);
     return listing;
 }
@@ -48,6 +52,19 @@ bool workspace_next(DIR *listing, const struct site *site, struct workspace *out
     }
     closedir(listing);
     return false;
+}
+
+bool workspace_guard(const struct site *site) {
+    DIR *listing = open_listing(site);
+    struct workspace w;
+    if (!listing) {
+        return false;
+    }
+    const bool is_used = workspace_next(listing, site, &w);
+    if (is_used) {
+        closedir(listing);
+    }
+    return fchmod(site->attempts_fd, site->separates && is_used ? 0700 : 0711) == 0;
 }
 
 bool workspace_create(struct workspace *w, char message[JOB_MESSAGE_SIZE]) {
