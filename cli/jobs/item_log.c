@@ -6,8 +6,8 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <uthash.h>
 
+#include "cli/jobs/item_log_reader.h"
 #include "cli/jobs/job_print.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
@@ -15,7 +15,6 @@
 #include "crypto/check.h"
 
 #define HEADER "TASK\tSTATE\tSTATUS\tAGENT\tSTARTED\tSECONDS\tITEM\n"
-#define COLUMNS 7
 #define ESCAPED_SIZE (4 * TASK_ITEM_MAX + 1)
 
 /* A large batch keeps no record of a successful task, so the log uses the last view in which it ran. */
@@ -28,7 +27,8 @@ static const char *escape(const char *item, char out[ESCAPED_SIZE]) {
     char *to = out;
     for (size_t i = 0; i < TASK_ITEM_MAX && item[i] != '\0'; i++) {
         const unsigned char c = (unsigned char)item[i];
-        to += snprintf(to, sizeof("\\x00"), c < ' ' || c == 0x7f || c == '\\' ? "\\x%02x" : "%c", c);
+        const bool is_outer_space = c == ' ' && (i == 0 || item[i + 1] == '\0'); /* an editor may trim it */
+        to += snprintf(to, sizeof("\\x00"), is_outer_space || c < ' ' || c == 0x7f || c == '\\' ? "\\x%02x" : "%c", c);
     }
     *to = '\0';
     return out;
@@ -108,92 +108,20 @@ void item_log_update(struct item_log *log, struct shoal_op *view, const struct s
 
 /* ---- the file ---------------------------------------------------------------------------------------------------- */
 
-/* Returns the item of a complete line that records a success, or NULL. */
-static char *successful_item(char *line) {
-    const bool is_complete = strchr(line, '\n') != NULL;
-    const char *state = NULL;
-    for (int column = 0; column < COLUMNS - 1; column++) {
-        const char *text = strsep(&line, "\t");
-        state = column == 1 ? text : state;
-    }
-    return is_complete && line && strcmp(state, shoal_job_state_name(SHOAL_STATE_SUCCEEDED)) == 0
-               ? strsep(&line, "\r\n")
-               : NULL;
-}
-
-struct logged_item {
-    char *text;
-    size_t unused; /* successes; an item that is listed twice must have succeeded twice */
-    UT_hash_handle hh;
-};
-
-static void drop_logged(struct logged_item *logged, struct task_list *list) {
-    struct logged_item *item;
-    size_t kept = 0;
-    for (size_t i = 0; i < list->count; i++) {
-        char escaped[ESCAPED_SIZE];
-        (void)escape(list->items[i].text, escaped);
-        HASH_FIND_STR(logged, escaped, item);
-        if (item && item->unused > 0) {
-            item->unused--;
-        } else {
-            list->items[kept++] = list->items[i];
-        }
-    }
-    list->count = kept;
-    item = logged;
-    HASH_CLEAR(hh, logged);
-    for (struct logged_item *next; item; item = next) {
-        next = item->hh.next;
-        free(item->text);
-        free(item);
-    }
-}
-
-static void count_success(struct logged_item **logged, const char *text) {
-    struct logged_item *item;
-    HASH_FIND_STR(*logged, text, item);
-    if (!item) {
-        item = calloc(1, sizeof(*item));
-        CHECK(item && (item->text = strdup(text)) != NULL);
-        HASH_ADD_KEYPTR(hh, *logged, item->text, strlen(item->text), item);
-    }
-    item->unused++;
-}
-
-/* Returns the size of the complete lines, or -1 if the file is no log. */
-static off_t read_log(FILE *file, struct task_list *list) {
-    struct logged_item *logged = NULL;
-    char *line = NULL;
-    size_t capacity = 0;
-    off_t total = 0;
-    for (ssize_t size; total >= 0 && (size = getline(&line, &capacity, file)) > 0;) {
-        total = total == 0 && strncmp(line, HEADER, strlen(HEADER) - 1) != 0
-                    ? -1
-                    : total + (line[size - 1] == '\n' ? size : 0);
-        const char *text = successful_item(line);
-        if (text) {
-            count_success(&logged, text);
-        }
-    }
-    free(line);
-    drop_logged(logged, list);
-    return total;
-}
-
 bool item_log_open(struct item_log *log, const char *path, bool resumes, struct task_list *list) {
     struct stat st;
-    const bool has_content = stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0;
-    *log = (struct item_log){.out = fopen(path, resumes || has_content ? "a+e" : "ae"), .list = list};
-    log->is_outdated = has_content && !resumes;
-    const off_t size =
-        log->out && (resumes || has_content) ? read_log(log->out, resumes ? list : &(struct task_list){0}) : 0;
-    if (!log->out || ferror(log->out) || size < 0 ||
-        (resumes && (ftruncate(fileno(log->out), size) != 0 || fseek(log->out, 0, SEEK_END) != 0)) ||
-        (size == 0 && (fputs(HEADER, log->out) < 0 || fflush(log->out) != 0))) {
-        cli_error("run: cannot use %s as the job log: %s", path,
-                  size < 0 ? "it is another kind of file" : strerror(errno));
+    const bool exists = stat(path, &st) == 0;
+    const bool has_content = exists && S_ISREG(st.st_mode) && st.st_size > 0;
+    *log = (struct item_log){.list = list, .is_outdated = has_content && !resumes};
+    if (resumes && exists && !S_ISREG(st.st_mode)) {
+        return item_log_refuse(path, "--resume needs a regular file");
+    }
+    if (has_content && !item_log_read(path, resumes ? list : NULL)) {
         return false;
+    }
+    log->out = fopen(path, "ae");
+    if (!log->out || (!has_content && (fputs(HEADER, log->out) < 0 || fflush(log->out) != 0))) {
+        return item_log_refuse(path, strerror(errno));
     }
     return true;
 }

@@ -1,5 +1,5 @@
 /* The log of a list, for 'shoal run --joblog' and 'shoal job items'. It has a header and a line for each task, with
- * tabs between the columns. The item is last, and has its backslashes and control characters escaped. */
+ * tabs between the columns. The item is last, and has its backslashes, control characters and outer spaces escaped. */
 #ifndef SHOAL_CLI_JOBS_ITEM_LOG_H
 #define SHOAL_CLI_JOBS_ITEM_LOG_H
 

@@ -129,15 +129,39 @@ prints '1\n2\n3\n'
 [ "$(cut -f 2,3,7 log | sed -n '3,5p' | paste -s | tr '\t' ' ')" = 'succeeded 0 2 failed 1 3 stopped - 4' ] ||
     fail "the log is: $(cat log)"
 "$SHOAL" job items halted | sort >stored.log && sort log | cmp -s - stored.log || fail "the stored log is: $(cat stored.log)"
-printf '9\tsucceeded\t0\tant\t-\t-\t6' >>log
+printf '9\tsucceeded\t0\tan' >>log
 expect 0 "--resume, after a torn line" "$SHOAL" run --each six --joblog log --resume -- echo {}
 prints '3\n4\n5\n6\n'
+complains 'incomplete line'
 expect 0 "nothing remains" "$SHOAL" run --each six --joblog log --resume -- false {}
 refused 1 'another kind of file' "the list in place of the log" "$SHOAL" run --each six --joblog two --resume -- echo {}
 refused 1 'another kind of file' "the same without --resume" "$SHOAL" run --each six --joblog six -- echo {}
 cp log log.before
 ! "$SHOAL" run --name halted --each six --joblog log --in absent/{} -- true 2>/dev/null && cmp -s log log.before ||
     fail "a refused list has changed the log"
+
+printf '%s\0' 'a b' ' a b ' 'Müller\x41' 1 >finished
+printf 'new\0' | cat finished - >all
+expect 0 "a log for editors" "$SHOAL" run --each finished --null -j 1 --joblog original -- true {}
+resume() {
+    "$SHOAL" run --each all --null --joblog log --resume -- echo {}
+}
+for editor in 'sed "s/$/\r/"' 'tr "\n" "\r"' 'sed "1s/^/\xef\xbb\xbf/"' 'head -c -1' 'sed "s/$/ \t/"' 'sed "s/ *$//"' \
+    expand 'sed G' sort 'iconv -f UTF-8 -t UTF-16' 'cat; head -c 99 /dev/zero'; do
+    sh -c "$editor" <original >log
+    expect 0 "a log after $editor" resume
+    prints 'new\n'
+    run resume
+    complains 'every item has succeeded'
+done
+iconv -f UTF-8 -t LATIN1 original >log
+expect 0 "an item whose text has changed" resume
+complains 'line 4: .* not in the list'
+sed '3s/\t/\n/3' original >log
+refused 1 'line 3: expected the seven columns' "a wrapped line" resume
+printf '10\0' >>all
+head -c -1 original >log
+refused 1 'line 5: .* start of another' "a last item that may be torn" resume
 
 seq -f 'item %020g' 300 >many
 expect 1 "a list that keeps no successful tasks" "$SHOAL" run --name many --each many --joblog log -- \
