@@ -87,11 +87,7 @@ static int check_body(struct service_request *r, char why[CLIENT_MESSAGE_MAX]) {
         return r->body.error;
     }
     const struct space_bytes body = {r->body.bytes, r->body.size};
-    const int rc =
-        rights_check_body(&r->channel->principal->rights, &r->operation->rule, r->may_change_space, body, why);
-    if (rc) {
-        return rc;
-    }
+    TRY(rights_check_body(&r->channel->principal->rights, &r->operation->rule, r->may_change_space, body, why));
     const char *denial = job_requests_admit(r, r->pool, body);
     if (denial) {
         (void)snprintf(why, CLIENT_MESSAGE_MAX, "%s", denial);
