@@ -58,6 +58,17 @@ for prefix in jobs/ "$files"; do
     prints "${files}visible\n"
 done
 
+secret=$(shoal 1 key --json new viewer | jq -r '"\(.access_key):\(.secret_key)"')
+shoal 1 key allow viewer jobs --read >/dev/null || fail "cannot create an S3 key"
+"$SHOAL" s3 -d "$work/1" --listen 127.0.0.1:0 >s3.out 2>s3.log &
+pids="$pids $!"
+wait_for 60 "the gateway" grep -qs ^ready: s3.out
+s3_status() { # NAME
+    curl -s -o /dev/null -w '%{http_code}' --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$secret" \
+        -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "$(grep -o 'http://[0-9.:]*' s3.out)/$1"
+}
+[ "$(s3_status "${files}visible") $(s3_status "$copy")" = '200 403' ] || fail "S3 does not hide only the copies"
+
 store hr/salaries 999
 store disk/staff/ann 99
 start_agent limited -s clerk --address 127.0.0.1
@@ -102,6 +113,8 @@ for request in run:pay restart:web; do
     audited "client boss: $verb job $job of pool default"
 done
 refused 1 'needs admin access' "an approval as a plain key" as intern kv put jobs/default job/pay/approval x
+echo '{"space": "jobs/default", "then": [{"put": "job/pay/approval", "value": "x"}, {"file": "jobs/default/x", "text": ""}]}' >txn.json
+refused 1 'needs admin access' "the same together with a file" as intern txn txn.json
 
 shoal 1 job add open --cron @yearly --allow-run -- true >/dev/null && shoal 1 job export open >open.json || fail "cannot add a job"
 expect 0 "an exported job keeps its consent" shoal 1 job apply open.json

@@ -7,6 +7,7 @@
 
 #include "cli/gateways/http/encoding.h"
 #include "crypto/check.h"
+#include "node/base/job_copy.h"
 
 bool s3_user_is_valid(const char *name) {
     size_t size = 0;
@@ -74,8 +75,11 @@ void s3_key_set_rights(struct s3_key *key, const char *bucket, const char *prefi
 }
 
 enum s3_decision s3_key_verdict(const struct s3_key *key, const char *bucket, const char *name, enum s3_right right) {
+    if (right == S3_RIGHT_READ && job_copy_is_key(bucket, name)) {
+        return S3_DENIED;
+    }
     const struct s3_key_rule *best = NULL;
-    for (size_t i = 0; i < key->rule_count; i++) {
+    for (size_t i = 0; key && i < key->rule_count; i++) {
         const struct s3_key_rule *rule = &key->rules[i];
         if (((rule->allowed | rule->denied) & right) && covers(rule->bucket, rule->prefix, bucket, name) &&
             (!best || covers(best->bucket, best->prefix, rule->bucket, rule->prefix))) {

@@ -10,7 +10,7 @@ static bool is_caller(const struct s3_request *r, const char *user) {
 static enum s3_decision key_verdict(const struct s3_request *r, const struct s3_bucket *bucket, const char *key,
                                     enum s3_right right) {
     enum s3_decision verdict = S3_UNDECIDED;
-    if (r->caller && right != S3_RIGHT_ANY) {
+    if (right != S3_RIGHT_ANY) {
         verdict = s3_key_verdict(r->caller, bucket->name, key ? key : "", right);
     } else if (r->caller && s3_key_reaches(r->caller, bucket->name)) {
         verdict = S3_ALLOWED;
