@@ -79,7 +79,10 @@ enum shoal_fs_kind {
     SHOAL_FS_SYNC,            /* commits the writes of all files */
     SHOAL_FS_SNAPSHOT,        /* name -> number. It needs admin access, and so does the next. */
     SHOAL_FS_SNAPSHOT_REMOVE, /* name */
-    SHOAL_FS_SNAPSHOTS        /* -> snapshots, oldest first */
+    SHOAL_FS_SNAPSHOTS,       /* -> snapshots, oldest first */
+    /* -> number: the time, in milliseconds since 1970, from which the dates of the current and the old versions
+     * describe the tree, or 0 if that is unknown. It needs rights only on a part of the bucket. */
+    SHOAL_FS_HISTORY
 };
 
 enum shoal_fs_flag {

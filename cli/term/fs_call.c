@@ -21,15 +21,19 @@ int fs_call_or_report(struct shoal *s, const char *bucket, struct shoal_fs_call 
                    : report(bucket, (*ret_result)->status, (*ret_result)->message);
 }
 
-/* It frees its operations, because a backup checks every bucket. Returns the status of a failure. A bucket for which
- * the handle has a key can be used only as a flat one. */
+/* A bucket for which the handle has a key can be used only as a flat one. */
+static bool means_flat(int status) {
+    return status == SHOAL_ERR_LAYOUT || status == SHOAL_ERR_ENCRYPTED || status == SHOAL_ERR_NO_BUCKET ||
+           status == SHOAL_ERR_VERSION;
+}
+
+/* It frees its operations, because a backup checks every bucket. Returns the status of a failure. */
 static int find_layout(struct shoal *s, const char *bucket, bool reports, bool *ret_is_fs) {
     const struct shoal_fs_result *result = NULL;
     struct shoal_op *fs = shoal_fs_open(s, bucket, NULL);
     struct shoal_op *op = shoal_fs_call(fs, SHOAL_OPTIONS(shoal_fs_call, .kind = SHOAL_FS_USAGE));
     const int ended = shoal_fs_result(op, &result), rc = ended != 0 ? ended : result->status;
-    const bool is_flat =
-        rc == SHOAL_ERR_LAYOUT || rc == SHOAL_ERR_ENCRYPTED || rc == SHOAL_ERR_NO_BUCKET || rc == SHOAL_ERR_VERSION;
+    const bool is_flat = means_flat(rc);
     if (reports && !is_flat) {
         (void)report(bucket, rc, ended != 0 ? shoal_op_error(op) : result->message);
     }
@@ -41,6 +45,20 @@ static int find_layout(struct shoal *s, const char *bucket, bool reports, bool *
 
 int fs_check_layout(struct shoal *s, const char *bucket, bool *ret_is_fs) {
     return cli_exit_of(find_layout(s, bucket, true, ret_is_fs));
+}
+
+int fs_read_history(struct shoal *s, const char *bucket, struct fs_history *out) {
+    const struct shoal_fs_result *result = NULL;
+    struct shoal_op *op =
+        shoal_fs_call(shoal_fs_open(s, bucket, NULL), SHOAL_OPTIONS(shoal_fs_call, .kind = SHOAL_FS_HISTORY));
+    const int ended = shoal_fs_result(op, &result), rc = ended != 0 ? ended : result->status;
+    *out = (struct fs_history){.is_fs = rc == 0, .is_denied = rc == SHOAL_ERR_DENIED};
+    if (rc == 0) {
+        out->start_ms = result->number;
+    } else if (!out->is_denied && !means_flat(rc)) {
+        return report(bucket, rc, ended != 0 ? shoal_op_error(op) : result->message);
+    }
+    return CLI_DONE;
 }
 
 /* Otherwise the node would refuse the request for the layout, and log that. */

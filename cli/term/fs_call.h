@@ -13,4 +13,11 @@ int fs_check_layout(struct shoal *s, const char *bucket, bool *ret_is_fs);
 /* Returns "fs" or "flat", or NULL if the client may not know or the request fails. It prints nothing. */
 const char *fs_layout_name(struct shoal *s, const char *bucket);
 
+struct fs_history {
+    bool is_fs;
+    bool is_denied;    /* a node of release 0.4.0 hides even the layout from a client with a part of the bucket */
+    uint64_t start_ms; /* see SHOAL_FS_HISTORY */
+};
+int fs_read_history(struct shoal *s, const char *bucket, struct fs_history *out); /* returns an exit code */
+
 #endif

@@ -7,12 +7,15 @@
 #include <time.h>
 
 #include "cli/term/format.h"
+#include "cli/term/fs_call.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "cli/term/name_args.h"
 #include "node/system/system.h"
 
 #define TIME_TEXT_MAX 64
+#define HISTORY_REMEDY "mount a snapshot, or restore single files with 'shoal undo'"
 
 /* ---- reading a time ---------------------------------------------------------------------------------------------- */
 
@@ -179,12 +182,9 @@ static int list(struct shoal *shoal, const struct listing_params *params) {
 }
 
 /* A bucket that does not exist has no versions to miss. A client may lack the right to read the settings. */
-static int read_retention(struct shoal *shoal, const char *prefix, struct snapshot *s) {
-    char name[SHOAL_BUCKET_MAX + 1], lasts[FORMAT_DURATION_MAX];
+static int read_retention(struct shoal *shoal, const char *name, struct snapshot *s) {
+    char lasts[FORMAT_DURATION_MAX];
     const struct shoal_bucket *bucket;
-    const char *slash = strchr(prefix, '/');
-    (void)snprintf(name, sizeof(name), "%.*s", slash ? (int)(slash - prefix) : SHOAL_BUCKET_MAX,
-                   slash ? prefix : "default");
     struct shoal_op *op = shoal_bucket_list(shoal, name);
     int rc = shoal_bucket_next(op, &bucket);
     const struct shoal_bucket_settings settings = rc == 0 ? bucket->settings : (struct shoal_bucket_settings){0},
@@ -207,14 +207,56 @@ static int read_retention(struct shoal *shoal, const char *prefix, struct snapsh
     return 0;
 }
 
-static int list_at_time(struct shoal *shoal, const struct listing_params *params, struct snapshot *s) {
-    const struct listing_params versions = {
-        .prefix = params->prefix, .options = {.old_versions = true, .end_times = true}, .each = collect, .ctx = s};
-    int exit_code = read_retention(shoal, params->prefix, s);
-    exit_code = exit_code ? exit_code : list(shoal, &versions);
-    if (exit_code == CLI_DONE) {
-        finish_name(s);
+/* Refuses a time that the versions of a file system do not describe. */
+static int check_history(struct shoal *shoal, const char *bucket, uint64_t at_ms, struct fs_history *out) {
+    char start[FORMAT_TIME_MAX];
+    const int exit_code = fs_read_history(shoal, bucket, out);
+    if (exit_code != CLI_DONE || !out->is_fs) {
+        return exit_code;
     }
+    if (out->start_ms == 0) {
+        cli_error("--at: the history of file system %s begins with its first change under protocol version "
+                  "11; " HISTORY_REMEDY,
+                  bucket);
+        return CLI_FAILED;
+    }
+    if (at_ms < out->start_ms) {
+        format_date((int64_t)(out->start_ms / 1000), start);
+        cli_error("--at: the history of file system %s begins at %s, because renames and changes in a mount keep none, "
+                  "and old versions expire; give that time or a later one, " HISTORY_REMEDY,
+                  bucket, start);
+        return CLI_FAILED;
+    }
+    return CLI_DONE;
+}
+
+static int collect_versions(struct shoal *shoal, const char *prefix, struct snapshot *s) {
+    const struct listing_params versions = {
+        .prefix = prefix, .options = {.old_versions = true, .end_times = true}, .each = collect, .ctx = s};
+    char bucket[SHOAL_BUCKET_MAX + 1] = "default";
+    struct fs_history history;
+    if (strchr(prefix, '/')) {
+        (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(prefix, "/"), prefix);
+    }
+    TRY(check_history(shoal, bucket, s->at_ms, &history));
+    if (history.is_fs) {
+        s->version_limit = UINT32_MAX;
+        TRY(list(shoal, &versions));
+        return check_history(shoal, bucket, s->at_ms, &history); /* The tree may have changed during the listing. */
+    }
+    TRY(read_retention(shoal, bucket, s));
+    TRY(list(shoal, &versions));
+    finish_name(s);
+    if (history.is_denied) {
+        cli_error("warning: files may be missing if bucket %s is a file system; upgrade the node to rule that out",
+                  bucket);
+        s->is_incomplete = true;
+    }
+    return CLI_DONE;
+}
+
+static int list_at_time(struct shoal *shoal, const struct listing_params *params, struct snapshot *s) {
+    const int exit_code = collect_versions(shoal, params->prefix, s);
     if (exit_code == CLI_DONE && s->count > 0) {
         qsort(s->versions, s->count, sizeof(*s->versions), compare_versions);
         deliver(s, params);

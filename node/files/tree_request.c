@@ -47,6 +47,7 @@ static void send_once(struct files *f, const struct name *n, struct fs_request q
     struct groups *g = f->params.groups;
     q.now_ns = (int64_t)clock_wall_ms(f->params.clock) * NS_PER_MS;
     struct command c = {.kind = COMMAND_FS, .u.fs = {.name = tree_name(n), .request = q}};
+    c.u.fs.starts_history = groups_has_feature(g, FEATURE_FS_HISTORY);
     groups_command_once(g, groups_of(g, name_position(&c.u.fs.name)), &c,
                         key ? key : &(const struct idempotency_key){0}, FILES_TIMEOUT_MS, cb, ctx);
 }

@@ -47,9 +47,14 @@ void fs_leader(struct fs *fs, uint32_t group, bool leading) {
 
 static void query_responded(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                             size_t size) {
+    struct fs_call *call = ctx;
     struct fs_response response = {0};
     (void)config;
-    fs_call_end(ctx, status ? status : schema_decode(&fs_response_schema, result, size, &response), &response);
+    const int rc = status ? status : schema_decode(&fs_response_schema, result, size, &response);
+    if (fs_reads_only_history(&call->request)) { /* A leader of release 0.4.0 would ignore the flag. */
+        response.data = (struct space_bytes){0};
+    }
+    fs_call_end(call, rc, &response);
 }
 
 static void change_applied(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
@@ -79,6 +84,7 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
         groups_query(g, group, &query, FILES_TIMEOUT_MS, query_responded, call);
     } else if (fs_is_change(q) && q->data.size <= FS_DATA_MAX) {
         struct command c = {.kind = COMMAND_FS, .u.fs = {.name = call->name, .request = *q}};
+        c.u.fs.starts_history = groups_has_feature(g, FEATURE_FS_HISTORY);
         groups_command_once(g, group, &c, &params->key, FILES_TIMEOUT_MS, change_applied, call);
     } else if (q->op == FS_RENEW) {
         struct lease_name lease = {.lease = q->lease};

@@ -267,6 +267,7 @@ struct command {
         struct {
             struct name name; /* See fs_name_of. */
             struct fs_request request;
+            bool starts_history; /* FEATURE_FS_HISTORY */
         } fs;
         struct {
             enum leases_verdict verdict;

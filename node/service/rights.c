@@ -193,7 +193,8 @@ static bool names_allowed(struct rights_check *c, enum rights_names names, const
     case NAMES_BUCKET:
         return bucket_allowed(c, m->u.bucket.bucket, BUCKET_COVERED);
     case NAMES_FS:
-        return bucket_allowed(c, m->u.fs.bucket, BUCKET_COVERED);
+        return bucket_allowed(c, m->u.fs.bucket,
+                              fs_reads_only_history(&m->u.fs.request) ? BUCKET_PARTLY_COVERED : BUCKET_COVERED);
     case NAMES_IN_BUCKET:
         return bucket_allowed(c, m->u.bucket.bucket, BUCKET_PARTLY_COVERED);
     case NAMES_BUCKETS:

@@ -49,7 +49,7 @@ enum fs_op {
     FS_GETXATTR,  /* inode, name -> data */
     FS_LISTXATTR, /* inode -> data: terminated names */
     FS_TEST_LOCK, /* inode, lock -> lock: a conflicting one, or FS_UNLOCKED */
-    FS_USAGE,     /* -> data: struct fs_usage */
+    FS_USAGE,     /* -> data, unless FS_NO_COUNTS: struct fs_usage; number: the start of the history */
     FS_SNAPSHOTS, /* -> data, number: struct fs_snapshot */
     FS_PATH_READ, /* data: struct fs_path_request (fs_path.h). Only nodes send it. */
     FS_QUERIES,
@@ -87,7 +87,8 @@ enum fs_flag {
     FS_EXCHANGE = 16,
     FS_MUST_EXIST = 32,
     FS_LOW_SPACE = 64,
-    FS_WHOLE = 128 /* the patches replace all content of the block */
+    FS_WHOLE = 128, /* the patches replace all content of the block */
+    FS_NO_COUNTS = 256
 };
 
 /* X(name, errno). A refusal changes nothing. The numbers are stored, so add new ones at the end. */
@@ -185,6 +186,10 @@ extern const struct schema fs_request_schema;
 
 static inline bool fs_is_query(const struct fs_request *q) {
     return q->op < FS_QUERIES;
+}
+/* This request needs rights only on a part of the bucket. */
+static inline bool fs_reads_only_history(const struct fs_request *q) {
+    return q->op == FS_USAGE && (q->flags & FS_NO_COUNTS);
 }
 static inline bool fs_is_change(const struct fs_request *q) {
     return q->op >= FS_CREATE && q->op < FS_CHANGES_END;

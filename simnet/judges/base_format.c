@@ -9,6 +9,8 @@
 #define VERSION_10_KINDS 49
 #define NAME_PUT 0
 #define VERSION_10_PUT_ITEMS 19
+#define FS 46
+#define VERSION_10_FS_ITEMS 21
 #define NAME_RESTORE 17 /* Version 10 added an item to this kind. */
 
 /* The maximum array length of each command kind. */
@@ -52,5 +54,6 @@ bool version_9_entry(const uint8_t *bytes, size_t size) {
 bool version_10_entry(const uint8_t *bytes, size_t size) {
     size_t kind = 0, items = 0;
     return !read_head(bytes, size, &kind, &items) ||
-           (kind < VERSION_10_KINDS && (kind != NAME_PUT || items <= VERSION_10_PUT_ITEMS));
+           (kind < VERSION_10_KINDS && (kind != NAME_PUT || items <= VERSION_10_PUT_ITEMS) &&
+            (kind != FS || items <= VERSION_10_FS_ITEMS));
 }

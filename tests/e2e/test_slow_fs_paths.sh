@@ -109,6 +109,30 @@ must get -r home/copied/ restored/
 diff -r tree restored || fail 'its content has changed'
 ok 'a tree survives sync, mv -r, rm -r, undo -r, cp -r and get -r'
 
+# ---- a past time ----
+mark_time() { # The pauses keep it apart from the changes, whose dates have whole milliseconds.
+    sleep 0.05
+    past=@$(date +%s.%N)
+    sleep 0.05
+}
+
+must sync tree/ home/past/
+mark_time
+rm restored/link
+cp f15000000 restored/many/1
+echo new >restored/many/new
+must sync --delete restored/ home/past/
+must sync --back --delete --at "$past" restored/ home/past/
+diff -r tree restored || fail '--at gives another tree'
+is '--at looks back across sync' 750 stat -c %a restored/sub
+
+export XDG_CONFIG_HOME="$work/config"
+expect 0 'a login with a part of the bucket' "$SHOAL" login --as part "$(shoal 1 invite --client --prefix home/past/)"
+is 'it looks back too' home/past/link "$SHOAL" ls -s part --at "$past" home/past/l
+must mv home/past/many/2 home/elsewhere
+refused 1 history 'but not across a rename' "$SHOAL" ls -s part --at "$past" home/past/
+must ls --at "$(grep -oE '[0-9-]{10}T[0-9:]{8}Z' stderr)" home/past/
+
 # ---- with a mount ----
 if (: <>/dev/fuse && command -v fusermount3) >/dev/null 2>&1; then
     mkdir m
@@ -120,6 +144,13 @@ if (: <>/dev/fuse && command -v fusermount3) >/dev/null 2>&1; then
     is 'the mount shows mode, owner and time' "$(stat -c "$format" tree/sub/deep/file)" \
         stat -c "$format" m/copied/sub/deep/file
     is 'and no attribute of the commands' '[]' python3 -c 'import os; print(os.listxattr("m/both"))'
+
+    for change in 'rm many/3' 'sed -i s/4/x/ many/4' 'chmod 600 many/5' 'echo x >>many/6' 'mv many/7 7' 'mv many few'; do
+        mark_time
+        (cd m/past && sh -c "$change") || fail "$change"
+        refused 1 history "--at before '$change'" shoal 1 sync --back --delete --at "$past" restored/ home/past/
+        diff -r tree restored || fail 'a refused sync has changed the local copy'
+    done
 
     inode=$(stat -c %i m/copied/many)
     must mv -r home/copied/ home/renamed/

@@ -254,6 +254,8 @@ static void golden_file_systems(struct golden *g) {
                                          .lock = {FS_SHARED, true, 14, 15, 16, 17, 18},
                                          .data = {(const uint8_t *)"data", 4}};
     golden_command(g, "fs", &c);
+    c.u.fs.starts_history = true;
+    golden_command(g, "fs-history", &c);
     query_encode(&(const struct query){.kind = QUERY_FS, .name = name, .fs = {FS_READDIR, .snapshot = 2, .inode = 3}},
                  &g->buf);
     golden_done(g, "query", "fs");
@@ -613,7 +615,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 112);
+    assert_int_equal(g.count, 113);
     assert_int_equal(g.faults, 0);
 }
 
@@ -621,7 +623,7 @@ static void test_commands_withstand_corruption(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 112);
+    assert_int_equal(g.count, 113);
 }
 
 int main(void) {

@@ -3,6 +3,7 @@
 #include "tests/unit/fs_world.h"
 
 #define STEPS 4000
+#define NS_PER_MS 1000000
 #define DAY_MS (UINT64_C(24) * 3600 * 1000)
 
 static const char *const keys[] = {"a",   "a/", "a/b",   "a/b/", "a/b/c", "a/b/d/",
@@ -18,7 +19,8 @@ static struct fs_response path_run(struct world *w, struct fs_path_request p) {
     buf_init(&data, FS_DATA_MAX);
     schema_encode(&fs_path_request_schema, &p, &data);
     const uint8_t op = p.action < FS_PATH_BEGIN ? FS_PATH_READ : FS_PATH_CHANGE;
-    const struct fs_response r = tree_run(w, (struct fs_request){op, .data = fs_bytes_of(&data)});
+    const struct fs_response r =
+        tree_run(w, (struct fs_request){op, .now_ns = (int64_t)w->stamp_ms * NS_PER_MS, .data = fs_bytes_of(&data)});
     buf_release(&data);
     return r;
 }
@@ -135,6 +137,120 @@ static void random_changes_leave_no_rows_behind(void **state) {
     }
 }
 
+/* ---- the history ---- */
+
+/* Sums the keys, versions and modes of a past time, as a client selects them. With UINT64_MAX, sums the present ones.
+ */
+static uint64_t sum_listing(struct world *w, uint64_t at_ms) {
+    uint64_t sum = 0;
+    for (uint8_t action = FS_PATH_LIST; action <= FS_PATH_LIST_OLD; action++) {
+        const struct fs_response r = path_run(w, (struct fs_path_request){action, .limit = LISTING_PAGE_MAX});
+        struct rows_reader rows = fs_rows(&fs_object_schema, r.data, r.number);
+        assert_false(r.more);
+        for (struct fs_object o; rows_next(&rows, &o) == 0;) {
+            struct digest key;
+            digest_of(o.key.bytes, o.key.size, &key);
+            if (o.modified_ms <= at_ms && (o.kind == ENTRY_CURRENT || o.ended_ms > at_ms)) {
+                sum += get_u64(key.bytes) * (get_u64(o.version.bytes) + o.attributes.mode);
+            }
+        }
+    }
+    return sum;
+}
+
+static uint64_t inode_of(struct world *w, const char *key) {
+    const struct fs_path_request stat = {FS_PATH_STAT, .key = bytes_of(key)};
+    return path_run(w, stat).refusal == FS_OK ? path_ok(w, stat).inode : FS_ROOT;
+}
+
+static void change_by_inode(struct world *w, uint64_t *seed) {
+    static const uint8_t ops[] = {FS_CREATE, FS_LINK, FS_REMOVE, FS_RENAME, FS_SETATTR};
+    static const char *const names[] = {"a", "b", "f"};
+    struct fs_request q = {ops[draw(seed, COUNT(ops))], .now_ns = (int64_t)w->stamp_ms * NS_PER_MS};
+    q.inode = inode_of(w, keys[draw(seed, COUNT(keys))]);
+    q.to_inode = inode_of(w, keys[draw(seed, COUNT(keys))]);
+    q.name = bytes_of(names[draw(seed, COUNT(names))]);
+    q.to_name = bytes_of(names[draw(seed, COUNT(names))]);
+    q.set.parts = draw(seed, 2) ? FS_SET_MODE : FS_SET_SIZE;
+    q.set.mode = 0700 | (draw(seed, 2) ? FS_DIRECTORY : FS_FILE);
+    (void)tree_run(w, q);
+}
+
+static void change_by_path(struct world *w, uint64_t *seed) {
+    const uint8_t last = draw(seed, 4) == 0 ? FS_PATH_UPDATE : FS_PATH_REMOVE;
+    struct fs_path_request p = {(uint8_t)(FS_PATH_PUT + draw(seed, last + 1u - FS_PATH_PUT)),
+                                .parts = UPDATE_ATTRIBUTES};
+    p.key = bytes_of(keys[draw(seed, COUNT(keys))]);
+    p.to_key = bytes_of(keys[draw(seed, COUNT(keys))]);
+    p.is_final = draw(seed, 8) == 0;
+    p.attributes.mode = p.key.bytes[p.key.size - 1] == '/' ? FS_DIRECTORY : FS_FILE;
+    p.attributes.mode |= draw(seed, 4) == 0 ? 0700 : 0755;
+    (void)path_run(w, p);
+}
+
+static void versions_describe_every_time_of_the_history(void **state) {
+    struct world *w = *state;
+    const uint64_t first_ms = w->stamp_ms, step_ms = DAY_MS / 200;
+    uint64_t sums[STEPS], seed = 1, changed = 0;
+    for (size_t step = 0; step < STEPS; step++) {
+        (draw(&seed, 5) == 0 ? change_by_inode : change_by_path)(w, &seed);
+        if (step % 50 == 0) {
+            remove_all(w);
+        }
+        sums[step] = sum_listing(w, UINT64_MAX);
+        reap_after(w, step_ms);
+        const uint64_t start_ms = tree_ok(w, (struct fs_request){.op = FS_USAGE}).number;
+        for (size_t then = (start_ms - first_ms) / step_ms; then <= step; then++) {
+            assert_int_equal(sum_listing(w, first_ms + then * step_ms), sums[then]);
+            changed += sums[then] != sums[step];
+        }
+    }
+    assert_true(changed > STEPS);
+}
+
+/* ---- the parents of a restored file ---- */
+
+static void remove_path(struct world *w, const char *key) {
+    (void)path_ok(w, (struct fs_path_request){FS_PATH_REMOVE, .key = bytes_of(key)});
+}
+
+static void make_directory(struct world *w, const char *key, uint32_t mode) {
+    (void)path_ok(w, (struct fs_path_request){FS_PATH_PUT, .key = bytes_of(key)});
+    const struct fs_set set = {FS_SET_MODE | FS_SET_UID | FS_SET_GID, mode, .uid = 12, .gid = 34};
+    (void)tree_ok(w, (struct fs_request){FS_SETATTR, .inode = inode_of(w, key), .set = set});
+}
+
+static void expect_private_after_undo(struct world *w, const char *key) {
+    reap_after(w, UINT64_C(2) * FS_ORPHAN_MS);
+    (void)path_ok(w, (struct fs_path_request){FS_PATH_RESTORE, .key = bytes_of(key)});
+    const struct fs_inode d = tree_ok(w, (struct fs_request){FS_GETATTR, .inode = inode_of(w, "d/")}).inode;
+    assert_int_equal(d.mode, FS_DIRECTORY | 0700);
+    assert_int_equal(d.uid, 12);
+    assert_int_equal(d.gid, 34);
+}
+
+static void undo_keeps_a_removed_directory_private(void **state) {
+    static const char *const below[] = {"d/file", "d/implied/file", "d/directory/"};
+    struct world *w = *state;
+    for (size_t i = 0; i < COUNT(below); i++) {
+        make_directory(w, "d/", 0700);
+        (void)path_ok(w, (struct fs_path_request){FS_PATH_PUT, .key = bytes_of(below[i])});
+        remove_all(w);
+        expect_private_after_undo(w, below[i]);
+    }
+}
+
+static void undo_keeps_a_renamed_directory_private(void **state) {
+    struct world *w = *state;
+    make_directory(w, "d/", 0700);
+    (void)put_text(w, "d/file");
+    remove_path(w, "d/file");
+    (void)path_ok(w, (struct fs_path_request){FS_PATH_MOVE, bytes_of("d/"), .to_key = bytes_of("e/")});
+    make_directory(w, "d/", 0777);
+    remove_path(w, "d/");
+    expect_private_after_undo(w, "d/file");
+}
+
 static void an_omitted_string_is_decoded_as_empty(void **state) {
     struct fs_orphan orphan = {0};
     struct buf row;
@@ -155,6 +271,9 @@ int main(void) {
         TEST(a_version_belongs_to_its_key),
         TEST(old_versions_are_listed_in_pages),
         TEST(random_changes_leave_no_rows_behind),
+        TEST(versions_describe_every_time_of_the_history),
+        TEST(undo_keeps_a_removed_directory_private),
+        TEST(undo_keeps_a_renamed_directory_private),
         cmocka_unit_test(an_omitted_string_is_decoded_as_empty),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -253,11 +253,11 @@ mount_step getattr_step, setattr_step, open_step, fsync_step, sync_step;
 
 /* ---- the other calls ---- */
 
-mount_step write_step, punch_step, copy_step, seek_step;                                  /* write.c */
-mount_step lookup_step, readlink_step, make_step, link_step, remove_step, rename_step;    /* names.c */
-mount_step opendir_step, readdir_step;                                                    /* directories.c */
-mount_step lock_step, test_lock_step, close_step, release_step;                           /* locks.c */
-mount_step read_xattr_step, change_xattr_step, usage_step, snapshot_step, snapshots_step; /* plain.c */
+mount_step write_step, punch_step, copy_step, seek_step;                               /* write.c */
+mount_step lookup_step, readlink_step, make_step, link_step, remove_step, rename_step; /* names.c */
+mount_step opendir_step, readdir_step;                                                 /* directories.c */
+mount_step lock_step, test_lock_step, close_step, release_step;                        /* locks.c */
+mount_step read_xattr_step, change_xattr_step, usage_step, history_step, snapshot_step, snapshots_step; /* plain.c */
 
 /* locks.c: grants and renews the lease, and returns the time of its next work. */
 uint64_t lease_step(struct mount *m);

@@ -165,6 +165,7 @@ static const struct {
     [SHOAL_FS_SNAPSHOT] = {snapshot_step, NEEDS_WRITE},
     [SHOAL_FS_SNAPSHOT_REMOVE] = {snapshot_step, NEEDS_WRITE},
     [SHOAL_FS_SNAPSHOTS] = {snapshots_step, 0},
+    [SHOAL_FS_HISTORY] = {history_step, 0},
 };
 
 static bool needs(const struct shoal_fs_call *in, enum call_need need) {

@@ -42,6 +42,13 @@ void usage_step(struct mount_call *c) {
     }
 }
 
+void history_step(struct mount_call *c) {
+    if (call_get(c, &(const struct fs_request){.op = FS_USAGE, .flags = FS_NO_COUNTS})) {
+        c->result.number = c->response->number;
+        call_finish(c, 0);
+    }
+}
+
 void snapshot_step(struct mount_call *c) {
     const struct fs_request q = call_request(c, c->in.kind == SHOAL_FS_SNAPSHOT ? FS_SNAPSHOT : FS_SNAPSHOT_REMOVE);
     if (call_get(c, &q)) {

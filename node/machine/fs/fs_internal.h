@@ -32,6 +32,7 @@ struct fs_head {
     uint64_t orphanings;
     uint64_t epoch;           /* of the rows that are written now */
     uint64_t newest_snapshot; /* its epoch, or 0 */
+    uint64_t history_ms;      /* the versions describe the tree from this wall time on, or 0; see history.c */
 };
 
 struct fs_hold {
@@ -137,6 +138,18 @@ int fs_find_user(struct fs_tree *x);
 /* Refuses a chunk whose reference may have been dropped (I7). */
 int fs_chunk_check(struct fs_tree *x, const struct fs_extent *e);
 
+/* ---- history.c ---- */
+
+/* Once true, every replica knows FEATURE_FS_HISTORY, so its rules also apply to commands without `starts_history`. */
+static inline bool fs_has_history(const struct fs_tree *x) {
+    return x->head.history_ms != 0;
+}
+/* These two move the start of the history forward: to a wall time, or to the present. */
+void fs_history_trim(struct fs_tree *x, uint64_t start_ms);
+void fs_history_restart(struct fs_tree *x);
+/* Restarts it for an inode that no put has stored, because any change replaces the date of such a version. */
+int fs_history_note_change(struct fs_tree *x, const struct fs_inode *inode);
+
 /* ---- the handlers ---- */
 
 fs_handler fs_lookup, fs_readdir, fs_create, fs_link, fs_remove, fs_rename;             /* namespace.c */
@@ -165,6 +178,7 @@ int fs_description_adopt(struct fs_tree *x, struct fs_inode *directory);
 int fs_directory_named(struct fs_tree *x, const struct fs_inode *directory, struct space_bytes name);
 int fs_old_add(struct fs_tree *x, const struct fs_inode *inode, uint64_t directory, struct space_bytes name,
                struct row_key *ret_key);
+int fs_old_remove(struct fs_tree *x, const struct row_key *key);
 bool fs_old_row_valid(struct slice rest, struct slice value);
 
 /* locks.c */
@@ -179,6 +193,9 @@ int fs_orphan_add(struct fs_tree *x, struct fs_inode *inode, uint64_t directory,
 /* These two write an orphan that undo cannot restore, and that therefore lasts only FS_ORPHAN_MS. */
 int fs_orphan_create(struct fs_tree *x, uint32_t mode, struct fs_inode *out);
 int fs_orphan_discard(struct fs_tree *x, struct fs_inode *inode);
+bool fs_orphan_is_discarded(const struct fs_inode *inode);
+/* Finds the directory `levels` above the orphan's last link, even if it was moved or removed. ERR_NOT_FOUND. */
+int fs_orphan_ancestor(const struct fs_tree *x, const struct fs_inode *inode, uint32_t levels, struct fs_inode *out);
 /* Gives an orphan one link. The caller adds the entry, and writes the inode. */
 int fs_orphan_adopt(struct fs_tree *x, struct fs_inode *inode);
 /* Whether FS_REAP has work at this time. */

@@ -56,6 +56,7 @@ static int reset_tree(struct apply_context *a, const struct name *name, struct b
     int rc = fs_tree_init(&x, a->t, name, &(const struct fs_request){0});
     x.a = a;
     x.head.first_inode = x.head.next_inode;
+    x.head.history_ms = 0;
     s->value.count = (struct bucket_count){0};
     fs_key(&x, FS_TAG_HEAD, &key);
     rc = rc ? rc : fs_plain_put(&x, &key, &fs_head_schema, &x.head);

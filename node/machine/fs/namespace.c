@@ -100,6 +100,7 @@ static int entry_remove(struct fs_tree *x, struct fs_inode *directory, struct sp
 }
 
 static int directory_changed(struct fs_tree *x, struct fs_inode *directory) {
+    TRY(fs_history_note_change(x, directory));
     directory->content++;
     directory->modified_ns = x->q->now_ns;
     return fs_inode_changed(x, directory);

@@ -242,6 +242,22 @@ int fs_object_add(struct fs_tree *x, const struct fs_inode *inode, struct fs_obj
     return rc;
 }
 
+int fs_description_copy(struct fs_tree *x, const struct fs_inode *inode, struct buf *space,
+                        struct fs_description *out) {
+    struct fs_object o;
+    int rc = fs_description_get(x, inode, out);
+    rc = rc ? rc : fs_object_add(x, inode, (struct fs_object){0}, true);
+    buf_append(space, x->data.bytes, x->data.size);
+    rc = rc ? rc : x->data.error ? x->data.error : space->error;
+    buf_clear(&x->data);
+    rc = rc ? rc : schema_decode(&fs_object_schema, space->bytes, space->size, &o);
+    if (rc == 0) {
+        out->stored_ms = o.modified_ms;
+        out->attributes = o.attributes;
+    }
+    return rc;
+}
+
 int fs_is_empty(const struct fs_tree *x, const struct fs_inode *directory, bool *ret_empty) {
     struct row_key at;
     fs_key_of(x, FS_TAG_ENTRY, directory->number, &at);

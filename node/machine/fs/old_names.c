@@ -71,6 +71,19 @@ int fs_old_add(struct fs_tree *x, const struct fs_inode *inode, uint64_t directo
     return apply_put_row(x->a, TABLE_FS, ret_key);
 }
 
+int fs_old_remove(struct fs_tree *x, const struct row_key *key) {
+    struct slice value;
+    const int rc = fs_has_history(x) ? txn_get(x->t, TABLE_FS, row_key_slice(key), &value) : ERR_NOT_FOUND;
+    if (rc == 0 && value.size == VALUE_SIZE) {
+        fs_history_trim(x, get_u64(value.bytes + sizeof(uint64_t)));
+    } else if (rc == 0 || apply_tolerates_corruption(x->a, rc)) {
+        fs_history_restart(x);
+    } else if (rc != ERR_NOT_FOUND) {
+        return rc;
+    }
+    return apply_del_row(x->a, TABLE_FS, key);
+}
+
 bool fs_old_row_valid(struct slice rest, struct slice value) {
     return rest.size > KEY_TAIL && rest.size <= PATH_BYTES_MAX + KEY_TAIL && value.size == VALUE_SIZE;
 }

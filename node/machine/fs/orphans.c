@@ -42,7 +42,7 @@ static int forget_path(struct fs_tree *x, const struct row_key *key) {
     }
     fs_key(x, FS_TAG_OLD, &old);
     fs_key_add(&old, orphan.old.bytes, orphan.old.size);
-    return apply_del_row(x->a, TABLE_FS, &old);
+    return fs_old_remove(x, &old);
 }
 
 static int dequeue(struct fs_tree *x, const struct fs_inode *inode) {
@@ -65,6 +65,22 @@ int fs_orphan_create(struct fs_tree *x, uint32_t mode, struct fs_inode *out) {
     *out = (struct fs_inode){.number = x->head.next_inode++, .mode = mode, .content = 1, .orphaned_ms = x->a->stamp_ms};
     x->partition.value.count.old_versions++;
     return fs_orphan_discard(x, out);
+}
+
+bool fs_orphan_is_discarded(const struct fs_inode *inode) {
+    return inode->orphaned_ms & DISCARDED;
+}
+
+int fs_orphan_ancestor(const struct fs_tree *x, const struct fs_inode *inode, uint32_t levels, struct fs_inode *out) {
+    struct fs_orphan orphan;
+    struct row_key key;
+    orphan_key(x, inode, &key);
+    TRY(fs_plain_get(x, &key, &fs_orphan_schema, &orphan));
+    TRY(fs_inode_find(x, orphan.directory, out));
+    for (uint32_t level = 1; level < levels; level++) {
+        TRY(fs_inode_find(x, out->parent, out));
+    }
+    return out->number == FS_ROOT ? ERR_NOT_FOUND : 0;
 }
 
 int fs_orphan_adopt(struct fs_tree *x, struct fs_inode *inode) {

@@ -52,24 +52,29 @@ int fs_place_find(struct fs_tree *x, struct space_bytes key, struct fs_place *ou
     return rc || out->obstacle || out->inode.number == 0 ? rc : fs_is_key(x, &out->inode, &out->exists);
 }
 
-int fs_place_make(struct fs_tree *x, struct fs_place *at, const struct attributes *owner) {
+int fs_place_make_one(struct fs_tree *x, struct fs_place *at, const struct attributes *owner) {
     const struct fs_description implied = {.standing = FS_IMPLIED, .stored_ms = x->a->wall_ms};
-    for (; at->missing > 0; at->missing--) {
-        const struct space_bytes name = component_at(at->key, at->rest);
-        struct fs_inode like = at->directory;
-        (void)fs_attributes_owner(owner, &like);
-        int rc = fs_run(x, fs_create,
-                        (struct fs_request){.op = FS_CREATE,
-                                            .inode = at->directory.number,
-                                            .name = name,
-                                            .set = {.mode = FS_DEFAULT_DIRECTORY, .uid = like.uid, .gid = like.gid}});
-        at->directory = x->response.inode;
-        at->rest += name.size + 1;
-        rc = fs_stops(x, rc) ? rc : fs_description_set(x, &at->directory, &implied);
-        rc = fs_stops(x, rc) ? rc : fs_inode_put(x, &at->directory);
-        if (fs_stops(x, rc)) {
-            return rc;
-        }
+    const struct space_bytes name = component_at(at->key, at->rest);
+    struct fs_inode like = at->directory;
+    (void)fs_attributes_owner(owner, &like);
+    TRY(fs_run(x, fs_create,
+               (struct fs_request){.op = FS_CREATE,
+                                   .inode = at->directory.number,
+                                   .name = name,
+                                   .set = {.mode = FS_DEFAULT_DIRECTORY, .uid = like.uid, .gid = like.gid}}));
+    if (fs_stops(x, 0)) {
+        return 0;
+    }
+    at->directory = x->response.inode;
+    at->rest += name.size + 1;
+    at->missing--;
+    TRY(fs_description_set(x, &at->directory, &implied));
+    return fs_inode_put(x, &at->directory);
+}
+
+int fs_place_make(struct fs_tree *x, struct fs_place *at, const struct attributes *owner) {
+    while (at->missing > 0 && !fs_stops(x, 0)) {
+        TRY(fs_place_make_one(x, at, owner));
     }
     return 0;
 }
@@ -83,6 +88,9 @@ int fs_place_prune(struct fs_tree *x, const struct fs_place *at) {
         rc = rc == 0 && d.standing != FS_NAMED ? fs_is_empty(x, &directory, &is_empty) : rc;
         if (rc != 0 || !is_empty) {
             return rc;
+        }
+        if (d.standing == FS_UNNAMED) { /* Its old version ends now, although its key has ended earlier. */
+            fs_history_restart(x);
         }
         const uint8_t *slash = memrchr(at->key.bytes, '/', end - 1);
         end = slash ? (size_t)(slash + 1 - at->key.bytes) : 0;

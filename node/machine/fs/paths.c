@@ -75,12 +75,29 @@ static void check_target(struct fs_tree *x, const struct fs_path_request *p, con
 
 /* ---- adding keys ---- */
 
+/* Restarts the history unless the inode that has lost the key is now an old version with its date. */
+static int note_unlink(struct fs_tree *x, const struct fs_place *at) {
+    struct fs_inode newest;
+    if (!fs_has_history(x)) {
+        return 0;
+    }
+    const int rc = fs_old_find(x, at->key, &(const struct fs_version){0}, &newest);
+    if (rc != 0 && rc != ERR_NOT_FOUND && !apply_tolerates_corruption(x->a, rc)) {
+        return rc;
+    }
+    if (rc != 0 || newest.number != at->inode.number) {
+        fs_history_restart(x);
+    }
+    return fs_history_note_change(x, &at->inode);
+}
+
 static int unlink_key(struct fs_tree *x, const struct fs_place *at) {
-    return fs_run(x, fs_remove,
-                  (struct fs_request){.op = FS_REMOVE,
-                                      .flags = at->of_directory ? FS_OF_DIRECTORY : 0,
-                                      .inode = at->directory.number,
-                                      .name = at->name});
+    TRY(fs_run(x, fs_remove,
+               (struct fs_request){.op = FS_REMOVE,
+                                   .flags = at->of_directory ? FS_OF_DIRECTORY : 0,
+                                   .inode = at->directory.number,
+                                   .name = at->name}));
+    return note_unlink(x, at);
 }
 
 /* Gives an orphan the key, in place of the file that has it. */
@@ -126,6 +143,7 @@ static int put_file(struct fs_tree *x, const struct fs_path_request *p, struct f
     if (fs_stops(x, rc)) {
         return rc;
     }
+    TRY(fs_history_note_put(x, at));
     const struct fs_inode *like = at->inode.number != 0 ? &at->inode : &at->directory;
     inode.uid = like->uid;
     inode.gid = like->gid;
@@ -140,14 +158,38 @@ static int put_file(struct fs_tree *x, const struct fs_path_request *p, struct f
     return respond_with(x, rc, inode);
 }
 
+static bool differ_only_in_time(const struct attributes *a, const struct attributes *b) {
+    return a->mode != 0 && a->mode == b->mode && a->user_size == b->user_size &&
+           (a->user_size == 0 || memcmp(a->user, b->user, a->user_size) == 0);
+}
+
+/* A put changes a directory in place. `sync` repeats it for each new modification time, which must not end the history,
+ * so the directory then keeps its date. */
+static int date_directory(struct fs_tree *x, const struct fs_place *at, struct fs_description *d) {
+    struct fs_description before;
+    struct attributes shown;
+    if (!at->exists || !fs_has_history(x)) {
+        return fs_history_note_put(x, at);
+    }
+    TRY(fs_description_get(x, &at->inode, &before));
+    fs_attributes_of(x, &at->inode, &before, &shown);
+    if (before.exists && before.standing == FS_NAMED && differ_only_in_time(&shown, &d->attributes)) {
+        d->stored_ms = before.stored_ms;
+    } else {
+        fs_history_restart(x);
+    }
+    return 0;
+}
+
 /* The directory may exist already. `old` is NULL, or the removed directory whose mode and owner it gets. */
 static int put_directory(struct fs_tree *x, const struct fs_path_request *p, struct fs_place *at,
-                         const struct fs_description *d, const struct fs_inode *old) {
+                         struct fs_description *d, const struct fs_inode *old) {
     fs_refuse(x, p->inode != 0 || p->content.size > 0 ? FS_INVALID : FS_OK);
     check_target(x, p, at, true, 0);
     if (fs_stops(x, 0)) {
         return 0;
     }
+    TRY(old ? fs_parents_restore(x, at, old) : date_directory(x, at, d));
     at->missing += at->inode.number == 0;
     int rc = fs_place_make(x, at, &d->attributes);
     struct fs_inode inode = at->inode.number != 0 ? at->inode : at->directory;
@@ -198,23 +240,6 @@ static int path_move(struct fs_tree *x, const struct fs_path_request *p, struct 
 
 /* ---- changing descriptions ---- */
 
-/* Reads the description, or makes one that shows the inode as before. Its attributes are copied to `space`. */
-static int description_copy(struct fs_tree *x, const struct fs_inode *inode, struct buf *space,
-                            struct fs_description *out) {
-    struct fs_object o;
-    int rc = fs_description_get(x, inode, out);
-    rc = rc ? rc : fs_object_add(x, inode, (struct fs_object){0}, true);
-    buf_append(space, x->data.bytes, x->data.size);
-    rc = rc ? rc : x->data.error ? x->data.error : space->error;
-    buf_clear(&x->data);
-    rc = rc ? rc : schema_decode(&fs_object_schema, space->bytes, space->size, &o);
-    if (rc == 0) {
-        out->stored_ms = o.modified_ms;
-        out->attributes = o.attributes;
-    }
-    return rc;
-}
-
 static int path_update(struct fs_tree *x, const struct fs_path_request *p, struct fs_place *at) {
     struct fs_description d;
     struct buf space;
@@ -222,7 +247,7 @@ static int path_update(struct fs_tree *x, const struct fs_path_request *p, struc
         return fs_refuse(x, FS_NO_ENTRY);
     }
     buf_init(&space, FS_XATTR_VALUE_MAX);
-    int rc = description_copy(x, &at->inode, &space, &d);
+    int rc = fs_description_copy(x, &at->inode, &space, &d);
     struct system_part system = p->parts & UPDATE_SYSTEM ? p->attributes.system : d.attributes.system;
     system.revision = d.attributes.system.revision + 1;
     fs_refuse(x, p->if_revision && d.attributes.system.revision != p->attributes.system.revision ? FS_EXISTS : FS_OK);
@@ -247,7 +272,8 @@ static int remove_key(struct fs_tree *x, struct fs_place *at, bool is_final) {
         struct fs_description d;
         struct buf space;
         buf_init(&space, FS_XATTR_VALUE_MAX);
-        rc = description_copy(x, &at->inode, &space, &d);
+        rc = fs_description_copy(x, &at->inode, &space, &d);
+        fs_history_restart(x);
         d.standing = is_final ? FS_IMPLIED : FS_UNNAMED;
         rc = rc ? rc : fs_description_set(x, &at->inode, &d);
         buf_release(&space);
@@ -297,7 +323,7 @@ static int restore_directory(struct fs_tree *x, const struct fs_path_request *p,
     struct fs_description d;
     struct buf space;
     buf_init(&space, FS_XATTR_VALUE_MAX);
-    int rc = description_copy(x, old, &space, &d);
+    int rc = fs_description_copy(x, old, &space, &d);
     d.standing = FS_NAMED;
     rc = rc ? rc : put_directory(x, p, at, &d, old);
     buf_release(&space);
@@ -318,7 +344,11 @@ static int path_restore(struct fs_tree *x, const struct fs_path_request *p, stru
         return restore_directory(x, p, at, &old);
     }
     check_target(x, p, at, true, old.stored);
-    rc = fs_stops(x, 0) ? 0 : link_key(x, at, &(const struct attributes){0}, &old);
+    if (fs_stops(x, 0)) {
+        return 0;
+    }
+    TRY(fs_parents_restore(x, at, &old));
+    rc = link_key(x, at, &(const struct attributes){0}, &old);
     return respond_with(x, rc, old);
 }
 
@@ -332,6 +362,11 @@ int fs_path_change(struct fs_tree *x) {
         p.action < FS_PATH_BEGIN || p.action > FS_PATH_UPDATE) {
         return fs_refuse(x, FS_INVALID);
     }
-    int rc = fs_place_find(x, p.key, &at);
-    return rc ? rc : actions[p.action](x, &p, &at);
+    TRY(fs_place_find(x, p.key, &at));
+    TRY(actions[p.action](x, &p, &at));
+    const bool minds_history = p.action == FS_PATH_BEGIN || p.action == FS_PATH_PUT || p.action == FS_PATH_REMOVE;
+    if (!minds_history && !fs_stops(x, 0)) {
+        fs_history_restart(x);
+    }
+    return 0;
 }

@@ -40,6 +40,8 @@ void fs_attributes_of(struct fs_tree *x, const struct fs_inode *inode, const str
                       struct attributes *out);
 /* Completes the object from the inode, and adds it to the response. */
 int fs_object_add(struct fs_tree *x, const struct fs_inode *inode, struct fs_object o, bool is_whole);
+/* Reads the description, or makes one that shows the inode as before. Its attributes are copied to `space`. */
+int fs_description_copy(struct fs_tree *x, const struct fs_inode *inode, struct buf *space, struct fs_description *out);
 int fs_is_empty(const struct fs_tree *x, const struct fs_inode *directory, bool *ret_empty);
 int fs_is_key(const struct fs_tree *x, const struct fs_inode *inode, bool *ret_is);
 
@@ -70,11 +72,22 @@ struct fs_place {
 };
 
 int fs_place_find(struct fs_tree *x, struct space_bytes key, struct fs_place *out);
-/* Creates the missing parents, with the owner that the attributes record. */
+/* These two create the missing parents, or the first of them, with the owner that the attributes record. */
 int fs_place_make(struct fs_tree *x, struct fs_place *at, const struct attributes *owner);
+int fs_place_make_one(struct fs_tree *x, struct fs_place *at, const struct attributes *owner);
 /* Removes the parents that have become empty, unless they are FS_NAMED. */
 int fs_place_prune(struct fs_tree *x, const struct fs_place *at);
 /* Runs the handler of a request by inode. */
 int fs_run(struct fs_tree *x, fs_handler *handler, struct fs_request q);
+
+/* ---- old_parents.c ---- */
+
+/* Creates the missing parents of an old version as they were. Before FEATURE_FS_HISTORY, it does nothing. */
+int fs_parents_restore(struct fs_tree *x, struct fs_place *at, const struct fs_inode *old);
+
+/* ---- history.c ---- */
+
+/* Call before a put. Restarts the history if its directory is a key only because it is empty. */
+int fs_history_note_put(struct fs_tree *x, const struct fs_place *at);
 
 #endif

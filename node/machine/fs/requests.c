@@ -24,6 +24,7 @@ static int fs_usage(struct fs_tree *x) {
                                    .inodes_max = v->settings.names_max,
                                    .bytes_max = v->settings.bytes_max,
                                    .orphanings = x->head.orphanings};
+    x->response.number = x->head.history_ms;
     schema_encode(&fs_usage_schema, &usage, &x->data);
     return rc;
 }
@@ -31,6 +32,7 @@ static int fs_usage(struct fs_tree *x) {
 static const struct {
     fs_handler *run;
     bool adds_bytes;
+    bool minds_history; /* it changes no file, or calls history.c itself */
 } operations[FS_CHANGES_END] = {
     [FS_LOOKUP] = {.run = fs_lookup},
     [FS_GETATTR] = {.run = fs_getattr},
@@ -53,13 +55,13 @@ static const struct {
     [FS_CLONE] = {.run = fs_clone, .adds_bytes = true},
     [FS_SETXATTR] = {.run = fs_setxattr, .adds_bytes = true},
     [FS_REMOVEXATTR] = {.run = fs_removexattr},
-    [FS_SESSION] = {.run = fs_session},
-    [FS_LOCK] = {.run = fs_lock},
-    [FS_KEEP] = {.run = fs_keep},
-    [FS_SNAPSHOT] = {.run = fs_snapshot},
-    [FS_SNAPSHOT_REMOVE] = {.run = fs_snapshot_remove},
-    [FS_REAP] = {.run = fs_reap},
-    [FS_PATH_CHANGE] = {.run = fs_path_change},
+    [FS_SESSION] = {.run = fs_session, .minds_history = true},
+    [FS_LOCK] = {.run = fs_lock, .minds_history = true},
+    [FS_KEEP] = {.run = fs_keep, .minds_history = true},
+    [FS_SNAPSHOT] = {.run = fs_snapshot, .minds_history = true},
+    [FS_SNAPSHOT_REMOVE] = {.run = fs_snapshot_remove, .minds_history = true},
+    [FS_REAP] = {.run = fs_reap, .minds_history = true},
+    [FS_PATH_CHANGE] = {.run = fs_path_change, .minds_history = true},
 };
 
 /* Returns the reason why the bucket has no tree in *ret_status. */
@@ -141,11 +143,26 @@ int fs_fill_due(struct txn *t, const struct machine_arc *arc, const struct query
 
 /* ---- the command ---- */
 
-static int run_change(struct fs_tree *x) {
+static void update_history(struct fs_tree *x, const struct fs_head *before) {
+    const bool is_partial = x->response.refusal == FS_CORRUPT;
+    if (x->response.refusal != FS_OK && !is_partial) {
+        x->head.history_ms = before->history_ms; /* A refusal changes nothing, so it starts no history either. */
+        return;
+    }
+    const bool writes_hidden_file = x->q->op == FS_WRITE && fs_orphan_is_discarded(&x->response.inode);
+    if (is_partial || !(operations[x->q->op].minds_history || writes_hidden_file)) {
+        fs_history_restart(x);
+    }
+}
+
+static int run_change(struct fs_tree *x, bool starts_history) {
     const struct fs_head head = x->head;
     const struct bucket_count count = x->partition.value.count;
     struct row_key key;
     bool has_lease = true;
+    if (starts_history && !fs_has_history(x)) {
+        x->head.history_ms = x->a->wall_ms;
+    }
     int rc = x->q->lease != 0 ? fs_lease_exists(x, x->q->lease, &has_lease) : 0;
     rc = rc ? rc : has_lease ? operations[x->q->op].run(x) : fs_refuse(x, FS_LEASE_ENDED);
     if (apply_tolerates_corruption(x->a, rc)) { /* Earlier writes of the command stay, so the head must follow them. */
@@ -153,6 +170,7 @@ static int run_change(struct fs_tree *x) {
         rc = 0;
         x->response = (struct fs_response){.refusal = FS_CORRUPT};
     }
+    update_history(x, &head);
     fs_key(x, FS_TAG_HEAD, &key);
     rc = rc == 0 && memcmp(&head, &x->head, sizeof(head)) != 0 ? fs_plain_put(x, &key, &fs_head_schema, &x->head) : rc;
     const bool has_counted = memcmp(&count, &x->partition.value.count, sizeof(count)) != 0;
@@ -169,7 +187,7 @@ static int fs_apply(struct apply_context *a, const struct command *c, struct com
     rc = rc ? rc : check_layout(&x, &r->status);
     if (rc == 0 && r->status == 0) {
         rc = machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), &x.partition);
-        rc = rc ? rc : run_change(&x);
+        rc = rc ? rc : run_change(&x, c->u.fs.starts_history);
         rc = rc ? rc : respond(&x, &a->row);
         r->response = fs_bytes_of(&a->row); /* The caller encodes it before a->row is reused. */
         r->live = x.response.more;
@@ -180,6 +198,8 @@ static int fs_apply(struct apply_context *a, const struct command *c, struct com
 
 static const struct field fields[] = {F_OWN(struct command, u.fs.name, field_name),
                                       F_PART(struct command, u.fs.request, fs_request_schema)};
+static const struct command_optional later_fields[] = {{F_BOOL(struct command, u.fs.starts_history), NULL},
+                                                       COMMAND_LATER_END};
 
 static bool valid(const struct command *c) {
     return fs_is_change(&c->u.fs.request) && c->u.fs.request.snapshot == 0 && fs_is_name_of_blocks(&c->u.fs.name);
@@ -203,5 +223,6 @@ static void claim(const struct command *c, struct claims *out) {
     claims_bucket(&c->u.fs.name, name_partition(&c->u.fs.name), false, out);
 }
 
-const struct command_row command_fs = {COMMAND_FIELDS(fields), .valid = valid,           .belongs = belongs,
-                                       .apply = fs_apply,      .adds_bytes = adds_bytes, .claims = claim};
+const struct command_row command_fs = {COMMAND_FIELDS(fields), .later = later_fields, .valid = valid,
+                                       .belongs = belongs,     .apply = fs_apply,     .adds_bytes = adds_bytes,
+                                       .claims = claim};

@@ -10,10 +10,10 @@
 #include "node/machine/fs/fs_internal.h"
 
 static const struct field head_fields[] = {
-    F_NONZERO(struct fs_head, next_inode), F_UINT(struct fs_head, first_inode),
-    F_UINT(struct fs_head, patch_bytes),   F_UINT(struct fs_head, orphanings),
-    F_NONZERO(struct fs_head, epoch),      F_UINT(struct fs_head, newest_snapshot)};
-const struct schema fs_head_schema = {SCHEMA(struct fs_head, head_fields)};
+    F_NONZERO(struct fs_head, next_inode), F_UINT(struct fs_head, first_inode), F_UINT(struct fs_head, patch_bytes),
+    F_UINT(struct fs_head, orphanings),    F_NONZERO(struct fs_head, epoch),    F_UINT(struct fs_head, newest_snapshot),
+    F_UINT(struct fs_head, history_ms)};
+const struct schema fs_head_schema = {SCHEMA(struct fs_head, head_fields), .later = 1};
 
 static const struct field hold_fields[] = {F_FIXED(struct fs_hold, digest), F_RANGE(struct fs_hold, size, 1, FS_BLOCK),
                                            F_NONZERO(struct fs_hold, blocks), F_UINT(struct fs_hold, inode)};
