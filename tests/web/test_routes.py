@@ -16,6 +16,7 @@ import subprocess
 import time
 import unittest
 import zipfile
+from base64 import b64encode
 from urllib.parse import parse_qs, urlencode, urlsplit
 
 from dashboard import TIMEOUT, TOP, WORK, Dashboard, User, new_client, route_table, shoal, shoal_json, wait_for
@@ -484,14 +485,13 @@ def s3_login(name, **rights):
     return web.session(web.log_in(key["secret_key"], key["access_key"]))
 
 
-def delete_bucket_at_gateway(key_name: str, bucket: str) -> None:
-    """Unlike `shoal bucket rm`, a gateway deletes a bucket that still has old versions."""
+def send_to_gateway(key_name: str, method: str, path: str, *curl_options: str) -> None:
     key = shoal_json("key", "show", "--secret", key_name)
     signature = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{key['access_key']}:{key['secret_key']}"]
-    request = ["-X", "DELETE", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
+    request = ["-X", method, "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", *curl_options]
     with subprocess.Popen([os.environ["SHOAL"], "s3", "--listen", "127.0.0.1:0"], stdout=subprocess.PIPE) as gateway:
         try:
-            url = f"{gateway.stdout.readline().decode().split()[-1]}/{bucket}"
+            url = f"{gateway.stdout.readline().decode().split()[-1]}/{path}"
             subprocess.run(["curl", "-fsS", "--noproxy", "*", *signature, *request, url], check=True, timeout=TIMEOUT)
         finally:
             gateway.terminate()
@@ -566,7 +566,7 @@ class S3Keys(Case):
         name = {"name": "reused/f"}
         theirs = {**name, "version": first.ok("PUT /api/content", b"theirs", **name)["version"]}
         first.ok("DELETE /api/file", **name)
-        delete_bucket_at_gateway("first", "reused")
+        send_to_gateway("first", "DELETE", "reused")  # Unlike `shoal bucket rm`, it ignores old versions.
         shoal("key", "allow", "first", "reused")
         self.expect(404, first.send("PUT /api/content", name, b"x"))
         second.ok("POST /api/buckets", name="reused")
@@ -579,12 +579,49 @@ class S3Keys(Case):
         self.expect(404, second.send("POST /api/share", name))
         self.expect(404, second.send("POST /api/copy", {"from": "reused/f", "to": "reused/g"}))
 
+        shoal("bucket", "set", "reused", "versioning=enabled")
         own = {**name, "version": second.ok("PUT /api/content", b"own", **name)["version"]}
         for parameters in (name, own):
             second.ok("DELETE /api/file", **name)
             self.assertEqual(len(second.ok("GET /api/files", prefix="reused/", removed=1)["files"]), 1)
             second.ok("POST /api/undo", **parameters)
             self.assertEqual(second.send("GET /api/content", own).body, b"own")
+        self.expect(404, second.send("GET /api/content", theirs))
+
+    def test_it_reaches_no_version_that_is_kept_only_for_undo(self) -> None:
+        user = s3_login("digger", bucket="*", allow="write")
+        shoal("bucket", "create", "undo-flat")
+        shoal("bucket", "create", "undo-tree", "layout=fs")
+        shoal("bucket", "create", "undo-suspended", "versioning=suspended")
+        for bucket in ("undo-implied", "undo-flat", "undo-tree", "undo-suspended"):
+            names = [{"name": f"{bucket}/{key}"} for key in ("replaced", "removed")]
+            olds = [{**name, "version": admin.ok("PUT /api/content", b"old", **name)["version"]} for name in names]
+            admin.ok("PUT /api/content", b"new", **names[0])
+            removal = user.send("DELETE /api/file", names[1], headers={"If-Match": f'"{olds[1]["version"]}"'})
+            self.assertEqual(json.loads(removal.body), {"kept": False})
+            for name, old in zip(names, olds, strict=True):
+                self.assertEqual(admin.send("GET /api/content", old).body, b"old")
+                self.assertNotIn(old["version"], str(user.ok("GET /api/versions", **name)))
+                for route in ("GET /api/file", "GET /api/content", "POST /api/undo"):
+                    self.expect(404, user.send(route, old), (route, old))
+                self.expect(404, user.send("POST /api/undo", name), name)
+                user.send("POST /api/undo", {**name, "version": "f" * 32})
+            self.expect(404, user.send("POST /api/share", names[1]))
+            self.assertEqual(user.ok("GET /api/files", prefix=f"{bucket}/", removed=1)["files"], [])
+            self.assertEqual(zip_of(user, prefix=f"{bucket}/"), {"replaced": b"new"})
+
+    def test_it_needs_the_customer_key_of_an_object(self) -> None:
+        user = s3_login("customer", create_buckets=True)
+        user.ok("POST /api/buckets", name="customer")
+        key = bytes(32)
+        headers = {"algorithm": b"AES256", "key": b64encode(key), "key-md5": b64encode(hashlib.md5(key).digest())}
+        options = [f"-Hx-amz-server-side-encryption-customer-{k}: {v.decode()}" for k, v in headers.items()]
+        send_to_gateway("customer", "PUT", "customer/f", "-d", "text", *options)
+        for route in ("GET /api/file", "GET /api/content", "POST /api/share"):
+            self.expect(403, user.send(route, {"name": "customer/f"}), route)
+        for route in ("POST /api/copy", "POST /api/move"):
+            self.expect(403, user.send(route, {"from": "customer/f", "to": "customer/g"}), route)
+        self.assertEqual(list(zip_of(user, prefix="customer/")), ["FILES-LEFT-OUT.txt"])
 
 
 def zip_of(user, **parameters):

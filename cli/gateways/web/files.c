@@ -16,8 +16,8 @@ struct web_listing {
 
 /* Returns false if the page is full. */
 static bool take_entry(struct web_request *r, struct web_listing *l, const struct shoal_file *f) {
-    if ((l->removed && strcmp(f->key, l->last) == 0) || !web_s3_may_list(r, f)) {
-        return true; /* a further version, or a hidden name */
+    if ((l->removed && strcmp(f->key, l->last) == 0) || f->is_marker || !web_s3_may_list(r, f)) {
+        return true; /* a further version, one without content, or a hidden name */
     }
     if (json_count(&r->json) == l->limit || l->scanned++ == REMOVED_SCAN_MAX) {
         return false;
@@ -59,10 +59,10 @@ void web_route_files(struct web_request *r) {
     (void)snprintf(l->last, sizeof(l->last), "%s", after);
     json_open_array(&r->json, "files");
     web_follow(r,
-               shoal_list(r->shoal, prefix,
-                          SHOAL_OPTIONS(shoal_list_options, .folders = !recursive && !l->removed,
-                                        .old_versions = l->removed, .end_times = l->removed, .after = after,
-                                        .page_size = l->removed ? 0 : (uint32_t)l->limit + 1)),
+               web_s3_list(r, prefix,
+                           SHOAL_OPTIONS(shoal_list_options, .folders = !recursive && !l->removed,
+                                         .old_versions = l->removed, .end_times = l->removed, .after = after,
+                                         .page_size = l->removed ? 0 : (uint32_t)l->limit + 1)),
                entries_arrived);
 }
 
@@ -107,8 +107,8 @@ void web_route_versions(struct web_request *r) {
         json_open_array(&r->json, "versions");
         web_follow(
             r,
-            shoal_list(r->shoal, name,
-                       SHOAL_OPTIONS(shoal_list_options, .old_versions = true, .page_size = SHOAL_VERSIONS_MAX + 1)),
+            web_s3_list(r, name,
+                        SHOAL_OPTIONS(shoal_list_options, .old_versions = true, .page_size = SHOAL_VERSIONS_MAX + 1)),
             versions_arrived);
     }
 }
@@ -116,8 +116,9 @@ void web_route_versions(struct web_request *r) {
 static void removed_version_found(struct web_request *r) {
     const struct shoal_file *f;
     const int rc = shoal_file_info(r->op, &f);
+    const bool is_gone = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_NO_BUCKET;
     if (rc != SHOAL_PENDING) {
-        WEB_SEND(r, json_or_null(rc == 0 || rc == SHOAL_ERR_NOT_FOUND, json_bool("kept", rc == 0)));
+        WEB_SEND(r, json_or_null(rc == 0 || is_gone, json_bool("kept", rc == 0)));
     }
 }
 
@@ -127,7 +128,8 @@ static void file_removed(struct web_request *r) {
         return;
     }
     if (web_is_conditional(r)) {
-        web_follow(r, shoal_stat(r->shoal, *(const char **)r->state, &r->condition.if_version), removed_version_found);
+        web_follow(r, (r->s3 ? shoal_head : shoal_stat)(r->shoal, *(const char **)r->state, &r->condition.if_version),
+                   removed_version_found);
     } else {
         web_send(r);
     }

@@ -6,6 +6,7 @@
 #include "cli/gateways/web/preconditions.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "node/base/s3_record.h"
 
 #define SUBJECT_PREFIX "s3:"
 #define NAMES_MAX 2 /* of one route */
@@ -21,6 +22,7 @@ enum web_s3_effect {
     EFFECT_READS_VERSION,
     EFFECT_RESTORES,
     EFFECT_STORES,
+    EFFECT_COPIES,
     EFFECT_MOVES,
     EFFECT_CREATES_BUCKET
 };
@@ -47,7 +49,7 @@ static const struct web_s3_rule {
     {"POST", "/api/undo", {{"name", READ_WRITE}}, EFFECT_RESTORES},
     {"POST", "/api/share", {{"name", READ_WRITE}}, EFFECT_OTHER},
     {"GET", "/share", {{"name", READ_WRITE}}, EFFECT_OTHER},
-    {"POST", "/api/copy", {{"from", S3_RIGHT_READ}, {"to", S3_RIGHT_WRITE}}, EFFECT_STORES},
+    {"POST", "/api/copy", {{"from", S3_RIGHT_READ}, {"to", S3_RIGHT_WRITE}}, EFFECT_COPIES},
     {"POST", "/api/move", {{"from", READ_WRITE}, {"to", S3_RIGHT_WRITE}}, EFFECT_MOVES},
 };
 
@@ -60,7 +62,7 @@ struct web_s3_user {
     /* The name that is being checked, or was last: */
     const char *bucket, *name;
     bool owns;
-    uint64_t created_ms; /* of its bucket; 0 without a record */
+    bool has_versioning; /* of its bucket; it may be suspended */
 };
 
 /* ---- the key ---------------------------------------------------------------------------------------------------- */
@@ -143,13 +145,17 @@ static bool is_owner(const struct web_s3_user *u, const struct shoal_bucket *b) 
     return b->record.owner && strcmp(b->record.owner, u->key.name) == 0;
 }
 
-/* A folder is also shown if it leads to a readable prefix. Old versions outlast the deletion of their bucket, so those
- * from before its creation may be another owner's. */
+struct shoal_op *web_s3_list(struct web_request *r, const char *prefix, struct shoal_list_options *options) {
+    if (r->s3 && options->old_versions) {
+        options->old_versions = options->as_object = r->s3->has_versioning;
+        options->end_times = false;
+    }
+    return shoal_list(r->shoal, prefix, options);
+}
+
+/* A folder is also shown if it leads to a readable prefix. */
 bool web_s3_may_list(const struct web_request *r, const struct shoal_file *entry) {
     const struct web_s3_user *u = r->s3;
-    if (u && entry->is_old && entry->modified_ms < u->created_ms) {
-        return false;
-    }
     bool may = !u || has_rights(&u->key, u->bucket, u->owns, entry->key, S3_RIGHT_READ);
     for (size_t i = 0; !may && entry->is_folder && i < u->key.rule_count; i++) {
         const char *prefix = u->key.rules[i].prefix;
@@ -160,10 +166,18 @@ bool web_s3_may_list(const struct web_request *r, const struct shoal_file *entry
 
 bool web_s3_may_see(const struct web_request *r, struct shoal_bucket *bucket) {
     const struct web_s3_user *u = r->s3;
-    if (u && !has_rights(&u->key, bucket->name, is_owner(u, bucket), "", S3_RIGHT_READ)) {
-        bucket->files = bucket->bytes = bucket->old_versions = bucket->old_bytes = bucket->retained = 0;
+    if (!u) {
+        return true;
     }
-    return !u || has_rights(&u->key, bucket->name, is_owner(u, bucket), "", S3_RIGHT_ANY);
+    if (!s3_bucket_is_visible(bucket)) {
+        return false;
+    }
+    if (!has_rights(&u->key, bucket->name, is_owner(u, bucket), "", S3_RIGHT_READ)) {
+        bucket->files = bucket->bytes = bucket->retained = 0;
+    }
+    bucket->old_versions = bucket->retained;
+    bucket->old_bytes = bucket->retained > 0 ? bucket->old_bytes : 0;
+    return has_rights(&u->key, bucket->name, is_owner(u, bucket), "", S3_RIGHT_ANY);
 }
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */
@@ -183,10 +197,13 @@ bool web_s3_may_use(const struct web_route *route) {
 
 static void check_next_name(struct web_request *r);
 
+static bool has_source(const struct web_s3_rule *rule) {
+    return rule->effect == EFFECT_COPIES || rule->effect == EFFECT_MOVES;
+}
+
 /* Whether the request stores a file under the name that is being checked. */
 static bool stores(const struct web_s3_user *u) {
-    return (u->rule->effect == EFFECT_STORES || u->rule->effect == EFFECT_MOVES) &&
-           (u->checked > 0 || !u->rule->names[1].parameter);
+    return u->rule->effect == EFFECT_STORES || (has_source(u->rule) && u->checked > 0);
 }
 
 /* Returns NULL, or the reason why only an S3 gateway can apply this setting of the bucket. */
@@ -225,11 +242,11 @@ static void bucket_arrived(struct web_request *r) {
         return;
     }
     u->owns = rc == 0 && is_owner(u, b);
-    u->created_ms = rc == 0 ? b->record.created_ms : 0;
+    u->has_versioning = rc == 0 && b->record.versioning != SHOAL_VERSIONING_OFF;
     if (!has_rights(&u->key, u->bucket, u->owns, u->name, u->rule->names[u->checked].rights)) {
         web_fail(r, SHOAL_ERR_DENIED, "permission denied: the S3 key %s lacks this right on %s/%s", u->key.name,
                  u->bucket, u->name);
-    } else if (rc != 0 || !(s3_bucket_is_visible(b) || (b->old_versions > 0 && !stores(u)))) {
+    } else if (rc != 0 || !s3_bucket_is_visible(b)) {
         web_fail(r, SHOAL_ERR_NO_BUCKET, "there is no bucket %s", u->bucket);
     } else {
         const char *rows = http_arena_printf(&r->arena, S3_BUCKET_ROW_FORMAT, u->bucket, b->record.created_ms, "");
@@ -237,49 +254,77 @@ static void bucket_arrived(struct web_request *r) {
     }
 }
 
-static bool names_version(struct web_request *r) {
-    const struct shoal_version version = web_version(r), none = {0};
-    return memcmp(&version, &none, sizeof(none)) != 0;
+static void select_version(struct web_request *r, const struct shoal_file *f) {
+    CHECK(json_object_set_new(r->parameters, "version", json_string(web_version_text(r, &f->version))) == 0);
+}
+
+static void object_arrived(struct web_request *r) {
+    const struct shoal_file *f;
+    const int rc = shoal_file_info(r->op, &f);
+    if (rc == SHOAL_ERR_NO_BUCKET) { /* The bucket has files, but no record. */
+        web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no such file or version");
+    } else if (rc == 0 && f->has_customer_key) {
+        web_fail(r, SHOAL_ERR_DENIED, S3_RECORD_ENCRYPTED);
+    } else if (web_has_result(r, rc)) {
+        if (json_object_get(r->parameters, "version")) { /* It may be an alias, such as the `null` version. */
+            select_version(r, f);
+        }
+        r->s3->next(r);
+    }
+}
+
+/* The key must be able to read the object through S3. That excludes versions that are kept only for undo, and without
+ * the customer's key even the metadata of SSE-C. */
+static void check_object(struct web_request *r) {
+    const char *name = web_file_name(r, r->s3->rule->names[0].parameter);
+    const struct shoal_version version = web_version(r);
+    if (!r->over) {
+        web_follow(r, shoal_head(r->shoal, name, &version), object_arrived);
+    }
 }
 
 /* An undo without a version gets the latest old one as its parameter, so that no concurrent change selects another. */
 static void versions_arrived(struct web_request *r) {
-    const struct shoal_version wanted = web_version(r);
-    const bool named = names_version(r);
     const struct shoal_file *f;
     int rc;
     while ((rc = shoal_file_next(r->op, &f)) == 0 && strcmp(f->key, r->s3->name) == 0) {
-        if ((named ? memcmp(&f->version, &wanted, sizeof(wanted)) == 0 : f->is_old) && web_s3_may_list(r, f)) {
-            CHECK(json_object_set_new(r->parameters, "version", json_string(web_version_text(r, &f->version))) == 0);
-            r->s3->next(r);
+        if (f->is_old && !f->is_marker) {
+            select_version(r, f);
+            check_object(r);
             return;
         }
     }
     if (web_has_result(r, rc)) {
-        web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no such version");
+        web_fail(r, SHOAL_ERR_NOT_FOUND,
+                 "there is no such version; an S3 key restores only those that versioning keeps");
     }
 }
 
-/* A key may use only a version that it may list. */
-static void check_version(struct web_request *r) {
-    const struct web_s3_user *u = r->s3;
-    if (u->created_ms == 0 ||
-        !(u->rule->effect == EFFECT_RESTORES || (u->rule->effect == EFFECT_READS_VERSION && names_version(r)))) {
-        u->next(r);
-        return;
-    }
+static void check_undo(struct web_request *r) {
     const char *name = web_file_name(r, "name");
-    (void)web_version(r); /* refuses a malformed one */
-    if (!r->over) {
-        web_follow(r, shoal_list(r->shoal, name, SHOAL_OPTIONS(shoal_list_options, .old_versions = true)),
-                   versions_arrived);
+    const struct shoal_version version = web_version(r), none = {0};
+    if (memcmp(&version, &none, sizeof(none)) != 0) {
+        check_object(r);
+    } else if (!r->over) {
+        web_follow(r, web_s3_list(r, name, SHOAL_OPTIONS(shoal_list_options, .old_versions = true)), versions_arrived);
+    }
+}
+
+static void names_checked(struct web_request *r) {
+    const struct web_s3_rule *rule = r->s3->rule;
+    if (rule->effect == EFFECT_RESTORES) {
+        check_undo(r);
+    } else if (rule->effect == EFFECT_READS_VERSION || has_source(rule)) {
+        check_object(r);
+    } else {
+        r->s3->next(r);
     }
 }
 
 static void check_next_name(struct web_request *r) {
     struct web_s3_user *u = r->s3;
     if (u->checked == NAMES_MAX || !u->rule->names[u->checked].parameter) {
-        check_version(r);
+        names_checked(r);
         return;
     }
     const char *name = web_text(r, u->rule->names[u->checked].parameter, ""), *slash = strchr(name, '/');

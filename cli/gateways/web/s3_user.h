@@ -21,6 +21,8 @@ bool web_s3_may_use(const struct web_route *route);
 /* The following functions allow everything to other users. */
 /* Checks the names in the parameters of the route, and then calls `next`. Otherwise it sends an error. */
 void web_s3_authorize(struct web_request *r, web_step *next);
+/* As shoal_list in the authorized bucket, but an S3 key gets only the old versions that S3 lists. */
+struct shoal_op *web_s3_list(struct web_request *r, const char *prefix, struct shoal_list_options *options);
 /* Whether a listing of the authorized bucket may show this entry. */
 bool web_s3_may_list(const struct web_request *r, const struct shoal_file *entry);
 /* Whether the list of buckets may show this one. It clears the counts unless the user may read all of the bucket. */

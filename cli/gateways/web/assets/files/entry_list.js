@@ -125,7 +125,7 @@ export class EntryList {
             writable && chosen.length === 1 && button('Rename', () => askNewName(folder, chosen[0], onChange)),
             writable && button('Move', () => askDestination('move', folder, chosen, onChange)),
             mayChangeAnything(session) && button('Copy', () => askDestination('copy', folder, chosen, onChange)),
-            writable && button('Remove', () => confirmRemoval(chosen, this.#bucket, onChange), 'danger'),
+            writable && button('Remove', () => confirmRemoval(session, chosen, this.#bucket, onChange), 'danger'),
         ];
     }
 
@@ -158,7 +158,7 @@ export class EntryList {
         if (removed) {
             return writable && button('Restore', reportErrors(() => restoreFiles([file], onChange)), 'quiet', shown);
         }
-        const remove = () => confirmRemoval([file], this.#bucket, onChange);
+        const remove = () => confirmRemoval(session, [file], this.#bucket, onChange);
         return [downloadLink(file.name), writable && button('Remove', remove, 'quiet danger', shown)];
     }
 

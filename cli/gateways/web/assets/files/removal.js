@@ -8,7 +8,7 @@ import { Batch } from './batch.js';
 import { describe, isFolder } from './entry.js';
 import { lastRemoval, rememberRemoval } from './last_removal.js';
 
-/** @import { Bucket, StoredFile } from '../lib/types.js' */
+/** @import { Bucket, Session, StoredFile } from '../lib/types.js' */
 /** @import { Removed } from './last_removal.js' */
 
 /** @param {Removed} file A file that has been stored under its name since then stays. */
@@ -36,9 +36,15 @@ export async function restoreFiles(files, onChange) {
     toast(`Restored ${count(batch.done, 'file')}.`);
 }
 
-/** @param {Bucket | undefined} bucket */
-function retention(bucket) {
+/**
+ * @param {Session} session
+ * @param {Bucket | undefined} bucket
+ */
+function retention(session, bucket) {
     const { versions, keep, versioning } = bucket?.settings ?? {};
+    if (session.s3_key && versioning !== 'enabled') {
+        return 'Without versioning, an S3 key cannot undo this.';
+    }
     if (versioning === 'enabled' || (versions !== '0' && keep === 'forever')) {
         return 'The bucket keeps removed files, so you can restore them.';
     }
@@ -61,11 +67,12 @@ function reportRemoval(done, kept, onChange) {
 
 /**
  * A file is removed only if it is still the listed version.
+ * @param {Session} session
  * @param {StoredFile[]} selected
  * @param {Bucket | undefined} bucket
  * @param {() => void} onChange
  */
-export function confirmRemoval(selected, bucket, onChange) {
+export function confirmRemoval(session, selected, bucket, onChange) {
     const progress = h('p', { class: 'muted' });
     const hasFolder = selected.some(({ name }) => isFolder(name));
     /** @type {Removed[]} A retry after a failure belongs to the same removal. */
@@ -83,7 +90,10 @@ export function confirmRemoval(selected, bucket, onChange) {
     };
     openForm({
         title: `Remove ${describe(selected)}`,
-        body: [h('p', {}, hasFolder && 'A folder is removed with all its files. ', retention(bucket)), progress],
+        body: [
+            h('p', {}, hasFolder && 'A folder is removed with all its files. ', retention(session, bucket)),
+            progress,
+        ],
         confirm: 'Remove',
         danger: true,
         submit: async () => {
