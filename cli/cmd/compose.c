@@ -40,6 +40,9 @@ static int compose_parts(struct cli_args *args, const char *name, const struct s
     }
     int exit_code = cli_connect(args, NULL, -1, &s);
     exit_code = exit_code ? exit_code : cli_finish(shoal_compose(s, name, parts, count, o));
+    if (exit_code == CLI_DONE) {
+        names_warn_of_bucket(s, name);
+    }
     shoal_close(s);
     free((void *)parts);
     free(stored);

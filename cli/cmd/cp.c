@@ -67,6 +67,9 @@ static int copy_file(struct cli_args *args, const struct copy_request *copy) {
     if (exit_code == CLI_DONE) {
         exit_code = cli_finish((copy->moves ? shoal_move : shoal_copy)(s, old_name, new_name, &options));
     }
+    if (exit_code == CLI_DONE) {
+        names_warn_of_bucket(s, new_name);
+    }
     shoal_close(s);
     return exit_code;
 }

@@ -223,6 +223,9 @@ static int put_file(struct put *p, const char *path, char **command, const struc
         exit_code = cli_connect(p->options.args, NULL, -1, &u->shoal);
         exit_code = exit_code ? exit_code : link ? put_link(u) : upload_run(u);
         progress_clear(&progress);
+        if (exit_code == CLI_DONE && p->destination) {
+            names_warn_of_bucket(u->shoal, p->name);
+        }
         shoal_close(u->shoal);
         free(u->block);
     }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lib/shoal_gateway.h"
 #include "node/base/name_escape.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
@@ -11,6 +12,7 @@
 #include "cli/term/connect.h"
 
 #define S3_SCHEME "s3://"
+#define HINT_TIMEOUT_MS 2000 /* a bucket spans many arcs, and the command itself may need only one */
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
 
@@ -205,6 +207,35 @@ void names_warn_of_dots(const char *name) {
         cli_error(
             "warning: %s contains '..': 'shoal get' can fetch it, but 'get -r' never writes outside its directory",
             name);
+    }
+}
+
+/* Otherwise the node would refuse the request for the bucket, and log that. */
+static bool may_see_bucket(struct shoal *s, const char *name) {
+    const struct shoal_client *rights = NULL;
+    struct shoal_op *op = shoal_is_remote(s) ? shoal_rights(s) : NULL;
+    const size_t count = op && shoal_rights_result(op, &rights) == 0 ? rights->prefix_count : 0;
+    bool may = count == 0;
+    for (size_t i = 0; i < count && !may; i++) {
+        may = strncmp(rights->prefixes[i], name, strlen(name)) == 0;
+    }
+    shoal_op_free(op);
+    return may;
+}
+
+static bool bucket_exists(struct shoal *s, const char *name) {
+    const struct shoal_bucket *b;
+    struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_list(s, name), HINT_TIMEOUT_MS);
+    const bool exists = shoal_bucket_next(op, &b) == 0;
+    shoal_op_free(op);
+    return exists;
+}
+
+void names_warn_of_bucket(struct shoal *s, const char *name) {
+    if (!strchr(name, '/') && is_bucket_name(name, strlen(name)) && may_see_bucket(s, name) && bucket_exists(s, name)) {
+        cli_error("warning: '%s' names a file in the bucket 'default', not the bucket '%s'; write '%s/' or '%s/NAME' "
+                  "to store in that bucket",
+                  name, name, name, name);
     }
 }
 

@@ -42,6 +42,8 @@ bool names_is_folder(const char *text);
 size_t names_folder_size(const char *prefix, const char *name);
 /* Warns of a new name that get -r refuses because it leads out of its folder. */
 void names_warn_of_dots(const char *name);
+/* Warns if a file was stored under a typed name that is also the name of a bucket. */
+void names_warn_of_bucket(struct shoal *s, const char *name);
 /* After an empty listing, prints a hint if the user has probably meant another bucket. Asks the node. */
 void names_explain_empty(const struct cli_args *args, const char *prefix);
 /* Prints the error and returns CLI_NOT_FOUND. */

@@ -228,6 +228,19 @@ for pattern in / ../build a//b a/./b .; do
 done
 ok "what is excluded is neither stored, nor fetched, nor removed"
 
+# --- a bucket in place of a name ------------------------------------------------------------------------------------
+
+expect 0 "an empty bucket" shoal bucket create unused
+notes '' shoal put first source
+notes '' shoal put first hints/
+for bucket in hints unused; do
+    notes "write '$bucket/'" shoal put first $bucket
+    notes "write '$bucket/'" shoal cp source $bucket
+    notes "write '$bucket/'" shoal compose $bucket source source
+    notes '' shoal put first default/$bucket
+done
+notes "write 'hints/'" shoal mv source hints
+
 # --- many buckets ---------------------------------------------------------------------------------------------------
 
 seq -f many%04g 1010 >buckets
