@@ -10,11 +10,12 @@
 #include "node/text/text.h"
 #include "cli/tree/safe_path.h"
 
-#define VARIABLE "SHOAL_CREDENTIALS="
+#define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 #define SSE_KEY_WORD "shoal-sse-key:"
 #define KEY_DIGITS 64
+#define S3_SECRET_MIN 8
 #define FILE_SIZE_MAX 65536
-#define HEAD_SIZE 4096 /* the secret is near the start */
+#define HEAD_SIZE 4096 /* decides for most files */
 #define OPEN_FLAGS (O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)
 
 static char *skip(char *text, const char *start) {
@@ -32,24 +33,23 @@ static bool line_has_master_key(const char *line) {
     return word && word < strchrnul(line, '\n') && has_key_after(word + strlen(SSE_KEY_WORD), ":");
 }
 
-/* Returns true for an empty line, a comment, or another variable in the environment file of a service. */
-static bool is_preamble(char *line) {
-    char *name = skip(line, "export ");
-    size_t size = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
-    return *line == '#' || *line == '\n' || skip(line, "shoal-sse-use:") > line ||
-           (size > 0 && name[size] == '=' && skip(name, VARIABLE) == name);
+/* Returns the value in a line of an environment file, or NULL if the line is no assignment. */
+static char *value_of(char *line, char **ret_name) {
+    *ret_name = text_skip_blanks(skip(line, "export "));
+    const size_t size = strspn(*ret_name, NAME_CHARACTERS);
+    char *sign = text_skip_blanks(*ret_name + size);
+    if (size == 0 || *sign != '=') {
+        return NULL;
+    }
+    char *value = text_skip_blanks(sign + 1);
+    return value + strspn(value, "\"'");
 }
 
-/* Only the first line after the preamble counts, so that a document which quotes a secret is still backed up. */
-static bool is_secret(char *text) {
-    text = text_skip_blanks(text);
-    while (is_preamble(text)) {
-        if (line_has_master_key(text)) {
-            return true;
-        }
-        text = text_skip_blanks(skip(strchrnul(text, '\n'), "\n"));
-    }
-    text = skip(skip(text, "export "), VARIABLE);
+static bool is_variable(char *name, const char *wanted) {
+    return skip(name, wanted) == name + strspn(name, NAME_CHARACTERS);
+}
+
+static bool begins_with_secret(char *text) {
     text += strspn(text, "\"'");
     if (skip(text, "shoal-credentials-") > text) {
         return has_key_after(text, "key=");
@@ -70,23 +70,76 @@ static bool is_secret(char *text) {
     return is_ticket;
 }
 
+/* A template has a reference such as $KEY or <key> in place of the value. */
+static bool assigns_secret(char *line) {
+    char *name, *value = value_of(text_skip_blanks(skip(line, "#")), &name);
+    if (!value) {
+        return false;
+    }
+    if (is_variable(name, "SHOAL_SWARM_SECRET")) {
+        return has_key_after(value, "");
+    }
+    if (is_variable(name, "SHOAL_SECRET_KEY")) {
+        return strcspn(value, "\n") >= S3_SECRET_MIN && !strchr("$<{#`", *value);
+    }
+    return begins_with_secret(value);
+}
+
+static bool is_comment(char *line) {
+    return *line == '#' || *line == '\n' || skip(line, "shoal-sse-use:") > line;
+}
+
+enum secret_search { SECRET_ABSENT, SECRET_FOUND, SECRET_MAY_FOLLOW };
+
+/* Every line of an environment file counts. In other files only the first one after the comments does, so that a
+ * document which quotes a secret is still backed up. */
+static enum secret_search search_text(char *text) {
+    bool is_environment = false;
+    for (char *line = text, *name; *line != '\0'; line = skip(strchrnul(line, '\n'), "\n")) {
+        line = text_skip_blanks(line);
+        if (begins_with_secret(line)) {
+            return SECRET_FOUND;
+        }
+        is_environment = is_environment || value_of(line, &name);
+        if (!is_environment && !is_comment(line)) {
+            return SECRET_ABSENT;
+        }
+        if (assigns_secret(line) || line_has_master_key(line)) {
+            return SECRET_FOUND;
+        }
+    }
+    return SECRET_MAY_FOLLOW;
+}
+
+static enum secret_search search_head(int fd, size_t size_max) {
+    char head[FILE_SIZE_MAX];
+    struct text text;
+    const ssize_t size = pread(fd, head, size_max, 0);
+    if (size <= 0) {
+        return SECRET_ABSENT;
+    }
+    const int error = text_decode(head, (size_t)size, TEXT_LINES, &text);
+    const enum secret_search result = error == 0 ? search_text(text.bytes) : SECRET_ABSENT;
+    explicit_bzero(head, (size_t)size);
+    text_release(&text);
+    return result;
+}
+
 /* A file that cannot be read cannot be stored either. Closes `fd`. */
 static bool holds_secret(int fd) {
-    char head[HEAD_SIZE];
-    struct text text = {0};
     if (fd < 0) {
         return false;
     }
-    ssize_t size = read(fd, head, sizeof(head));
-    bool found = size > 0 && text_decode(head, (size_t)size, TEXT_LINES, &text) == 0 && is_secret(text.bytes);
-    explicit_bzero(head, sizeof(head));
-    text_release(&text);
+    enum secret_search result = search_head(fd, HEAD_SIZE);
+    if (result == SECRET_MAY_FOLLOW) {
+        result = search_head(fd, FILE_SIZE_MAX);
+    }
     close(fd);
-    return found;
+    return result == SECRET_FOUND;
 }
 
 static bool size_fits(uint64_t size) {
-    return size > KEY_DIGITS && size <= FILE_SIZE_MAX;
+    return size >= strlen("SHOAL_SECRET_KEY=") + S3_SECRET_MIN && size <= FILE_SIZE_MAX;
 }
 
 bool secret_file_at(int root, const char *path, uint64_t size) {

@@ -1,5 +1,6 @@
 /* Recognizes the files that hold Shoal's own secrets: logins and other credentials, job, node, bucket and master keys,
- * and tickets. Options and variables can put them anywhere, so their content decides, not their path. */
+ * tickets, and environment files with these or with the secret of the swarm or of an S3 key. Options and variables can
+ * put them anywhere, so their content decides, not their path. */
 #ifndef SHOAL_SECRET_FILE_H
 #define SHOAL_SECRET_FILE_H
 

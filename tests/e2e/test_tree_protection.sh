@@ -116,13 +116,19 @@ in_utf16 <home/.config/shoal/web.credentials >home/copy.txt
 expect 0 "credentials in UTF-16" env SHOAL_CREDENTIALS_FILE=home/copy.txt "$SHOAL" cat logs/web-1
 printf '# For the gateway.\nS3_OPTIONS=\nSHOAL_CREDENTIALS=%s\n' "$(xargs <home/.config/shoal/web.credentials)" >home/s3.env
 cp ticket 1/identity home/
+printf 'SHOAL_ACCESS_KEY=admin\nSHOAL_SWARM_SECRET=%064d\n' 0 >home/.env
+printf 'motd="two\nlines"\n export SHOAL_SWARM_SECRET = "%064d" # mine' 0 | in_utf16 >home/edited.env
+{ seq -f 'OTHER_%g=value' 1000 && cat home/.env; } >home/long.env
+echo SHOAL_SECRET_KEY=password >home/key.env
+echo "SHOAL_JOIN='$(cat ticket)'" >home/join.env
+printf 'SHOAL_SECRET_KEY=%s\nSHOAL_SWARM_SECRET=\nSHOAL_SECRET_KEY_FILE=/run/secret\n' "\${THE_KEY}" >home/template
 printf 'The file starts with\nshoal-job-secret %064d\n' 0 >home/notes
 find home -type f -exec cksum {} + | sort >before
 expect 0 "a backup of the home directory" shoal 1 sync home home/me/
 says "job.key: holds a secret of Shoal"
-holds home/me/ home/me/notes
+holds home/me/ "home/me/notes home/me/template"
 expect 0 "several sources" shoal 1 put -r home/* home/.config home/glob/
-holds home/glob/ home/glob/notes
+holds home/glob/ "home/glob/notes home/glob/template"
 expect 0 "a secret on purpose" shoal 1 put home/identity home/me/.config/shoal/job.key
 expect 0 "a restore of the home directory" shoal 1 sync --back --delete home home/me/
 find home -type f -exec cksum {} + | sort | cmp -s - before || fail "a restore changed a secret: $(find home)"
