@@ -329,7 +329,13 @@ static int read_secret_key(struct cli_args *args, struct key_command *c) {
         c->secret_key.bytes[size - 1] = '\0';
     }
     const char *problem = s3_key_import_problem(c->access_key, c->secret_key.bytes);
-    return problem ? cli_refuse(args, "key import: %s", problem) : CLI_END;
+    if (problem) {
+        return cli_refuse(args, "key import: %s", problem);
+    }
+    if (s3_key_secret_is_padded(c->secret_key.bytes)) {
+        cli_error("warning: " S3_PADDED_SECRET "; if that is a mistake, remove it and import again with --replace");
+    }
+    return CLI_END;
 }
 
 static int read_operands(struct cli_args *args, const struct key_verb *verb, struct key_command *c) {

@@ -11,6 +11,9 @@ int serve_declared_check(const struct serve_declared *d) {
     if (problem) {
         return cli_refuse(d->args, "serve: %s", problem);
     }
+    if (s->access_key && s3_key_secret_is_padded(s->secret_key)) {
+        cli_error("serve: warning: " S3_PADDED_SECRET "; if that is a mistake, remove it and restart");
+    }
     for (const char *name; (name = serve_next_item(&s->arena, &list));) {
         if (!s3_bucket_name_is_valid(name)) {
             return cli_refuse(d->args,

@@ -68,6 +68,11 @@ holds "import" ".name == \"abc\" and .access_key == \"abc\" and .created_by == \
 stored_secret abc ' spaces  '
 expect 0 "a rule for it" shoal 1 key allow abc photos
 expect 0 "repeating an import" import ' spaces  ' abc
+for secret in 'password \n' ' password' 'password\0302\0240\r\n' 'password\0342\0200\0213'; do
+    refused 0 "ends with a blank" "a padded secret causes a warning" import "$secret" padded --replace
+done
+expect 0 "its remedy" import 'pass word\r\n' padded --replace
+! grep blank "$work/stderr" || fail "a blank within a secret causes a warning"
 refused 4 "another secret" "another secret" import 'password' abc
 holds "--replace keeps the rules" '.create_buckets and (.rights | length == 1)' import 'password' abc --replace --create-buckets --json
 stored_secret abc password

@@ -76,6 +76,8 @@ bad 'needs both' SHOAL_ACCESS_KEY=
 bad 'only one of' SHOAL_SECRET_KEY=second-secret
 bad 'No such file' SHOAL_SECRET_KEY_FILE=missing
 bad '8 to 128' SHOAL_SECRET_KEY_FILE= SHOAL_SECRET_KEY=short
+run env SHOAL_SECRET_KEY_FILE= SHOAL_SECRET_KEY='padded secret ' SHOAL_BUCKETS=_ "$SHOAL" serve -d unused
+grep -q 'ends with a blank' "$work/stderr" || fail "a padded secret causes no warning: $(cat "$work/stderr")"
 bad 'not a bucket name' SHOAL_BUCKETS=photos,Backups
 bad 'true or false' SHOAL_WEB_OPEN_METRICS=maybe
 expect 2 "a bad ticket" env SHOAL_JOIN=mistyped timeout 60 "$SHOAL" serve -d bad

@@ -7,6 +7,7 @@
 
 #include "cli/gateways/http/encoding.h"
 #include "crypto/check.h"
+#include "node/text/text.h"
 
 #define IMPORT_ATTEMPTS_MAX 100
 
@@ -24,6 +25,14 @@ const char *s3_key_import_problem(const char *access_key, const char *secret_key
         return "an access key has 3 to 128 ASCII characters, without spaces and commas";
     }
     return s3_secret_key_is_valid(secret_key) ? NULL : "a secret key is one line of UTF-8 text with 8 to 128 bytes";
+}
+
+bool s3_key_secret_is_padded(const char *secret_key) {
+    char copy[S3_SECRET_KEY_MAX + 1];
+    (void)snprintf(copy, sizeof(copy), "%s", secret_key);
+    const bool is_padded = strlen(text_trim(copy)) < strlen(secret_key);
+    explicit_bzero(copy, sizeof(copy));
+    return is_padded;
 }
 
 __attribute__((format(printf, 3, 4))) static int fail(struct s3_key_imported *out, int rc, const char *format, ...) {

@@ -23,6 +23,9 @@ struct s3_key_imported {
 
 /* Returns the rule that the credentials break, which quotes neither of them, or NULL if they are valid. */
 const char *s3_key_import_problem(const char *access_key, const char *secret_key);
+/* Whether a valid secret begins or ends with a blank. That is usually a mistake, but clients may sign with it. */
+bool s3_key_secret_is_padded(const char *secret_key);
+#define S3_PADDED_SECRET "the secret key begins or ends with a blank, which every client must then include"
 
 /* Creates or updates the key, and writes nothing if it is already as requested. The credentials must be valid. It
  * blocks, and is safe to run in several processes at once. Returns 0, SHOAL_ERR_PRECONDITION if a stored key
