@@ -50,6 +50,7 @@ static int open_core(struct shoal *s, const struct shoal_open_options *o, const 
                               .aesgcm = target->remote && noise_aesgcm_available(),
                               .acts_for = target->acts ? target->acts_for : NULL,
                               .bandwidth = o->bandwidth,
+                              .spool = lib_spool(s),
                               .now_ms = shoal_now_ms()};
     int rc = getentropy(p.seed, sizeof(p.seed)) != 0 ? system_failed("getentropy") : client_new(&p, &s->core);
     explicit_bzero(p.seed, sizeof(p.seed));
@@ -65,6 +66,7 @@ int lib_open(const struct shoal_open_options *o, const struct lib_target *target
     *s = (struct shoal){.mutex = PTHREAD_MUTEX_INITIALIZER,
                         .epoll_fd = -1,
                         .wake_fd = -1,
+                        .spool_fd = -1,
                         .interrupt_fd = -1,
                         .received = malloc(LIB_RECEIVE_SIZE),
                         .no_thread = o->no_thread};

@@ -40,6 +40,7 @@ struct shoal {
     uint32_t dispatching; /* threads that are running callbacks */
 
     int epoll_fd, wake_fd;
+    int spool_fd; /* or -1 */
     int interrupt_fd;
     bool interrupt_armed;
     LIST_HEAD(, lib_socket) sockets, closed; /* a closed one may still be in the poller's events */
@@ -85,6 +86,10 @@ extern const struct lib_family lib_plain_family; /* operations whose only result
 
 /* Sets the calling thread's message for shoal_error, and returns `status`. */
 int lib_set_error(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* ---- spool.c ---- */
+
+struct client_spool lib_spool(struct shoal *s);
 
 /* ---- op.c: starting an operation ---- */
 

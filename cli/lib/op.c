@@ -118,10 +118,9 @@ static void finish_lookups(struct shoal *s, struct lib_waiter *w, uint64_t until
 }
 
 /* A flush may make the operation ready without a waiter to wake, so another attempt always follows it. */
-static int wait_for(struct shoal_op *op, lib_attempt *attempt, void *arg) {
+static int wait_for(struct shoal_op *op, lib_attempt *attempt, void *arg, uint64_t until_ms) {
     struct shoal *s = op->handle;
     struct lib_waiter w;
-    uint64_t until_ms = time_after(op->wait_ms);
     bool expired = false;
     int rc;
     lib_waiter_init(&w, true);
@@ -145,12 +144,12 @@ static int wait_for(struct shoal_op *op, lib_attempt *attempt, void *arg) {
 }
 
 /* The caller may stay away for long, so output must not remain behind unless another thread is there to send it. */
-static void drain(struct shoal *s, const struct client_op *until_end_of) {
+static void drain(struct shoal *s, const struct client_op *until_end_of, uint64_t until_ms) {
     struct lib_waiter w;
     lib_waiter_init(&w, true);
     while (!s->poller && TAILQ_EMPTY(&s->sleepers) && !w.interrupted && until_end_of->status == CLIENT_PENDING &&
-           lib_sockets_are_full(s)) {
-        lib_waiter_block(s, &w, CLIENT_NEVER);
+           lib_sockets_are_full(s) && shoal_now_ms() < until_ms) {
+        lib_waiter_block(s, &w, until_ms);
     }
     lib_waiter_release(s, &w);
 }
@@ -168,14 +167,16 @@ static int take(struct shoal_op *op, const struct lib_family *family, lib_attemp
     int rc = family && op->family != family ? lib_fail(op, ERR_INVALID, "the operation has no results of this kind")
                                             : attempt(op, arg);
     bool in_callback = op->callback && s->dispatching > 0; /* run_callbacks flushes once for all */
+    const uint64_t until_ms = time_after(op->wait_ms);
     if (rc == CLIENT_PENDING && !(op->callback && op->wait_ms == 0)) {
-        rc = wait_for(op, attempt, arg);
+        rc = wait_for(op, attempt, arg, until_ms);
     }
-    if (client_unsent(s->core) >= CORK_SIZE || (!in_callback && !(corked && rc == 0))) {
+    const bool expects_more = corked && rc == 0 && !client_has_urgent_output(s->core);
+    if (client_unsent(s->core) >= CORK_SIZE || (!in_callback && !expects_more)) {
         lib_flush(s);
     }
-    if (corked && rc == 0 && op->wait_ms == SHOAL_FOREVER) {
-        drain(s, op->core);
+    if (corked && rc == 0 && op->wait_ms > 0) {
+        drain(s, op->core, until_ms);
     }
     op->reported |= rc == 0;
     op->status = rc < 0 && !op->error && op->core->status >= 0 ? rc : op->status;

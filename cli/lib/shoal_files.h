@@ -145,10 +145,14 @@ struct shoal_op *shoal_put_bytes(struct shoal *s, const char *name, const void *
                                  const struct shoal_change_options *options);
 /* Stores a file of any size: call shoal_write repeatedly, shoal_write_end, and then shoal_wait or shoal_file_info. If
  * the node fails, the upload moves to another one. Beyond the first 4 MiB that needs `rewindable`: any of these four
- * functions may then return SHOAL_REWIND. The swarm does not store again what it has already received. */
+ * functions may then return SHOAL_REWIND. The swarm does not store again what it has already received.
+ *
+ * Any number of uploads may be written in turns, except with `as_object` or `offer_digests`, and parts with
+ * `expected_size` or `rewindable`. Content that the node cannot take yet waits in 32 MiB of the handle's memory, and
+ * beyond that in an unnamed file in $TMPDIR or /var/tmp. */
 struct shoal_op *shoal_put(struct shoal *s, const char *name, const struct shoal_change_options *options);
 /* *ret_written is less than `size` only if the result is not 0; it may be NULL without a wait limit. The node aborts an
- * upload that is silent for ten minutes. Writing 0 bytes prevents that, and sends any buffered bytes. */
+ * upload that is silent for ten minutes. Writing 0 bytes every few minutes prevents that. */
 int shoal_write(struct shoal_op *op, const void *bytes, size_t size, size_t *ret_written);
 int shoal_write_end(struct shoal_op *op);
 /* Also replaces the system part of the options, unless this one is empty. */
@@ -235,6 +239,11 @@ struct shoal_op *shoal_upload_parts(struct shoal *s, const char *name, const str
 struct shoal_op *shoal_upload_complete(struct shoal *s, const char *name, const struct shoal_version *id,
                                        const struct shoal_piece *pieces, size_t count,
                                        const struct shoal_change_options *options);
+/* Completes an upload by appending its part 1, which has `size` bytes, to the file that shoal_head has described as
+ * `base`. The file keeps its attributes and its S3 headers, tags and ACL, gets a new ETag, and loses its S3 checksum.
+ * SHOAL_ERR_PRECONDITION if it has been replaced, and SHOAL_ERR_DENIED if it has server-side encryption. */
+struct shoal_op *shoal_upload_append(struct shoal *s, const struct shoal_file *base, const struct shoal_version *id,
+                                     uint64_t size);
 struct shoal_op *shoal_upload_abort(struct shoal *s, const char *name, const struct shoal_version *id);
 
 struct shoal_list_options {

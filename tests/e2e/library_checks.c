@@ -84,6 +84,48 @@ static void stalled_transfers_delay_nothing(struct shoal *s) {
     free(content);
 }
 
+/* They exceed the streams of a connection, and their content exceeds the memory of the handle. */
+static void a_thousand_uploads_are_written_in_turns(struct shoal *s) {
+    enum { UPLOADS = 1000, TURNS = 3, PIECE = 25000, SIZE = TURNS * PIECE, CONTENTS = 7 };
+    static uint8_t content[SIZE + CONTENTS];
+    struct shoal_op *puts[UPLOADS];
+    char names[UPLOADS][16];
+    for (size_t i = 0; i < sizeof(content); i++) {
+        content[i] = (uint8_t)(i * 2654435761u >> 13);
+    }
+    for (unsigned i = 0; i < UPLOADS; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "turns/%u", i);
+        puts[i] = shoal_put(s, names[i], SHOAL_OPTIONS(shoal_change_options, .expected_size = i % 2 ? SIZE : 0));
+    }
+    for (size_t at = 0; at < SIZE; at += PIECE) {
+        for (size_t i = 0; i < UPLOADS; i++) {
+            CHECK(shoal_write(puts[i], content + i % CONTENTS + at, PIECE, NULL) == 0);
+        }
+    }
+    for (size_t i = 0; i < UPLOADS; i++) {
+        CHECK(shoal_write_end(puts[i]) == 0);
+    }
+    for (size_t i = 0; i < UPLOADS; i++) {
+        CHECK(shoal_finish(puts[i]) == 0);
+        CHECK(read_all(shoal_get(s, names[i], NULL), content + i % CONTENTS) == SIZE);
+    }
+}
+
+/* Only the observer's handle runs after the one call. */
+static void a_wait_without_time_sends_the_request(struct shoal *s, struct shoal *observer) {
+    const char *names[] = {"unseen-a/waited", "unseen-b/run"};
+    for (size_t i = 0; i < 2; i++) {
+        struct shoal_op *put = shoal_op_set_wait(shoal_put_bytes(s, names[i], "1", 1, NULL), 0);
+        const uint64_t limit_ms = shoal_now_ms() + 60000;
+        CHECK((i == 0 ? shoal_wait(put) : shoal_run(s, 0)) >= 0);
+        while (shoal_finish(shoal_stat(observer, names[i], NULL)) != 0) {
+            CHECK(shoal_now_ms() < limit_ms);
+        }
+        CHECK(shoal_finish(put) == 0);
+    }
+    shoal_close(observer);
+}
+
 static void *count_and_store(void *handle) {
     char name[32];
     (void)snprintf(name, sizeof(name), "threads/%d", gettid());
@@ -159,7 +201,7 @@ static void a_libuv_loop_runs_until_the_last_callback(struct shoal *s) {
 /* The upload has more credit than the socket takes, so it waits for the socket and not for the node's response. */
 static void a_write_to_a_suspended_node_times_out(struct shoal *s, pid_t node) {
     static const uint8_t block[64 * 1024];
-    struct shoal_op *put = shoal_put(s, "suspended", NULL);
+    struct shoal_op *put = shoal_put(s, "suspended", SHOAL_OPTIONS(shoal_change_options, .rewindable = true));
     int rc;
     CHECK(shoal_write(put, block, sizeof(block), NULL) == 0);
     CHECK(shoal_finish(shoal_stat(s, "suspended", NULL)) == SHOAL_ERR_NOT_FOUND);
@@ -207,6 +249,8 @@ int main(int argc, char **argv) {
     bad_arguments_fail_only_their_operation(s);
     metadata_and_conditions_round_trip(s);
     stalled_transfers_delay_nothing(s);
+    a_thousand_uploads_are_written_in_turns(s);
+    a_wait_without_time_sends_the_request(s, open_node(argv[1]));
     threads_share_a_handle(s);
     waits_end_by_limit_interrupt_and_timeout(s);
     shoal_close(s);

@@ -43,6 +43,8 @@ int client_new(const struct client_params *params, struct client **ret_client) {
     TAILQ_INIT(&c->runnable);
     TAILQ_INIT(&c->ready);
     TAILQ_INIT(&c->outputs);
+    TAILQ_INIT(&c->queued_puts);
+    put_backlogs_init(&c->backlogs, &params->spool);
     TAILQ_INIT(&c->keyed);
     TAILQ_INIT(&c->lookups);
     *ret_client = c;
@@ -87,6 +89,7 @@ bool client_next_output(struct client *c, struct client_output *out) {
     if (client_conns_next_output(c, out)) {
         return true;
     }
+    c->has_urgent_output = false;
     struct client_op *op = TAILQ_FIRST(&c->ready);
     if (!op) {
         return false;
@@ -103,6 +106,10 @@ uint64_t client_next_tick_ms(const struct client *c) {
 
 bool client_has_work(const struct client *c) {
     return !TAILQ_EMPTY(&c->runnable) || !TAILQ_EMPTY(&c->outputs) || !TAILQ_EMPTY(&c->ready);
+}
+
+bool client_has_urgent_output(const struct client *c) {
+    return c->has_urgent_output;
 }
 
 size_t client_unsent(const struct client *c) {

@@ -27,6 +27,14 @@ struct client_endpoint {
     uint8_t id[IDENTITY_PUBLIC_SIZE]; /* `remote`: the member that is expected there; any endpoint's is accepted */
 };
 
+/* A temporary file of the driver. It exists from a write until `discard`. The functions return false after an error. */
+struct client_spool {
+    void *ctx;
+    bool (*write)(void *ctx, uint64_t offset, const uint8_t *bytes, size_t size);
+    bool (*read)(void *ctx, uint64_t offset, uint8_t *out, size_t size);
+    void (*discard)(void *ctx);
+};
+
 struct client_params {
     const struct client_endpoint *endpoints; /* in order of preference; copied */
     uint32_t endpoint_count;                 /* 1 to CLIENT_ENDPOINTS_MAX */
@@ -37,6 +45,7 @@ struct client_params {
     const uint8_t *acts_for; /* copied; NULL, or the key of the client whose rights the nodes are to apply */
     uint64_t bandwidth;      /* bytes per second for all request bodies and downloads together; 0: no limit */
     uint64_t now_ms;
+    struct client_spool spool; /* all zeros: uploads use only memory */
 };
 
 enum client_event_kind {
@@ -93,6 +102,8 @@ uint64_t client_next_tick_ms(const struct client *c);
 bool client_has_work(const struct client *c);
 /* The bytes of all connections that wait for a SEND. */
 size_t client_unsent(const struct client *c);
+/* Whether the driver must send these bytes without waiting for more. */
+bool client_has_urgent_output(const struct client *c);
 
 /* The driver's own state of a connection, which the outputs return as `socket`. */
 void client_conn_set_socket(struct client_conn *conn, void *socket);

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CLIENT_INTERNAL_H
 #define SHOAL_CLIENT_INTERNAL_H
 
+#include "cli/lib/core/backlog_internal.h"
 #include "cli/lib/core/op.h"
 #include "node/base/throttle.h"
 
@@ -53,8 +54,13 @@ struct client {
 
     LIST_HEAD(, client_conn) conns;
     TAILQ_HEAD(, client_conn) outputs; /* connections that may have an output */
+    bool has_urgent_output;            /* No further content will follow it soon. */
     struct client_frame *spare[CLIENT_SPARE_FRAMES];
     uint32_t spare_count;
+
+    struct put_backlogs backlogs;
+    uint32_t put_streams;                 /* unfinished uploads that have begun their request */
+    TAILQ_HEAD(, client_put) queued_puts; /* complete uploads that wait for a stream, oldest first */
 
     uint64_t last_key;
     TAILQ_HEAD(, client_call) keyed; /* unfinished calls with an idempotency key, lowest first */

@@ -2,32 +2,51 @@
  * finds the chunks that are stored already, and the idempotency key keeps the name from being committed twice.
  *
  * An upload with offers skips those chunks. Its PUT begins after the first response, which shows whether the swarm
- * takes offers. */
+ * takes offers.
+ *
+ * A node has memory for few partial chunks, and aborts an upload that stalls within one. An upload whose caller may
+ * pause therefore gathers: a partial chunk waits in its backlog for the write that completes it. A connection also
+ * carries only about 400 uploads, so further ones gather all their content until a stream is free. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "cli/lib/core/internal.h"
 #include "cli/lib/core/offer_queue_internal.h"
 #include "cli/lib/core/stored_internal.h"
 
 #define RESUME_AFTER_MS 500 /* for the failed attempt to store the chunks that it has received */
+#define KEEPALIVE_MS 30000  /* Each keepalive costs a turn of the node's intake. */
+
+/* With fewer streams than these, an upload may begin its request: */
+#define STREAMS_FEW 8          /* at once, so that a refusal arrives early */
+#define STREAMS_UNFINISHED 320 /* with a whole chunk */
+#define STREAMS_MAX 384        /* after its end; the difference keeps open uploads from blocking it */
 
 struct client_put {
     struct client_op op;
-    struct client_op *call;        /* NULL until the first offer has a response */
+    struct client_op *call;        /* NULL until it has a stream, and its first offer a response */
     struct offer_queue offers;     /* its `upload` is NULL if there are none */
-    struct client_message request; /* with offers; it points into `request_frame` */
+    struct client_message request; /* while there is no call; it points into `request_frame` */
     struct buf request_frame;
     uint64_t resume_ms;
     uint64_t sent_bytes;
     bool rewindable, rewind_due;
-    bool keeps; /* `kept` has all that the caller has written */
-    struct buf kept;
-    size_t resent; /* of `kept`, in the current attempt */
-    bool written;  /* the caller has written something */
+    bool gathers;
+    bool completes_chunk;  /* The caller's current write does, so the backlog is due. */
+    uint64_t size;         /* that the caller has written, without offers */
+    uint64_t keepalive_ms; /* when the next one is due */
+    bool is_queued;
+    TAILQ_ENTRY(client_put) queue_link;
+    bool keeps; /* The backlog has all that the caller has written. Otherwise it has only the last bytes. */
+    struct put_backlog backlog;
+    uint64_t resent; /* of the backlog, in the current attempt */
+    bool written;    /* the caller has written something */
     bool ended, end_sent;
     struct system_part system; /* for the END; it points into `system_bytes` */
     struct buf system_bytes;
     struct client_message result;
 };
+
+/* ---- streams ---------------------------------------------------------------------------------------------------- */
 
 /* A short body of digests may stand for gigabytes, which the node processes after the END. */
 static void begin_call(struct client_put *p, const struct client_message *request) {
@@ -40,7 +59,55 @@ static void begin_call(struct client_put *p, const struct client_message *reques
                                            .idle_timeout_ms = request->u.put.offered ? CLIENT_STREAM_TIMEOUT_MS : 0});
     if (!p->call) {
         client_op_fail_as(&p->op, NULL);
+        return;
     }
+    p->op.client->put_streams++;
+}
+
+static void leave_queue(struct client_put *p) {
+    if (p->is_queued) {
+        TAILQ_REMOVE(&p->op.client->queued_puts, p, queue_link);
+        p->is_queued = false;
+    }
+}
+
+static void wake_queue(struct client *c) {
+    if (!TAILQ_EMPTY(&c->queued_puts) && c->put_streams < STREAMS_MAX) {
+        client_op_schedule(&TAILQ_FIRST(&c->queued_puts)->op);
+    }
+}
+
+static void begin_or_queue(struct client_put *p) {
+    struct client *c = p->op.client;
+    if (c->put_streams < STREAMS_MAX) {
+        leave_queue(p);
+        begin_call(p, &p->request);
+        wake_queue(c);
+    } else if (!p->is_queued) {
+        TAILQ_INSERT_TAIL(&c->queued_puts, p, queue_link);
+        p->is_queued = true;
+    }
+}
+
+/* ---- sending ---------------------------------------------------------------------------------------------------- */
+
+static void drop_backlog(struct client_put *p) {
+    put_backlog_release(&p->backlog);
+    p->resent = 0;
+    p->keeps = false;
+}
+
+static int fail_for_backlog(struct client_put *p, int status) {
+    const struct client_text name = p->request.u.put.name;
+    if (status == ERR_NOMEM) {
+        client_op_fail_as(&p->op, NULL);
+        return status;
+    }
+    client_op_fail(&p->op, status,
+                   "put %.*s: cannot use a temporary file for the content of many open uploads; set TMPDIR to a "
+                   "writable directory with free space, or write fewer files at once",
+                   (int)name.size, name.bytes);
+    return status;
 }
 
 static void restart(struct client_put *p) {
@@ -51,26 +118,46 @@ static void restart(struct client_put *p) {
     }
     if (p->written && !p->keeps) {
         p->rewind_due = true;
-        p->written = p->ended = false;
+        p->written = p->ended = p->completes_chunk = false;
+        p->size = 0;
+        drop_backlog(p);
     }
     if (p->offers.upload) {
         offer_queue_clear(&p->offers);
         p->resume_ms = client_now_ms(p->op.client) + RESUME_AFTER_MS;
         client_op_schedule_at(&p->op, p->resume_ms);
     }
-    p->resent = 0;
+    p->resent = 0; /* The next node needs the whole backlog. */
     p->end_sent = false;
     client_call_restart(p->call, NULL);
 }
 
-/* Returns 0 when the current attempt has been given all that the caller has written. */
+static int send_backlog(struct client_put *p) {
+    while (p->resent < p->backlog.size) {
+        const uint8_t *bytes;
+        size_t size, sent;
+        const int rc = put_backlog_read(&p->backlog, p->resent, &bytes, &size);
+        if (rc != 0) {
+            return fail_for_backlog(p, rc);
+        }
+        TRY(client_call_write(p->call, bytes, size, &sent));
+        p->resent += sent;
+        p->sent_bytes += sent;
+    }
+    if (!p->keeps) {
+        drop_backlog(p);
+    }
+    return 0;
+}
+
+/* Returns 0 when the current attempt has been given all content that is due. */
 static int catch_up(struct client_put *p) {
-    size_t size = 0;
+    if (p->gathers && !p->completes_chunk && !p->ended) {
+        return 0;
+    }
     int rc = p->call ? offer_queue_send(&p->offers, p->call, &p->sent_bytes) : CLIENT_PENDING;
-    while (rc == 0 && p->resent < p->kept.size) {
-        rc = client_call_write(p->call, p->kept.bytes + p->resent, p->kept.size - p->resent, &size);
-        p->resent += size;
-        p->sent_bytes += size;
+    if (rc == 0) {
+        rc = send_backlog(p);
     }
     if (rc == 0 && p->ended && !p->end_sent) {
         rc = client_call_end(p->call, &p->system);
@@ -87,7 +174,10 @@ static bool takes_content(struct client_put *p) {
 static void put_step(struct client_op *op) {
     struct client_put *p = (struct client_put *)op;
     const struct client_message *result;
-    if (!p->call && (offer_queue_is_ready(&p->offers) || (p->ended && p->offers.cut == 0))) {
+    if (!p->call && p->gathers && p->ended) {
+        begin_or_queue(p);
+    }
+    if (!p->call && !p->gathers && (offer_queue_is_ready(&p->offers) || (p->ended && p->offers.cut == 0))) {
         p->request.u.put.offered = p->offers.is_decided && !p->offers.is_unsupported;
         begin_call(p, &p->request);
     }
@@ -108,6 +198,8 @@ static void put_step(struct client_op *op) {
     }
 }
 
+/* ---- the caller's side ------------------------------------------------------------------------------------------ */
+
 /* Returns 0 if the caller may write. The step handles every other state of the call. A retry may succeed before
  * its end, if an earlier attempt has stored the file; the rest of the content is then discarded. */
 static int caller_state(struct client_put *p) {
@@ -123,12 +215,52 @@ static int caller_state(struct client_put *p) {
 }
 
 static void keep(struct client_put *p, const uint8_t *bytes, size_t size) {
-    buf_append(&p->kept, bytes, size);
-    if (p->kept.error) {
-        p->keeps = false;
-        buf_release(&p->kept);
+    CHECK(p->resent == p->backlog.size);
+    if (p->backlog.size + size > CLIENT_PUT_KEPT_MAX || put_backlog_append(&p->backlog, bytes, size) != 0) {
+        drop_backlog(p);
     }
-    p->resent = p->kept.size;
+    p->resent = p->backlog.size;
+}
+
+static int send_content(struct client_put *p, const uint8_t *bytes, size_t size, size_t *ret_size) {
+    if (p->call && client_call_write(p->call, bytes, size, ret_size) != 0) {
+        return p->offers.upload ? 0 : CLIENT_PENDING;
+    }
+    p->op.client->has_urgent_output |= p->gathers;
+    p->keepalive_ms = client_now_ms(p->op.client) + KEEPALIVE_MS;
+    p->sent_bytes += *ret_size;
+    if (p->keeps && *ret_size > 0) {
+        keep(p, bytes, *ret_size);
+    }
+    return 0;
+}
+
+static int hold_content(struct client_put *p, const uint8_t *bytes, size_t size, size_t *ret_size) {
+    if (client_now_ms(p->op.client) >= p->keepalive_ms && send_content(p, bytes, 0, ret_size) != 0) {
+        return CLIENT_PENDING;
+    }
+    const int rc = put_backlog_append(&p->backlog, bytes, size);
+    if (rc != 0) {
+        return fail_for_backlog(p, rc);
+    }
+    *ret_size = size;
+    return 0;
+}
+
+/* A write that completes a chunk is accepted only as it is sent, so the caller cannot leave in the middle of one. */
+static int gather(struct client_put *p, const uint8_t *bytes, size_t size, size_t *ret_size) {
+    const size_t missing = CHUNK_PLAIN_MAX - p->size % CHUNK_PLAIN_MAX;
+    if (!p->call && size >= missing && p->op.client->put_streams < STREAMS_UNFINISHED) {
+        begin_call(p, &p->request);
+    }
+    p->completes_chunk = p->call && size >= missing;
+    TRY(caller_state(p));
+    if (!p->completes_chunk) {
+        return hold_content(p, bytes, size, ret_size);
+    }
+    const int rc = send_content(p, bytes, missing, ret_size);
+    p->completes_chunk = *ret_size < missing;
+    return rc;
 }
 
 int stored_put_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size) {
@@ -144,15 +276,10 @@ int stored_put_write(struct client_op *op, const uint8_t *bytes, size_t size, si
         p->written = true;
         return op->status < 0 ? op->status : 0;
     }
-    if (p->call && client_call_write(p->call, bytes, size, ret_size) != 0) {
-        return p->offers.upload ? 0 : CLIENT_PENDING;
-    }
-    p->sent_bytes += *ret_size;
+    rc = p->gathers ? gather(p, bytes, size, ret_size) : send_content(p, bytes, size, ret_size);
+    p->size += *ret_size;
     p->written |= *ret_size > 0;
-    if (p->keeps) {
-        keep(p, bytes, *ret_size);
-    }
-    return 0;
+    return rc;
 }
 
 static int keep_system(struct client_put *p, const struct system_part *system) {
@@ -188,28 +315,44 @@ int stored_put_result(struct client_op *op, const struct client_message **ret_re
     return op->status;
 }
 
+/* ---- lifetime --------------------------------------------------------------------------------------------------- */
+
+static void put_stop(struct client_op *op) {
+    struct client_put *p = (struct client_put *)op;
+    if (p->call) {
+        CHECK(op->client->put_streams > 0);
+        op->client->put_streams--;
+    }
+    drop_backlog(p);
+    leave_queue(p);
+    wake_queue(op->client);
+}
+
 static void put_release(struct client_op *op) {
-    buf_release(&((struct client_put *)op)->kept);
     buf_release(&((struct client_put *)op)->system_bytes);
     buf_release(&((struct client_put *)op)->request_frame);
     offer_queue_release(&((struct client_put *)op)->offers);
 }
 
 /* Returns false if the request cannot be kept. A plain call then reports the cause. */
-static bool begin_offers(struct client_put *p, const struct client_message *request) {
+static bool keep_request(struct client_put *p, const struct client_message *request) {
     struct buf *frame = &p->request_frame;
     client_encode(request, frame);
-    if (frame->error ||
-        client_decode(frame->bytes + FRAME_PREFIX_SIZE, frame->size - FRAME_PREFIX_SIZE, &p->request, NULL) != 0) {
-        return false;
-    }
-    p->offers = (struct offer_queue){.upload = &p->op, .name = p->request.u.put.name};
-    return true;
+    return !frame->error &&
+           client_decode(frame->bytes + FRAME_PREFIX_SIZE, frame->size - FRAME_PREFIX_SIZE, &p->request, NULL) == 0;
+}
+
+/* Gathering costs a copy. Content that exists already needs it only among many uploads, which may be written in turns.
+ * A gateway must not buffer for its users. */
+static bool should_gather(const struct client *c, const struct client_message *request, bool rewindable) {
+    const bool content_exists = rewindable || request->u.put.size != CLIENT_SIZE_UNKNOWN;
+    const bool is_of_gateway = request->u.put.as_object || (content_exists && request->u.put.upload.part > 0);
+    return !is_of_gateway && (!content_exists || c->put_streams >= STREAMS_FEW);
 }
 
 struct client_op *stored_put(struct client *c, struct client_op *parent, const struct client_message *request,
                              bool rewindable) {
-    static const struct client_op_type type = {.step = put_step, .release = put_release};
+    static const struct client_op_type type = {.step = put_step, .stop = put_stop, .release = put_release};
     CHECK(request->kind == CLIENT_PUT);
     struct client_put *p = client_op_new(c, parent, &type, sizeof(*p));
     if (!p) {
@@ -218,11 +361,19 @@ struct client_op *stored_put(struct client *c, struct client_op *parent, const s
     p->rewindable = rewindable;
     p->keeps = !rewindable && client_may_retry(c);
     buf_init(&p->system_bytes, SIZE_MAX);
-    buf_init(&p->kept, CLIENT_PUT_KEPT_MAX);
     buf_init(&p->request_frame, SIZE_MAX);
-    if (!request->u.put.offered || !rewindable || !begin_offers(p, request)) {
+    const bool offers = request->u.put.offered && rewindable && keep_request(p, request);
+    p->gathers = !offers && should_gather(c, request, rewindable) && keep_request(p, request);
+    put_backlog_init(&p->backlog, &c->backlogs, p->gathers);
+    if (offers) {
+        p->offers = (struct offer_queue){.upload = &p->op, .name = p->request.u.put.name};
+        return &p->op;
+    }
+    if (!p->gathers) {
         p->request = *request;
-        p->request.u.put.offered = false;
+    }
+    p->request.u.put.offered = false;
+    if (!p->gathers || c->put_streams < STREAMS_FEW) {
         begin_call(p, &p->request);
     }
     return &p->op;
