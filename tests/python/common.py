@@ -53,6 +53,8 @@ def received_bytes():
     """Sums tcpi_bytes_received over the TCP connections of this process."""
     total = 0
     for fd in map(int, os.listdir("/proc/self/fd")):
+        if not Path(f"/proc/self/fd/{fd}").is_socket():  # fromfd() would leak its duplicate
+            continue
         with suppress(OSError), socket.fromfd(fd, socket.AF_INET, socket.SOCK_STREAM) as connection:
             total += struct.unpack_from("Q", connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 136), 128)[0]
     return total

@@ -26,9 +26,16 @@ class Failover(Case):
         client.put(self.file, content)
         source = KillingSource(content[::-1])
         source.seek(3)
+        writers = [client.open(f"failover/{n}", "wb") for n in range(16)]  # more than the library keeps in memory
+        for writer in writers:
+            writer.write(content[:2_500_000])
         with client.lock(self.name, ttl=60), client.open(self.file, "rb") as file:
             start = file.read(10)
             client.upload(source, "failover/uploaded")
             self.assertTrue(start + file.read() == content)
+        for writer in writers:
+            writer.write(content[2_500_000:3_500_000])
+            writer.close()
+            self.assertTrue(client.get(writer.name) == content[:3_500_000])
         self.assertTrue(source.rewound)
         self.assertTrue(client.get("failover/uploaded") == content[::-1][3:])

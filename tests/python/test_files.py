@@ -1,6 +1,7 @@
 """Files and file objects."""
 
 import io
+import itertools
 import os
 import tempfile
 import types
@@ -8,7 +9,7 @@ import zipfile
 from pathlib import Path
 
 import shoal
-from common import MIB, Case, command, received_bytes, remote_credentials
+from common import MIB, Case, command, python, received_bytes, remote_credentials
 
 
 class WholeFiles(Case):
@@ -176,6 +177,46 @@ class FileObjects(Case):
             self.assertTrue(whole.read() == content)
             self.assertTrue(b"".join(iter(lambda: in_parts.read(100_000), b"")) == content)
 
+    def test_seeks_outlive_the_version(self):
+        self.client.create_bucket(f"{self.name}-fs", layout="fs")
+        self.client.create_bucket(f"{self.name}-key", key=shoal.generate_bucket_key())
+        for kind, size in itertools.product(("", "-fs", "-key"), (1000, 300_000, 6 * MIB)):
+            name, content = f"{self.name}{kind}/file", os.urandom(size)
+            self.client.put(name, content)
+            with self.subTest(name, size=size), self.client.open(name, "rb") as file:
+                file.seek(size // 2)
+                file.read(1)
+                self.client.put(name, b"newer")
+                self.client.put(name, b"newest")  # the bucket keeps one old version
+                self.assertTrue(file.read() == content[size // 2 + 1 :])
+                for offset in (5, size - 3, size // 3):
+                    file.seek(offset)
+                    self.assertEqual(file.read(100), content[offset : offset + 100])
+
+    def test_files_written_in_turns(self):
+        self.client.create_bucket(f"{self.name}-key", key=shoal.generate_bucket_key())
+        remote = self.enterContext(shoal.connect(credentials=remote_credentials()))
+        for client, bucket in ((remote, self.name), (self.client, f"{self.name}-key")):
+            block = os.urandom(300_000)
+            files = [client.open(f"{bucket}/{n}", "wb") for n in range(24)]
+            for _, file in itertools.product(range(5), files):
+                file.write(file.name.encode() + block)
+            for file in files:
+                file.close()
+                self.assertTrue(client.get(file.name) == (file.name.encode() + block) * 5)
+
+    def test_writers_without_a_temporary_directory(self):
+        source = """
+            client = shoal.connect()
+            files = [client.open(f"no-tmpdir/{n}", "wb") for n in range(40)]
+            for file in files:
+                file.write(b"x" * 1_000_000)
+            for file in files:
+                file.close()
+            print(client.get(file.name).count(b"x"))
+        """
+        self.assert_prints(python(source, TMPDIR="/nonexistent"), "1000000")
+
     def test_reads_after_a_seek_fetch_little_more(self):
         content = os.urandom(12 * MIB)
         self.client.put(self.file, content)
@@ -192,7 +233,7 @@ class FileObjects(Case):
                 self.assertLess(received_bytes() - before, len(got) * (1 if count == 1 else 2) + 100_000)
 
     def test_sequential_reads_verify_the_digest(self):
-        self.client.put(self.file, os.urandom(MIB))
+        self.client.put(self.file, os.urandom(2 * MIB))
         with self.client.open(self.file, "rb") as file:
             file.seek(MIB // 2)
             file.read(1)

@@ -54,6 +54,7 @@ class FrozenNode(Case):
                 with self.subTest(name):
                     error = future.exception(SOONER)
                     self.assertIsInstance(error, shoal.TimedOutError | shoal.UnavailableError | shoal.UnsureError)
+                    self.assertEqual(isinstance(error, shoal.EmptyError), name.endswith(("pop", "take")))
         self.client.lock(self.name, timeout=LIMIT).release()  # the slot that its late request created is gone
 
     def test_the_timeout_of_a_client_spares_transfers_and_listings(self):

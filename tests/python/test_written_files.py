@@ -117,6 +117,7 @@ WRITERS = [
     (tarred, lambda content: tarfile.open(fileobj=io.BytesIO(content)).getnames() == ["new"]),
     (lambda file: pickle.dump("new", file), lambda content: pickle.loads(content) == "new"),
 ]
+CLOSING = (closed_layers, closed_before_its_wrapper, nested_block)
 
 
 class WrittenFiles(Case):
@@ -137,7 +138,7 @@ class WrittenFiles(Case):
                 self.client.put(self.file, b"old")
                 with self.open() as file:
                     write(file)
-                    self.assert_holds(b"old")
+                    self.assert_holds(b"new" if write in CLOSING else b"old")
                 self.assertTrue(is_whole(self.client.get(self.file)))
                 self.assertEqual(file.info.version, self.client.stat(self.file).version)
 
@@ -176,10 +177,12 @@ class WrittenFiles(Case):
                 else:
                     self.assertTrue(is_whole(self.client.get(self.file)))
 
-    def test_plain_block_does_not_search_the_heap(self):
+    def test_only_a_wrapper_that_is_left_open_costs_a_search(self):
         with mock.patch("gc.get_referrers") as search:
-            with self.open() as file:
-                pickle.dump("new", file)
+            for write in (lambda file: pickle.dump("new", file), collected_text, compressed, zipped, tarred):
+                with contextlib.ExitStack() as stack:
+                    KEPT.append(stack.enter_context(self.open()))
+                    write(KEPT[-1])
             with self.open("w") as text:
                 csv.writer(text).writerow([1, 2])
         search.assert_not_called()
@@ -193,18 +196,21 @@ class WrittenFiles(Case):
     def test_exception_keeps_the_old_content(self):
         for write, _ in WRITERS:
             with self.subTest(write.__name__):
+                self.client.put(self.file, b"old")
                 with self.assertRaises(KeyError), self.open() as file:
                     write(file)
                     raise KeyError
                 file.close()
-                self.assert_holds(b"old")
+                self.assert_holds(b"new" if write in CLOSING else b"old")
 
-    def test_text_file_closed_in_its_block(self):
-        with self.assertRaises(KeyError), self.open("w") as file:
-            file.write("new")
-            file.close()
-            raise KeyError
-        self.assert_holds(b"old")
+    def test_close_in_the_block_stores_the_file(self):
+        for mode, content in (("w", "today"), ("wb", b"today")):
+            self.client.put(self.file, b"old")
+            with self.open(mode) as file:
+                file.write(content)
+                file.close()
+                self.client.copy(self.file, f"{self.file}-{mode}")
+            self.assertEqual(self.client.get(f"{self.file}-{mode}"), b"today")
         with self.open("w") as file:
             file.write("new")
             file.buffer.close()
@@ -212,7 +218,7 @@ class WrittenFiles(Case):
 
     def test_exception_in_the_block_of_a_wrapper(self):
         for wrap, content in ((io.TextIOWrapper, "new"), (io.BufferedWriter, b"new"), (contextlib.closing, b"new")):
-            with self.assertRaises(KeyError), wrap(self.open()) as wrapper:
+            with self.assertWarns(RuntimeWarning), self.assertRaises(KeyError), wrap(self.open()) as wrapper:
                 wrapper.write(content)
                 raise KeyError
             self.assert_holds(b"old")
@@ -237,13 +243,22 @@ class WrittenFiles(Case):
             stack.push(report)
             raise KeyError
         self.assert_holds(b"report")
-        file = self.open()
-        try:
-            file.write(b"partial")
-            raise KeyError
-        except KeyError:
-            file.close()
-        self.assert_holds(b"partial")
+
+    def test_close_during_a_new_exception_warns(self):
+        def write(error):
+            file = self.open()
+            try:
+                file.write(b"new")
+                raise error
+            finally:
+                file.close()
+
+        for error in (KeyError, KeyboardInterrupt, SystemExit(1)):
+            with self.assertWarnsRegex(RuntimeWarning, "not stored"), contextlib.suppress(BaseException):
+                write(error)
+            self.assert_holds(b"old")
+        self.assertRaises(SystemExit, write, SystemExit(0))
+        self.assert_holds(b"new")
 
     def test_close_after_a_wrapper_was_collected(self):
         file = self.open()

@@ -1,17 +1,24 @@
 """The fsspec file system, under fsspec's own suite and with pyarrow. tests/e2e/test_slow_python.sh runs it in pytest."""
 
 import gzip
+import json
 import os
 import pickle
+import re
 import secrets
+import stat
+import subprocess
 
+import boto3
 import fsspec
+import pandas
+import polars
 import pyarrow
 import pyarrow.dataset
 import pyarrow.parquet
 import pytest
 import shoal
-from common import MIB, WORK, received_bytes, remote_credentials
+from common import MIB, WORK, command, python, received_bytes, remote_credentials
 from fsspec.tests import abstract
 
 
@@ -48,6 +55,7 @@ class TestShoal(Fixtures):
             assert not fs.exists(fs_path)
         assert fs.cat(f"{fs_path}/*") == {f"{fs_path}/a": b"", f"{fs_path}/b": b"2"}
 
+    @pytest.mark.filterwarnings("ignore:.*closed during a KeyError")
     def test_a_file_is_stored_whole_or_not_at_all(self, fs, fs_path):
         for opener in (fs.open, fsspec.open):
             for mode, compression in (("wb", None), ("wt", None), ("wb", "gzip"), ("wt", "gzip"), ("ab", None)):
@@ -118,6 +126,99 @@ class TestShoal(Fixtures):
         fs.rm(bucket, recursive=True)
         assert fs.ls(bucket) == []
 
+    @pytest.mark.parametrize("kind", ["flat", "fs", "encrypted"])
+    def test_folders_keep_their_modes(self, fs, kind, tmp_path):
+        options = {"key": shoal.generate_bucket_key()} if kind == "encrypted" else {"layout": kind}
+        fs.client.create_bucket(bucket := f"modes-{kind}", **options)
+        modes = {"": 0o700, "inner/": 0o750, "inner/file": 0o600, "file": 0o640}
+        for name, mode in modes.items():
+            path = tmp_path / "a" / name
+            (path.touch if name.endswith("file") else path.mkdir)()
+            path.chmod(mode)
+        command("sync", tmp_path, f"{bucket}/")
+        for change, source, target, depth in (
+            (fs.cp, "a", "b", None),
+            (fs.cp, "a", "c", 2),
+            (fs.mv, "a", "d", None),
+            (fs.mv, "d", "d/below", None),
+        ):
+            change(f"{bucket}/{source}", f"{bucket}/{target}", recursive=True, maxdepth=depth)
+            assert {name: stat.S_IMODE(fs.client.stat(f"{bucket}/{target}/{name}").mode) for name in modes} == modes
+        assert not fs.exists(f"{bucket}/a")
+
+    @pytest.mark.parametrize("layout", ["flat", "fs"])
+    def test_append_keeps_the_attributes(self, fs, layout, tmp_path):
+        fs.client.create_bucket(f"append-{layout}", layout=layout)
+        name, path = f"append-{layout}/log", tmp_path / "log"
+        path.write_bytes(b"old")
+        path.chmod(0o750)
+        os.utime(path, (1000, 1000))
+        os.link(path, tmp_path / "linked")
+        command("put", "-r", "--meta", "content-type=text/csv", f"{tmp_path}/.", f"append-{layout}/")
+        with pytest.raises(shoal.PreconditionError), fs.open(name, "ab") as late, fs.open(name, "ab") as file:
+            late.write(b"late")
+            file.write(b"new")
+        command("sync", "--back", tmp_path / "back", f"append-{layout}/")
+        path = tmp_path / "back/log"
+        assert (path.read_bytes(), path.with_name("linked").read_bytes()) == (b"oldnew", b"old")
+        assert stat.S_IMODE(path.stat().st_mode) == 0o750 and path.stat().st_mtime > 1000
+        assert fs.client.stat(name).meta == {"content-type": "text/csv"}
+
+    @pytest.mark.parametrize("compression", [None, "gzip", "bz2", "xz", "zip"])
+    def test_compressed_writes_report_their_result(self, fs, fs_path, compression):
+        options = {"credentials": remote_credentials("--allow", "read")}
+        denied, url = fsspec.filesystem("shoal", **options), f"shoal://{fs_path}"
+        for mode, content in (("b", b"bytes"), ("t", "text")):
+            with fs.open(url, f"w{mode}", compression=compression) as written:
+                written.write(content)
+            with fs.open(url, f"r{mode}", compression=compression) as file:
+                assert file.read() == content
+            with pytest.raises(PermissionError), denied.open(url, f"w{mode}", compression=compression) as file:
+                file.write(content)
+            with pytest.raises(PermissionError), fsspec.open(url, f"w{mode}", compression, **options) as file:
+                file.write(content)
+        with pytest.raises(PermissionError):
+            pandas.DataFrame({"n": [1]}).to_csv(url, compression=compression, storage_options=options)
+
+    @pytest.mark.parametrize("kind", ["excel", "csv", "parquet", "ipc"])
+    def test_polars_reads_no_local_file(self, fs, fs_path, kind, tmp_path, monkeypatch):
+        monkeypatch.chdir(tmp_path)
+        os.mkdir("fsspec")
+        for opener, origin in ((open, "local"), (fs.open, "stored")):
+            with opener(fs_path, "wb") as file:
+                getattr(polars.DataFrame({"origin": [origin]}), f"write_{kind}")(file)
+        for opener in (fs.open, fs.client.open):
+            with opener(fs_path, "rb") as file:
+                assert (file.name, getattr(polars, f"read_{kind}")(file).item()) == (fs_path, "stored")
+
+    @pytest.mark.parametrize("cache", ["blockcache", "filecache", "simplecache"])
+    @pytest.mark.parametrize("size", [0, 1000, 2 * MIB, 3 * MIB + 5])
+    def test_caches(self, fs, fs_path, cache, size, tmp_path):
+        fs.pipe(fs_path, content := os.urandom(size))
+        options = {cache: {"cache_storage": str(tmp_path)}, "shoal": {"credentials": remote_credentials()}}
+        for offset in (size // 2, 0, 0):
+            before = received_bytes()
+            with fsspec.open(f"{cache}::shoal://{fs_path}", **options) as file:
+                file.seek(offset)
+                assert file.read(10) + file.read() == content[offset:]
+        assert received_bytes() - before < MIB // 2
+
+    def test_a_reader_outlives_its_version(self, fs, fs_path):
+        for size in (1000, 300_000, 3 * MIB):
+            fs.pipe(fs_path, content := os.urandom(size))
+            with fs.open(fs_path) as file:
+                fs.client.remove(fs_path, purge=True)
+                for offset in (size - 8, 0):
+                    file.seek(offset)
+                    assert file.read() == content[offset:]
+
+    def test_a_hundred_partitions(self, fs, fs_path):
+        rows = range(200_000)
+        frame = pandas.DataFrame({"day": [n % 100 for n in rows], "value": [os.urandom(30) for _ in rows]})
+        frame.to_parquet(f"shoal://{fs_path}", partition_cols=["day"])
+        assert len(fs.find(fs_path)) == 100
+        assert sorted(pandas.read_parquet(f"shoal://{fs_path}")["value"]) == sorted(frame["value"])
+
     def test_rights_for_one_folder(self, fs_path):
         fs = fsspec.filesystem("shoal", credentials=remote_credentials("--prefix", f"{fs_path}/"))
         fs.pipe(f"{fs_path}/a", b"")
@@ -150,6 +251,72 @@ class TestShoal(Fixtures):
             moved = received_bytes() - before
             print(f"{column} of {size / MIB:.1f} MiB in {row_groups} row groups: {moved / MIB:.2f} MiB moved")
             assert 8 * rows < moved < 2.5 * MIB
+
+
+class TestObjects(Fixtures):
+    """Objects that an S3 client has stored."""
+
+    @pytest.fixture
+    def s3(self, tmp_path):
+        key = json.loads(command("key", "new", "--create-buckets", "--json", secrets.token_hex(8)))
+        command("sse-key", "add", tmp_path / "keys", "first")
+        arguments = [os.environ["SHOAL"], "s3", "--listen", "127.0.0.1:0", "--sse-keys-file", tmp_path / "keys"]
+        with subprocess.Popen(arguments, stdout=subprocess.PIPE, text=True) as gateway:
+            try:
+                address = re.search(r"127\.0\.0\.1:\d+", gateway.stdout.readline())[0]
+                session = boto3.Session(key["access_key"], key["secret_key"], region_name="us-east-1")
+                yield session.client("s3", endpoint_url=f"http://{address}")
+            finally:
+                gateway.terminate()
+
+    def test_append_keeps_the_metadata(self, fs, s3):
+        s3.create_bucket(Bucket="appended")
+        name = {"Bucket": "appended", "Key": "log"}
+        kept = {"ContentType": "text/csv", "CacheControl": "no-cache", "Metadata": {"origin": "s3"}}
+        old = s3.put_object(**name, **kept, Body=b"old", Tagging="team=a", ACL="authenticated-read")
+        grants = s3.get_object_acl(**name)["Grants"]
+        with fs.open("appended/log", "ab") as file:
+            file.write(b"new")
+        new = s3.get_object(**name, ChecksumMode="ENABLED")
+        assert new["Body"].read() == b"oldnew" and new["ETag"] != old["ETag"]
+        assert {key: new[key] for key in kept} == kept
+        assert s3.get_object_tagging(**name)["TagSet"] == [{"Key": "team", "Value": "a"}]
+        assert s3.get_object_acl(**name)["Grants"] == grants
+
+    @pytest.mark.parametrize("kind", ["SSE-C", "SSE-S3"])
+    def test_ciphertext_is_not_the_file(self, fs, s3, kind):
+        s3.create_bucket(Bucket=kind.lower())
+        name, path = {"Bucket": kind.lower(), "Key": "log"}, f"{kind.lower()}/log"
+        key = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32} if kind == "SSE-C" else {}
+        s3.put_object(**name, **(key or {"ServerSideEncryption": "AES256"}), Body=b"secret")
+        before = fs.client.stat(path)
+        for mode in ("ab", "rb"):
+            with pytest.raises(shoal.DeniedError, match="encrypt"):
+                fs.open(path, mode)
+        assert (fs.client.stat(path), before.encryption) == (before, kind)
+        assert [info.encryption for info in fs.client.list(path)] == ["SSE"]
+        assert s3.get_object(**name, **key)["Body"].read() == b"secret"
+        raw = command("get", "--raw", path, "-")
+        assert len(raw) > before.size and fs.client.get(path, raw=True) == raw
+        for opener in (fs.open, fs.client.open):
+            with opener(path, "rb", raw=True) as file:
+                assert file.read() == raw
+
+
+def test_more_large_writers_than_streams():
+    result = python("""
+        import os, fsspec
+        fs, block = fsspec.filesystem("shoal", retry=30), os.urandom(600_000)
+        files = [fs.open(f"writers/{n}", "wb") for n in range(420)]
+        for _ in range(2):
+            for n, file in enumerate(files):
+                file.write(block[n % 3 :])
+        for n, file in reversed(list(enumerate(files))):
+            file.close()
+            assert n % 7 or fs.cat(file.name) == block[n % 3 :] * 2
+        print(open("/proc/self/status").read())
+    """)
+    assert result.stderr == "" and int(re.search(r"VmHWM:\s*(\d+)", result.stdout)[1]) * 1024 < 200 * MIB
 
 
 def test_a_misspelt_option_is_refused():

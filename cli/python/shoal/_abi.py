@@ -546,6 +546,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
         c_size_t,
         POINTER(ChangeOptions),
     ),
+    "shoal_upload_append": (c_void_p, c_void_p, POINTER(File), POINTER(Version), c_uint64),
     "shoal_upload_abort": (c_void_p, c_void_p, c_char_p, POINTER(Version)),
     "shoal_remove": (c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)),
     "shoal_copy": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ChangeOptions)),

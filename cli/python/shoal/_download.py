@@ -1,6 +1,5 @@
 """Reads one version of a file."""
 
-import ctypes
 import io
 import operator
 import os
@@ -12,7 +11,8 @@ from typing import TYPE_CHECKING
 
 from . import _abi, _convert
 from ._handle import Handle, Operation
-from .errors import ClosedError, CorruptError, InvalidError
+from ._pin import MEMORY_MAX, PINS_MAX, Pin, next_piece
+from .errors import ClosedError, CorruptError, InvalidError, NotFoundError, StaleError, UnavailableError
 from .file_info import FileInfo, take_info
 
 if TYPE_CHECKING:
@@ -38,8 +38,12 @@ class Download(io.RawIOBase):
         offset: int = 0,
         length: int | None = None,
         timeout: float | None = None,
+        raw: bool = False,
     ) -> None:
         self._op: Operation | None = None
+        self._pin: Pin | None = None
+        self._reads_pin = False
+        self._raw = raw
         self.name = name
         self._handle = handle
         self._position = offset
@@ -58,12 +62,32 @@ class Download(io.RawIOBase):
         self._end = min(offset + length, self.info.size) if length else self.info.size  # of the current request
 
     def _start(
-        self, version: str | None, length: int | None, *, resume: bool = False, timeout: float | None = None
+        self, version: str | None, length: int | None, *, timeout: float | None = None, **members: object
     ) -> Operation:
-        options = _convert.options(
-            _abi.GetOptions, version=_convert.version(version), offset=self._position, length=length or 0, resume=resume
-        )
+        members.update(version=_convert.version(version), offset=self._position, length=length or 0, raw=self._raw)
+        options = _convert.options(_abi.GetOptions, **members)
         return self._handle.stream("shoal_get", _convert.text(self.name), options, timeout=timeout)
+
+    def pin(self) -> None:
+        """Keeps the version readable until close(), if the node can. It must precede the first read."""
+        assert self._op and self._position == 0
+        if self._end == self.info.size <= MEMORY_MAX:  # all of it is under way
+            self._pin, self._op, self._reads_pin = Pin(self._op, self.info.size), None, True
+            return
+        if len(self._handle.pins) >= PINS_MAX:
+            return
+        op = self._start(self.info.version, None, window=1)
+        self._handle.pins.add(op)
+        self._pin = Pin(op, self.info.size)
+        try:
+            take_info(op)
+        except (NotFoundError, UnavailableError):  # the first request may still deliver the file
+            self._unpin()
+
+    def _unpin(self) -> None:
+        pin, self._pin, self._reads_pin = self._pin, None, False
+        if pin:
+            pin.close()
 
     def _stop(self) -> None:
         op, self._op = self._op, None
@@ -87,23 +111,44 @@ class Download(io.RawIOBase):
     def _receive(self, wanted: int) -> None:
         if self._corruption:
             raise self._corruption
+        if not self._reads_pin:
+            try:
+                return self._receive_range(wanted)
+            except (NotFoundError, StaleError):
+                if not self._pin:
+                    raise
+            self._stop()
+        self._receive_pinned()
+
+    def _receive_pinned(self) -> None:
+        assert self._pin
+        self._reads_pin, self._prefix = True, None
+        try:
+            piece = self._require(self._pin.read(self._position))
+        except BaseException:
+            self._unpin()
+            raise
+        self._piece, self._received = memoryview(piece), self._position + len(piece)
+
+    def _require(self, piece: bytes) -> bytes:
+        if not piece:
+            raise CorruptError(f"{self.name}: the content ended after {self._position} of {self.info.size} bytes")
+        return piece
+
+    def _receive_range(self, wanted: int) -> None:
         if self._position != self._received:
             self._stop()
             self._piece, self._prefix = memoryview(b""), [] if self._position == 0 else None
             self._received = self._run_start = self._position
         op = self._op or self._request(wanted)
-        address, size = ctypes.c_void_p(), ctypes.c_size_t()
-        pieces: list[bytes] = []
-        op.call("shoal_read", address, size, then=lambda: pieces.append(ctypes.string_at(address, size.value)))
-        if not pieces:
-            raise CorruptError(f"{self.name}: the content ended after {self._position} of {self.info.size} bytes")
-        end = self._position + len(pieces[0])
+        piece = self._require(next_piece(op))
+        end = self._position + len(piece)
         if end == self._end:  # verify the digest now, because the caller need not read again
-            op.finish("shoal_read", address, size)
-            self._op = None
-        self._piece, self._received = memoryview(pieces[0]), end
+            next_piece(op)
+            self._stop()
+        self._piece, self._received = memoryview(piece), end
         if self._prefix is not None and self._end <= 2 * STREAM_AFTER + BUFFER_SIZE:
-            self._prefix.append(pieces[0])
+            self._prefix.append(piece)
         else:
             self._prefix = None
 
@@ -164,7 +209,15 @@ class Download(io.RawIOBase):
 
     def close(self) -> None:
         self._stop()
+        self._unpin()
         super().close()
+
+
+class _StoredName(str):
+    """polars opens the name of a BufferedReader as a local path if that exists, unless the name is false."""
+
+    def __bool__(self) -> bool:
+        return False
 
 
 class Reader(io.BufferedReader):
@@ -173,6 +226,12 @@ class Reader(io.BufferedReader):
     def __init__(self, download: Download) -> None:
         super().__init__(download, BUFFER_SIZE)
         self.info: FileInfo = download.info
+        download.pin()
+
+    @property
+    def name(self) -> str:
+        name: str = super().name
+        return _StoredName(name) if os.path.exists(name) else name
 
 
 def save(handle: Handle, download: Download, path: _convert.FilePath) -> None:

@@ -1,37 +1,132 @@
 """The file objects of the fsspec file system."""
 
+import ctypes
+import io
+import math
 from contextlib import suppress
 from typing import Any
 
 from . import _abi, _convert
 from ._download import BUFFER_SIZE, Download, Reader
-from ._handle import Handle
+from ._handle import Handle, Operation
 from ._upload import Writer
-from .errors import InvalidError, ShoalError
+from .errors import InvalidError, PreconditionError, ShoalError
 from .file_info import FileInfo, change_options, reporting_existence, take_info
 
 DISCARD_TIMEOUT = 1  # seconds; the swarm also removes an abandoned upload by itself
+BLOCK_SIZE = 1024 * 1024  # of a block cache
+
+
+class _CachedDownload(Download):
+    """Reads through the block cache of fsspec, once it has one."""
+
+    cache: Any = None
+
+    def _read(self, limit: int) -> memoryview:
+        if self.cache is None:
+            return super()._read(limit)
+        self._check()
+        part = self.cache._fetch(self._position, min(self._position + limit, self.info.size))
+        # fsspec counts an empty block after the end, and would then take a cache that lacks one block for complete.
+        self.cache.blocks.discard(math.ceil(self.info.size / self.cache.blocksize))
+        self._position += len(part)
+        return memoryview(part)
+
+    def fetch(self, start: int, end: int) -> bytes:
+        """Reads past the cache, and keeps the position."""
+        cache, position = self.cache, self._position
+        self.cache, self._position = None, start
+        try:
+            return self.read_until(end)
+        finally:
+            self.cache, self._position = cache, position
 
 
 class ReadFile(Reader):
-    """It has the attributes that users of fsspec expect. A pickled copy reads the same version."""
+    """It has the attributes that users of fsspec and its block cache expect. A pickled copy reads the same version."""
 
-    def __init__(self, fs: Any, path: str, version: str | None, position: int = 0) -> None:
-        super().__init__(Download(fs.client._handle, path, version, length=BUFFER_SIZE))
-        self.fs, self.path, self.size = fs, path, self.info.size
+    def __init__(self, fs: Any, path: str, version: str | None, position: int = 0, raw: bool = False) -> None:
+        self._download = _CachedDownload(fs.client._handle, path, version, length=BUFFER_SIZE, raw=raw)
+        super().__init__(self._download)
+        self.fs, self.path, self.size, self.blocksize = fs, path, self.info.size, BLOCK_SIZE
+        self._fetch_range = self._download.fetch
         self.seek(position)
 
+    @property
+    def cache(self) -> Any:
+        return self._download.cache
+
+    @cache.setter
+    def cache(self, cache: Any) -> None:
+        cache.multi_fetcher = None  # it would read the current version
+        self._download.cache = cache
+
+    @property
+    def closed(self) -> bool:
+        return super().closed
+
+    @closed.setter
+    def closed(self, _: bool) -> None:
+        """The block cache sets it after close()."""
+
     def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:
-        return ReadFile, (self.fs, self.path, self.info.version, self.tell())
+        return ReadFile, (self.fs, self.path, self.info.version, self.tell(), self._download._raw)
 
 
 class WriteFile(Writer):
-    """Dropping it closes it, because the compressed files of fsspec do not close the file that they wrap."""
+    """Dropping it closes it, as usual in fsspec."""
 
     def __del__(self) -> None:
         if self._op and not self._op.closed and not self._handle.inherited:
-            self._wrapper_collected = False
+            self._ignores_close = False
             self.close()
+
+
+class CompressedFile(io.BufferedIOBase):
+    """A compressor does not close its file. A finalizer would then store the file, and could not raise its error."""
+
+    def __init__(self, compressor: Any, file: WriteFile) -> None:
+        self._compressor, self._file = compressor, file
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._compressor, name)
+
+    def writable(self) -> bool:
+        return True
+
+    def write(self, buffer: Any) -> int:
+        self._compressor.write(buffer)
+        return memoryview(buffer).nbytes
+
+    def flush(self) -> None:
+        self._compressor.flush()
+
+    def seekable(self) -> bool:
+        return bool(self._compressor.seekable())
+
+    def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
+        return int(self._compressor.seek(offset, whence))
+
+    def tell(self) -> int:
+        return int(self._compressor.tell())
+
+    @property
+    def closed(self) -> bool:
+        return self._file.closed
+
+    def close(self) -> None:
+        try:
+            self._compressor.close()
+        except BaseException:
+            self._file.abort()
+            raise
+        self._file.close()
+
+    def _dealloc_warn(self, wrapper: object) -> None:
+        self._file._dealloc_warn(wrapper)
+
+    def __del__(self) -> None:
+        """The finalizers of the compressor and the file follow."""
 
 
 class StagedFile(WriteFile):
@@ -45,11 +140,10 @@ class StagedFile(WriteFile):
         super().__init__(handle, name, _convert.options(_abi.ChangeOptions, upload=self._upload, part=1))
         self._size = base.size if base else 0
 
-    def _store(self, *, may_be_wrapped: bool = False) -> None:
-        if self._op:
-            super()._store(may_be_wrapped=may_be_wrapped)
-            if self._autocommit:
-                self.commit()
+    def _end(self, op: Operation) -> None:
+        super()._end(op)
+        if self._autocommit:
+            self._complete()
 
     def abort(self) -> None:
         was_open = self._op is not None
@@ -58,19 +152,32 @@ class StagedFile(WriteFile):
             self.discard()
 
     def commit(self) -> None:
-        self._store(may_be_wrapped=True)
+        self._store(finish_wrappers=True)
+        if not self._autocommit:
+            self._complete()
+
+    def _begin_completion(self, size: int) -> Operation:
+        name = _convert.text(self.name)
+        if not self._base:
+            part, options = _abi.Piece(length=size, part=1), change_options(if_absent=self._must_be_absent)
+            return self._handle.request("shoal_upload_complete", name, self._upload, ctypes.byref(part), 1, options)
+
+        version = self._base.version
+
+        def append(file: _abi.File) -> Operation:
+            if bytes(file.version).hex() != version:
+                raise PreconditionError(f"{self.name} was changed during the append; open it again")
+            return self._handle.request("shoal_upload_append", file, self._upload, size)
+
+        with self._handle.request("shoal_head", name, None) as op:  # its tags may have changed meanwhile
+            return op.take("shoal_file_info", _abi.File, append)
+
+    def _complete(self) -> None:
         if self.info is None:
             raise InvalidError(f"{self.name} was not stored, because writing it failed")
-        name, base = _convert.text(self.name), self._base
-        pieces = [_abi.Piece(name, _convert.version(base.version), 0, _abi.TO_END)] if base else []
-        pieces.append(_abi.Piece(length=_abi.TO_END, part=1))
-        options = change_options(
-            if_absent=self._must_be_absent, if_version=base.version if base else None, meta=base.meta if base else None
-        )
-        array = (_abi.Piece * len(pieces))(*pieces)
         try:
             with reporting_existence(self._must_be_absent):
-                self._handle.request("shoal_upload_complete", name, self._upload, array, len(array), options).finish()
+                self._begin_completion(self.info.size).finish()
         except ShoalError:
             self.discard()
             raise

@@ -29,6 +29,7 @@ class Handle:
         self.closed = False
         self.timeout = timeout
         self.stall_timeout: float | None = None
+        self.pins: weakref.WeakSet[Operation] = weakref.WeakSet()  # see _pin.py
         self._getpid = os.getpid  # finalizers may run after the module's globals are gone
         self._pid = os.getpid()
         self._mutex = threading.RLock()

@@ -70,6 +70,10 @@ def library() -> ctypes.CDLL:
     raise LibraryError(f"cannot load libshoal: {'; '.join(causes)}; {REMEDY}")
 
 
+def has_function(name: str) -> bool:
+    return not isinstance(getattr(library(), name), functools.partial)
+
+
 def error_of(status: int, message: bytes) -> ShoalError:
     lib = library()
     error = BY_STATUS.get(lib.shoal_status_name(status).decode(), ShoalError)(message.decode(errors="replace"))

@@ -2,7 +2,6 @@
 
 import codecs
 import ctypes
-import dis
 import functools
 import gc
 import io
@@ -10,12 +9,11 @@ import sys
 import threading
 import time
 import warnings
-from contextlib import suppress
-from types import FrameType
 from typing import TYPE_CHECKING, Any, Protocol, Self
 
 from . import _abi, _convert
 from ._handle import Handle, Operation
+from ._wrappers import Wrappers
 from .errors import ClosedError, InvalidError
 from .file_info import FileInfo, copy_info, reporting_existence, take_info
 
@@ -23,19 +21,6 @@ if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
 
 PIECE_SIZE = 1024 * 1024
-
-# These write their last bytes when they are closed. They are given by name, because Python may lack their modules.
-_ARCHIVES = {
-    "bz2.BZ2File",
-    "compression.zstd._zstdfile.ZstdFile",
-    "gzip.GzipFile",
-    "lzma.LZMAFile",
-    "tarfile.TarFile",
-    "tarfile._Stream",
-    "zipfile.ZipFile",
-    "zipfile._ZipWriteFile",
-}
-_COLLECTED = "the garbage collector closed a wrapper, which can lose buffered data"
 
 
 class Source(Protocol):
@@ -81,49 +66,21 @@ def upload(handle: Handle, source: Source, name: str, options: _abi.ChangeOption
         return info
 
 
-def _instruction(frame: FrameType) -> str:
-    return dis.opname[frame.f_code.co_code[frame.f_lasti]]
-
-
-def _leaves_block(error: BaseException | None) -> bool:
-    """Whether a `with` statement is calling __exit__ for this exception. The io classes do not pass that to close()."""
-    frame = error.__traceback__.tb_frame if error and error.__traceback__ else None
-    return frame is not None and _instruction(frame) == "WITH_EXCEPT_START"
-
-
-def _finish_wrappers(file: object, seen: list[object]) -> None:
-    """Flushes or closes the standard library's wrappers of the file, the outermost first. It searches the heap."""
-    holders = gc.get_referrers(file)
-    if attributes := [holder for holder in holders if type(holder) is dict]:
-        holders += gc.get_referrers(*attributes)
-    for wrapper in holders:
-        is_archive = any(f"{base.__module__}.{base.__name__}" in _ARCHIVES for base in type(wrapper).__mro__)
-        is_buffer = issubclass(type(wrapper), io.TextIOWrapper | io.BufferedWriter)
-        if not (is_archive or is_buffer) or any(wrapper is other for other in seen):
-            continue
-        seen.append(wrapper)
-        with suppress(ValueError):  # it is detached
-            if getattr(wrapper, "closed", False):
-                continue
-        if not isinstance(wrapper, io.TextIOWrapper):
-            _finish_wrappers(wrapper, seen)
-        if is_archive:
-            wrapper.close()
-        else:
-            with suppress(ValueError):  # it is closed, or the file has recorded the failure
-                wrapper.flush()
-
-
-def _is_collecting(frame: FrameType | None) -> bool:
-    """Whether the frame closes an object of a reference cycle. The collector closes those in any order."""
-    return frame is not None and frame.f_code.co_name == "close" and gc.is_finalized(frame.f_locals.get("self"))
+def _current_exceptions() -> list[BaseException]:
+    """The exceptions that are propagating or being handled."""
+    errors: list[BaseException] = []
+    error = sys.exception()
+    while error is not None and error not in errors:
+        errors.append(error)
+        error = error.__context__
+    return errors
 
 
 class Writer(io.BufferedIOBase):
-    """A binary file that appears atomically at the end of its `with` block; `info` then describes it.
+    """A binary file that appears atomically when it is closed; `info` then describes it.
 
-    Outside a block, close() stores it. Nothing is stored after abort(), a failed write, an exception that leaves a
-    `with` block of the file or of its wrapper, or garbage collection.
+    A close during an exception that was raised since the file was opened abandons it. So do abort(), a failed write
+    and garbage collection.
     """
 
     mode = "wb"
@@ -137,9 +94,10 @@ class Writer(io.BufferedIOBase):
         self._size = 0
         self._failure: str | None = None
         self._blocks = 0  # the `with` blocks that are in progress
-        self._own_references = 0  # those of the `with` statement, or of a TextWriter that needs no flush
-        self._closed = self._wrapper_collected = False
-        self._handled = sys.exception()  # a file may be written while an earlier exception is handled
+        self._wrappers = Wrappers()
+        self._seems_closed = False  # to wrappers, whose close did not end the upload
+        self._ignores_close = False  # the next one comes from a wrapper that is being collected
+        self._earlier_exceptions = _current_exceptions()
         self._mutex = threading.RLock()
         encoded = _convert.text(name)
         if handle.lib.shoal_check_name(encoded, len(encoded), None) != 0:  # the node would report it only later
@@ -148,12 +106,14 @@ class Writer(io.BufferedIOBase):
                 "and '-', and a key of at most 1024 bytes"
             )
         self._op = handle.stream("shoal_put", encoded, options)
-        self.write(b"")
+        self.flush()
 
     def _usable(self) -> Operation:
-        if self._op is None or self._closed:
+        if self._op is None:
             raise ClosedError(f"{self.name}: the file is closed")
         self._handle.check()
+        if self._wrappers.lost_data:
+            self._fail("the garbage collector closed a wrapper, which can lose buffered data")
         if self._failure:
             raise InvalidError(f"{self.name}: the file was not stored, because {self._failure}; open it again")
         return self._op
@@ -167,8 +127,10 @@ class Writer(io.BufferedIOBase):
         if self.info and memoryview(buffer).nbytes:  # a finalizer would swallow the exception
             message = f"{self.name} was stored without data that arrived later; close its writer before the file"
             warnings.warn(message, RuntimeWarning, stacklevel=2)
-        if _is_collecting(sys._getframe().f_back):
-            self._fail(_COLLECTED)
+        self._wrappers.note_write(sys._getframe().f_back)
+        return self._append(buffer)
+
+    def _append(self, buffer: "ReadableBuffer") -> int:
         op = self._usable()
         try:
             content = memoryview(buffer)
@@ -183,92 +145,99 @@ class Writer(io.BufferedIOBase):
             raise
 
     def flush(self) -> None:
-        """Sends buffered bytes, which keeps an idle upload alive. It does not make the file appear."""
-        if not self._closed:
-            self.write(b"")
+        """Keeps an idle upload alive. It does not make the file appear."""
+        self._wrappers.note_use("flush")
+        if self._op:
+            self._append(b"")
 
     def tell(self) -> int:
+        self._wrappers.note_use("tell")
         return self._size
 
+    def seekable(self) -> bool:
+        self._wrappers.note_use("seekable")
+        return False
+
     def writable(self) -> bool:
+        self._wrappers.note_use("writable")
         return True
 
     @property
     def closed(self) -> bool:
-        return self._closed
+        self._wrappers.note_use("closed")
+        return self._op is None or self._seems_closed
+
+    def _new_exception(self) -> BaseException | None:
+        error = sys.exception()
+        is_success = isinstance(error, SystemExit) and error.code in (None, 0)
+        return None if is_success or error in self._earlier_exceptions else error
 
     def close(self) -> None:
-        """Stores the file, and returns when it is durable. In a `with` block, the end of the block does that."""
-        collected, self._wrapper_collected = self._wrapper_collected, False
-        error = sys.exception()
-        if error is not self._handled and _leaves_block(error):
-            self._interrupt()
-        elif self._blocks or collected:
-            self._closed = True
-        else:
-            self._store()
-
-    def _store(self, *, may_be_wrapped: bool = False) -> None:
-        if self._op is None:
+        """Stores the file, and returns when it is durable. During a new exception it abandons the file."""
+        self._seems_closed = True
+        if self._op is None or self._ignores_close:
+            self._ignores_close = False
             return
-        self._closed = False
+        if (error := self._new_exception()) is None:
+            self._store(finish_wrappers=self._blocks > 0)
+            return
+        self._abandon()
+        if not self._failure:  # the caller may go on to handle the exception
+            message = f"{self.name} was not stored, because it was closed during a {type(error).__name__}"
+            warnings.warn(message, RuntimeWarning, stacklevel=2)
+
+    def _store(self, *, finish_wrappers: bool) -> None:
+        self._seems_closed = False
         try:
-            if may_be_wrapped:
-                _finish_wrappers(self, [])
-            op = self._usable()
-            with self._mutex, reporting_existence(self._if_absent):
-                op.call("shoal_write_end")
-                self.info = take_info(op)
+            if self._op and finish_wrappers:
+                self._wrappers.finish(self)
+            if self._op:
+                self._end(self._usable())
         finally:
             self.abort()
 
-    def _interrupt(self) -> None:
+    def _end(self, op: Operation) -> None:
+        with self._mutex, reporting_existence(self._if_absent):
+            op.call("shoal_write_end")
+            self.info = take_info(op)
+
+    def _abandon(self) -> None:
         """If an enclosing block ends normally, it must raise an error."""
         if self._blocks:
             self._fail("an exception interrupted its writer")
-            self._closed = True
         else:
             self.abort()
 
     def abort(self) -> None:
         """Closes the file without storing it."""
         op, self._op = self._op, None
-        self._closed, self._handled = True, None
+        self._earlier_exceptions = []
         if op:
             op.close()
 
     def __enter__(self) -> Self:
         super().__enter__()
-        if not self._blocks:  # the statement keeps the bound method __exit__
-            self._own_references = int(_instruction(sys._getframe(1)) == "BEFORE_WITH")
         self._blocks += 1
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         self._blocks = max(0, self._blocks - 1)
-        if kind is not None:
-            self._interrupt()
-        elif self._blocks:
-            self._closed = True
+        if kind is None:
+            self._store(finish_wrappers=True)
         else:
-            # There is no wrapper to search for if the variables of the caller account for all references.
-            unshared = object()
-            references = sys.getrefcount(self) - sys.getrefcount(unshared) - self._own_references
-            variables = list(map(id, list(sys._getframe(1).f_locals.values()))).count(id(self))
-            self._store(may_be_wrapped=references > variables)
+            self._abandon()
 
     def __del__(self) -> None:
-        unfinished = self._op is not None and self._failure in (None, _COLLECTED)
-        self._interrupt()
+        unfinished = self._op is not None and (self._failure is None or self._wrappers.lost_data)
+        self._abandon()
         if unfinished:
             message = f"{self.name} was not stored, because it was never closed; use `with`, close() or abort()"
             warnings.warn(message, ResourceWarning, stacklevel=2, source=self)
 
     def _dealloc_warn(self, wrapper: object) -> None:
         """The wrappers of the io module call this before they close the file during garbage collection."""
-        self._wrapper_collected = True
-        if isinstance(wrapper, io.BufferedWriter) and gc.is_finalized(wrapper):  # see _is_collecting()
-            self._fail(_COLLECTED)
+        self._ignores_close = True
+        self._wrappers.lost_data |= isinstance(wrapper, io.BufferedWriter) and gc.is_finalized(wrapper)
 
 
 class TextWriter(io.TextIOWrapper):
@@ -282,14 +251,17 @@ class TextWriter(io.TextIOWrapper):
             encoding = f"{codec}-{'le' if sys.byteorder == 'little' else 'be'}"
         super().__init__(writer, encoding, errors, newline)
 
-    def close(self) -> None:
+    def _flush_last(self) -> None:
         """The base class would store the file even if the flush failed."""
         try:
             if not self._writer.closed:
                 self.flush()
         except BaseException:
-            self._writer._interrupt()
+            self._writer.abort()
             raise
+
+    def close(self) -> None:
+        self._flush_last()
         self._writer.close()
 
     def abort(self) -> None:
@@ -301,16 +273,9 @@ class TextWriter(io.TextIOWrapper):
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if kind is not None:
-            return self._writer.__exit__(kind)
-        # `buffer` and `_writer` refer to the file. If it was closed first, text may be pending.
-        self._writer._own_references = 0 if self._writer.closed else 2
-        try:
-            self.close()
-        except BaseException as error:
-            self._writer.__exit__(type(error))
-            raise
-        self._writer.__exit__(None)
+        if kind is None:
+            self._flush_last()
+        self._writer.__exit__(kind)
 
     def __del__(self) -> None:
         self._writer.__del__()

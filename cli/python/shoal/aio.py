@@ -318,7 +318,9 @@ class Client(_Block[shoal.Client]):
     closed: bool
 
     @overload
-    def open(self, name: str, mode: Literal["rb"] = "rb", *, version: str | None = None) -> _Opening[Reader]: ...
+    def open(
+        self, name: str, mode: Literal["rb"] = "rb", *, version: str | None = None, raw: bool = False
+    ) -> _Opening[Reader]: ...
 
     @overload
     def open(self, name: str, mode: Literal["wb", "xb"], **options: Unpack[PutOptions]) -> _Opening[Writer]: ...

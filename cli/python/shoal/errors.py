@@ -87,6 +87,18 @@ class UnsureError(ShoalError):
     """The change may have been applied, or may still be."""
 
 
+class QueueTimedOutError(TimedOutError, EmptyError):
+    """The node did not deliver a value within the timeout. The queue may have one."""
+
+    transient = True
+
+
+class QueueUnsureError(UnsureError, EmptyError):
+    """The node did not confirm a pop within the timeout. The client returns the value when the node responds."""
+
+    transient = True
+
+
 class DeniedError(ShoalError, PermissionError):
     """The client's rights do not allow the request, or the node refused it."""
 

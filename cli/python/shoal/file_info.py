@@ -8,12 +8,13 @@ from typing import NamedTuple, TypedDict
 
 from . import _abi, _convert
 from ._handle import Operation
+from ._library import has_function
 from .errors import ExistsError, PreconditionError
 
 
 @dataclass(frozen=True)
 class FileInfo:
-    """A file, or a folder in a listing. The result of a change has neither `digest` nor `meta`."""
+    """A file, or a folder in a listing. The result of a change has no `digest`, `meta` or `encryption`."""
 
     name: str
     size: int
@@ -25,6 +26,7 @@ class FileInfo:
     is_old: bool
     is_marker: bool = False
     mode: int = 0  # the type and permissions that 'shoal put' has recorded, as in os.stat()
+    encryption: str | None = None  # "client", "SSE-S3" or "SSE-C"; a listing has "SSE" for the last two
 
 
 class Fence(NamedTuple):
@@ -74,6 +76,16 @@ def reporting_existence(if_absent: bool) -> Iterator[None]:
         raise
 
 
+def _encryption(file: _abi.File) -> str | None:
+    if not has_function("shoal_upload_append"):  # up to release 0.4.0, the struct ends before these members
+        return None
+    if not file.has_sse:
+        return "client" if file.is_sealed else None
+    if not file.system.details_size:
+        return "SSE"
+    return "SSE-C" if file.has_customer_key else "SSE-S3"
+
+
 def copy_info(file: _abi.File) -> FileInfo:
     digest = bytes(file.digest)
     return FileInfo(
@@ -87,6 +99,7 @@ def copy_info(file: _abi.File) -> FileInfo:
         is_old=file.is_old,
         is_marker=file.is_marker,
         mode=file.attributes.mode & 0xFFFF,
+        encryption=_encryption(file),
     )
 
 

@@ -40,13 +40,14 @@ class Files:
 
     A change accepts conditions: `if_absent` (ExistsError), `if_version` (PreconditionError) and `fence` (StaleError).
 
-    `timeout` limits a whole transfer, in place of the client's limits.
+    `timeout` limits a whole transfer, in place of the client's limits. With `raw`, a read returns the ciphertext of
+    an object with server-side encryption.
     """
 
     _handle: Handle
 
     @overload
-    def open(self, name: str, mode: Literal["rb"], *, version: str | None = None) -> Reader: ...
+    def open(self, name: str, mode: Literal["rb"], *, version: str | None = None, raw: bool = False) -> Reader: ...
 
     @overload
     def open(self, name: str, mode: Literal["wb", "xb"], **options: Unpack[PutOptions]) -> Writer: ...
@@ -81,6 +82,7 @@ class Files:
         mode: str = "r",
         *,
         version: str | None = None,
+        raw: bool = False,
         encoding: str | None = None,
         errors: str | None = None,
         newline: str | None = None,
@@ -88,7 +90,7 @@ class Files:
     ) -> io.IOBase:
         """Opens a file like the built-in open(). Text is UTF-8 by default.
 
-        A written file appears at the end of its `with` block, or without one when it is closed. It survives the
+        A written file appears when it is closed, unless an exception interrupts it (see Writer). It survives the
         failure of its node only within the first 4 MiB; put() and upload() have no such limit.
         """
         if mode[:1] not in ("r", "w", "x") or mode[1:] not in ("", "t", "b"):
@@ -96,8 +98,10 @@ class Files:
         reads, binary = mode[0] == "r", mode[1:] == "b"
         if (options if reads else version is not None) or (binary and (encoding, errors, newline) != (None,) * 3):
             raise InvalidError(f"{name}: an option does not apply to mode {mode!r}")
+        if raw and mode != "rb":
+            raise InvalidError(f"{name}: raw applies only to mode 'rb'")
         if reads:
-            reader = Reader(Download(self._handle, name, version))  # its open request keeps the version readable
+            reader = Reader(Download(self._handle, name, version, raw=raw))
             return reader if binary else io.TextIOWrapper(reader, encoding or "utf-8", errors, newline)
         _refuse_folder(name)
         if mode[0] == "x":
@@ -125,6 +129,7 @@ class Files:
         offset: int = 0,
         length: int | None = None,
         timeout: float | None = None,
+        raw: bool = False,
     ) -> bytes:
         """Returns the verified content of a file, or `length` bytes from `offset`. It stops at the end."""
         offset = _convert.integer("offset", offset, 0, _convert.INT64_MAX)
@@ -133,7 +138,7 @@ class Files:
             end = min(end, offset + _convert.integer("length", length))
             length = max(1, end - offset)  # C takes 0 for the rest of the file
         try:
-            download = Download(self._handle, name, version, offset, length, timeout)
+            download = Download(self._handle, name, version, offset, length, timeout, raw)
         except InvalidError:
             if offset and offset > self.stat(name, version=version).size:
                 return b""
@@ -158,12 +163,18 @@ class Files:
             return upload(self._handle, file, _target_name(name, os.fspath(source)), change, timeout)
 
     def download(
-        self, name: str, path: _convert.FilePath, *, version: str | None = None, timeout: float | None = None
+        self,
+        name: str,
+        path: _convert.FilePath,
+        *,
+        version: str | None = None,
+        timeout: float | None = None,
+        raw: bool = False,
     ) -> FileInfo:
         """Writes a file to a local path or into a directory. The old content stays if the download fails."""
         if os.path.isdir(path) or os.fspath(path).endswith("/"):
             path = os.path.join(path, name.rpartition("/")[2])
-        with Download(self._handle, name, version, timeout=timeout) as download:
+        with Download(self._handle, name, version, timeout=timeout, raw=raw) as download:
             save(self._handle, download, path)
             return download.info
 

@@ -2,6 +2,7 @@
 
 import errno
 import os
+import posixpath
 import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -13,7 +14,7 @@ from typing import Any
 import fsspec  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
 from . import _convert
-from ._fsspec_files import ReadFile, StagedFile, WriteFile
+from ._fsspec_files import CompressedFile, ReadFile, StagedFile, WriteFile
 from .client import Client, connect
 from .errors import DeniedError, ExistsError, InvalidError, NotFoundError
 from .file_info import FileInfo, change_options, take_info
@@ -53,6 +54,16 @@ def _refuse_overlap(pairs: list[tuple[str, str]], *, moves: bool) -> None:
         if moves and target in targets:
             raise InvalidError(f"{target} is the target of several sources; move them separately")
         targets.add(target)
+
+
+def _folders_of(pairs: list[tuple[str, str]], top: str) -> list[tuple[str, str]]:
+    """The pairs of the folders from `top` down to these files, parents first."""
+    folders = set()
+    for source, target in pairs:
+        while source != top and "/" in source and posixpath.basename(source) == posixpath.basename(target):
+            source, target = posixpath.dirname(source), posixpath.dirname(target)
+            folders.add((source, target))
+    return sorted(folders)
 
 
 class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
@@ -194,12 +205,41 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
 
     # Content
 
+    def open(
+        self,
+        path: str,
+        mode: str = "rb",
+        block_size: int | None = None,
+        cache_options: Any = None,
+        compression: str | None = None,
+        **options: Any,
+    ) -> Any:
+        """The base class opens a text file by calling this method for a binary one."""
+        codec = fsspec.core.get_compression(self._strip_protocol(path), compression)
+        if codec is None or "r" in mode or "b" not in mode:
+            return super().open(path, mode, block_size, cache_options, codec, **options)
+        file = super().open(path, mode, block_size, cache_options, **options)
+        try:
+            return CompressedFile(fsspec.compression.compr[codec](file, mode=mode[0]), file)
+        except BaseException:
+            file.abort()
+            raise
+
     def _open(
-        self, path: str, mode: str = "rb", autocommit: bool = True, version: str | None = None, **_: Any
+        self,
+        path: str,
+        mode: str = "rb",
+        autocommit: bool = True,
+        version: str | None = None,
+        block_size: int | None = None,
+        raw: bool = False,
+        **_: Any,
     ) -> ReadFile | WriteFile:
         name, handle = self._file_name(path), self.client._handle
         if mode == "rb":
-            return ReadFile(self, name, version)
+            file = ReadFile(self, name, version, raw=raw)
+            file.blocksize = block_size or file.blocksize
+            return file
         if mode not in ("wb", "xb", "ab"):
             raise InvalidError(f"{name}: mode {mode!r} is not supported; use r, w, x or a")
         base = None
@@ -208,6 +248,8 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
                 base = self._head(name)
         if base and mode == "xb":
             raise ExistsError(f"{name}: the file exists already")
+        if base and base.encryption:  # refuse it before any plain text is sent
+            raise DeniedError(f"{name}: cannot append to an encrypted file; read it, and write it again as a whole")
         if_absent = mode != "wb" and not base
         if autocommit and not base:
             return WriteFile(handle, name, change_options(if_absent=if_absent))
@@ -288,8 +330,33 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         pairs: list[tuple[str, str]] = []
         super().copy(path1, path2, recursive=recursive, maxdepth=maxdepth, planned=pairs)
         _refuse_overlap(pairs, moves="moved_folders" in options)
+        is_tree = bool(pairs) and recursive and isinstance(path1, str) and not fsspec.core.has_magic(path1)
+        if is_tree and maxdepth is not None:
+            for source, target in _folders_of(pairs, self._strip_protocol(path1)):
+                self._transfer_folder("shoal_copy", source, target)
+        elif is_tree and "moved_folders" in options and self._rename_directory(*pairs[0]):
+            return
         sources, targets = [source for source, _ in pairs], [target for _, target in pairs]
         super().copy(sources, targets, recursive=recursive, on_error=on_error, **options)
+
+    def _transfer_folder(self, function: str, source: str, target: str) -> bool:
+        """Copies or moves the name that holds a folder's mode, owner and time, if it has one and the target is new."""
+        if "/" not in source or "/" not in target or self.client.exists(f"{target}/"):
+            return False
+        names = _convert.text(f"{source}/"), _convert.text(f"{target}/")
+        try:
+            self.client._change(function, change_options(if_absent=True), *names)
+        except (NotFoundError, ExistsError):
+            return False
+        return True
+
+    def _rename_directory(self, source: str, target: str) -> bool:
+        """Returns true if the content has moved with it, as it does in a bucket with the layout fs."""
+        if source.partition("/")[0] != target.partition("/")[0] or target.startswith(f"{source}/"):
+            return False
+        if not self.isdir(source):
+            return False
+        return self._transfer_folder("shoal_move", source, target) and not self.client.exists(f"{source}/")
 
     def cp_file(
         self,
@@ -315,7 +382,7 @@ class ShoalFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         except (NotFoundError, IsADirectoryError):
             if not self.isdir(source):
                 raise
-            if "/" in target:
+            if "/" in target and not self._transfer_folder("shoal_copy", source, target):
                 self.mkdir(target)
             if moved_folders is not None:
                 moved_folders.append(source)

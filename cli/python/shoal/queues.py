@@ -1,12 +1,13 @@
 """Work queues."""
 
 import ctypes
+import time
 from collections.abc import Iterator
 
 from . import _abi, _convert
 from ._handle import Handle, Operation
 from ._lease import Leased
-from .errors import EmptyError, NotFoundError
+from .errors import EmptyError, NotFoundError, QueueTimedOutError, QueueUnsureError, TimedOutError, UnsureError
 from .keys import entries, finish_write
 
 _PAUSE_MAX = 2  # seconds that fail() may wait for the retry delay
@@ -16,13 +17,18 @@ def _copy_job(job: _abi.QueueJob) -> tuple[bytes, int]:
     return ctypes.string_at(job.value, job.value_size), job.tries
 
 
-def _await_job(op: Operation) -> tuple[bytes, int]:
+def _await_job(op: Operation, timeout: float | None) -> tuple[bytes, int]:
+    began = time.monotonic()
     try:
         return op.take("shoal_queue_job", _abi.QueueJob, _copy_job)
     except BaseException as error:
         op.close()
         if isinstance(error, NotFoundError):
             raise EmptyError(str(error)) from None
+        if isinstance(error, TimedOutError) and timeout is not None:
+            raise QueueTimedOutError(str(error)) from None
+        if isinstance(error, UnsureError) and timeout and time.monotonic() - began >= timeout:
+            raise QueueUnsureError(str(error)) from None
         raise
 
 
@@ -33,11 +39,11 @@ class Job(Leased):
     SystemExit. All three raise LockLostError if the claim was lost, so that another worker may have the value.
     """
 
-    def __init__(self, op: Operation, queue: str, retry_delay: float) -> None:
+    def __init__(self, op: Operation, queue: str, retry_delay: float, timeout: float | None = None) -> None:
         super().__init__(op)
         self._queue = queue
         self._pause = min(retry_delay, _PAUSE_MAX)
-        self.value, self.tries = _await_job(op)
+        self.value, self.tries = _await_job(op, timeout)
 
     def __repr__(self) -> str:
         return f"<shoal.Job of {self._queue!r}>"
@@ -71,7 +77,8 @@ class Job(Leased):
 class Queue:
     """Delivers values first in, first out. pop() and take() raise EmptyError after `timeout` seconds.
 
-    If the node does not respond, they raise a transient error within one more second. A timeout of 0 tries once.
+    If the node does not respond, that takes up to one more second, and the error is also a transient TimedOutError or
+    UnsureError. A timeout of 0 tries once.
     """
 
     def __init__(self, handle: Handle, name: str) -> None:
@@ -90,7 +97,7 @@ class Queue:
         """Removes the first value of the queue or its failed list. Unlike with take(), a crash loses the value."""
         options = _convert.options(_abi.QueueOptions, failed=failed)
         with self._handle.start_waiting("shoal_queue_pop", self._name, wait=timeout, options=options) as op:
-            return _await_job(op)[0]
+            return _await_job(op, timeout)[0]
 
     def take(
         self,
@@ -110,7 +117,7 @@ class Queue:
             retry_delay_ms=_convert.wait_ms("retry_delay", retry_delay),
         )
         op = self._handle.start_waiting("shoal_queue_take", self._name, wait=timeout, options=options)
-        return Job(op, self.name, retry_delay)
+        return Job(op, self.name, retry_delay, timeout)
 
     def list(self, *, failed: bool = False) -> Iterator[bytes]:
         """Yields the values of the queue or its failed list, without removing them."""
