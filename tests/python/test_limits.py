@@ -55,6 +55,9 @@ class FrozenNode(Case):
                     error = future.exception(SOONER)
                     self.assertIsInstance(error, shoal.TimedOutError | shoal.UnavailableError | shoal.UnsureError)
                     self.assertEqual(isinstance(error, shoal.EmptyError), name.endswith(("pop", "take")))
+                    if name in ("lock", "semaphore", "elect", "barrier"):
+                        self.assertIsInstance(error, shoal.TimedOutError)
+                        self.assertIsInstance(error, shoal.UnavailableError)
         self.client.lock(self.name, timeout=LIMIT).release()  # the slot that its late request created is gone
 
     def test_the_timeout_of_a_client_spares_transfers_and_listings(self):

@@ -87,6 +87,12 @@ class UnsureError(ShoalError):
     """The change may have been applied, or may still be."""
 
 
+class LockTimedOutError(UnavailableError, TimedOutError):
+    """The node did not respond within the timeout of a lock or a barrier. The lock may be free."""
+
+    transient = True
+
+
 class QueueTimedOutError(TimedOutError, EmptyError):
     """The node did not deliver a value within the timeout. The queue may have one."""
 

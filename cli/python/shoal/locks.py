@@ -1,13 +1,15 @@
 """Locks, semaphores, elections and barriers."""
 
-from collections.abc import Sequence
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Literal
 
 from . import _abi, _convert
 from ._handle import Handle, Operation
 from ._lease import Leased, lease_id
-from .errors import InvalidError
+from .errors import InvalidError, LockTimedOutError, UnavailableError
 from .file_info import Fence
 
 _KINDS = {"lock": _abi.KIND_LOCK, "semaphore": _abi.KIND_SEMAPHORE, "election": _abi.KIND_ELECTION}
@@ -67,17 +69,24 @@ def _options(ttl: float | None, holder: str | None) -> _abi.LockOptions:
 class Locks:
     """The methods of a client that wait for other clients. Clients are served in the order of arrival.
 
-    Each raises TimedOutError after `timeout` seconds, or within one more second a transient error if the node does not
-    respond. A timeout of 0 tries once. If a client stops for `ttl` seconds (15 by default), it loses its lock.
-    `holder` names the client in listings.
+    Each raises TimedOutError after `timeout` seconds. If the node does not respond, that takes up to one more second,
+    and the error is also an UnavailableError. A timeout of 0 tries once. If a client stops for `ttl` seconds (15 by
+    default), it loses its lock. `holder` names the client in listings.
     """
 
     _handle: Handle
 
-    def _join(
+    @contextmanager
+    def _joining(
         self, function: str, name: str, timeout: float | None, options: _abi.LockOptions, *limit: int
-    ) -> Operation:
-        return self._handle.start_waiting(function, _convert.text(name), *limit, wait=timeout, options=options)
+    ) -> Iterator[Operation]:
+        began = time.monotonic()
+        try:
+            yield self._handle.start_waiting(function, _convert.text(name), *limit, wait=timeout, options=options)
+        except UnavailableError as error:
+            if type(error) is UnavailableError and timeout and time.monotonic() - began >= timeout:
+                raise LockTimedOutError(str(error)) from None
+            raise
 
     def lock(
         self,
@@ -93,7 +102,8 @@ class Locks:
         options = _options(ttl, holder)
         options.shared = shared
         options.guards, options.guard_count = _convert.array(_convert.texts("guards", guards)), len(guards)
-        return Lock(self._join("shoal_lock", name, timeout, options), name, True)
+        with self._joining("shoal_lock", name, timeout, options) as op:
+            return Lock(op, name, True)
 
     def semaphore(
         self,
@@ -106,13 +116,15 @@ class Locks:
     ) -> Lock:
         """Acquires one of `limit` slots. All clients must give the same limit."""
         limit = _convert.integer("limit", limit, 1, _UINT32_MAX)
-        return Lock(self._join("shoal_semaphore", name, timeout, _options(ttl, holder), limit), name, False)
+        with self._joining("shoal_semaphore", name, timeout, _options(ttl, holder), limit) as op:
+            return Lock(op, name, False)
 
     def elect(
         self, name: str, *, timeout: float | None = None, ttl: float | None = None, holder: str | None = None
     ) -> Lock:
         """Waits until this client is the leader."""
-        return Lock(self._join("shoal_elect", name, timeout, _options(ttl, holder)), name, False)
+        with self._joining("shoal_elect", name, timeout, _options(ttl, holder)) as op:
+            return Lock(op, name, False)
 
     def barrier(
         self,
@@ -125,7 +137,8 @@ class Locks:
     ) -> None:
         """Waits until `parties` clients have arrived."""
         parties = _convert.integer("parties", parties, 1, _UINT32_MAX)
-        self._join("shoal_barrier", name, timeout, _options(ttl, holder), parties).finish()
+        with self._joining("shoal_barrier", name, timeout, _options(ttl, holder), parties) as op:
+            op.finish()
 
     def contenders(self, name: str, kind: Literal["lock", "semaphore", "election"] = "lock") -> list[Contender]:
         """Returns the holders and then the waiters. The holder of an election is its leader."""
