@@ -4,6 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/s3_parts.h"
 #include "node/base/schema.h"
 
 #define FORMAT 1
@@ -105,6 +106,24 @@ int s3_record_details_decode(const uint8_t *bytes, size_t size, struct s3_record
 bool s3_record_is_encrypted(const uint8_t *summary, size_t size) {
     struct s3_record_summary s;
     return size > 0 && s3_record_summary_decode(summary, size, &s) == 0 && s.encrypted;
+}
+
+bool sse_object_decode(struct s3_record_bytes summary, struct s3_record_bytes details, struct sse_object *out) {
+    struct s3_record_summary s;
+    struct s3_record_details d;
+    if (summary.size == 0 || details.size == 0 || s3_record_summary_decode(summary.bytes, summary.size, &s) != 0 ||
+        s3_record_details_decode(details.bytes, details.size, &d) != 0) {
+        return false;
+    }
+    if (!s.encrypted || s.md5.size != sizeof(out->md5) || s.part_count > S3_PARTS_MAX || d.encryption.size == 0 ||
+        d.encryption.size >= sizeof(out->encryption)) {
+        return false;
+    }
+    const uint8_t *table = d.part_table.size > 0 ? d.part_table.bytes : NULL;
+    *out = (struct sse_object){.layout = {s.size, (uint32_t)s.part_count, table, d.part_table.size}};
+    memcpy(out->md5, s.md5.bytes, s.md5.size);
+    memcpy(&out->encryption, d.encryption.bytes, d.encryption.size);
+    return d.encryption.size == sse_record_size(&out->encryption);
 }
 
 bool s3_record_append_without_owner(const uint8_t *summary, size_t size, struct buf *out) {

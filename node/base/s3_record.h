@@ -1,7 +1,7 @@
 /*
  * The layout of an object's S3 data in the system part of a file. The S3 gateway gives the fields their meaning
- * (cli/gateways/s3/objects/object_record.h). Others only remove the owner and the ACL from a copy, and refuse to pass
- * encrypted content on as the file.
+ * (cli/gateways/s3/objects/object_record.h). Nodes remove the owner and the ACL from a copy, and the client core
+ * encrypts and decrypts.
  *
  * Both halves of the system part are CBOR arrays: a format number, and then the members of a struct below, in order. A
  * later release may append items to either array, and must raise the number for any other change.
@@ -11,6 +11,7 @@
 
 #include <stdbool.h>
 
+#include "crypto/sse.h"
 #include "node/base/buf.h"
 
 struct s3_record_bytes {
@@ -43,8 +44,16 @@ int s3_record_details_decode(const uint8_t *bytes, size_t size, struct s3_record
 
 /* Whether the stored content is the ciphertext of SSE-C or SSE-S3. The input may be empty, or any other bytes. */
 bool s3_record_is_encrypted(const uint8_t *summary, size_t size);
-#define S3_RECORD_SSE_C_SIZE 32 /* of `encryption`, which is longer for SSE-S3 */
 #define S3_RECORD_ENCRYPTED "the object has server-side encryption; read it through an S3 gateway"
+
+/* The members of a record that describe encrypted content. The layout points into the details. */
+struct sse_object {
+    struct s3_layout layout;
+    struct s3_encryption encryption;
+    uint8_t md5[SSE_MD5_SIZE];
+};
+/* Returns false if the record is corrupt, or is not that of an encrypted object. */
+bool sse_object_decode(struct s3_record_bytes summary, struct s3_record_bytes details, struct sse_object *out);
 
 /* These append a summary with an empty owner, or details with an empty ACL. All other bytes are kept, including items
  * of later releases. They return false, and append nothing, if the input is not in this format. */

@@ -121,6 +121,7 @@ BEGIN {
     foreign("^(sys|net|netinet|arpa|linux)/", world)
     except("crypto/libcrypto_gcm.c", "dlfcn.h openssl/evp.h") # loads a faster cipher with the same output
     except("crypto/name_cipher.c", "dlfcn.h openssl/evp.h") # loads AES, which libsodium lacks
+    except("crypto/sse.c", "dlfcn.h openssl/evp.h") # loads AES-GCM and MD5
     except("crypto/cpu_internal.h", "sys/platform/x86.h") # processor features; no system call
 }
 

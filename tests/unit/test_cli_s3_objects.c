@@ -123,7 +123,8 @@ static bool opens(struct s3_cipher *cipher, struct s3_segment segment, size_t fl
     uint8_t bytes[5 + S3_SEGMENT_OVERHEAD + 1] = {0};
     memcpy(bytes, bytes_of("6e6e6e6e6e6e6e6e6e6e6e6eae0285f95eea59f606acc167e1fb926df5b3b2dd28"), sizeof(bytes) - 1);
     bytes[flipped] ^= 1;
-    return s3_cipher_open(cipher, &segment, bytes) && memcmp(bytes + S3_SEGMENT_NONCE_SIZE, "shoal", 5) == 0;
+    return sse_open(s3_content_cipher(cipher), &segment, bytes) &&
+           memcmp(bytes + S3_SEGMENT_NONCE_SIZE, "shoal", 5) == 0;
 }
 
 /* The segment was encrypted with Python's cryptography package. */

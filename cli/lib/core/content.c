@@ -7,7 +7,7 @@
 static bool has_customer_key(const struct system_part *system) {
     struct s3_record_details details;
     return system->details_size > 0 && s3_record_details_decode(system->details, system->details_size, &details) == 0 &&
-           details.encryption.size == S3_RECORD_SSE_C_SIZE;
+           details.encryption.size == offsetof(struct s3_encryption, wrapped_key);
 }
 
 struct client_content client_content_of(const struct client *c, uint64_t stored_size,

@@ -61,7 +61,6 @@ static _Thread_local struct {
 #define DECLARE(name) __typeof__(name) *(name);
     CRYPTO_FUNCTIONS(DECLARE)
 #undef DECLARE
-    void *library;
     bool loaded;
 } crypto;
 
@@ -69,16 +68,12 @@ const char *s3_hash_load(void) {
     if (crypto.loaded) {
         return NULL;
     }
-    crypto.library = dlopen("libcrypto.so.3", RTLD_NOW | RTLD_NODELETE);
-    crypto.loaded = crypto.library != NULL;
-#define RESOLVE(name) crypto.loaded = crypto.loaded && (crypto.name = dlsym(crypto.library, #name)) != NULL;
+    void *library = dlopen("libcrypto.so.3", RTLD_NOW | RTLD_NODELETE);
+    crypto.loaded = library != NULL;
+#define RESOLVE(name) crypto.loaded = crypto.loaded && (crypto.name = dlsym(library, #name)) != NULL;
     CRYPTO_FUNCTIONS(RESOLVE)
 #undef RESOLVE
     return crypto.loaded ? NULL : dlerror();
-}
-
-void *s3_libcrypto_symbol(const char *name) {
-    return s3_hash_load() ? NULL : dlsym(crypto.library, name);
 }
 
 /* ---- CRCs ------------------------------------------------------------------------------------------------------- */

@@ -46,8 +46,6 @@ struct s3_hash {
 };
 /* Loads libcrypto, which the functions below need. Returns NULL, or the cause of a failure. */
 const char *s3_hash_load(void);
-/* Returns another function of libcrypto, or NULL. */
-void *s3_libcrypto_symbol(const char *name);
 void s3_hash_init(struct s3_hash *h, enum s3_algorithm algorithm);
 void s3_hash_add(struct s3_hash *h, const void *bytes, size_t size);
 void s3_hash_finish(struct s3_hash *h, uint8_t *out);

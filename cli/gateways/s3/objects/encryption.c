@@ -1,47 +1,20 @@
 #include "cli/gateways/s3/objects/encryption.h"
 
-#include <openssl/evp.h>
 #include <sodium.h>
 #include <string.h>
 
 #include "cli/gateways/s3/buckets/bucket.h"
 #include "cli/gateways/s3/objects/master_keys.h"
-#include "crypto/check.h"
 
-#define TAG_SIZE (S3_SEGMENT_OVERHEAD - S3_SEGMENT_NONCE_SIZE)
 #define SSE_HEADER "x-amz-server-side-encryption"
 #define HEADER SSE_HEADER "-customer-"
 #define SOURCE_HEADER "x-amz-copy-source-server-side-encryption-customer-"
 
-/* The program loads libcrypto only when it runs a gateway. */
-#define LIBCRYPTO_FUNCTIONS(X) \
-    X(EVP_CIPHER_CTX_new)      \
-    X(EVP_CIPHER_CTX_free)     \
-    X(EVP_CIPHER_CTX_ctrl)     \
-    X(EVP_aes_256_gcm)         \
-    X(EVP_CipherInit_ex)       \
-    X(EVP_CipherUpdate)        \
-    X(EVP_CipherFinal_ex)
-
 struct s3_cipher {
-#define FUNCTION_POINTER(name) __typeof__(name) *(name);
-    LIBCRYPTO_FUNCTIONS(FUNCTION_POINTER)
-#undef FUNCTION_POINTER
-    EVP_CIPHER_CTX *context;
+    struct sse_cipher *content;
     uint8_t key[S3_KEY_SIZE], digest_key[S3_KEY_SIZE];
     bool hides_md5;
 };
-
-/* The first byte of each input to HMAC. These numbers determine stored data. */
-enum s3_key_purpose { FOR_CONTENT = 1, FOR_CHECK, FOR_DIGESTS, FOR_ETAG, FOR_CHECKSUM, FOR_LONG_CHECKSUM };
-
-static void derive(const uint8_t key[S3_KEY_SIZE], enum s3_key_purpose purpose, const uint8_t input[S3_SALT_SIZE],
-                   uint8_t out[S3_SHA256_SIZE]) {
-    uint8_t message[1 + S3_SALT_SIZE] = {(uint8_t)purpose};
-    _Static_assert(S3_SALT_SIZE == S3_MD5_SIZE, "the input is a salt or an MD5");
-    memcpy(message + 1, input, S3_SALT_SIZE);
-    s3_hmac(S3_SHA256, key, S3_KEY_SIZE, message, sizeof(message), out);
-}
 
 /* ---- the client's key ------------------------------------------------------------------------------------------- */
 
@@ -146,34 +119,18 @@ void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, bool 
 
 static void cipher_release(void *ctx) {
     struct s3_cipher *c = ctx;
-    if (c->context) {
-        c->EVP_CIPHER_CTX_free(c->context);
-    }
+    sse_cipher_free(c->content);
     sodium_memzero(c->key, sizeof(c->key));
     sodium_memzero(c->digest_key, sizeof(c->digest_key));
 }
 
-static bool resolve(const char *name, void *ret_function) {
-    void *symbol = s3_libcrypto_symbol(name);
-    memcpy(ret_function, (const void *)&symbol, sizeof(symbol));
-    return symbol != NULL;
-}
-
 static struct s3_cipher *cipher_new(struct s3_request *r, const uint8_t key[S3_KEY_SIZE], const struct s3_object *o) {
     struct s3_cipher *c = s3_alloc(r, sizeof(*c));
-    uint8_t content_key[S3_KEY_SIZE];
-    bool ready = true;
-#define RESOLVE(name) ready = resolve(#name, (void *)&c->name) && ready;
-    LIBCRYPTO_FUNCTIONS(RESOLVE)
-#undef RESOLVE
     s3_defer(r, cipher_release, c);
     memcpy(c->key, key, sizeof(c->key));
     c->hides_md5 = !s3_has_master_key(o);
-    derive(key, FOR_DIGESTS, o->encryption.salt, c->digest_key);
-    derive(key, FOR_CONTENT, o->encryption.salt, content_key);
-    c->context = ready ? c->EVP_CIPHER_CTX_new() : NULL;
-    ready = c->context && c->EVP_CipherInit_ex(c->context, c->EVP_aes_256_gcm(), NULL, content_key, NULL, 1) == 1;
-    sodium_memzero(content_key, sizeof(content_key));
+    sse_derive(key, SSE_FOR_DIGESTS, o->encryption.salt, c->digest_key);
+    const bool ready = sse_cipher_new(key, &o->encryption, &c->content) == 0;
     if (!ready) {
         s3_failf(r, S3_InternalError, "The gateway's libcrypto does not provide AES-256-GCM.");
     }
@@ -181,7 +138,7 @@ static struct s3_cipher *cipher_new(struct s3_request *r, const uint8_t key[S3_K
 }
 
 bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_cipher **ret_cipher) {
-    uint8_t key[S3_KEY_SIZE], check[S3_SHA256_SIZE];
+    uint8_t key[S3_KEY_SIZE];
     *ret_cipher = NULL;
     o->summary.encrypted = has_key(r, false) || s3_header(r, SSE_HEADER) || r->settings->encrypts;
     if (!check_requested_encryption(r)) {
@@ -196,8 +153,7 @@ bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_ciphe
     }
     if (has_key(r, false) ? read_key(r, false, key) : s3_has_master_key(o)) {
         randombytes_buf(o->encryption.salt, sizeof(o->encryption.salt));
-        derive(key, FOR_CHECK, o->encryption.salt, check);
-        memcpy(o->encryption.key_check, check, sizeof(o->encryption.key_check));
+        sse_set_check(key, &o->encryption);
         *ret_cipher = cipher_new(r, key, o);
     }
     sodium_memzero(key, sizeof(key));
@@ -222,7 +178,7 @@ bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_s
     if (s3_has_master_key(o)) {
         *ret_cipher = unwrap_key(r, o, subject, is_upload, key) ? cipher_new(r, key, o) : NULL;
     } else if (read_key(r, is_source, key)) {
-        derive(key, FOR_CHECK, o->encryption.salt, check);
+        sse_derive(key, SSE_FOR_CHECK, o->encryption.salt, check);
         if (s3_secrets_equal(check, o->encryption.key_check, sizeof(o->encryption.key_check))) {
             *ret_cipher = cipher_new(r, key, o);
         } else {
@@ -235,34 +191,13 @@ bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_s
 
 /* ---- segments --------------------------------------------------------------------------------------------------- */
 
-static bool transform(struct s3_cipher *c, const struct s3_segment *segment, uint8_t *bytes, int encrypts) {
-    uint8_t position[13], *text = bytes + S3_SEGMENT_NONCE_SIZE, *tag = text + segment->size;
-    int size = 0;
-    CHECK(segment->size <= S3_SEGMENT_SIZE);
-    put_u32(position, segment->part);
-    put_u64(position + 4, segment->index);
-    position[12] = segment->is_last;
-    return c->EVP_CipherInit_ex(c->context, NULL, NULL, NULL, bytes, encrypts) == 1 &&
-           c->EVP_CipherUpdate(c->context, NULL, &size, position, sizeof(position)) == 1 &&
-           c->EVP_CipherUpdate(c->context, text, &size, text, (int)segment->size) == 1 &&
-           (encrypts || c->EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_SET_TAG, TAG_SIZE, tag) == 1) &&
-           c->EVP_CipherFinal_ex(c->context, tag, &size) == 1 &&
-           (!encrypts || c->EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_GET_TAG, TAG_SIZE, tag) == 1);
-}
-
-/* A part can be uploaded again with other content, so a counter would repeat a nonce. Random nonces are safe for 2^32
- * segments under one key (NIST SP 800-38D §8.3), which is 256 TiB. */
 bool s3_cipher_seal(struct s3_cipher *c, const struct s3_segment *segment, uint8_t *bytes) {
     randombytes_buf(bytes, S3_SEGMENT_NONCE_SIZE);
-    return transform(c, segment, bytes, 1);
+    return sse_seal(c->content, segment, bytes);
 }
 
-bool s3_cipher_open(struct s3_cipher *c, const struct s3_segment *segment, uint8_t *bytes) {
-    return transform(c, segment, bytes, 0);
-}
-
-uint64_t s3_sealed_size(uint64_t size) {
-    return size + (size == 0 ? 1 : (size - 1) / S3_SEGMENT_SIZE + 1) * S3_SEGMENT_OVERHEAD;
+struct sse_cipher *s3_content_cipher(struct s3_cipher *c) {
+    return c->content;
 }
 
 /* ---- digests ---------------------------------------------------------------------------------------------------- */
@@ -270,7 +205,7 @@ uint64_t s3_sealed_size(uint64_t size) {
 void s3_cipher_hide_md5(const struct s3_cipher *c, struct s3_summary *summary) {
     uint8_t hash[S3_SHA256_SIZE];
     if (c && c->hides_md5) {
-        derive(c->digest_key, FOR_ETAG, summary->md5, hash);
+        sse_derive(c->digest_key, SSE_FOR_ETAG, summary->md5, hash);
         memcpy(summary->md5, hash, sizeof(summary->md5));
     }
 }
@@ -290,8 +225,8 @@ void s3_cipher_mask_checksum(const struct s3_cipher *c, struct s3_summary *summa
     uint8_t mask[2 * S3_SHA256_SIZE];
     _Static_assert(sizeof(mask) >= sizeof(summary->checksum.bytes), "the mask covers every checksum");
     if (c) {
-        derive(c->digest_key, FOR_CHECKSUM, summary->md5, mask);
-        derive(c->digest_key, FOR_LONG_CHECKSUM, summary->md5, mask + S3_SHA256_SIZE);
+        sse_derive(c->digest_key, SSE_FOR_CHECKSUM, summary->md5, mask);
+        sse_derive(c->digest_key, SSE_FOR_LONG_CHECKSUM, summary->md5, mask + S3_SHA256_SIZE);
         for (size_t i = 0; i < sizeof(summary->checksum.bytes); i++) {
             summary->checksum.bytes[i] ^= mask[i];
         }

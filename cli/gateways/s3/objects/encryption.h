@@ -1,23 +1,9 @@
-/* Server-side encryption, with a key that the client provides (SSE-C), or with a random one that is stored with the
- * object, wrapped by a master key (SSE-S3).
- *
- * Each object has a random salt. HMAC-SHA256 of the key and that salt gives the key of the content and a check value;
- * the salt and the check value are stored. Each part is cut into segments of 64 KiB, so that a range can be read by
- * itself. An empty part of an upload has one empty segment. An empty object needs none, so it can be a directory of a
- * file system. A segment is stored as
- *
- *     random nonce (12 bytes) | AES-256-GCM ciphertext | tag (16 bytes)
- *
- * and the tag also covers its position, so segments cannot be reordered, moved to another part or cut off. */
+/* Server-side encryption for a request: its headers, its key and its errors. crypto/sse.h has the format. */
 #ifndef SHOAL_S3_ENCRYPTION_H
 #define SHOAL_S3_ENCRYPTION_H
 
 #include "cli/gateways/s3/objects/object_record.h"
 #include "cli/gateways/s3/request.h"
-
-#define S3_SEGMENT_SIZE ((size_t)64 * 1024)
-#define S3_SEGMENT_NONCE_SIZE 12
-#define S3_SEGMENT_OVERHEAD 28
 
 /* The key of one object. It belongs to the request. */
 struct s3_cipher;
@@ -38,17 +24,9 @@ bool s3_require_master_key(struct s3_request *r);
 /* Confirms the encryption of the object in the response. */
 void s3_add_encryption_headers(struct s3_request *r, const struct s3_object *o);
 
-struct s3_segment {
-    uint32_t part; /* the number with which it was uploaded, or 0 */
-    uint64_t index;
-    bool is_last; /* of its part */
-    size_t size;  /* of the plaintext */
-};
-/* Both work in place, on size + S3_SEGMENT_OVERHEAD bytes, with the plaintext at S3_SEGMENT_NONCE_SIZE. */
+/* As sse_seal, with a random nonce. */
 bool s3_cipher_seal(struct s3_cipher *c, const struct s3_segment *segment, uint8_t *bytes);
-bool s3_cipher_open(struct s3_cipher *c, const struct s3_segment *segment, uint8_t *bytes);
-/* The stored size of a part. */
-uint64_t s3_sealed_size(uint64_t size);
+struct sse_cipher *s3_content_cipher(struct s3_cipher *c);
 
 /* A digest of the plaintext would let a reader without the key confirm a guess. So the ETag is a keyed hash of the MD5,
  * and the checksum is stored masked. Masking again restores it. Both do nothing if `c` is NULL. SSE-S3 keeps its MD5,

@@ -2,119 +2,15 @@
 
 #include <sodium.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "crypto/check.h"
-#include "node/base/buf.h"
 #include "node/text/text.h"
-
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
-#define SEPARATORS " \t\r\n,"
-#define NONCE_SIZE crypto_aead_xchacha20poly1305_ietf_NPUBBYTES
-
-_Static_assert(S3_KEY_SIZE == crypto_aead_xchacha20poly1305_ietf_KEYBYTES &&
-                   S3_WRAPPED_KEY_SIZE == NONCE_SIZE + S3_KEY_SIZE + crypto_aead_xchacha20poly1305_ietf_ABYTES,
-               "a wrapped key is a nonce, the encrypted key and a tag");
-
-const struct s3_master_key *s3_master_key_find(const struct s3_master_keys *keys, const char *name) {
-    for (size_t i = 0; i < keys->count; i++) {
-        if (strcmp(keys->at[i].name, name) == 0) {
-            return &keys->at[i];
-        }
-    }
-    return NULL;
-}
-
-/* Returns the text after the name, or NULL if the text does not begin with a name. */
-static const char *read_name(const char *text, char out[S3_MASTER_NAME_MAX + 1]) {
-    const size_t size = strspn(text, NAME_CHARACTERS);
-    if (size == 0 || size > S3_MASTER_NAME_MAX) {
-        return NULL;
-    }
-    memcpy(out, text, size);
-    out[size] = '\0';
-    return text + size;
-}
-
-bool s3_master_name_is_valid(const char *name) {
-    char copy[S3_MASTER_NAME_MAX + 1];
-    const char *end = read_name(name, copy);
-    return end && *end == '\0';
-}
 
 void s3_master_key_generate(char out[S3_KEY_DIGITS_SIZE]) {
     uint8_t key[S3_KEY_SIZE];
     crypto_aead_xchacha20poly1305_ietf_keygen(key);
     sodium_bin2hex(out, S3_KEY_DIGITS_SIZE, key, sizeof(key));
     sodium_memzero(key, sizeof(key));
-}
-
-/* ---- the key file ----------------------------------------------------------------------------------------------- */
-
-/* These two return NULL, or the fault of the word. */
-static const char *read_key(const char *text, const char *end, struct s3_master_keys *keys) {
-    if (keys->count == S3_MASTER_KEYS_MAX) {
-        return "too many keys; remove retired ones";
-    }
-    struct s3_master_key *k = &keys->at[keys->count];
-    const char *colon = read_name(text, k->name);
-    if (!colon || *colon != ':' || end - colon != S3_KEY_DIGITS_SIZE ||
-        sodium_hex2bin(k->bytes, sizeof(k->bytes), colon + 1, 2 * sizeof(k->bytes), NULL, NULL, NULL) != 0) {
-        return "expected " S3_KEY_WORD "NAME: and 64 hexadecimal digits";
-    }
-    if (s3_master_key_find(keys, k->name)) {
-        return "an earlier key has the same name";
-    }
-    keys->count++;
-    return NULL;
-}
-
-static const char *read_word(const char *word, const char *end, struct s3_master_keys *keys,
-                             char used[S3_MASTER_NAME_MAX + 1]) {
-    if (http_starts_with(word, S3_KEY_WORD)) {
-        return read_key(word + strlen(S3_KEY_WORD), end, keys);
-    }
-    return http_starts_with(word, S3_USE_WORD) && read_name(word + strlen(S3_USE_WORD), used) == end
-               ? NULL
-               : "expected a key from 'shoal sse-key add', or " S3_USE_WORD "NAME";
-}
-
-/* A file whose lines were joined with commas would lose all keys after its first comment. */
-static const char *check_comment(const char *comment, const char *end) {
-    for (const char *at = comment; at < end; at++) {
-        const char *word = *at == ',' ? at + 1 + strspn(at + 1, " \t") : NULL;
-        if (word && (http_starts_with(word, S3_KEY_WORD) || http_starts_with(word, S3_USE_WORD))) {
-            return "a comment hides the keys after it; remove the comment";
-        }
-    }
-    return NULL;
-}
-
-bool s3_master_keys_parse(const char *text, struct s3_master_keys *out, char error[S3_KEYS_ERROR_SIZE]) {
-    struct s3_master_keys keys = {0};
-    char used[S3_MASTER_NAME_MAX + 1] = "";
-    const char *fault = NULL;
-    unsigned line = 1;
-    for (const char *at = text, *end; *at && !fault; at = end) {
-        end = at + strcspn(at, *at == '#' ? "\n" : SEPARATORS);
-        if (end == at) {
-            line += *end++ == '\n';
-        } else {
-            fault = *at == '#' ? check_comment(at, end) : read_word(at, end, &keys, used);
-        }
-    }
-    const struct s3_master_key *current = s3_master_key_find(&keys, used[0] ? used : keys.at[0].name);
-    if (fault) {
-        (void)snprintf(error, S3_KEYS_ERROR_SIZE, "line %u: %s", line, fault);
-    } else if (!current) {
-        (void)snprintf(error, S3_KEYS_ERROR_SIZE, "there is no key%s%s; 'shoal sse-key add' makes one",
-                       used[0] ? " named " : "", used);
-    } else {
-        keys.current = (size_t)(current - keys.at);
-        *out = keys;
-    }
-    sodium_memzero(&keys, sizeof(keys));
-    return !fault && current;
 }
 
 bool s3_master_keys_load(const char *path, struct s3_master_keys *out, char error[S3_KEYS_ERROR_SIZE]) {
@@ -129,39 +25,14 @@ bool s3_master_keys_load(const char *path, struct s3_master_keys *out, char erro
     return parsed;
 }
 
-/* ---- wrapping --------------------------------------------------------------------------------------------------- */
-
-/* The name of the object is left out, because nodes move and copy objects without a key. */
-static void hash_layout(const struct s3_object *o, bool is_provisional, uint8_t out[crypto_generichash_BYTES]) {
-    crypto_generichash_state state;
-    uint8_t head[13];
-    put_u64(head, o->summary.size);
-    put_u32(head + 8, o->summary.part_count);
-    head[12] = is_provisional;
-    CHECK(crypto_generichash_init(&state, NULL, 0, crypto_generichash_BYTES) == 0 &&
-          crypto_generichash_update(&state, head, sizeof(head)) == 0 &&
-          crypto_generichash_update(&state, o->part_table, o->part_table_size) == 0 &&
-          crypto_generichash_final(&state, out, crypto_generichash_BYTES) == 0);
-}
-
 void s3_wrap_key(const struct s3_master_keys *keys, const uint8_t key[S3_KEY_SIZE], bool is_provisional,
                  struct s3_object *o) {
-    const struct s3_master_key *master = &keys->at[keys->current];
-    uint8_t layout[crypto_generichash_BYTES], *nonce = o->encryption.wrapped_key;
     CHECK(keys->current < keys->count);
-    hash_layout(o, is_provisional, layout);
-    randombytes_buf(nonce, NONCE_SIZE);
-    CHECK(crypto_aead_xchacha20poly1305_ietf_encrypt(nonce + NONCE_SIZE, NULL, key, S3_KEY_SIZE, layout, sizeof(layout),
-                                                     NULL, nonce, master->bytes) == 0);
-    memcpy(o->encryption.master, master->name, sizeof(master->name));
+    randombytes_buf(o->encryption.wrapped_key, S3_WRAP_NONCE_SIZE);
+    sse_wrap(&keys->at[keys->current], key, s3_layout_of(o), is_provisional, &o->encryption);
 }
 
 bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *o, bool is_provisional,
                    uint8_t out[S3_KEY_SIZE]) {
-    const uint8_t *nonce = o->encryption.wrapped_key;
-    uint8_t layout[crypto_generichash_BYTES];
-    hash_layout(o, is_provisional, layout);
-    return crypto_aead_xchacha20poly1305_ietf_decrypt(out, NULL, NULL, nonce + NONCE_SIZE,
-                                                      S3_WRAPPED_KEY_SIZE - NONCE_SIZE, layout, sizeof(layout), nonce,
-                                                      master->bytes) == 0;
+    return sse_unwrap(master, &o->encryption, s3_layout_of(o), is_provisional, out);
 }

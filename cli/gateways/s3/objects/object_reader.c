@@ -1,33 +1,15 @@
 #include "cli/gateways/s3/objects/object_reader.h"
 
-#include <string.h>
-#include <sys/param.h>
-
 #include "crypto/check.h"
-
-#define SEALED_SEGMENT_SIZE (S3_SEGMENT_SIZE + S3_SEGMENT_OVERHEAD)
-
-/* Moves the cursor to the part with this byte. Returns the offset in the file of the segment with it. */
-static uint64_t seek_segment(struct s3_part_cursor *parts, const struct s3_object *o, uint64_t offset) {
-    uint64_t part_offset = 0;
-    s3_part_cursor_init(parts, o);
-    while (s3_part_cursor_next(parts) && offset - parts->offset >= parts->part.size) {
-        part_offset += s3_sealed_size(parts->part.size);
-    }
-    return part_offset + (offset - parts->offset) / S3_SEGMENT_SIZE * SEALED_SEGMENT_SIZE;
-}
 
 /* The get is not made `as_object`, so it also finds a version that was just replaced and is kept for undo. */
 void s3_reader_start(struct s3_reader *reader, struct s3_request *r, const char *name, const struct s3_object *o,
                      struct s3_cipher *cipher, struct http_range range) {
-    *reader = (struct s3_reader){.left = range.length, .cipher = cipher};
+    *reader = (struct s3_reader){.left = range.length, .decoder.cipher = cipher ? s3_content_cipher(cipher) : NULL};
     CHECK(range.offset <= o->summary.size && range.length <= o->summary.size - range.offset);
     if (cipher && range.length > 0) {
-        uint64_t end = seek_segment(&reader->parts, o, range.offset + range.length - 1) + SEALED_SEGMENT_SIZE;
-        uint64_t start = seek_segment(&reader->parts, o, range.offset);
-        reader->position = range.offset - reader->parts.offset;
-        reader->segment = s3_alloc(r, MIN(o->summary.size, S3_SEGMENT_SIZE) + S3_SEGMENT_OVERHEAD);
-        range = (struct http_range){start, end - start};
+        reader->decoder.segment = s3_alloc(r, sse_decoder_buffer_size(o->summary.size));
+        sse_decoder_seek(&reader->decoder, s3_layout_of(o), &range.offset, &range.length);
     }
     if (range.length == 0) {
         range = (struct http_range){0, 1}; /* the library takes a length of 0 for the whole file */
@@ -66,48 +48,15 @@ static int read_plain(struct s3_reader *reader) {
     return rc;
 }
 
-static int fill_segment(struct s3_reader *reader, size_t size) {
-    while (reader->segment_filled < size) {
-        int rc = reader->sealed_size > 0 ? 0 : shoal_read(reader->op, &reader->sealed, &reader->sealed_size);
-        if (rc != 0) {
-            return rc == SHOAL_DONE ? corrupt(reader, "its encrypted content is truncated") : rc;
-        }
-        size_t taken = MIN(reader->sealed_size, size - reader->segment_filled);
-        memcpy(reader->segment + reader->segment_filled, reader->sealed, taken);
-        reader->segment_filled += taken;
-        reader->sealed += taken;
-        reader->sealed_size -= taken;
-    }
-    return 0;
-}
-
 static int read_encrypted(struct s3_reader *reader) {
-    const struct s3_part *part = &reader->parts.part;
-    while (reader->position >= part->size) {
-        if (!s3_part_cursor_next(&reader->parts)) {
-            return corrupt(reader, "its part table is malformed");
-        }
-        reader->position = 0;
-    }
-    size_t skipped = (size_t)(reader->position % S3_SEGMENT_SIZE);
-    uint64_t rest = part->size - (reader->position - skipped);
-    const struct s3_segment segment = {.part = part->number,
-                                       .index = reader->position / S3_SEGMENT_SIZE,
-                                       .is_last = rest <= S3_SEGMENT_SIZE,
-                                       .size = (size_t)MIN(rest, S3_SEGMENT_SIZE)};
-    int rc = fill_segment(reader, segment.size + S3_SEGMENT_OVERHEAD);
+    struct sse_decoder *d = &reader->decoder;
+    const int rc = d->input_size > 0 ? 0 : shoal_read(reader->op, &d->input, &d->input_size);
     if (rc != 0) {
-        return rc;
+        return rc == SHOAL_DONE ? corrupt(reader, SSE_TRUNCATED) : rc;
     }
-    if (!s3_cipher_open(reader->cipher, &segment, reader->segment)) {
-        return corrupt(reader, "its encrypted content fails authentication");
-    }
-    reader->segment_filled = 0;
-    reader->bytes = reader->segment + S3_SEGMENT_NONCE_SIZE + skipped;
-    reader->size = (size_t)MIN(segment.size - skipped, reader->left);
-    reader->position += reader->size;
-    reader->left -= reader->size;
-    return 0;
+    const char *cause = sse_decoder_next(d, &reader->bytes, &reader->size);
+    reader->left = d->left;
+    return cause ? corrupt(reader, cause) : 0;
 }
 
 int s3_reader_peek(struct s3_reader *reader) {
@@ -116,7 +65,7 @@ int s3_reader_peek(struct s3_reader *reader) {
         if (reader->left == 0 && !reader->holds_last_byte) {
             return SHOAL_DONE;
         }
-        rc = reader->cipher ? read_encrypted(reader) : read_plain(reader);
+        rc = reader->decoder.cipher ? read_encrypted(reader) : read_plain(reader);
     }
     return rc;
 }

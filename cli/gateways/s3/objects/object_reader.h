@@ -5,6 +5,7 @@
 #include "cli/gateways/http/range.h"
 #include "cli/gateways/s3/objects/encryption.h"
 #include "cli/gateways/s3/objects/part_table.h"
+#include "node/base/sse_decoder.h"
 
 struct s3_reader {
     struct shoal_op *op;  /* the caller passes it to s3_follow */
@@ -15,13 +16,7 @@ struct s3_reader {
     const char *cause;
     uint8_t last_byte;
     bool holds_last_byte;
-    struct s3_cipher *cipher;
-    struct s3_part_cursor parts;
-    uint64_t position; /* in the current part */
-    const uint8_t *sealed;
-    size_t sealed_size;
-    uint8_t *segment;
-    size_t segment_filled;
+    struct sse_decoder decoder;
 };
 
 /* Starts reading a range of exactly this version. `cipher` may be NULL. */

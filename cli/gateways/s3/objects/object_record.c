@@ -9,16 +9,12 @@
 #include "node/base/codec.h"
 #include "node/base/s3_record.h"
 
-_Static_assert(offsetof(struct s3_encryption, wrapped_key) == S3_RECORD_SSE_C_SIZE, "SSE-C has no wrapped key");
-
 static size_t checksum_size(enum s3_algorithm algorithm) {
     return algorithm == S3_NO_CHECKSUM ? 0 : s3_algorithm_info(algorithm)->size;
 }
 
 static size_t encryption_size(const struct s3_object *o) {
-    return s3_has_master_key(o)   ? offsetof(struct s3_encryption, master) + strlen(o->encryption.master)
-           : o->summary.encrypted ? offsetof(struct s3_encryption, wrapped_key)
-                                  : 0;
+    return o->summary.encrypted ? sse_record_size(&o->encryption) : 0;
 }
 
 /* ---- decoding --------------------------------------------------------------------------------------------------- */

@@ -7,15 +7,10 @@
 #include "cli/lib/shoal.h"
 #include "cli/gateways/s3/body/hash.h"
 #include "cli/gateways/http/encoding.h"
+#include "node/base/s3_parts.h"
 
-#define S3_PARTS_MAX 10000
 #define S3_ETAG_SIZE 48
 #define S3_VERSION_ID_SIZE 33
-#define S3_SALT_SIZE 16
-#define S3_KEY_CHECK_SIZE 16
-#define S3_KEY_SIZE 32
-#define S3_WRAPPED_KEY_SIZE 72
-#define S3_MASTER_NAME_MAX 32
 
 /* The half that listings carry. */
 struct s3_summary {
@@ -26,14 +21,6 @@ struct s3_summary {
     bool composite; /* the checksum covers the checksums of the parts, and not the content */
     bool encrypted;
     char owner[SHOAL_OWNER_MAX + 1]; /* empty: the owner of the bucket */
-};
-
-/* It is stored as these bytes: for SSE-C up to `wrapped_key`, and for SSE-S3 up to the end of the name. Release 0.3.0
- * refuses the longer form. It would accept an appended item, and drop it with the key when it changes a tag. */
-struct s3_encryption {
-    uint8_t salt[S3_SALT_SIZE], key_check[S3_KEY_CHECK_SIZE];
-    uint8_t wrapped_key[S3_WRAPPED_KEY_SIZE]; /* master_keys.h */
-    char master[S3_MASTER_NAME_MAX + 1];      /* the name of the master key; empty except for SSE-S3 */
 };
 
 struct s3_object {
@@ -57,6 +44,10 @@ struct s3_object {
     uint32_t revision;
     bool is_versioned;
 };
+
+static inline struct s3_layout s3_layout_of(const struct s3_object *o) {
+    return (struct s3_layout){o->summary.size, o->summary.part_count, o->part_table, o->part_table_size};
+}
 
 static inline bool s3_has_master_key(const struct s3_object *o) {
     return o->encryption.master[0] != '\0';

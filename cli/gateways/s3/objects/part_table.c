@@ -43,50 +43,5 @@ bool s3_part_table_encode(struct http_arena *a, const struct s3_part *parts, siz
 
 void s3_part_cursor_init(struct s3_part_cursor *c, const struct s3_object *o) {
     enum s3_algorithm algorithm = o->summary.checksum.algorithm;
-    struct cbor_reader table;
-    size_t size = 0;
-    *c = (struct s3_part_cursor){.object = o};
-    if (!o->part_table) {
-        return;
-    }
-    cbor_reader_init(&table, o->part_table, o->part_table_size);
-    const uint8_t *checksums = cbor_get_bytes(&table, table.size, &size);
-    c->table_offset = table.error ? table.size : table.offset;
-    c->checksum_size = algorithm == S3_NO_CHECKSUM ? 0 : s3_algorithm_info(algorithm)->size;
-    if (!table.error && size > 0 && size == c->checksum_size * o->summary.part_count) {
-        c->checksums = checksums;
-    }
-}
-
-static bool begin_run(struct s3_part_cursor *c) {
-    const struct s3_object *o = c->object;
-    struct cbor_reader table;
-    cbor_reader_init(&table, o->part_table + c->table_offset, o->part_table_size - c->table_offset);
-    c->part.number += (uint32_t)cbor_get_uint(&table, S3_PARTS_MAX);
-    c->run_left = cbor_get_uint(&table, S3_PARTS_MAX);
-    c->part.size = cbor_get_uint(&table, o->summary.size);
-    c->table_offset += table.offset;
-    return !table.error && c->run_left > 0;
-}
-
-bool s3_part_cursor_next(struct s3_part_cursor *c) {
-    const struct s3_object *o = c->object;
-    if (c->index >= (o->part_table ? o->summary.part_count : 1)) {
-        return false;
-    }
-    c->offset += c->part.size;
-    if (!o->part_table) {
-        c->part.size = o->summary.size;
-        c->index = 1;
-        return true;
-    }
-    if ((c->run_left == 0 && !begin_run(c)) || c->part.size > o->summary.size - c->offset) {
-        c->index = o->summary.part_count;
-        return false;
-    }
-    c->run_left--;
-    c->part.number++;
-    c->part.checksum = c->checksums ? c->checksums + c->index * c->checksum_size : NULL;
-    c->index++;
-    return true;
+    s3_part_cursor_start(c, s3_layout_of(o), algorithm == S3_NO_CHECKSUM ? 0 : s3_algorithm_info(algorithm)->size);
 }

@@ -1,0 +1,225 @@
+#include "crypto/sse.h"
+
+#include <dlfcn.h>
+#include <openssl/evp.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define TAG_SIZE (S3_SEGMENT_OVERHEAD - S3_SEGMENT_NONCE_SIZE)
+
+_Static_assert(S3_KEY_SIZE == crypto_aead_xchacha20poly1305_ietf_KEYBYTES &&
+                   S3_WRAP_NONCE_SIZE == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES &&
+                   S3_WRAPPED_KEY_SIZE == S3_WRAP_NONCE_SIZE + S3_KEY_SIZE + crypto_aead_xchacha20poly1305_ietf_ABYTES,
+               "a wrapped key is a nonce, the encrypted key and a tag");
+_Static_assert(S3_SALT_SIZE == SSE_MD5_SIZE, "the input of sse_derive is a salt or an MD5");
+
+/* Writes it in big-endian order. */
+static void put_number(uint8_t *out, size_t size, uint64_t number) {
+    for (size_t i = size; i-- > 0; number >>= 8) {
+        out[i] = (uint8_t)number;
+    }
+}
+
+/* ---- keys -------------------------------------------------------------------------------------------------------- */
+
+size_t sse_record_size(const struct s3_encryption *e) {
+    return e->master[0] != '\0' ? offsetof(struct s3_encryption, master) + strlen(e->master)
+                                : offsetof(struct s3_encryption, wrapped_key);
+}
+
+void sse_derive(const uint8_t key[S3_KEY_SIZE], enum sse_purpose purpose, const uint8_t input[S3_SALT_SIZE],
+                uint8_t out[S3_KEY_SIZE]) {
+    uint8_t message[1 + S3_SALT_SIZE] = {(uint8_t)purpose};
+    memcpy(message + 1, input, S3_SALT_SIZE);
+    CHECK(crypto_auth_hmacsha256(out, message, sizeof(message), key) == 0);
+}
+
+void sse_set_check(const uint8_t key[S3_KEY_SIZE], struct s3_encryption *e) {
+    uint8_t check[S3_KEY_SIZE];
+    sse_derive(key, SSE_FOR_CHECK, e->salt, check);
+    memcpy(e->key_check, check, sizeof(e->key_check));
+}
+
+/* The name of the object is left out, because nodes move and copy objects without a key. */
+static void hash_layout(struct s3_layout layout, bool is_provisional, uint8_t out[crypto_generichash_BYTES]) {
+    crypto_generichash_state state;
+    uint8_t head[13];
+    put_number(head, 8, layout.size);
+    put_number(head + 8, 4, layout.part_count);
+    head[12] = is_provisional;
+    CHECK(crypto_generichash_init(&state, NULL, 0, crypto_generichash_BYTES) == 0 &&
+          crypto_generichash_update(&state, head, sizeof(head)) == 0 &&
+          crypto_generichash_update(&state, layout.part_table, layout.part_table_size) == 0 &&
+          crypto_generichash_final(&state, out, crypto_generichash_BYTES) == 0);
+}
+
+void sse_wrap(const struct s3_master_key *master, const uint8_t key[S3_KEY_SIZE], struct s3_layout layout,
+              bool is_provisional, struct s3_encryption *e) {
+    uint8_t hash[crypto_generichash_BYTES], *nonce = e->wrapped_key;
+    hash_layout(layout, is_provisional, hash);
+    CHECK(crypto_aead_xchacha20poly1305_ietf_encrypt(nonce + S3_WRAP_NONCE_SIZE, NULL, key, S3_KEY_SIZE, hash,
+                                                     sizeof(hash), NULL, nonce, master->bytes) == 0);
+    memcpy(e->master, master->name, sizeof(master->name));
+}
+
+bool sse_unwrap(const struct s3_master_key *master, const struct s3_encryption *e, struct s3_layout layout,
+                bool is_provisional, uint8_t out[S3_KEY_SIZE]) {
+    const uint8_t *nonce = e->wrapped_key;
+    uint8_t hash[crypto_generichash_BYTES];
+    hash_layout(layout, is_provisional, hash);
+    return crypto_aead_xchacha20poly1305_ietf_decrypt(out, NULL, NULL, nonce + S3_WRAP_NONCE_SIZE,
+                                                      S3_WRAPPED_KEY_SIZE - S3_WRAP_NONCE_SIZE, hash, sizeof(hash),
+                                                      nonce, master->bytes) == 0;
+}
+
+/* ---- libcrypto --------------------------------------------------------------------------------------------------- */
+
+/* libsodium has no MD5, and has AES-GCM only on some processors. */
+#define LIBCRYPTO_FUNCTIONS(X) \
+    X(EVP_CIPHER_CTX_new)      \
+    X(EVP_CIPHER_CTX_free)     \
+    X(EVP_CIPHER_CTX_ctrl)     \
+    X(EVP_aes_256_gcm)         \
+    X(EVP_CipherInit_ex)       \
+    X(EVP_CipherUpdate)        \
+    X(EVP_CipherFinal_ex)      \
+    X(EVP_MD_CTX_new)          \
+    X(EVP_MD_CTX_free)         \
+    X(EVP_md5)                 \
+    X(EVP_DigestInit_ex)       \
+    X(EVP_DigestUpdate)        \
+    X(EVP_DigestFinal_ex)
+
+/* Each cipher and each digest has its own copy, because it may move between threads. */
+struct sse_libcrypto {
+#define DECLARE(name) __typeof__(name) *(name);
+    LIBCRYPTO_FUNCTIONS(DECLARE)
+#undef DECLARE
+};
+
+static bool load_libcrypto(struct sse_libcrypto *out) {
+    static _Thread_local struct sse_libcrypto lib;
+    static _Thread_local bool loaded;
+    if (!loaded) {
+        void *library = dlopen("libcrypto.so.3", RTLD_NOW | RTLD_NODELETE);
+        loaded = library != NULL;
+#define RESOLVE(name) loaded = loaded && (lib.name = dlsym(library, #name)) != NULL;
+        LIBCRYPTO_FUNCTIONS(RESOLVE)
+#undef RESOLVE
+    }
+    *out = lib;
+    return loaded;
+}
+
+/* ---- segments ---------------------------------------------------------------------------------------------------- */
+
+struct sse_cipher {
+    struct sse_libcrypto lib;
+    EVP_CIPHER_CTX *context;
+};
+
+int sse_cipher_new(const uint8_t key[S3_KEY_SIZE], const struct s3_encryption *e, struct sse_cipher **ret_cipher) {
+    uint8_t content_key[S3_KEY_SIZE];
+    struct sse_cipher *c = malloc(sizeof(*c));
+    if (!c) {
+        return ERR_NOMEM;
+    }
+    sse_derive(key, SSE_FOR_CONTENT, e->salt, content_key);
+    c->context = load_libcrypto(&c->lib) ? c->lib.EVP_CIPHER_CTX_new() : NULL;
+    const bool ready =
+        c->context && c->lib.EVP_CipherInit_ex(c->context, c->lib.EVP_aes_256_gcm(), NULL, content_key, NULL, 1) == 1;
+    sodium_memzero(content_key, sizeof(content_key));
+    if (!ready) {
+        sse_cipher_free(c);
+        return ERR_IO;
+    }
+    *ret_cipher = c;
+    return 0;
+}
+
+void sse_cipher_free(struct sse_cipher *c) {
+    if (c && c->context) {
+        c->lib.EVP_CIPHER_CTX_free(c->context);
+    }
+    free(c);
+}
+
+static bool transform(struct sse_cipher *c, const struct s3_segment *segment, uint8_t *bytes, int encrypts) {
+    uint8_t position[13], *text = bytes + S3_SEGMENT_NONCE_SIZE, *tag = text + segment->size;
+    int size = 0;
+    CHECK(segment->size <= S3_SEGMENT_SIZE);
+    put_number(position, 4, segment->part);
+    put_number(position + 4, 8, segment->index);
+    position[12] = segment->is_last;
+    return c->lib.EVP_CipherInit_ex(c->context, NULL, NULL, NULL, bytes, encrypts) == 1 &&
+           c->lib.EVP_CipherUpdate(c->context, NULL, &size, position, sizeof(position)) == 1 &&
+           c->lib.EVP_CipherUpdate(c->context, text, &size, text, (int)segment->size) == 1 &&
+           (encrypts || c->lib.EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_SET_TAG, TAG_SIZE, tag) == 1) &&
+           c->lib.EVP_CipherFinal_ex(c->context, tag, &size) == 1 &&
+           (!encrypts || c->lib.EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_GET_TAG, TAG_SIZE, tag) == 1);
+}
+
+bool sse_seal(struct sse_cipher *c, const struct s3_segment *segment, uint8_t *bytes) {
+    return transform(c, segment, bytes, 1);
+}
+
+bool sse_open(struct sse_cipher *c, const struct s3_segment *segment, uint8_t *bytes) {
+    return transform(c, segment, bytes, 0);
+}
+
+uint64_t s3_sealed_size(uint64_t size) {
+    return size + (size == 0 ? 1 : (size - 1) / S3_SEGMENT_SIZE + 1) * S3_SEGMENT_OVERHEAD;
+}
+
+uint64_t s3_unsealed_size(uint64_t stored_size) {
+    const uint64_t rest = stored_size % S3_SEALED_SEGMENT_SIZE;
+    return stored_size / S3_SEALED_SEGMENT_SIZE * S3_SEGMENT_SIZE +
+           (rest > S3_SEGMENT_OVERHEAD ? rest - S3_SEGMENT_OVERHEAD : 0);
+}
+
+/* ---- MD5 --------------------------------------------------------------------------------------------------------- */
+
+struct sse_md5 {
+    struct sse_libcrypto lib;
+    EVP_MD_CTX *context;
+    bool works;
+};
+
+static bool begin_md5(struct sse_md5 *m) {
+    return m->lib.EVP_DigestInit_ex(m->context, m->lib.EVP_md5(), NULL) == 1;
+}
+
+int sse_md5_new(struct sse_md5 **ret_md5) {
+    struct sse_md5 *m = malloc(sizeof(*m));
+    if (!m) {
+        return ERR_NOMEM;
+    }
+    m->context = load_libcrypto(&m->lib) ? m->lib.EVP_MD_CTX_new() : NULL;
+    m->works = m->context && begin_md5(m);
+    if (!m->works) {
+        sse_md5_free(m);
+        return ERR_IO;
+    }
+    *ret_md5 = m;
+    return 0;
+}
+
+void sse_md5_add(struct sse_md5 *m, const uint8_t *bytes, size_t size) {
+    m->works = m->works && m->lib.EVP_DigestUpdate(m->context, bytes, size) == 1;
+}
+
+bool sse_md5_finish(struct sse_md5 *m, uint8_t out[SSE_MD5_SIZE]) {
+    m->works = m->works && m->lib.EVP_DigestFinal_ex(m->context, out, NULL) == 1 && begin_md5(m);
+    return m->works;
+}
+
+void sse_md5_free(struct sse_md5 *m) {
+    if (m && m->context) {
+        m->lib.EVP_MD_CTX_free(m->context);
+    }
+    free(m);
+}
