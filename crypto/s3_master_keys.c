@@ -5,6 +5,7 @@
 #include <string.h>
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define SEPARATORS " \t\r\n,"
 
 const struct s3_master_key *s3_master_key_find(const struct s3_master_keys *keys, const char *name) {
@@ -83,6 +84,7 @@ bool s3_master_keys_parse(const char *text, struct s3_master_keys *out, char err
     char used[S3_MASTER_NAME_MAX + 1] = "";
     const char *fault = NULL;
     unsigned line = 1;
+    text += starts_with(text, BYTE_ORDER_MARK) ? strlen(BYTE_ORDER_MARK) : 0; /* of a file that became a variable */
     for (const char *at = text, *end; *at && !fault; at = end) {
         end = at + strcspn(at, *at == '#' ? "\n" : SEPARATORS);
         if (end == at) {

@@ -41,17 +41,25 @@ static int sync_directory_of(const char *path) {
     return error;
 }
 
+static size_t byte_order_mark_size(int fd) {
+    static const uint8_t utf8[] = {0xef, 0xbb, 0xbf};
+    uint8_t start[sizeof(utf8)];
+    return pread(fd, start, sizeof(start), 0) == sizeof(start) && memcmp(start, utf8, sizeof(utf8)) == 0 ? sizeof(utf8)
+                                                                                                         : 0;
+}
+
 /* Appends only a line that leaves the file valid. */
 static int append_checked(struct sse_key_command *c, int fd, const struct text *old, const char *line) {
     const size_t size_max = old->size + 1 + LINE_SIZE;
+    const size_t mark_size = byte_order_mark_size(fd);
     const off_t old_size = lseek(fd, 0, SEEK_END);
     char cause[S3_KEYS_ERROR_SIZE], *all = malloc(size_max);
     CHECK(all);
     const size_t size = (size_t)snprintf(all, size_max, "%s%s%s", old->bytes,
                                          old->size > 0 && old->bytes[old->size - 1] != '\n' ? "\n" : "", line);
     int exit_code = CLI_DONE;
-    if (old_size != (off_t)old->size || size > S3_KEY_FILE_MAX) {
-        exit_code = report(c, "only a UTF-8 file below 64 KiB, without a byte order mark, can be changed");
+    if (old_size != (off_t)(mark_size + old->size) || mark_size + size > S3_KEY_FILE_MAX) {
+        exit_code = report(c, "only a UTF-8 file below 64 KiB can be changed");
     } else if (!s3_master_keys_parse(all, &c->keys, cause)) {
         cli_error("%s is unchanged, because it would be invalid: %s", c->path, cause);
         exit_code = CLI_FAILED;
@@ -113,11 +121,12 @@ static int rewrap(const struct cli_args *args, struct sse_key_command *c) {
     int exit_code = cli_connect(args, NULL, -1, &w.shoal);
     exit_code = exit_code ? exit_code : s3_rewrap_all(&w);
     shoal_close(w.shoal);
-    if (exit_code == CLI_DONE) {
-        printf("%" PRIu64 " rewrapped with %s, %" PRIu64 " had that key, %" PRIu64 " keep another\n", w.rewrapped,
-               c->keys.at[c->keys.current].name, w.current, w.left);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
     }
-    return exit_code == CLI_DONE && w.left > 0 ? CLI_FAILED : exit_code;
+    printf("%" PRIu64 " rewrapped with %s, %" PRIu64 " had that key, %" PRIu64 " keep another\n", w.rewrapped,
+           c->keys.at[c->keys.current].name, w.current, w.left);
+    return w.exit_code == CLI_DONE && w.left > 0 ? CLI_FAILED : w.exit_code;
 }
 
 static int sse_key_run(struct cli_args *args) {
@@ -155,5 +164,6 @@ const struct cli_command command_sse_key = {
                    "'rewrap' changes all stored objects to the current key, without reading their content. It names\n"
                    "those that keep another key, and then exits with status 1. It can be interrupted and repeated.\n"
                    "Backups and snapshots still need the old keys.\n",
+    .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
     .run = sse_key_run,
 };

@@ -77,21 +77,32 @@ static int rewrap_version(struct s3_rewrap *w, const struct shoal_file *listed, 
     return rc;
 }
 
-static int rewrap_listed(struct s3_rewrap *w, const char *prefix, bool uploads) {
+static void rewrap_entry(struct s3_rewrap *w, const struct shoal_file *f, bool is_upload) {
+    int rc = SHOAL_ERR_PRECONDITION;
+    for (unsigned attempt = 0; rc == SHOAL_ERR_PRECONDITION && attempt < ATTEMPTS_MAX; attempt++) {
+        rc = rewrap_version(w, f, is_upload);
+    }
+    if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
+        w->exit_code = cli_report_last(rc);
+        w->left++;
+    }
+}
+
+static void rewrap_listed(struct s3_rewrap *w, const char *prefix, bool uploads) {
     struct shoal_op *op =
         shoal_list(w->shoal, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = !uploads, .uploads = uploads));
     const struct shoal_file *f;
-    int status = 0, exit_code = CLI_DONE;
-    while (exit_code == CLI_DONE && (status = shoal_file_next(op, &f)) == 0) {
-        int rc = f->has_sse ? SHOAL_ERR_PRECONDITION : 0;
-        for (unsigned attempt = 0; rc == SHOAL_ERR_PRECONDITION && attempt < ATTEMPTS_MAX; attempt++) {
-            rc = rewrap_version(w, f, uploads);
+    int rc;
+    while ((rc = shoal_file_next(op, &f)) == 0) {
+        if (f->has_sse) {
+            rewrap_entry(w, f, uploads);
         }
-        exit_code = cli_report_last(rc == SHOAL_ERR_NOT_FOUND ? 0 : rc);
     }
-    exit_code = exit_code ? exit_code : cli_report(op, status);
+    if (rc < 0) {
+        cli_error("%s may have %s with another key: %s", prefix, uploads ? "uploads" : "objects", shoal_op_error(op));
+        w->exit_code = cli_exit_of(rc);
+    }
     shoal_op_free(op);
-    return exit_code;
 }
 
 /* Listings omit the names that a client cannot read, so a success would not mean that the old key is unused. */
@@ -117,13 +128,13 @@ int s3_rewrap_all(struct s3_rewrap *w) {
     }
     struct shoal_op *op = shoal_bucket_list(w->shoal, NULL);
     const struct shoal_bucket *b;
-    while (exit_code == CLI_DONE && (status = shoal_bucket_next(op, &b)) == 0) {
+    while ((status = shoal_bucket_next(op, &b)) == 0) {
         char prefix[SHOAL_BUCKET_MAX + 2];
         (void)snprintf(prefix, sizeof(prefix), "%s/", b->name);
-        exit_code = rewrap_listed(w, prefix, true);
-        exit_code = exit_code ? exit_code : rewrap_listed(w, prefix, false);
+        rewrap_listed(w, prefix, true);
+        rewrap_listed(w, prefix, false);
     }
-    exit_code = exit_code ? exit_code : cli_report(op, status);
+    exit_code = cli_report(op, status);
     shoal_op_free(op);
     return exit_code;
 }

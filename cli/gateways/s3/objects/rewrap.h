@@ -11,9 +11,10 @@ struct s3_rewrap {
     uint64_t current; /* that had the current key already */
     uint64_t rewrapped;
     uint64_t left; /* that keep another key; each is reported on standard error */
+    int exit_code; /* of the last request on a bucket or a version that has failed */
 };
 
-/* Visits all buckets. Returns an exit code, which is CLI_DONE also if some versions are left. */
+/* Visits all buckets, whatever fails in one of them. Returns an exit code, which is CLI_DONE if it could list them. */
 int s3_rewrap_all(struct s3_rewrap *w);
 
 #endif
