@@ -32,7 +32,7 @@ _Static_assert(BUCKET_RECOVERY_SIZE == sizeof(BUCKET_KEY_PREFIX) + CHARACTERS + 
                    BUCKET_KEY_FILE_SIZE == BUCKET_RECOVERY_SIZE + sizeof(DERIVED_LABEL) + HEX_SIZE(DERIVED_SIZE),
                "the texts fit");
 
-/* The id depends on every byte of a key file, so the comparison with the bucket's id also detects a corrupt file. */
+/* The id depends on both keys of a key file, so the comparison with the bucket's id also detects a corrupt file. */
 static void derive_subkeys(struct bucket_key *k) {
     const struct digest_part parts[] = {{k->secret, sizeof(k->secret)}, {&k->rclone, sizeof(k->rclone)}};
     struct digest master;
@@ -140,18 +140,17 @@ void bucket_key_format_file(const struct bucket_key *key, char out[BUCKET_KEY_FI
     sodium_memzero(derived, sizeof(derived));
 }
 
-bool bucket_key_parse_file(const char *text, size_t size, struct bucket_key *out) {
-    const size_t prefix_size = strlen(BUCKET_KEY_PREFIX), derived_at = BUCKET_RECOVERY_SIZE + strlen(DERIVED_LABEL);
-    char canonical[BUCKET_KEY_FILE_SIZE];
-    if (size != BUCKET_KEY_FILE_SIZE - 1 ||
-        !bucket_key_parse_recovery(text + prefix_size, BUCKET_RECOVERY_SIZE - prefix_size, out->secret) ||
-        sodium_hex2bin((uint8_t *)&out->rclone, sizeof(out->rclone), text + derived_at, 2 * sizeof(out->rclone), NULL,
-                       NULL, NULL) != 0) {
-        return false;
+enum bucket_key_text bucket_key_parse_file(const char *text, size_t size, struct bucket_key *out) {
+    const size_t label_size = strlen(DERIVED_LABEL), digits = 2 * sizeof(out->rclone);
+    if (!bucket_key_parse_recovery(text, size, out->secret)) {
+        return BUCKET_KEY_MISSING;
+    }
+    const char *label = memmem(text, size, DERIVED_LABEL, label_size);
+    if (!label || (size_t)(text + size - label) < label_size + digits ||
+        sodium_hex2bin((uint8_t *)&out->rclone, sizeof(out->rclone), label + label_size, digits, NULL, NULL, NULL) !=
+            0) {
+        return BUCKET_KEY_SECRET_ONLY;
     }
     derive_subkeys(out);
-    bucket_key_format_file(out, canonical);
-    const bool is_canonical = sodium_memcmp(canonical, text, size) == 0;
-    sodium_memzero(canonical, sizeof(canonical));
-    return is_canonical;
+    return BUCKET_KEY_COMPLETE;
 }

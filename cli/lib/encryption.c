@@ -10,10 +10,14 @@
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/files_internal.h"
 #include "cli/lib/shoal_encryption.h"
+#include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/system/system.h"
+#include "node/text/text.h"
 
 #define SUFFIX_SIZE 32 /* of the name of a temporary or a forgotten file */
+#define KEY_FILE_MAX 16384
+#define DERIVED_KEYS 4 /* that a thread keeps */
 #define KEY_PATH_SIZE (PATH_MAX - SUFFIX_SIZE)
 
 _Static_assert(SHOAL_RECOVERY_KEY_SIZE == BUCKET_RECOVERY_SIZE && sizeof(struct shoal_key_id) == BUCKET_KEY_ID_SIZE,
@@ -30,9 +34,56 @@ static bool find_path(const char *bucket, char out[KEY_PATH_SIZE]) {
     return size > 0 && size < KEY_PATH_SIZE;
 }
 
+/* Every operation reads its key file, and scrypt takes 50 ms. ERR_NOMEM. */
+static int derive_from_secret(struct bucket_key *key) {
+    static _Thread_local struct bucket_key derived[DERIVED_KEYS];
+    static _Thread_local size_t count;
+    for (size_t i = 0; i < count && i < DERIVED_KEYS; i++) {
+        if (memcmp(derived[i].secret, key->secret, sizeof(key->secret)) == 0) {
+            *key = derived[i];
+            return 0;
+        }
+    }
+    struct bucket_key whole;
+    const int rc = bucket_key_derive(key->secret, &whole);
+    if (rc == 0) {
+        *key = derived[count++ % DERIVED_KEYS] = whole;
+    }
+    bucket_key_release(&whole);
+    return rc;
+}
+
+/* Returns ERR_ENCRYPTED without a message if the file has no key. The group may read it, as in a mounted Secret. */
+static int read_key_file(const char *path, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
+    struct text text = {0};
+    struct stat st = {0};
+    const int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    const int cause = fd < 0 || fstat(fd, &st) != 0 ? errno : text_read(fd, KEY_FILE_MAX, TEXT_EXACT, &text);
+    sys_close(fd);
+    if (cause == EILSEQ || cause == EFBIG) {
+        return ERR_ENCRYPTED;
+    }
+    if (cause != 0) {
+        (void)snprintf(error, CLIENT_ERROR_MAX, "cannot read %.700s: %s", path, text_strerror(cause));
+        return cause == ENOMEM ? ERR_NOMEM : ERR_IO;
+    }
+    const enum bucket_key_text found = bucket_key_parse_file(text.bytes, text.size, out);
+    text_release(&text);
+    if ((st.st_mode & (S_IWGRP | S_IRWXO)) != 0) {
+        (void)snprintf(error, CLIENT_ERROR_MAX,
+                       "%.700s holds a secret key, but other users can access it; run 'chmod 600' on it", path);
+        return ERR_REFUSED;
+    }
+    if (found == BUCKET_KEY_SECRET_ONLY && derive_from_secret(out) != 0) {
+        (void)snprintf(error, CLIENT_ERROR_MAX, "%s", err_text(ERR_NOMEM));
+        return ERR_NOMEM;
+    }
+    return found == BUCKET_KEY_MISSING ? ERR_ENCRYPTED : 0;
+}
+
 /* A directory that this user cannot search holds none of its keys, as under sudo with another user's $HOME. */
 static int load_key(const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
-    char path[KEY_PATH_SIZE], text[BUCKET_KEY_FILE_SIZE], cause[128];
+    char path[KEY_PATH_SIZE], cause[128];
     struct stat st;
     if (!find_path(bucket, path)) {
         return ERR_NOT_FOUND;
@@ -47,30 +98,25 @@ static int load_key(const char *bucket, struct bucket_key *out, char error[CLIEN
                        path, strerror_r(errno, cause, sizeof(cause)));
         return ERR_UNREACHABLE;
     }
-    const ssize_t size = stat(path, &st) == 0 ? sys_read_file(AT_FDCWD, path, O_NONBLOCK, text, sizeof(text)) : -1;
-    int rc = 0;
-    if (size < 0) {
-        rc = ERR_IO;
-        (void)snprintf(error, CLIENT_ERROR_MAX, "cannot read %.700s: %s", path,
-                       strerror_r(errno, cause, sizeof(cause)));
-    } else if ((st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-        rc = ERR_REFUSED;
-        (void)snprintf(error, CLIENT_ERROR_MAX,
-                       "%.700s holds a secret key, but other users can access it; run 'chmod 600' on it", path);
-    } else if (!bucket_key_parse_file(text, (size_t)size, out)) {
-        rc = ERR_ENCRYPTED;
+    const int rc = read_key_file(path, out, error);
+    if (rc == ERR_ENCRYPTED) {
         (void)snprintf(error, CLIENT_ERROR_MAX,
                        "the key file %.700s is corrupt; run 'shoal bucket key forget %s', and import the recovery key",
                        path, bucket);
     }
-    explicit_bzero(text, sizeof(text));
     return rc;
 }
 
+/* The call has succeeded when the handle was opened. */
+static void get_entropy(uint8_t out[KEYRING_ENTROPY_SIZE]) {
+    CHECK(getentropy(out, KEYRING_ENTROPY_SIZE) == 0);
+}
+
 int shoal_set_encryption(struct shoal *s, int encryption) {
-    static const struct client_keyring without_threads = {.load = load_key, .hasher = &lib_serial_hasher};
+    static const struct client_keyring without_threads = {
+        .load = load_key, .get_entropy = get_entropy, .hasher = &lib_serial_hasher};
     static const struct client_keyring keyrings[] = {
-        [SHOAL_ENCRYPTION_KEYS] = {.load = load_key, .hasher = &lib_threaded_hasher},
+        [SHOAL_ENCRYPTION_KEYS] = {.load = load_key, .get_entropy = get_entropy, .hasher = &lib_threaded_hasher},
         [SHOAL_ENCRYPTION_NO_KEYS] = {.refusal =
                                           "this server holds no key; use the shoal command on a machine that has it"},
         [SHOAL_ENCRYPTION_READ_ONLY] = {.refusal = "this server holds no key, so it only serves the ciphertext; write "

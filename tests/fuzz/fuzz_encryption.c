@@ -20,9 +20,11 @@ static void check_keys(const char *text, size_t size) {
         CHECK(bucket_key_parse_recovery(canonical, strlen(canonical), again));
         CHECK(memcmp(secret, again, sizeof(secret)) == 0);
     }
-    if (bucket_key_parse_file(text, size, &key)) {
+    if (bucket_key_parse_file(text, size, &key) == BUCKET_KEY_COMPLETE) {
+        struct bucket_key reread;
         bucket_key_format_file(&key, canonical);
-        CHECK(size == strlen(canonical) && memcmp(canonical, text, size) == 0);
+        CHECK(bucket_key_parse_file(canonical, strlen(canonical), &reread) == BUCKET_KEY_COMPLETE);
+        CHECK(memcmp(&reread, &key, sizeof(key)) == 0);
     }
 }
 

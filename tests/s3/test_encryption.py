@@ -1,5 +1,6 @@
 """Server-side encryption, with the client's key (SSE-C) and with the gateway's (SSE-S3)."""
 
+import codecs
 import contextlib
 import http.client
 import itertools
@@ -366,3 +367,49 @@ def test_a_master_key_is_retired(keyless: Any, small: Swarm, tmp_path: pathlib.P
     reload(small.shoal("sse-key", "add", "-", "new"))
     assert error_of(read, client, safe, "a") == (500, "InternalError")
     assert left_behind() == ["a", "a", "open", "undo", "undo"]
+
+
+def test_no_bucket_or_object_stops_a_rewrap(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = tmp_path / "keys"
+    with Swarm(pathlib.Path(os.environ["WORK"]) / "rewrapping") as swarm:
+        swarm.shoal("sse-key", "add", path, "old")
+        client = swarm.start_gateway("--sse-keys-file", path).client()
+        monkeypatch.setenv("SHOAL_BUCKET_KEYS", str(tmp_path / "buckets"))
+        swarm.shoal("bucket", "create", "--encrypt", "middle")
+        swarm.shoal("put", "-", "middle/a")
+        for name in "first", "rear":
+            client.create_bucket(Bucket=name)
+            client.put_object(Bucket=name, Key="a", Body=b"data", **SSE)
+        path.write_bytes(codecs.BOM_UTF8 + path.read_bytes().replace(b"\n", b"\r\n"))
+        swarm.shoal("sse-key", "add", path, "new")
+        swarm.shoal("sse-key", "use", path, "new")
+
+        ticket = swarm.shoal("invite", "--client", "--read-only").encode()
+        login = subprocess.run([SHOAL, "login", "--print"], input=ticket, capture_output=True, check=True)
+        env = {"SHOAL_CREDENTIALS": login.stdout.decode().strip()}
+        denied = subprocess.run([SHOAL, "sse-key", "rewrap", path], env=env, capture_output=True, check=False)
+        assert (denied.returncode, b"2 keep another" in denied.stdout) == (1, True), denied.stderr
+
+        assert swarm.shoal("sse-key", "rewrap", path).startswith("2 rewrapped with new")
+        swarm.shoal("bucket", "key", "forget", "middle")
+        assert "2 had that key" in swarm.shoal("sse-key", "rewrap", path)
+
+
+def as_saved(text: str) -> list[bytes]:
+    """The text as editors and secret stores leave it."""
+    windows = text.replace("\n", "\r\n")
+    edited = [windows, text.rstrip(), "# a note\n\n" + text.replace("\n", "  \n")]
+    return [*(each.encode() for each in edited), windows.encode("utf-8-sig"), windows.encode("utf-16")]
+
+
+def test_a_bucket_key_file_may_be_edited(swarm: Swarm, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SHOAL_BUCKET_KEYS", str(tmp_path))
+    recovery, path = swarm.shoal("bucket", "create", "--encrypt", "sealed"), tmp_path / "sealed.key"
+    swarm.shoal("put", "-", "sealed/a", stdin=b"data")
+    assert json.loads(swarm.shoal("stat", "--json", "sealed/a"))["encryption"] == "client"
+    for saved in as_saved(path.read_text()) + as_saved(recovery):
+        path.write_bytes(saved)
+        assert swarm.shoal("cat", "sealed/a") == "data", saved
+    for mode, status in (0o440, 0), (0o604, 1), (0o660, 1):
+        path.chmod(mode)
+        assert swarm.run("cat", "sealed/a").returncode == status

@@ -70,6 +70,8 @@ static int finish_hash(void *state, struct digest *out) {
     return state ? 0 : -1;
 }
 
+static const struct client_hasher hasher = {begin_hash, add_to_hash, finish_hash};
+
 /* Writes a block of this byte, and checks that the node has got it alone, under the nonce of its header. */
 static void write_block(struct client_op *put, const struct bucket_key *key, uint8_t byte, struct seal *ret_seal) {
     static uint8_t block[SEALED_BLOCK_PLAIN], plain[SEALED_BLOCK_PLAIN];
@@ -83,7 +85,6 @@ static void write_block(struct client_op *put, const struct bucket_key *key, uin
 }
 
 static void every_attempt_has_a_new_nonce(void **state) {
-    static const struct client_hasher hasher = {begin_hash, add_to_hash, finish_hash};
     static const struct client_keyring keyring = {.hasher = &hasher};
     const struct client_message request = {.kind = CLIENT_PUT,
                                            .u.put = {.name = client_text_of("b/name"), .attributes.mode = 0644}};
@@ -127,7 +128,39 @@ static void every_attempt_has_a_new_nonce(void **state) {
     buf_release(&node.sent);
 }
 
+static void count_as_entropy(uint8_t out[KEYRING_ENTROPY_SIZE]) {
+    static uint8_t calls;
+    memset(out, ++calls, KEYRING_ENTROPY_SIZE);
+}
+
+/* Two clients with one seed stand for the clones of a virtual machine. */
+static bool clones_share_a_nonce(const struct client_keyring *keyring) {
+    const struct client_message request = {.kind = CLIENT_PUT, .u.put.name = client_text_of("b/name")};
+    const struct client_endpoint endpoint = {.address = "node"};
+    const struct bucket_key key = {.id = {1}};
+    struct seal seals[2];
+    for (size_t i = 0; i < 2; i++) {
+        struct client *c;
+        buf_init(&node.sent, SIZE_MAX);
+        assert_int_equal(client_new(&(const struct client_params){.endpoints = &endpoint, .endpoint_count = 1}, &c), 0);
+        client_set_keyring(c, keyring);
+        struct client_op *gate = client_op_new(c, NULL, &idle_type, sizeof(*gate));
+        write_block(sealed_put(gate, &key, &request, NULL, true), &key, 'a', &seals[i]);
+        client_free(c);
+        buf_release(&node.sent);
+    }
+    return memcmp(seals[0].nonce, seals[1].nonce, SEALED_NONCE_SIZE) == 0;
+}
+
+static void fresh_entropy_keeps_clones_apart(void **state) {
+    (void)state;
+    assert_true(clones_share_a_nonce(&(const struct client_keyring){.hasher = &hasher}));
+    assert_false(
+        clones_share_a_nonce(&(const struct client_keyring){.hasher = &hasher, .get_entropy = count_as_entropy}));
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_attempt_has_a_new_nonce)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_attempt_has_a_new_nonce),
+                                       cmocka_unit_test(fresh_entropy_keeps_clones_apart)};
     return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }

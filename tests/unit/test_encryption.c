@@ -59,17 +59,21 @@ static void a_mistyped_recovery_key_is_refused(void **state) {
     }
 }
 
-static void a_changed_key_file_is_refused_or_has_another_id(void **state) {
+static void a_changed_key_file_never_gives_another_key_the_same_id(void **state) {
     char text[BUCKET_KEY_FILE_SIZE];
     struct bucket_key read;
     (void)state;
     bucket_key_format_file(&key, text);
-    assert_true(bucket_key_parse_file(text, strlen(text), &read));
+    assert_int_equal(bucket_key_parse_file(text, strlen(text), &read), BUCKET_KEY_COMPLETE);
     assert_memory_equal(&read, &key, sizeof(key));
     for (size_t at = 0; at < sizeof(text) - 1; at++) {
         text[at] ^= 1;
-        assert_true(!bucket_key_parse_file(text, sizeof(text) - 1, &read) ||
-                    memcmp(read.id, key.id, sizeof(key.id)) != 0);
+        const enum bucket_key_text found = bucket_key_parse_file(text, sizeof(text) - 1, &read);
+        if (found == BUCKET_KEY_SECRET_ONLY) {
+            assert_memory_equal(read.secret, key.secret, sizeof(key.secret));
+        } else if (found == BUCKET_KEY_COMPLETE && memcmp(read.id, key.id, sizeof(key.id)) == 0) {
+            assert_memory_equal(&read, &key, sizeof(key));
+        }
         text[at] ^= 1;
     }
 }
@@ -172,7 +176,7 @@ static void a_seal_opens_only_unchanged_and_for_its_name(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_recovery_key_is_found_as_pasted_or_typed),
                                        cmocka_unit_test(a_mistyped_recovery_key_is_refused),
-                                       cmocka_unit_test(a_changed_key_file_is_refused_or_has_another_id),
+                                       cmocka_unit_test(a_changed_key_file_never_gives_another_key_the_same_id),
                                        cmocka_unit_test(names_are_those_of_rclone),
                                        cmocka_unit_test(a_name_has_one_spelling_and_a_limit),
                                        cmocka_unit_test(content_is_that_of_rclone),

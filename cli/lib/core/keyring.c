@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/lib/core/internal.h"
+#include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/name_cipher.h"
 
@@ -16,6 +17,19 @@ static const uint8_t no_id[BUCKET_KEY_ID_SIZE];
 
 void client_set_keyring(struct client *c, const struct client_keyring *keyring) {
     c->keyring = keyring;
+}
+
+void keyring_random(struct client *c, void *out, size_t size) {
+    uint8_t fresh[KEYRING_ENTROPY_SIZE] = {0}, *bytes = out;
+    CHECK(size <= sizeof(fresh));
+    if (c->keyring->get_entropy) {
+        c->keyring->get_entropy(fresh);
+    }
+    client_random(c, out, size);
+    for (size_t i = 0; i < size; i++) {
+        bytes[i] ^= fresh[i];
+    }
+    explicit_bzero(fresh, sizeof(fresh));
 }
 
 struct client_op *client_bucket_key_id(struct client *c, struct client_op *parent, const char *bucket,

@@ -9,6 +9,8 @@
 #include "cli/lib/core/files.h"
 #include "crypto/bucket_key.h"
 
+#define KEYRING_ENTROPY_SIZE 32
+
 struct client_keyring {
     /* Returns 0, ERR_NOT_FOUND, or another error with its message, which is ERR_UNREACHABLE if it cannot tell whether
      * there is a key. NULL: the client has no keys. */
@@ -16,6 +18,8 @@ struct client_keyring {
     const struct client_hasher *hasher; /* with `load`; it must accept CLIENT_SIZE_UNKNOWN */
     const char *refusal;                /* without `load`: the cause and the remedy for an encrypted bucket */
     bool reads_ciphertext;              /* only changes are refused */
+    /* Supplies fresh random bytes. NULL: nonces follow from the client's seed, as in the simulator. */
+    void (*get_entropy)(uint8_t out[KEYRING_ENTROPY_SIZE]);
 };
 
 /* Writes the error for a name in an encrypted bucket whose key this client lacks. */
@@ -38,6 +42,9 @@ void client_set_keyring(struct client *c, const struct client_keyring *keyring);
 /* Requests the id of a bucket's key from one partition, or from all with NAME_PARTITIONS. */
 struct client_op *client_bucket_key_id(struct client *c, struct client_op *parent, const char *bucket,
                                        unsigned partition, const char *verb);
+
+/* As client_random, for keys and nonces: a clone of this process or of its virtual machine gets other bytes. */
+void keyring_random(struct client *c, void *out, size_t size);
 
 /* Reads this machine's key for a bucket. Returns 0, ERR_NOT_FOUND, or another error with its message. */
 int keyring_load(struct client *c, const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]);

@@ -37,7 +37,7 @@ static int finish_digest(struct sealed_put *p, struct digest *out) {
 
 static void begin_attempt(struct sealed_put *p) {
     (void)finish_digest(p, NULL);
-    client_random(p->s.op.client, p->seal.nonce, sizeof(p->seal.nonce));
+    keyring_random(p->s.op.client, p->seal.nonce, sizeof(p->seal.nonce));
     p->seal.size = p->blocks = p->sent = 0;
     p->ended = p->end_sent = false;
     buf_clear(&p->plain);
@@ -96,7 +96,7 @@ static void end_content(struct sealed_put *p) {
     if (finish_digest(p, &p->seal.content) != 0) {
         client_op_fail_as(&p->s.op, NULL);
     }
-    client_random(p->s.op.client, nonce, sizeof(nonce));
+    keyring_random(p->s.op.client, nonce, sizeof(nonce));
     seal_close(p->s.key, nonce, name, &p->seal, p->box);
     p->ended = true;
 }
@@ -105,7 +105,7 @@ static void set_attributes(struct sealed_put *p, const struct attributes *a) {
     uint8_t nonce[SEALED_NONCE_SIZE];
     p->system = (struct system_part){.summary = p->box, .summary_size = sizeof(p->box), .details = p->metadata};
     if (a->user_size > 0) {
-        client_random(p->s.op.client, nonce, sizeof(nonce));
+        keyring_random(p->s.op.client, nonce, sizeof(nonce));
         sealed_metadata_encrypt(p->s.key, nonce, a->user, a->user_size, p->metadata);
         p->system.details_size = a->user_size + SEALED_METADATA_OVERHEAD;
     }

@@ -2,6 +2,7 @@
  * for the new name. The node applies it only to that version. */
 #include <string.h>
 
+#include "cli/lib/core/keyring.h"
 #include "cli/lib/core/sealed_internal.h"
 #include "crypto/errors.h"
 
@@ -29,7 +30,7 @@ static bool open_stat(struct sealed_request *r, struct seal *ret_seal) {
 static void send_copy(struct sealed_request *r, const struct seal *seal) {
     uint8_t nonce[SEALED_NONCE_SIZE], box[SEAL_SIZE];
     struct client_message m = r->request;
-    client_random(r->s.op.client, nonce, sizeof(nonce));
+    keyring_random(r->s.op.client, nonce, sizeof(nonce));
     seal_close(r->s.key, nonce, r->to.plain + r->to.key_at, seal, box);
     m.u.copy.from = client_text_of(r->s.name.stored);
     m.u.copy.to = client_text_of(r->to.stored);
