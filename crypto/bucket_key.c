@@ -140,17 +140,18 @@ void bucket_key_format_file(const struct bucket_key *key, char out[BUCKET_KEY_FI
     sodium_memzero(derived, sizeof(derived));
 }
 
-enum bucket_key_text bucket_key_parse_file(const char *text, size_t size, struct bucket_key *out) {
+bool bucket_key_parse_file(const char *text, size_t size, struct bucket_key *out) {
     const size_t label_size = strlen(DERIVED_LABEL), digits = 2 * sizeof(out->rclone);
     if (!bucket_key_parse_recovery(text, size, out->secret)) {
-        return BUCKET_KEY_MISSING;
+        return false;
     }
     const char *label = memmem(text, size, DERIVED_LABEL, label_size);
     if (!label || (size_t)(text + size - label) < label_size + digits ||
         sodium_hex2bin((uint8_t *)&out->rclone, sizeof(out->rclone), label + label_size, digits, NULL, NULL, NULL) !=
             0) {
-        return BUCKET_KEY_SECRET_ONLY;
+        memset(out->id, 0, sizeof(out->id));
+        return true;
     }
     derive_subkeys(out);
-    return BUCKET_KEY_COMPLETE;
+    return true;
 }

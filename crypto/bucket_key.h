@@ -34,12 +34,8 @@ bool bucket_key_parse_recovery(const char *text, size_t size, uint8_t out[BUCKET
 
 /* A key file also has the derived keys, so that a command need not run scrypt. */
 void bucket_key_format_file(const struct bucket_key *key, char out[BUCKET_KEY_FILE_SIZE]);
-/* The file may have been edited: it ignores other text. */
-enum bucket_key_text {
-    BUCKET_KEY_MISSING,
-    BUCKET_KEY_SECRET_ONLY /* the other members are not set */,
-    BUCKET_KEY_COMPLETE
-};
-enum bucket_key_text bucket_key_parse_file(const char *text, size_t size, struct bucket_key *out);
+/* Ignores other text, because the file may have been edited. Without derived keys it sets only the secret, and an id of
+ * zeros. Returns false if there is no recovery key. */
+bool bucket_key_parse_file(const char *text, size_t size, struct bucket_key *out);
 
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/term/bucket_keys.h"
+#include "cli/term/bucket_sse.h"
 #include "cli/term/bucket_text.h"
 #include "cli/term/format.h"
 #include "cli/term/fs_call.h"
@@ -13,7 +14,7 @@
 #include "cli/term/connect.h"
 #include "cli/tree/stored_sum.h"
 
-#define OPERANDS_MAX 11
+#define OPERANDS_MAX 13
 #define CODED_REPLICAS_MIN 3
 
 struct bucket_command {
@@ -51,13 +52,30 @@ static void complete(const struct bucket_command *c, struct shoal_bucket_setting
     }
 }
 
-/* Takes layout= out of the operands, because it is no setting that a bucket can change. */
-static int take_layout(struct bucket_command *c, bool creates) {
+static int take_sse(struct bucket_command *c, const char *text) {
+    const uint64_t sse = (uint64_t)bucket_sse_named(text + strlen("sse="));
+    if (sse == SHOAL_SSE_UNCHANGED || (c->record.sse != SHOAL_SSE_UNCHANGED && c->record.sse != sse)) {
+        return cli_refuse(c->args, "bucket: '%s': give one of sse=off, sse=default and sse=required", text);
+    }
+    if (c->encrypt && sse != SHOAL_SSE_OFF) {
+        return cli_refuse(c->args, "bucket: '%s' cannot have --encrypt: choose server-side encryption or a bucket key",
+                          text);
+    }
+    c->record.sse = sse;
+    return CLI_END;
+}
+
+/* Takes layout= and sse= out of the operands. They belong to the bucket's kind, which struct shoal_bucket lacks. */
+static int take_kind(struct bucket_command *c, bool creates) {
     int kept = 2;
     for (int i = 2; i < c->args->operand_count; i++) {
         char *text = c->args->operands[i];
         const bool is_fs = strcasecmp(text, "layout=fs") == 0;
-        if (strncmp(text, "layout=", strlen("layout=")) != 0) {
+        if (strncmp(text, "sse=", strlen("sse=")) == 0) {
+            if (take_sse(c, text) == CLI_STOP) {
+                return CLI_STOP;
+            }
+        } else if (strncmp(text, "layout=", strlen("layout=")) != 0) {
             c->args->operands[kept++] = text;
         } else if (!creates || (!is_fs && strcasecmp(text, "layout=flat") != 0)) {
             return cli_refuse(c->args, "bucket: '%s': give layout=fs or layout=flat, and only to 'create'", text);
@@ -78,7 +96,7 @@ static int check_settings(struct bucket_command *c) {
         if (!setting) {
             return cli_refuse(c->args,
                               "bucket: unknown setting '%s': use versions=, keep=, files=, size=, versioning=, "
-                              "object-lock=, class=, after= or compress=",
+                              "object-lock=, class=, after=, compress= or sse=",
                               text);
         }
         for (int k = 2; k < i; k++) {
@@ -161,20 +179,24 @@ static void print_record(const struct shoal_bucket_record *r) {
     }
 }
 
-static void print_json(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p,
-                       const char *layout, bool encrypted, const uint64_t *stored_bytes) {
-    json_open_object(w, NULL);
-    bucket_print_members(w, b, p);
-    if (layout) {
-        JSON_PUT(w, json_text("layout", layout));
+/* The facts that only 'stat' reads. */
+struct bucket_details {
+    const char *layout; /* NULL: unknown */
+    bool encrypted;
+    int sse;
+    uint64_t stored_bytes;
+};
+
+static void print_json(const struct bucket_command *c, const struct shoal_bucket *b,
+                       const struct shoal_storage_policy *p, const struct bucket_details *d) {
+    struct json_writer w = json_begin_object(stdout);
+    bucket_print_members(&w, b, p);
+    if (d->layout) {
+        JSON_PUT(&w, json_text("layout", d->layout));
     }
-    if (encrypted) {
-        JSON_PUT(w, json_bool("encrypted", true));
-    }
-    if (stored_bytes) {
-        JSON_PUT(w, json_uint("stored_size", *stored_bytes));
-    }
-    json_close(w);
+    JSON_PUT(&w, json_if(d->encrypted, json_bool("encrypted", true)),
+             json_if(c->stored, json_uint("stored_size", d->stored_bytes)), json_text("sse", bucket_sse_name(d->sse)));
+    json_end(&w);
 }
 
 /* Returns an exit code. A missing bucket has the default policy, and so has every bucket of an earlier release. */
@@ -195,7 +217,9 @@ static int print_line(struct bucket_command *c, struct json_writer *list, const 
         if (exit_code != CLI_DONE) {
             return exit_code;
         }
-        print_json(list, b, &policy, NULL, false, NULL);
+        json_open_object(list, NULL);
+        bucket_print_members(list, b, &policy);
+        json_close(list);
     } else {
         char size[FORMAT_SIZE_MAX];
         format_size(b->bytes, size);
@@ -255,25 +279,37 @@ static void print_storage(const struct shoal_storage_policy *p) {
     }
 }
 
+static int find_details(struct bucket_command *c, struct bucket_details *out) {
+    struct shoal_key_id key_id;
+    TRY(bucket_keys_find_id(c->shoal, c->bucket, &key_id, &out->encrypted));
+    TRY(bucket_sse_find(c->shoal, c->bucket, &out->sse));
+    out->layout = fs_layout_name(c->shoal, c->bucket);
+    return c->stored ? stored_sum_of_bucket(c->shoal, c->bucket, &out->stored_bytes) : CLI_DONE;
+}
+
+static void print_kind(const struct bucket_details *d) {
+    if (d->layout) {
+        printf("layout    %s\n", d->layout);
+    }
+    if (d->encrypted) {
+        puts("encrypted by its clients");
+    } else if (d->sse == SHOAL_SSE_DEFAULT) {
+        puts("encrypted with SSE-S3 by default (sse=default)");
+    } else if (d->sse == SHOAL_SSE_REQUIRED) {
+        puts("encrypted with SSE-S3, and plain text is refused (sse=required)");
+    }
+}
+
 static int bucket_stat(struct bucket_command *c) {
     struct shoal_storage_policy policy;
     struct shoal_bucket b;
-    struct shoal_key_id key_id;
-    bool encrypted = false;
-    uint64_t stored_bytes = 0;
+    struct bucket_details d = {0};
     char size[FORMAT_SIZE_MAX], kept[FORMAT_SIZE_MAX], most[FORMAT_SIZE_MAX];
-    int exit_code = find(c, NULL, &b);
-    exit_code = exit_code ? exit_code : find_storage(c, c->bucket, &policy);
-    exit_code = exit_code ? exit_code : bucket_keys_find_id(c->shoal, c->bucket, &key_id, &encrypted);
-    if (exit_code == CLI_DONE && c->stored) {
-        exit_code = stored_sum_of_bucket(c->shoal, c->bucket, &stored_bytes);
-    }
-    if (exit_code != CLI_DONE) {
-        return exit_code;
-    }
-    const char *layout = fs_layout_name(c->shoal, c->bucket);
+    TRY(find(c, NULL, &b));
+    TRY(find_storage(c, c->bucket, &policy));
+    TRY(find_details(c, &d));
     if (c->json) {
-        print_json(JSON_TO(stdout), &b, &policy, layout, encrypted, c->stored ? &stored_bytes : NULL);
+        print_json(c, &b, &policy, &d);
         return 0;
     }
     format_size(b.bytes, size);
@@ -290,16 +326,11 @@ static int bucket_stat(struct bucket_command *c) {
                  ? "keeps     all versions: versioning is enabled"
                  : "keeps     the versions from before versioning was suspended");
     }
-    if (layout) {
-        printf("layout    %s\n", layout);
-    }
-    if (encrypted) {
-        puts("encrypted by its clients");
-    }
+    print_kind(&d);
     print_record(&b.record);
     print_storage(&policy);
     if (c->stored) {
-        format_size(stored_bytes, size);
+        format_size(d.stored_bytes, size);
         printf("stored    %s on all nodes together, without kept versions\n", size);
     }
     if (b.settings.files_max > 0) {
@@ -322,12 +353,16 @@ static int refuse(struct bucket_command *c, int status, const char *why) {
     return cli_exit_of(status);
 }
 
+static bool sets_record(const struct bucket_command *c) {
+    return c->record.versioning != SHOAL_VERSIONING_OFF || c->record.sse != SHOAL_SSE_UNCHANGED;
+}
+
 /* A shard that has lost the record, in a rescue for example, gets it back with the same date and owner. A swarm that is
  * not upgraded yet has no records, which matters only if one of their settings was given. */
 static int send_record(struct bucket_command *c, const struct shoal_bucket_record *has) {
     const struct shoal_bucket_options o = bucket_record_change(&c->record, has);
     int rc = shoal_finish(shoal_bucket_update(c->shoal, c->bucket, &o));
-    return rc == SHOAL_ERR_VERSION && c->record.versioning == SHOAL_VERSIONING_OFF ? CLI_DONE : cli_report_last(rc);
+    return rc == SHOAL_ERR_VERSION && !sets_record(c) ? CLI_DONE : cli_report_last(rc);
 }
 
 /* An arc has no more replicas than the swarm has nodes. */
@@ -397,14 +432,14 @@ static int change_settings(struct bucket_command *c, bool creates) {
     c->record.size = sizeof(c->record);
     exit_code = creates_fs ? cli_finish(shoal_bucket_create(c->shoal, c->bucket, &c->record)) : CLI_DONE;
     exit_code = c->encrypt ? bucket_keys_create(c->shoal, c->bucket) : exit_code;
-    exit_code = exit_code == CLI_DONE && c->sets_storage ? change_storage(c) : exit_code;
-    if (exit_code == CLI_DONE && c->record.versioning != SHOAL_VERSIONING_OFF) {
+    if (exit_code == CLI_DONE && sets_record(c) && !creates_fs) {
         exit_code = send_record(c, &b.record);
     }
+    exit_code = exit_code == CLI_DONE && c->sets_storage ? change_storage(c) : exit_code;
     if (exit_code == CLI_DONE && (creates || c->sets_limits)) {
         exit_code = send_settings(c, &b.settings);
     }
-    const bool lacks_record = creates && !creates_fs && !c->encrypt && c->record.versioning == SHOAL_VERSIONING_OFF;
+    const bool lacks_record = creates && !creates_fs && !c->encrypt && !sets_record(c);
     return exit_code == CLI_DONE && lacks_record ? send_record(c, &b.record) : exit_code;
 }
 
@@ -540,8 +575,8 @@ static int bucket_run(struct cli_args *args) {
         return cli_refuse(args, "bucket: --stored applies only to stat");
     }
     if (cli_expect_operands(args, verb->least, verb->most) == CLI_STOP ||
-        (verb->most > 1 && check_name(&c, name) == CLI_STOP) ||
-        take_layout(&c, verb->run == bucket_create) == CLI_STOP || check_settings(&c) == CLI_STOP) {
+        (verb->most > 1 && check_name(&c, name) == CLI_STOP) || take_kind(&c, verb->run == bucket_create) == CLI_STOP ||
+        check_settings(&c) == CLI_STOP) {
         return args->exit;
     }
     if (c.encrypt && c.record.layout == SHOAL_LAYOUT_FS) {
@@ -559,7 +594,7 @@ static const struct cli_option options[] = {
     {"json", 0, NULL,
      "Print {name, files, size, kept_versions, kept_size, versions, keep_seconds, files_max, size_max, class, "
      "after_seconds, compress} for each bucket. One that was created explicitly adds {created, owner, versioning, "
-     "object_lock}, and a default retention {retention, retention_days, retention_years}. stat adds {layout}, and "
+     "object_lock}, and a default retention {retention, retention_days, retention_years}. stat adds {layout, sse}, and "
      "{encrypted} for an encrypted bucket.",
      CLI_FLAG(struct bucket_command, json)},
     {"encrypt", 0, NULL,
@@ -588,6 +623,8 @@ const struct cli_command command_bucket = {
         "With --encrypt, no node can read the bucket's files. The key is stored in ~/.config/shoal/buckets,\n"
         "or in $SHOAL_BUCKET_KEYS, and the files are lost without it. 'key export' prints the recovery key,\n"
         "'key import' reads it from standard input on another machine, and 'key forget' stops using it.\n\n"
+        "sse=default lets S3 gateways, and clients with $SHOAL_S3_SSE_KEYS_FILE, encrypt new files with\n"
+        "SSE-S3; see 'shoal sse-key'. sse=required also refuses plain text. The default is sse=off.\n\n"
         "versions=N keeps N old versions of each replaced or removed file: 0 to 100, default 1.\n\n"
         "keep=TIME keeps each old version for TIME, such as 12h, 30d or forever. The default is 1h, or less\n"
         "when a disk is nearly full. In a bucket with neither setting, versions= alone implies keep=forever,\n"

@@ -1,6 +1,7 @@
 /* shoal compose: concatenates stored files. The node does this without copying data. */
 #include <stdlib.h>
 
+#include "cli/term/bucket_sse.h"
 #include "cli/term/meta_args.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
@@ -43,6 +44,9 @@ static int compose_parts(struct cli_args *args, const char *name, const struct s
     if (exit_code == CLI_DONE) {
         names_warn_of_bucket(s, name);
     }
+    if (exit_code == CLI_DONE) {
+        bucket_sse_warn_if_plain(s, name);
+    }
     shoal_close(s);
     free((void *)parts);
     free(stored);
@@ -75,5 +79,6 @@ const struct cli_command command_compose = {
         "Nodes verify a composed file on every read. Unless each PART but the last is a whole number of MiB,\n"
         "its digest differs from the one that 'shoal digest' prints for the same content. Then\n"
         "'sync --checksum' treats it as changed, and 'get --resume' starts from the beginning.\n",
+    .protects_sse = true,
     .run = compose_run,
 };

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/coord/lock_fence.h"
+#include "cli/term/bucket_sse.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/transfer.h"
@@ -70,6 +71,9 @@ static int copy_file(struct cli_args *args, const struct copy_request *copy) {
     if (exit_code == CLI_DONE) {
         names_warn_of_bucket(s, new_name);
     }
+    if (exit_code == CLI_DONE) {
+        bucket_sse_warn_if_plain(s, new_name);
+    }
     shoal_close(s);
     return exit_code;
 }
@@ -124,6 +128,7 @@ const struct cli_command command_cp = {
                    "first.\n\n" TREE_PATTERN_USAGE "\n"
                    "Example:\n\n"
                    "    shoal cp docs/report.pdf archive/\n",
+    .protects_sse = true,
     .run = copy_run,
 };
 
@@ -150,5 +155,6 @@ const struct cli_command command_mv = {
         "there.\n\n" TREE_PATTERN_USAGE "\n"
         "Example:\n\n"
         "    shoal mv archive/report.pdf archive/2026/report.pdf\n",
+    .protects_sse = true,
     .run = copy_run,
 };

@@ -226,7 +226,8 @@ static int get_find_part(struct get *g, const struct node_guard *guard, struct s
         cli_error("%s", g->output.error);
         return CLI_FAILED;
     }
-    bool unsure = stored->composed; /* its digest cannot verify the partial file */
+    bool unsure =
+        stored->composed && (g->request.raw || !stored->has_sse); /* its digest cannot verify the partial file */
     if (g->had > (g->request.raw ? stored->raw_size : stored->size) || unsure) {
         if (ftruncate(g->output.fd, 0) != 0) {
             cli_error("%s: %s", g->output.part, strerror(errno));

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/gateways/mount/session.h"
+#include "cli/term/bucket_sse.h"
 #include "cli/term/bucket_keys.h"
 #include "cli/term/connect.h"
 #include "cli/term/fs_call.h"
@@ -88,6 +89,16 @@ static void make_absolute(char dir[CLI_DIR_MAX]) {
     free(absolute);
 }
 
+static void warn_of_plain_text(const struct mount_params *p) {
+    char folder[SHOAL_BUCKET_MAX + 2];
+    (void)snprintf(folder, sizeof(folder), "%s/", p->bucket);
+    if (bucket_sse_is_default(p->shoal, folder)) {
+        cli_error("warning: bucket %s encrypts by default, but a mount stores plain text, and cannot read its "
+                  "encrypted files",
+                  p->bucket);
+    }
+}
+
 static int mount_run(struct cli_args *args) {
     struct mount_command c = {0};
     struct mount_params *p = &c.session;
@@ -107,6 +118,9 @@ static int mount_run(struct cli_args *args) {
                             : cli_connect(args, &(const struct cli_connect_params){.no_thread = true}, -1, &p->shoal);
     exit_code = exit_code || p->shoal ? exit_code : CLI_FAILED;
     exit_code = exit_code ? exit_code : find_source(&c);
+    if (exit_code == CLI_DONE && !p->read_only && !c.snapshot) {
+        warn_of_plain_text(p);
+    }
     exit_code = exit_code ? exit_code : session_run(p);
     shoal_close(p->shoal);
     return exit_code;

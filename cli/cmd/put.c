@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/term/bucket_sse.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/meta_args.h"
@@ -226,6 +227,9 @@ static int put_file(struct put *p, const char *path, char **command, const struc
         if (exit_code == CLI_DONE && p->destination) {
             names_warn_of_bucket(u->shoal, p->name);
         }
+        if (exit_code == CLI_DONE) {
+            bucket_sse_warn_if_plain(u->shoal, u->name);
+        }
         shoal_close(u->shoal);
         free(u->block);
     }
@@ -326,5 +330,6 @@ const struct cli_command command_put = {
         "    shoal put report.pdf docs/\n"
         "    shoal put -r project backup/project/\n"
         "    shoal put --stdin-from backup/project.tar -- tar c project\n",
+    .protects_sse = true,
     .run = put_run,
 };

@@ -157,7 +157,8 @@ const struct cli_command command_sse_key = {
                 "  shoal sse-key use FILE NAME\n"
                 "  shoal sse-key [-d DIR] rewrap FILE\n",
     .description = "FILE holds the master keys of SSE-S3, for 'shoal s3 --sse-keys-file'. All gateways need the same\n"
-                   "file. An object whose master key is lost cannot be read.\n\n"
+                   "file. An object whose master key is lost cannot be read. Other commands encrypt and decrypt if\n"
+                   "$" S3_KEYS_FILE_VARIABLE " names the file.\n\n"
                    "'add' appends a random key to FILE, which it creates if necessary, or prints the key for -. The\n"
                    "first key is the current one, which protects new objects. 'use' makes another key current; run it\n"
                    "when all gateways have that key. Gateways read the file at their start, and on SIGHUP.\n\n"

@@ -9,6 +9,7 @@
 
 #include "cli/coord/key_format.h"
 #include "cli/coord/space_args.h"
+#include "cli/term/bucket_sse.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
@@ -374,6 +375,11 @@ static int run(struct txn_command *t) {
     if (exit_code == CLI_DONE) {
         struct shoal_op *op = shoal_txn(s, NULL, t->steps, t->count, t->id);
         exit_code = is_in_one_space(t) ? report_one_space(t, op) : report_commit(t, op);
+    }
+    for (size_t i = 0; exit_code == CLI_DONE && i < t->count; i++) {
+        if (t->steps[i].kind == SHOAL_STEP_PUT_FILE) {
+            bucket_sse_warn_if_plain(s, t->steps[i].key);
+        }
     }
     if (t->truncated) {
         cli_error("txn: committed, but rows beyond %d KiB per space were omitted; read them with 'shoal kv ls'",

@@ -175,6 +175,8 @@ static void find_secrets(struct launch *l) {
     account_enter(&site->account);
     add_hidden(l, getenv("SHOAL_CREDENTIALS_FILE"), "");
     add_hidden(l, getenv("SHOAL_JOB_KEY"), "");
+    add_hidden(l, getenv("SHOAL_S3_SSE_KEYS_FILE"), "");
+    add_hidden(l, getenv("SHOAL_BUCKET_KEYS"), "");
     add_hidden(l, getenv("XDG_CONFIG_HOME"), "/shoal");
     add_hidden(l, getenv("HOME"), "/.config/shoal");
     add_hidden(l, UNIT_ENVIRONMENT, "");

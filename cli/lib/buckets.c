@@ -134,8 +134,13 @@ static struct shoal_op *change_record(struct shoal *s, const char *name, enum bu
         return NULL;
     }
     const char *reason = lib_options(options, &o, sizeof(o)) ? apply_options(&o, &m.u.bucket.change) : LIB_BAD_OPTIONS;
-    return reason ? lib_refuse(op, ERR_INVALID, "bucket: %s", reason)
-                  : lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+    if (reason) {
+        return lib_refuse(op, ERR_INVALID, "bucket: %s", reason);
+    }
+    if (m.u.bucket.change.sets_sse && action != BUCKET_DELETE) {
+        return lib_started(op, client_bucket_set_sse(s->core, &m));
+    }
+    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
 }
 
 struct shoal_op *shoal_bucket_create(struct shoal *s, const char *name, const struct shoal_bucket_options *options) {

@@ -17,7 +17,6 @@
 
 #define SUFFIX_SIZE 32 /* of the name of a temporary or a forgotten file */
 #define KEY_FILE_MAX 16384
-#define DERIVED_KEYS 4 /* that a thread keeps */
 #define KEY_PATH_SIZE (PATH_MAX - SUFFIX_SIZE)
 
 _Static_assert(SHOAL_RECOVERY_KEY_SIZE == BUCKET_RECOVERY_SIZE && sizeof(struct shoal_key_id) == BUCKET_KEY_ID_SIZE,
@@ -34,25 +33,6 @@ static bool find_path(const char *bucket, char out[KEY_PATH_SIZE]) {
     return size > 0 && size < KEY_PATH_SIZE;
 }
 
-/* Every operation reads its key file, and scrypt takes 50 ms. ERR_NOMEM. */
-static int derive_from_secret(struct bucket_key *key) {
-    static _Thread_local struct bucket_key derived[DERIVED_KEYS];
-    static _Thread_local size_t count;
-    for (size_t i = 0; i < count && i < DERIVED_KEYS; i++) {
-        if (memcmp(derived[i].secret, key->secret, sizeof(key->secret)) == 0) {
-            *key = derived[i];
-            return 0;
-        }
-    }
-    struct bucket_key whole;
-    const int rc = bucket_key_derive(key->secret, &whole);
-    if (rc == 0) {
-        *key = derived[count++ % DERIVED_KEYS] = whole;
-    }
-    bucket_key_release(&whole);
-    return rc;
-}
-
 /* Returns ERR_ENCRYPTED without a message if the file has no key. The group may read it, as in a mounted Secret. */
 static int read_key_file(const char *path, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
     struct text text = {0};
@@ -67,18 +47,14 @@ static int read_key_file(const char *path, struct bucket_key *out, char error[CL
         (void)snprintf(error, CLIENT_ERROR_MAX, "cannot read %.700s: %s", path, text_strerror(cause));
         return cause == ENOMEM ? ERR_NOMEM : ERR_IO;
     }
-    const enum bucket_key_text found = bucket_key_parse_file(text.bytes, text.size, out);
+    const bool found = bucket_key_parse_file(text.bytes, text.size, out);
     text_release(&text);
     if ((st.st_mode & (S_IWGRP | S_IRWXO)) != 0) {
         (void)snprintf(error, CLIENT_ERROR_MAX,
                        "%.700s holds a secret key, but other users can access it; run 'chmod 600' on it", path);
         return ERR_REFUSED;
     }
-    if (found == BUCKET_KEY_SECRET_ONLY && derive_from_secret(out) != 0) {
-        (void)snprintf(error, CLIENT_ERROR_MAX, "%s", err_text(ERR_NOMEM));
-        return ERR_NOMEM;
-    }
-    return found == BUCKET_KEY_MISSING ? ERR_ENCRYPTED : 0;
+    return found ? 0 : ERR_ENCRYPTED;
 }
 
 /* A directory that this user cannot search holds none of its keys, as under sudo with another user's $HOME. */
@@ -114,9 +90,12 @@ static void get_entropy(uint8_t out[KEYRING_ENTROPY_SIZE]) {
 
 int shoal_set_encryption(struct shoal *s, int encryption) {
     static const struct client_keyring without_threads = {
-        .load = load_key, .get_entropy = get_entropy, .hasher = &lib_serial_hasher};
+        .load = load_key, .get_entropy = get_entropy, .master_keys = &lib_master_keys, .hasher = &lib_serial_hasher};
     static const struct client_keyring keyrings[] = {
-        [SHOAL_ENCRYPTION_KEYS] = {.load = load_key, .get_entropy = get_entropy, .hasher = &lib_threaded_hasher},
+        [SHOAL_ENCRYPTION_KEYS] = {.load = load_key,
+                                   .get_entropy = get_entropy,
+                                   .master_keys = &lib_master_keys,
+                                   .hasher = &lib_threaded_hasher},
         [SHOAL_ENCRYPTION_NO_KEYS] = {.refusal =
                                           "this server holds no key; use the shoal command on a machine that has it"},
         [SHOAL_ENCRYPTION_READ_ONLY] = {.refusal = "this server holds no key, so it only serves the ciphertext; write "
@@ -144,9 +123,15 @@ struct lib_key_id_op {
 static const struct lib_family key_id_family = {.size = sizeof(struct lib_key_id_op)};
 
 struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket) {
+    const char *slash = bucket ? strchr(bucket, '/') : NULL;
+    unsigned partition = NAME_PARTITIONS;
+    struct name n;
+    if (slash && name_set_bucket(&n, bucket, (size_t)(slash - bucket)) == 0) {
+        partition = name_set_key(&n, slash + 1, strlen(slash + 1)) == 0 ? name_partition(&n) : 0;
+        bucket = n.bucket;
+    }
     struct shoal_op *op = lib_begin(s, &key_id_family);
-    return op ? lib_started(op,
-                            client_bucket_key_id(s->core, NULL, bucket ? bucket : "", NAME_PARTITIONS, "bucket stat"))
+    return op ? lib_started(op, client_bucket_key_id(s->core, NULL, bucket ? bucket : "", partition, "bucket stat"))
               : NULL;
 }
 
@@ -264,13 +249,20 @@ static int store_key(const char *path, const struct bucket_key *key) {
     return rc;
 }
 
+static bool is_same_key(const struct bucket_key *stored, const struct bucket_key *key) {
+    if (bucket_key_id_is_set(stored->id)) {
+        return memcmp(stored->id, key->id, sizeof(key->id)) == 0;
+    }
+    return memcmp(stored->secret, key->secret, sizeof(key->secret)) == 0;
+}
+
 int shoal_bucket_key_import(const char *bucket, const char *text, size_t size) {
     char path[KEY_PATH_SIZE], error[CLIENT_ERROR_MAX];
     struct bucket_key key, stored;
     int rc = checked_path(bucket, path);
     rc = rc ? rc : parse_key(text, size, &key);
     rc = rc ? rc : store_key(path, &key);
-    if (rc == ERR_EXISTS && load_key(bucket, &stored, error) == 0 && memcmp(stored.id, key.id, sizeof(key.id)) == 0) {
+    if (rc == ERR_EXISTS && load_key(bucket, &stored, error) == 0 && is_same_key(&stored, &key)) {
         rc = 0;
     } else if (rc == ERR_EXISTS) {
         (void)lib_set_error(rc, "%s holds another key; run 'shoal bucket key forget %s' first", path, bucket);

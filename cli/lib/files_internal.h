@@ -22,4 +22,6 @@ void lib_describe_system(struct client_op *op, struct shoal_file *f, const struc
 /* Decodes the pairs of f->attributes into the operation's scratch space, and copies the name there. ERR_NOMEM. */
 int lib_describe_file(struct shoal_op *op, struct shoal_file *f, struct client_text name);
 
+extern const struct client_master_keys lib_master_keys;
+
 #endif

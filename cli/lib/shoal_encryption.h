@@ -28,7 +28,8 @@ enum shoal_encryption {
 /* Call it before the handle's first operation on a file. */
 int shoal_set_encryption(struct shoal *s, int encryption);
 
-/* Reads the id of a bucket's key. It is all zeros unless the bucket exists and is encrypted. */
+/* Reads the id of a bucket's key. It is all zeros unless the bucket exists and is encrypted. Given as BUCKET/KEY,
+ * it needs only the arc of that name, and as BUCKET/ only one arc. */
 struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket);
 int shoal_bucket_key_id_result(struct shoal_op *op, struct shoal_key_id *out);
 /* The same operation reads the bucket's enum shoal_sse. */
@@ -36,6 +37,17 @@ int shoal_bucket_sse_result(struct shoal_op *op, int *ret_sse);
 /* Fails with SHOAL_ERR_ENCRYPTED if this machine has a key for the bucket of this file, or if the swarm has it as
  * encrypted. It needs only the arc of that name, and does not send the name. */
 struct shoal_op *shoal_check_plain(struct shoal *s, const char *name);
+
+/* SERVER-SIDE ENCRYPTION. With SHOAL_ENCRYPTION_KEYS, a handle uses the master keys of SSE-S3 in the file
+ * $SHOAL_S3_SSE_KEYS_FILE, or in $SHOAL_S3_SSE_KEYS. shoal_get then decrypts. A put encrypts if its bucket has that
+ * default, or if it replaces an encrypted object; the parts of an upload stay plain. Reading an object that the handle
+ * cannot decrypt gives SHOAL_ERR_DENIED, unless `raw` is set. Sizes are those of the plain text, except with
+ * SHOAL_ENCRYPTION_READ_ONLY and SHOAL_ENCRYPTION_CIPHERTEXT. */
+
+/* Makes later puts, copies, moves and compositions fail with SHOAL_ERR_DENIED if plain text would replace an encrypted
+ * object. Each then sends its request only after a stat. A handle with master keys always does so, and the nodes do so
+ * in a bucket with a default. */
+void shoal_protect_sse(struct shoal *s, bool protects);
 
 /* The keys are the files BUCKET.key in $SHOAL_BUCKET_KEYS, or else in the folder `buckets` beside the logins. These
  * functions leave their message in shoal_error. A recovery key is a secret. */

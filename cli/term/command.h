@@ -37,6 +37,7 @@ struct cli_command {
      * gets a connected handle. Both return an exit code, or the CLI_STOP of cli_refuse(). */
     int (*run)(struct cli_args *args);
     int (*query)(struct cli_args *args, struct shoal *s);
+    bool protects_sse;    /* for shoal_protect_sse */
     int encryption;       /* enum shoal_encryption, for its handles */
     bool opens_dir;       /* it opens the data directory itself, so it never defaults to the system node */
     bool local_only;      /* it has no -s; implied by `opens_dir` */

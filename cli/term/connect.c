@@ -84,6 +84,7 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
                                  .remote = args->remote, .bandwidth = args->bandwidth),
                    ret_handle);
     rc = rc ? rc : shoal_set_encryption(*ret_handle, encryption_of(args));
+    shoal_protect_sse(*ret_handle, args->command && args->command->protects_sse);
     rc = rc ? rc : shoal_set_interrupt(*ret_handle, interrupt_fd);
     rc = rc || p.lazy ? rc : shoal_finish(shoal_connect(*ret_handle));
     if (rc != 0) {

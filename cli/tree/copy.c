@@ -33,6 +33,7 @@ static int copy_entry(void *ctx, struct pool_worker *w, void *job) {
     int rc = shoal_finish((moves ? shoal_move : shoal_copy)(
         w->shoal, e->name, to, SHOAL_OPTIONS(shoal_change_options, .if_absent = c->if_absent)));
     if (rc == 0) {
+        transfer_check_sse(t, w->shoal, e, to);
         transfer_done(t, job);
     }
     bool is_settled = rc == 0 || rc == ERR_NOT_FOUND || (rc == ERR_PRECONDITION && e->is_directory);

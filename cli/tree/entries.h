@@ -39,6 +39,7 @@ struct tree_entry {
     /* Stored entries. */
     char *name; /* owned; with its bucket */
     struct shoal_version version;
+    bool has_sse;      /* its `digest` then stands for its ETag; see sse.h */
     bool has_record;   /* the listing leaves out part of the metadata, see METADATA_RECORD */
     bool is_hard_link; /* its record will have METADATA_LINKED */
 

@@ -118,11 +118,16 @@ static void protect(struct planner *p) {
 
 /* ---- comparing --------------------------------------------------------------------------------------------------- */
 
+/* An encrypted object from S3 has no mode and no time. It is not replaced only to record them. */
+static bool has_only_content(const struct tree_entry *destination) {
+    return destination->has_sse && destination->metadata.mode == 0;
+}
+
 bool plan_compares_digests(const struct tree_entry *source, const struct tree_entry *destination,
                            const struct plan_options *options) {
     uint32_t mode = source->metadata.mode;
     return options->skip_unchanged && !source->is_directory && source->size == destination->size &&
-           (options->checksum || mode == 0 || S_ISLNK(mode));
+           (options->checksum || mode == 0 || S_ISLNK(mode) || has_only_content(destination));
 }
 
 static bool same_time(const struct tree_entry *source, const struct tree_entry *destination) {
@@ -153,18 +158,26 @@ static bool same_metadata(const struct planner *p, const struct file_metadata *f
     return same_mode && same_owner(p, from, to) && (!metadata_knows_xattrs(from) || metadata_same_xattrs(from, to));
 }
 
+static bool same_content(const struct tree_entry *a, const struct tree_entry *b) {
+    return a->has_digest && b->has_digest && digest_equal(&a->digest, &b->digest);
+}
+
 static bool is_unchanged(const struct planner *p, const struct tree_entry *e) {
     const struct tree_entry *other = e->counterpart;
-    if (!p->options->skip_unchanged || !other || other->is_implied ||
-        !same_metadata(p, &e->metadata, &other->metadata)) {
+    if (!p->options->skip_unchanged || !other || other->is_implied) {
+        return false;
+    }
+    if (has_only_content(other) && !S_ISLNK(e->metadata.mode)) {
+        return e->is_directory || same_content(e, other);
+    }
+    if (!same_metadata(p, &e->metadata, &other->metadata)) {
         return false;
     }
     if (e->is_directory) {
         return (is_restore(p) || e->is_mount == other->is_mount) && (e->metadata.mode == 0 || same_time(e, other));
     }
     if (plan_compares_digests(e, other, p->options)) {
-        bool same_content = e->has_digest && other->has_digest && digest_equal(&e->digest, &other->digest);
-        return same_content && (!S_ISLNK(e->metadata.mode) || same_time(e, other));
+        return same_content(e, other) && (!S_ISLNK(e->metadata.mode) || same_time(e, other));
     }
     return e->size == other->size && same_time(e, other);
 }

@@ -8,6 +8,7 @@
 
 #include "cli/lib/shoal_gateway.h"
 #include "node/base/name_escape.h"
+#include "cli/tree/sse.h"
 #include "cli/tree/worker_pool.h"
 #include "cli/tree/snapshot_listing.h"
 #include "crypto/check.h"
@@ -99,6 +100,9 @@ static bool add_entry(void *ctx, const struct shoal_file *listed) {
     e->is_mount = listed->attributes.mode & METADATA_MOUNT;
     e->version = listed->version;
     memcpy(e->digest.bytes, listed->digest.bytes, sizeof(e->digest.bytes));
+    if (listed->has_sse) {
+        sse_describe(e, listed);
+    }
     metadata_decode(
         &(const struct shoal_attributes){.mode = listed->attributes.mode, .mtime_ns = listed->attributes.mtime_ns},
         &e->metadata);

@@ -16,6 +16,7 @@
 #include "cli/tree/remote_index.h"
 #include "cli/tree/restore_internal.h"
 #include "cli/tree/scan.h"
+#include "cli/tree/sse.h"
 #include "crypto/check.h"
 #include "node/system/system.h"
 
@@ -295,6 +296,7 @@ static int read_destination(struct tree_restoring *r) {
     }
     if (exit_code == CLI_DONE && r->root >= 0 && o->plan.skip_unchanged) {
         scan_digests(&scan, &t->destination, &t->source, &o->filter, &o->plan);
+        exit_code = sse_compare(o, &scan, &t->destination, &t->source);
         scan_precision(r->root, &t->destination, &t->source);
     }
     return exit_code;

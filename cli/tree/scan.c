@@ -177,7 +177,7 @@ void scan_digests(const struct scan_params *params, struct tree_entries *local, 
         struct tree_entry *e = local->all[i];
         const struct tree_entry *other = entries_find(stored, e->path, e->is_directory);
         bool stores = options->direction == PLAN_STORE;
-        if (other && e->state == ENTRY_PRESENT &&
+        if (other && !other->has_sse && e->state == ENTRY_PRESENT &&
             plan_compares_digests(stores ? e : other, stores ? other : e, options) &&
             filter_judge(filter, e->path, false) == FILTER_TAKEN && !interrupt_came(params->interrupt_fd)) {
             e->has_digest = digest_entry(params->root, e);

@@ -13,6 +13,7 @@
 #include "cli/tree/remote_index.h"
 #include "cli/tree/safe_path.h"
 #include "cli/tree/scan.h"
+#include "cli/tree/sse.h"
 #include "cli/tree/transfer.h"
 #include "cli/tree/upload.h"
 #include "crypto/check.h"
@@ -25,7 +26,8 @@ struct tree_storing {
     struct transfer transfer;
     const struct shoal_attributes *pairs; /* from --meta */
     int root;
-    sem_t offering; /* bounds the buffers of such uploads */
+    bool may_replace_sse; /* so each put needs a stat */
+    sem_t offering;       /* bounds the buffers of such uploads */
 };
 
 static int store_file(struct tree_storing *s, struct tree_entry *e, struct upload *u) {
@@ -87,12 +89,14 @@ static int store_entry(void *ctx, struct pool_worker *w, void *job) {
     /* A name that was stored literally may spell the same as this escaped one. It must not be overwritten. */
     bool may_collide = !stored && t->options->plan.skip_unchanged && (e->metadata.flags & METADATA_ESCAPED);
     u.options.if_absent = may_collide;
+    shoal_protect_sse(w->shoal, s->may_replace_sse);
     int exit_code = S_ISREG(e->metadata.mode) ? store_file(s, e, &u) : store_other(s, e, &u);
     upload_close(&u);
     t->already_stored += u.before;
     t->sent += u.sent;
     t->uploaded += u.size;
     if (exit_code == CLI_DONE) {
+        transfer_check_sse(t, w->shoal, e, u.name);
         transfer_done(t, job);
     }
     return exit_code;
@@ -139,6 +143,8 @@ static int read_listings(struct tree_storing *s) {
     scan_tree(&scan, &t->source);
     scan_secrets(&scan, &t->source, &t->destination);
     scan_digests(&scan, &t->source, &t->destination, &o->filter, &o->plan);
+    s->may_replace_sse = sse_may_be_replaced(o, t->to, &t->destination);
+    TRY(sse_compare(o, &scan, &t->source, &t->destination));
     return remote_index_load_records(o, &t->destination, &t->source);
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cli/term/bucket_sse.h"
 #include "cli/term/format.h"
 #include "node/base/name_escape.h"
 #include "cli/tree/filter_review.h"
@@ -172,6 +173,14 @@ static void print_action(struct transfer *t, const struct plan_action *a) {
     }
     t->has_listed = true;
     funlockfile(stdout);
+}
+
+void transfer_check_sse(struct transfer *t, struct shoal *s, const struct tree_entry *e, const char *name) {
+    const bool is_plain_file = !e->is_directory && !S_ISLNK(e->metadata.mode) && e->size > 0 && !e->has_sse;
+    if (is_plain_file && !atomic_exchange(&t->has_checked_sse, true)) {
+        progress_clear(&t->progress);
+        bucket_sse_warn_if_plain(s, name);
+    }
 }
 
 void transfer_done(struct transfer *t, const struct plan_action *a) {

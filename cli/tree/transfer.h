@@ -24,6 +24,7 @@ struct transfer {
     bool has_listed, has_doubtful_pattern;
     struct json_writer json; /* valid with --json once an action is listed */
     uint64_t skipped;
+    atomic_bool has_checked_sse;
     atomic_ullong failed, removed, already_stored;
     atomic_ullong uploaded, sent; /* bytes of the stored files, and those that were sent for them */
 };
@@ -42,6 +43,8 @@ void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void 
 bool transfer_may_delete(struct transfer *t);
 /* Counts an action that has succeeded, and prints it with --verbose. Thread-safe. */
 void transfer_done(struct transfer *t, const struct plan_action *a);
+/* Call it when this source entry has been stored under a name. It warns of plain text at most once. Thread-safe. */
+void transfer_check_sse(struct transfer *t, struct shoal *s, const struct tree_entry *e, const char *name);
 /* Prints an error about a path below `root` and returns CLI_FAILED. Thread-safe. */
 int transfer_error(struct transfer *t, const char *root, const char *path, const char *cause);
 /* Prints the summary and returns the exit code of the command. */

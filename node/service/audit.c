@@ -6,9 +6,9 @@
 
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
+#include "node/base/s3_config.h"
 
 /* These are also in cli/gateways/s3/auth/access_key.h. */
-#define S3_CONFIG_SPACE "s3-system/config"
 #define S3_KEY_ROW "key/"
 #define S3_KEY_CHANGE_ROW "change/"
 

@@ -20,10 +20,10 @@ static void check_keys(const char *text, size_t size) {
         CHECK(bucket_key_parse_recovery(canonical, strlen(canonical), again));
         CHECK(memcmp(secret, again, sizeof(secret)) == 0);
     }
-    if (bucket_key_parse_file(text, size, &key) == BUCKET_KEY_COMPLETE) {
+    if (bucket_key_parse_file(text, size, &key) && bucket_key_id_is_set(key.id)) {
         struct bucket_key reread;
         bucket_key_format_file(&key, canonical);
-        CHECK(bucket_key_parse_file(canonical, strlen(canonical), &reread) == BUCKET_KEY_COMPLETE);
+        CHECK(bucket_key_parse_file(canonical, strlen(canonical), &reread));
         CHECK(memcmp(&reread, &key, sizeof(key)) == 0);
     }
 }

@@ -197,13 +197,14 @@ class Swarm:
     def data(self, n):
         return self.folder.with_name(f"{self.folder.name}-{n}")
 
-    def run(self, *args, node=1, stdin=b""):
+    def run(self, *args, node=1, stdin=b"", env=None):
         command = [SHOAL, "-d", self.data(node), *args]
-        return subprocess.run(command, input=stdin, capture_output=True, timeout=LIMIT_S, check=False)
+        env = {**os.environ, **(env or {})}
+        return subprocess.run(command, input=stdin, env=env, capture_output=True, timeout=LIMIT_S, check=False)
 
-    def shoal(self, *args, node=1, stdin=b""):
+    def shoal(self, *args, node=1, stdin=b"", env=None):
         """Runs a command that must succeed, and returns its output as text."""
-        result = self.run(*args, node=node, stdin=stdin)
+        result = self.run(*args, node=node, stdin=stdin, env=env)
         assert result.returncode == 0, result.stderr.decode()
         return result.stdout.decode()
 

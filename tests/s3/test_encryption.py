@@ -1,4 +1,4 @@
-"""Server-side encryption, with the client's key (SSE-C) and with the gateway's (SSE-S3)."""
+"""Server-side encryption, with the client's key (SSE-C) and with the gateway's (SSE-S3), through S3 and commands."""
 
 import codecs
 import contextlib
@@ -7,6 +7,7 @@ import itertools
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -24,6 +25,7 @@ SSE = {"ServerSideEncryption": "AES256"}
 ENCRYPTED = ["c", "s3", "copy"]
 NUMBERS = itertools.count(1)
 REFUSAL = b"read it through an S3 gateway"
+CONFIG = "s3-system/config"
 NOT_IMPLEMENTED = (501, "NotImplemented")
 
 
@@ -384,7 +386,7 @@ def test_no_bucket_or_object_stops_a_rewrap(tmp_path: pathlib.Path, monkeypatch:
         swarm.shoal("sse-key", "add", path, "new")
         swarm.shoal("sse-key", "use", path, "new")
 
-        ticket = swarm.shoal("invite", "--client", "--read-only").encode()
+        ticket = swarm.shoal("invite", "--client", "--allow", "read").encode()
         login = subprocess.run([SHOAL, "login", "--print"], input=ticket, capture_output=True, check=True)
         env = {"SHOAL_CREDENTIALS": login.stdout.decode().strip()}
         denied = subprocess.run([SHOAL, "sse-key", "rewrap", path], env=env, capture_output=True, check=False)
@@ -413,3 +415,186 @@ def test_a_bucket_key_file_may_be_edited(swarm: Swarm, tmp_path: pathlib.Path, m
     for mode, status in (0o440, 0), (0o604, 1), (0o660, 1):
         path.chmod(mode)
         assert swarm.run("cat", "sealed/a").returncode == status
+
+
+@pytest.fixture
+def keys(key_file):
+    """The environment of a command that has the master keys."""
+    return {"SHOAL_S3_SSE_KEYS_FILE": str(key_file)}
+
+
+def new_bucket(swarm, *settings):
+    name = f"safe-{next(NUMBERS)}"
+    swarm.shoal("bucket", "create", name, *settings)
+    swarm.shoal("key", "allow", "main", name, "--owner")
+    return name
+
+
+def stat_of(swarm, name):
+    return json.loads(swarm.shoal("stat", "--json", name))
+
+
+def mode_of(swarm, bucket):
+    return json.loads(swarm.shoal("bucket", "stat", "--json", bucket))["sse"]
+
+
+def listing_of(swarm, bucket):
+    return [f for f in json.loads(swarm.shoal("ls", "-r", "--json", f"{bucket}/")) if not f["name"].endswith("/")]
+
+
+def upload_in_parts(client, bucket, key):
+    parts = [content(5 * MIB + 77, 1), content(SEGMENT + 5, 2)]
+    upload = Upload(client, bucket, key, **SSE)
+    upload.add(3, parts[0])
+    upload.add(9, parts[1])
+    upload.complete()
+    return b"".join(parts)
+
+
+@pytest.mark.parametrize("settings", [["sse=required"], ["sse=default", "layout=fs"]])
+def test_commands_and_gateways_read_each_other(keyed, small, keys, settings):
+    bucket = new_bucket(small, *settings)
+    for size in 0, 1, SEGMENT, SEGMENT + 1, 2 * MIB + 3:
+        data, name = content(size), f"{bucket}/{size}"
+        put = small.run("put", "--json", "--meta", "content-type=a/b", "-", name, stdin=data, env=keys)
+        assert (put.stderr, json.loads(put.stdout)["size"]) == (b"", size)
+        got = keyed.get_object(Bucket=bucket, Key=str(size))
+        assert (got["Body"].read(), got["ServerSideEncryption"], got["ContentType"]) == (data, "AES256", "a/b")
+        keyed.put_object(Bucket=bucket, Key="put", Body=data)
+        keyed.copy_object(Bucket=bucket, Key="copy", CopySource=name)
+        result = small.run("cat", name, f"{bucket}/put", f"{bucket}/copy", env=keys)
+        assert (result.stderr, result.stdout) == (b"", 3 * data)
+
+
+@pytest.mark.parametrize("layout", ["flat", "fs"])
+def test_a_command_reads_ranges_and_resumes(keyed, small, keys, layout, tmp_path):
+    bucket = new_bucket(small, f"layout={layout}")
+    whole, name, border = upload_in_parts(keyed, bucket, "a"), f"{bucket}/a", 5 * MIB + 77
+    edges = [0, 1, SEGMENT, border - 1, border, border + SEGMENT, len(whole), len(whole) + 5]
+    for first, end in [*itertools.pairwise(edges), (0, len(whole)), (border - 9, border + 9)]:
+        result = small.run("get", f"--range={first}-{end - 1}", name, "-", env=keys)
+        assert (result.stderr, result.stdout) == (b"", whole[first:end])
+    assert b"past the end" in small.run("get", f"--range={len(whole) + 1}-", name, "-", env=keys).stderr
+    partial = tmp_path / f"a.{stat_of(small, name)['version'][:8]}.shoal-part"
+    for start, status in (b"other", 1), (whole[: border + 3], 0):
+        partial.write_bytes(start)
+        assert small.run("get", "--resume", name, tmp_path / "a", env=keys).returncode == status
+    assert (tmp_path / "a").read_bytes() == whole
+
+
+def test_a_command_needs_the_right_master_key(small, mixed, key_file, keys, tmp_path):
+    path, name = tmp_path / "keys", f"{mixed}/s3"
+    env, before = {"SHOAL_S3_SSE_KEYS_FILE": str(path)}, stat_of(small, name)["version"]
+    assert b"cannot read the file" in small.run("put", "-", name, stdin=b"data", env=env).stderr
+    assert (stat_of(small, name)["version"], small.shoal("cat", f"{mixed}/plain", env=env)) == (before, "data")
+    for key, cause in ("first", b"another master key named 'first'"), ("other", b"'first', which this client lacks"):
+        result = small.run("cat", name, env={"SHOAL_S3_SSE_KEYS": small.shoal("sse-key", "add", "-", key)})
+        assert (result.returncode, result.stdout, cause in result.stderr) == (1, b"", True)
+    assert b"SSE-C key" in small.run("cat", f"{mixed}/c", env=keys).stderr
+    for saved in as_saved(key_file.read_text()):
+        path.unlink(missing_ok=True)
+        path.write_bytes(saved)
+        path.chmod(0o440)
+        assert small.run("cat", name, env=env).stdout == content(MIB), saved
+
+
+@pytest.mark.parametrize("layout", ["flat", "fs"])
+def test_sync_compares_the_plain_text(keyed, small, keys, layout, tmp_path):
+    bucket, here, there = new_bucket(small, "sse=default", f"layout={layout}"), tmp_path / "here", tmp_path / "there"
+    (here / "folder").mkdir(parents=True)
+    (here / "own").write_bytes(b"own")
+    (here / "hard").hardlink_to(here / "own")
+    (here / "link").symlink_to("own")
+    assert small.run("sync", here, f"{bucket}/", env=keys).stderr == b""
+    keyed.put_object(Bucket=bucket, Key="a", Body=b"data")
+    (here / "a").write_bytes(b"data")
+    (here / "parts").write_bytes(upload_in_parts(keyed, bucket, "parts"))
+    for key in "parts", "own":
+        keyed.copy_object(Bucket=bucket, Key=f"{key}-copy", CopySource=f"{bucket}/{key}", MetadataDirective="REPLACE")
+        shutil.copy(here / key, here / f"{key}-copy")
+    before = listing_of(small, bucket)
+    for env, flags in itertools.product([None, keys], [[], ["--checksum"], ["--back", "--checksum"]]):
+        small.shoal("sync", *flags, here, f"{bucket}/", env=env)
+    assert listing_of(small, bucket) == before
+
+    (here / "a").write_bytes(b"date")
+    small.shoal("sync", "--checksum", here, f"{bucket}/", env=keys)
+    assert (read(keyed, bucket, "a"), stat_of(small, f"{bucket}/a")["encryption"]) == (b"date", "SSE-S3")
+    small.shoal("sync", "--back", there, f"{bucket}/", env=keys)
+    subprocess.run(["diff", "-r", "--no-dereference", here, there], check=True)
+    assert (there / "hard").samefile(there / "own")
+
+
+@pytest.mark.parametrize("layout", ["flat", "fs"])
+def test_plain_text_replaces_no_object_and_is_reported(keyed, small, keys, layout, tmp_path):
+    bucket = new_bucket(small, f"layout={layout}")
+    name, plain, folder = f"{bucket}/to/a", f"{bucket}/from/a", f"{bucket}/to/"
+    (tmp_path / "to").mkdir()
+    (tmp_path / "to/a").write_bytes(b"plain")
+    small.shoal("put", tmp_path / "to/a", plain)
+    commands = [
+        ["put", tmp_path / "to/a", name],
+        ["put", "-r", f"{tmp_path}/to/.", folder],
+        ["sync", tmp_path / "to", folder],
+        ["compose", name, plain],
+        ["cp", "-r", f"{bucket}/from/", folder],
+        ["cp", plain, name],
+        ["mv", plain, name],
+    ]
+    for encryption in KEY, SSE:
+        keyed.put_object(Bucket=bucket, Key="to/a", Body=b"hides", **encryption)
+        before = listing_of(small, bucket)
+        for command in commands:
+            result = small.run(*command)
+            assert (result.returncode, b"plain text would replace" in result.stderr) == (1, True), command
+        assert listing_of(small, bucket) == before
+    small.shoal(*commands[0], env=keys)
+    assert (read(keyed, bucket, "to/a"), stat_of(small, name)["encryption"]) == (b"plain", "SSE-S3")
+
+    small.shoal("bucket", "set", bucket, "sse=default")
+    for _ in range(2):
+        assert small.run("cp", name, f"{bucket}/copy").stderr == b""
+    for command in commands:
+        small.shoal("rm", name)
+        result = small.run(*command)
+        assert (result.returncode, result.stderr.count(b"has stored plain text")) == (0, 1), command
+
+
+def default_rows(swarm, bucket):
+    """Gateways of release 0.4.0 know only these."""
+    return re.findall(rf"bucket/{bucket}/\d+/encryption", swarm.shoal("kv", "ls", CONFIG))
+
+
+def test_commands_and_s3_set_the_same_default(keyed, small, safe):
+    for mode in "default", "off", "required":
+        small.shoal("bucket", "set", safe, f"sse={mode}")
+        assert (mode_of(small, safe), bool(default_rows(small, safe))) == (mode, mode != "off")
+        wait_for("the gateway has the mode", lambda mode=mode: has_default(keyed, safe) == (mode != "off"))
+    keyed.put_bucket_encryption(Bucket=safe, **by_default())
+    assert error_of(keyed.delete_bucket_encryption, Bucket=safe) == (403, "AccessDenied")
+    assert small.run("put", "-", f"{safe}/a", stdin=b"plain").returncode == 1
+    small.shoal("bucket", "set", safe, "sse=default")
+    keyed.delete_bucket_encryption(Bucket=safe)
+    assert (mode_of(small, safe), default_rows(small, safe), has_default(keyed, safe)) == ("off", [], False)
+    for settings in ["sse=on"], ["sse=off", "sse=default"], ["sse=required", "layout=fs"], ["sse=default", "--encrypt"]:
+        assert small.run("bucket", "create", "refused", *settings).returncode != 0
+    assert "refused" not in small.shoal("bucket", "ls")
+
+
+def test_a_default_of_release_0_4_moves_into_the_record(keyed, small, keys, safe):
+    def put_encrypts():
+        name = f"{safe}/{next(NUMBERS)}"
+        result = small.run("put", "-", name, stdin=b"data", env=keys)
+        encrypted = "encryption" in stat_of(small, name)
+        assert encrypted != (b"has stored plain text" in result.stderr)
+        return encrypted
+
+    keyed.put_bucket_encryption(Bucket=safe, **by_default())
+    assert put_encrypts()
+    [row] = default_rows(small, safe)
+    document = small.shoal("kv", "get", CONFIG, row)
+    keyed.delete_bucket_encryption(Bucket=safe)
+    small.shoal("kv", "put", CONFIG, row, document)
+    wait_for("the record has the default", put_encrypts)
+    small.shoal("kv", "rm", CONFIG, row)
+    assert keyed.put_object(Bucket=safe, Key="a", Body=b"data")["ServerSideEncryption"] == "AES256"

@@ -64,12 +64,19 @@ static void write_file(const char *path, size_t size) {
 
 /* --- put -------------------------------------------------------------------------------------------------------- */
 
+/* A put first checks that it replaces no encrypted object. */
+static void accept_put(struct fixture *f) {
+    accept_command(f);
+    receive(f, CLIENT_STAT);
+    response_result(f, ERR_NOT_FOUND, "stat: no such file");
+}
+
 static void put_sends_the_file_in_blocks_and_waits_for_the_response(void **state) {
     struct fixture *f = *state;
     size_t size = UPLOAD_BLOCK + 1000;
     write_file(f->file, size);
     START(f, &command_put, f->file);
-    accept_command(f);
+    accept_put(f);
     const struct client_message *m = receive(f, CLIENT_PUT);
     assert_text(m->u.put.name, "file");
     assert_int_equal(m->u.put.condition, CLIENT_ANY);
@@ -80,6 +87,8 @@ static void put_sends_the_file_in_blocks_and_waits_for_the_response(void **state
     assert_int_equal(m->u.data.bytes[999], 'a' + (size - 1) % 23);
     receive(f, CLIENT_END);
     respond(f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result = {.message = {"", 0}, .size = size}});
+    close(f->fd); /* Such a node does not know the request for the bucket's default. */
+    f->fd = -1;
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "");
     assert_string_equal(f->err, "");
@@ -89,7 +98,7 @@ static void put_passes_its_condition_on(void **state) {
     struct fixture *f = *state;
     write_file(f->file, 1);
     START(f, &command_put, f->file, "docs/x", "--if-version", "000102030405060708090a0b0c0d0e0f");
-    accept_command(f);
+    accept_put(f);
     const struct client_message *m = receive(f, CLIENT_PUT);
     assert_text(m->u.put.name, "docs/x");
     assert_int_equal(m->u.put.condition, CLIENT_MATCH);
@@ -116,7 +125,7 @@ static void put_does_not_believe_in_success_before_the_end(void **state) {
     struct fixture *f = *state;
     write_file(f->file, 20 * CLIENT_DATA_MAX);
     START(f, &command_put, f->file);
-    accept_command(f);
+    accept_put(f);
     receive(f, CLIENT_PUT);
     response_result(f, 0, "");
     assert_int_equal(finish(f), CLI_FAILED);
@@ -126,7 +135,7 @@ static void put_fails_when_the_node_dies(void **state) {
     struct fixture *f = *state;
     write_file(f->file, 10);
     START(f, &command_put, f->file);
-    accept_command(f);
+    accept_put(f);
     receive(f, CLIENT_PUT);
     receive(f, CLIENT_DATA);
     receive(f, CLIENT_END);

@@ -64,14 +64,14 @@ static void a_changed_key_file_never_gives_another_key_the_same_id(void **state)
     struct bucket_key read;
     (void)state;
     bucket_key_format_file(&key, text);
-    assert_int_equal(bucket_key_parse_file(text, strlen(text), &read), BUCKET_KEY_COMPLETE);
+    assert_true(bucket_key_parse_file(text, strlen(text), &read));
     assert_memory_equal(&read, &key, sizeof(key));
     for (size_t at = 0; at < sizeof(text) - 1; at++) {
         text[at] ^= 1;
-        const enum bucket_key_text found = bucket_key_parse_file(text, sizeof(text) - 1, &read);
-        if (found == BUCKET_KEY_SECRET_ONLY) {
+        const bool found = bucket_key_parse_file(text, sizeof(text) - 1, &read);
+        if (found && !bucket_key_id_is_set(read.id)) {
             assert_memory_equal(read.secret, key.secret, sizeof(key.secret));
-        } else if (found == BUCKET_KEY_COMPLETE && memcmp(read.id, key.id, sizeof(key.id)) == 0) {
+        } else if (found && memcmp(read.id, key.id, sizeof(key.id)) == 0) {
             assert_memory_equal(&read, &key, sizeof(key));
         }
         text[at] ^= 1;

@@ -14,6 +14,7 @@
 #include "cli/gateways/s3/dispatch_internal.h"
 #include "cli/gateways/s3/events/notifier.h"
 #include "cli/gateways/s3/head.h"
+#include "cli/gateways/s3/buckets/default_encryption.h"
 #include "cli/gateways/s3/buckets/lifecycle_worker.h"
 #include "cli/term/command.h"
 #include "crypto/check.h"
@@ -167,6 +168,7 @@ static void serve(struct s3_gateway *g, bool tls) {
     CHECK(uv_signal_start(&g->terminate, stop_requested, SIGTERM) == 0);
     CHECK(!g->master_keys_path || uv_signal_start(&g->hangup, reload_requested, SIGHUP) == 0);
     g->service.config = s3_config_open(g->service.shoal, &g->loop);
+    struct s3_default_migration *migration = s3_default_migration_open(g->service.shoal, g->service.config, &g->loop);
     struct s3_lifecycle_worker *lifecycle = s3_lifecycle_worker_open(g->service.shoal, g->service.config, &g->loop);
     g->service.delivery = s3_delivery_open(g->service.shoal, &g->loop, g->service.webhooks, g->service.region);
     struct s3_notifier *notifier =
@@ -187,6 +189,7 @@ static void serve(struct s3_gateway *g, bool tls) {
     s3_notifier_close(notifier);
     s3_delivery_close(g->service.delivery);
     s3_lifecycle_worker_close(lifecycle);
+    s3_default_migration_close(migration);
     s3_config_close(g->service.config);
     uv_close((uv_handle_t *)&g->interrupt, NULL);
     uv_close((uv_handle_t *)&g->terminate, NULL);

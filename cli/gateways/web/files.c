@@ -3,6 +3,7 @@
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/preconditions.h"
 #include "cli/gateways/web/s3_user.h"
+#include "cli/lib/shoal_encryption.h"
 
 #define REMOVED_SCAN_MAX 5000 /* names that one page of removed files examines */
 
@@ -165,6 +166,7 @@ static void transfer(struct web_request *r, bool moves) {
     const char *from = web_file_name(r, "from"), *to = web_file_name(r, "to");
     const struct shoal_change_options options = {.size = sizeof(options), .if_absent = web_flag(r, "if_absent")};
     if (!r->over) {
+        shoal_protect_sse(r->shoal, true);
         web_finish(r, (moves ? shoal_move : shoal_copy)(r->shoal, from, to, &options));
     }
 }

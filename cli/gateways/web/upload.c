@@ -4,6 +4,7 @@
  * to refuse it. After a later failure, the rest is discarded, so that the client still gets the reason. */
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/preconditions.h"
+#include "cli/lib/shoal_encryption.h"
 
 #define LARGE_BYTES (16 << 20)
 #define TYPE_MAX 255 /* bytes */
@@ -122,6 +123,7 @@ static void start_upload(struct web_request *r) {
     options.meta_count = type.value != NULL;
     r->sink = write_body;
     r->body_ended = finish_upload;
+    shoal_protect_sse(r->shoal, true);
     web_follow_stream(r, shoal_put(r->shoal, u->name, &options), upload_progressed);
     if (r->http->body_size <= LARGE_BYTES) {
         http_read_body(r->http);

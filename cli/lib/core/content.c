@@ -22,3 +22,10 @@ struct client_content client_content_of(const struct client *c, uint64_t stored_
                                    .has_customer_key = has_customer_key(system),
                                    .size = sees_stored ? stored_size : summary.size};
 }
+
+const char *client_content_refusal(struct client_content content) {
+    if (content.has_customer_key) {
+        return S3_RECORD_ENCRYPTED " with its SSE-C key";
+    }
+    return S3_RECORD_ENCRYPTED ", or set " S3_KEYS_FILE_VARIABLE " to the gateways' key file";
+}

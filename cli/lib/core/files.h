@@ -50,7 +50,7 @@ struct client_worker {
 struct client_get_params {
     const struct client_message *request; /* a GET */
     bool resumes;                         /* client_get_have supplies the bytes before its offset */
-    bool raw;                             /* also accept the ciphertext of an S3 gateway */
+    bool raw;                             /* return the ciphertext of server-side encryption */
     bool hashes_once;                     /* with a small window, rely on the node to verify each chunk */
     const struct client_hasher *hasher;   /* for content that arrives without chunk digests; may be NULL */
     const struct client_worker *worker;   /* for content that arrives with them; may be NULL */
@@ -99,5 +99,10 @@ struct client_op *client_buckets(struct client *c, struct client_op *parent, con
 /* The record of one bucket, without its counts. */
 struct client_op *client_bucket_head(struct client *c, struct client_op *parent, const char *name);
 int client_buckets_next(struct client_op *op, struct client_bucket *out);
+
+/* ---- bucket_sse.c ---- */
+
+/* A BUCKET_CHANGE with `sets_sse`. It also updates the gateways' setting (node/base/s3_config.h). */
+struct client_op *client_bucket_set_sse(struct client *c, const struct client_message *request);
 
 #endif

@@ -2,13 +2,16 @@
  *
  * Without a key for its bucket, an operation is the stored one itself, and the node refuses it if the bucket is
  * encrypted. Any other is a gate: it keeps the arguments while it compares the key with the bucket's key id, and then
- * forwards to a sealed operation, or to a stored one if the key has been removed meanwhile. */
+ * forwards to a sealed operation, or to a stored one if the key has been removed meanwhile.
+ *
+ * Server-side encryption also takes a gate. A change waits there for sse_target, and a download may decrypt. */
 #include <string.h>
 
 #include "cli/lib/core/content.h"
 #include "cli/lib/core/internal.h"
 #include "cli/lib/core/keyring.h"
 #include "cli/lib/core/sealed_internal.h"
+#include "cli/lib/core/sse_internal.h"
 #include "crypto/errors.h"
 
 #define NO_COMPOSE "files in an encrypted bucket cannot be composed; use 'shoal cat PART... | shoal put - NAME'"
@@ -17,10 +20,28 @@
 
 enum gate_kind { GATE_REQUEST, GATE_PUT, GATE_GET, GATE_LIST };
 
+/* The functions for the child of a gate. */
+struct gate_layer {
+    int (*put_write)(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size);
+    int (*put_end)(struct client_op *op, const struct system_part *system);
+    int (*put_result)(struct client_op *op, const struct client_message **ret_result);
+    int (*get_head)(struct client_op *op, const struct client_message **ret_head);
+    int (*get_have)(struct client_op *op, const uint8_t *bytes, size_t size);
+    int (*get_read)(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size);
+};
+static const struct gate_layer stored_layer = {stored_put_write, stored_put_end,  stored_put_result,
+                                               stored_get_head,  stored_get_have, stored_get_read};
+static const struct gate_layer sealed_layer = {sealed_put_write, sealed_put_end,  sealed_put_result,
+                                               sealed_get_head,  sealed_get_have, sealed_get_read};
+static const struct gate_layer sse_layer = {sse_put_write, sse_put_end,  sse_put_result,
+                                            sse_get_head,  sse_get_have, sse_get_read};
+
 struct client_gate {
     struct client_op op;
     enum gate_kind kind;
     struct client_op *child;
+    const struct gate_layer *layer; /* of the child */
+    struct client_op *target;
     struct key_lookup lookup;
     struct buf frame, body; /* the arguments point into the frame */
     struct client_message request;
@@ -31,10 +52,53 @@ struct client_gate {
     struct buf end;
 };
 
+/* ---- requests with several names --------------------------------------------------------------------------------- */
+
+static bool in_same_bucket(struct client_text a, struct client_text b) {
+    const char *slash = a.size > 0 ? memchr(a.bytes, '/', a.size) : NULL;
+    const size_t size = slash ? (size_t)(slash + 1 - a.bytes) : 0;
+    return slash && b.size >= size && memcmp(a.bytes, b.bytes, size) == 0;
+}
+
+static bool is_untranslatable(const struct client_message *m) {
+    return m->kind == CLIENT_COMPOSE || m->kind == CLIENT_COMPOSE_PIECES ||
+           (m->kind == CLIENT_COPY && !in_same_bucket(m->u.copy.from, m->u.copy.to));
+}
+
+/* A request with names that cannot be translated. It fails before it is sent if one of them has a key. */
+static struct client_op *plain_request(struct client *c, struct client_op *parent, struct client_message *m,
+                                       const struct buf *body) {
+    struct client_op *op = stored_request(c, parent, m, body);
+    const char *verb = stored_verb(m), *remedy = body ? NO_COMPOSE : NO_COPY;
+    struct cbor_reader r;
+    struct piece piece;
+    if (!op) {
+        return NULL;
+    }
+    keyring_require_no_key(op, verb, *stored_name_of(m), remedy);
+    if (!body) {
+        keyring_require_no_key(op, verb, m->u.copy.to, remedy);
+        return op;
+    }
+    const char *lines = (const char *)body->bytes;
+    cbor_reader_init(&r, body->bytes, body->size);
+    while (m->kind == CLIENT_COMPOSE_PIECES && piece_next(&r, &piece)) {
+        keyring_require_no_key(op, verb, (struct client_text){piece.name.bytes, piece.name.size}, remedy);
+    }
+    for (size_t at = 0, size; m->kind == CLIENT_COMPOSE && at < body->size; at += size + 1) {
+        const char *newline = memchr(lines + at, '\n', body->size - at);
+        size = newline ? (size_t)(newline - lines) - at : body->size - at;
+        keyring_require_no_key(op, verb, (struct client_text){lines + at, size}, remedy);
+    }
+    return op;
+}
+
 /* ---- the gate --------------------------------------------------------------------------------------------------- */
 
 static struct client_op *start_stored(struct client_gate *g) {
     struct client *c = g->op.client;
+    const struct buf *body = g->has_body ? &g->body : NULL;
+    g->layer = &stored_layer;
     switch (g->kind) {
     case GATE_PUT:
         return stored_put(c, &g->op, &g->request, g->rewindable);
@@ -43,18 +107,28 @@ static struct client_op *start_stored(struct client_gate *g) {
     case GATE_LIST:
         return stored_list(c, &g->op, &g->list);
     default:
-        return stored_request(c, &g->op, &g->request, g->has_body ? &g->body : NULL);
+        return is_untranslatable(&g->request) ? plain_request(c, &g->op, &g->request, body)
+                                              : stored_request(c, &g->op, &g->request, body);
     }
 }
 
 static struct client_op *start_sealed(struct client_gate *g) {
     const struct bucket_key *key = &g->lookup.key;
+    g->layer = &sealed_layer;
     if (g->kind == GATE_GET || g->kind == GATE_LIST) {
         return g->kind == GATE_GET ? sealed_get(&g->op, key, &g->get) : sealed_list(&g->op, key, &g->list);
     }
     return g->request.kind == CLIENT_PUT
                ? sealed_put(&g->op, key, &g->request, g->has_body ? &g->body : NULL, g->rewindable)
                : sealed_request(&g->op, key, &g->request);
+}
+
+static struct client_op *start_sse(struct client_gate *g) {
+    g->layer = &sse_layer;
+    if (g->kind == GATE_GET) {
+        return sse_get(&g->op, &g->get);
+    }
+    return sse_put(&g->op, &g->request, g->has_body ? &g->body : NULL, g->rewindable);
 }
 
 /* Ends the gate with its child, and returns `rc`. */
@@ -68,13 +142,13 @@ static int follow_child(struct client_gate *g, int rc) {
 }
 
 static int end_child(struct client_gate *g, const struct system_part *system) {
-    return follow_child(g, (g->lookup.has_key ? sealed_put_end : stored_put_end)(g->child, system));
+    return follow_child(g, g->layer->put_end(g->child, system));
 }
 
-static void start_child(struct client_gate *g) {
+static void set_child(struct client_gate *g, struct client_op *child) {
     struct system_part system;
-    g->child = g->lookup.has_key ? start_sealed(g) : start_stored(g);
-    if (g->child && !g->lookup.has_key) {
+    g->child = child;
+    if (g->layer == &stored_layer) {
         buf_release(&g->body); /* the call has a copy */
     }
     if (g->child && g->ended && schema_decode(&system_schema, g->end.bytes, g->end.size, &system) == 0) {
@@ -82,15 +156,40 @@ static void start_child(struct client_gate *g) {
     }
 }
 
+/* These two return false while the gate waits, and if it has failed. */
+static bool pass_key_lookup(struct client_gate *g) {
+    const bool lists = g->kind == GATE_LIST;
+    const char *verb = lists ? "ls" : stored_verb(&g->request);
+    if (keyring_lookup(&g->op, &g->lookup, verb, lists ? g->list.prefix : *stored_name_of(&g->request)) != 0) {
+        return false;
+    }
+    set_child(g, g->lookup.has_key ? start_sealed(g) : start_stored(g));
+    return true;
+}
+
+static bool pass_sse(struct client_gate *g) {
+    if (g->kind == GATE_GET) {
+        set_child(g, start_sse(g));
+        return true;
+    }
+    if (!g->target) {
+        g->target = sse_target(&g->op, &g->request);
+    }
+    if (!g->target || g->target->status < 0) {
+        client_op_fail_as(&g->op, g->target);
+        return false;
+    }
+    if (g->target->status == CLIENT_PENDING) {
+        return false;
+    }
+    set_child(g, sse_target_encrypts(g->target) ? start_sse(g) : start_stored(g));
+    return true;
+}
+
 static void gate_step(struct client_op *op) {
     struct client_gate *g = (struct client_gate *)op;
-    if (!g->child) {
-        const bool lists = g->kind == GATE_LIST;
-        const char *verb = lists ? "ls" : stored_verb(&g->request);
-        if (keyring_lookup(op, &g->lookup, verb, lists ? g->list.prefix : *stored_name_of(&g->request)) != 0) {
-            return;
-        }
-        start_child(g);
+    if (!g->child && !(op->is_gated ? pass_key_lookup(g) : pass_sse(g))) {
+        return;
     }
     (void)follow_child(g, 0);
     client_op_notify(op);
@@ -108,14 +207,14 @@ static const struct client_op_type gate_type = {.step = gate_step, .release = ga
 
 /* `request` is NULL for a listing. */
 static struct client_gate *gate_new(struct client *c, struct client_op *parent, enum gate_kind kind,
-                                    const struct client_message *request) {
+                                    const struct client_message *request, bool for_sse) {
     struct client_gate *g = client_op_new(c, parent, &gate_type, sizeof(*g));
     if (!g) {
         return NULL;
     }
     struct buf *frame = &g->frame;
     g->kind = kind;
-    g->op.is_gated = true;
+    g->op.is_gated = !for_sse;
     buf_init(frame, SIZE_MAX);
     buf_init(&g->body, SIZE_MAX);
     buf_init(&g->end, SIZE_MAX);
@@ -150,52 +249,18 @@ static bool forwards(const struct client_gate *g) {
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */
 
-static bool in_same_bucket(struct client_text a, struct client_text b) {
-    const char *slash = a.size > 0 ? memchr(a.bytes, '/', a.size) : NULL;
-    const size_t size = slash ? (size_t)(slash + 1 - a.bytes) : 0;
-    return slash && b.size >= size && memcmp(a.bytes, b.bytes, size) == 0;
-}
-
-/* A request with names that cannot be translated. It fails before it is sent if one of them has a key. */
-static struct client_op *plain_request(struct client *c, struct client_op *parent, struct client_message *m,
-                                       const struct buf *body) {
-    struct client_op *op = stored_request(c, parent, m, body);
-    const char *verb = stored_verb(m), *remedy = body ? NO_COMPOSE : NO_COPY;
-    struct cbor_reader r;
-    struct piece piece;
-    if (!op) {
-        return NULL;
-    }
-    keyring_require_no_key(op, verb, *stored_name_of(m), remedy);
-    if (!body) {
-        keyring_require_no_key(op, verb, m->u.copy.to, remedy);
-        return op;
-    }
-    const char *lines = (const char *)body->bytes;
-    cbor_reader_init(&r, body->bytes, body->size);
-    while (m->kind == CLIENT_COMPOSE_PIECES && piece_next(&r, &piece)) {
-        keyring_require_no_key(op, verb, (struct client_text){piece.name.bytes, piece.name.size}, remedy);
-    }
-    for (size_t at = 0, size; m->kind == CLIENT_COMPOSE && at < body->size; at += size + 1) {
-        const char *newline = memchr(lines + at, '\n', body->size - at);
-        size = newline ? (size_t)(newline - lines) - at : body->size - at;
-        keyring_require_no_key(op, verb, (struct client_text){lines + at, size}, remedy);
-    }
-    return op;
-}
-
 struct client_op *client_file_request(struct client *c, struct client_op *parent, const struct client_message *request,
                                       const struct buf *body) {
     struct client_message m = *request;
     const struct client_text *name = stored_name_of(&m);
-    if (m.kind == CLIENT_COMPOSE || m.kind == CLIENT_COMPOSE_PIECES ||
-        (m.kind == CLIENT_COPY && !in_same_bucket(m.u.copy.from, m.u.copy.to))) {
+    const bool for_sse = !(body && body->error) && sse_needs_target(c, request);
+    if (!for_sse && is_untranslatable(&m)) {
         return plain_request(c, parent, &m, body);
     }
-    if (!name || (body && body->error) || keyring_lacks_key(c, *name)) {
+    if (!for_sse && (!name || (body && body->error) || keyring_lacks_key(c, *name))) {
         return stored_request(c, parent, request, body);
     }
-    struct client_gate *g = gate_new(c, parent, GATE_REQUEST, request);
+    struct client_gate *g = gate_new(c, parent, GATE_REQUEST, request, for_sse);
     if (!g) {
         return NULL;
     }
@@ -214,9 +279,10 @@ int client_file_response(struct client_op *op, const struct client_message **ret
     if (!g || !forwards(g)) {
         return g ? op->status : client_call_next(op, ret_response, NULL);
     }
-    return follow_child(g, !g->lookup.has_key ? client_call_next(g->child, ret_response, NULL)
-                           : g->has_body      ? sealed_put_result(g->child, ret_response)
-                                              : sealed_request_response(g->child, ret_response));
+    if (g->layer == &stored_layer) {
+        return follow_child(g, client_call_next(g->child, ret_response, NULL));
+    }
+    return follow_child(g, (g->has_body ? g->layer->put_result : sealed_request_response)(g->child, ret_response));
 }
 
 struct client_op *client_guard(struct client *c, struct client_op *parent, const char *name, struct space_text space,
@@ -230,10 +296,11 @@ struct client_op *client_guard(struct client *c, struct client_op *parent, const
 
 struct client_op *client_put(struct client *c, struct client_op *parent, const struct client_message *request,
                              bool rewindable) {
-    if (keyring_lacks_key(c, request->u.put.name)) {
+    const bool for_sse = sse_needs_target(c, request);
+    if (!for_sse && keyring_lacks_key(c, request->u.put.name)) {
         return stored_put(c, parent, request, rewindable);
     }
-    struct client_gate *g = gate_new(c, parent, GATE_PUT, request);
+    struct client_gate *g = gate_new(c, parent, GATE_PUT, request, for_sse);
     if (g) {
         g->rewindable = rewindable;
     }
@@ -246,7 +313,7 @@ int client_put_write(struct client_op *op, const uint8_t *bytes, size_t size, si
     if (!g || !forwards(g)) {
         return !g ? stored_put_write(op, bytes, size, ret_size) : g->ended && op->status > 0 ? ERR_INVALID : op->status;
     }
-    return follow_child(g, (g->lookup.has_key ? sealed_put_write : stored_put_write)(g->child, bytes, size, ret_size));
+    return follow_child(g, g->layer->put_write(g->child, bytes, size, ret_size));
 }
 
 int client_put_end(struct client_op *op, const struct system_part *system) {
@@ -270,16 +337,17 @@ int client_put_result(struct client_op *op, const struct client_message **ret_re
     if (!g || !forwards(g)) {
         return g ? op->status : stored_put_result(op, ret_result);
     }
-    return follow_child(g, (g->lookup.has_key ? sealed_put_result : stored_put_result)(g->child, ret_result));
+    return follow_child(g, g->layer->put_result(g->child, ret_result));
 }
 
 /* ---- downloads -------------------------------------------------------------------------------------------------- */
 
 struct client_op *client_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {
-    if (keyring_lacks_key(c, params->request->u.get.name)) {
+    const bool lacks_key = keyring_lacks_key(c, params->request->u.get.name);
+    if (lacks_key && (params->raw || !keyring_has_master_keys(c))) {
         return stored_get(c, parent, params);
     }
-    struct client_gate *g = gate_new(c, parent, GATE_GET, params->request);
+    struct client_gate *g = gate_new(c, parent, GATE_GET, params->request, lacks_key);
     if (g) {
         g->get = *params;
         g->get.request = &g->request;
@@ -292,7 +360,7 @@ int client_get_head(struct client_op *op, const struct client_message **ret_head
     if (!g || !forwards(g)) {
         return g ? op->status : stored_get_head(op, ret_head);
     }
-    return follow_child(g, (g->lookup.has_key ? sealed_get_head : stored_get_head)(g->child, ret_head));
+    return follow_child(g, g->layer->get_head(g->child, ret_head));
 }
 
 int client_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
@@ -300,7 +368,7 @@ int client_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
     if (!g || !forwards(g)) {
         return g ? op->status : stored_get_have(op, bytes, size);
     }
-    return follow_child(g, (g->lookup.has_key ? sealed_get_have : stored_get_have)(g->child, bytes, size));
+    return follow_child(g, g->layer->get_have(g->child, bytes, size));
 }
 
 int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
@@ -308,7 +376,7 @@ int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret
     if (!g || !forwards(g)) {
         return g ? op->status : stored_get_read(op, ret_bytes, ret_size);
     }
-    return follow_child(g, (g->lookup.has_key ? sealed_get_read : stored_get_read)(g->child, ret_bytes, ret_size));
+    return follow_child(g, g->layer->get_read(g->child, ret_bytes, ret_size));
 }
 
 /* ---- listings --------------------------------------------------------------------------------------------------- */
@@ -317,7 +385,7 @@ struct client_op *client_list(struct client *c, struct client_op *parent, const 
     if (keyring_lacks_key(c, params->prefix)) {
         return stored_list(c, parent, params);
     }
-    struct client_gate *g = gate_new(c, parent, GATE_LIST, NULL);
+    struct client_gate *g = gate_new(c, parent, GATE_LIST, NULL, false);
     if (!g) {
         return NULL;
     }

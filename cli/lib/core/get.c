@@ -11,7 +11,6 @@
 #include "cli/lib/core/chunk_queue_internal.h"
 #include "cli/lib/core/content.h"
 #include "cli/lib/core/stored_internal.h"
-#include "node/base/s3_record.h"
 #include "node/wire/file_layout.h"
 
 #define GET_WINDOW MULTIPLEX_CHUNKS_WINDOW
@@ -179,9 +178,10 @@ static struct client_op *begin_call(struct client_get *g, const struct client_me
 }
 
 static void take_head(struct client_get *g, const struct client_message *m) {
-    const struct system_part *system = &m->u.head.attributes.system;
-    if (!g->raw && m->u.head.size > 0 && client_content_of(g->op.client, m->u.head.size, system).has_sse) {
-        client_op_fail(&g->op, ERR_DENIED, "get %.*s: " S3_RECORD_ENCRYPTED, (int)g->request.u.get.name.size, g->name);
+    const struct client_content content = client_content_of(g->op.client, m->u.head.size, &m->u.head.attributes.system);
+    if (content.has_sse && m->u.head.size > 0 && !g->raw) {
+        client_op_fail(&g->op, ERR_DENIED, "get %.*s: %s", (int)g->request.u.get.name.size, g->name,
+                       client_content_refusal(content));
         return;
     }
     if (g->request.u.get.offset > m->u.head.size && g->request.u.get.as_object) {

@@ -7,6 +7,7 @@
 #include "node/base/throttle.h"
 
 #define CLIENT_SPARE_FRAMES 16
+#define CLIENT_DERIVED_KEYS 8
 #define CLIENT_KNOWN_BUCKETS 64
 
 struct client_frame;
@@ -66,6 +67,9 @@ struct client {
     TAILQ_HEAD(, client_call) keyed; /* unfinished calls with an idempotency key, lowest first */
 
     const struct client_keyring *keyring;
+    bool protects_sse;
+    struct bucket_key derived_keys[CLIENT_DERIVED_KEYS]; /* the latest ones whose file has only the secret */
+    size_t derived_count;
     struct client_known_bucket known_buckets[CLIENT_KNOWN_BUCKETS]; /* by a hash of the name */
     TAILQ_HEAD(key_lookups, key_lookup) lookups;                    /* that wait for a node, oldest first */
     LIST_HEAD(, key_pin) pins;

@@ -19,6 +19,14 @@ void client_set_keyring(struct client *c, const struct client_keyring *keyring) 
     c->keyring = keyring;
 }
 
+bool keyring_has_master_keys(const struct client *c) {
+    return c->keyring && c->keyring->master_keys && c->keyring->master_keys->are_set();
+}
+
+void client_protect_sse(struct client *c, bool protects) {
+    c->protects_sse = protects;
+}
+
 void keyring_random(struct client *c, void *out, size_t size) {
     uint8_t fresh[KEYRING_ENTROPY_SIZE] = {0}, *bytes = out;
     CHECK(size <= sizeof(fresh));
@@ -66,6 +74,25 @@ static void remember(struct client *c, const struct name *n, const uint8_t id[BU
     k->until_ms = c->now_ms + for_ms;
 }
 
+/* Every operation reads its key, and scrypt takes 50 ms. */
+static int complete_key(struct client *c, struct bucket_key *key, char error[CLIENT_ERROR_MAX]) {
+    for (size_t i = 0; i < c->derived_count && i < CLIENT_DERIVED_KEYS; i++) {
+        if (memcmp(c->derived_keys[i].secret, key->secret, sizeof(key->secret)) == 0) {
+            *key = c->derived_keys[i];
+            return 0;
+        }
+    }
+    struct bucket_key whole;
+    const int rc = bucket_key_derive(key->secret, &whole);
+    if (rc == 0) {
+        *key = c->derived_keys[c->derived_count++ % CLIENT_DERIVED_KEYS] = whole;
+    } else {
+        (void)snprintf(error, CLIENT_ERROR_MAX, "%s", err_text(rc));
+    }
+    bucket_key_release(&whole);
+    return rc;
+}
+
 /* An unreachable directory may hold a key, unless this client has found none there before. */
 int keyring_load(struct client *c, const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
     const struct client_known_bucket *k = slot_of(c, bucket);
@@ -77,6 +104,9 @@ int keyring_load(struct client *c, const char *bucket, struct bucket_key *out, c
         }
     }
     const int rc = c->keyring && c->keyring->load ? c->keyring->load(bucket, out, error) : ERR_NOT_FOUND;
+    if (rc == 0 && !bucket_key_id_is_set(out->id)) {
+        return complete_key(c, out, error);
+    }
     const bool was_plain = strcmp(k->name, bucket) == 0 && !bucket_key_id_is_set(k->key_id);
     return rc != ERR_UNREACHABLE ? rc : was_plain ? ERR_NOT_FOUND : ERR_IO;
 }
@@ -93,7 +123,7 @@ void key_pin_release(struct key_pin *pin) {
     bucket_key_release(&pin->key);
 }
 
-static int fail(struct client_op *owner, int status, const char *verb, struct client_text name, const char *cause) {
+int keyring_fail(struct client_op *owner, int status, const char *verb, struct client_text name, const char *cause) {
     char shown[NAME_SHOWN_SIZE];
     name_show(name.bytes, name.size, shown);
     client_op_fail(owner, status, "%s %s: %s", verb, shown, cause);
@@ -124,7 +154,7 @@ void keyring_require_no_key(struct client_op *op, const char *verb, struct clien
     char error[CLIENT_ERROR_MAX];
     const int rc = find_key(op->client, name, error);
     if (rc != ERR_NOT_FOUND) {
-        (void)fail(op, rc ? rc : ERR_ENCRYPTED, verb, name, rc ? error : remedy);
+        (void)keyring_fail(op, rc ? rc : ERR_ENCRYPTED, verb, name, rc ? error : remedy);
     }
 }
 
@@ -171,11 +201,11 @@ static int fail_for_id(struct client_op *owner, const struct key_lookup *l, cons
 }
 
 /* The node's message names the lookup, which the user has not requested. */
-static int fail_as_call(struct client_op *owner, const struct client_op *call, const char *verb,
-                        struct client_text name) {
+int keyring_fail_as_call(struct client_op *owner, const struct client_op *call, const char *verb,
+                         struct client_text name) {
     const char *cause = client_call_refusal(call) ? strstr(client_op_error(call), ": ") : NULL;
     if (cause && (client_is_node_failure(call->status) || call->status == ERR_ENCRYPTED)) {
-        return fail(owner, call->status, verb, name, cause + strlen(": "));
+        return keyring_fail(owner, call->status, verb, name, cause + strlen(": "));
     }
     client_op_fail_as(owner, call);
     return call->status;
@@ -202,7 +232,7 @@ static int take_id(struct client_op *owner, struct key_lookup *l, const struct n
         return 0; /* the request itself reports this, if it is affected */
     }
     if (rc != 0 && rc != ERR_VERSION) {
-        return rc < 0 ? fail_as_call(owner, l->call, verb, name) : rc;
+        return rc < 0 ? keyring_fail_as_call(owner, l->call, verb, name) : rc;
     }
     const uint8_t *id = rc == 0 ? m->u.bucket.change.kind.key_id : no_id;
     if (memcmp(id, l->has_key ? l->key.id : no_id, BUCKET_KEY_ID_SIZE) == 0) {
@@ -260,7 +290,7 @@ int keyring_lookup(struct client_op *owner, struct key_lookup *l, const char *ve
     }
     rc = keyring_load(c, n.bucket, &l->key, error);
     if (rc != 0 && rc != ERR_NOT_FOUND) {
-        return fail(owner, rc, verb, name, error);
+        return keyring_fail(owner, rc, verb, name, error);
     }
     l->has_key = rc == 0;
     if (is_known(c, n.bucket, l->has_key ? l->key.id : no_id)) {
@@ -288,7 +318,7 @@ static void check_step(struct client_op *op) {
         return;
     }
     if (p->lookup.has_key) {
-        (void)fail(op, ERR_ENCRYPTED, "check", name, "the bucket is encrypted");
+        (void)keyring_fail(op, ERR_ENCRYPTED, "check", name, "the bucket is encrypted");
     } else {
         client_op_finish(op);
     }

@@ -8,16 +8,25 @@
 
 #include "cli/lib/core/files.h"
 #include "crypto/bucket_key.h"
+#include "crypto/s3_master_keys.h"
 
 #define KEYRING_ENTROPY_SIZE 32
 
+/* The source of the master keys of SSE-S3. */
+struct client_master_keys {
+    bool (*are_set)(void);
+    /* Reads the key of this name, or the current one for NULL. Returns 0, or an error with its message. */
+    int (*load)(const char *name, struct s3_master_key *out, char error[CLIENT_ERROR_MAX]);
+};
+
 struct client_keyring {
     /* Returns 0, ERR_NOT_FOUND, or another error with its message, which is ERR_UNREACHABLE if it cannot tell whether
-     * there is a key. NULL: the client has no keys. */
+     * there is a key. A key whose id is zero has only its secret. NULL: the client has no keys. */
     int (*load)(const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]);
-    const struct client_hasher *hasher; /* with `load`; it must accept CLIENT_SIZE_UNKNOWN */
-    const char *refusal;                /* without `load`: the cause and the remedy for an encrypted bucket */
-    bool reads_ciphertext;              /* only changes are refused */
+    const struct client_hasher *hasher;           /* with `load`; it must accept CLIENT_SIZE_UNKNOWN */
+    const char *refusal;                          /* without `load`: the cause and the remedy for an encrypted bucket */
+    bool reads_ciphertext;                        /* only changes are refused */
+    const struct client_master_keys *master_keys; /* may be NULL */
     /* Supplies fresh random bytes. NULL: nonces follow from the client's seed, as in the simulator. */
     void (*get_entropy)(uint8_t out[KEYRING_ENTROPY_SIZE]);
 };
@@ -42,6 +51,15 @@ void client_set_keyring(struct client *c, const struct client_keyring *keyring);
 /* Requests the id of a bucket's key from one partition, or from all with NAME_PARTITIONS. */
 struct client_op *client_bucket_key_id(struct client *c, struct client_op *parent, const char *bucket,
                                        unsigned partition, const char *verb);
+
+bool keyring_has_master_keys(const struct client *c);
+/* As shoal_protect_sse. */
+void client_protect_sse(struct client *c, bool protects);
+
+/* Both fail an operation on this name, and return the status. The call is a lookup that the operation has needed. */
+int keyring_fail(struct client_op *owner, int status, const char *verb, struct client_text name, const char *cause);
+int keyring_fail_as_call(struct client_op *owner, const struct client_op *call, const char *verb,
+                         struct client_text name);
 
 /* As client_random, for keys and nonces: a clone of this process or of its virtual machine gets other bytes. */
 void keyring_random(struct client *c, void *out, size_t size);

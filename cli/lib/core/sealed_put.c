@@ -1,30 +1,21 @@
-/* An upload into an encrypted bucket. The seal follows with the END, because it covers the size and the digest.
- *
- * The content may differ after CLIENT_RESTART, so that attempt gets a new nonce. A retry that the stored upload makes
- * by itself repeats the same ciphertext. */
+/* An upload into an encrypted bucket. The seal follows with the END, because it covers the size and the digest. */
 #include <string.h>
 
+#include "cli/lib/core/cipher_put_internal.h"
 #include "cli/lib/core/internal.h"
 #include "cli/lib/core/keyring.h"
 #include "cli/lib/core/sealed_internal.h"
 #include "crypto/errors.h"
 
-#define WRITE_MAX (4 * SEALED_BLOCK_PLAIN) /* encrypted at a time */
-
 struct sealed_put {
     struct sealed s;
-    const struct buf *body;
+    struct cipher_put put;
     const struct client_hasher *hasher;
     void *hasher_state;
-    struct seal seal; /* its size counts the bytes that have been accepted */
+    struct seal seal;
     struct buf plain; /* the start of the next block */
     uint64_t blocks;  /* that have been encrypted */
-    struct buf out;
-    size_t sent; /* of `out` */
-    bool ended, end_sent, rewind_due;
     uint8_t box[SEAL_SIZE], metadata[ATTRIBUTES_USER_MAX + SEALED_METADATA_OVERHEAD];
-    struct system_part system; /* it points to these two */
-    struct client_message result;
 };
 
 /* ---- encryption ------------------------------------------------------------------------------------------------- */
@@ -35,13 +26,12 @@ static int finish_digest(struct sealed_put *p, struct digest *out) {
     return state ? p->hasher->finish(state, out) : ERR_NOMEM;
 }
 
-static void begin_attempt(struct sealed_put *p) {
+static void begin_attempt(struct client_op *op) {
+    struct sealed_put *p = (struct sealed_put *)op;
     (void)finish_digest(p, NULL);
     keyring_random(p->s.op.client, p->seal.nonce, sizeof(p->seal.nonce));
-    p->seal.size = p->blocks = p->sent = 0;
-    p->ended = p->end_sent = false;
+    p->blocks = 0;
     buf_clear(&p->plain);
-    buf_clear(&p->out);
     p->hasher_state = p->hasher->begin(CLIENT_SIZE_UNKNOWN);
     if (!p->hasher_state) {
         client_op_fail_as(&p->s.op, NULL);
@@ -51,24 +41,22 @@ static void begin_attempt(struct sealed_put *p) {
 static void add_header(struct sealed_put *p) {
     uint8_t header[SEALED_HEADER_SIZE];
     sealed_header(&p->seal, header);
-    buf_append(&p->out, header, sizeof(header));
+    buf_append(&p->put.out, header, sizeof(header));
 }
 
 static void add_block(struct sealed_put *p, const uint8_t *bytes, size_t size) {
     if (p->blocks == 0) {
         add_header(p);
     }
-    uint8_t *out = buf_extend(&p->out, size + SEALED_TAG_SIZE);
+    uint8_t *out = buf_extend(&p->put.out, size + SEALED_TAG_SIZE);
     if (out) {
         sealed_block_encrypt(p->s.key, &p->seal, p->blocks++, bytes, size, out);
     }
 }
 
-/* Returns the number of bytes that it has accepted. */
-static size_t add_content(struct sealed_put *p, const uint8_t *bytes, size_t size) {
-    size = size < WRITE_MAX ? size : WRITE_MAX;
+static void add_content(struct client_op *op, const uint8_t *bytes, size_t size) {
+    struct sealed_put *p = (struct sealed_put *)op;
     p->hasher->add(p->hasher_state, bytes, size);
-    p->seal.size += size;
     for (size_t at = 0, part; at < size; at += part) {
         part = size - at < SEALED_BLOCK_PLAIN - p->plain.size ? size - at : SEALED_BLOCK_PLAIN - p->plain.size;
         if (part == SEALED_BLOCK_PLAIN) {
@@ -81,13 +69,21 @@ static size_t add_content(struct sealed_put *p, const uint8_t *bytes, size_t siz
             buf_clear(&p->plain);
         }
     }
-    return size;
+    if (p->plain.error) {
+        client_op_fail_as(op, NULL);
+    }
 }
 
 /* An empty name that ends with a slash is stored without a header, because rclone takes only that for a folder. */
-static void end_content(struct sealed_put *p) {
+static void end_content(struct client_op *op, const struct system_part *callers) {
+    struct sealed_put *p = (struct sealed_put *)op;
     const char *name = p->s.name.plain + p->s.name.key_at;
     uint8_t nonce[SEALED_NONCE_SIZE];
+    if (callers) {
+        (void)sealed_fail(&p->s, ERR_ENCRYPTED, SEALED_NO_SYSTEM);
+        return;
+    }
+    p->seal.size = p->put.size;
     if (p->plain.size > 0) {
         add_block(p, p->plain.bytes, p->plain.size);
     } else if (p->blocks == 0 && p->s.name.plain[strlen(p->s.name.plain) - 1] != '/') {
@@ -98,144 +94,55 @@ static void end_content(struct sealed_put *p) {
     }
     keyring_random(p->s.op.client, nonce, sizeof(nonce));
     seal_close(p->s.key, nonce, name, &p->seal, p->box);
-    p->ended = true;
 }
 
 static void set_attributes(struct sealed_put *p, const struct attributes *a) {
     uint8_t nonce[SEALED_NONCE_SIZE];
-    p->system = (struct system_part){.summary = p->box, .summary_size = sizeof(p->box), .details = p->metadata};
+    p->put.system = (struct system_part){.summary = p->box, .summary_size = sizeof(p->box), .details = p->metadata};
     if (a->user_size > 0) {
         keyring_random(p->s.op.client, nonce, sizeof(nonce));
         sealed_metadata_encrypt(p->s.key, nonce, a->user, a->user_size, p->metadata);
-        p->system.details_size = a->user_size + SEALED_METADATA_OVERHEAD;
+        p->put.system.details_size = a->user_size + SEALED_METADATA_OVERHEAD;
     }
     p->seal.mode = a->mode;
     p->seal.changed_ns = a->changed_ns;
-    digest_of(p->metadata, p->system.details_size, &p->seal.metadata);
+    digest_of(p->metadata, p->put.system.details_size, &p->seal.metadata);
 }
 
-/* ---- sending ---------------------------------------------------------------------------------------------------- */
+/* ---- the operation ----------------------------------------------------------------------------------------------- */
 
-/* Returns as the child does, and 0 when it has all that has been encrypted. */
-static int flush(struct sealed_put *p) {
-    const struct client_message *m;
-    size_t size = 0;
-    int rc = 0;
-    for (; rc == 0 && p->sent < p->out.size; p->sent += size) {
-        rc = stored_put_write(p->s.child, p->out.bytes + p->sent, p->out.size - p->sent, &size);
-    }
-    if (rc != 0) {
-        return rc;
-    }
-    buf_clear(&p->out);
-    p->sent = 0;
-    if (p->ended && !p->end_sent) {
-        rc = stored_put_end(p->s.child, &p->system);
-        p->end_sent = rc == 0;
-    }
-    if (p->end_sent && (rc = stored_put_result(p->s.child, &m)) == 0) {
-        p->result = *m;
-        p->result.u.result.size = sealed_plain_size(m->u.result.size);
-        p->result.u.result.before = 0; /* only an earlier attempt can have had the same ciphertext */
-        const uint64_t overhead = m->u.result.size - p->result.u.result.size;
-        p->result.u.result.sent -= overhead < m->u.result.sent ? overhead : m->u.result.sent;
-        client_op_finish(&p->s.op);
-    }
-    return rc;
-}
-
-/* Handles a result of the child. */
-static int follow_child(struct sealed_put *p, int rc) {
-    if (rc == CLIENT_RESTART) {
-        begin_attempt(p);
-        p->rewind_due = !p->body;
-        client_op_schedule(&p->s.op);
-    } else if (p->s.child->status < 0) {
-        (void)sealed_fail_as_child(&p->s);
-    }
-    return p->s.op.status < 0 ? p->s.op.status : rc == 0 ? 0 : CLIENT_PENDING;
-}
-
-/* Returns 0 if more content may follow, CLIENT_PENDING, or the error of the operation. */
-static int send_output(struct sealed_put *p) {
-    if (p->out.error || p->plain.error) {
-        client_op_fail_as(&p->s.op, NULL);
-    }
-    return p->s.op.status != CLIENT_PENDING ? p->s.op.status : follow_child(p, flush(p));
+static void fail_as_child(struct client_op *op) {
+    (void)sealed_fail_as_child((struct sealed *)op);
 }
 
 static void put_step(struct client_op *op) {
-    struct sealed_put *p = (struct sealed_put *)op;
-    while (send_output(p) == 0 && !p->ended) {
-        if (!p->body) {
-            client_op_notify(op);
-            return;
-        }
-        if (p->seal.size < p->body->size) {
-            (void)add_content(p, p->body->bytes + p->seal.size, p->body->size - p->seal.size);
-        } else {
-            end_content(p);
-        }
-    }
-}
-
-/* ---- the caller's side ------------------------------------------------------------------------------------------ */
-
-static int caller_state(struct sealed_put *p, int rc) {
-    if (p->rewind_due && p->s.op.status == CLIENT_PENDING) {
-        p->rewind_due = false;
-        return CLIENT_RESTART;
-    }
-    return rc >= 0 && p->ended ? ERR_INVALID : rc;
+    cipher_put_step(&((struct sealed_put *)op)->put);
 }
 
 int sealed_put_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size) {
-    struct sealed_put *p = (struct sealed_put *)op;
-    *ret_size = 0;
-    int rc = send_output(p);
-    if (rc == 0 && !p->ended && size < SEALED_BLOCK_PLAIN - p->plain.size) {
-        rc =
-            follow_child(p, stored_put_write(p->s.child, bytes, 0, ret_size)); /* the node sees the client's progress */
-    }
-    rc = caller_state(p, rc);
-    if (rc != 0) {
-        return rc;
-    }
-    *ret_size = add_content(p, bytes, size);
-    rc = send_output(p);
-    return rc < 0 ? rc : 0;
+    return cipher_put_write(&((struct sealed_put *)op)->put, bytes, size, ret_size);
 }
 
 int sealed_put_end(struct client_op *op, const struct system_part *system) {
-    struct sealed_put *p = (struct sealed_put *)op;
-    if (system && !system_is_blank(system)) {
-        (void)sealed_fail(&p->s, ERR_ENCRYPTED, SEALED_NO_SYSTEM);
-    }
-    const int rc = caller_state(p, send_output(p));
-    if (rc != 0 && rc != CLIENT_PENDING) {
-        return rc;
-    }
-    end_content(p);
-    client_op_schedule(op);
-    return op->status < 0 ? op->status : 0;
+    return cipher_put_end(&((struct sealed_put *)op)->put, system);
 }
 
 int sealed_put_result(struct client_op *op, const struct client_message **ret_result) {
-    struct sealed_put *p = (struct sealed_put *)op;
-    *ret_result = op->status == 0 ? &p->result : NULL;
-    return p->rewind_due ? caller_state(p, op->status) : op->status;
+    return cipher_put_result(&((struct sealed_put *)op)->put, ret_result);
 }
 
 static void put_release(struct client_op *op) {
     struct sealed_put *p = (struct sealed_put *)op;
     (void)finish_digest(p, NULL);
     buf_release(&p->plain);
-    buf_release(&p->out);
+    cipher_put_release(&p->put);
 }
 
 struct client_op *sealed_put(struct client_op *gate, const struct bucket_key *key, const struct client_message *request,
                              const struct buf *body, bool rewindable) {
     static const struct client_op_type type = {.step = put_step, .release = put_release};
+    static const struct cipher_put_type cipher = {begin_attempt, add_content, end_content, fail_as_child,
+                                                  sealed_plain_size};
     const struct system_part *system = &request->u.put.attributes.system;
     struct client_message m = *request;
     struct sealed_put *p = client_op_new(gate->client, gate, &type, sizeof(*p));
@@ -244,10 +151,9 @@ struct client_op *sealed_put(struct client_op *gate, const struct bucket_key *ke
     }
     p->s.key = key;
     p->s.verb = "put";
-    p->body = body;
+    p->put = (struct cipher_put){.type = &cipher, .op = &p->s.op, .body = body};
     p->hasher = gate->client->keyring->hasher;
     buf_init(&p->plain, SEALED_BLOCK_PLAIN);
-    buf_init(&p->out, 2 * WRITE_MAX);
     if (!sealed_set_name(&p->s, request->u.put.name, &p->s.name)) {
         return &p->s.op;
     }
@@ -263,7 +169,8 @@ struct client_op *sealed_put(struct client_op *gate, const struct bucket_key *ke
     m.u.put.size =
         m.u.put.size > 0 && m.u.put.size <= SEALED_SIZE_MAX ? sealed_stored_size(m.u.put.size) : m.u.put.size;
     if (sealed_set_child(&p->s, stored_put(gate->client, &p->s.op, &m, rewindable || body))) {
-        begin_attempt(p);
+        p->put.child = p->s.child;
+        cipher_put_start(&p->put);
     }
     return &p->s.op;
 }

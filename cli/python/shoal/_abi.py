@@ -512,6 +512,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "shoal_release": (c_char_p,),
     "shoal_open": (c_int, POINTER(OpenOptions), POINTER(c_void_p)),
     "shoal_close": (None, c_void_p),
+    "shoal_protect_sse": (None, c_void_p, c_bool),
     "shoal_error": (c_char_p,),
     "shoal_connect": (c_void_p, c_void_p),
     "shoal_wait": (c_int, c_void_p),

@@ -37,6 +37,7 @@ class Handle:
         self.lib = library()
         if status := self.lib.shoal_open(options, self.pointer):
             raise error_of(status, self.lib.shoal_error())
+        self.lib.shoal_protect_sse(self.pointer, True)
 
     @property
     def inherited(self) -> bool:

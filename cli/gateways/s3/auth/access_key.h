@@ -6,8 +6,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/base/s3_config.h"
+
 /* Only admins can use spaces that begin with "s3-system/" (node/service/rights.c). */
-#define S3_CONFIG_SPACE "s3-system/config"
 /* Each is followed by the key's name. Release 0.3.0 ignores a key whose record has an unknown member, so the creator
  * has a row of its own. The node logs the changes of keys (node/service/audit.c). */
 #define S3_KEY_ROW "key/"                 /* JSON */

@@ -151,7 +151,7 @@ static const struct setting_kind {
     [S3_SETTING_WEBSITE] = {"website", "WebsiteConfiguration", read_website},
     [S3_SETTING_LIFECYCLE] = {"lifecycle", "LifecycleConfiguration", read_lifecycle},
     [S3_SETTING_TAGS] = {"tags", NULL, NULL},
-    [S3_SETTING_ENCRYPTION] = {"encryption", "ServerSideEncryptionConfiguration", read_encryption},
+    [S3_SETTING_ENCRYPTION] = {S3_ENCRYPTION_SETTING, "ServerSideEncryptionConfiguration", read_encryption},
 };
 
 const char *s3_setting_name(enum s3_setting setting) {

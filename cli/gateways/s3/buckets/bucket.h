@@ -38,7 +38,8 @@ struct s3_bucket {
     const struct s3_element *cors;
     const struct s3_website *website;
     const struct s3_lifecycle *lifecycle;
-    bool encrypts; /* new objects get SSE-S3 by default; also if that document is unreadable */
+    bool encrypts;     /* new objects get SSE-S3 by default; also if that document is unreadable */
+    bool is_encrypted; /* by its clients, so the gateway sees only ciphertext */
 };
 
 /* Returns a bucket without settings, with one reference. */

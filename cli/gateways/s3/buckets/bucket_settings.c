@@ -3,10 +3,10 @@
 
 #include "cli/gateways/s3/auth/acl.h"
 #include "cli/gateways/s3/buckets/cors.h"
+#include "cli/gateways/s3/buckets/default_encryption.h"
 #include "cli/gateways/s3/buckets/lookup.h"
 #include "cli/gateways/s3/auth/policy.h"
 #include "cli/gateways/s3/routes.h"
-#include "cli/gateways/s3/objects/encryption.h"
 #include "cli/gateways/s3/objects/tags.h"
 #include "node/text/text.h"
 #include "crypto/check.h"
@@ -73,13 +73,20 @@ void s3_put_setting(struct s3_request *r) {
         s3_failf(r, S3_AccessDenied, "The public access block of the bucket does not allow a public policy.");
     } else if (draft->ownership == S3_BUCKET_OWNER_ENFORCED && r->settings->acl[0] != '\0') {
         s3_failf(r, S3_InvalidBucketAclWithObjectOwnership, "Make the bucket's ACL private first.");
-    } else if (!draft->encrypts || s3_require_master_key(r)) {
+    } else if (setting == S3_SETTING_ENCRYPTION) {
+        s3_change_default_encryption(r, draft->documents[setting]);
+    } else {
         s3_store_setting(r, setting, draft->documents[setting], setting == S3_SETTING_POLICY ? 204 : 200);
     }
 }
 
 void s3_delete_setting(struct s3_request *r) {
-    s3_store_setting(r, route_of(r)->setting, NULL, 204);
+    const enum s3_setting setting = route_of(r)->setting;
+    if (setting == S3_SETTING_ENCRYPTION) {
+        s3_change_default_encryption(r, NULL);
+    } else {
+        s3_store_setting(r, setting, NULL, 204);
+    }
 }
 
 void s3_get_policy_status(struct s3_request *r) {

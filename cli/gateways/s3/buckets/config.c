@@ -188,12 +188,16 @@ static void apply_rows(const struct s3_config *c, struct s3_bucket *b) {
     }
 }
 
-struct s3_bucket *s3_config_add_bucket(struct s3_config *c, const struct shoal_bucket *found, uint64_t changes) {
+struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct shoal_bucket *found) {
     struct s3_bucket *b = s3_bucket_new(found->name, &found->record);
     apply_rows(c, b);
+    return b;
+}
+
+void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *b, uint64_t changes) {
     s3_config_forget_bucket(c, b->name);
     if (changes != c->changes) { /* the record may be older than one of those changes */
-        return b;
+        return;
     }
     if (HASH_COUNT(c->buckets) >= CACHED_BUCKETS_MAX) {
         evict(c, c->buckets); /* the oldest */
@@ -205,7 +209,6 @@ struct s3_bucket *s3_config_add_bucket(struct s3_config *c, const struct shoal_b
                                 .expires_at_ms = shoal_now_ms() + RECORD_TRUST_MS};
     HASH_ADD_KEYPTR(hh, c->buckets, b->name, strlen(b->name), e);
     b->references++;
-    return b;
 }
 
 bool s3_config_next_with(const struct s3_config *c, enum s3_setting setting, char name[SHOAL_BUCKET_MAX + 1]) {

@@ -19,8 +19,6 @@
 #include "cli/gateways/s3/buckets/bucket.h"
 
 #define S3_CONFIG_TRUST_MS 12000 /* an idle watch is confirmed every 5 seconds */
-#define S3_BUCKET_ROW "bucket/"
-#define S3_BUCKET_ROW_FORMAT S3_BUCKET_ROW "%s/%" PRIu64 "/%s"
 
 struct s3_config;
 struct s3_config *s3_config_open(struct shoal *s, uv_loop_t *loop);
@@ -36,12 +34,14 @@ bool s3_config_has_user(const struct s3_config *c, const char *name);
 void s3_key_ref(const struct s3_key *key);
 void s3_key_unref(const struct s3_key *key); /* NULL is fine */
 
-/* Returns a reference, or NULL if the caller must read the record and pass it to s3_config_add_bucket. */
+/* Returns a reference, or NULL if the caller must read the record and add the bucket. */
 struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name);
 /* Counts the changes of buckets' rows. */
 uint64_t s3_config_changes(const struct s3_config *c);
-/* Returns a reference to the bucket with its settings. `changes` is the count from before the record was requested. */
-struct s3_bucket *s3_config_add_bucket(struct s3_config *c, const struct shoal_bucket *found, uint64_t changes);
+/* Returns a reference to the bucket with the settings of its rows. */
+struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct shoal_bucket *found);
+/* Caches such a bucket. `changes` is the count from before its record was requested. */
+void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *b, uint64_t changes);
 void s3_config_forget_bucket(struct s3_config *c, const char *name);
 
 /* Finds the first bucket after `name`, which may be empty, that has a row for the setting. Overwrites `name`. */

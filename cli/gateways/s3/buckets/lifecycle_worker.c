@@ -24,7 +24,7 @@ struct s3_lifecycle_worker {
     bool in_pass;
     struct shoal_op *op;
     struct s3_sweep *sweep;
-    uint64_t time_ms, bucket_changes;
+    uint64_t time_ms;
     char bucket[SHOAL_BUCKET_MAX + 1];
 };
 
@@ -51,7 +51,6 @@ static void record_read(struct shoal_op *op, void *ctx);
 static void next_bucket(struct s3_lifecycle_worker *w) {
     cancel_work(w);
     w->in_pass = s3_config_next_with(w->config, S3_SETTING_LIFECYCLE, w->bucket);
-    w->bucket_changes = s3_config_changes(w->config);
     if (w->in_pass) {
         start_op(w, shoal_bucket_head(w->shoal, w->bucket), record_read);
     }
@@ -69,7 +68,7 @@ static void record_read(struct shoal_op *op, void *ctx) {
     const struct shoal_bucket *found;
     int rc = shoal_bucket_next(op, &found);
     if (rc == 0) {
-        struct s3_bucket *bucket = s3_config_add_bucket(w->config, found, w->bucket_changes);
+        struct s3_bucket *bucket = s3_config_new_bucket(w->config, found);
         cancel_work(w);
         w->sweep = s3_sweep_new(w->shoal, bucket, w->time_ms, bucket_swept, w);
         if (!w->sweep) {

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "cli/gateways/s3/buckets/config.h"
+#include "cli/lib/shoal_encryption.h"
+#include "crypto/check.h"
 
 #define CATCH_UP_TIMEOUT_MS 10000
 #define CATCH_UP_PAUSE_MAX_MS 50
@@ -17,6 +19,7 @@ struct s3_lookup {
     const struct s3_bucket **ret_bucket;
     uint64_t changes;
     bool adopted;
+    struct s3_bucket *bucket; /* while its kind is read; the request holds the reference */
 };
 
 static struct s3_lookup *lookup_of(struct s3_request *r) {
@@ -133,6 +136,27 @@ static void files_counted(struct s3_request *r, struct shoal_op *op, int status)
     }
 }
 
+static void kind_read(struct s3_request *r, struct shoal_op *op, int status) {
+    const struct s3_lookup *l = r->lookup;
+    struct s3_bucket *b = l->bucket;
+    struct shoal_key_id id;
+    struct s3_refusal why;
+    int sse;
+    status = shoal_bucket_sse_result(op, &sse);
+    if (status != 0) {
+        s3_fail_op(r, op, status);
+        return;
+    }
+    CHECK(shoal_bucket_key_id_result(op, &id) == 0);
+    b->is_encrypted = memcmp(&id, &(const struct shoal_key_id){0}, sizeof(id)) != 0;
+    if (sse != SHOAL_SSE_OFF && !b->encrypts) {
+        CHECK(s3_bucket_apply(b, S3_SETTING_ENCRYPTION, S3_ENCRYPTION_DOCUMENT, strlen(S3_ENCRYPTION_DOCUMENT), &why));
+    }
+    s3_config_add_bucket(r->config, b, l->changes);
+    *l->ret_bucket = b;
+    l->after_load(r);
+}
+
 static void record_read(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_lookup *l = r->lookup;
     const struct shoal_bucket *found;
@@ -146,12 +170,16 @@ static void record_read(struct s3_request *r, struct shoal_op *op, int status) {
     }
     /* Without its rows the bucket would lack its policy. */
     bool current = s3_config_is_current(r->config);
-    struct s3_bucket *bucket = status == 0 && current ? s3_config_add_bucket(r->config, found, l->changes) : NULL;
+    struct s3_bucket *bucket = status == 0 && current ? s3_config_new_bucket(r->config, found) : NULL;
     s3_drop(r, op);
     if (!current) {
         s3_refresh_config(r, request_record);
-    } else if (bucket || l->adopted) {
-        deliver(r, bucket, l->ret_bucket, l->after_load);
+    } else if (bucket) {
+        s3_bucket_keep(r, bucket);
+        l->bucket = bucket;
+        s3_await(r, shoal_bucket_key_id(r->shoal, s3_printf(r, "%s/", l->name)), kind_read);
+    } else if (l->adopted) {
+        deliver(r, NULL, l->ret_bucket, l->after_load);
     } else {
         s3_config_forget_bucket(r->config, l->name);
         s3_follow(r, shoal_bucket_list(r->shoal, l->name), files_counted);

@@ -1,0 +1,179 @@
+#include "cli/gateways/s3/buckets/default_encryption.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cli/gateways/s3/buckets/lookup.h"
+#include "cli/gateways/s3/objects/encryption.h"
+#include "cli/lib/shoal_encryption.h"
+#include "crypto/check.h"
+
+#define TICK_MS 1000
+#define RETRY_MS 5000
+#define MODE_PROTOCOL 11 /* the first version whose records have the mode */
+
+static struct shoal_op *set_mode(struct shoal *s, const char *bucket, uint64_t created_ms, enum shoal_sse sse) {
+    return shoal_bucket_update(s, bucket, SHOAL_OPTIONS(shoal_bucket_options, .if_created_ms = created_ms, .sse = sse));
+}
+
+/* ---- requests. Their state is the document. ---------------------------------------------------------------------- */
+
+static void store_row(struct s3_request *r) {
+    s3_config_forget_bucket(r->config, r->bucket);
+    s3_store_setting(r, S3_SETTING_ENCRYPTION, r->state, r->state ? 200 : 204);
+}
+
+/* A removal has taken the row with it, which the cache must have seen before the response. */
+static void mode_stored(struct s3_request *r, struct shoal_op *op, int status) {
+    if (status == 0 || status == SHOAL_ERR_VERSION) {
+        s3_refresh_config(r, store_row);
+    } else {
+        s3_fail_op(r, op, status);
+    }
+}
+
+static void mode_read(struct s3_request *r, struct shoal_op *op, int status) {
+    const int wanted = r->state ? SHOAL_SSE_DEFAULT : SHOAL_SSE_OFF;
+    int sse;
+    status = shoal_bucket_sse_result(op, &sse);
+    if (status != 0) {
+        s3_fail_op(r, op, status);
+    } else if (sse == SHOAL_SSE_REQUIRED && wanted == SHOAL_SSE_OFF) {
+        s3_failf(r, S3_AccessDenied, "The bucket requires encryption; an admin can run 'shoal bucket set %s sse=off'.",
+                 r->bucket);
+    } else if (sse == SHOAL_SSE_REQUIRED || sse == wanted) {
+        store_row(r);
+    } else {
+        s3_await(r, set_mode(r->shoal, r->bucket, r->settings->record.created_ms, wanted), mode_stored);
+    }
+}
+
+void s3_change_default_encryption(struct s3_request *r, const char *document) {
+    if (document && r->settings->is_encrypted) {
+        s3_failf(r, S3_InvalidRequest,
+                 "The bucket is encrypted by its clients, so it cannot also have server-side encryption.");
+    } else if (!document || s3_require_master_key(r)) {
+        r->state = document ? s3_printf(r, "%s", document) : NULL;
+        s3_await(r, shoal_bucket_key_id(r->shoal, r->bucket), mode_read);
+    }
+}
+
+/* ---- the migration ----------------------------------------------------------------------------------------------- */
+
+/* A pass visits the buckets that have a row. For each it reads the mode, the date and the row, and sets the mode. */
+struct s3_default_migration {
+    struct shoal *shoal;
+    struct s3_config *config;
+    uv_timer_t tick;
+    uint64_t changes, retry_at_ms;
+    struct shoal_op *op; /* NULL between passes */
+    char bucket[SHOAL_BUCKET_MAX + 1];
+    uint64_t created_ms;
+};
+
+static void start_op(struct s3_default_migration *m, struct shoal_op *op, shoal_callback *callback) {
+    shoal_op_free(m->op);
+    m->op = shoal_op_notify(op, callback, m);
+    CHECK(m->op);
+}
+
+static shoal_callback old_mode_read;
+
+/* `status` is the last result for the present bucket. */
+static void next_bucket(struct s3_default_migration *m, int status) {
+    if (status == SHOAL_PENDING) {
+        return;
+    }
+    if (status < 0 && status != SHOAL_ERR_NOT_FOUND && status != SHOAL_ERR_NO_BUCKET && status != SHOAL_ERR_ENCRYPTED) {
+        m->retry_at_ms = shoal_now_ms() + RETRY_MS;
+    }
+    shoal_op_free(m->op);
+    m->op = NULL;
+    if (status != SHOAL_ERR_VERSION && s3_config_next_with(m->config, S3_SETTING_ENCRYPTION, m->bucket)) {
+        start_op(m, shoal_bucket_key_id(m->shoal, m->bucket), old_mode_read);
+    }
+}
+
+static void bucket_migrated(struct shoal_op *op, void *ctx) {
+    next_bucket(ctx, shoal_wait(op));
+}
+
+static void row_confirmed(struct shoal_op *op, void *ctx) {
+    struct s3_default_migration *m = ctx;
+    const struct shoal_key *row;
+    const int rc = shoal_key_next(op, &row);
+    if (rc != 0) {
+        next_bucket(m, rc);
+        return;
+    }
+    start_op(m, set_mode(m->shoal, m->bucket, m->created_ms, SHOAL_SSE_DEFAULT), bucket_migrated);
+}
+
+/* The cached row may be that of an earlier bucket of this name, or may just have been removed. */
+static void date_read(struct shoal_op *op, void *ctx) {
+    struct s3_default_migration *m = ctx;
+    const struct shoal_bucket *found;
+    char row[SHOAL_KEY_MAX];
+    const int rc = shoal_bucket_next(op, &found);
+    if (rc != 0) {
+        next_bucket(m, rc);
+        return;
+    }
+    m->created_ms = found->record.created_ms;
+    (void)snprintf(row, sizeof(row), S3_BUCKET_ROW_FORMAT, m->bucket, m->created_ms, S3_ENCRYPTION_SETTING);
+    start_op(m, shoal_kv_get(m->shoal, S3_CONFIG_SPACE, row, NULL), row_confirmed);
+}
+
+static void old_mode_read(struct shoal_op *op, void *ctx) {
+    struct s3_default_migration *m = ctx;
+    int sse;
+    const int rc = shoal_bucket_sse_result(op, &sse);
+    if (rc != 0 || sse != SHOAL_SSE_OFF) {
+        next_bucket(m, rc);
+        return;
+    }
+    start_op(m, shoal_bucket_head(m->shoal, m->bucket), date_read);
+}
+
+/* Before an upgrade is finalized, each attempt would add a refusal to the audit log. */
+static void protocol_read(struct shoal_op *op, void *ctx) {
+    const struct shoal_upgrade *swarm;
+    const int rc = shoal_upgrade_result(op, &swarm);
+    if (rc != SHOAL_PENDING) {
+        next_bucket(ctx, rc == 0 && swarm->active < MODE_PROTOCOL ? SHOAL_ERR_VERSION : 0);
+    }
+}
+
+static void tick(uv_timer_t *timer) {
+    struct s3_default_migration *m = timer->data;
+    const uint64_t changes = s3_config_changes_of(m->config, S3_SETTING_ENCRYPTION);
+    if (m->op || (changes == m->changes && shoal_now_ms() < m->retry_at_ms)) {
+        return;
+    }
+    m->changes = changes;
+    m->retry_at_ms = UINT64_MAX;
+    m->bucket[0] = '\0';
+    if (s3_config_next_with(m->config, S3_SETTING_ENCRYPTION, (char[SHOAL_BUCKET_MAX + 1]){""})) {
+        start_op(m, shoal_upgrade(m->shoal, SHOAL_UPGRADE_SHOW), protocol_read);
+    }
+}
+
+struct s3_default_migration *s3_default_migration_open(struct shoal *s, struct s3_config *config, uv_loop_t *loop) {
+    struct s3_default_migration *m = calloc(1, sizeof(*m));
+    CHECK(m);
+    m->shoal = s;
+    m->config = config;
+    (void)uv_timer_init(loop, &m->tick);
+    m->tick.data = m;
+    (void)uv_timer_start(&m->tick, tick, TICK_MS, TICK_MS);
+    return m;
+}
+
+static void timer_closed(uv_handle_t *handle) {
+    free(handle->data);
+}
+
+void s3_default_migration_close(struct s3_default_migration *m) {
+    shoal_op_free(m->op);
+    uv_close((uv_handle_t *)&m->tick, timer_closed);
+}

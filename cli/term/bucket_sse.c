@@ -1,0 +1,89 @@
+#include "cli/term/bucket_sse.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/term/bucket_keys.h"
+#include "cli/term/connect.h"
+#include "crypto/check.h"
+#include "crypto/s3_master_keys.h"
+#include "node/base/s3_config.h"
+
+#define LOOKUP_MS 5000
+#define ROW_LOOKUP_MS 1000 /* The row is in an arc that the command does not need otherwise. */
+
+static const char *const names[] = {
+    [SHOAL_SSE_OFF] = "off", [SHOAL_SSE_DEFAULT] = "default", [SHOAL_SSE_REQUIRED] = "required"};
+
+const char *bucket_sse_name(int sse) {
+    CHECK(sse >= SHOAL_SSE_OFF && sse <= SHOAL_SSE_REQUIRED);
+    return names[sse];
+}
+
+int bucket_sse_named(const char *name) {
+    for (int sse = SHOAL_SSE_OFF; sse <= SHOAL_SSE_REQUIRED; sse++) {
+        if (strcasecmp(name, names[sse]) == 0) {
+            return sse;
+        }
+    }
+    return SHOAL_SSE_UNCHANGED;
+}
+
+/* A default that no gateway has copied into the record yet. Most logins may not read the gateways' space. */
+static bool has_default_row(struct shoal *s, const char *bucket) {
+    const struct shoal_bucket *found;
+    const struct shoal_key *key;
+    char row[SHOAL_KEY_MAX];
+    if (shoal_is_remote(s)) {
+        return false;
+    }
+    struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_head(s, bucket), ROW_LOOKUP_MS);
+    const uint64_t created_ms = shoal_bucket_next(op, &found) == 0 ? found->record.created_ms : 0;
+    shoal_op_free(op);
+    if (created_ms == 0) {
+        return false;
+    }
+    (void)snprintf(row, sizeof(row), S3_BUCKET_ROW_FORMAT, bucket, created_ms, S3_ENCRYPTION_SETTING);
+    op = shoal_op_set_timeout(shoal_kv_get(s, S3_CONFIG_SPACE, row, NULL), ROW_LOOKUP_MS);
+    const bool exists = shoal_key_next(op, &key) == 0;
+    shoal_op_free(op);
+    return exists;
+}
+
+int bucket_sse_find(struct shoal *s, const char *bucket, int *ret_sse) {
+    struct shoal_op *op = shoal_bucket_key_id(s, bucket);
+    const int exit_code = cli_report(op, shoal_bucket_sse_result(op, ret_sse));
+    shoal_op_free(op);
+    if (exit_code == CLI_DONE && *ret_sse == SHOAL_SSE_OFF && has_default_row(s, bucket)) {
+        *ret_sse = SHOAL_SSE_DEFAULT;
+    }
+    return exit_code;
+}
+
+bool bucket_sse_is_default(struct shoal *s, const char *name) {
+    char whole[SHOAL_NAME_MAX + 1];
+    int sse = SHOAL_SSE_OFF;
+    (void)snprintf(whole, sizeof(whole), "%s%s", strchr(name, '/') ? "" : "default/", name);
+    if (bucket_keys_may_have(whole)) {
+        return false;
+    }
+    struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_key_id(s, whole), LOOKUP_MS);
+    const bool is_known = shoal_wait(op) == 0 && shoal_bucket_sse_result(op, &sse) == 0;
+    shoal_op_free(op);
+    whole[strcspn(whole, "/")] = '\0';
+    return is_known && (sse != SHOAL_SSE_OFF || has_default_row(s, whole));
+}
+
+void bucket_sse_warn_if_plain(struct shoal *s, const char *name) {
+    const struct shoal_file *f;
+    if (!bucket_sse_is_default(s, name)) {
+        return;
+    }
+    struct shoal_op *op = shoal_op_set_timeout(shoal_stat(s, name, NULL), LOOKUP_MS);
+    if (shoal_file_info(op, &f) == 0 && !f->has_sse && f->size > 0) {
+        cli_error("warning: the bucket encrypts by default, but this command has stored plain text, such as %s; use an "
+                  "S3 gateway, or 'shoal put' with " S3_KEYS_FILE_VARIABLE " set",
+                  name);
+    }
+    shoal_op_free(op);
+}

@@ -1,0 +1,124 @@
+#include "cli/tree/sse.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/term/bucket_keys.h"
+#include "cli/tree/safe_path.h"
+#include "cli/tree/worker_pool.h"
+#include "crypto/check.h"
+#include "node/base/s3_parts.h"
+#include "node/base/s3_record.h"
+#include "node/system/system.h"
+
+#define PROBE_MS 1000 /* A listing needs all arcs of the bucket, and a put only one. */
+
+struct sse_comparison {
+    int root;
+    const struct tree_entries *stored;
+};
+
+void sse_describe(struct tree_entry *e, const struct shoal_file *listed) {
+    struct s3_record_summary summary;
+    CHECK(s3_record_summary_decode(listed->system.summary, listed->system.summary_size, &summary) == 0);
+    e->has_sse = true;
+    digest_of(summary.md5.bytes, summary.md5.size, &e->digest);
+}
+
+static bool add_content(int root, const struct tree_entry *e, uint8_t block[UPLOAD_BLOCK],
+                        struct s3_etag_check *check) {
+    ssize_t size = -1;
+    if (S_ISLNK(e->metadata.mode)) {
+        size = scan_read_link(root, e->path, (char *)block, PATH_MAX);
+        s3_etag_check_add(check, block, size > 0 ? (size_t)size : 0);
+        return size >= 0;
+    }
+    const int fd = safe_open(root, e->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    while (fd >= 0 && !check->is_broken && (size = sys_read_all(fd, block, UPLOAD_BLOCK)) > 0) {
+        s3_etag_check_add(check, block, (size_t)size);
+    }
+    sys_close(fd);
+    return size == 0;
+}
+
+static bool has_etag(int root, const struct tree_entry *e, uint8_t block[UPLOAD_BLOCK],
+                     const struct shoal_system *system) {
+    struct s3_etag_check check;
+    struct sse_object o;
+    if (!sse_object_decode((struct s3_record_bytes){system->summary, system->summary_size},
+                           (struct s3_record_bytes){system->details, system->details_size}, &o)) {
+        return false;
+    }
+    const bool matches = s3_etag_check_init(&check, o.layout) == 0 && add_content(root, e, block, &check) &&
+                         s3_etag_check_matches(&check, o.md5);
+    s3_etag_check_release(&check);
+    return matches;
+}
+
+/* A listing lacks the sizes of the parts. */
+static int compare_entry(void *ctx, struct pool_worker *w, void *job) {
+    const struct sse_comparison *c = ctx;
+    struct tree_entry *e = job;
+    const struct tree_entry *other = entries_find(c->stored, e->path, false);
+    const struct shoal_file *f;
+    struct shoal_op *op = shoal_stat(w->shoal, other->name, &other->version);
+    const int rc = shoal_file_info(op, &f);
+    if (rc == 0 && !f->has_customer_key && has_etag(c->root, e, w->block, &f->system)) {
+        e->has_digest = true;
+        e->digest = other->digest;
+    }
+    const int exit_code = rc == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, rc);
+    shoal_op_free(op);
+    return exit_code;
+}
+
+int sse_compare(struct tree_options *o, const struct scan_params *scan, struct tree_entries *local,
+                const struct tree_entries *stored) {
+    const bool stores = o->plan.direction == PLAN_STORE;
+    struct sse_comparison c = {.root = scan->root, .stored = stored};
+    struct worker_pool *pool = malloc(sizeof(*pool));
+    CHECK(pool);
+    pool_start(pool, &(const struct pool_params){
+                         .args = o->args, .interrupt_fd = scan->interrupt_fd, .work = compare_entry, .ctx = &c});
+    for (size_t i = 0; i < stored->count; i++) {
+        const struct tree_entry *other = stored->all[i];
+        const bool is_paired = other->has_sse && entries_find(stored, other->path, false) == other;
+        struct tree_entry *e = is_paired ? entries_find(local, other->path, false) : NULL;
+        const bool is_compared = e && e->state == ENTRY_PRESENT &&
+                                 plan_compares_digests(stores ? e : other, stores ? other : e, &o->plan) &&
+                                 filter_judge(&o->filter, e->path, false) == FILTER_TAKEN;
+        if (is_compared && !pool_submit(pool, e)) {
+            break;
+        }
+    }
+    const int exit_code = pool_finish(pool);
+    free(pool);
+    return exit_code;
+}
+
+static bool is_empty(const struct tree_options *o, const char *folder) {
+    const struct shoal_file *f;
+    struct shoal *s;
+    if (cli_connect(o->args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
+        return false;
+    }
+    struct shoal_op *op = shoal_list(s, folder, SHOAL_OPTIONS(shoal_list_options, .page_size = 1));
+    const int rc = shoal_file_next(shoal_op_set_timeout(op, PROBE_MS), &f);
+    shoal_close(s);
+    return rc == SHOAL_DONE;
+}
+
+bool sse_may_be_replaced(const struct tree_options *o, const char *folder, const struct tree_entries *stored) {
+    if (!o->plan.skip_unchanged) {
+        return !bucket_keys_may_have(folder) && !is_empty(o, folder);
+    }
+    for (size_t i = 0; i < stored->count; i++) {
+        if (stored->all[i]->has_sse) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,16 @@
+/* Stored entries with server-side encryption. Their digests are those of the ciphertext, so they are compared by their
+ * ETags, which needs no key. That of SSE-C equals no content. */
+#ifndef SHOAL_TREE_SSE_H
+#define SHOAL_TREE_SSE_H
+
+#include "cli/tree/options.h"
+#include "cli/tree/scan.h"
+
+void sse_describe(struct tree_entry *e, const struct shoal_file *listed);
+/* As scan_digests, for such entries: a local one with equal content gets the same `digest`. Returns an exit code. */
+int sse_compare(struct tree_options *o, const struct scan_params *scan, struct tree_entries *local,
+                const struct tree_entries *stored);
+/* Returns false if the folder certainly has no such entry. `stored` is its listing, if the command has read one. */
+bool sse_may_be_replaced(const struct tree_options *o, const char *folder, const struct tree_entries *stored);
+
+#endif

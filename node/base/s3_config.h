@@ -1,0 +1,18 @@
+/* The space with the settings of the S3 gateways (cli/gateways/s3/buckets/config.h). */
+#ifndef SHOAL_S3_CONFIG_ROWS_H
+#define SHOAL_S3_CONFIG_ROWS_H
+
+#include <inttypes.h>
+
+#define S3_CONFIG_SPACE "s3-system/config"
+#define S3_BUCKET_ROW "bucket/"
+#define S3_BUCKET_ROW_FORMAT S3_BUCKET_ROW "%s/%" PRIu64 "/%s" /* the bucket, its date of creation and a setting */
+
+/* Gateways of release 0.4.0 know a bucket's default encryption only as this setting, and so do all gateways before
+ * protocol version 11. A bucket has the default if its record or this row has it. */
+#define S3_ENCRYPTION_SETTING "encryption"
+#define S3_ENCRYPTION_DOCUMENT                                                                          \
+    "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256" \
+    "</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>"
+
+#endif
