@@ -80,6 +80,8 @@ refused 1 "job's copy" "the old version of an output" as intern get --version "$
 ! as intern ls -r --versions "$files" | grep /out/ || fail "a client of the pool lists an output"
 stop_agents
 
+"$SHOAL" sse-key add sse.keys first >/dev/null 2>&1 || fail "cannot create a master key"
+export SHOAL_S3_SSE_KEYS_FILE="$work/sse.keys"
 start_agent ant -d "$work/1"
 refused 126 'cannot be an input' "a copy as the input of another job" shoal 1 run --in "$copy" -- true
 shoal 1 rm -r --now "${files}from/" >/dev/null || fail "cannot remove the copies"
@@ -92,6 +94,13 @@ complains 'vault/bonus: its bucket is encrypted'
 [ "$(shoal 1 cat "$(shoal 1 ls -r jobs/default/odd/)")" = 4 ] || fail "the copies are: $(shoal 1 ls -r jobs/default/odd/)"
 store "$long" 5
 expect 0 "its run" as boss job run odd --wait 60s
+
+shoal 1 bucket create sealed versions=0 sse=default >/dev/null || fail "cannot create a bucket with SSE-S3"
+store sealed/rate 6
+expect 0 "an input with SSE-S3" shoal 1 job add rate --cron @yearly --in sealed/rate -- grep 6 sealed/rate
+[ "$(stat_json 1 "$(shoal 1 ls -r jobs/default/rate/)" .encryption)" = SSE-S3 ] || fail "its copy is plain text"
+store sealed/rate 7
+expect 0 "its run" as boss job run rate --wait 60s
 
 # --- runs and restarts ---
 
