@@ -20,7 +20,7 @@
 #define FILE_SIZE_MAX ((off_t)1 << 30)
 
 enum { COLUMN_TASK, COLUMN_STATE, COLUMN_ITEM = 6 };
-enum log_line { LINE_COMMENT, LINE_HEADER, LINE_UNFINISHED, LINE_SUCCESS, LINE_INVALID };
+enum item_line { LINE_COMMENT, LINE_HEADER, LINE_UNFINISHED, LINE_SUCCESS, LINE_INVALID };
 
 struct listed_item {
     const char *text;
@@ -43,7 +43,7 @@ bool item_log_refuse(const char *path, const char *cause) {
 /* ---- one line ---------------------------------------------------------------------------------------------------- */
 
 /* Only the item can contain a space, so the tabs may have become spaces. */
-static enum log_line parse_line(char *line, char **ret_item) {
+static enum item_line parse_line(char *line, char **ret_item) {
     const char *columns[COLUMN_ITEM];
     line = text_skip_blanks(line);
     if (line[0] == '\0' || line[0] == '#') {
@@ -107,7 +107,7 @@ static bool begins_unfinished_item(const struct log_reading *r, const struct lis
 /* Without its newline, a line was saved by an editor or cut short by a crash. Only the list tells them apart. */
 static bool take_line(struct log_reading *r, char *line, bool has_newline, bool *ret_is_torn) {
     char *escaped = NULL;
-    const enum log_line kind = parse_line(line, &escaped);
+    const enum item_line kind = parse_line(line, &escaped);
     struct listed_item *item = kind == LINE_SUCCESS ? find_item(r, escaped) : NULL;
     *ret_is_torn = kind == LINE_INVALID && !has_newline;
     if (*ret_is_torn) {
@@ -149,7 +149,7 @@ static bool has_header(const struct text *text) {
     bool found = false;
     for (const char *at = text->bytes; *at != '\0' && !found;) {
         char *line = next_line(&at), *item;
-        const enum log_line kind = parse_line(line, &item);
+        const enum item_line kind = parse_line(line, &item);
         free(line);
         if (kind == LINE_INVALID) {
             return false;
