@@ -302,6 +302,27 @@ class TestObjects(Fixtures):
             with opener(path, "rb", raw=True) as file:
                 assert file.read() == raw
 
+    @pytest.mark.parametrize("size", [1000, 3 * MIB + 1])
+    def test_with_the_master_key(self, s3, size, tmp_path, monkeypatch):
+        monkeypatch.setenv("SHOAL_S3_SSE_KEYS_FILE", str(tmp_path / "keys"))
+        fs, content = fsspec.filesystem("shoal", skip_instance_cache=True), os.urandom(size)
+        s3.create_bucket(Bucket=f"keyed-{size}")
+        name, path = {"Bucket": f"keyed-{size}", "Key": "log"}, f"keyed-{size}/log"
+        s3.put_object(**name, ServerSideEncryption="AES256", Body=content)
+        with pytest.raises(shoal.DeniedError):
+            fs.open(path, "ab")
+        with pytest.raises(shoal.DeniedError), fs.transaction:
+            fs.pipe(path, b"plain")
+        with fs.open(path) as file:
+            assert b"".join(iter(lambda: file.read(50_000), b"")) == content
+            for _ in range(2):  # the bucket then drops the reader's version
+                with fs.open(path, "wb") as writer:
+                    writer.write(content[::-1])
+            file.seek(size // 3)
+            assert file.read() == content[size // 3 :]
+        stored = s3.get_object(**name)
+        assert stored["ServerSideEncryption"] == "AES256" and stored["Body"].read() == content[::-1]
+
 
 def test_more_large_writers_than_streams():
     result = python("""
