@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, Self, TypeVar
 
 from . import _abi, _convert
-from ._library import error_of, library
+from ._library import error_of, has_function, library
 from .errors import ClosedError, ShoalError, TimedOutError
 
 T = TypeVar("T")
@@ -37,7 +37,8 @@ class Handle:
         self.lib = library()
         if status := self.lib.shoal_open(options, self.pointer):
             raise error_of(status, self.lib.shoal_error())
-        self.lib.shoal_protect_sse(self.pointer, True)
+        if has_function("shoal_protect_sse"):  # a system library may be of an earlier release
+            self.lib.shoal_protect_sse(self.pointer, True)
 
     @property
     def inherited(self) -> bool:
