@@ -68,6 +68,10 @@ void scenario_client_buckets(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_BUCKET_WORKLOAD);
 }
 
+void scenario_client_kinds(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_KINDS_WORKLOAD);
+}
+
 void scenario_client_barriers(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_PARTIES);
 }

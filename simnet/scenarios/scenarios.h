@@ -358,6 +358,7 @@
     X(client_locks, "client-locks", "locks, semaphores and elections of clients that crash and fail over")             \
     X(client_versions, "client-versions", "versions and object locks, under every kind of removal")                    \
     X(client_buckets, "client-buckets", "a bucket that is created and deleted while objects are stored")               \
+    X(client_kinds, "client-kinds", "a bucket that changes its kind under old and new clients (I20)")                  \
     X(client_barriers, "client-barriers", "barriers whose parties time out, crash and fail over")                      \
     X(client_queue, "client-queue", "a queue whose producers and workers crash and fail over")                         \
     X(client_registry, "client-registry", "service instances that lose their leases and their nodes")                  \

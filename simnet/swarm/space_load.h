@@ -21,7 +21,8 @@
     X(BUCKET_WORKLOAD, bucket_workload)         \
     X(SUBMITTERS, submitters)                   \
     X(RETRIERS, retriers)                       \
-    X(MOUNTS, mounts)
+    X(MOUNTS, mounts)                           \
+    X(KINDS_WORKLOAD, kinds_workload)
 
 enum space_load_kind {
 #define SPACE_LOAD_ENUM(id, name) SPACE_LOAD_##id,

@@ -9,6 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
+#include "simnet/swarm/switches.h"
 #include "simnet/world/driver.h"
 
 #define POOL_STREAM ((uint64_t)7 << 48)
@@ -118,12 +119,16 @@ static void timer_fired(struct event *e) {
     }
 }
 
-void task_add(struct task_group *g, struct task *t, const struct task_type *type) {
+void task_add_to(struct task_group *g, struct task *t, const struct task_type *type, uint32_t process) {
     *t = (struct task){.type = type, .group = g, .number = g->task_count++};
-    t->process = &g->pool->processes[type->unreliable ? UNRELIABLE_PROCESS : prng_below(&g->prng, UNRELIABLE_PROCESS)];
+    t->process = &g->pool->processes[process];
     prng_init(&t->prng, prng_u64(&g->prng), PRNG_SCENARIO, 0);
     sim_event_init(&t->timer, timer_fired, 0);
     SLIST_INSERT_HEAD(&t->process->tasks, t, link);
+}
+
+void task_add(struct task_group *g, struct task *t, const struct task_type *type) {
+    task_add_to(g, t, type, type->unreliable ? UNRELIABLE_PROCESS : (uint32_t)prng_below(&g->prng, UNRELIABLE_PROCESS));
 }
 
 /* ---- processes --------------------------------------------------------------------------------------------------- */
@@ -146,17 +151,34 @@ static void start_unreliable_process(struct task_process *p) {
     sim_driver_cut(p->driver, UNRELIABLE_CUT_CHANCE, p->pool->faulty ? UINT32_MAX : 0);
 }
 
+static void set_age(struct task_process *p, uint64_t age, struct sim_driver_params *params) {
+    if (age == 0 && !p->pool->needs_new_nodes) {
+        params->plain_hosts = UINT64_MAX;
+    } else if (age == 1 && !p->pool->needs_new_nodes) {
+        params->plain_hosts = prng_u64(&p->prng);
+    } else if (age <= 3) {
+        params->socket_protocol = SOCKET_PROTOCOL_CHUNKS; /* Release 0.3.0. */
+    } else if (age == 4) {
+        params->socket_protocol = SOCKET_PROTOCOL_PLAIN_ONLY; /* Release 0.4.0. */
+    }
+}
+
 static void start_ordinary_process(struct task_process *p) {
     const bool fails_over = prng_chance(&p->prng, PRNG_MILLION / 2);
-    const uint64_t age = prng_below(&p->prng, 8); /* 0: all nodes are old; 1: some are; otherwise none. */
+    const uint64_t age = prng_below(&p->prng, 8);
     p->host_count = fails_over ? (uint32_t)prng_range(&p->prng, 2, 3) : 1;
     for (uint32_t i = 0; i < p->host_count; i++) {
         p->hosts[i] = 1 + (uint32_t)prng_below(&p->prng, p->pool->swarm->count);
     }
     struct sim_driver_params params = {.hosts = p->hosts, .host_count = p->host_count, .ready = op_ready, .ctx = p};
     params.retry_ms = fails_over || prng_chance(&p->prng, PRNG_MILLION / 2) ? CLIENT_RETRY_MS : 0;
-    params.plain_hosts = p->pool->needs_new_nodes ? 0 : age == 0 ? UINT64_MAX : age == 1 ? prng_u64(&p->prng) : 0;
+    if (p->may_be_old) {
+        set_age(p, age, &params);
+    }
     p->driver = sim_driver_new(sim_of(p), &params);
+    if (p->keyring) {
+        client_set_keyring(sim_driver_client(p->driver), p->keyring);
+    }
     if (p->pool->faulty && prng_chance(&p->prng, PRNG_MILLION / 2)) {
         sim_driver_cut(p->driver, (uint32_t)prng_below(&p->prng, CUT_CHANCE_MAX), UINT32_MAX);
     }
@@ -227,6 +249,7 @@ void task_pool_init(struct task_pool *pool, struct swarm *w) {
     for (uint32_t i = 0; i < TASK_PROCESSES; i++) {
         struct task_process *p = &pool->processes[i];
         p->pool = pool;
+        p->may_be_old = switch_is_on(w, SWITCH_OLD_CLIENTS);
         prng_init(&p->prng, sim_seed(w->sim), PRNG_SCENARIO, POOL_STREAM + 1 + i);
         sim_event_init(&p->fault, fault_due, 0);
     }

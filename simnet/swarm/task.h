@@ -6,7 +6,7 @@
 #ifndef SHOAL_SIM_TASK_H
 #define SHOAL_SIM_TASK_H
 
-#include "cli/lib/core/op.h"
+#include "cli/lib/core/keyring.h"
 #include "simnet/swarm/swarm.h"
 
 #define TASK_PROCESSES 5 /* The last one runs only the unreliable tasks. */
@@ -30,6 +30,8 @@ struct task_process {
     struct task_pool *pool;
     struct prng prng;
     struct sim_driver *driver;
+    const struct client_keyring *keyring; /* May be NULL. */
+    bool may_be_old;                      /* It may use the socket protocol of an earlier release. */
     uint32_t hosts[3], host_count;
     struct event fault;
     uint64_t resumes_us;
@@ -87,6 +89,7 @@ void task_pool_heal(struct task_pool *pool);
 void task_pool_stop(struct task_pool *pool);
 
 void task_add(struct task_group *g, struct task *t, const struct task_type *type);
+void task_add_to(struct task_group *g, struct task *t, const struct task_type *type, uint32_t process);
 /* Fails the run. */
 void task_group_fail(struct task_group *g, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Fails the run unless a fault can explain this error of the task's operation. */

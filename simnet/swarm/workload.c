@@ -10,6 +10,7 @@
 #include "node/base/container.h"
 #include "node/machine/command.h"
 #include "simnet/swarm/storage.h"
+#include "simnet/swarm/switches.h"
 #include "simnet/world/content.h"
 #include "simnet/world/sim.h"
 
@@ -77,6 +78,9 @@ static void draw_condition(struct worker *w, bool may_be_absent) {
     struct user_request *q = &w->request;
     uint64_t at = prng_below(&w->prng, 10);
     q->condition = CLIENT_ANY;
+    if (!switch_is_on(w->load->swarm, SWITCH_CONDITIONS)) {
+        return;
+    }
     if (at < 2 && may_be_absent) {
         q->condition = CLIENT_ABSENT;
     } else if (at < 5 && memcmp(version, none, sizeof(none)) != 0) {
@@ -152,7 +156,7 @@ static void draw_again(struct worker *w) {
 
 static void draw_pieces(struct worker *w) {
     struct user_request *q = &w->request;
-    if (q->gap_us == 0 && prng_chance(&w->prng, PIECES_CHANCE)) {
+    if (q->gap_us == 0 && prng_chance(&w->prng, PIECES_CHANCE) && switch_is_on(w->load->swarm, SWITCH_COMPOSE)) {
         q->pieces = (uint32_t)prng_range(&w->prng, 1, WORKLOAD_PIECES_MAX);
     }
 }
@@ -215,9 +219,9 @@ static void draw_request(struct worker *w) {
         q->kind = USER_REMOVE;
         q->now = prng_chance(&w->prng, NOW_CHANCE);
         draw_condition(w, false);
-    } else if (at < 90) {
+    } else if (at < 90 && switch_is_on(l->swarm, SWITCH_UNDO)) {
         draw_restore(w);
-    } else if (at < 91) {
+    } else if (at == 90 && switch_is_on(l->swarm, SWITCH_QUOTAS)) {
         q->kind = USER_BUCKET;
         draw_bucket(&w->prng, &q->bucket);
     } else if (at < 94) {

@@ -174,7 +174,23 @@ static void socket_maybe_cut(struct sim_driver *d, struct driver_socket *k) {
     k->has_received = true;
 }
 
+/* A client keeps to the version that the response to MULTIPLEX names, so this lowers it there. */
+static void lower_protocol(struct driver_socket *k, uint8_t protocol) {
+    struct client_message m;
+    if (k->input.size <= FRAME_PREFIX_SIZE ||
+        client_decode(k->input.bytes + FRAME_PREFIX_SIZE, k->input.size - FRAME_PREFIX_SIZE, &m, NULL) != 0 ||
+        m.kind != CLIENT_RESULT || m.u.result.size != SOCKET_PROTOCOL_NEWEST) {
+        return;
+    }
+    m.u.result.size = protocol;
+    buf_clear(&k->input);
+    client_encode(&m, &k->input);
+}
+
 static void socket_report(struct sim_driver *d, struct driver_socket *k) {
+    if (d->params.socket_protocol != 0 && !k->has_received) {
+        lower_protocol(k, d->params.socket_protocol);
+    }
     if (k->input.size > 0) {
         socket_maybe_cut(d, k);
     }
