@@ -203,3 +203,21 @@ size_t name_cipher_size(const char *path) {
     }
     return total;
 }
+
+bool name_cipher_has_form(const char *path, size_t size) {
+    bool has_part = false;
+    size_t length = 0;
+    for (size_t i = 0; i <= size; i++) {
+        if (i < size && memchr(BASE32_HEX, path[i], strlen(BASE32_HEX))) {
+            length++;
+            continue;
+        }
+        const bool has_blocks = BASE32_BYTES(length) > 0 && BASE32_BYTES(length) % BLOCK == 0;
+        if ((i < size && path[i] != '/') || (length > 0 && !has_blocks)) {
+            return false;
+        }
+        has_part = has_part || has_blocks;
+        length = 0;
+    }
+    return has_part;
+}

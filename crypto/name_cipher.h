@@ -14,5 +14,7 @@ int name_cipher_encrypt(const struct bucket_key *key, const char *path, size_t s
 int name_cipher_decrypt(const struct bucket_key *key, const char *path, size_t size, char out[NAME_CIPHER_MAX + 1]);
 /* The size of the encrypted path, without the terminator. */
 size_t name_cipher_size(const char *path);
+/* Whether the text has a part, and each has the characters and a length of an encrypted one. It needs no key. */
+bool name_cipher_has_form(const char *path, size_t size);
 
 #endif

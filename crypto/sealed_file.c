@@ -137,3 +137,11 @@ bool seal_is_present(const uint8_t *bytes, size_t size, const uint8_t *key_id) {
     return size == SEAL_SIZE && memcmp(bytes, seal_magic, sizeof(seal_magic)) == 0 &&
            (!key_id || memcmp(bytes + offsetof(struct seal_box, key_id), key_id, BUCKET_KEY_ID_SIZE) == 0);
 }
+
+bool seal_key_id(const uint8_t *bytes, size_t size, uint8_t out[BUCKET_KEY_ID_SIZE]) {
+    if (!seal_is_present(bytes, size, NULL)) {
+        return false;
+    }
+    memcpy(out, bytes + offsetof(struct seal_box, key_id), BUCKET_KEY_ID_SIZE);
+    return true;
+}

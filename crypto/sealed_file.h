@@ -49,5 +49,7 @@ bool seal_open(const struct bucket_key *key, const uint8_t *bytes, size_t size, 
 /* Whether the bytes look like a seal, of the key with this id unless it is NULL. It needs no key, and proves nothing.
  */
 bool seal_is_present(const uint8_t *bytes, size_t size, const uint8_t *key_id);
+/* Reads the key id of a seal. Returns false if the bytes are none. */
+bool seal_key_id(const uint8_t *bytes, size_t size, uint8_t out[BUCKET_KEY_ID_SIZE]);
 
 #endif

@@ -17,6 +17,8 @@
 #define BUCKETS_WINDOW 64 /* requests in flight */
 #define KEPT_ROWS 16000   /* buckets that a long listing gathers at once */
 #define KEPT_MS 10000
+/* After this time no node has the earlier kind of a bucket in its cache, and so none passes plain text on to a log. */
+#define CACHES_EXPIRE_MS (POLICY_CACHED_MS + POLICY_CACHED_MS / 50)
 #define MIB (UINT64_C(1) << 20)
 
 struct bucket_request {
@@ -504,6 +506,11 @@ static void record_changed(void *ctx, int status, uint32_t which, const struct c
     status = status == 0 && w->change.action == BUCKET_DELETE && !existed ? ERR_NO_BUCKET : status;
     if (status) {
         fail(w, status, change_remedy(status));
+    }
+    policy_forget(w->files, &w->bucket);
+    if (status == 0 && bucket_kind_refusal(&w->change.kind, BUCKET_OP_PUT_PLAIN) != 0) {
+        timer_start(w->files->params.timers, &w->timer, clock_now_ms(w->files->params.clock) + CACHES_EXPIRE_MS);
+        return;
     }
     report(w);
 }

@@ -40,8 +40,8 @@ const char *files_remedy(int status) {
     case ERR_LAYOUT:
         return "the bucket has the layout fs, which does not support this; use a flat bucket, or 'shoal mount'";
     case ERR_ENCRYPTED:
-        return "the bucket is encrypted, and accepts only files that are sealed with its key; use release 0.4.0 or "
-               "later on a machine that has the key";
+        return "the bucket is encrypted, and this client does not use its key; use the current release on a machine "
+               "that has the key";
     case ERR_DENIED:
         return "the bucket's server-side encryption refuses plain text here; set SHOAL_S3_SSE_KEYS_FILE to the key "
                "file "

@@ -86,13 +86,14 @@ void files_quota_cancel(struct files *f, const void *ctx); /* cancels the callba
  * An operation with `plain_only` fails with ERR_ENCRYPTED in an encrypted bucket. It needs FEATURE_ENCRYPTION. A read
  * leaves the check to the name's group. A change must make it first, because the group logs even a refused command.
  *
- * files_knows_plain() returns whether the cache has the name's bucket as not encrypted. Otherwise call
- * files_check_plain(). The checks of one bucket succeed in the order of their calls.
+ * files_knows_allowed() returns whether the cached kind of the name's bucket allows the operation. Otherwise call
+ * files_check_allowed(). The checks of one bucket succeed in the order of their calls.
  */
-typedef void files_plain_cb(void *ctx, int status);
-bool files_knows_plain(struct files *f, const struct name *name);
-void files_check_plain(struct files *f, const struct name *name, files_plain_cb *done, void *ctx);
-void files_check_plain_cancel(struct files *f, const void *ctx);
+typedef void files_allowed_cb(void *ctx, int status);
+bool files_knows_allowed(struct files *f, const struct name *name, enum bucket_operation operation);
+void files_check_allowed(struct files *f, const struct name *name, enum bucket_operation operation,
+                         files_allowed_cb *done, void *ctx);
+void files_check_allowed_cancel(struct files *f, const void *ctx);
 
 /*
  * To put a file, call files_put_begin(), files_put_data() any number of times, and files_put_end(). `done` is called
@@ -117,6 +118,8 @@ struct files_put_params {
     bool begins_upload;       /* it stores the record of a new upload, whose id is the version of the result */
     bool hides_deduplication; /* see struct chunk_writer; `before` of the result stays 0 */
     bool plain_only;
+    bool is_plain_text; /* with `plain_only`: its content is known not to be encrypted */
+    bool as_stored;     /* node/wire/multiplex.h */
     /* Unless zeros, the put stores its content as one chunk with a reference of this version, and commits no name.
      * `modified_ms` of the result is the time of the reference. */
     struct version chunk_version;
@@ -187,6 +190,7 @@ struct files_get_params {
     bool as_object;           /* a marker, or an offset past the end, gives a head and no data */
     bool verifies_inline;     /* the reader verifies a whole inline file with the digest in its head (I8) */
     bool plain_only;
+    bool refuses_sse; /* its client would take the ciphertext for the content */
     void (*head)(void *ctx, const struct files_head *head);
     void (*data)(void *ctx, const uint8_t *bytes, size_t size);
     /* If set, it is offered the content of each whole chunk before `data` is. It returns whether it takes `buffer`,
@@ -298,6 +302,7 @@ struct files_list_params {
     struct client_text prefix,
         after; /* prefix "" or without a slash: bucket default; "bucket/": everything in bucket */
     bool old_versions, plain_only;
+    bool refuses_tree;            /* it fails with ERR_LAYOUT in a bucket with the layout fs */
     bool with_times;              /* past: also when each version ended; needs FEATURE_VERSION_TIMES */
     struct version after_version; /* past: with `after` */
     uint32_t limit;               /* 1 to LISTING_PAGE_MAX */

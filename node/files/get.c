@@ -583,6 +583,10 @@ static void first_look(struct files_get *g, const struct name_row *row, int rc, 
         continue_in_tree(g);
         return;
     }
+    if (rc == 0 && g->params.refuses_sse && bucket_file_of(&row->attributes.system, row->size).form == FORM_SSE) {
+        get_fail(g, ERR_DENIED, FILES_NEEDS_SSE_CLIENT);
+        return;
+    }
     if (rc == 0 && !reader_verifies_row(g, row) && !name_row_intact(row)) {
         get_fail(
             g, ERR_CORRUPT,

@@ -30,12 +30,13 @@ struct known_quota {
 };
 
 #define POLICIES_CACHED 64
+#define POLICY_CACHED_MS 1000
 
 struct cached_policy {
     char bucket[NAME_BUCKET_MAX + 1];
     uint64_t read_ms; /* when its query was sent */
     struct storage_policy policy;
-    bool is_fs, is_encrypted;
+    struct bucket_kind kind;
 };
 
 TAILQ_HEAD(get_queue, files_get);
@@ -182,8 +183,8 @@ bool policy_is_of_fs(struct files *f, const struct name *n); /* the known one be
 /* After a failure it gets the defaults. */
 typedef void policy_cb(void *ctx, int status, const struct storage_policy *policy, bool is_fs);
 void policy_fetch(struct files *f, const struct name *n, policy_cb *done, void *ctx);
-/* Proposes a command once in the name's group; with `plain_only`, after files_check_plain. */
-void policy_command(struct files *f, const struct name *n, bool plain_only, struct command *c,
+/* Proposes a command once in the name's group; after files_check_allowed, unless that is for BUCKET_OP_EXIST. */
+void policy_command(struct files *f, const struct name *n, enum bucket_operation operation, struct command *c,
                     const struct idempotency_key *key, groups_command_cb *done, void *ctx);
 void policy_forget(struct files *f, const struct name *n);
 void policy_release(struct files *f);
@@ -196,6 +197,11 @@ struct query files_query_of(const struct name *name, const struct version *versi
 struct query files_object_query(const struct name *name, const struct version *version);
 #define FILES_NO_OBJECT_LOCK "the bucket has no object lock; turn it on with 'shoal bucket set BUCKET object-lock=on'"
 #define FILES_NO_VERSION "no such version is kept; see 'shoal ls --versions'"
+#define FILES_NEEDS_SSE_CLIENT \
+    "the object has server-side encryption; read it through an S3 gateway, or upgrade the client"
+#define FILES_OTHER_KEY                                                                                             \
+    "the file is sealed with a key that the bucket does not have; if the bucket was removed or created again, run " \
+    "'shoal bucket key forget'"
 #define FILES_NO_UPLOAD "no such upload: it was completed or aborted, or has expired"
 
 /* outbox.c: releases the chunks of removed versions */

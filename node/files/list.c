@@ -30,6 +30,7 @@ struct list {
     char delimiter[LISTING_DELIMITER_MAX];
     struct key_bound from; /* for another attempt in a tree: the first key, or the last one of old versions */
     struct version after_version;
+    bool refuses_tree;
     uint32_t limit, open;
     struct list_stream *streams;  /* NAME_PARTITIONS of them */
     struct client_entry *entries; /* each owns one block with its name and its summary */
@@ -290,7 +291,11 @@ static void listed(void *ctx, int status, const struct raft_config *config, cons
     if (--l->open > 0) {
         return;
     }
-    if (l->result.status == ERR_LAYOUT && l->count == 0) {
+    if (l->result.status == ERR_LAYOUT && l->refuses_tree) {
+        files_fail(&l->result, ERR_LAYOUT, "ls", l->query.name.bucket, l->query.name.bucket_size,
+                   "this client would misread the history of a bucket with the layout fs; upgrade it");
+        list_report(l, false);
+    } else if (l->result.status == ERR_LAYOUT && l->count == 0) {
         list_in_tree(l);
     } else if (l->result.status) {
         list_report(l, false);
@@ -342,6 +347,7 @@ void files_list(struct files *f, const struct files_list_params *params) {
     }
     l->query.kind = !params->old_versions ? QUERY_LIST : params->with_times ? QUERY_VERSION_TIMES : QUERY_OLD_VERSIONS;
     l->query.plain_only = params->plain_only;
+    l->refuses_tree = params->refuses_tree;
     int rc = name_parse_prefix(params->prefix.bytes, params->prefix.size, &l->query.name);
     rc = rc || params->after.size == 0 ? rc : name_parse(params->after.bytes, params->after.size, &after);
     if (rc) {

@@ -1,20 +1,21 @@
-/* A node's cache of the storage policies of buckets, and of whether they are encrypted. Entries expire quickly, because
- * nothing notifies a node of a change that was made through another one. */
+/* A node's cache of the storage policies and kinds of buckets.
+ *
+ * Nothing notifies a node of a change that was made through another one. Instead an entry expires quickly, and a change
+ * that forbids plain text waits for that before it returns (buckets.c). */
 #include <stdlib.h>
 
 #include "node/files/internal.h"
 
-#define POLICY_CACHED_MS 1000
 #define POLICY_TIMEOUT_MS 2000
-#define PLAIN_CACHED_MS 10000 /* the group still refuses a put that a stale entry lets pass */
 
 struct policy_query {
     struct files *files;
     TAILQ_ENTRY(policy_query) link;
     struct name name;
     uint64_t sent_ms;
+    enum bucket_operation operation;
     policy_cb *done;
-    files_plain_cb *plain; /* instead of `done`; NULL once it has been called */
+    files_allowed_cb *allowed; /* instead of `done`; NULL once it has been called */
     void *ctx;
 };
 
@@ -37,13 +38,16 @@ bool policy_known(struct files *f, const struct name *n, struct storage_policy *
 
 bool policy_is_of_fs(struct files *f, const struct name *n) {
     const struct cached_policy *c = entry_of(f, n);
-    return c->is_fs && strcmp(c->bucket, n->bucket) == 0;
+    return c->kind.layout == LAYOUT_FS && strcmp(c->bucket, n->bucket) == 0;
 }
 
-bool files_knows_plain(struct files *f, const struct name *name) {
+bool files_knows_allowed(struct files *f, const struct name *name, enum bucket_operation operation) {
+    if (operation == BUCKET_OP_EXIST) {
+        return true;
+    }
     const struct cached_policy *c = entry_of(f, name);
-    return strcmp(c->bucket, name->bucket) == 0 && !c->is_encrypted &&
-           clock_now_ms(f->params.clock) < c->read_ms + PLAIN_CACHED_MS;
+    return strcmp(c->bucket, name->bucket) == 0 && bucket_kind_refusal(&c->kind, operation) == 0 &&
+           clock_now_ms(f->params.clock) < c->read_ms + POLICY_CACHED_MS;
 }
 
 void policy_forget(struct files *f, const struct name *n) {
@@ -54,10 +58,7 @@ void policy_forget(struct files *f, const struct name *n) {
 static void remember(const struct policy_query *q, const struct bucket_row *row) {
     struct cached_policy *c = entry_of(q->files, &q->name);
     if (q->sent_ms >= c->read_ms) {
-        *c = (struct cached_policy){.read_ms = q->sent_ms,
-                                    .policy = row->storage,
-                                    .is_fs = row->kind.layout == LAYOUT_FS,
-                                    .is_encrypted = bucket_key_id_is_set(row->kind.key_id)};
+        *c = (struct cached_policy){.read_ms = q->sent_ms, .policy = row->storage, .kind = row->kind};
         memcpy(c->bucket, q->name.bucket, sizeof(c->bucket));
     }
 }
@@ -67,21 +68,22 @@ static void query_free(struct policy_query *q) {
     free(q);
 }
 
-static void report_plain(struct policy_query *q, int status) {
-    files_plain_cb *plain = q->plain;
-    q->plain = NULL;
-    if (plain) {
-        plain(q->ctx, status);
+static void report_allowed(struct policy_query *q, int status) {
+    files_allowed_cb *allowed = q->allowed;
+    q->allowed = NULL;
+    if (allowed) {
+        allowed(q->ctx, status);
     }
 }
 
 /* Once the cache has the bucket, new changes no longer wait, and must not overtake those that do. Each of these has
  * sent its own query, because a shared one would make them all depend on one arc. */
-static void resume_in_order(const struct policy_query *answered) {
+static void resume_in_order(const struct policy_query *answered, const struct bucket_kind *kind) {
     struct policy_query *q;
     TAILQ_FOREACH(q, &answered->files->policy_queries, link) {
-        if (strcmp(q->name.bucket, answered->name.bucket) == 0) {
-            report_plain(q, 0);
+        if (strcmp(q->name.bucket, answered->name.bucket) == 0 && q->sent_ms < answered->sent_ms + POLICY_CACHED_MS &&
+            bucket_kind_refusal(kind, q->operation) == 0) {
+            report_allowed(q, 0);
         }
     }
 }
@@ -96,11 +98,10 @@ static void policy_read(void *ctx, int status, const struct raft_config *config,
     rc = rc == ERR_NOT_FOUND ? 0 : rc;
     if (rc == 0) {
         remember(q, &row);
-    }
-    if (rc == 0 && !bucket_key_id_is_set(row.kind.key_id)) {
-        resume_in_order(q);
+        resume_in_order(q, &row.kind);
+        report_allowed(q, bucket_kind_refusal(&row.kind, q->operation));
     } else { /* the change itself reports corruption, if it is affected */
-        report_plain(q, rc == 0 ? ERR_ENCRYPTED : rc == ERR_DAMAGED || rc == ERR_CORRUPT ? 0 : rc);
+        report_allowed(q, rc == ERR_DAMAGED || rc == ERR_CORRUPT ? 0 : rc);
     }
     if (q->done) {
         q->done(q->ctx, rc, &row.storage, row.kind.layout == LAYOUT_FS);
@@ -124,26 +125,29 @@ void policy_fetch(struct files *f, const struct name *n, policy_cb *done, void *
     query_begin(f, n, POLICY_TIMEOUT_MS, ctx)->done = done;
 }
 
-void files_check_plain(struct files *f, const struct name *name, files_plain_cb *done, void *ctx) {
-    query_begin(f, name, FILES_TIMEOUT_MS, ctx)->plain = done;
+void files_check_allowed(struct files *f, const struct name *name, enum bucket_operation operation,
+                         files_allowed_cb *done, void *ctx) {
+    struct policy_query *q = query_begin(f, name, FILES_TIMEOUT_MS, ctx);
+    q->operation = operation;
+    q->allowed = done;
 }
 
-void files_check_plain_cancel(struct files *f, const void *ctx) {
+void files_check_allowed_cancel(struct files *f, const void *ctx) {
     struct policy_query *q;
     TAILQ_FOREACH(q, &f->policy_queries, link) {
-        q->plain = q->ctx == ctx ? NULL : q->plain;
+        q->allowed = q->ctx == ctx ? NULL : q->allowed;
     }
 }
 
 /* The call waits, and not its caller, so the change is applied even if the client has gone by then. */
-void policy_command(struct files *f, const struct name *n, bool plain_only, struct command *c,
+void policy_command(struct files *f, const struct name *n, enum bucket_operation operation, struct command *c,
                     const struct idempotency_key *key, groups_command_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
     struct group_call *call =
         groups_command_once(g, groups_of(g, name_position(n)), c, key, FILES_TIMEOUT_MS, done, ctx);
-    if (plain_only && !files_knows_plain(f, n)) {
+    if (!files_knows_allowed(f, n, operation)) {
         groups_call_hold(call);
-        files_check_plain(f, n, groups_call_resume, call);
+        files_check_allowed(f, n, operation, groups_call_resume, call);
     }
 }
 

@@ -199,14 +199,6 @@ static void continue_in_tree(struct files_put *p) {
 
 /* ---- the name ---------------------------------------------------------------------------------------------------- */
 
-/* Returns the error text, or NULL for the status's default. */
-static const char *remedy_of(const struct files_put *p, int status) {
-    if (status == ERR_NOT_FOUND && !p->moves) {
-        return FILES_NO_UPLOAD;
-    }
-    return status == ERR_INVALID && object_lock_is_set(&p->attributes.are.system.lock) ? FILES_NO_OBJECT_LOCK : NULL;
-}
-
 static void put_responded(struct files_put *p, int status, bool raced, const struct command_result *r) {
     CHECK(p->state == PUT_NAMING || p->state == PUT_OVER);
     if (p->state == PUT_OVER) {
@@ -224,7 +216,7 @@ static void put_responded(struct files_put *p, int status, bool raced, const str
         if (r->status && status != ERR_UNAVAILABLE && !forgotten) {
             release_references(p); /* a final refusal: the version will never commit */
         }
-        put_fail(p, raced ? ERR_STALE : status, raced ? PUT_RACED : remedy_of(p, r->status));
+        put_fail(p, raced ? ERR_STALE : status, raced ? PUT_RACED : put_remedy(p, r->status));
         p->result.version = r->version;
     } else {
         if (memcmp(&r->version, &p->version, sizeof(p->version)) != 0) {
@@ -266,6 +258,7 @@ static void put_name(struct files_put *p) {
     c.u.put.fence = p->params.fence;
     c.u.put.as_object = p->params.as_object;
     c.u.put.completes = p->completes;
+    c.u.put.needs_key = put_needs_key(p);
     if (p->cut) {
         c.u.put.since_ms = p->writer.since_ms;
         c.u.put.chunks = sequence_row(&p->sequence)->chunks;
@@ -280,7 +273,7 @@ static void put_name(struct files_put *p) {
     p->state = PUT_NAMING;
     p->refs++;
     if (!p->moves) {
-        policy_command(p->files, &p->name, p->params.plain_only, &c, &p->params.key, put_named, p);
+        policy_command(p->files, &p->name, put_operation(p), &c, &p->params.key, put_named, p);
     }
 }
 
@@ -319,9 +312,9 @@ static void move_checked(void *ctx, int status) {
 /* A move is a transaction, so it does not pass the check of policy_command. */
 static void check_bucket(struct files_put *p) {
     p->state = PUT_CHECKING_QUOTA;
-    if (p->moves && p->params.plain_only && !files_knows_plain(p->files, &p->name)) {
+    if (p->moves && !files_knows_allowed(p->files, &p->name, put_operation(p))) {
         p->refs++;
-        files_check_plain(p->files, &p->name, move_checked, p);
+        files_check_allowed(p->files, &p->name, put_operation(p), move_checked, p);
     } else {
         check_quota(p);
     }
@@ -398,10 +391,10 @@ static void plain_checked(void *ctx, int status) {
 }
 
 static bool has_policy(struct files_put *p) {
-    if (p->policy == POLICY_UNKNOWN && p->params.plain_only && !files_knows_plain(p->files, &p->name)) {
+    if (p->policy == POLICY_UNKNOWN && !files_knows_allowed(p->files, &p->name, put_operation(p))) {
         p->policy = POLICY_REQUESTED;
         p->refs++;
-        files_check_plain(p->files, &p->name, plain_checked, p);
+        files_check_allowed(p->files, &p->name, put_operation(p), plain_checked, p);
     } else if (p->policy == POLICY_UNKNOWN && policy_known(p->files, &p->name, &p->writer.policy) &&
                !(policy_is_of_fs(p->files, &p->name) && depends_on_layout(p))) {
         p->policy = POLICY_KNOWN;

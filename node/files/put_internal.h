@@ -102,4 +102,12 @@ bool tree_put_is_over(const struct tree_put *t);
 bool tree_put_wants(const struct tree_put *t);
 size_t tree_put_held(const struct tree_put *t);
 
+/* put_refusals.c */
+/* The operation that the bucket must allow before any of the content is stored or logged. */
+enum bucket_operation put_operation(const struct files_put *p);
+/* Whether its client has sealed the file for the bucket, which may have been replaced since. */
+bool put_needs_key(const struct files_put *p);
+/* Returns the error text, or NULL for the status's default. */
+const char *put_remedy(const struct files_put *p, int status);
+
 #endif

@@ -231,7 +231,8 @@ void files_change(struct files *f, const struct files_change_params *params) {
         return;
     }
     struct command c = command_of(s, params);
-    policy_command(f, &s->name, params->plain_only, &c, &params->key, changed, s);
+    policy_command(f, &s->name, params->plain_only ? BUCKET_OP_PLAIN_NAMES : BUCKET_OP_EXIST, &c, &params->key, changed,
+                   s);
 }
 
 void files_small_put(struct files *f, const struct name *name, const uint8_t *bytes, size_t size, struct command *out) {

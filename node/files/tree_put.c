@@ -126,6 +126,9 @@ void tree_put_data(struct tree_put *t, const uint8_t *bytes, size_t size) {
 }
 
 void tree_put_end(struct tree_put *t) {
+    if (put_needs_key(t->put)) {
+        tree_put_fail(t, ERR_ENCRYPTED, FILES_OTHER_KEY);
+    }
     if (!t->is_over && t->fill.size > (t->next_index > 0 ? 0 : INLINE_MAX)) {
         store_block(t);
     }

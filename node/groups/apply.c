@@ -20,12 +20,13 @@ struct apply_op {
     bool alone;          /* No other intact replica exists, so commands may overwrite corrupt rows. */
     bool compares;       /* The last entry is a comparison entry. */
     bool corrupt;        /* An entry found a corrupt row. The `count` entries before it were applied. */
-    bool holds;          /* The result of machine_has_holds after the last entry. */
     uint64_t first;      /* The index before the first entry. */
     uint32_t count, taken;
     struct apply_slot {
         struct raft_entry *entry;
         size_t result_at;
+        bool generalizes; /* See struct machine_effects. */
+        enum machine_verdict verdict;
     } slots[];
 };
 
@@ -98,7 +99,9 @@ static int apply_run(struct txn *t, struct disk_op *op) {
         const struct applied_row before = a->row;
         size_t effects = a->effects.count;
         a->slots[i].result_at = a->results.size;
+        a->effects.generalizes = a->slots[i].generalizes;
         int rc = apply_entry(t, a, a->slots[i].entry);
+        a->slots[i].verdict = a->effects.verdict;
         if (state_is_corruption(rc)) {
             return give_up(t, a, &before, effects, rc);
         }
@@ -106,7 +109,6 @@ static int apply_run(struct txn *t, struct disk_op *op) {
             return rc ? rc : a->results.error;
         }
     }
-    a->holds = machine_has_holds(t, &a->arc, &a->holds) != 0 || a->holds;
     return applied_row_put(t, a->group, &a->row);
 }
 
@@ -124,9 +126,12 @@ static void respond(struct replica *r, struct apply_op *a, uint32_t i) {
     if (p->term != e->term) {
         CHECK(p->call); /* An early response is sent only for a committed entry. */
         groups_reply_route(r->groups, p->call, ERR_NOT_LEADER, r->group);
-    } else if (p->call) {
-        pending_reply(r->groups, p, &r->applied_config, a->results.bytes + a->slots[i].result_at,
-                      end - a->slots[i].result_at);
+    } else {
+        const struct slice result = {a->results.bytes + a->slots[i].result_at, end - a->slots[i].result_at};
+        early_applied(r, p, a->slots[i].verdict, result);
+        if (p->call) {
+            pending_reply(r->groups, p, &r->applied_config, result.bytes, result.size);
+        }
     }
     pending_free(r, p);
 }
@@ -181,9 +186,6 @@ static void apply_ran(struct disk_op *op) {
         const struct raft_config before = r->applied_config;
         r->applied = a->row.index;
         r->applied_term = a->row.term;
-        if (a->holds && r->holds_index <= r->applied) {
-            r->holds_index = r->applied + 1;
-        }
         r->applied_time = (struct machine_time){a->row.stamp_ms, a->row.wall_ms};
         for (uint32_t i = 0; i < a->count; i++) {
             respond(r, a, i);
@@ -223,6 +225,18 @@ static void apply_done(struct disk_op *op, int status) {
     }
 }
 
+static void request_precedents(const struct replica *r, struct apply_op *a) {
+    const struct pending *p;
+    TAILQ_FOREACH(p, &r->pending, link) {
+        if (p->index > a->first + a->count) {
+            return;
+        }
+        if (p->index > a->first) {
+            a->slots[p->index - a->first - 1].generalizes = p->early == EARLY_UNPROVEN;
+        }
+    }
+}
+
 static void apply_start(struct replica *r) {
     struct groups *g = r->groups;
     uint64_t last = replica_applicable_index(r);
@@ -257,6 +271,7 @@ static void apply_start(struct replica *r) {
     }
     a->count = a->taken = count;
     a->first = r->applied;
+    request_precedents(r, a);
     a->compares = compares;
     a->generation = r->generation;
     a->alone = rebuild_is_last_copy(r);

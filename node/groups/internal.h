@@ -67,15 +67,30 @@
 struct replica;
 TAILQ_HEAD(replica_list, replica);
 
+/* Whether a proposal gets its response before it is applied (early.c). */
+enum early_response {
+    EARLY_NEVER,
+    EARLY_UNPROVEN, /* It has no precedent, and may become one. */
+    EARLY_ALLOWED,
+    EARLY_SENT
+};
+
+#define GROUPS_PRECEDENTS 509 /* A prime. */
+struct precedent {
+    struct machine_likeness likeness;
+    uint64_t term, index;
+};
+
 /* A proposal that is in the log and waits to be applied. */
 struct pending {
     TAILQ_ENTRY(pending) link;
     uint64_t index, term;
-    uint64_t since_us;         /* Time of the proposal, by clock_exact_us. */
-    struct peers_call *call;   /* NULL once the response is sent. */
-    size_t size;               /* Size of the entry. */
-    struct buf known_response; /* The result, if it is known before the entry is applied. */
-    bool known_response_sent;  /* known_response was sent. */
+    uint64_t since_us;       /* Time of the proposal, by clock_exact_us. */
+    struct peers_call *call; /* NULL once the response is sent. */
+    size_t size;             /* Size of the entry. */
+    enum early_response early;
+    struct machine_likeness likeness;
+    struct buf expected; /* Its result, if it has a likeness and succeeds. */
 };
 
 /* Each kind of disk operation has its own queue, and is watched separately (disk_watchdog.c). */
@@ -243,7 +258,7 @@ struct replica {
         uint64_t at_ms;           /* Local monotonic time at which that command arrived, or of the startup. */
         bool timed;               /* The arrival time is known; false after a startup. */
     } time;
-    uint64_t holds_index; /* Until this index is applied, machine_has_holds may be true. */
+    uint64_t precedents_after; /* An entry up to this index may have changed the rules of puts. */
     struct raft_config applied_config;
     struct persist_list held;
     TAILQ_HEAD(pending_list, pending) pending;
@@ -390,6 +405,7 @@ struct groups {
     uint64_t takeover_until_ms; /* GROUPS_TAKEOVER_MS after the latest leadership transfer to this node. */
     struct timer orphans;
     size_t known_response_bytes;
+    struct precedent precedents[GROUPS_PRECEDENTS];
     struct timer report_timer;
     struct timer suspicion_timer; /* Paces the scan that notifies groups of suspected failures (liveness.c). */
     uint32_t suspicion_group;     /* Next group of that scan. */
@@ -559,6 +575,9 @@ void pending_reply(struct groups *g, struct pending *p, const struct raft_config
                    size_t size);
 /* Responds to committed proposals whose results are known without applying them. */
 void pending_response_known(struct replica *r);
+/* early.c: the proposal has been appended to the log, or has been applied. */
+void early_proposed(struct replica *r, struct pending *p, const struct group_request *req, struct machine_time at);
+void early_applied(struct replica *r, const struct pending *p, enum machine_verdict verdict, struct slice result);
 void pending_fail(struct replica *r, int status); /* Fails all of the replica's proposals. */
 /* waiting.c: queries */
 void read_free(struct read *rd);

@@ -56,7 +56,6 @@ struct replica *replica_new(struct groups *g, uint32_t group, const struct hard_
     r->commit = applied->index;
     r->saved = applied->index;
     r->missing = applied->missing;
-    r->holds_index = applied->index + 1;
     r->base = hard->base_index;
     r->stored_last = r->recovered = hard->base_index + count;
     STAILQ_INIT(&r->held);
@@ -141,7 +140,7 @@ static void role_changed(struct replica *r) {
         return;
     }
     replica_leads(r, leading);
-    r->holds_index = st.last;
+    r->precedents_after = st.last;
     r->groups->params.metrics->raft_elections_won += leading;
     if (leading && r->missing != RAFT_INTACT) {
         defer_balance(r->groups);

@@ -17,8 +17,9 @@ static int claim(struct apply_context *a, const struct command_row *row, const s
                  struct command_result *r) {
     struct claims mine;
     bool has = false;
-    int rc = machine_has_txns(a->t, a->arc, &has);
+    int rc = machine_has_rows(a->t, a->arc, TABLE_TXNS, &has);
     if (rc == 0 && has) {
+        a->effects->generalizes = false; /* The transaction may have claimed another name. */
         row->claims(c, &mine);
         rc = machine_claim(a, &mine, r);
     }
@@ -47,6 +48,7 @@ static int apply_once(struct apply_context *a, const struct command *c, struct b
     size_t mark = result->size;
     int rc = machine_client_recall(a, c, result, &known);
     if (rc != 0 || known) {
+        a->effects->verdict = VERDICT_REPEAT;
         return rc;
     }
     rc = apply_command(a, c, result, &waits);
@@ -70,6 +72,7 @@ int machine_apply(struct txn *t, const struct machine_arc *arc, struct machine_t
     struct command c;
     struct chunk_ref space[COMMAND_CHUNKS_MAX];
     CHECK(arc->root || arc->first <= arc->last);
+    effects->verdict = VERDICT_PARTICULAR;
     if (command_decode(command, size, space, &c) != 0 || !belongs(arc, &c)) {
         command_result_encode(&(struct command_result){.status = ERR_INVALID}, result);
         return result->error;
@@ -89,16 +92,18 @@ int machine_apply(struct txn *t, const struct machine_arc *arc, struct machine_t
     return rc;
 }
 
-bool machine_known_result(const struct machine_arc *arc, struct machine_time at, const uint8_t *command, size_t size,
-                          struct buf *result) {
+bool machine_expected_result(const struct machine_arc *arc, struct machine_time at, const uint8_t *command, size_t size,
+                             struct machine_likeness *ret_likeness, struct buf *result) {
     struct command c;
     struct chunk_ref space[COMMAND_CHUNKS_MAX];
     struct command_result r = {.modified_ms = at.wall_ms};
-    bool known = command_decode(command, size, space, &c) == 0 && belongs(arc, &c) && command_row(c.kind)->is_blind &&
-                 command_row(c.kind)->is_blind(&c, &r.version);
-    if (known) {
-        command_result_encode(&r, result);
-        known = result->error == 0;
+    if (command_decode(command, size, space, &c) != 0 || !belongs(arc, &c)) {
+        return false;
     }
-    return known;
+    const struct command_row *row = command_row(c.kind);
+    if (!row->likeness || !row->likeness(&c, ret_likeness, &r.version)) {
+        return false;
+    }
+    command_result_encode(&r, result);
+    return result->error == 0;
 }

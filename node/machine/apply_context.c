@@ -13,7 +13,11 @@ int apply_get_row(struct apply_context *a, enum txn_table table, const struct ro
 }
 
 bool apply_tolerates_corruption(const struct apply_context *a, int status) {
-    return a->effects->alone && (status == ERR_DAMAGED || status == ERR_CORRUPT);
+    if (!a->effects->alone || (status != ERR_DAMAGED && status != ERR_CORRUPT)) {
+        return false;
+    }
+    a->effects->verdict = VERDICT_CORRUPT;
+    return true;
 }
 
 int apply_put_row(struct apply_context *a, enum txn_table table, const struct row_key *key) {

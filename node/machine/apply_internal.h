@@ -27,7 +27,7 @@ struct apply_context {
 /* Reads a row. ERR_NOT_FOUND is a normal result here, not a storage error. */
 int apply_get_row(struct apply_context *a, enum txn_table table, const struct row_key *key, struct slice *ret_value);
 /* Returns whether `status` means a corrupt row of which no other replica has a copy. The command then continues without
- * that row's content. */
+ * that row's content, and has VERDICT_CORRUPT. */
 bool apply_tolerates_corruption(const struct apply_context *a, int status);
 /* Writes a->row as the row's value, and clears the buffer. */
 int apply_put_row(struct apply_context *a, enum txn_table table, const struct row_key *key);
@@ -66,8 +66,8 @@ int machine_two_phase(struct apply_context *a, const struct command *c, struct c
 /* claims.c: machine_claim sets r->status to ERR_BUSY if a prepared cross-group transaction conflicts with the claims.
  * r->response then holds that transaction's intent. */
 struct claims;
-/* Whether the arc has any row in TXNS. */
-int machine_has_txns(struct txn *t, const struct machine_arc *arc, bool *ret_has);
+/* Whether the arc has any row in the table. */
+int machine_has_rows(struct txn *t, const struct machine_arc *arc, enum txn_table table, bool *ret_has);
 int machine_claim(struct apply_context *a, const struct claims *mine, struct command_result *r);
 /* Checks whether a prepared transaction conflicts with ending a lease and deleting its keys. */
 int machine_claim_lease(struct apply_context *a, const struct digest *space, uint64_t lease, bool *ret_held);
@@ -94,13 +94,15 @@ int machine_partition_get(struct apply_context *a, const char *bucket, size_t si
                           struct bucket_partition *out);
 int machine_partition_of(struct apply_context *a, const struct name *n, struct bucket_partition *out);
 int machine_partition_put(struct apply_context *a, struct bucket_partition *s);
-/* Reads only the kind. A corrupt row of the bucket counts as one without encryption, so that it does not make the files
- * unreadable (I18). */
+/* Subtracts without going below 0, because corruption may have left the count too low. */
+void machine_count_subtract(uint64_t *count, uint64_t by);
+
+/* kind.c: reads only the kind. A corrupt row of the bucket counts as one without encryption, so that it does not make
+ * the files unreadable (I18). */
 int machine_kind_get(struct txn *t, const char *bucket, size_t size, unsigned partition, struct bucket_kind *out);
 /* Sets *ret_status to 0 if the name's bucket keeps its files in NAMES, or else to the refusal. */
 int machine_flat_check(struct txn *t, const struct name *n, int *ret_status);
-/* Subtracts without going below 0, because corruption may have left the count too low. */
-void machine_count_subtract(uint64_t *count, uint64_t by);
+int machine_layout_get(struct txn *t, const struct row_key *partition, struct bucket_kind *kind);
 
 /* undo.c: keeps a version for undo. `row` is its value in NAMES, and `head` points into it. */
 int machine_old_versions_add(struct apply_context *a, const struct name *n, struct slice row,

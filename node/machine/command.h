@@ -357,7 +357,8 @@ bool txn_part_of(const struct command *c, uint64_t *ret_position, bool *ret_chan
 #define COMMAND_DEFERRABLE 2u /* Only its proposer waits for it, and can be answered at commit. */
 #define COMMAND_OFFLINE 4u    /* It cannot be proposed; a rescue writes it directly into the log. */
 #define COMMAND_OF_TXN 8u     /* An ERR_BUSY result goes to its proposer, and is not retried automatically. */
-#define COMMAND_MAY_HOLD 16u  /* It may create a fence, an intent or a feed, which can block other commands. */
+/* It changes nothing that a rule of a small put reads (node/groups/requests/early.c). */
+#define COMMAND_KEEPS_PRECEDENTS 16u
 unsigned command_traits(const uint8_t *bytes, size_t size); /* Returns 0 for bytes that are no command. */
 
 /* The result of a command. */

@@ -44,8 +44,8 @@ struct command_row {
     unsigned traits;                             /* See command.h. */
     bool (*adds_bytes)(const struct command *c); /* Decides COMMAND_ADDS_BYTES for each command; may be NULL. */
     bool carries;                                /* It embeds a command, and adds bytes if that one does. */
-    /* Whether the command succeeds regardless of the state, and the version in its result. NULL means never. */
-    bool (*is_blind)(const struct command *c, struct version *ret_version);
+    /* Whether the command has a likeness, and the version in its result. NULL means never. */
+    bool (*likeness)(const struct command *c, struct machine_likeness *ret_likeness, struct version *ret_version);
     /* A command with claims may be part of a cross-group transaction, and is blocked by conflicting ones. May be
      * NULL. */
     void (*claims)(const struct command *c, struct claims *out);

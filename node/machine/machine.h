@@ -63,10 +63,21 @@ struct machine_effect {
  * adds at most MACHINE_EFFECTS_COMMAND_MAX. */
 #define MACHINE_EFFECTS_MAX (1u << 20)
 #define MACHINE_EFFECTS_COMMAND_MAX (2 * COMMAND_CHUNKS_MAX)
+
+/* The basis of a command's result. */
+enum machine_verdict {
+    VERDICT_PARTICULAR, /* The result holds for this command. */
+    VERDICT_GENERAL,    /* It has succeeded, and so would any number of others of its likeness. */
+    VERDICT_REPEAT,     /* Another attempt has overtaken it, or its client has given it up. */
+    VERDICT_CORRUPT     /* It has met a corrupt row on the last replica. */
+};
+
 struct machine_effects {
     struct machine_effect *items;
     size_t count, capacity;
-    bool alone; /* Input: no other replica has an intact state; see machine_apply. */
+    bool alone;                   /* Input: no other replica has an intact state; see machine_apply. */
+    bool generalizes;             /* Input: the next command may get VERDICT_GENERAL, which takes more reads. */
+    enum machine_verdict verdict; /* Of the last command. */
 };
 void machine_effects_release(struct machine_effects *e);
 
@@ -89,10 +100,18 @@ int machine_apply(struct txn *t, const struct machine_arc *arc, struct machine_t
 /* Restarts the time of all doubted leases, so that none expires early. Call it before a command whose leader had to
  * estimate the time since the previous one. Errors are as for machine_apply; with `alone`, corrupt rows are skipped. */
 int machine_restamp(struct txn *t, const struct machine_arc *arc, uint64_t stamp_ms, bool alone);
-/* Returns whether the command's result is independent of the state, and if so appends it to `result`. This is valid
- * only for a first attempt, because a retry must get the stored result. */
-bool machine_known_result(const struct machine_arc *arc, struct machine_time at, const uint8_t *command, size_t size,
-                          struct buf *result);
+
+/* Puts of one likeness differ only in ways that the rules of a put either ignore or declare (names.c). It has no
+ * padding. */
+struct machine_likeness {
+    char bucket[NAME_BUCKET_MAX + 1];
+    uint8_t partition;
+    struct bucket_file file;
+};
+/* Returns whether the command has a likeness. If so, appends the result that it has if it succeeds. */
+bool machine_expected_result(const struct machine_arc *arc, struct machine_time at, const uint8_t *command, size_t size,
+                             struct machine_likeness *ret_likeness, struct buf *result);
+
 /* Runs a query, and appends the response to `out`. Returns ERR_INVALID if the query is malformed or outside the arc, or
  * a storage error. Outcomes such as ERR_NOT_FOUND are inside the response, as its status. */
 int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *query, size_t size, struct buf *out);
@@ -100,10 +119,6 @@ int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *q
  * that, to convert the group's time to the wall clock. */
 int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
                      size_t size, struct buf *out);
-/* Checks whether the arc has a hold: a cross-group transaction, a fence, a feed or a bucket with the layout fs,
- * which can block a command that would otherwise succeed. machine_known_result must not be used then. Returns storage
- * errors. */
-int machine_has_holds(struct txn *t, const struct machine_arc *arc, bool *ret_has);
 /* Returns ERR_BUSY if a prepared transaction writes data that the query reads. That transaction may already have
  * committed, so the current data would not be a linearizable response. */
 int machine_query_waits(struct txn *t, const struct machine_arc *arc, const uint8_t *query, size_t size);

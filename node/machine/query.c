@@ -813,7 +813,7 @@ int machine_query_waits(struct txn *t, const struct machine_arc *arc, const uint
     struct query q;
     struct txn_intent holder;
     bool held = false;
-    int rc = machine_has_txns(t, arc, &held);
+    int rc = machine_has_rows(t, arc, TABLE_TXNS, &held);
     if (rc != 0 || !held || query_decode(query, size, &q) != 0 || !claims_of_query(&q, &mine)) {
         return rc;
     }

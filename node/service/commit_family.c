@@ -60,6 +60,11 @@ static const char *reason_of(int status) {
         return "conflict with another transaction, or timeout; nothing was changed, so it is safe to retry";
     case ERR_ENCRYPTED:
         return "a transaction cannot include a file in an encrypted bucket; use a conditional put";
+    case ERR_DENIED:
+        return "a transaction stores plain text, which the bucket's server-side encryption refuses; use a conditional "
+               "put";
+    case ERR_LAYOUT:
+        return "a transaction cannot include a file in a bucket with the layout fs; use a conditional put";
     default:
         return err_text(status);
     }
@@ -241,8 +246,10 @@ static void check_buckets(struct commit *c) {
         const uint8_t kind = c->parts[c->plain].kind;
         const struct command *m = &c->commands[c->plain];
         const struct name *name = kind == CLIENT_PART_PUT ? &m->u.put.name : &m->u.rm.name;
-        if (kind != CLIENT_PART_SPACE && !files_knows_plain(f, name)) {
-            files_check_plain(f, name, bucket_checked, c);
+        const bool has_text = kind == CLIENT_PART_PUT && m->u.put.size > 0;
+        const enum bucket_operation operation = has_text ? BUCKET_OP_PUT_PLAIN : BUCKET_OP_PLAIN_NAMES;
+        if (kind != CLIENT_PART_SPACE && !files_knows_allowed(f, name, operation)) {
+            files_check_allowed(f, name, operation, bucket_checked, c);
             return;
         }
     }
@@ -313,7 +320,7 @@ static size_t commit_held(const struct service_request *r) {
 
 /* A transaction that has started still runs to completion. */
 static void commit_abandon(struct service_request *r) {
-    files_check_plain_cancel(r->node->files, r->work);
+    files_check_allowed_cancel(r->node->files, r->work);
     files_quota_cancel(r->node->files, r->work);
     txns_cancel_callbacks(r->node->txns, r->work);
     commit_free(r->work);

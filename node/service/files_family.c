@@ -1,4 +1,5 @@
 /* Operations on files and buckets. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -67,6 +68,12 @@ static void put_stored(void *ctx, const struct files_result *result) {
     request_result(ctx, result);
 }
 
+/* A gateway describes its object only after the content. */
+static bool is_plain_text(const struct client_message *put) {
+    return !put->u.put.as_object && !upload_ref_is_set(&put->u.put.upload) &&
+           bucket_file_of(&put->u.put.attributes.system, put->u.put.size).form == FORM_PLAIN;
+}
+
 static void put_begin(struct service_request *r, const struct client_message *m) {
     if (!may_use_later_fields(r, m) || (m->u.put.offered && !request_needs(r, FEATURE_OFFERS))) {
         return;
@@ -83,6 +90,8 @@ static void put_begin(struct service_request *r, const struct client_message *m)
                                  .upload = m->u.put.upload,
                                  .hides_deduplication = hides_deduplication(r),
                                  .plain_only = r->channel->plain_only,
+                                 .is_plain_text = is_plain_text(m),
+                                 .as_stored = r->channel->as_stored,
                                  .key = r->channel->key,
                                  .more = put_more,
                                  .done = put_stored,
@@ -198,6 +207,7 @@ static void get_begin(struct service_request *r, const struct client_message *m)
                                  .length = m->u.get.length,
                                  .as_object = m->u.get.as_object,
                                  .plain_only = r->channel->plain_only,
+                                 .refuses_sse = client_misreads_sse(&r->channel->client, m),
                                  .head = get_head,
                                  .data = get_data,
                                  .take = get_take,
@@ -487,15 +497,26 @@ static void bucket_set_begin(struct service_request *r, const struct client_mess
                      r);
 }
 
+/* Every backup reads the storage policy of each bucket before its files. */
 static void storage_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
                           uint32_t count, bool more) {
+    struct service_request *r = ctx;
+    char why[CLIENT_MESSAGE_MAX];
     (void)more;
     if (result->status) {
-        request_result(ctx, result);
+        request_result(r, result);
         return;
     }
     CHECK(count == 1);
-    request_reply(ctx,
+    if (r->channel && client_misreads_in_backup(&r->channel->client, &buckets->kind)) {
+        (void)snprintf(
+            why, sizeof(why),
+            "a backup by this client would lose the layout or the encryption of bucket %s; upgrade the client",
+            buckets->name);
+        request_refuse(r, ERR_REFUSED, why);
+        return;
+    }
+    request_reply(r,
                   &(struct client_message){.kind = CLIENT_BUCKET_STORAGE_REPLY, .u.bucket.storage = buckets->storage});
 }
 

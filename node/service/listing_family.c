@@ -30,15 +30,17 @@ static void list_page(struct service_request *r, const struct client_message *m,
     struct version after_version;
     memcpy(after_version.bytes, m->u.ls.after_version, sizeof(after_version.bytes));
     if (m->kind != CLIENT_ENTRIES) {
-        files_list(r->node->files, &(const struct files_list_params){.prefix = prefix,
-                                                                     .after = m->u.ls.after,
-                                                                     .old_versions = m->u.ls.past,
-                                                                     .with_times = m->kind == CLIENT_LS_TIMES,
-                                                                     .after_version = after_version,
-                                                                     .limit = m->u.ls.limit,
-                                                                     .plain_only = r->channel->plain_only,
-                                                                     .done = done,
-                                                                     .ctx = r});
+        files_list(r->node->files,
+                   &(const struct files_list_params){.prefix = prefix,
+                                                     .after = m->u.ls.after,
+                                                     .old_versions = m->u.ls.past,
+                                                     .with_times = m->kind == CLIENT_LS_TIMES,
+                                                     .refuses_tree = client_misreads_tree(&r->channel->client, m),
+                                                     .after_version = after_version,
+                                                     .limit = m->u.ls.limit,
+                                                     .plain_only = r->channel->plain_only,
+                                                     .done = done,
+                                                     .ctx = r});
         return;
     }
     files_entries(r->node->files,

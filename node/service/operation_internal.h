@@ -142,4 +142,18 @@ void job_requests_complete(struct buf *body);
 /* Audits the requests among the steps and returns NULL, or returns the reason why the client may not send them. */
 const char *job_requests_admit(struct service_request *r, const char *pool, struct space_bytes body);
 
+/* old_clients.c */
+void client_profile_learn(struct client_profile *client, const struct multiplex_open *open, enum client_kind request);
+/* Whether the request would take an encrypted bucket for an ordinary one. */
+bool client_misreads_encryption(const struct client_profile *client, const struct operation *op,
+                                const struct client_message *m);
+/* Whether this GET would take the ciphertext of an SSE object for its content. */
+bool client_misreads_sse(const struct client_profile *client, const struct client_message *get);
+/* Whether this listing would take the times in a bucket with the layout fs for a complete history. */
+bool client_misreads_tree(const struct client_profile *client, const struct client_message *listing);
+/* Whether the client is making a backup from which the bucket would return as another kind. */
+bool client_misreads_in_backup(const struct client_profile *client, const struct bucket_kind *kind);
+/* Replaces a status that the client would report as a protocol violation. */
+int client_status_for(const struct client_profile *client, int status);
+
 #endif

@@ -104,9 +104,9 @@ void request_reply(struct service_request *r, const struct client_message *m) {
     request_reply_rows(r, m, NULL, 0);
 }
 
-static struct client_message result_message(const struct files_result *result) {
+static struct client_message result_message(const struct channel *a, const struct files_result *result) {
     struct client_message m = {.kind = CLIENT_RESULT};
-    m.u.result.status = result->status;
+    m.u.result.status = a ? client_status_for(&a->client, result->status) : result->status;
     m.u.result.message = client_text_of(result->status ? result->message : "");
     memcpy(m.u.result.version, result->version.bytes, sizeof(m.u.result.version));
     m.u.result.size = result->size;
@@ -117,7 +117,7 @@ static struct client_message result_message(const struct files_result *result) {
 }
 
 void request_result(struct service_request *r, const struct files_result *result) {
-    struct client_message m = result_message(result);
+    struct client_message m = result_message(r->channel, result);
     r->status = result->status;
     request_reply(r, &m);
 }
@@ -126,7 +126,7 @@ void channel_refuse(struct channel *a, const char *name, int status, const char 
     struct files_result result = {.status = status};
     CHECK(status != 0);
     (void)snprintf(result.message, sizeof(result.message), "%s: %s", name, why);
-    struct client_message m = result_message(&result);
+    struct client_message m = result_message(a, &result);
     respond(a, &m, NULL, 0);
 }
 

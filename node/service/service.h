@@ -59,9 +59,10 @@ struct channel_events {
     void (*cut_off)(struct channel *c);
 };
 
-/* The knowledge that a node has of the program at the other end of a connection. */
+/* The knowledge that a node has of the program at the other end of a connection (old_clients.c). */
 struct client_profile {
     uint32_t protocol; /* it supports at least this socket protocol */
+    bool makes_backup; /* or restores one */
 };
 
 struct channel { /* embedded in its carrier */
@@ -77,7 +78,9 @@ struct channel { /* embedded in its carrier */
     bool crowded;                    /* it has one of the operator's connection slots */
     bool verifies_inline;            /* its client verifies inline files (multiplex.h) */
     bool verifies_chunks;            /* and whole chunks */
-    bool plain_only;                 /* its client has no key for the request's files */
+    bool has_no_key;                 /* its client has stated that it has none for the request's files */
+    bool plain_only;                 /* the request must fail in an encrypted bucket */
+    bool as_stored;                  /* its client passes sealed files on unchanged */
     struct client_profile client;
     size_t most; /* as last passed to events->read */
     struct clients *clients;

@@ -269,8 +269,10 @@ static int stream_open(struct connection *c, const struct client_message *m) {
     s->channel.crowded = c->params.crowded;
     s->channel.verifies_inline = open.accepts_chunks;
     s->channel.verifies_chunks = open.accepts_chunks && open.window >= MULTIPLEX_CHUNKS_WINDOW;
-    s->channel.client.protocol = open.protocol;
-    s->channel.plain_only = open.plain_only && groups_has_feature(c->clients->node->groups, FEATURE_ENCRYPTION);
+    client_profile_learn(&c->client, &open, m->kind);
+    s->channel.client = c->client;
+    s->channel.has_no_key = open.plain_only;
+    s->channel.as_stored = open.as_stored;
     if (open.key != 0 && client_request_is_keyed(m)) {
         s->channel.key =
             (struct idempotency_key){c->session, open.key, open.floor < open.key ? open.floor : open.key, open.retry};

@@ -56,6 +56,7 @@ struct connection {
     size_t most;          /* as last passed to transport->read */
     bool closing;
     bool multiplexed;
+    struct client_profile client;
     struct request_stream plain;
 
     struct authorization acts_for; /* `decided` is NULL unless the connection acts for another client */

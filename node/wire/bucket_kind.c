@@ -1,5 +1,7 @@
 #include "node/wire/bucket_kind.h"
 
+#include <string.h>
+
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/sealed_file.h"
@@ -55,36 +57,34 @@ int bucket_kind_refusal(const struct bucket_kind *kind, enum bucket_operation op
     return bucket_key_id_is_set(kind->key_id) ? ERR_ENCRYPTED : rules[operation].refusal;
 }
 
-static bool has_sse(const struct system_part *system) {
-    return s3_record_is_encrypted(system->summary, system->summary_size);
+struct bucket_file bucket_file_of(const struct system_part *system, uint64_t size) {
+    struct bucket_file file = {.form = size > 0 ? FORM_PLAIN : FORM_EMPTY};
+    if (seal_key_id(system->summary, system->summary_size, file.key_id)) {
+        file.form = FORM_SEALED;
+    } else if (s3_record_is_encrypted(system->summary, system->summary_size)) {
+        file.form = FORM_SSE;
+    }
+    return file;
 }
 
-static enum bucket_operation operation_of(const struct bucket_kind *kind, const struct bucket_put *put) {
-    const struct system_part *system = put->system;
-    if (bucket_key_id_is_set(kind->key_id) && seal_is_present(system->summary, system->summary_size, kind->key_id)) {
+static enum bucket_operation put_operation(const struct bucket_kind *kind, const struct bucket_file *file) {
+    if (bucket_key_id_is_set(file->key_id) && memcmp(file->key_id, kind->key_id, sizeof(kind->key_id)) == 0) {
         return BUCKET_OP_PUT_SEALED;
     }
-    if (put->needs_key) {
+    if (file->needs_key) {
         return BUCKET_OP_PUT_WRONG_KEY;
     }
-    if (put->size == 0 || has_sse(system) || seal_is_present(system->summary, system->summary_size, NULL)) {
-        return BUCKET_OP_PUT_OPAQUE;
-    }
-    return BUCKET_OP_PUT_PLAIN;
+    return file->form == FORM_PLAIN ? BUCKET_OP_PUT_PLAIN : BUCKET_OP_PUT_OPAQUE;
 }
 
-int bucket_kind_replace_refusal(const struct bucket_kind *kind, const struct system_part *replaced,
-                                const struct system_part *replacement) {
-    if (!has_sse(replaced) || has_sse(replacement)) {
+int bucket_kind_put_refusal(const struct bucket_kind *kind, const struct bucket_file *file) {
+    return bucket_kind_refusal(kind, put_operation(kind, file));
+}
+
+int bucket_kind_replace_refusal(const struct bucket_kind *kind, enum bucket_form replaced,
+                                enum bucket_form replacement) {
+    if (replaced != FORM_SSE || replacement == FORM_SSE) {
         return 0;
     }
     return bucket_kind_refusal(kind, BUCKET_OP_DECRYPT);
-}
-
-int bucket_kind_put_refusal(const struct bucket_kind *kind, const struct bucket_put *put) {
-    const int status = bucket_kind_refusal(kind, operation_of(kind, put));
-    if (status != 0) {
-        return status;
-    }
-    return bucket_kind_replace_refusal(kind, put->replaced, put->system);
 }

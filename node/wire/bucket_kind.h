@@ -43,17 +43,19 @@ enum bucket_operation {
  * store must never change. */
 int bucket_kind_refusal(const struct bucket_kind *kind, enum bucket_operation operation);
 
-/* A file that is about to be stored. */
-struct bucket_put {
-    const struct system_part *system;
-    uint64_t size;
+enum bucket_form { FORM_EMPTY, FORM_PLAIN, FORM_SSE, FORM_SEALED };
+
+/* Everything that the table considers of a file. It has no padding. */
+struct bucket_file {
+    uint8_t form;                       /* enum bucket_form */
+    uint8_t key_id[BUCKET_KEY_ID_SIZE]; /* of its seal */
     bool needs_key;                     /* its client has sealed it for this bucket */
-    const struct system_part *replaced; /* of the current version; blank if there is none */
 };
-/* As bucket_kind_refusal, for all operations that the put amounts to. */
-int bucket_kind_put_refusal(const struct bucket_kind *kind, const struct bucket_put *put);
-/* The same for one file that takes the place of another within the bucket. */
-int bucket_kind_replace_refusal(const struct bucket_kind *kind, const struct system_part *replaced,
-                                const struct system_part *replacement);
+struct bucket_file bucket_file_of(const struct system_part *system, uint64_t size);
+
+/* As bucket_kind_refusal, for storing a file, and for letting one take the place of another. */
+int bucket_kind_put_refusal(const struct bucket_kind *kind, const struct bucket_file *file);
+int bucket_kind_replace_refusal(const struct bucket_kind *kind, enum bucket_form replaced,
+                                enum bucket_form replacement);
 
 #endif

@@ -26,6 +26,7 @@ struct audited_hold {
 };
 
 struct audited_tree {
+    bool is_marked; /* The bucket has the layout fs. A deleted one leaves only the head of its tree. */
     struct txn *t;
     struct name name;
     tree_reference_cb *needs;
@@ -224,7 +225,8 @@ static const char *check_tree(const struct audited_tree *a, const struct groups 
     for (uint32_t i = 0; i < a->hold_count && !violation; i++) {
         violation = a->holds[i].counted != a->holds[i].blocks ? "a hold has a wrong count of blocks" : NULL;
     }
-    if (!violation && (a->patch_bytes != a->counted_patch_bytes || !has_usage(a, g, inodes, bytes))) {
+    const bool is_counted = a->is_marked ? has_usage(a, g, inodes, bytes) : inodes == 0 && bytes == 0;
+    if (!violation && (a->patch_bytes != a->counted_patch_bytes || !is_counted)) {
         violation = "a tree has a wrong count of inodes or bytes";
     }
     return violation;
@@ -240,7 +242,8 @@ static const char *audit_partition(const struct groups *g, struct audited_tree *
     CHECK(fs_name_of((const char *)key->bytes + NUMBER + 1, key->bytes[NUMBER], &a->name) == 0);
     do {
         const struct slice at = {memcpy(last, key->bytes, key->size), key->size};
-        has_tree = has_tree || at.size > base; /* The other row marks the layout. */
+        has_tree = has_tree || at.size > base;
+        a->is_marked = a->is_marked || at.size == base;
         violation = at.size > base ? read_row(a, at, base, *value) : NULL;
         *rc = txn_next(a->t, TABLE_FS, at, key, value);
     } while (!violation && *rc == 0 && starts_with(*key, last, base));

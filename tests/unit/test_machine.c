@@ -48,8 +48,8 @@ static bool known_response(struct world *w, const struct command *c, struct buf 
     buf_clear(&w->command);
     command_encode(c, &w->command);
     buf_clear(out);
-    return machine_known_result(&w->arc, (struct machine_time){w->stamp_ms, w->stamp_ms}, w->command.bytes,
-                                w->command.size, out);
+    return machine_expected_result(&w->arc, (struct machine_time){w->stamp_ms, w->stamp_ms}, w->command.bytes,
+                                   w->command.size, &(struct machine_likeness){0}, out);
 }
 
 /* This holds whether the name is absent, an inline file or a file with chunks. */
@@ -91,8 +91,8 @@ static void test_state_dependent_responses_are_not_predicted(void **state) {
     w->arc.first = name_position(&c.u.put.name) + 1; /* outside this arc */
     assert_false(known_response(w, &c, &response));
     w->arc = arc;
-    assert_false(
-        machine_known_result(&w->arc, (struct machine_time){1, 1}, w->command.bytes, w->command.size - 1, &response));
+    assert_false(machine_expected_result(&w->arc, (struct machine_time){1, 1}, w->command.bytes, w->command.size - 1,
+                                         &(struct machine_likeness){0}, &response));
     assert_int_equal(response.size, 0);
     buf_release(&response);
 }

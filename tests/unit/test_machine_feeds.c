@@ -122,24 +122,17 @@ static void a_feed_outlives_its_bucket_and_ignores_the_next(void **state) {
     assert_int_equal(world_page(w, &(const struct query){.kind = QUERY_BUCKETS, .from_start = true}).left, 1);
 }
 
-static bool has_holds(struct world *w) {
-    bool has = false;
-    struct txn *t = begin(w->store, false);
-    assert_int_equal(machine_has_holds(t, &w->arc, &has), 0);
-    store_abort(t);
-    return has;
-}
-
 static void a_full_feed_refuses_changes(void **state) {
     struct world *w = *state;
     const struct command stop = feed(FEED_STOP, 2, 0);
     start(w, VERSIONING_OFF);
-    assert_true(has_holds(w)); /* Otherwise a put would be acknowledged before it is refused. */
+    w->effects.generalizes = true;
     const uint64_t first = w->index + 1;
     for (uint32_t i = 0; i < FEED_CHANGES_MAX; i++) {
         struct command c = put_inline(NAME, 1, "");
         put_u32(c.u.put.version.bytes + 2, i);
         assert_int_equal(apply(w, c), 0);
+        assert_int_equal(w->effects.verdict, VERDICT_PARTICULAR); /* A later put may find the feed full. */
     }
     struct command remove_version = rm(NAME);
     remove_version.u.rm.version = VERSION_NULL;
@@ -152,7 +145,8 @@ static void a_full_feed_refuses_changes(void **state) {
     assert_true(world_apply(w, &stop).live);
     while (world_apply(w, &stop).live) {
     }
-    assert_false(has_holds(w));
+    assert_int_equal(apply(w, put_inline(NAME, 3, "a")), 0);
+    assert_int_equal(w->effects.verdict, VERDICT_GENERAL);
     assert_int_equal(world_rows(w, TABLE_BUCKETS), 2);
 }
 

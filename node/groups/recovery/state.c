@@ -16,7 +16,6 @@ static bool op_ends(struct replica *r) {
 static void take_row(struct replica *r, const struct applied_row *row) {
     r->generation++;
     r->applied = r->saved = row->index;
-    r->holds_index = row->index + 1;
     r->applied_term = row->term;
     r->applied_time = (struct machine_time){row->stamp_ms, row->wall_ms};
     stamps_installed(r, r->applied_time);

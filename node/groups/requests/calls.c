@@ -193,7 +193,7 @@ static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) 
     }
 }
 
-/* Marks the request as a retry, so that the leader does not answer it like a first attempt (machine_known_result). */
+/* Marks the request as a retry, so that the leader does not answer it like a first attempt (early.c). */
 static void mark_as_retry(struct group_call *c) {
     struct group_request req;
     struct buf body;
@@ -253,6 +253,8 @@ static struct group_call *call_begin(struct groups *g, enum peer_op op, uint32_t
     c->timer.fire = call_fire;
     buf_init(&c->body, PEER_BODY_MAX);
     struct group_request req = {.group = group, .bytes = bytes->bytes, .size = bytes->size};
+    /* A leader of release 0.4.0 acknowledges a first attempt even if an encrypted bucket will refuse it. */
+    req.again = op == OP_PROPOSE && groups_has_feature(g, FEATURE_ENCRYPTION) && !groups_has_feature(g, FEATURE_KINDS);
     group_request_encode(&req, &c->body);
     c->status = bytes->error ? bytes->error : c->body.error;
     if (op == OP_PROPOSE && bytes->size > RAFT_ENTRY_MAX - STAMP_SIZE) {

@@ -55,22 +55,6 @@ static void refuse(struct groups *g, struct peers_call *call, int status, uint32
     groups_reply_route(g, call, status, group);
 }
 
-/* Returns whether the command's result is independent of the state, as it is for most writes. Such a command is
- * answered at commit, however far the state lags. A retry, or a command that a hold might block, still waits to be
- * applied. */
-static bool find_known_response(struct replica *r, struct pending *p, const struct group_request *req,
-                                struct machine_time at) {
-    struct machine_arc arc;
-    bool waits = r->applied < r->holds_index; /* A transaction or fence may block the command (machine_has_holds). */
-    buf_init(&p->known_response, PEER_BODY_MAX);
-    groups_arc(r->groups, r->group, &arc);
-    bool known = machine_known_result(&arc, at, req->bytes, req->size, &p->known_response);
-    if (req->again || waits || !known) {
-        buf_release(&p->known_response);
-    }
-    return known;
-}
-
 void serve_propose(struct groups *g, struct peers_call *call, const struct group_request *req) {
     struct replica *r = serving(g, call, req->group);
     if (!r) {
@@ -105,7 +89,6 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     p->call = call;
     p->size = data.size;
     p->since_us = clock_exact_us(g->params.clock);
-    bool holds = !find_known_response(r, p, req, at) && (command_traits(req->bytes, req->size) & COMMAND_MAY_HOLD);
     struct raft_event ev = {.kind = RAFT_EV_PROPOSE, .propose = {.data = data.bytes, .size = data.size}};
     int rc = replica_step(r, &ev);
     if (rc) {
@@ -115,9 +98,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     p->index = g->update.ret_index;
     p->term = g->update.ret_term;
     CHECK(p->index > r->applied);
-    if (holds) {
-        r->holds_index = p->index;
-    }
+    early_proposed(r, p, req, at);
     CHECK(TAILQ_EMPTY(&r->pending) || TAILQ_LAST(&r->pending, pending_list)->index < p->index);
     TAILQ_INSERT_TAIL(&r->pending, p, link);
     p = NULL;

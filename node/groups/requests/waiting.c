@@ -10,11 +10,11 @@ void pending_free(struct replica *r, struct pending *p) {
     if (p->index > 0) {
         TAILQ_REMOVE(&r->pending, p, link);
     }
-    if (p->known_response_sent) {
+    if (p->early == EARLY_SENT) {
         CHECK(r->groups->known_response_bytes >= p->size);
         r->groups->known_response_bytes -= p->size;
     }
-    buf_release(&p->known_response);
+    buf_release(&p->expected);
     free(p);
 }
 
@@ -44,11 +44,11 @@ void pending_response_known(struct replica *r) {
         if (p->index > r->commit || !is_logged(r, p)) {
             return;
         }
-        if (p->call && p->known_response.size > 0 && g->known_response_bytes + p->size <= GROUPS_EARLY_RESULTS_MAX) {
+        if (p->early == EARLY_ALLOWED && g->known_response_bytes + p->size <= GROUPS_EARLY_RESULTS_MAX) {
             CHECK(p->index > r->applied);
             g->known_response_bytes += p->size;
-            p->known_response_sent = true;
-            pending_reply(g, p, raft_config_committed(r->raft), p->known_response.bytes, p->known_response.size);
+            p->early = EARLY_SENT;
+            pending_reply(g, p, raft_config_committed(r->raft), p->expected.bytes, p->expected.size);
         }
     }
 }

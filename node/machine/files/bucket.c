@@ -60,31 +60,6 @@ static int recount(struct apply_context *a, struct bucket_partition *s) {
     return rc == 0 ? count_rows(a, TABLE_OLD_VERSIONS, &s->key, c) : rc;
 }
 
-static int layout_get(struct txn *t, const struct row_key *partition, struct bucket_kind *kind) {
-    const int rc = txn_get(t, TABLE_FS, row_key_slice(partition), NULL);
-    kind->layout = rc == 0 ? LAYOUT_FS : LAYOUT_FLAT;
-    return rc == ERR_NOT_FOUND ? 0 : rc;
-}
-
-int machine_kind_get(struct txn *t, const char *bucket, size_t size, unsigned partition, struct bucket_kind *out) {
-    struct row_key key;
-    struct slice row;
-    struct bucket_value value;
-    *out = (struct bucket_kind){0};
-    row_key_bucket(bucket, size, partition, &key);
-    if (txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &row) == 0 && bucket_value_decode(row, &value) == 0) {
-        *out = value.kind;
-    }
-    return layout_get(t, &key, out);
-}
-
-int machine_flat_check(struct txn *t, const struct name *n, int *ret_status) {
-    struct bucket_kind kind;
-    TRY(machine_kind_get(t, n->bucket, n->bucket_size, name_partition(n), &kind));
-    *ret_status = bucket_kind_refusal(&kind, BUCKET_OP_FLAT_NAMES);
-    return 0;
-}
-
 int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned shard,
                           struct bucket_partition *out) {
     struct slice value;
@@ -102,7 +77,7 @@ int machine_partition_get(struct apply_context *a, const char *bucket, size_t si
     if (rc != 0) {
         return rc;
     }
-    return layout_get(a->t, &out->key, &out->value.kind);
+    return machine_layout_get(a->t, &out->key, &out->value.kind);
 }
 
 int machine_partition_of(struct apply_context *a, const struct name *n, struct bucket_partition *out) {
@@ -269,7 +244,7 @@ int machine_bucket(struct txn *t, const struct query *q, struct page *page) {
     struct slice value;
     row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &key);
     struct bucket_kind kind;
-    TRY(layout_get(t, &key, &kind));
+    TRY(machine_layout_get(t, &key, &kind));
     const int rc = txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
     if (rc == 0 && kind.layout == LAYOUT_FS && page_has_space(page)) {
         page_put_fs_bucket(page, (struct slice){(const uint8_t *)q->name.bucket, q->name.bucket_size}, value);

@@ -164,15 +164,6 @@ int feed_add_removal(struct apply_context *a, const struct name *n, enum feed_ki
 
 /* ---- queries ---- */
 
-int feed_any_started(struct txn *t, const struct machine_arc *arc, bool *ret_started) {
-    struct row_key counts;
-    struct slice key;
-    key_of_tag(arc, TAG_COUNT, &counts);
-    int rc = arc->root ? ERR_NOT_FOUND : txn_seek(t, TABLE_BUCKETS, row_key_slice(&counts), &key, NULL);
-    *ret_started = rc == 0 && slice_starts(key, row_key_slice(&counts));
-    return rc == ERR_NOT_FOUND ? 0 : rc;
-}
-
 static int state_get(struct txn *t, const struct machine_arc *arc, const struct feed_request *q,
                      struct feed_state *out) {
     struct bucket_value bucket = {0};
@@ -261,4 +252,4 @@ static bool belongs(const struct machine_arc *arc, const struct command *c) {
 }
 
 const struct command_row command_feed = {COMMAND_FIELDS(fields), .valid = valid, .belongs = belongs,
-                                         .apply = feed_apply, .traits = COMMAND_MAY_HOLD};
+                                         .apply = feed_apply};

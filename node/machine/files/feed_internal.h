@@ -17,8 +17,6 @@ int feed_add_removal(struct apply_context *a, const struct name *n, enum feed_ki
 
 /* QUERY_FEED */
 int feed_fill_page(struct txn *t, const struct machine_arc *arc, const struct feed_request *q, struct page *page);
-/* Whether any feed of the arc is started. */
-int feed_any_started(struct txn *t, const struct machine_arc *arc, bool *ret_started);
 
 /* Whether a row of BUCKETS belongs to a feed. */
 bool feed_is_key(struct slice key);

@@ -99,8 +99,7 @@ static void claim_fence(const struct command *c, struct claims *out) {
 }
 
 const struct command_row command_name_fence = {COMMAND_FIELDS(fence_fields), .valid = fence_valid,
-                                               .belongs = fence_belongs,     .apply = name_fence,
-                                               .traits = COMMAND_MAY_HOLD,   .claims = claim_fence};
+                                               .belongs = fence_belongs, .apply = name_fence, .claims = claim_fence};
 
 /* ---- backup and restore ---- */
 
@@ -146,4 +145,4 @@ static bool loaded_belongs(const struct machine_arc *arc, const struct command *
 }
 
 const struct command_row command_fence_load = {COMMAND_FIELDS(load_fields), .belongs = loaded_belongs,
-                                               .apply = fence_load, .traits = COMMAND_MAY_HOLD};
+                                               .apply = fence_load};

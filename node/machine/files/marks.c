@@ -275,4 +275,4 @@ static bool mark_belongs(const struct machine_arc *arc, const struct command *c)
 }
 
 const struct command_row command_chunk_mark = {COMMAND_FIELDS(command_fields), .belongs = mark_belongs,
-                                               .apply = chunk_mark};
+                                               .apply = chunk_mark, .traits = COMMAND_KEEPS_PRECEDENTS};

@@ -134,40 +134,139 @@ static int forget_aborted(struct apply_context *a, const struct row_key *from) {
     return 0;
 }
 
-/* Sets *ret_status to the reason for refusing the put, or leaves it 0. */
-static int refuse_put(struct apply_context *a, const struct command *c, const struct current *now,
-                      const struct bucket_record *record, int *ret_status) {
-    bool closed = false;
-    int rc = 0;
-    if (!c->u.put.is_inline) { /* An inline version has no references, so it cannot have been aborted. */
-        rc = machine_version_close(a, &c->u.put.name, &c->u.put.version, &closed);
-    }
-    if (rc != 0 || closed || machine_version_is_late(a, c->u.put.since_ms)) {
-        *ret_status = ERR_ABORTED;
-        return rc;
-    }
-    if (c->u.put.as_object && record->created_ms == 0) {
-        *ret_status = ERR_NO_BUCKET;
-    } else if (object_lock_is_set(&c->u.put.attributes.system.lock) && !record->object_lock) {
-        *ret_status = ERR_INVALID;
-    } else {
-        *ret_status = current_refusal(now, c->u.put.condition, &c->u.put.match);
-    }
-    return *ret_status ? 0 : machine_fence_check(a, &c->u.put.name, &c->u.put.fence, ret_status);
-}
-
 static bool completes_upload(const struct command *c) {
     return !version_is_zero(&c->u.put.completes.upload);
 }
 
-/* The parts of an upload may have any content, because a restore repairs chunks through them. */
-static int kind_refusal(const struct command *c, const struct current *now, const struct bucket_partition *s) {
-    const struct bucket_put put = {.system = &c->u.put.attributes.system,
-                                   .size = c->u.put.size,
-                                   .needs_key = c->u.put.needs_key,
-                                   .replaced = &now->head.attributes.system};
-    return name_is_upload(&c->u.put.name) ? 0 : bucket_kind_put_refusal(&s->value.kind, &put);
+static struct bucket_file file_of(const struct command *c) {
+    struct bucket_file file = bucket_file_of(&c->u.put.attributes.system, c->u.put.size);
+    file.needs_key = c->u.put.needs_key;
+    return file;
 }
+
+/* ---- the rules of a put ---- */
+
+/* A put, and the state that it has found. */
+struct name_put {
+    struct apply_context *context;
+    const struct command *command;
+    struct bucket_partition partition;
+    struct row_key key;
+    struct current now;
+};
+
+static int check_version(const struct name_put *put, int *ret_status) {
+    const struct command *c = put->command;
+    bool closed = false;
+    if (!c->u.put.is_inline) { /* An inline version has no references, so it cannot have been aborted. */
+        TRY(machine_version_close(put->context, &c->u.put.name, &c->u.put.version, &closed));
+    }
+    if (closed || machine_version_is_late(put->context, c->u.put.since_ms)) {
+        *ret_status = ERR_ABORTED;
+    }
+    return 0;
+}
+
+static int check_record(const struct name_put *put, int *ret_status) {
+    const struct command *c = put->command;
+    const struct bucket_record *record = &put->partition.value.record;
+    if (c->u.put.as_object && record->created_ms == 0) {
+        *ret_status = ERR_NO_BUCKET;
+    } else if (object_lock_is_set(&c->u.put.attributes.system.lock) && !record->object_lock) {
+        *ret_status = ERR_INVALID;
+    }
+    return 0;
+}
+
+static int check_condition(const struct name_put *put, int *ret_status) {
+    *ret_status = current_refusal(&put->now, put->command->u.put.condition, &put->command->u.put.match);
+    return 0;
+}
+
+static int check_fence(const struct name_put *put, int *ret_status) {
+    return machine_fence_check(put->context, &put->command->u.put.name, &put->command->u.put.fence, ret_status);
+}
+
+static bool has_no_fences(const struct name_put *put) {
+    bool has = true;
+    return machine_has_rows(put->context->t, put->context->arc, TABLE_FENCES, &has) == 0 && !has;
+}
+
+/* The parts of an upload may have any content, because a restore repairs chunks through them. */
+static int check_kind(const struct name_put *put, int *ret_status) {
+    const struct bucket_kind *kind = &put->partition.value.kind;
+    if (name_is_upload(&put->command->u.put.name)) {
+        return 0;
+    }
+    const struct bucket_file file = file_of(put->command);
+    const struct bucket_file replaced = bucket_file_of(&put->now.head.attributes.system, put->now.head.size);
+    *ret_status = bucket_kind_put_refusal(kind, &file);
+    if (*ret_status == 0) {
+        *ret_status = bucket_kind_replace_refusal(kind, replaced.form, file.form);
+    }
+    return 0;
+}
+
+static bool may_replace_any(const struct name_put *put) {
+    return bucket_kind_replace_refusal(&put->partition.value.kind, FORM_SSE, file_of(put->command).form) == 0;
+}
+
+static int check_feed(const struct name_put *put, int *ret_status) {
+    *ret_status = feed_refusal(put->context, &put->partition);
+    return 0;
+}
+
+static bool has_no_feed(const struct name_put *put) {
+    return !put->partition.feed.started;
+}
+
+/* For a rule that tests only fields which put_likeness requires to be blank. */
+static bool always(const struct name_put *put) {
+    (void)put;
+    return true;
+}
+
+static const struct put_rule {
+    int (*check)(const struct name_put *put, int *ret_status); /* Leaves the status 0 unless it refuses. */
+    /* Whether it accepts any number of puts of the likeness of one that it has accepted. NULL means no. */
+    bool (*is_general)(const struct name_put *put);
+} put_rules[] = {
+    {check_version, always},      {check_record, always},        {check_condition, always},
+    {check_fence, has_no_fences}, {check_kind, may_replace_any}, {check_feed, has_no_feed},
+};
+#define PUT_RULES (sizeof(put_rules) / sizeof(put_rules[0]))
+
+static int check_rules(const struct name_put *put, int *ret_status) {
+    for (size_t i = 0; i < PUT_RULES && *ret_status == 0; i++) {
+        TRY(put_rules[i].check(put, ret_status));
+    }
+    return 0;
+}
+
+static bool rules_are_general(const struct name_put *put) {
+    for (size_t i = 0; i < PUT_RULES; i++) {
+        if (!put_rules[i].is_general || !put_rules[i].is_general(put)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Only an unconditional put of an inline file has a likeness. */
+static bool put_likeness(const struct command *c, struct machine_likeness *ret_likeness, struct version *ret_version) {
+    const struct name *n = &c->u.put.name;
+    if (!c->u.put.is_inline || c->u.put.since_ms != 0 || c->u.put.condition != CONDITION_ANY ||
+        c->u.put.fence.token != 0 || c->u.put.as_object || object_lock_is_set(&c->u.put.attributes.system.lock) ||
+        name_is_upload(n) || completes_upload(c)) {
+        return false;
+    }
+    *ret_likeness = (struct machine_likeness){.partition = (uint8_t)name_partition(n), .file = file_of(c)};
+    memcpy(ret_likeness->bucket, n->bucket, n->bucket_size);
+    *ret_version = c->u.put.version;
+    return true;
+}
+
+/* ---- storing ---- */
 
 /* The record or a part of an upload has no old versions, and its lock has no effect. */
 static int put_upload_row(struct apply_context *a, const struct command *c, const struct row_key *key,
@@ -180,58 +279,79 @@ static int put_upload_row(struct apply_context *a, const struct command *c, cons
     return rc ? rc : machine_partition_put(a, s);
 }
 
-static int name_put(struct apply_context *a, const struct command *c, struct command_result *r) {
-    struct row_key key;
-    struct current now;
-    struct bucket_partition s;
+static int store_version(struct name_put *put, const struct system_part *system, struct command_result *r) {
+    struct apply_context *a = put->context;
+    const struct command *c = put->command;
+    const struct name *n = &c->u.put.name;
+    struct bucket_partition *s = &put->partition;
     struct retained null;
-    CHECK(c->kind == COMMAND_NAME_PUT);
-    int rc = machine_partition_of(a, &c->u.put.name, &s);
-    rc = rc ? rc : current_get(a, &c->u.put.name, &key, &now);
-    if (rc != 0 || (bucket_kind_refusal(&s.value.kind, BUCKET_OP_FLAT_NAMES) && !name_is_upload(&c->u.put.name))) {
-        r->status = ERR_LAYOUT;
-        return rc;
+    struct row_key key;
+    TRY(find_replaced_null(a, n, s, &null));
+    TRY(current_replace(a, n, &put->now, s));
+    if (null.exists) {
+        TRY(retained_drop(a, n, &null, s));
     }
-    current_report(&now, r);
-    if (current_is(&now, &c->u.put.version)) {
+    TRY(write_name(a, c, system, &put->key));
+    s->value.count.names++;
+    s->value.count.bytes += c->u.put.size;
+    if (completes_upload(c)) {
+        TRY(machine_upload_complete(a, c, r, s));
+    }
+    TRY(machine_partition_put(a, s));
+    TRY(feed_add_current(a, n, completes_upload(c) ? FEED_COMPLETED : FEED_STORED, s));
+    TRY(machine_fence_see(a, n, &c->u.put.fence));
+    if (c->u.put.is_inline) {
         return 0;
     }
-    bool repeats = false;
-    if (name_is_upload(&c->u.put.name) || completes_upload(c)) {
-        rc = machine_upload_check(a, c, r, &repeats);
+    row_key_version(name_position(n), &c->u.put.version, &key);
+    return forget_aborted(a, &key);
+}
+
+static int name_put(struct apply_context *a, const struct command *c, struct command_result *r) {
+    const struct name *n = &c->u.put.name;
+    struct name_put put = {.context = a, .command = c};
+    CHECK(c->kind == COMMAND_NAME_PUT);
+    TRY(machine_partition_of(a, n, &put.partition));
+    TRY(current_get(a, n, &put.key, &put.now));
+    if (!name_is_upload(n)) { /* Multipart uploads are flat in any bucket. */
+        r->status = bucket_kind_refusal(&put.partition.value.kind, BUCKET_OP_FLAT_NAMES);
     }
-    if (rc != 0 || r->status != 0 || repeats) {
-        return rc;
+    if (r->status != 0) {
+        return 0;
     }
-    rc = a->decided ? 0 : refuse_put(a, c, &now, &s.value.record, &r->status);
-    r->status = r->status ? r->status : kind_refusal(c, &now, &s);
-    r->status = r->status ? r->status : feed_refusal(a, &s);
-    if (rc != 0 || r->status != 0) {
-        return rc;
+    current_report(&put.now, r);
+    bool repeats = current_is(&put.now, &c->u.put.version);
+    if (!repeats && (name_is_upload(n) || completes_upload(c))) {
+        TRY(machine_upload_check(a, c, r, &repeats));
+    }
+    if (repeats) {
+        a->effects->verdict = VERDICT_REPEAT;
+        return 0;
+    }
+    if (!a->decided) {
+        TRY(check_rules(&put, &r->status));
+    }
+    if (r->status != 0) {
+        return 0;
     }
     r->version = c->u.put.version;
     r->modified_ms = a->wall_ms;
-    if (name_is_upload(&c->u.put.name)) {
-        return put_upload_row(a, c, &key, &s);
+    if (name_is_upload(n)) {
+        return put_upload_row(a, c, &put.key, &put.partition);
     }
-    const struct system_part system = system_of(a, c, &s.value.record);
+    const struct system_part system = system_of(a, c, &put.partition.value.record);
     r->flags = c->u.put.as_object ? system.flags : 0;
     if (a->prepares) {
         return 0;
     }
-    rc = find_replaced_null(a, &c->u.put.name, &s, &null);
-    rc = rc ? rc : current_replace(a, &c->u.put.name, &now, &s);
-    rc = rc == 0 && null.exists ? retained_drop(a, &c->u.put.name, &null, &s) : rc;
-    rc = rc ? rc : write_name(a, c, &system, &key);
-    s.value.count.names++;
-    s.value.count.bytes += c->u.put.size;
-    rc = rc == 0 && completes_upload(c) ? machine_upload_complete(a, c, r, &s) : rc;
-    rc = rc ? rc : machine_partition_put(a, &s);
-    rc = rc ? rc : feed_add_current(a, &c->u.put.name, completes_upload(c) ? FEED_COMPLETED : FEED_STORED, &s);
-    rc = rc ? rc : machine_fence_see(a, &c->u.put.name, &c->u.put.fence);
-    row_key_version(name_position(&c->u.put.name), &c->u.put.version, &key);
-    return rc || c->u.put.is_inline ? rc : forget_aborted(a, &key);
+    TRY(store_version(&put, &system, r));
+    if (a->effects->generalizes && a->effects->verdict == VERDICT_PARTICULAR && rules_are_general(&put)) {
+        a->effects->verdict = VERDICT_GENERAL;
+    }
+    return 0;
 }
+
+/* ---- removing, restoring and settling ---- */
 
 static int has_old_versions(struct apply_context *a, const struct name *n, bool *ret_has) {
     struct row_key key;
@@ -614,15 +734,6 @@ static void claim_version(const struct command *c, struct claims *out) {
     claims_name(&c->u.version.name, true, out);
 }
 
-/* An inline version has no references, so it is never aborted, and its fresh id cannot be stored yet. A plain put of
- * one therefore succeeds in any state without holds (machine_has_holds). */
-static bool put_is_blind(const struct command *c, struct version *ret_version) {
-    *ret_version = c->u.put.version;
-    return c->u.put.is_inline && c->u.put.condition == CONDITION_ANY && c->u.put.fence.token == 0 &&
-           !name_is_upload(&c->u.put.name) && !completes_upload(c) && !c->u.put.as_object &&
-           !object_lock_is_set(&c->u.put.attributes.system.lock);
-}
-
 static const struct command_optional put_later_fields[] = {
     {F_STRUCT(struct command, u.put.attributes, attributes_schema), NULL},
     {F_UINT(struct command, u.put.since_ms), NULL},
@@ -641,8 +752,8 @@ const struct command_row command_name_put = {
     .valid = put_valid,
     .belongs = put_belongs,
     .apply = name_put,
-    .traits = COMMAND_ADDS_BYTES | COMMAND_DEFERRABLE | COMMAND_MAY_HOLD,
-    .is_blind = put_is_blind,
+    .traits = COMMAND_ADDS_BYTES | COMMAND_DEFERRABLE,
+    .likeness = put_likeness,
     .claims = claim_put,
 };
 static const struct command_optional removal_later_fields[] = {
@@ -654,16 +765,17 @@ static const struct command_optional removal_later_fields[] = {
 static const struct command_optional restore_later_fields[] = {{F_BOOL(struct command, counts_return), NULL},
                                                                COMMAND_LATER_END};
 
-const struct command_row command_name_rm = {
-    COMMAND_FIELDS(rm_fields), .later = removal_later_fields, .valid = rm_valid, .belongs = rm_belongs,
-    .apply = name_rm,          .traits = COMMAND_MAY_HOLD,    .claims = claim_rm};
+const struct command_row command_name_rm = {COMMAND_FIELDS(rm_fields), .later = removal_later_fields,
+                                            .valid = rm_valid,         .belongs = rm_belongs,
+                                            .apply = name_rm,          .claims = claim_rm};
 const struct command_row command_name_check = {COMMAND_FIELDS(rm_fields), .belongs = rm_belongs, .apply = name_check,
                                                .claims = claim_rm};
 const struct command_row command_name_restore = {COMMAND_FIELDS(restore_fields), .later = restore_later_fields,
                                                  .belongs = version_belongs, .apply = name_restore,
                                                  .claims = claim_version};
 const struct command_row command_version_settle = {COMMAND_FIELDS(settle_fields), .valid = command_has_version,
-                                                   .belongs = version_belongs, .apply = version_settle,
-                                                   .claims = claim_version};
+                                                   .belongs = version_belongs,    .apply = version_settle,
+                                                   .claims = claim_version,       .traits = COMMAND_KEEPS_PRECEDENTS};
 const struct command_row command_version_keep = {COMMAND_FIELDS(keep_fields), .valid = keep_valid,
-                                                 .belongs = version_belongs, .apply = version_keep};
+                                                 .belongs = version_belongs, .apply = version_keep,
+                                                 .traits = COMMAND_KEEPS_PRECEDENTS};

@@ -31,4 +31,5 @@ static const struct field done_fields[] = {F_OWN(struct command, u.version.name,
                                            F_FIXED(struct command, u.version.version)};
 
 const struct command_row command_outbox_done = {COMMAND_FIELDS(done_fields), .valid = command_has_version,
-                                                .belongs = belongs, .apply = outbox_done};
+                                                .belongs = belongs, .apply = outbox_done,
+                                                .traits = COMMAND_KEEPS_PRECEDENTS};

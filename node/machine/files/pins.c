@@ -85,4 +85,4 @@ static bool pin_belongs(const struct machine_arc *arc, const struct command *c) 
 }
 
 const struct command_row command_version_pin = {COMMAND_FIELDS(pin_fields), .valid = pin_valid, .belongs = pin_belongs,
-                                                .apply = version_pin};
+                                                .apply = version_pin, .traits = COMMAND_KEEPS_PRECEDENTS};

@@ -182,14 +182,23 @@ const struct command_row command_ref_add = {.items = 2 + FIELDS_NAME,
                                             .get = get_refs,
                                             .belongs = refs_belong,
                                             .apply = refs_add,
-                                            .traits = COMMAND_ADDS_BYTES};
-const struct command_row command_ref_del = {
-    .items = 2, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_del};
-const struct command_row command_ref_confirm = {
-    .items = 2, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_confirm};
+                                            .traits = COMMAND_KEEPS_PRECEDENTS | COMMAND_ADDS_BYTES};
+const struct command_row command_ref_del = {.items = 2,
+                                            .put = put_refs,
+                                            .get = get_refs,
+                                            .belongs = refs_belong,
+                                            .apply = refs_del,
+                                            .traits = COMMAND_KEEPS_PRECEDENTS};
+const struct command_row command_ref_confirm = {.items = 2,
+                                                .put = put_refs,
+                                                .get = get_refs,
+                                                .belongs = refs_belong,
+                                                .apply = refs_confirm,
+                                                .traits = COMMAND_KEEPS_PRECEDENTS};
 const struct command_row command_ref_class = {.items = 2,
                                               .later = coded_later_fields,
                                               .put = put_refs,
                                               .get = get_refs,
                                               .belongs = refs_belong,
-                                              .apply = refs_class};
+                                              .apply = refs_class,
+                                              .traits = COMMAND_KEEPS_PRECEDENTS};

@@ -190,4 +190,5 @@ static bool expire_belongs(const struct machine_arc *arc, const struct command *
 }
 
 const struct command_row command_old_versions_expire = {COMMAND_FIELDS(expire_fields), .belongs = expire_belongs,
-                                                        .apply = old_versions_expire};
+                                                        .apply = old_versions_expire,
+                                                        .traits = COMMAND_KEEPS_PRECEDENTS};

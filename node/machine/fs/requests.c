@@ -223,6 +223,6 @@ static void claim(const struct command *c, struct claims *out) {
     claims_bucket(&c->u.fs.name, name_partition(&c->u.fs.name), false, out);
 }
 
-const struct command_row command_fs = {COMMAND_FIELDS(fields), .later = later_fields, .valid = valid,
-                                       .belongs = belongs,     .apply = fs_apply,     .adds_bytes = adds_bytes,
-                                       .claims = claim};
+const struct command_row command_fs = {
+    COMMAND_FIELDS(fields), .later = later_fields,    .valid = valid,  .belongs = belongs,
+    .apply = fs_apply,      .adds_bytes = adds_bytes, .claims = claim, .traits = COMMAND_KEEPS_PRECEDENTS};

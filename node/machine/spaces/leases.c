@@ -178,4 +178,5 @@ static bool leases_belong(const struct machine_arc *arc, const struct command *c
 }
 
 const struct command_row command_leases = {COMMAND_FIELDS(leases_fields), .valid = leases_valid,
-                                           .belongs = leases_belong, .apply = leases, .traits = COMMAND_OF_TXN};
+                                           .belongs = leases_belong, .apply = leases,
+                                           .traits = COMMAND_KEEPS_PRECEDENTS | COMMAND_OF_TXN};

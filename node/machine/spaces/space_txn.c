@@ -573,6 +573,10 @@ static bool txn_adds(const struct command *c) {
     return adds;
 }
 
-const struct command_row command_space_txn = {COMMAND_FIELDS(txn_fields), .valid = txn_valid,
-                                              .belongs = txn_belongs,     .apply = space_txn,
-                                              .adds_bytes = txn_adds,     .claims = claim_steps};
+const struct command_row command_space_txn = {COMMAND_FIELDS(txn_fields),
+                                              .valid = txn_valid,
+                                              .belongs = txn_belongs,
+                                              .apply = space_txn,
+                                              .adds_bytes = txn_adds,
+                                              .claims = claim_steps,
+                                              .traits = COMMAND_KEEPS_PRECEDENTS};

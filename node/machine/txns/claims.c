@@ -3,7 +3,6 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
-#include "node/machine/files/feed_internal.h"
 #include "node/machine/spaces/space_internal.h"
 #include "node/machine/txns/txns_internal.h"
 
@@ -68,7 +67,7 @@ int machine_find_holder(struct txn *t, const struct claims *mine, struct txn_int
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static int has_rows(struct txn *t, const struct machine_arc *arc, enum txn_table table, bool *ret_has) {
+int machine_has_rows(struct txn *t, const struct machine_arc *arc, enum txn_table table, bool *ret_has) {
     struct row_key first, last;
     struct slice key;
     *ret_has = false;
@@ -79,17 +78,6 @@ static int has_rows(struct txn *t, const struct machine_arc *arc, enum txn_table
     int rc = txn_seek(t, table, row_key_slice(&first), &key, NULL);
     *ret_has = rc == 0 && machine_arc_holds(arc, get_u64(key.bytes));
     return rc == ERR_NOT_FOUND ? 0 : rc;
-}
-
-int machine_has_txns(struct txn *t, const struct machine_arc *arc, bool *ret_has) {
-    return has_rows(t, arc, TABLE_TXNS, ret_has);
-}
-
-int machine_has_holds(struct txn *t, const struct machine_arc *arc, bool *ret_has) {
-    int rc = machine_has_txns(t, arc, ret_has);
-    rc = rc || *ret_has ? rc : feed_any_started(t, arc, ret_has);
-    rc = rc || *ret_has ? rc : has_rows(t, arc, TABLE_FS, ret_has);
-    return rc || *ret_has ? rc : has_rows(t, arc, TABLE_FENCES, ret_has);
 }
 
 int machine_claim(struct apply_context *a, const struct claims *mine, struct command_result *r) {
@@ -113,7 +101,7 @@ int machine_claim_lease(struct apply_context *a, const struct digest *space, uin
     /* The first claim, on the empty key, stands for the lease itself. No real key is empty, so it conflicts with a
      * transaction that grants a lease or attaches a key to one, which claims the whole space. */
     struct claims mine = {.position = ring_position(space), .count = 1, .of = {{.changes = true}}};
-    int rc = machine_has_txns(a->t, a->arc, ret_held), more = 0;
+    int rc = machine_has_rows(a->t, a->arc, TABLE_TXNS, ret_held), more = 0;
     if (rc != 0 || !*ret_held) {
         return rc;
     }

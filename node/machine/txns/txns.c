@@ -104,10 +104,9 @@ static bool home_belongs(const struct machine_arc *arc, const struct command *c)
 
 /* The first three rows have no `apply`, because participant.c applies them. */
 const struct command_row command_txn_prepare = {COMMAND_FIELDS(txn_fields), .valid = txn_valid, .belongs = part_belongs,
-                                                .carries = true, .traits = COMMAND_OF_TXN | COMMAND_MAY_HOLD};
+                                                .carries = true, .traits = COMMAND_OF_TXN};
 const struct command_row command_txn_decide = {COMMAND_FIELDS(txn_fields), .valid = decide_valid,
-                                               .belongs = home_belongs, .carries = true,
-                                               .traits = COMMAND_OF_TXN | COMMAND_MAY_HOLD};
+                                               .belongs = home_belongs, .carries = true, .traits = COMMAND_OF_TXN};
 const struct command_row command_txn_resolve = {COMMAND_FIELDS(txn_fields), .valid = txn_valid,
                                                 .belongs = part_belongs};
 const struct command_row command_txn_push = {COMMAND_FIELDS(txn_fields), .valid = txn_valid, .belongs = home_belongs,

@@ -1,0 +1,24 @@
+/* The demands that a put makes of its bucket, and the explanation of a refusal. */
+#include "node/files/put_internal.h"
+
+enum bucket_operation put_operation(const struct files_put *p) {
+    if (!p->params.plain_only) {
+        return BUCKET_OP_EXIST;
+    }
+    return p->params.is_plain_text ? BUCKET_OP_PUT_PLAIN : BUCKET_OP_PLAIN_NAMES;
+}
+
+bool put_needs_key(const struct files_put *p) {
+    return !p->params.as_stored && bucket_file_of(&p->attributes.are.system, p->size).form == FORM_SEALED &&
+           groups_has_feature(p->files->params.groups, FEATURE_KINDS);
+}
+
+const char *put_remedy(const struct files_put *p, int status) {
+    if (status == ERR_NOT_FOUND && !p->moves) {
+        return FILES_NO_UPLOAD;
+    }
+    if (status == ERR_ENCRYPTED && put_needs_key(p)) {
+        return FILES_OTHER_KEY;
+    }
+    return status == ERR_INVALID && object_lock_is_set(&p->attributes.are.system.lock) ? FILES_NO_OBJECT_LOCK : NULL;
+}

@@ -1,0 +1,127 @@
+/* The files that each kind of bucket accepts, and the puts that may serve as precedents. */
+#include "tests/unit/machine_world.h"
+
+#include "crypto/sealed_file.h"
+#include "node/base/s3_record.h"
+
+#define NAME "b/k"
+
+enum sample { PLAIN, EMPTY, SSE, KEY_1, KEY_2, KEY_2_AS_STORED, SAMPLES };
+
+static int change(struct world *w, enum bucket_action action, struct bucket_kind kind) {
+    struct command c = {.kind = COMMAND_BUCKET_CHANGE, .u.bucket.bucket = named(NAME)};
+    c.u.bucket.shard = name_partition(&c.u.bucket.bucket);
+    c.u.bucket.change = (struct bucket_change){
+        .action = (uint8_t)action, .record.created_ms = 7, .kind = kind, .sets_sse = action == BUCKET_UPDATE};
+    return world_apply(w, &c).status;
+}
+
+static int put(struct world *w, enum sample sample) {
+    const uint8_t nonce[SEALED_NONCE_SIZE] = {0};
+    const struct bucket_key key = {.id = {sample == KEY_1 ? 1 : 2}};
+    struct command c = put_inline(NAME, (uint8_t)(w->index + 1), sample == EMPTY ? "" : "text");
+    struct buf summary;
+    buf_init(&summary, SYSTEM_SUMMARY_MAX);
+    if (sample == SSE) {
+        s3_record_summary_encode(&(const struct s3_record_summary){.encrypted = true}, &summary);
+    } else if (sample >= KEY_1) {
+        seal_close(&key, nonce, "k", &(const struct seal){0}, buf_extend(&summary, SEAL_SIZE));
+        c.u.put.needs_key = sample != KEY_2_AS_STORED;
+    }
+    c.u.put.attributes.system = (struct system_part){.summary = summary.bytes, .summary_size = summary.size};
+    w->effects.generalizes = true;
+    const struct digest before = world_digest(w);
+    const int status = world_apply(w, &c).status;
+    assert_int_equal(same_digest(before, world_digest(w)), status != 0);
+    buf_release(&summary);
+    return status;
+}
+
+static void each_kind_accepts_only_its_files(void **state) {
+    enum { NO_KEY = ERR_ENCRYPTED };
+    static const struct {
+        struct bucket_kind kind;
+        int results[SAMPLES];
+    } cases[] = {
+        {{0}, {0, 0, 0, NO_KEY, NO_KEY, 0}},
+        {{.sse = BUCKET_SSE_DEFAULT}, {0, 0, 0, NO_KEY, NO_KEY, 0}},
+        {{.sse = BUCKET_SSE_REQUIRED}, {ERR_DENIED, 0, 0, NO_KEY, NO_KEY, 0}},
+        {{.key_id = {1}}, {NO_KEY, NO_KEY, NO_KEY, 0, NO_KEY, NO_KEY}},
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        for (enum sample sample = PLAIN; sample < SAMPLES; sample++) {
+            void *w;
+            assert_int_equal(world_setup(&w), 0);
+            assert_int_equal(change(w, BUCKET_CREATE, cases[i].kind), 0);
+            assert_int_equal(put(w, sample), cases[i].results[sample]);
+            assert_int_equal(world_teardown(&w), 0);
+        }
+    }
+}
+
+static void a_default_keeps_an_object_encrypted(void **state) {
+    struct world *w = *state;
+    assert_int_equal(change(w, BUCKET_CREATE, (struct bucket_kind){.sse = BUCKET_SSE_DEFAULT}), 0);
+    assert_int_equal(put(w, PLAIN), 0);
+    assert_int_equal(w->effects.verdict, VERDICT_PARTICULAR); /* Another name may be encrypted. */
+    assert_int_equal(put(w, SSE), 0);
+    assert_int_equal(put(w, PLAIN), ERR_DENIED);
+    assert_int_equal(put(w, EMPTY), ERR_DENIED);
+    assert_int_equal(change(w, BUCKET_UPDATE, (struct bucket_kind){0}), 0);
+    assert_int_equal(put(w, PLAIN), 0);
+    assert_int_equal(w->effects.verdict, VERDICT_GENERAL);
+}
+
+static void a_setting_that_cannot_hold_is_refused(void **state) {
+    struct world *w = *state;
+    assert_int_equal(change(w, BUCKET_CREATE, (struct bucket_kind){.layout = LAYOUT_FS}), 0);
+    assert_int_equal(change(w, BUCKET_UPDATE, (struct bucket_kind){.sse = BUCKET_SSE_REQUIRED}), ERR_LAYOUT);
+    assert_int_equal(change(w, BUCKET_DELETE, (struct bucket_kind){0}), 0);
+    assert_int_equal(change(w, BUCKET_CREATE, (struct bucket_kind){.key_id = {1}}), 0);
+    assert_int_equal(change(w, BUCKET_UPDATE, (struct bucket_kind){.sse = BUCKET_SSE_DEFAULT}), ERR_ENCRYPTED);
+}
+
+static void a_fence_on_another_name_prevents_a_precedent(void **state) {
+    struct world *w = *state;
+    struct command fenced = put_inline("b/other", 1, "text");
+    fenced.u.put.fence.token = 1;
+    assert_int_equal(world_apply(w, &fenced).status, 0);
+    assert_int_equal(put(w, PLAIN), 0);
+    assert_int_equal(w->effects.verdict, VERDICT_PARTICULAR);
+}
+
+static void a_claim_on_another_name_prevents_a_precedent(void **state) {
+    struct world *w = *state;
+    const struct command part = put_inline("b/other", 1, "text");
+    struct buf encoded;
+    buf_init(&encoded, WORLD_BUF_MAX);
+    command_encode(&part, &encoded);
+    const struct command prepare = {.kind = COMMAND_TXN_PREPARE,
+                                    .u.txn = {.intent = {.id = {1, 1}, .part = {name_position(&part.u.put.name), 1}},
+                                              .command = {encoded.bytes, encoded.size}}};
+    assert_int_equal(world_apply(w, &prepare).status, 0);
+    assert_int_equal(put(w, PLAIN), 0);
+    assert_int_equal(w->effects.verdict, VERDICT_PARTICULAR);
+    buf_release(&encoded);
+}
+
+static void a_repeated_put_is_no_precedent(void **state) {
+    struct world *w = *state;
+    const struct command c = put_inline(NAME, 1, "text");
+    w->effects.generalizes = true;
+    assert_int_equal(world_apply(w, &c).status, 0);
+    assert_int_equal(world_apply(w, &c).status, 0);
+    assert_int_equal(w->effects.verdict, VERDICT_REPEAT);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_kind_accepts_only_its_files), TEST(a_default_keeps_an_object_encrypted),
+        TEST(a_setting_that_cannot_hold_is_refused),        TEST(a_fence_on_another_name_prevents_a_precedent),
+        TEST(a_claim_on_another_name_prevents_a_precedent), TEST(a_repeated_put_is_no_precedent),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
