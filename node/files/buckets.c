@@ -174,6 +174,9 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
     if (row->record.created_ms > b->record.created_ms) {
         b->record = row->record;
     }
+    if (row->record.created_ms != 0) {
+        b->recorded |= 1u << row->shard;
+    }
     if (memcmp(&row->kind, &(const struct bucket_kind){0}, sizeof(row->kind)) != 0) {
         b->kind = row->kind;
     }

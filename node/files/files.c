@@ -59,6 +59,7 @@ void files_free(struct files *f) {
     small_release(f);
     compose_release(f);
     buckets_release(f);
+    record_repair_release(f);
     quota_release(f);
     policy_release(f);
     stored_size_release(f);

@@ -341,9 +341,12 @@ struct files_bucket {
     struct bucket_record record;
     struct storage_policy storage;
     struct bucket_kind kind; /* a listing of all buckets has no layouts */
+    uint32_t recorded;       /* a bit for each partition that was read and has a record */
 };
 typedef void files_buckets_cb(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
                               uint32_t count, bool more);
+/* Call it once, after a rescue has given up arcs; see record_repair.c. */
+void files_repair_records(struct files *f);
 /* `connection` is not 0, and never reused. Its later pages may have been read earlier, but not before its first one. */
 void files_buckets(struct files *f, uint64_t connection, const char *after, size_t after_size, files_buckets_cb *done,
                    void *ctx);

@@ -63,7 +63,8 @@ struct files {
     size_t parts_kept;        /* content bytes that they buffer */
     uint32_t parts_requested; /* sources that they have queried but not processed yet */
     TAILQ_HEAD(, bucket_work) buckets;
-    struct bucket_work *kept_buckets; /* the long listing among them, or NULL */
+    struct bucket_work *kept_buckets;    /* the long listing among them, or NULL */
+    struct record_repair *record_repair; /* while it runs */
     TAILQ_HEAD(, quota_query) quota_queries;
     struct known_quota quotas[QUOTA_SETS][QUOTA_WAYS]; /* set-associative cache, by bucket */
     TAILQ_HEAD(, stored_size) stored_sizes;
@@ -162,6 +163,7 @@ void compose_release(struct files *f);
 /* buckets.c: counts the files and bytes in the bucket of a name */
 void bucket_count(struct files *f, const struct name *in, uint64_t timeout_ms, files_buckets_cb *done, void *ctx);
 void buckets_release(struct files *f);
+void record_repair_release(struct files *f);
 
 /* copy_access.c: as put_describe, but an S3 object becomes a private one of the bucket's owner. */
 void put_describe_private(struct files_put *p, const struct attributes *source);

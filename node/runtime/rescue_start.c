@@ -48,6 +48,9 @@ void rescue_start_done(struct node *n) {
     CHECK(op);
     *op = (struct disk_op){.run = forget_run, .done = forget_done};
     disk_write(n->params.disk, DISK_LOG, op);
+    if (n->rescued.arcs > 0) {
+        files_repair_records(n->files);
+    }
     hex_encode(n->rescued.swarm, SWARM_SHOWN, was);
     hex_encode(n->swarm.settings.swarm, SWARM_SHOWN, is);
     log_event_as(n->params.log, LOG_MEMBER, LOG_WARNING,

@@ -92,27 +92,28 @@ enum fs_flag {
 };
 
 /* X(name, errno). A refusal changes nothing. The numbers are stored, so add new ones at the end. */
-#define FS_REFUSALS(X)                                                                               \
-    X(INVALID, EINVAL)                                                                               \
-    X(NO_ENTRY, ENOENT)                                                                              \
-    X(NO_INODE, ESTALE) /* also a snapshot that has been removed */                                  \
-    X(EXISTS, EEXIST)                                                                                \
-    X(NOT_DIRECTORY, ENOTDIR)                                                                        \
-    X(IS_DIRECTORY, EISDIR)                                                                          \
-    X(NOT_EMPTY, ENOTEMPTY)                                                                          \
-    X(TOO_MANY_LINKS, EMLINK)                                                                        \
-    X(TOO_DEEP, ENAMETOOLONG)                                                                        \
-    X(TOO_LARGE, EFBIG)                                                                              \
-    X(NO_SPACE, ENOSPC)                                                                              \
-    X(OVER_QUOTA, EDQUOT)                                                                            \
-    X(NO_XATTR, ENODATA)                                                                             \
-    X(NO_DATA, ENXIO)                                                                                \
-    X(LOCKED, EAGAIN)                                                                                \
-    X(TOO_MANY_LOCKS, ENOLCK)                                                                        \
-    X(LEASE_ENDED, EIO)                                                                              \
-    X(CORRUPT, EIO)     /* a row is corrupt on every replica; a part of the change may be applied */ \
-    X(CHUNK_GONE, EIO)  /* a chunk was stored too long ago, and must be stored again */              \
-    X(FOLD, EOPNOTSUPP) /* some blocks need a new chunk from FS_STORE, without FS_WHOLE */
+#define FS_REFUSALS(X)                                                                                 \
+    X(INVALID, EINVAL)                                                                                 \
+    X(NO_ENTRY, ENOENT)                                                                                \
+    X(NO_INODE, ESTALE) /* also a snapshot that has been removed */                                    \
+    X(EXISTS, EEXIST)                                                                                  \
+    X(NOT_DIRECTORY, ENOTDIR)                                                                          \
+    X(IS_DIRECTORY, EISDIR)                                                                            \
+    X(NOT_EMPTY, ENOTEMPTY)                                                                            \
+    X(TOO_MANY_LINKS, EMLINK)                                                                          \
+    X(TOO_DEEP, ENAMETOOLONG)                                                                          \
+    X(TOO_LARGE, EFBIG)                                                                                \
+    X(NO_SPACE, ENOSPC)                                                                                \
+    X(OVER_QUOTA, EDQUOT)                                                                              \
+    X(NO_XATTR, ENODATA)                                                                               \
+    X(NO_DATA, ENXIO)                                                                                  \
+    X(LOCKED, EAGAIN)                                                                                  \
+    X(TOO_MANY_LOCKS, ENOLCK)                                                                          \
+    X(LEASE_ENDED, EIO)                                                                                \
+    X(CORRUPT, EIO)       /* a row is corrupt on every replica; a part of the change may be applied */ \
+    X(CHUNK_GONE, EIO)    /* a chunk was stored too long ago, and must be stored again */              \
+    X(FOLD, EOPNOTSUPP)   /* some blocks need a new chunk from FS_STORE, without FS_WHOLE */           \
+    X(PLAIN_TEXT, EACCES) /* only by path, because a mount of release 0.4.0 cannot decode it */
 
 enum fs_refusal {
     FS_OK,

@@ -142,7 +142,10 @@ done
 put 7 "$work/large" large && must_be_same 7 large "$work/large" || fail "its chunks have no place"
 ok "arcs without a copy begin empty: $kept of $files files are left"
 
-shoal 7 bucket set private versioning=suspended || fail "the record is not restored"
+name=0
+while [ $((name += 1)) -le 16 ]; do
+    SHOAL_BUCKET_KEYS=$work/keys wait_for 30 "the record is restored" put 7 "$work/small" "private/$name" >/dev/null
+done
 name=0
 while [ $((name += 1)) -le 16 ]; do
     SHOAL_BUCKET_KEYS=$work/no-keys run put 7 "$work/small" "private/$name"

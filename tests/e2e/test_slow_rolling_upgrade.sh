@@ -1,13 +1,14 @@
 #!/bin/sh
 # Three real nodes of an earlier release are upgraded one at a time under load, with one rollback.
 #
-# A run takes one release, 361ed56 or 88d52cbb (0.3.0). The hash of the present commit selects it, unless OLD_RELEASE names it or
-# OLD_SHOAL is its program. The program is otherwise built from git history, and kept beside the new one.
+# A run takes one release, 361ed56, 88d52cbb (0.3.0) or aa2a776a (0.4.0). The hash of the present commit selects it, unless
+# OLD_RELEASE names it or OLD_SHOAL is its program. The program is otherwise built from git history, and kept beside the new one.
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 . "$(dirname "$0")/lib.sh"
 
 case $(git -C "$e2e/../.." rev-parse HEAD 2>/dev/null) in
-*[0-7]) release=${OLD_RELEASE:-361ed56} ;;
+*[0-3]) release=${OLD_RELEASE:-361ed56} ;;
+*[4-9]) release=${OLD_RELEASE:-aa2a776a} ;;
 *) release=${OLD_RELEASE:-88d52cbb} ;;
 esac
 clients=9
@@ -23,6 +24,7 @@ if [ ! -x "$old" ]; then
     cp "$work/old/build/release/shoal" "$old"
 fi
 case $("$old" --version 2>&1) in
+'shoal 0.4.0'*) protocol=10 refusal='protocol version' ;;
 'shoal 0.3.0'*) protocol=9 refusal='protocol version' ;;
 *) protocol=6 refusal='incompatible version' ;;
 esac
@@ -141,3 +143,28 @@ signal INT "$bench"
 wait_for 60 'bench ends' gone "$bench"
 ok "6 stops interrupted $interrupted operations"
 expect 0 "the history of $(wc -l <"$work/history") operations is linearizable" "$TOOLS/check_history" "$work/history"
+
+# --- the old program as a client of buckets that it may not know ------------------------------------------------------
+
+[ "$protocol" -ge 9 ] || exit 0
+cd "$work" || exit 1
+export SHOAL_BUCKET_KEYS="$work/keys" SHOAL_DATA="$work/1"
+mkdir tree
+echo text >tree/file
+expect 0 'a file system' "$new" bucket create shared layout=fs
+expect 0 'the old client stores files in it' "$old" sync tree shared/s/
+refused 1 'upgrade' 'but gets no history of it' "$old" sync --back --delete --at 1h tree shared/s/
+[ "$protocol" -gt 9 ] || refused 1 'bucket shared; upgrade' 'and makes no backup' "$old" backup flat
+expect 0 'an encrypted bucket' "$new" bucket create --encrypt private
+expect 0 'with a file' "$new" sync tree private/
+if [ "$protocol" -eq 9 ]; then
+    refused 1 'is encrypted' 'the old client stores no file in it' "$old" put tree/file private/s/file
+    refused 1 'is encrypted' 'and no tree' "$old" sync tree private/s/
+    refused 1 'is encrypted' 'and restores no ciphertext' "$old" sync --back --delete tree private/
+    refused 1 'bucket private; upgrade' 'and makes no backup' "$old" backup keyless
+else
+    expect 0 'the old client stores a file in it' "$old" put tree/file private/file
+    expect 0 'and restores it' "$old" sync --back --delete tree private/
+    expect 0 'and makes a backup' "$old" backup whole
+fi
+[ "$(cat tree/*)" = text ] || fail 'the local tree has changed'

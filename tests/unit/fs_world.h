@@ -13,11 +13,16 @@ static inline struct space_bytes bytes_of(const char *text) {
     return (struct space_bytes){(const uint8_t *)text, strlen(text)};
 }
 
-static inline int bucket_change(struct world *w, enum bucket_action action, enum bucket_layout layout) {
+static inline struct command bucket_command(struct world *w, enum bucket_action action, enum bucket_layout layout) {
     struct command c = {.kind = COMMAND_BUCKET_CHANGE, .u.bucket.bucket = named(TREE)};
     c.u.bucket.shard = name_partition(&c.u.bucket.bucket);
     c.u.bucket.change =
         (struct bucket_change){.action = action, .record.created_ms = w->stamp_ms, .kind.layout = layout};
+    return c;
+}
+
+static inline int bucket_change(struct world *w, enum bucket_action action, enum bucket_layout layout) {
+    const struct command c = bucket_command(w, action, layout);
     return world_apply(w, &c).status;
 }
 

@@ -1,4 +1,5 @@
 /* Requests by path to node/machine/fs: what they leave behind, and for how long. */
+#include "node/base/s3_record.h"
 #include "node/wire/fs_path.h"
 #include "tests/unit/fs_world.h"
 
@@ -74,6 +75,36 @@ static void a_version_belongs_to_its_key(void **state) {
             assert_int_equal(path_run(w, p).refusal, FS_NO_ENTRY);
         }
     }
+}
+
+static void a_default_keeps_a_file_encrypted(void **state) {
+    struct world *w = *state;
+    struct command change = bucket_command(w, BUCKET_UPDATE, LAYOUT_FLAT);
+    change.u.bucket.change.kind.sse = BUCKET_SSE_DEFAULT;
+    change.u.bucket.change.sets_sse = true;
+    assert_int_equal(world_apply(w, &change).status, 0);
+    struct buf summary;
+    buf_init(&summary, SYSTEM_SUMMARY_MAX);
+    s3_record_summary_encode(&(const struct s3_record_summary){.encrypted = true}, &summary);
+    const struct fs_path_request plain = {FS_PATH_PUT, bytes_of("secret"), .content = bytes_of("text")};
+    struct fs_path_request encrypted = plain;
+    encrypted.attributes.system = (struct system_part){.summary = summary.bytes, .summary_size = summary.size};
+    (void)path_ok(w, encrypted);
+    (void)put_text(w, "new");
+    const struct fs_object before = path_ok(w, (struct fs_path_request){FS_PATH_STAT, .key = plain.key});
+
+    const struct fs_path_request move = {FS_PATH_MOVE, bytes_of("new"), .to_key = plain.key};
+    const struct fs_request rename = {
+        .op = FS_RENAME, .inode = FS_ROOT, .name = move.key, .to_inode = FS_ROOT, .to_name = plain.key};
+    const struct fs_request truncate = {.op = FS_SETATTR, .inode = before.inode, .set.parts = FS_SET_SIZE};
+    assert_int_equal(path_run(w, plain).refusal, FS_PLAIN_TEXT);
+    assert_int_equal(path_run(w, move).refusal, FS_PLAIN_TEXT);
+    assert_int_equal(tree_run(w, rename).refusal, FS_INVALID);
+    assert_int_equal(tree_run(w, truncate).refusal, FS_INVALID);
+    const struct fs_object after = path_ok(w, (struct fs_path_request){FS_PATH_STAT, .key = plain.key});
+    assert_memory_equal(&before.version, &after.version, sizeof(before.version));
+    (void)path_ok(w, encrypted);
+    buf_release(&summary);
 }
 
 static void old_versions_are_listed_in_pages(void **state) {
@@ -270,6 +301,7 @@ int main(void) {
         TEST(only_what_undo_can_restore_is_kept),
         TEST(a_version_belongs_to_its_key),
         TEST(old_versions_are_listed_in_pages),
+        TEST(a_default_keeps_a_file_encrypted),
         TEST(random_changes_leave_no_rows_behind),
         TEST(versions_describe_every_time_of_the_history),
         TEST(undo_keeps_a_removed_directory_private),

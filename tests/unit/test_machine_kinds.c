@@ -49,7 +49,7 @@ static void each_kind_accepts_only_its_files(void **state) {
         {{.key_id = {1}}, {NO_KEY, NO_KEY, NO_KEY, 0, NO_KEY, NO_KEY}},
     };
     (void)state;
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         for (enum sample sample = PLAIN; sample < SAMPLES; sample++) {
             void *w;
             assert_int_equal(world_setup(&w), 0);

@@ -460,6 +460,8 @@ static inline void clear_fields_of_kinds(struct client_message *m) {
     } else if (m->kind == CLIENT_BUCKET_CHANGE) {
         m->u.bucket.change.kind.sse = BUCKET_SSE_OFF;
         m->u.bucket.change.sets_sse = false;
+    } else if (m->kind == CLIENT_FS_REPLY && m->u.fs_response.refusal > FS_FOLD) {
+        m->u.fs_response.refusal = FS_FOLD;
     }
 }
 

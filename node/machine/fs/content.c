@@ -163,6 +163,9 @@ int fs_setattr(struct fs_tree *x) {
     struct fs_inode *inode = &x->response.inode;
     const bool has_size = set->parts & FS_SET_SIZE;
     int rc = (!has_size ? fs_inode_get : set->size > 0 ? plain_file_get : fs_file_get)(x, x->q->inode, inode);
+    if (has_size && !fs_stops(x, rc) && inode->size > 0) {
+        rc = fs_check_replacement(x, inode, FORM_PLAIN, FS_INVALID);
+    }
     if (fs_stops(x, rc) || (has_size && set->size > FS_SIZE_MAX)) {
         return rc ? rc : fs_refuse(x, FS_TOO_LARGE);
     }

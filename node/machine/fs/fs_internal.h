@@ -170,6 +170,12 @@ bool fs_takes_small_files(const struct fs_tree *x);
 
 /* objects.c: deletes the digest and the metadata of a put, when the content changes. The caller writes the inode. */
 int fs_description_clear(struct fs_tree *x, struct fs_inode *inode);
+/* These refuse with `refusal` if the bucket's kind lets no such file take the place of `replaced`, which may be blank.
+ */
+int fs_check_replacement(struct fs_tree *x, const struct fs_inode *replaced, enum bucket_form form,
+                         enum fs_refusal refusal);
+int fs_check_replacement_by(struct fs_tree *x, const struct fs_inode *replaced, const struct fs_inode *by,
+                            enum fs_refusal refusal);
 /* Makes a directory that a put has implied a key, so that copies keep its mode and owner. */
 int fs_description_adopt(struct fs_tree *x, struct fs_inode *directory);
 #define FS_XATTR_OVERHEAD 128 /* counts against the inode's limit, and so bounds the number of rows */

@@ -313,8 +313,11 @@ static int check_rename(struct fs_tree *x, const struct fs_link *from, const str
     if (fs_stops(x, rc) || to->inode.number == 0 || to->inode.number == from->inode.number) {
         return rc;
     }
-    return flags & FS_EXCHANGE ? check_move(x, to, &from->directory)
-                               : check_removal(x, &to->inode, fs_is_directory(&from->inode));
+    if (flags & FS_EXCHANGE) {
+        return check_move(x, to, &from->directory);
+    }
+    TRY(check_removal(x, &to->inode, fs_is_directory(&from->inode)));
+    return fs_check_replacement_by(x, &to->inode, &from->inode, FS_INVALID);
 }
 
 int fs_rename(struct fs_tree *x) {

@@ -85,6 +85,35 @@ int fs_description_adopt(struct fs_tree *x, struct fs_inode *directory) {
     return is_named ? rc : fs_description_set(x, directory, &d);
 }
 
+/* ---- encryption ---- */
+
+static int form_get(const struct fs_tree *x, const struct fs_inode *inode, enum bucket_form *ret_form) {
+    struct fs_description d;
+    TRY(fs_description_get(x, inode, &d));
+    *ret_form = bucket_file_of(&d.attributes.system, inode->size).form;
+    return 0;
+}
+
+int fs_check_replacement(struct fs_tree *x, const struct fs_inode *replaced, enum bucket_form form,
+                         enum fs_refusal refusal) {
+    enum bucket_form before;
+    if (fs_is_directory(replaced)) {
+        return 0;
+    }
+    TRY(form_get(x, replaced, &before));
+    if (bucket_kind_replace_refusal(&x->partition.value.kind, before, form) != 0) {
+        return fs_refuse(x, refusal);
+    }
+    return 0;
+}
+
+int fs_check_replacement_by(struct fs_tree *x, const struct fs_inode *replaced, const struct fs_inode *by,
+                            enum fs_refusal refusal) {
+    enum bucket_form form;
+    TRY(form_get(x, by, &form));
+    return fs_check_replacement(x, replaced, form, refusal);
+}
+
 /* ---- attributes ---- */
 
 /* `user` of the attributes, cut around the owner. */

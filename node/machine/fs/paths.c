@@ -138,6 +138,7 @@ static int put_file(struct fs_tree *x, const struct fs_path_request *p, struct f
         fs_refuse(x, FS_TOO_LARGE);
     }
     check_target(x, p, at, true, inode.stored);
+    TRY(fs_check_replacement(x, &at->inode, bucket_file_of(&p->attributes.system, inode.stored).form, FS_PLAIN_TEXT));
     fs_refuse(x, is_link || content.size == 0 || fs_takes_small_files(x) ? FS_OK : FS_FOLD);
     rc = fs_stops(x, rc) || p->inode != 0 ? rc : write_small_file(x, content, &inode);
     if (fs_stops(x, rc)) {
@@ -220,6 +221,7 @@ static int path_move(struct fs_tree *x, const struct fs_path_request *p, struct 
     fs_refuse(x, is_inside || (!to.obstacle && to.of_directory != from->of_directory) ? FS_INVALID : FS_OK);
     fs_refuse(x, is_empty ? FS_OK : FS_EXISTS);
     check_target(x, p, &to, false, 0);
+    TRY(fs_check_replacement_by(x, &to.inode, &from->inode, FS_PLAIN_TEXT));
     rc = fs_stops(x, rc) ? rc : fs_place_make(x, &to, &(const struct attributes){0});
     if (fs_stops(x, rc)) {
         return rc;

@@ -1,0 +1,71 @@
+/* The requests that a node refuses to clients of earlier releases. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/service/operation_internal.h"
+
+#define PART "0123456789abcdefghijklmnos" /* has the form of an encrypted name */
+
+static struct client_profile profile_after(struct multiplex_open open, enum client_kind request) {
+    struct client_profile client = {0};
+    client_profile_learn(&client, &open, request);
+    client_profile_learn(&client, &(const struct multiplex_open){0}, CLIENT_ERA);
+    return client;
+}
+
+static bool misreads(const struct client_profile *client, const char *prefix) {
+    const struct operation listing = {.rule.names = NAMES_LISTING};
+    const struct client_message m = {.kind = CLIENT_LS, .u.ls.prefix = client_text_of(prefix)};
+    return client_misreads_encryption(client, &listing, &m);
+}
+
+static void an_unknown_client_may_use_only_encrypted_names(void **state) {
+    const struct client_profile old = profile_after((struct multiplex_open){0}, CLIENT_BUCKETS);
+    (void)state;
+    assert_true(misreads(&old, "b/"));
+    assert_true(misreads(&old, "b//"));
+    assert_true(misreads(&old, "b/a"));
+    assert_true(misreads(&old, "b/docs/"));
+    assert_true(misreads(&old, "b/" PART "/tax.txt"));
+    assert_false(misreads(&old, "b/" PART "/"));
+    assert_false(misreads(&old, "b/" PART "/" PART));
+    assert_int_equal(client_status_for(&old, ERR_ENCRYPTED), ERR_REFUSED);
+    assert_int_equal(client_status_for(&old, ERR_NO_BUCKET), ERR_NO_BUCKET);
+}
+
+static void a_client_of_0_4_is_recognized(void **state) {
+    const struct client_profile by_request = profile_after((struct multiplex_open){0}, CLIENT_BUCKET_KEY);
+    const struct client_profile by_field = profile_after((struct multiplex_open){.plain_only = true}, CLIENT_STAT);
+    (void)state;
+    assert_false(misreads(&by_request, "b/"));
+    assert_false(misreads(&by_field, "b/"));
+    assert_int_equal(client_status_for(&by_field, ERR_ENCRYPTED), ERR_ENCRYPTED);
+}
+
+static void a_backup_needs_a_client_that_knows_the_kind(void **state) {
+    const struct client_profile clients[] = {
+        profile_after((struct multiplex_open){0}, CLIENT_BUCKETS),
+        profile_after((struct multiplex_open){0}, CLIENT_FS_QUERY),
+        profile_after((struct multiplex_open){.protocol = SOCKET_PROTOCOL_KINDS}, CLIENT_BUCKETS)};
+    (void)state;
+    for (size_t i = 0; i < sizeof(clients) / sizeof(clients[0]); i++) {
+        const struct client_profile *c = &clients[i];
+        assert_false(client_misreads_in_backup(c, &(const struct bucket_kind){0}));
+        assert_int_equal(client_misreads_in_backup(c, &(const struct bucket_kind){.layout = LAYOUT_FS}), i < 1);
+        assert_int_equal(client_misreads_in_backup(c, &(const struct bucket_kind){.key_id = {1}}), i < 1);
+        assert_int_equal(client_misreads_in_backup(c, &(const struct bucket_kind){.sse = BUCKET_SSE_REQUIRED}), i < 2);
+    }
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_unknown_client_may_use_only_encrypted_names),
+        cmocka_unit_test(a_client_of_0_4_is_recognized),
+        cmocka_unit_test(a_backup_needs_a_client_that_knows_the_kind),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
