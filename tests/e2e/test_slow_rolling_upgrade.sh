@@ -146,6 +146,13 @@ expect 0 "the history of $(wc -l <"$work/history") operations is linearizable" "
 
 # --- the old program as a client of buckets that it may not know ------------------------------------------------------
 
+is_refused() { # PHRASE WHAT COMMAND...
+    local phrase=$1
+    shift
+    expect 1 "$@"
+    grep -q "$phrase" "$work/stderr" || fail "the refusal lacks '$phrase': $(cat "$work/stderr")"
+}
+
 [ "$protocol" -ge 9 ] || exit 0
 cd "$work" || exit 1
 export SHOAL_BUCKET_KEYS="$work/keys" SHOAL_DATA="$work/1"
@@ -153,15 +160,15 @@ mkdir tree
 echo text >tree/file
 expect 0 'a file system' "$new" bucket create shared layout=fs
 expect 0 'the old client stores files in it' "$old" sync tree shared/s/
-refused 1 'upgrade' 'but gets no history of it' "$old" sync --back --delete --at 1h tree shared/s/
-[ "$protocol" -gt 9 ] || refused 1 'bucket shared; upgrade' 'and makes no backup' "$old" backup flat
+is_refused 'upgrade it' 'but gets no history of it' "$old" sync --back --delete --at 1h tree shared/s/
+[ "$protocol" -gt 9 ] || is_refused 'bucket shared; upgrade' 'and makes no backup' "$old" backup flat
 expect 0 'an encrypted bucket' "$new" bucket create --encrypt private
 expect 0 'with a file' "$new" sync tree private/
 if [ "$protocol" -eq 9 ]; then
-    refused 1 'is encrypted' 'the old client stores no file in it' "$old" put tree/file private/s/file
-    refused 1 'is encrypted' 'and no tree' "$old" sync tree private/s/
-    refused 1 'is encrypted' 'and restores no ciphertext' "$old" sync --back --delete tree private/
-    refused 1 'bucket private; upgrade' 'and makes no backup' "$old" backup keyless
+    is_refused 'is encrypted' 'the old client stores no file in it' "$old" put tree/file private/s/file
+    is_refused 'is encrypted' 'and no tree' "$old" sync tree private/s/
+    is_refused 'is encrypted' 'and restores no ciphertext' "$old" sync --back --delete tree private/
+    is_refused 'bucket private; upgrade' 'and makes no backup' "$old" backup keyless
 else
     expect 0 'the old client stores a file in it' "$old" put tree/file private/file
     expect 0 'and restores it' "$old" sync --back --delete tree private/
