@@ -144,6 +144,9 @@ bool catalog_get_record(const json_t *v, struct shoal_bucket_options *out) {
                         record_get_number(r, "retention", &retention) && retention <= SHOAL_RETENTION_COMPLIANCE &&
                         record_get_number(r, "days", &days) && days <= UINT32_MAX &&
                         record_get_number(r, "years", &years) && years <= UINT32_MAX);
+    if (json_object_get(v, "sse")) {
+        valid = valid && record_get_number(v, "sse", &out->sse) && out->sse <= SHOAL_SSE_REQUIRED;
+    }
     out->versioning = (int)versioning;
     out->default_retention = (int)retention;
     out->default_days = (uint32_t)days;

@@ -12,9 +12,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/backup/bucket_kinds.h"
 #include "cli/term/bucket_keys.h"
 #include "cli/term/web_spaces.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 
 #define FILES_KEY "files-complete"
 #define CLAIM_SIZE 96
@@ -142,8 +144,20 @@ static int restore_settings(struct shoal *s, const struct catalog_item *item) {
     return set_bucket(s, item->name, has_default_settings(item) ? NULL : &settings);
 }
 
+static int create_file_system(struct shoal *s, const struct catalog_item *item,
+                              const struct shoal_bucket_options *saved) {
+    if (kinds_is_flattened(item->value)) {
+        cli_error("warning: release 0.3.0 has saved the file system %s without its hard links, extended attributes and "
+                  "the mode of its root, which is now 1777",
+                  item->name);
+    }
+    return cli_finish(shoal_bucket_create(s, item->name,
+                                          SHOAL_OPTIONS(shoal_bucket_options, .adopt = true, .owner = saved->owner,
+                                                        .created_ms = saved->created_ms, .layout = SHOAL_LAYOUT_FS)));
+}
+
 /* Gateways bind a bucket's policy to the date of its record, so that date is restored. Until the files are complete,
- * versioning is not suspended and there is no default retention. */
+ * versioning is not suspended, and there is no default retention or encryption. */
 static int create_record(struct shoal *s, const struct catalog_item *item) {
     const struct shoal_bucket *b;
     struct shoal_bucket_options saved;
@@ -156,10 +170,9 @@ static int create_record(struct shoal *s, const struct catalog_item *item) {
     if (rc == CLI_DONE && found_ms != 0 && found_ms != saved.created_ms) {
         rc = cli_finish(shoal_bucket_delete(s, item->name, NULL));
     }
-    if (rc == CLI_DONE && catalog_bucket_is_fs(item->value) && (found_ms == 0 || found_ms != saved.created_ms)) {
-        saved.adopt = true;
-        saved.layout = SHOAL_LAYOUT_FS;
-        return cli_finish(shoal_bucket_create(s, item->name, &saved));
+    const bool is_fs = catalog_bucket_is_fs(item->value) || kinds_is_flattened(item->value);
+    if (rc == CLI_DONE && is_fs && (found_ms == 0 || found_ms != saved.created_ms)) {
+        return create_file_system(s, item, &saved);
     }
     struct shoal_key_id key_id;
     if (rc == CLI_DONE && catalog_get_key_id(item->value, &key_id) && (found_ms == 0 || found_ms != saved.created_ms)) {
@@ -177,9 +190,25 @@ static int create_record(struct shoal *s, const struct catalog_item *item) {
                       .object_lock = saved.object_lock)));
 }
 
+/* Before protocol version 11, a default exists only among the gateways' settings, which a whole restore loads. */
+static int restore_sse(struct shoal *s, const char *bucket, uint64_t sse) {
+    const int status = shoal_finish(shoal_bucket_update(s, bucket, SHOAL_OPTIONS(shoal_bucket_options, .sse = sse)));
+    if (status == SHOAL_ERR_VERSION && sse == SHOAL_SSE_DEFAULT) {
+        cli_error("warning: this swarm cannot record the default encryption of bucket %s; upgrade it, and run 'shoal "
+                  "bucket set %s sse=default'",
+                  bucket, bucket);
+        return CLI_DONE;
+    }
+    return cli_report_last(status);
+}
+
 static int complete_record(struct shoal *s, const struct catalog_item *item) {
     struct shoal_bucket_options saved;
     CHECK(catalog_get_record(item->value, &saved));
+    if (saved.sse > SHOAL_SSE_OFF) {
+        TRY(restore_sse(s, item->name, saved.sse));
+    }
+    saved.sse = SHOAL_SSE_UNCHANGED;
     bool differs = saved.versioning == SHOAL_VERSIONING_SUSPENDED || saved.default_retention != SHOAL_RETENTION_NONE;
     return differs ? cli_finish(shoal_bucket_update(s, item->name, &saved)) : CLI_DONE;
 }

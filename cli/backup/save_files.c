@@ -13,7 +13,7 @@
 
 #include "cli/backup/digest_map.h"
 #include "cli/backup/listing.h"
-#include "cli/term/bucket_keys.h"
+#include "cli/lib/shoal_encryption.h"
 #include "cli/backup/save.h"
 #include "cli/term/fs_call.h"
 #include "cli/term/progress.h"
@@ -421,20 +421,30 @@ static json_t *describe_bucket(const struct shoal_bucket *bucket, const struct s
     return v;
 }
 
+static int describe_encryption(struct shoal *s, const char *bucket, json_t *out) {
+    struct shoal_op *op = shoal_bucket_key_id(s, bucket);
+    struct shoal_key_id id;
+    int sse = SHOAL_SSE_OFF;
+    const int rc = cli_report(op, shoal_bucket_key_id_result(op, &id));
+    if (rc == CLI_DONE && memcmp(&id, &(const struct shoal_key_id){0}, sizeof(id)) != 0) {
+        add_member(out, "key_id", record_hex(id.bytes, sizeof(id.bytes)));
+    }
+    if (rc == CLI_DONE && shoal_bucket_sse_result(op, &sse) == 0 && sse != SHOAL_SSE_OFF) {
+        add_member(out, "sse", record_number((uint64_t)sse));
+    }
+    shoal_op_free(op);
+    return rc;
+}
+
 /* The bucket may have been removed since it was listed. */
 static int save_bucket(struct file_saver *s, const struct shoal_bucket *b, bool is_fs) {
     const struct shoal_storage_policy *policy;
     struct shoal_op *op = shoal_bucket_storage(s->params.shoal, b->name);
     int status = shoal_bucket_storage_result(op, &policy);
     int rc = status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, status);
-    struct shoal_key_id key_id;
-    bool is_encrypted = false;
-    rc = rc ? rc : bucket_keys_find_id(s->params.shoal, b->name, &key_id, &is_encrypted);
     if (rc == CLI_DONE) {
         json_t *v = describe_bucket(b, status == 0 ? policy : NULL, is_fs);
-        if (is_encrypted) {
-            add_member(v, "key_id", record_hex(key_id.bytes, sizeof(key_id.bytes)));
-        }
+        rc = describe_encryption(s->params.shoal, b->name, v);
         catalog_set(s->catalog, catalog_key("bucket", b->name, NULL), record_text(v));
     }
     shoal_op_free(op);

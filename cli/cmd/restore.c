@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/backup/bucket_kinds.h"
 #include "cli/backup/load.h"
 #include "cli/backup/maintain.h"
 #include "cli/backup/partial.h"
@@ -14,6 +15,7 @@
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "crypto/check.h"
+#include "node/base/name_escape.h"
 
 #define POOL_KEY_START CATALOG_KIND("space") "\"jobs/" /* of the catalogue's entries for the space of a pool */
 #define POOL_WAIT_MS 30000
@@ -101,6 +103,8 @@ static int restore_all(const struct cli_args *args, const struct restore_options
     int rc = blocks_open(&archive, args->operands[0], ARCHIVE_RESTORE);
     catalog_init(&catalog, &archive);
     rc = rc ? rc : read_snapshot(&archive, o->number, &snapshot, &catalog);
+    kinds_recover(&snapshot, &catalog);
+    kinds_drop_old_paths(&catalog);
     const uint64_t lost = maintain_report_lost(&snapshot, &catalog);
     maintain_drop_lost(&snapshot, &catalog);
     const uint64_t skipped = o->skip_corrupt ? maintain_drop_corrupt(&archive, &snapshot, &catalog) : 0;
@@ -121,6 +125,39 @@ static int restore_all(const struct cli_args *args, const struct restore_options
 
 /* ---- selected files --------------------------------------------------------------------------------------------- */
 
+static void warn_if_encrypted(struct catalog *c, const char *bucket) {
+    char *key = catalog_key("bucket", bucket, NULL);
+    json_t *value = catalog_get_value(c, key);
+    if (catalog_get_key_id(value, &(struct shoal_key_id){0})) {
+        cli_error("warning: bucket %s is encrypted, so the backup has only the ciphertext of its names and files; to "
+                  "read them, restore it whole into a swarm with 'shoal restore BACKUP %s/'",
+                  bucket, bucket);
+    }
+    json_decref(value);
+    free(key);
+}
+
+static void explain_unmatched(const struct file_selection *s, const bool *matched, struct catalog *whole) {
+    for (size_t i = 0; i < s->count; i++) {
+        char bucket[SHOAL_BUCKET_MAX + 1];
+        (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(s->names[i], "/"), s->names[i]);
+        if (!matched[i] && name_is_plain(bucket)) {
+            warn_if_encrypted(whole, bucket);
+        }
+    }
+}
+
+static void warn_of_ciphertext(struct catalog *selected) {
+    struct catalog_cursor *cursor = catalog_scan(selected, CATALOG_KIND("bucket"));
+    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+        struct catalog_item bucket;
+        catalog_item_init(&bucket, e);
+        warn_if_encrypted(selected, bucket.name);
+        catalog_item_release(&bucket);
+    }
+    catalog_cursor_free(cursor);
+}
+
 static int select_files(const struct archive *a, const struct restore_options *o, uint64_t number, bool *matched,
                         struct saved_snapshot *ret_snapshot, struct catalog *out) {
     struct catalog whole;
@@ -128,7 +165,16 @@ static int select_files(const struct archive *a, const struct restore_options *o
     catalog_init(out, a);
     *ret_snapshot = (struct saved_snapshot){0};
     const int rc = read_snapshot(a, number, ret_snapshot, &whole);
+    if (o->number != ALL_SNAPSHOTS) {
+        kinds_recover(ret_snapshot, &whole);
+    }
     selection_apply(&o->selection, &whole, matched, out);
+    if (o->number != ALL_SNAPSHOTS) {
+        explain_unmatched(&o->selection, matched, &whole);
+    }
+    if (o->directory) {
+        warn_of_ciphertext(out);
+    }
     catalog_clear(&whole);
     json_decref(ret_snapshot->catalog);
     ret_snapshot->catalog = NULL;

@@ -11,8 +11,15 @@ e2e=$(cd "$(dirname "$0")/../../e2e" && pwd)
 unpack "$compat/0.4.0/node.tar.xz"
 start_unpacked
 attach 1
-rm -r "$m/deep" "$m/special" "$m"/docs/odd* # That client fails at these.
+rm -r "$m/deep" "$m/special" "$m"/docs/odd* # Only a mount can read these.
 detach
 must shoal 1 rm -r --now home/special/
+export SHOAL_BUCKET_KEYS="$work/keys"
+cp "$work/keys/private.key" "$work/keys/empty.key"
+must shoal 1 bucket create --encrypt empty
+must shoal 1 bucket create synced layout=fs
+must put_text 1 synced/path "first a file"
+must shoal 1 rm synced/path
+must put_text 1 synced/path/file "then a directory"
 must "$OLD_SHOAL" backup -d "$work/1" "$work/kinds"
 pack "$compat/backup-1/kinds.tar.xz" kinds
