@@ -174,8 +174,8 @@ static void random_changes_leave_no_rows_behind(void **state) {
  */
 static uint64_t sum_listing(struct world *w, uint64_t at_ms) {
     uint64_t sum = 0;
-    for (uint8_t action = FS_PATH_LIST; action <= FS_PATH_LIST_OLD; action++) {
-        const struct fs_response r = path_run(w, (struct fs_path_request){action, .limit = LISTING_PAGE_MAX});
+    for (int action = FS_PATH_LIST; action <= FS_PATH_LIST_OLD; action++) {
+        const struct fs_response r = path_run(w, (struct fs_path_request){(uint8_t)action, .limit = LISTING_PAGE_MAX});
         struct rows_reader rows = fs_rows(&fs_object_schema, r.data, r.number);
         assert_false(r.more);
         for (struct fs_object o; rows_next(&rows, &o) == 0;) {
