@@ -310,7 +310,7 @@ static int read_target(struct cli_args *args, const char *text, struct key_comma
     return CLI_END;
 }
 
-/* Spaces can be part of a secret, so only the line's end is removed. */
+/* Spaces can be part of a secret, so its line stays as it is. */
 static int read_secret_key(struct cli_args *args, struct key_command *c) {
     char typed[SECRET_INPUT_MAX];
     int error;
@@ -325,9 +325,7 @@ static int read_secret_key(struct cli_args *args, struct key_command *c) {
     if (error != 0) {
         return cli_refuse(args, "key import: cannot read the secret key from standard input: %s", text_strerror(error));
     }
-    for (size_t size = c->secret_key.size; size > 0 && c->secret_key.bytes[size - 1] == '\n'; size--) {
-        c->secret_key.bytes[size - 1] = '\0';
-    }
+    text_trim_lines(&c->secret_key);
     const char *problem = s3_key_import_problem(c->access_key, c->secret_key.bytes);
     if (problem) {
         return cli_refuse(args, "key import: %s", problem);

@@ -115,7 +115,8 @@ const char *enrol_read_swarm_secret_file(struct node_options *o, const char *val
     if (text_load(value, SECRET_FILE_MAX, &text) != 0) {
         return "no swarm secret can be read from this file: check its name and permissions";
     }
-    const char *problem = enrol_read_swarm_secret(o, text.bytes);
+    text_trim_lines(&text);
+    const char *problem = enrol_read_swarm_secret(o, text_trim(text.bytes));
     text_release(&text);
     return problem;
 }

@@ -202,11 +202,8 @@ static int load_secret(struct cli_args *args, struct serve_settings *s, const ch
     if (error != 0) {
         return cli_refuse(args, "serve: cannot read the file that %s_FILE names: %s", name, text_strerror(error));
     }
-    size_t size = text.size;
-    while (size > 0 && text.bytes[size - 1] == '\n') {
-        size--;
-    }
-    *value = http_arena_copy(&s->arena, text.bytes, size);
+    text_trim_lines(&text);
+    *value = http_arena_copy(&s->arena, text.bytes, text.size);
     text_release(&text);
     return CLI_END;
 }

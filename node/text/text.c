@@ -174,6 +174,23 @@ char *text_trim(char *text) {
     return start;
 }
 
+void text_trim_lines(struct text *t) {
+    char *start = NULL, *end = NULL;
+    for (char *line = t->bytes, *line_end; line < t->bytes + t->size; line = line_end + 1) {
+        line_end = strchrnul(line, '\n');
+        if (text_skip_blanks(line) < line_end) {
+            start = start ? start : line;
+            end = line_end;
+        }
+    }
+    if (!start) {
+        shorten(t, 0);
+        return;
+    }
+    memmove(t->bytes, start, (size_t)(end - start));
+    shorten(t, (size_t)(end - start));
+}
+
 /* ---- files ------------------------------------------------------------------------------------------------------- */
 
 /* The buffer never moves, so it leaves no copy of a secret. Pages that are not read into take no memory. */

@@ -34,5 +34,7 @@ const char *text_strerror(int error);
 char *text_skip_blanks(char *text);
 /* The same, and cuts off the blanks at the end. */
 char *text_trim(char *text);
+/* Removes the blank lines and the line ends around the other lines, which stay as they are. */
+void text_trim_lines(struct text *t);
 
 #endif

@@ -73,6 +73,7 @@ for secret in 'password \n' ' password' 'password\0302\0240\r\n' 'password\0342\
 done
 expect 0 "its remedy" import 'pass word\r\n' padded --replace
 ! grep blank "$work/stderr" || fail "a blank within a secret causes a warning"
+expect 0 "blank lines around a secret" import '\n \npass word\n \t\n\n' padded
 refused 4 "another secret" "another secret" import 'password' abc
 holds "--replace keeps the rules" '.create_buckets and (.rights | length == 1)' import 'password' abc --replace --create-buckets --json
 stored_secret abc password

@@ -62,9 +62,7 @@ static const char *read_authorization(const char *path, char out[HEADER_SIZE]) {
     if (error != 0) {
         return text_strerror(error);
     }
-    while (text.size > 0 && text.bytes[text.size - 1] == '\n') {
-        text.bytes[--text.size] = '\0';
-    }
+    text_trim_lines(&text);
     const char *token = text_trim(text.bytes), *end = token;
     while (*end >= ' ' && *end <= '~') {
         end++;
