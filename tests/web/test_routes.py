@@ -610,6 +610,14 @@ class S3Keys(Case):
             self.assertEqual(user.ok("GET /api/files", prefix=f"{bucket}/", removed=1)["files"], [])
             self.assertEqual(zip_of(user, prefix=f"{bucket}/"), {"replaced": b"new"})
 
+    def test_it_stores_no_plain_text_where_a_gateway_encrypts(self) -> None:
+        user = s3_login("encrypter", create_buckets=True)
+        user.ok("POST /api/buckets", name="encrypting")
+        user.ok("PUT /api/content", b"x", name="encrypting/f")
+        shoal("bucket", "set", "encrypting", "sse=default")
+        self.expect(403, user.send("PUT /api/content", {"name": "encrypting/g"}, b"x"))
+        self.expect(403, user.send("POST /api/copy", {"from": "encrypting/f", "to": "encrypting/g"}))
+
     def test_it_needs_the_customer_key_of_an_object(self) -> None:
         user = s3_login("customer", create_buckets=True)
         user.ok("POST /api/buckets", name="customer")

@@ -4,6 +4,7 @@
 #include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/preconditions.h"
+#include "cli/lib/shoal_encryption.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "node/base/s3_record.h"
@@ -218,6 +219,29 @@ static const char *obstacle_in(struct web_request *r, const struct shoal_key *ro
                                                                                          : NULL;
 }
 
+static void refuse_bucket(struct web_request *r, const char *obstacle) {
+    web_fail(r, SHOAL_ERR_DENIED, "permission denied: bucket %s %s; use an S3 client, or log in as a client",
+             r->s3->bucket, obstacle);
+}
+
+static void accept_name(struct web_request *r) {
+    r->s3->checked++;
+    check_next_name(r);
+}
+
+/* Gateways also encrypt if only the record has the mode, as after an interrupted change. */
+static void sse_arrived(struct web_request *r) {
+    int sse = SHOAL_SSE_OFF;
+    if (!web_has_result(r, shoal_bucket_sse_result(r->op, &sse))) {
+        return;
+    }
+    if (sse == SHOAL_SSE_OFF) {
+        accept_name(r);
+    } else {
+        refuse_bucket(r, "encrypts new objects");
+    }
+}
+
 static void settings_arrived(struct web_request *r) {
     const struct shoal_key *row;
     const char *obstacle = NULL;
@@ -226,11 +250,16 @@ static void settings_arrived(struct web_request *r) {
         obstacle = obstacle_in(r, row);
     }
     if (obstacle) {
-        web_fail(r, SHOAL_ERR_DENIED, "permission denied: bucket %s %s; use an S3 client, or log in as a client",
-                 r->s3->bucket, obstacle);
-    } else if (web_has_result(r, rc)) {
-        r->s3->checked++;
-        check_next_name(r);
+        refuse_bucket(r, obstacle);
+        return;
+    }
+    if (!web_has_result(r, rc)) {
+        return;
+    }
+    if (stores(r->s3)) {
+        web_follow(r, shoal_bucket_key_id(r->shoal, r->s3->bucket), sse_arrived);
+    } else {
+        accept_name(r);
     }
 }
 
