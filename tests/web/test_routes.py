@@ -861,7 +861,7 @@ class Files(Case):
         self.expect(400, admin.send("PATCH /api/buckets", {"name": "kept", "settings": {"versions": 1, "after": "1d"}}))
         bucket = next(b for b in admin.ok("GET /api/buckets")["buckets"] if b["name"] == "kept")
         self.assertLessEqual(wanted.items(), bucket.pop("settings").items())
-        self.assertEqual(bucket | {"layout": "flat"}, shoal_json("bucket", "stat", "kept"))
+        self.assertEqual(bucket | {"layout": "flat", "sse": "off"}, shoal_json("bucket", "stat", "kept"))
         stored = [writer.ok("PUT /api/content", text, name="kept/f")["version"] for text in (b"1", b"2", b"3")]
         writer.ok("PUT /api/content", b"other", name="kept/f2")
         self.assertEqual([v["version"] for v in reader.ok("GET /api/versions", name="kept/f")["versions"]], stored[::-1])
