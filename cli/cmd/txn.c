@@ -17,6 +17,7 @@
 #include "cli/term/parse.h"
 #include "node/text/text.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 
 #define INPUT_MAX ((size_t)8 * 1024 * 1024)      /* holds the largest transaction even if every byte is escaped */
 #define FILE_STEPS_MAX (2 * SHOAL_TXN_STEPS_MAX) /* a condition and a change for each file */
@@ -369,9 +370,34 @@ static bool is_in_one_space(const struct txn_command *t) {
     return same;
 }
 
+/* In a bucket with a default, the nodes refuse this too. */
+static int check_replaced_files(const struct txn_command *t, struct shoal *s) {
+    for (size_t i = 0; i < t->count; i++) {
+        const struct shoal_file *f;
+        if (t->steps[i].kind != SHOAL_STEP_PUT_FILE) {
+            continue;
+        }
+        struct shoal_op *op = shoal_stat(s, t->steps[i].key, NULL);
+        const int rc = shoal_file_info(op, &f);
+        const bool has_sse = rc == 0 && f->has_sse;
+        const int exit_code = shoal_status_is_transient(rc) ? cli_report(op, rc) : CLI_DONE;
+        shoal_op_free(op);
+        TRY(exit_code);
+        if (has_sse) {
+            cli_error("txn %s: plain text would replace an object with server-side encryption; remove it first",
+                      t->steps[i].key);
+            return CLI_FAILED;
+        }
+    }
+    return CLI_DONE;
+}
+
 static int run(struct txn_command *t) {
     struct shoal *s;
     int exit_code = cli_connect(t->args, NULL, -1, &s);
+    if (exit_code == CLI_DONE) {
+        exit_code = check_replaced_files(t, s);
+    }
     if (exit_code == CLI_DONE) {
         struct shoal_op *op = shoal_txn(s, NULL, t->steps, t->count, t->id);
         exit_code = is_in_one_space(t) ? report_one_space(t, op) : report_commit(t, op);

@@ -16,6 +16,7 @@
 #include "cli/jobs/runners.h"
 #include "cli/jobs/site_setup.h"
 #include "cli/jobs/trust.h"
+#include "cli/lib/shoal_encryption.h"
 #include "cli/proc/notify.h"
 #include "cli/proc/process.h"
 #include "cli/term/connect.h"
@@ -309,6 +310,7 @@ static int join(struct agent *a, const struct trust *trust) {
     const sigset_t signals = block_signals(true);
     a->signal_fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
     CHECK(a->signal_fd >= 0);
+    shoal_protect_sse(a->shoal, true); /* for the outputs that it publishes */
     a->membership = a->runners.membership = polled(shoal_agent_join(
         a->shoal, o->pool,
         SHOAL_OPTIONS(shoal_agent_options, .name = o->name, .host = a->site.host, .zone = a->offer.zone,

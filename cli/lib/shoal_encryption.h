@@ -40,9 +40,9 @@ struct shoal_op *shoal_check_plain(struct shoal *s, const char *name);
 
 /* SERVER-SIDE ENCRYPTION. With SHOAL_ENCRYPTION_KEYS, a handle uses the master keys of SSE-S3 in the file
  * $SHOAL_S3_SSE_KEYS_FILE, or in $SHOAL_S3_SSE_KEYS. shoal_get then decrypts. A put encrypts if its bucket has that
- * default, or if it replaces an encrypted object; the parts of an upload stay plain. Reading an object that the handle
- * cannot decrypt gives SHOAL_ERR_DENIED, unless `raw` is set. Sizes are those of the plain text, except with
- * SHOAL_ENCRYPTION_READ_ONLY and SHOAL_ENCRYPTION_CIPHERTEXT. */
+ * default, or if it replaces an encrypted object; uploads in parts, and plain copies from another bucket, are refused
+ * then. Reading an object that the handle cannot decrypt gives SHOAL_ERR_DENIED, unless `raw` is set. Sizes are those
+ * of the plain text, except with SHOAL_ENCRYPTION_READ_ONLY and SHOAL_ENCRYPTION_CIPHERTEXT. */
 
 /* Makes later puts, copies, moves and compositions fail with SHOAL_ERR_DENIED if plain text would replace an encrypted
  * object. Each then sends its request only after a stat. A handle with master keys always does so, and the nodes do so

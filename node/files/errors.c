@@ -41,7 +41,7 @@ const char *files_remedy(int status) {
         return "the bucket has the layout fs, which does not support this; use a flat bucket, or 'shoal mount'";
     case ERR_ENCRYPTED:
         return "the bucket is encrypted, and this client does not use its key; use the current release on a machine "
-               "that has the key";
+               "that has the key, or run 'shoal bucket key import'";
     case ERR_DENIED:
         return "the bucket's server-side encryption refuses plain text here; set SHOAL_S3_SSE_KEYS_FILE to the key "
                "file "

@@ -35,6 +35,17 @@ for event in 'Created:Put watched/kept' 'Created:Put watched/removed' 'Removed:D
     wait_for 60 "the event $event" grep -qx "s3:Object$event" "$work/events"
 done
 ok "the feed delivers its waiting changes and a new one"
+
+with_keys() { # ARGUMENT...
+    SHOAL_S3_SSE_KEYS_FILE=$work/sse.keys "$SHOAL" -d "$work/1" "$@"
+}
+put_encrypts() {
+    echo text | with_keys put - sealed/own 2>/dev/null && [ "$(stat_json 1 sealed/own .encryption)" = SSE-S3 ]
+}
+content_of multipart 5000 >"$work/expected"
+with_keys cat sealed/multipart | cmp - "$work/expected" || fail "a command does not decrypt sealed/multipart"
+wait_for 60 "the gateway moves the default encryption into the record" put_encrypts
+ok "commands decrypt the objects, and follow the default"
 stop_node s3
 
 # Without FUSE, the test ends here as skipped.

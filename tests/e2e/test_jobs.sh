@@ -34,7 +34,10 @@ printf '\357\273\277# saved on Windows\r\n\357\273\277%s\r\n' "$("$SHOAL" job ke
 found 1 --arcs 4
 expect 75 "a job without an agent" "$SHOAL" run --wait 10ms -- true
 complains 'the pool has no agent'
+"$SHOAL" sse-key add sse.keys first >/dev/null || fail "cannot make a master key"
+export SHOAL_S3_SSE_KEYS_FILE="$work/sse.keys"
 start_agent ant --cpus 2 --label gpu
+unset SHOAL_S3_SSE_KEYS_FILE
 start_agent bee --cpus 1
 
 # --- one command ---
@@ -93,6 +96,14 @@ complains 'warning: line 1'
 printf ' a\nb\0c\0' >list
 expect 0 "--null" "$SHOAL" run --each - --null -- echo '<{}>' <list
 prints '< a\nb>\n<c>\n'
+"$SHOAL" bucket create safe sse=default && echo secret | SHOAL_S3_SSE_KEYS_FILE=sse.keys "$SHOAL" put - safe/in &&
+    "$SHOAL" bucket set safe sse=off || fail "cannot store an encrypted input"
+refused 1 'server-side encryption' "an encrypted input without the key" "$SHOAL" run --in safe/in -- true
+expect 0 "an agent decrypts an input, and keeps its keys" env SHOAL_S3_SSE_KEYS_FILE=sse.keys \
+    "$SHOAL" run --on gpu --in safe/in -- sh -c 'cat safe/in && ! env | grep SSE'
+prints 'secret\n'
+! "$SHOAL" run --on bee --out safe/in -- sh -c 'echo plain >safe/in' 2>"$work/stderr" || fail "an output replaced an object"
+complains 'plain text would replace'
 echo 7 | "$SHOAL" put - data/good >/dev/null && echo x | "$SHOAL" put - data/bad >/dev/null || fail "cannot store inputs"
 printf 'good\nabsent\n' >list
 refused 3 'line 2 of the list: the input data/absent' "a missing input" "$SHOAL" run --each list --in 'data/{}' -- true

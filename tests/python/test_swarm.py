@@ -1,5 +1,8 @@
 """Buckets, their keys, the status and jobs."""
 
+import os
+from unittest import mock
+
 import shoal
 from common import WORK, Case, command
 
@@ -33,6 +36,25 @@ class Buckets(Case):
             other.import_bucket_key(self.name, key)
             with other.open(self.file, "rb") as file:
                 self.assertEqual(file.read(1) + file.read(), b"0123456789" * 10000)
+
+    def test_server_side_encryption(self):
+        c, data, keys = self.client, b"0123456789" * 100000, f"{WORK}/sse.keys"
+        command("sse-key", "add", keys, "first")
+        c.create_bucket(self.name)
+        c.set_bucket_sse(self.name, "required")
+        self.assertRaises(shoal.DeniedError, c.put, self.file, data)
+        with mock.patch.dict(os.environ, SHOAL_S3_SSE_KEYS_FILE=keys):
+            self.assertEqual((c.put(self.file, data).size, c.stat(self.file).encryption), (len(data), "SSE-S3"))
+            with c.open(self.file, "rb") as file:
+                self.assertEqual(file.read(1) + file.read(), data)
+                with c.open(self.file, "wb") as writer:
+                    writer.write(b"new")
+                file.seek(70001)
+                self.assertEqual(file.read(3), b"123")
+            self.assertEqual(c.get(self.file), b"new")
+        c.set_bucket_sse(self.name, "off")
+        self.assertRaises(shoal.DeniedError, c.get, self.file)
+        self.assertRaisesRegex(shoal.DeniedError, "plain text would replace", c.put, self.file, b"plain")
 
     def test_plain_bucket_gets_no_key(self):
         self.client.put(self.file, b"")

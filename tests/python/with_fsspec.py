@@ -283,6 +283,12 @@ class TestObjects(Fixtures):
         assert s3.get_object_tagging(**name)["TagSet"] == [{"Key": "team", "Value": "a"}]
         assert s3.get_object_acl(**name)["Grants"] == grants
 
+    def test_a_client_with_master_keys_stages_no_plain_text(self, fs, monkeypatch):
+        command("bucket", "create", "staged", "sse=default")
+        monkeypatch.setenv("SHOAL_S3_SSE_KEYS", command("sse-key", "add", "-", "first").decode())
+        with pytest.raises(shoal.DeniedError, match="encrypts by default"), fs.transaction:
+            fs.open("staged/a", "wb")
+
     @pytest.mark.parametrize("kind", ["SSE-C", "SSE-S3"])
     def test_ciphertext_is_not_the_file(self, fs, s3, kind):
         s3.create_bucket(Bucket=kind.lower())

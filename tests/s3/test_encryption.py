@@ -532,11 +532,13 @@ def test_plain_text_replaces_no_object_and_is_reported(keyed, small, keys, layou
     (tmp_path / "to").mkdir()
     (tmp_path / "to/a").write_bytes(b"plain")
     small.shoal("put", tmp_path / "to/a", plain)
+    steps = json.dumps({"then": [{"file": name, "text": "plain"}]}).encode()
     commands = [
         ["put", tmp_path / "to/a", name],
         ["put", "-r", f"{tmp_path}/to/.", folder],
         ["sync", tmp_path / "to", folder],
         ["compose", name, plain],
+        *([["txn"]] if layout == "flat" else []),
         ["cp", "-r", f"{bucket}/from/", folder],
         ["cp", plain, name],
         ["mv", plain, name],
@@ -545,19 +547,39 @@ def test_plain_text_replaces_no_object_and_is_reported(keyed, small, keys, layou
         keyed.put_object(Bucket=bucket, Key="to/a", Body=b"hides", **encryption)
         before = listing_of(small, bucket)
         for command in commands:
-            result = small.run(*command)
+            result = small.run(*command, stdin=steps)
             assert (result.returncode, b"plain text would replace" in result.stderr) == (1, True), command
         assert listing_of(small, bucket) == before
     small.shoal(*commands[0], env=keys)
     assert (read(keyed, bucket, "to/a"), stat_of(small, name)["encryption"]) == (b"plain", "SSE-S3")
 
     small.shoal("bucket", "set", bucket, "sse=default")
+    small.shoal("put", tmp_path / "to/a", "outside/a")
+    assert b"would copy plain text" in small.run("mv", "outside/a", f"{bucket}/moved", env=keys).stderr
     for _ in range(2):
         assert small.run("cp", name, f"{bucket}/copy").stderr == b""
     for command in commands:
         small.shoal("rm", name)
-        result = small.run(*command)
+        result = small.run(*command, stdin=steps)
         assert (result.returncode, result.stderr.count(b"has stored plain text")) == (0, 1), command
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK) or not shutil.which("fusermount3"), reason="needs FUSE")
+@pytest.mark.parametrize("layout", ["flat", "fs"])
+def test_a_mount_decrypts_or_warns(small, keys, layout, tmp_path):
+    bucket, data = new_bucket(small, "sse=default", f"layout={layout}"), content(2 * MIB + 3)
+    small.shoal("put", "-", f"{bucket}/a", stdin=data, env=keys)
+    command = [SHOAL, "mount", "-d", small.data(1), "-f" if layout == "fs" else "-fr", bucket, tmp_path]
+    with subprocess.Popen(command, env={**os.environ, **keys}, stderr=subprocess.PIPE) as mount:
+        try:
+            wait_for("the mount", lambda: tmp_path.is_mount() or mount.poll() is not None)
+            if not tmp_path.is_mount():
+                pytest.skip("FUSE mounts are not allowed here")
+            assert layout == "fs" or (tmp_path / "a").read_bytes() == data
+        finally:
+            mount.terminate()
+        assert (b"a mount stores plain text" in mount.stderr.read()) == (layout == "fs")
 
 
 def default_rows(swarm, bucket):

@@ -2,7 +2,7 @@
  * The agents take turns in the order of a hash, and conditions on the job's progress make a second try harmless. */
 #include <inttypes.h>
 
-#include "cli/lib/core/call.h"
+#include "cli/lib/core/files.h"
 #include "cli/jobs/scheduler/agent_internal.h"
 #include "cli/jobs/scheduler/placement.h"
 
@@ -25,7 +25,7 @@ static bool seems_expired(const struct jobs_agent *a, const struct jobs_job *job
 static void read_clock(struct jobs_agent *a, bool is_needed) {
     const struct client_message *m;
     if (a->clock && a->clock->status != CLIENT_PENDING) {
-        const bool has_time = client_call_next(a->clock, &m, NULL) == 0 && m->kind == CLIENT_RESULT;
+        const bool has_time = client_file_response(a->clock, &m) == 0 && m->kind == CLIENT_RESULT;
         a->clock_at_ms =
             a->now_ms + (has_time && a->now_ms - a->clock_sent_ms < CLOCK_SLOW_MS ? CLOCK_EVERY_MS : CLOCK_SLOW_MS);
         if (has_time) {

@@ -10,6 +10,10 @@
 #define REPLACES "plain text would replace an object with server-side encryption; "
 #define PUT_REMEDY "set " S3_KEYS_FILE_VARIABLE " to the gateways' key file, or remove the object first"
 #define OTHER_REMEDY "use 'shoal put' with " S3_KEYS_FILE_VARIABLE " set, or remove the object first"
+#define NO_COPIES "the bucket encrypts by default, and a node would copy plain text; store it with 'shoal put'"
+#define NO_UPLOADS                                                                                                  \
+    "the bucket encrypts by default, and this client cannot encrypt an upload in parts, as for an append; put the " \
+    "file in one stream"
 
 struct sse_target {
     struct client_op op;
@@ -30,8 +34,19 @@ static bool may_store_plain_file(struct client *c, const struct client_message *
     if (m->kind == CLIENT_COPY) {
         return keyring_lacks_key(c, m->u.copy.from);
     }
-    const bool stores = m->kind == CLIENT_PUT || m->kind == CLIENT_COMPOSE || m->kind == CLIENT_COMPOSE_PIECES;
+    const bool stores = m->kind == CLIENT_PUT || m->kind == CLIENT_COMPOSE || m->kind == CLIENT_COMPOSE_PIECES ||
+                        m->kind == CLIENT_UPLOAD_BEGIN;
     return stores && m->u.put.upload.part == 0 && !client_content_of(c, 0, &m->u.put.attributes.system).has_sse;
+}
+
+/* Whether the request brings content into its bucket. */
+static bool adds_content(const struct client_message *m) {
+    struct name from, to;
+    if (m->kind != CLIENT_COPY) {
+        return m->kind == CLIENT_PUT || m->kind == CLIENT_UPLOAD_BEGIN;
+    }
+    return name_parse(m->u.copy.from.bytes, m->u.copy.from.size, &from) == 0 &&
+           name_parse(m->u.copy.to.bytes, m->u.copy.to.size, &to) == 0 && strcmp(from.bucket, to.bucket) != 0;
 }
 
 bool sse_needs_target(struct client *c, const struct client_message *request) {
@@ -39,8 +54,8 @@ bool sse_needs_target(struct client *c, const struct client_message *request) {
     if ((!has_keys && !c->protects_sse) || !may_store_plain_file(c, request)) {
         return false;
     }
-    const bool can_encrypt = has_keys && request->kind == CLIENT_PUT;
-    return (can_encrypt || may_replace(request)) && keyring_lacks_key(c, target_of(request));
+    const bool follows_default = has_keys && adds_content(request);
+    return (follows_default || may_replace(request)) && keyring_lacks_key(c, target_of(request));
 }
 
 static bool is_pending(const struct client_op *call) {
@@ -69,6 +84,10 @@ static bool is_link_in_tree(const struct client_message *put, const struct bucke
     return kind->layout == LAYOUT_FS && (put->u.put.attributes.mode & FS_TYPE) == FS_SYMLINK;
 }
 
+static void refuse(struct sse_target *t, const char *cause) {
+    (void)keyring_fail(&t->op, ERR_DENIED, stored_verb(t->request), target_of(t->request), cause);
+}
+
 static void target_step(struct client_op *op) {
     struct sse_target *t = (struct sse_target *)op;
     if (is_pending(t->kind) || is_pending(t->replaced) || is_pending(t->source)) {
@@ -77,14 +96,18 @@ static void target_step(struct client_op *op) {
     const struct client_message *bucket = take_response(t, t->kind), *source = take_response(t, t->source);
     const struct bucket_kind kind = bucket ? bucket->u.bucket.change.kind : (struct bucket_kind){0};
     const bool replaces_sse = has_sse(t, take_response(t, t->replaced));
-    const bool is_plain = !t->source || (source && !has_sse(t, source));
-    t->encrypts = t->can_encrypt && (replaces_sse || kind.sse != BUCKET_SSE_OFF) && !is_link_in_tree(t->request, &kind);
-    if (!replaces_sse || !is_plain || t->encrypts) {
+    const bool has_default = kind.sse != BUCKET_SSE_OFF;
+    t->encrypts = t->can_encrypt && (replaces_sse || has_default) && !is_link_in_tree(t->request, &kind);
+    const bool is_plain = t->source ? source && !has_sse(t, source) : !t->encrypts;
+    if (is_plain && replaces_sse) {
+        refuse(t, t->request->kind == CLIENT_PUT ? REPLACES PUT_REMEDY : REPLACES OTHER_REMEDY);
+    } else if (has_default && t->request->kind == CLIENT_UPLOAD_BEGIN) {
+        refuse(t, NO_UPLOADS);
+    } else if (has_default && is_plain && source && source->u.stat_reply.size > 0) {
+        refuse(t, NO_COPIES);
+    } else {
         client_op_finish(op);
-        return;
     }
-    (void)keyring_fail(op, ERR_DENIED, stored_verb(t->request), target_of(t->request),
-                       t->request->kind == CLIENT_PUT ? REPLACES PUT_REMEDY : REPLACES OTHER_REMEDY);
 }
 
 bool sse_target_encrypts(const struct client_op *op) {
@@ -114,9 +137,10 @@ struct client_op *sse_target(struct client_op *gate, const struct client_message
         return NULL;
     }
     t->request = request;
-    t->can_encrypt = request->kind == CLIENT_PUT && keyring_has_master_keys(c);
-    if (t->can_encrypt && name_parse(target.bytes, target.size, &n) == 0) {
-        t->kind = started(t, client_bucket_key_id(c, &t->op, n.bucket, name_partition(&n), "put"));
+    const bool follows_default = adds_content(request) && keyring_has_master_keys(c);
+    t->can_encrypt = follows_default && request->kind == CLIENT_PUT;
+    if (follows_default && name_parse(target.bytes, target.size, &n) == 0) {
+        t->kind = started(t, client_bucket_key_id(c, &t->op, n.bucket, name_partition(&n), stored_verb(request)));
     }
     if (may_replace(request)) {
         t->replaced = request_stat(t, target);

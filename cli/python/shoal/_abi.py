@@ -11,6 +11,7 @@ STEP_PUT_FILE, STEP_REMOVE_FILE = 39, 40
 EQUAL, NOT_EQUAL, LESS, GREATER = range(4)
 WATCH_KEY, WATCH_RESET, WATCH_PROGRESS, WATCH_CUT_OFF = range(1, 5)
 KIND_LOCK, KIND_SEMAPHORE, KIND_ELECTION = range(3)
+SSE_OFF, SSE_DEFAULT, SSE_REQUIRED = range(1, 4)
 LAYOUT_FLAT, LAYOUT_FS = range(2)
 TO_END = 2**64 - 1
 RECOVERY_KEY_SIZE = 91
@@ -558,6 +559,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "shoal_bucket_next": (c_int, c_void_p, POINTER(c_void_p)),
     "shoal_bucket_set": (c_void_p, c_void_p, c_char_p, POINTER(BucketSettings)),
     "shoal_bucket_create": (c_void_p, c_void_p, c_char_p, POINTER(BucketOptions)),
+    "shoal_bucket_update": (c_void_p, c_void_p, c_char_p, POINTER(BucketOptions)),
     "shoal_bucket_delete": (c_void_p, c_void_p, c_char_p, POINTER(BucketOptions)),
     "shoal_bucket_key_id": (c_void_p, c_void_p, c_char_p),
     "shoal_bucket_key_id_result": (c_int, c_void_p, POINTER(KeyId)),

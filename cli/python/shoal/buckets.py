@@ -14,6 +14,7 @@ from .errors import DeniedError, ExistsError, InvalidError, NotFoundError, Preco
 from .file_info import copy_info
 
 _LAYOUTS = {"flat": _abi.LAYOUT_FLAT, "fs": _abi.LAYOUT_FS}
+_SSE_MODES = {"off": _abi.SSE_OFF, "default": _abi.SSE_DEFAULT, "required": _abi.SSE_REQUIRED}
 _UINT32_MAX = 2**32 - 1
 
 
@@ -158,6 +159,13 @@ class Buckets:
         if max_size is not None:
             settings.bytes_max = _convert.integer("max_size", max_size)
         self._handle.request("shoal_bucket_set", _bucket_name(name), settings).finish()
+
+    def set_bucket_sse(self, name: str, sse: Literal["off", "default", "required"]) -> None:
+        """Sets the server-side encryption of an existing bucket."""
+        if sse not in _SSE_MODES:
+            raise InvalidError(f"sse is {sse!r}, but must be {' or '.join(_SSE_MODES)}")
+        options = _convert.options(_abi.BucketOptions, sse=_SSE_MODES[sse], adopt=not self.bucket(name).created)
+        self._handle.request("shoal_bucket_update", _bucket_name(name), options).finish()
 
     def remove_bucket(self, name: str) -> None:
         """Removes a bucket that has neither files nor old versions, with its settings and its unfinished uploads."""
