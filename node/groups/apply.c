@@ -7,6 +7,7 @@
 
 #include "node/groups/internal.h"
 #include "node/groups/storage/stopped.h"
+#include "node/machine/jumps.h"
 
 struct apply_op {
     struct disk_op op;
@@ -33,6 +34,23 @@ struct apply_op {
 #define APPLY_RESULTS_MAX (64 * 1024 * 1024)
 #define APPLY_RESULTS_FULL (APPLY_RESULTS_MAX - PEER_BODY_MAX) /* Beyond this size, another result may not fit. */
 
+/* Moves the group's time to that of the entry, and records a change of the date that the stamps do not explain. */
+static int advance_time(struct txn *t, struct apply_op *a, const struct raft_entry *e, struct machine_time at) {
+    const struct machine_time before = {a->row.stamp_ms, a->row.wall_ms};
+    a->row.wall_ms = at.wall_ms;
+    if (stamp_follows(a->row.stamp_ms, at.stamp_ms)) {
+        a->row.stamp_ms = at.stamp_ms;
+    }
+    const struct clock_jump jump = {.stamp_ms = a->row.stamp_ms,
+                                    .from_ms = before.wall_ms + (a->row.stamp_ms - before.stamp_ms),
+                                    .to_ms = at.wall_ms};
+    const uint64_t jitter_ms = stamp_guessed(e) ? 0 : CLOCK_JITTER_MS;
+    if (!stamp_measured(e) || a->arc.root || clock_jump_size_ms(jump) <= jitter_ms) {
+        return 0;
+    }
+    return machine_jumps_add(t, &a->arc, a->alone, jump);
+}
+
 static int apply_entry(struct txn *t, struct apply_op *a, const struct raft_entry *e) {
     a->row.index = e->index;
     a->row.term = e->term;
@@ -46,11 +64,10 @@ static int apply_entry(struct txn *t, struct apply_op *a, const struct raft_entr
      * leader must not be able to crash every replica. */
     struct machine_time at;
     uint32_t head = stamp_read(e, &at);
-    a->row.wall_ms = at.wall_ms;
-    if (stamp_follows(a->row.stamp_ms, at.stamp_ms)) {
-        a->row.stamp_ms = at.stamp_ms;
+    int rc = advance_time(t, a, e, at);
+    if (rc == 0 && stamp_guessed(e)) {
+        rc = machine_restamp(t, &a->arc, a->row.stamp_ms, a->alone);
     }
-    int rc = stamp_guessed(e) ? machine_restamp(t, &a->arc, a->row.stamp_ms, a->alone) : 0;
     if (rc || compare_is_entry(e)) {
         return rc;
     }

@@ -42,6 +42,7 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     g->balancing.fire = balance_fire;
     g->grace.fire = passive_grace_fire;
     g->relay_timer.fire = route_relay_fire;
+    g->dates.started_ms = g->dates.round_ms = clock_now_ms(params->clock);
     g->compare.fire = compare_fire;
     g->backlog_written = replica_compact;
     STAILQ_INIT(&g->gathered);
@@ -79,6 +80,7 @@ void groups_stop(struct groups *g) {
     timer_stop(g->params.timers, &g->grace);
     timer_stop(g->params.timers, &g->relay_timer);
     timer_stop(g->params.timers, &g->compare);
+    timer_stop(g->params.timers, &g->dates.timer);
     for (uint32_t i = 0; g->replicas && i < g->count; i++) {
         if (g->replicas[i]) {
             timer_stop(g->params.timers, &g->replicas[i]->timer);

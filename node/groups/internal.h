@@ -435,6 +435,12 @@ struct groups {
     TAILQ_HEAD(, replica_query) requests;
     TAILQ_HEAD(, group_call) calls;
     uint32_t call_count;
+    struct groups_dates {
+        struct timer timer;
+        uint64_t logged_ms;            /* The latest date in the logs at startup. */
+        uint64_t started_ms, round_ms; /* Monotonic times of the startup, and of the last round of time entries. */
+        bool reported;                 /* The node has logged that it distrusts the clocks. */
+    } dates;
     struct timer compare;
     struct poll poll;
     struct compared compared[COMPARED_MAX];
@@ -499,8 +505,19 @@ uint64_t replica_query_send(struct groups *g, uint32_t node, enum peer_op op, co
                             uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);
 peers_reply_cb ignore_response; /* Ignores the response. */
 
+/* dates.c */
+#define DATES_BEHIND_MS 600000                      /* A smaller step back is an ordinary correction. */
+uint64_t dates_estimate_ms(const struct groups *g); /* The earliest possible date, by this node's logs. */
+void dates_loaded(struct groups *g, uint64_t wall_ms);
+void dates_appended(struct groups *g, uint64_t wall_ms);
+void dates_report(struct groups *g); /* Logs the beginning of distrust. */
+
+/* time_entries.c */
+void time_entries_start(struct groups *g);
+
 /* stamps.c */
-bool stamp_guessed(const struct raft_entry *e); /* Whether the time since the previous command is an estimate. */
+bool stamp_guessed(const struct raft_entry *e);  /* Whether the time since the previous command is an estimate. */
+bool stamp_measured(const struct raft_entry *e); /* Whether the stamp leaves out downtime. */
 /* Returns the size of the stamp within the entry. */
 uint32_t stamp_read(const struct raft_entry *e, struct machine_time *out);
 bool stamp_follows(uint64_t last_ms, uint64_t next_ms); /* False for a stamp that is older, or implausibly far ahead. */

@@ -78,7 +78,7 @@ static int client_after(struct apply_context *a, uint64_t client, uint64_t *ret_
     row_key_result(a->arc, client, UINT64_MAX, &last);
     int rc = txn_next(a->t, table, row_key_slice(&last), &key, NULL);
     if (rc == ERR_NOT_FOUND || (rc == 0 && !slice_starts(key, row_key_slice(&all)))) {
-        rc = txn_seek(a->t, table, row_key_slice(&all), &key, NULL);
+        rc = txn_next(a->t, table, row_key_slice(&all), &key, NULL); /* `all` itself is the key of jumps.h. */
     }
     if (rc != 0) {
         return rc;

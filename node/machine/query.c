@@ -261,7 +261,7 @@ static int fill_clients(const struct query_context *a, struct page *page) {
 }
 
 static int fill_old_versions(const struct query_context *a, struct page *page) {
-    return machine_old_versions_list(a->t, a->applied, a->q, page);
+    return machine_old_versions_list(a->t, a->arc, a->applied, a->q, page);
 }
 
 static int fill_over(const struct query_context *a, struct page *page) {

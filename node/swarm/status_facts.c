@@ -7,6 +7,7 @@
 
 #include "node/base/container.h"
 #include "node/groups/health/coded.h"
+#include "node/groups/requests/dates.h"
 #include "node/groups/storage/full_stores.h"
 #include "node/swarm/internal.h"
 
@@ -97,6 +98,13 @@ static void add_full_stores(const struct roster *r, struct facts *out) {
     }
 }
 
+static void add_clocks(const struct roster *r, struct facts *out) {
+    const uint64_t behind_ms = groups_clocks_behind_ms(r->params.groups);
+    if (behind_ms > 0) {
+        facts_add(out, &(struct fact){.kind = FACT_CLOCKS_BEHIND, .node = r->swarm.self, .value = behind_ms});
+    }
+}
+
 static void add_usable(const struct roster *r, struct facts *out) {
     const struct disk_space space = disk_space(r->params.disk);
     struct fact fact = {
@@ -122,9 +130,9 @@ static void add_coded(const struct roster *r, struct facts *out) {
 }
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
-static fact_source *const own_sources[] = {add_usable,     host_check_add_facts, incarnations_add_facts,
-                                           add_coded,      unreadable_add_facts, add_lost_chunks,
-                                           add_full_stores};
+static fact_source *const own_sources[] = {
+    add_usable,           host_check_add_facts, incarnations_add_facts, add_coded,
+    unreadable_add_facts, add_lost_chunks,      add_full_stores,        add_clocks};
 /* This node's view of the swarm and its members. A response to OP_FACTS omits them. */
 static fact_source *const view_sources[] = {add_contact, add_refused_peers, add_refusing_peers, replica_count_add_facts,
                                             forecast_add_zone_loss};

@@ -1,6 +1,8 @@
 #include "simnet/judges/base_format.h"
 
 #define STAMP_BYTES 16
+#define DATE_OFFSET 8
+#define DATE_MEASURED 0x40 /* Version 11 added this flag to the first byte of the date. */
 #define CBOR_ARRAY 0x80
 #define CBOR_SHORT_MAX 23 /* The largest number that fits in the first byte (RFC 8949 §3). */
 #define CBOR_UINT8 0x18
@@ -56,4 +58,8 @@ bool version_10_entry(const uint8_t *bytes, size_t size) {
     return !read_head(bytes, size, &kind, &items) ||
            (kind < VERSION_10_KINDS && (kind != NAME_PUT || items <= VERSION_10_PUT_ITEMS) &&
             (kind != FS || items <= VERSION_10_FS_ITEMS));
+}
+
+bool version_10_stamp(const uint8_t *bytes, size_t size) {
+    return size < STAMP_BYTES || !(bytes[DATE_OFFSET] & DATE_MEASURED);
 }

@@ -45,9 +45,18 @@ void scenario_lease_flapping(struct script *s) {
     fixture_end(d);
 }
 
+/* Only before protocol 11 does an arc take its downtime from the wall clocks. */
+static struct sim_fixture *counting_downtime(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){
+               .nodes = 3, .bits = SPACE_TEST_BITS, .protocol_cap = feature_version(FEATURE_CLOCK_JUMPS) - 1});
+    fixture_run_for(d, 15000);
+    return d;
+}
+
 /* All nodes restart with their clocks a minute ahead. The apparent downtime must not expire the lease. */
 void scenario_lease_restarts(struct script *s) {
-    struct sim_fixture *d = space_fixture_new(s, 3);
+    struct sim_fixture *d = counting_downtime(s);
     uint64_t lease = space_grant_wait(d, 1, SPACE, 9000);
     uint32_t leader = leader_of(d);
     fixture_isolate(d, leader, true); /* The next leader records a doubt on the lease. */
@@ -73,7 +82,7 @@ void scenario_lease_restarts(struct script *s) {
  * the lease by that estimate.
  */
 void scenario_lease_guessed(struct script *s) {
-    struct sim_fixture *d = space_fixture_new(s, 3);
+    struct sim_fixture *d = counting_downtime(s);
     uint64_t lease = space_grant_wait(d, 1, SPACE, 9000);
     uint32_t leader = leader_of(d);
     fixture_isolate(d, leader, true);

@@ -1,4 +1,4 @@
-/* Versions that a bucket with versioning retains. */
+/* Versions that a bucket with versioning retains, and kept or locked versions under wrong clocks. */
 #include <string.h>
 
 #include "crypto/errors.h"
@@ -13,7 +13,11 @@
 #define ROUNDS 4
 #define RESPONSE_MS 60000
 #define SETTLED_MS 75000
-#define EXPIRED_MS 130000                /* Two of the leader's scans for expired versions. */
+#define EXPIRED_MS 130000 /* Two of the leader's scans for expired versions. */
+#define HOUR_MS INT64_C(3600000)
+#define DAY_MS (24 * HOUR_MS)
+#define YEAR_MS (365 * DAY_MS)
+#define BOOT_MS 15000
 #define FREE_BYTES ((uint64_t)150 << 20) /* Too little free space for chunks. */
 
 static void op_ready(void *ctx, struct client_op *op) {
@@ -27,12 +31,13 @@ static bool has_ended(const void *op) {
     return ((const struct client_op *)op)->status != CLIENT_PENDING;
 }
 
-/* Sends one request to the node, and expects this status. A put's version goes to `ret_version`. */
-static void expect_request(struct sim_fixture *d, uint32_t node, struct client_message m, const struct buf *body,
-                           int expected, uint8_t *ret_version) {
+/* Sends one request to the node, and expects this status. Returns a put's date, and its version in `ret_version`. */
+static uint64_t expect_request(struct sim_fixture *d, uint32_t node, struct client_message m, const struct buf *body,
+                               int expected, uint8_t *ret_version) {
     const struct client_message *result;
+    uint64_t date_ms = 0;
     if (d->script->failed) {
-        return;
+        return 0;
     }
     struct sim_driver *driver = sim_driver_new(
         d->stage.swarm.sim,
@@ -44,17 +49,30 @@ static void expect_request(struct sim_fixture *d, uint32_t node, struct client_m
     (void)fixture_run_until(d, 2 * (uint64_t)RESPONSE_MS, has_ended, op);
     script_expect(d->script, op->status == expected, "%s returns %s, not %s", client_kind_name(m.kind),
                   err_name(op->status), err_name(expected));
-    if (ret_version && op->status == 0 && client_call_next(op, &result, NULL) == 0) {
-        memcpy(ret_version, result->u.result.version, sizeof(result->u.result.version));
+    if (m.kind == CLIENT_PUT && op->status == 0 && client_call_next(op, &result, NULL) == 0) {
+        date_ms = result->u.result.modified_ms;
+        if (ret_version) {
+            memcpy(ret_version, result->u.result.version, sizeof(result->u.result.version));
+        }
     }
     sim_driver_free(driver);
+    return date_ms;
 }
 
-static void put(struct sim_fixture *d, uint32_t node, uint8_t number, uint8_t *ret_version) {
+static uint64_t put(struct sim_fixture *d, uint32_t node, uint8_t number, uint8_t *ret_version) {
     uint8_t *content = fixture_alloc(d, CHUNKED_SIZE);
     content[0] = number;
     const struct client_message m = {.kind = CLIENT_PUT, .u.put = {.name = client_text_of(NAME), .size = CHUNKED_SIZE}};
-    expect_request(d, node, m, &(const struct buf){.bytes = content, .size = CHUNKED_SIZE}, 0, ret_version);
+    return expect_request(d, node, m, &(const struct buf){.bytes = content, .size = CHUNKED_SIZE}, 0, ret_version);
+}
+
+static void lock_bucket_for_a_day(struct sim_fixture *d) {
+    struct client_message m = {.kind = CLIENT_BUCKET_CHANGE, .u.bucket.bucket = client_text_of(BUCKET)};
+    m.u.bucket.change.record = (struct bucket_record){.versioning = VERSIONING_ENABLED,
+                                                      .object_lock = true,
+                                                      .default_retention = RETENTION_COMPLIANCE,
+                                                      .default_days = 1};
+    expect_request(d, 1, m, NULL, 0, NULL);
 }
 
 static void fill_two_disks(struct sim_fixture *d, uint64_t free_bytes) {
@@ -68,12 +86,7 @@ void scenario_old_versions_retained(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .settle_ms = 5000});
     uint8_t versions[ROUNDS][16] = {0};
-    struct client_message m = {.kind = CLIENT_BUCKET_CHANGE, .u.bucket.bucket = client_text_of(BUCKET)};
-    m.u.bucket.change.record = (struct bucket_record){.versioning = VERSIONING_ENABLED,
-                                                      .object_lock = true,
-                                                      .default_retention = RETENTION_COMPLIANCE,
-                                                      .default_days = 1};
-    expect_request(d, 1, m, NULL, 0, NULL);
+    lock_bucket_for_a_day(d);
     for (uint8_t i = 0; i < ROUNDS; i++) {
         put(d, 1, i, versions[i]);
         fixture_crash(d, 1, SIM_CRASH_PROCESS);
@@ -83,7 +96,7 @@ void scenario_old_versions_retained(struct script *s) {
     }
     fill_two_disks(d, FREE_BYTES);
     fixture_run_for(d, SETTLED_MS);
-    m = (struct client_message){.kind = CLIENT_RM, .u.put.name = client_text_of(NAME)};
+    struct client_message m = {.kind = CLIENT_RM, .u.put.name = client_text_of(NAME)};
     expect_request(d, 2, m, NULL, 0, NULL);
     fixture_run_for(d, EXPIRED_MS);
     m.u.put.removal = CLIENT_RM_NOW;
@@ -95,5 +108,105 @@ void scenario_old_versions_retained(struct script *s) {
         memcpy(m.u.get.version, versions[i], sizeof(versions[i]));
         expect_request(d, 1 + i % 3u, m, NULL, 0, NULL);
     }
+    fixture_end(d);
+}
+
+/* ---- all nodes boot with a wrong clock --------------------------------------------------------------------------- */
+
+static void set_clocks(struct sim_fixture *d, int64_t off_ms) {
+    for (uint32_t node = 1; node <= d->stage.founders; node++) {
+        fixture_set_clock(d, node, off_ms);
+    }
+    fixture_run_for(d, BOOT_MS);
+}
+
+static void boot_all(struct sim_fixture *d, int64_t off_ms) {
+    for (uint32_t node = 1; node <= d->stage.founders; node++) {
+        fixture_crash(d, node, SIM_CRASH_POWER);
+    }
+    set_clocks(d, off_ms);
+    for (uint32_t node = 1; node <= d->stage.founders; node++) {
+        fixture_start(d, node);
+    }
+    fixture_run_for(d, BOOT_MS);
+}
+
+/* Returns a swarm that keeps the old versions of "a" for `keep_ms`, and locks NAME for a day. */
+static struct sim_fixture *begin_keeping(struct script *s, uint32_t nodes, uint64_t keep_ms) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = nodes, .bits = 1});
+    const struct bucket_settings keep = {.changed_ms = 1, .versions = ROUNDS, .lasts_ms = keep_ms};
+    script_expect(s, fixture_bucket(d, 1, "a", &keep) == 0, "a bucket's settings cannot be changed");
+    lock_bucket_for_a_day(d);
+    return d;
+}
+
+static void add_old_version(struct sim_fixture *d) {
+    script_expect(d->script, fixture_put(d, 1, "a", 100) == 0 && fixture_remove_kept(d, 1, "a") == 0,
+                  "a file cannot be stored and removed");
+}
+
+static void expect_old_versions(struct sim_fixture *d, size_t expected) {
+    fixture_run_for(d, EXPIRED_MS);
+    const size_t count = fixture_rows(d, 1, DISK_META, TABLE_OLD_VERSIONS);
+    script_expect(d->script, count == expected, "%zu old versions are kept instead of %zu", count, expected);
+}
+
+static void expect_purge(struct sim_fixture *d, int status) {
+    const struct client_message m = {.kind = CLIENT_RM,
+                                     .u.put = {.name = client_text_of(NAME), .removal = CLIENT_RM_NOW}};
+    expect_request(d, 1, m, NULL, status, NULL);
+}
+
+static void boot_behind(struct script *s, int64_t off_ms) {
+    struct sim_fixture *d = begin_keeping(s, 3, DAY_MS);
+    add_old_version(d);
+    boot_all(d, off_ms);
+    add_old_version(d);
+    const uint64_t date_ms = put(d, 1, 0, NULL);
+    set_clocks(d, 2 * DAY_MS); /* The power cut has lasted longer than the lock. */
+    boot_all(d, 2 * DAY_MS);
+    expect_old_versions(d, 2);
+    expect_purge(d, ERR_LOCKED);
+    script_expect(s, date_ms >= SIM_WALL_START_MS, "a file is dated before the last log entry");
+    fixture_end(d);
+}
+
+void scenario_clock_1970(struct script *s) {
+    boot_behind(s, -(int64_t)SIM_WALL_START_MS);
+}
+
+void scenario_clock_before_log(struct script *s) {
+    boot_behind(s, -100 * DAY_MS);
+}
+
+void scenario_clock_years_ahead(struct script *s) {
+    struct sim_fixture *d = begin_keeping(s, 3, DAY_MS);
+    add_old_version(d);
+    put(d, 1, 0, NULL);
+    boot_all(d, 5 * YEAR_MS);
+    add_old_version(d);
+    expect_old_versions(d, 2);
+    expect_purge(d, ERR_LOCKED);
+    set_clocks(d, 0);
+    expect_old_versions(d, 2);
+    boot_all(d, 0);
+    expect_purge(d, ERR_LOCKED);
+    script_expect(s, put(d, 1, 1, NULL) < SIM_WALL_START_MS + HOUR_MS, "dates stay ahead of the corrected clocks");
+    fixture_end(d);
+}
+
+/* After a boot far ahead, the idle node restarts more often than its versions last. */
+void scenario_clock_recovers(struct script *s) {
+    struct sim_fixture *d = begin_keeping(s, 1, 5 * HOUR_MS / 2);
+    add_old_version(d);
+    boot_all(d, 5 * YEAR_MS);
+    add_old_version(d);
+    for (int i = 0; i < 3; i++) {
+        expect_old_versions(d, 2);
+        boot_all(d, 0);
+        fixture_run_for(d, HOUR_MS);
+    }
+    expect_old_versions(d, 0);
+    script_expect(s, put(d, 1, 0, NULL) < SIM_WALL_START_MS + DAY_MS, "dates stay ahead of the corrected clock");
     fixture_end(d);
 }

@@ -37,6 +37,10 @@
     X(clock_restart, "clock-restart", "I10, all nodes restart while one clock is off by years")                        \
     X(clock_behind, "clock-behind", "I8, all clocks are set back while an idle swarm is down")                         \
     X(clock_settles, "clock-settles", "idle groups restart with log stamps that are a day ahead")                      \
+    X(clock_1970, "clock-1970", "I10, all nodes boot in 1970, keep and lock versions, and are corrected")              \
+    X(clock_before_log, "clock-before-log", "I10, all nodes boot 100 days behind their logs, and are corrected")       \
+    X(clock_years_ahead, "clock-years-ahead", "I10, all nodes boot five years ahead, and are corrected")               \
+    X(clock_recovers, "clock-recovers", "old versions still expire after a boot five years ahead")                     \
     X(ticket_lasts, "ticket-lasts", "tickets keep their lifetime while all clocks are stepped")                        \
     X(never_up, "never-up", "a joining node crashes after its admission and never returns")                            \
     X(hung_disk, "hung-disk", "a leader's disk hangs while it keeps sending heartbeats")                               \

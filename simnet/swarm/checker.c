@@ -299,6 +299,9 @@ static uint64_t first_unseen(const struct checker_view *v, const struct raft *r,
 }
 
 static bool oldest_member_reads(struct swarm *swarm, const struct raft_entry *e) {
+    if (!version_10_stamp(e->data, e->size)) {
+        return false;
+    }
     if (programs_has_older(swarm, 7)) {
         return base_format_entry(e->data, e->size);
     }

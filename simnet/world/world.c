@@ -338,7 +338,7 @@ void sim_host_work(struct sim_host *h, uint64_t us) {
 }
 
 void sim_host_step_wall(struct sim_host *h, int64_t by_ms) {
-    CHECK(by_ms > -(INT64_C(1) << 40) && by_ms < INT64_C(1) << 40);
+    CHECK(by_ms > -(INT64_C(1) << 42) && by_ms < INT64_C(1) << 42);
     sim_record_event(h->sim, SIM_FAULT, h->number, (uint64_t)by_ms, "wall", 4);
     h->wall_offset_us += by_ms * (int64_t)SIM_MS;
 }

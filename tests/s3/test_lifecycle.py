@@ -48,7 +48,7 @@ def test_expiry_follows_the_filters(s3, bucket):
 
 
 @pytest.mark.slow
-def test_days_count_only_when_the_gateway_and_the_swarm_agree(monkeypatch):
+def test_days_count_only_when_they_were_measured_or_accepted(monkeypatch):
     library = next(pathlib.Path("/usr/lib").rglob("libfaketimeMT.so.1"), None)
     if not library or os.environ.get("SANITIZE"):
         pytest.skip("needs libfaketime, without sanitizers")
@@ -112,6 +112,9 @@ def test_days_count_only_when_the_gateway_and_the_swarm_agree(monkeypatch):
         swarm.nodes[1].stop()
         start_ahead(lambda: swarm.start(1))
         wait_for("the node is back", swarm.is_healthy)
+        run_pass_ahead()
+        assert inspect() == [versions, ["marked/covering", "old/deleted"], uploads]
+        swarm.shoal("kv", "rm", "s3-system/time", "lifecycle")
         run_pass_ahead()
         for key in ["old/deleted", "old/k", "old/k"]:
             versions.remove(key)

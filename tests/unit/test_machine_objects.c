@@ -1,6 +1,7 @@
 /* Bucket records, versioning, changes in place and object lock in the state machine (node/machine/files/OBJECTS.md). */
 #include "tests/unit/machine_world.h"
 
+#include "node/machine/jumps.h"
 #include "node/machine/rows/rows_internal.h"
 #include "node/machine/salvage.h"
 
@@ -588,9 +589,32 @@ static void random_commands_follow_the_model(void **state) {
     assert_true(refusals > MODEL_SEEDS);
 }
 
+static void a_lock_ends_by_measured_time(void **state) {
+    struct world *w = *state;
+    create(w, VERSIONING_ENABLED, true);
+    const uint64_t date_ms = world_apply(w, (struct command[]){put_object(1)}).modified_ms;
+    const struct system_part locked = {.lock = {RETENTION_COMPLIANCE, date_ms + HOUR_MS, false}};
+    assert_int_equal(apply(w, put_object(2)), 0);
+    for (uint32_t i = 1; i <= 2; i++) {
+        assert_int_equal(apply(w, update(numbered(i), UPDATE_RETENTION, locked)), 0);
+    }
+    struct txn *t = begin(w->store, true);
+    const struct clock_jump jump = {w->stamp_ms, date_ms, date_ms + 9 * HOUR_MS};
+    assert_int_equal(machine_jumps_add(t, &w->arc, false, jump), 0);
+    assert_int_equal(store_commit(t), 0);
+    w->stamp_ms += 9 * HOUR_MS;
+    for (uint32_t i = 1; i <= 2; i++) {
+        assert_int_equal(apply(w, rm_object(numbered(i))), ERR_LOCKED);
+        assert_int_equal(apply(w, update(numbered(i), UPDATE_RETENTION, (struct system_part){0})), ERR_LOCKED);
+    }
+    w->stamp_ms += HOUR_MS;
+    assert_int_equal(apply(w, rm_as(REMOVAL_NOW)), 0);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
     const struct CMUnitTest tests[] = {TEST(an_object_needs_its_bucket),
+                                       TEST(a_lock_ends_by_measured_time),
                                        TEST(undo_versions_are_invisible_and_do_not_block_a_deletion),
                                        TEST(a_marker_blocks_a_deletion),
                                        TEST(only_adoption_gives_a_bucket_with_files_a_record),

@@ -533,6 +533,13 @@ static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *
 
 static bool reason_clocks(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t differ_ms = s->status->u.status_reply.clocks_differ_ms;
+    const struct fact *behind = facts_find(s->facts, FACT_CLOCKS_BEHIND, 0);
+    if (differ_ms == 0 && behind) {
+        add(out->problem, "the clocks are ");
+        add_span(out->problem, behind->value);
+        add(out->problem, " behind the swarm's last known date, and are not trusted");
+        return true;
+    }
     if (differ_ms == 0) {
         return false;
     }

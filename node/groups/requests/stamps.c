@@ -1,14 +1,17 @@
 /* Keeps each group's time. The leader puts two times before every command (struct machine_time).
  *
- * The stamp measures lifetimes: of tickets, stored results and pending references. It is the last stamp in the log plus
- * the time on the leader's monotonic clock since that stamp arrived. It therefore neither stalls nor jumps when a wall
- * clock changes, even if an earlier stamp is ahead of all clocks. After a restart, no monotonic clock covers the
- * downtime. The wall clock then fills the gap if a majority of the members' clocks agree; the time since startup is the
- * minimum.
+ * The stamp measures lifetimes: of old versions, tickets, stored results and pending references. It is the last stamp
+ * in the log plus the time on the leader's monotonic clock since that stamp arrived. It therefore neither stalls nor
+ * jumps when a wall clock changes, even if an earlier stamp is ahead of all clocks.
  *
- * The wall time gives dates, and ends object locks. It is the time on which a majority of clocks agree
- * (node/peers/clocks.h). Until there is such a majority, it is the last wall time in the log plus the elapsed time. */
+ * After a restart, no monotonic clock covers the downtime. An arc leaves it out, because keeping data too long is the
+ * safe error, and records the jump of its date (node/machine/jumps.h). For the root group's tickets and clients, an
+ * early end is the safe error, so the wall clock fills the gap there if a majority of the members' clocks agree.
+ *
+ * The wall time gives dates. It is the time on which a majority of clocks agree (node/peers/clocks.h). Until there is
+ * such a majority, and while dates.c distrusts it, it is the last wall time in the logs plus the elapsed time. */
 #include "node/groups/internal.h"
+#include "node/groups/requests/dates.h"
 
 /* Largest accepted step between two stamps. Without it, one forged stamp could move a group permanently to the end of
  * time, where no ticket is valid. */
@@ -16,16 +19,22 @@
 
 /* This bit of the wall time marks the interval since the previous command as an estimate. */
 #define STAMP_GUESSED (UINT64_C(1) << 63)
+/* This one marks a stamp that leaves out downtime. Only such entries record jumps (FEATURE_CLOCK_JUMPS). */
+#define STAMP_MEASURED (UINT64_C(1) << 62)
 
 bool stamp_guessed(const struct raft_entry *e) {
     return e->size >= STAMP_SIZE && (get_u64(e->data + sizeof(uint64_t)) & STAMP_GUESSED) != 0;
+}
+
+bool stamp_measured(const struct raft_entry *e) {
+    return e->size >= STAMP_SIZE && (get_u64(e->data + sizeof(uint64_t)) & STAMP_MEASURED) != 0;
 }
 
 static struct machine_time entry_time(const struct raft_entry *e) {
     struct machine_time at = {0};
     if (e->kind == RAFT_ENTRY_COMMAND && e->size >= STAMP_SIZE) {
         at.stamp_ms = get_u64(e->data);
-        at.wall_ms = get_u64(e->data + sizeof(at.stamp_ms)) & ~STAMP_GUESSED;
+        at.wall_ms = get_u64(e->data + sizeof(at.stamp_ms)) & ~(STAMP_GUESSED | STAMP_MEASURED);
         /* A snapshot cannot carry a higher value. */
         at.wall_ms = at.wall_ms < PEER_WALL_MAX ? at.wall_ms : PEER_WALL_MAX;
     }
@@ -67,6 +76,7 @@ void stamps_loaded(struct replica *r, struct machine_time applied) {
             learn(r, entry_time(e), false);
         }
     }
+    dates_loaded(r->groups, r->time.last.wall_ms);
 }
 
 /* Stamps only rise, so the last appended command suffices. */
@@ -75,6 +85,7 @@ void stamps_appended(struct replica *r, uint64_t from, uint64_t to) {
         const struct raft_entry *e = raft_entry_at(r->raft, i);
         if (e && e->kind == RAFT_ENTRY_COMMAND) {
             learn(r, entry_time(e), true);
+            dates_appended(r->groups, r->time.last.wall_ms);
             return;
         }
     }
@@ -88,24 +99,34 @@ static uint64_t add(uint64_t a, uint64_t b) {
     return a < UINT64_MAX - b ? a + b : UINT64_MAX;
 }
 
+/* A group's first stamp has nothing to measure from. */
+static bool leaves_out_downtime(const struct replica *r) {
+    return r->group != GROUPS_ROOT && r->time.last.wall_ms != 0 && groups_has_feature(r->groups, FEATURE_CLOCK_JUMPS);
+}
+
 struct machine_time stamps_now(const struct replica *r) {
     const struct replica_time *t = &r->time;
     bool sure = false;
     uint64_t wall_ms = peers_wall_ms(r->groups->params.peers, &sure);
     /* After a restart, this is only a lower bound. */
     uint64_t passed_ms = clock_now_ms(r->groups->params.clock) - t->at_ms;
-    if (!t->timed && sure && wall_ms > add(t->last.wall_ms, passed_ms)) {
+    if (!t->timed && sure && !leaves_out_downtime(r) && wall_ms > add(t->last.wall_ms, passed_ms)) {
         passed_ms = wall_ms - t->last.wall_ms;
     }
     bool known = peers_clocks(r->groups->params.peers)->was_sure || t->last.wall_ms == 0;
-    return (struct machine_time){.stamp_ms = add(t->last.stamp_ms, passed_ms),
-                                 .wall_ms = known ? wall_ms : add(t->last.wall_ms, passed_ms)};
+    if (!known || groups_clocks_behind_ms(r->groups) > 0) {
+        const uint64_t by_group_ms = add(t->last.wall_ms, passed_ms), by_node_ms = dates_estimate_ms(r->groups);
+        wall_ms = by_group_ms > by_node_ms ? by_group_ms : by_node_ms;
+    }
+    return (struct machine_time){.stamp_ms = add(t->last.stamp_ms, passed_ms), .wall_ms = wall_ms};
 }
 
 struct machine_time stamps_next(struct replica *r, uint8_t out[STAMP_SIZE]) {
     struct machine_time now = stamps_now(r);
+    const uint64_t guessed = r->time.timed ? 0 : STAMP_GUESSED;
+    const uint64_t measured = leaves_out_downtime(r) ? STAMP_MEASURED : 0;
     put_u64(out, now.stamp_ms);
-    put_u64(out + sizeof(now.stamp_ms), now.wall_ms | (r->time.timed ? 0 : STAMP_GUESSED));
+    put_u64(out + sizeof(now.stamp_ms), now.wall_ms | guessed | measured);
     r->time = (struct replica_time){.last = now, .timed = true, .at_ms = clock_now_ms(r->groups->params.clock)};
     return now;
 }

@@ -505,6 +505,7 @@ static void log_done(struct disk_op *op, int status) {
             timer_start(g->params.timers, &g->report_timer, clock_now_ms(g->params.clock) + GROUPS_LED_LIST_MS);
             timer_start(g->params.timers, &g->missing_check_timer, clock_now_ms(g->params.clock));
             compare_start(g);
+            time_entries_start(g);
             timer_start(g->params.timers, &g->balancing, clock_now_ms(g->params.clock) + GROUPS_STEADY_MS);
         }
         l->started(l->ctx, rc);

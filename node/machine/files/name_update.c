@@ -2,6 +2,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/files/current_internal.h"
+#include "node/machine/jumps.h"
 
 struct updated_row {
     enum txn_table table;
@@ -36,7 +37,7 @@ static int find_row(struct apply_context *a, const struct name *n, const struct 
     return out->head.attributes.system.flags & SYSTEM_MARKER ? ERR_NOT_FOUND : 0;
 }
 
-static int refusal(const struct apply_context *a, const struct attributes_update *u, const struct system_part *has,
+static int refusal(uint64_t date_ms, const struct attributes_update *u, const struct system_part *has,
                    const struct bucket_record *record) {
     if (u->if_revision && has->revision != u->to.system.revision) {
         return ERR_PRECONDITION;
@@ -44,7 +45,7 @@ static int refusal(const struct apply_context *a, const struct attributes_update
     if ((u->parts & (UPDATE_RETENTION | UPDATE_LEGAL_HOLD)) && !record->object_lock) {
         return ERR_INVALID;
     }
-    bool allowed = object_lock_allows(&has->lock, &u->to.system.lock, a->wall_ms, u->bypass_governance);
+    bool allowed = object_lock_allows(&has->lock, &u->to.system.lock, date_ms, u->bypass_governance);
     return (u->parts & UPDATE_RETENTION) && !allowed ? ERR_LOCKED : 0;
 }
 
@@ -92,10 +93,12 @@ static int name_update(struct apply_context *a, const struct command *c, struct 
     if (rc != 0) {
         return rc;
     }
+    uint64_t date_ms;
+    TRY(machine_lock_date(a, &row.head.attributes.system.lock, row.head.modified_ms, &date_ms));
     r->version = row.head.version;
     r->modified_ms = row.head.modified_ms;
     r->flags = row.head.attributes.system.flags;
-    r->status = refusal(a, &c->u.update.change, &row.head.attributes.system, &s.value.record);
+    r->status = refusal(date_ms, &c->u.update.change, &row.head.attributes.system, &s.value.record);
     if (r->status == 0 && (c->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM))) {
         r->status = bucket_kind_refusal(&s.value.kind, BUCKET_OP_UPDATE);
         if (r->status == 0) {

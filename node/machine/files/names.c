@@ -9,6 +9,7 @@
 #include "node/machine/files/feed_internal.h"
 #include "node/machine/files/upload_internal.h"
 #include "node/machine/fs/layout_internal.h"
+#include "node/machine/jumps.h"
 
 #define ABORTED_LOOKS 2
 
@@ -71,7 +72,7 @@ static int find_replaced_null(struct apply_context *a, const struct name *n, con
                               struct retained *out) {
     *out = (struct retained){0};
     int rc = s->value.record.versioning == VERSIONING_SUSPENDED ? retained_get(a, n, &VERSION_NULL, out) : 0;
-    out->exists = out->exists && retained_refusal(a, out, s, false) == 0;
+    out->exists = out->exists && retained_refusal(out, s, false) == 0;
     return rc;
 }
 
@@ -369,7 +370,10 @@ static bool adds_marker(const struct command *c, const struct current *now, cons
 static int refuse_purge(struct apply_context *a, const struct command *c, const struct current *now,
                         const struct bucket_partition *s, int *ret_status) {
     bool bypass = c->u.rm.bypass_governance;
-    if (object_lock_protects(&now->head.attributes.system.lock, a->wall_ms, bypass)) {
+    const struct object_lock *lock = &now->head.attributes.system.lock;
+    uint64_t date_ms;
+    TRY(machine_lock_date(a, lock, now->head.modified_ms, &date_ms));
+    if (object_lock_protects(lock, date_ms, bypass)) {
         *ret_status = ERR_LOCKED;
         return 0;
     }

@@ -42,7 +42,8 @@ int old_versions_walk_behind(struct old_versions_walk *w,
 int old_versions_walk_next(struct old_versions_walk *w);
 
 /* QUERY_OLD_VERSIONS, QUERY_EXPIRED */
-int machine_old_versions_list(struct txn *t, struct machine_time applied, const struct query *q, struct page *page);
+int machine_old_versions_list(struct txn *t, const struct machine_arc *arc, struct machine_time applied,
+                              const struct query *q, struct page *page);
 int machine_old_versions_expired(struct txn *t, const struct machine_arc *arc, const struct query *q,
                                  struct page *page);
 

@@ -4,6 +4,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/files/old_versions_internal.h"
+#include "node/machine/jumps.h"
 
 /* ---- listing ---- */
 
@@ -11,6 +12,7 @@ struct old_versions_listing {
     struct txn *t;
     struct machine_time applied;
     bool with_times;
+    struct clock_jumps jumps;
     struct page *page;
     struct row_key shard; /* The common prefix of the partition's rows. */
     struct row_key range; /* That prefix, and as much of the requested prefix as row keys hold. */
@@ -42,10 +44,9 @@ static int first_listed(const struct old_versions_listing *l, const struct query
     return begins ? txn_seek(l->t, TABLE_OLD_VERSIONS, row_key_slice(&l->range), ret_key, NULL) : behind(l, q, ret_key);
 }
 
-/* The key holds the group's time, which keeps pace with the wall clock, also across restarts. */
+/* The key holds the group's stamp. */
 static uint64_t ended_wall_ms(const struct old_versions_listing *l, struct slice key, uint64_t modified_ms) {
-    uint64_t sum_ms = l->applied.wall_ms + old_version_key_ended(key);
-    uint64_t ended_ms = sum_ms > l->applied.stamp_ms ? sum_ms - l->applied.stamp_ms : 0;
+    uint64_t ended_ms = machine_date_at(&l->jumps, l->applied, old_version_key_ended(key));
     return ended_ms > modified_ms ? ended_ms : modified_ms;
 }
 
@@ -65,7 +66,8 @@ static int list_row(const struct old_versions_listing *l, struct slice key) {
     return rc;
 }
 
-int machine_old_versions_list(struct txn *t, struct machine_time applied, const struct query *q, struct page *page) {
+int machine_old_versions_list(struct txn *t, const struct machine_arc *arc, struct machine_time applied,
+                              const struct query *q, struct page *page) {
     struct old_versions_listing l = {.t = t,
                                      .applied = applied,
                                      .with_times = q->kind == QUERY_VERSION_TIMES,
@@ -77,6 +79,9 @@ int machine_old_versions_list(struct txn *t, struct machine_time applied, const 
     l.range = l.shard;
     memcpy(l.range.bytes + l.range.size, l.prefix.bytes, indexed);
     l.range.size += indexed;
+    if (l.with_times) {
+        TRY(machine_jumps_get(t, arc, false, &l.jumps));
+    }
     int rc = first_listed(&l, q, &key);
     while (rc == 0 && slice_starts(key, row_key_slice(&l.range)) && page_has_space(page)) {
         rc = list_row(&l, key);

@@ -4,6 +4,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/files/retained_internal.h"
+#include "node/machine/jumps.h"
 
 /* ---- reading ---- */
 
@@ -31,7 +32,10 @@ static int describe(struct apply_context *a, int rc, const struct row_key *key, 
                              .flags = head.attributes.system.flags,
                              .lock = head.attributes.system.lock};
     memcpy(out->version.bytes, key->bytes + key->size - VERSION_SIZE, VERSION_SIZE);
-    return out->corrupt ? 0 : rc;
+    if (rc != 0 && !out->corrupt) {
+        return rc;
+    }
+    return machine_lock_date(a, &out->lock, out->modified_ms, &out->lock_date_ms);
 }
 
 int retained_get(struct apply_context *a, const struct name *n, const struct version *v, struct retained *out) {
@@ -44,12 +48,11 @@ int retained_next(struct apply_context *a, const struct name *n, const struct re
     return describe(a, machine_retained_next(a->t, n, after ? &after->key : NULL, &key), &key, out);
 }
 
-int retained_refusal(const struct apply_context *a, const struct retained *row, const struct bucket_partition *s,
-                     bool bypass) {
+int retained_refusal(const struct retained *row, const struct bucket_partition *s, bool bypass) {
     if (row->corrupt && s->value.record.object_lock) {
         return ERR_DAMAGED;
     }
-    return object_lock_protects(&row->lock, a->wall_ms, bypass) ? ERR_LOCKED : 0;
+    return object_lock_protects(&row->lock, row->lock_date_ms, bypass) ? ERR_LOCKED : 0;
 }
 
 int retained_check_all(struct apply_context *a, const struct name *n, const struct bucket_partition *s, bool bypass,
@@ -58,7 +61,7 @@ int retained_check_all(struct apply_context *a, const struct name *n, const stru
     int rc = retained_next(a, n, NULL, &row);
     *ret_status = 0;
     for (uint32_t count = 0; rc == 0 && row.exists && *ret_status == 0; count++) {
-        *ret_status = count < PURGE_VERSIONS_MAX ? retained_refusal(a, &row, s, bypass) : ERR_TOO_LARGE;
+        *ret_status = count < PURGE_VERSIONS_MAX ? retained_refusal(&row, s, bypass) : ERR_TOO_LARGE;
         rc = retained_next(a, n, &row, &row);
     }
     return rc;

@@ -15,6 +15,7 @@ struct retained {
     uint64_t size, modified_ms;
     uint8_t flags;
     struct object_lock lock;
+    uint64_t lock_date_ms; /* See machine_lock_date. */
 };
 
 /* Reading. A missing row is no error. `v` may be VERSION_NULL. */
@@ -22,8 +23,7 @@ int retained_get(struct apply_context *a, const struct name *n, const struct ver
 /* The newest row, or with `after` the next older one. `after` may be `out`. */
 int retained_next(struct apply_context *a, const struct name *n, const struct retained *after, struct retained *out);
 /* 0, or why the row may not be removed: ERR_LOCKED, or ERR_DAMAGED if its lock is unreadable. */
-int retained_refusal(const struct apply_context *a, const struct retained *row, const struct bucket_partition *s,
-                     bool bypass);
+int retained_refusal(const struct retained *row, const struct bucket_partition *s, bool bypass);
 /* The same for all rows of the name, or ERR_TOO_LARGE if there are more than PURGE_VERSIONS_MAX. */
 int retained_check_all(struct apply_context *a, const struct name *n, const struct bucket_partition *s, bool bypass,
                        int *ret_status);

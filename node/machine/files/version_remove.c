@@ -4,6 +4,7 @@
 #include "node/machine/files/current_internal.h"
 #include "node/machine/files/feed_internal.h"
 #include "node/machine/fs/layout_internal.h"
+#include "node/machine/jumps.h"
 
 struct version_removal {
     struct bucket_partition shard;
@@ -12,6 +13,7 @@ struct version_removal {
     bool is_current;
     struct retained target;    /* The version to remove, unless it is current. */
     struct retained successor; /* The version that becomes current, if it exists. */
+    uint64_t lock_date_ms;     /* Of the current version; see machine_lock_date. */
 };
 
 static int find_successor(struct apply_context *a, const struct name *n, struct version_removal *x) {
@@ -38,11 +40,13 @@ static int plan(struct apply_context *a, const struct name *n, const struct vers
         return rc;
     }
     x->is_current = x->now.exists && !x->now.corrupt && name_head_is(&x->now.head, v);
-    rc = x->is_current ? 0 : retained_get(a, n, v, &x->target);
+    rc = x->is_current
+             ? machine_lock_date(a, &x->now.head.attributes.system.lock, x->now.head.modified_ms, &x->lock_date_ms)
+             : retained_get(a, n, v, &x->target);
     return rc ? rc : find_successor(a, n, x);
 }
 
-static int refusal(const struct apply_context *a, const struct command *c, const struct version_removal *x) {
+static int refusal(const struct command *c, const struct version_removal *x) {
     bool bypass = c->u.rm.bypass_governance;
     if (c->u.rm.as_object && x->shard.value.record.created_ms == 0) {
         return ERR_NO_BUCKET;
@@ -52,9 +56,9 @@ static int refusal(const struct apply_context *a, const struct command *c, const
     }
     int status = x->successor.corrupt ? ERR_DAMAGED : current_refusal(&x->now, c->u.rm.condition, &c->u.rm.match);
     if (status != 0 || !x->is_current) {
-        return status ? status : retained_refusal(a, &x->target, &x->shard, bypass);
+        return status ? status : retained_refusal(&x->target, &x->shard, bypass);
     }
-    return object_lock_protects(&x->now.head.attributes.system.lock, a->wall_ms, bypass) ? ERR_LOCKED : 0;
+    return object_lock_protects(&x->now.head.attributes.system.lock, x->lock_date_ms, bypass) ? ERR_LOCKED : 0;
 }
 
 static int promote(struct apply_context *a, const struct command *c, struct version_removal *x) {
@@ -106,7 +110,7 @@ int machine_remove_version(struct apply_context *a, const struct command *c, str
     if (!x.is_current && !x.target.exists && !c->u.rm.as_object) {
         return remove_undo(a, c, &x, r);
     }
-    r->status = refusal(a, c, &x);
+    r->status = refusal(c, &x);
     if (r->status == 0) {
         r->status = feed_refusal(a, &x.shard);
     }

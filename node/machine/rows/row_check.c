@@ -14,6 +14,7 @@
 #include "node/machine/txns/txns_internal.h"
 #include "node/machine/files/upload_internal.h"
 #include "node/wire/peer.h"
+#include "node/machine/jumps.h"
 
 #define POSITION_SIZE 8
 #define CLIENT_ID_SIZE 8
@@ -146,6 +147,7 @@ static int check_root(struct slice key, struct slice value) {
 static int check_arc_row(const struct machine_arc *arc, enum txn_table table, struct slice key, struct slice value,
                          struct chunk_ref *space) {
     struct ref_value ref;
+    struct clock_jumps jumps;
     uint64_t era;
     if (key.size < POSITION_SIZE || !machine_arc_holds(arc, get_u64(key.bytes))) {
         return ERR_PROTOCOL;
@@ -174,7 +176,11 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
     case TABLE_ABORTED:
         return mark_is_key(key) ? mark_row_check(arc, key, value) : check_version(key, value);
     case TABLE_CLIENTS:
-        return get_u64(key.bytes) == arc->first ? check_client(key, POSITION_SIZE, value) : ERR_PROTOCOL;
+        if (get_u64(key.bytes) != arc->first) {
+            return ERR_PROTOCOL;
+        }
+        return key.size == POSITION_SIZE ? machine_jumps_decode(value, &jumps)
+                                         : check_client(key, POSITION_SIZE, value);
     default:
         return ERR_PROTOCOL;
     }

@@ -27,7 +27,7 @@ struct sweep_removal {
 struct s3_sweep {
     struct shoal *shoal;
     struct s3_bucket *bucket;
-    uint64_t time_ms;
+    struct s3_lifecycle_time time;
     s3_sweep_callback *swept;
     void *ctx;
     struct http_arena arena;
@@ -53,7 +53,9 @@ static bool is_due(const struct s3_sweep *sweep, const struct sweep_target *targ
     item.key = slash ? slash + 1 : target->name;
     item.tags = tags;
     item.any_tags = any_tags;
-    return s3_lifecycle_due_ms(sweep->bucket->lifecycle, &item, NULL) <= sweep->time_ms;
+    item.since_ms = s3_lifecycle_time_since(&sweep->time, item.since_ms);
+    return s3_lifecycle_due_ms(sweep->bucket->lifecycle, &item, NULL) <=
+           s3_lifecycle_time_now(&sweep->time, item.since_ms);
 }
 
 /* A version that is locked or already gone needs no retry. */
@@ -242,13 +244,13 @@ static void advance(struct shoal_op *op, void *ctx) {
     }
 }
 
-struct s3_sweep *s3_sweep_new(struct shoal *s, struct s3_bucket *bucket, uint64_t time_ms, s3_sweep_callback *swept,
-                              void *ctx) {
+struct s3_sweep *s3_sweep_new(struct shoal *s, struct s3_bucket *bucket, const struct s3_lifecycle_time *time,
+                              s3_sweep_callback *swept, void *ctx) {
     struct s3_sweep *sweep = calloc(1, sizeof(*sweep));
     CHECK(sweep);
     sweep->shoal = s;
     sweep->bucket = bucket;
-    sweep->time_ms = time_ms;
+    sweep->time = *time;
     sweep->swept = swept;
     sweep->ctx = ctx;
     sweep->upload_prefix = s3_lifecycle_prefix(&sweep->arena, bucket->lifecycle, true);

@@ -9,6 +9,9 @@
 
 #define ELECTION "s3-system/lifecycle"
 #define CLOCK_PROBE "s3-system/clock"
+#define TIME_SPACE "s3-system/time"
+#define TIME_KEY "lifecycle"
+#define READING_MS 600000 /* A restart loses the time since the last reading. */
 #define TICK_MS 500
 #define RETRY_MS 600000
 #define DAY_MS UINT64_C(86400000)
@@ -18,13 +21,14 @@ struct s3_lifecycle_worker {
     struct s3_config *config;
     uv_timer_t tick;
     struct shoal_op *election;
-    uint64_t changes, next_pass_at_ms;
+    uint64_t changes, next_pass_at_ms, next_reading_at_ms;
 
-    /* A pass reads the swarm's clock, and then the record and the contents of one bucket after another. */
-    bool in_pass;
+    /* A pass reads the swarm's clock, and then the record and the contents of one bucket after another. A pass that
+     * is not due only reads the clock. */
+    bool in_pass, is_due;
     struct shoal_op *op;
     struct s3_sweep *sweep;
-    uint64_t time_ms;
+    struct s3_lifecycle_time time;
     char bucket[SHOAL_BUCKET_MAX + 1];
 };
 
@@ -50,7 +54,7 @@ static void record_read(struct shoal_op *op, void *ctx);
 
 static void next_bucket(struct s3_lifecycle_worker *w) {
     cancel_work(w);
-    w->in_pass = s3_config_next_with(w->config, S3_SETTING_LIFECYCLE, w->bucket);
+    w->in_pass = w->is_due && s3_config_next_with(w->config, S3_SETTING_LIFECYCLE, w->bucket);
     if (w->in_pass) {
         start_op(w, shoal_bucket_head(w->shoal, w->bucket), record_read);
     }
@@ -70,7 +74,7 @@ static void record_read(struct shoal_op *op, void *ctx) {
     if (rc == 0) {
         struct s3_bucket *bucket = s3_config_new_bucket(w->config, found);
         cancel_work(w);
-        w->sweep = s3_sweep_new(w->shoal, bucket, w->time_ms, bucket_swept, w);
+        w->sweep = s3_sweep_new(w->shoal, bucket, &w->time, bucket_swept, w);
         if (!w->sweep) {
             next_bucket(w);
         }
@@ -79,29 +83,76 @@ static void record_read(struct shoal_op *op, void *ctx) {
     }
 }
 
-static void probe_removed(struct shoal_op *op, void *ctx) {
+static void reading_failed(struct s3_lifecycle_worker *w, const char *cause) {
+    cli_error("s3: lifecycle: cannot read the swarm's time, and will retry: %s", cause);
+    cancel_work(w);
+    w->in_pass = false;
+    schedule_pass(w, RETRY_MS);
+}
+
+/* The pass also runs if the record cannot be saved: the disks may be full, and an older record only delays removals. */
+static void time_saved(struct shoal_op *op, void *ctx) {
     if (shoal_wait(op) != SHOAL_PENDING) {
         next_bucket(ctx);
     }
 }
 
-/* One wrong clock must not remove anything (I10): the pass uses the earlier of the gateway's time and the swarm's.
- * The start of an upload, which is aborted at once, shows the swarm's time without creating a file. */
+static void probe_removed(struct shoal_op *op, void *ctx) {
+    struct s3_lifecycle_worker *w = ctx;
+    struct buf record;
+    if (shoal_wait(op) == SHOAL_PENDING) {
+        return;
+    }
+    buf_init(&record, S3_TIME_RECORD_MAX);
+    s3_lifecycle_time_encode(&w->time, &record);
+    CHECK(record.error == 0);
+    start_op(w, shoal_kv_put(w->shoal, TIME_SPACE, TIME_KEY, record.bytes, record.size, NULL), time_saved);
+    buf_release(&record);
+}
+
+/* The start of an upload, which is aborted at once, shows the swarm's time without creating a file. */
 static void clock_read(struct shoal_op *op, void *ctx) {
     struct s3_lifecycle_worker *w = ctx;
     const struct shoal_file *probe;
     int rc = shoal_file_info(op, &probe);
     if (rc == 0) {
-        uint64_t own_ms = (uint64_t)time(NULL) * 1000;
-        w->time_ms = own_ms < probe->modified_ms ? own_ms : probe->modified_ms;
-        schedule_pass(w, DAY_MS - w->time_ms % DAY_MS + RETRY_MS);
+        s3_lifecycle_time_advance(&w->time, probe->modified_ms, (uint64_t)time(NULL) * 1000, shoal_now_ms());
+        schedule_pass(w, DAY_MS - s3_lifecycle_time_now(&w->time, probe->modified_ms) % DAY_MS + RETRY_MS);
         start_op(w, shoal_upload_abort(w->shoal, CLOCK_PROBE, &probe->version), probe_removed);
     } else if (rc != SHOAL_PENDING) {
-        cli_error("s3: lifecycle: cannot read the swarm's time, and will retry: %s", shoal_op_error(op));
-        cancel_work(w);
-        w->in_pass = false;
-        schedule_pass(w, RETRY_MS);
+        reading_failed(w, shoal_op_error(op));
     }
+}
+
+static void time_loaded(struct shoal_op *op, void *ctx) {
+    struct s3_lifecycle_worker *w = ctx;
+    const struct shoal_key *record;
+    int rc = shoal_key_next(op, &record);
+    if (rc == SHOAL_PENDING) {
+        return;
+    }
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        w->time = (struct s3_lifecycle_time){0};
+    } else if (rc != 0) {
+        reading_failed(w, shoal_op_error(op));
+        return;
+    } else if (!s3_lifecycle_time_load(&w->time, record->value, record->value_size)) {
+        reading_failed(w,
+                       "its record is malformed; check the clocks, and run 'shoal kv rm " TIME_SPACE " " TIME_KEY "'");
+        return;
+    }
+    start_op(w, shoal_upload_begin(w->shoal, CLOCK_PROBE, NULL), clock_read);
+}
+
+static void begin_pass(struct s3_lifecycle_worker *w, uint64_t now_ms) {
+    w->in_pass = true;
+    w->is_due = now_ms >= w->next_pass_at_ms;
+    w->bucket[0] = '\0';
+    w->next_reading_at_ms = now_ms + READING_MS;
+    if (w->is_due) {
+        w->next_pass_at_ms = UINT64_MAX;
+    }
+    start_op(w, shoal_kv_get(w->shoal, TIME_SPACE, TIME_KEY, NULL), time_loaded);
 }
 
 static void stop_pass(struct s3_lifecycle_worker *w) {
@@ -140,11 +191,9 @@ static void tick(uv_timer_t *timer) {
             next_bucket(w);
         }
     }
-    if (!w->in_pass && shoal_now_ms() >= w->next_pass_at_ms) {
-        w->in_pass = true;
-        w->bucket[0] = '\0';
-        w->next_pass_at_ms = UINT64_MAX;
-        start_op(w, shoal_upload_begin(w->shoal, CLOCK_PROBE, NULL), clock_read);
+    const uint64_t now_ms = shoal_now_ms();
+    if (!w->in_pass && (now_ms >= w->next_pass_at_ms || now_ms >= w->next_reading_at_ms)) {
+        begin_pass(w, now_ms);
     }
 }
 
