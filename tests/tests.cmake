@@ -173,6 +173,13 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   set_tests_properties(bench_raft bench_session bench_store PROPERTIES LABELS unit TIMEOUT 120)
 endif()
 
+if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
+  foreach(model incarnations references coding)
+    add_test(NAME model_${model} COMMAND sh ${tests}/models/check.sh ${model})
+    set_tests_properties(model_${model} PROPERTIES LABELS slow TIMEOUT 600)
+  endforeach()
+endif()
+
 # Once is enough, and sanitizers add symbols of their own.
 if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   foreach(rule format sizes banned includes dialect limits shell)
