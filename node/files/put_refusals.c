@@ -5,7 +5,8 @@ enum bucket_operation put_operation(const struct files_put *p) {
     if (!p->params.plain_only) {
         return BUCKET_OP_EXIST;
     }
-    return p->params.is_plain_text ? BUCKET_OP_PUT_PLAIN : BUCKET_OP_PLAIN_NAMES;
+    const bool is_empty = p->state != PUT_FILLING && p->size == 0;
+    return p->params.is_plain_text && !is_empty ? BUCKET_OP_PUT_PLAIN : BUCKET_OP_PLAIN_NAMES;
 }
 
 bool put_needs_key(const struct files_put *p) {

@@ -552,7 +552,7 @@ static void key_found(void *ctx, const struct files_result *result, const struct
     }
     if (count > 0 && r->channel && r->channel->client.protocol >= SOCKET_PROTOCOL_KINDS &&
         rights_cover_bucket(&r->channel->principal->rights, client_text_of(buckets->name)) != BUCKET_HIDDEN) {
-        m.u.bucket.change.kind.sse = buckets->kind.sse;
+        m.u.bucket.change.kind = buckets->kind;
     }
     request_reply(r, &m);
 }

@@ -6,21 +6,27 @@
 
 #include "crypto/errors.h"
 #include "crypto/name_cipher.h"
+#include "node/base/s3_config.h"
 #include "node/service/operation_internal.h"
 
 #define FIRST_REQUEST_OF_0_4 CLIENT_LOST
 #define LAST_STATUS_OF_0_3 ERR_NO_BUCKET
 
-void client_profile_learn(struct client_profile *client, const struct multiplex_open *open, enum client_kind request) {
+void client_profile_learn(struct client_profile *client, const struct multiplex_open *open,
+                          const struct client_message *m) {
     uint32_t shown = open->protocol;
-    if (shown == 0 && (open->plain_only || request >= FIRST_REQUEST_OF_0_4)) {
+    if (shown == 0 && (open->plain_only || m->kind >= FIRST_REQUEST_OF_0_4)) {
         shown = SOCKET_PROTOCOL_PLAIN_ONLY;
     }
     if (shown > client->protocol) {
         client->protocol = shown;
     }
-    if (request == CLIENT_ERA) {
+    if (m->kind == CLIENT_ERA) {
         client->makes_backup = true;
+    }
+    if (m->kind == CLIENT_WATCH && m->u.space.name.size == strlen(S3_CONFIG_SPACE) &&
+        memcmp(m->u.space.name.bytes, S3_CONFIG_SPACE, m->u.space.name.size) == 0) {
+        client->is_s3_gateway = true;
     }
 }
 
@@ -51,6 +57,9 @@ bool client_misreads_encryption(const struct client_profile *client, const struc
                                 const struct client_message *m) {
     if (knows_encryption(client)) {
         return false;
+    }
+    if (client->is_s3_gateway && op->rule.access == ACCESS_READ) {
+        return false; /* it serves the ciphertext, for rclone */
     }
     const struct client_text name = name_in(op, m);
     const char *slash = name.size > 0 ? memchr(name.bytes, '/', name.size) : NULL;

@@ -143,7 +143,8 @@ void job_requests_complete(struct buf *body);
 const char *job_requests_admit(struct service_request *r, const char *pool, struct space_bytes body);
 
 /* old_clients.c */
-void client_profile_learn(struct client_profile *client, const struct multiplex_open *open, enum client_kind request);
+void client_profile_learn(struct client_profile *client, const struct multiplex_open *open,
+                          const struct client_message *m);
 /* Whether the request would take an encrypted bucket for an ordinary one. */
 bool client_misreads_encryption(const struct client_profile *client, const struct operation *op,
                                 const struct client_message *m);

@@ -63,6 +63,7 @@ struct channel_events {
 struct client_profile {
     uint32_t protocol; /* it supports at least this socket protocol */
     bool makes_backup; /* or restores one */
+    bool is_s3_gateway;
 };
 
 struct channel { /* embedded in its carrier */

@@ -269,7 +269,7 @@ static int stream_open(struct connection *c, const struct client_message *m) {
     s->channel.crowded = c->params.crowded;
     s->channel.verifies_inline = open.accepts_chunks;
     s->channel.verifies_chunks = open.accepts_chunks && open.window >= MULTIPLEX_CHUNKS_WINDOW;
-    client_profile_learn(&c->client, &open, m->kind);
+    client_profile_learn(&c->client, &open, m);
     s->channel.client = c->client;
     s->channel.has_no_key = open.plain_only;
     s->channel.as_stored = open.as_stored;

@@ -180,7 +180,7 @@
     X(FS_REPLY, NOTHING, "", FIELDS(fs_reply))                                                                         \
     X(BUCKET_KEY, BUCKET_KEY_REPLY, "reads the id of a bucket's key; partition 16: from all", FIELDS(bucket_key))      \
     X(BUCKET_KEY_REPLY, NOTHING, "zeros: the bucket has no key. sse: 0 off, 1 default, 2 required", FIELDS(key_reply), \
-      .later = 1)                                                                                                      \
+      .later = 2)                                                                                                      \
     X(OFFER, RESULT, "size: that of the chunk if a PUT may skip it (offer.h), or else 0", FIELDS(offer))               \
     X(BANDWIDTH, BANDWIDTH_REPLY, "the node's limits in bytes per second; 0 is none, 2^64-1 is unchanged",             \
       FIELDS(bandwidth))                                                                                               \
@@ -348,7 +348,7 @@ struct client_message {
             bool one;
             struct bucket_settings settings; /* BUCKET_SET */
             bool record_only;                /* BUCKETS of one: reads a single partition, and no counts */
-            struct bucket_change change;     /* BUCKET_CHANGE; BUCKET_KEY_REPLY: kind, without its layout */
+            struct bucket_change change;     /* BUCKET_CHANGE; BUCKET_KEY_REPLY: kind */
             uint8_t partition;               /* BUCKET_KEY */
             struct storage_policy storage;   /* BUCKET_STORAGE_REPLY, BUCKET_STORAGE_SET */
         } bucket;

@@ -169,7 +169,8 @@ static const struct field bucket_change_fields[] = {F_TEXT(message, u.bucket.buc
 static const struct field bucket_key_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                                  F_RANGE(message, u.bucket.partition, 0, NAME_PARTITIONS)};
 static const struct field key_reply_fields[] = {F_FIXED(message, u.bucket.change.kind.key_id),
-                                                F_RANGE(message, u.bucket.change.kind.sse, 0, BUCKET_SSE_REQUIRED)};
+                                                F_RANGE(message, u.bucket.change.kind.sse, 0, BUCKET_SSE_REQUIRED),
+                                                F_RANGE(message, u.bucket.change.kind.layout, 0, LAYOUT_FS)};
 static const struct field bucket_set_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                                  F_PART(message, u.bucket.settings, bucket_settings_schema)};
 static const struct field feed_fields[] = {F_PART(message, u.feed, feed_request_schema)};

@@ -498,6 +498,21 @@ def test_a_command_needs_the_right_master_key(small, mixed, key_file, keys, tmp_
         assert small.run("cat", name, env=env).stdout == content(MIB), saved
 
 
+def test_folders_and_links_of_a_tree_need_no_key(small, keys, tmp_path):
+    bucket = new_bucket(small, "sse=default", "layout=fs")
+    (tmp_path / "link").symlink_to("target")
+    small.shoal("sync", tmp_path, f"{bucket}/top/", env=keys)
+    assert small.run("cat", f"{bucket}/top/link").stdout == b"target"
+    (tmp_path / "new").write_bytes(b"new")
+    small.shoal("sync", tmp_path, f"{bucket}/top/")
+
+
+def test_an_empty_file_is_no_plain_text(small, tmp_path):
+    bucket = new_bucket(small, "sse=required")
+    (tmp_path / "empty").touch()
+    assert small.run("put", tmp_path / "empty", f"{bucket}/empty").returncode == 0
+
+
 @pytest.mark.parametrize("layout", ["flat", "fs"])
 def test_sync_compares_the_plain_text(keyed, small, keys, layout, tmp_path):
     bucket, here, there = new_bucket(small, "sse=default", f"layout={layout}"), tmp_path / "here", tmp_path / "there"

@@ -314,6 +314,14 @@ static void golden_objects(struct golden *g) {
     assert_int_equal(page_finish(&page, 0, &g->buf), 0);
     golden_done(g, "buckets-page", "buckets-page-record");
     page_release(&page);
+
+    buf_clear(&value);
+    bucket_value_encode(&(const struct bucket_value){.record = record, .kind.sse = BUCKET_SSE_REQUIRED}, &value);
+    page_init(&page, 1, PAGE_BYTES_MAX);
+    page_put_bucket(&page, (struct slice){(const uint8_t *)"photos", 6}, (struct slice){value.bytes, value.size});
+    assert_int_equal(page_finish(&page, 0, &g->buf), 0);
+    golden_done(g, "buckets-page", "buckets-page-sse");
+    page_release(&page);
     buf_release(&value);
 }
 
@@ -615,7 +623,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 113);
+    assert_int_equal(g.count, 114);
     assert_int_equal(g.faults, 0);
 }
 
@@ -623,7 +631,7 @@ static void test_commands_withstand_corruption(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 113);
+    assert_int_equal(g.count, 114);
 }
 
 int main(void) {

@@ -6,19 +6,21 @@
 
 #include <cmocka.h>
 
+#include "node/base/s3_config.h"
 #include "node/service/operation_internal.h"
 
 #define PART "0123456789abcdefghijklmnos" /* has the form of an encrypted name */
 
 static struct client_profile profile_after(struct multiplex_open open, enum client_kind request) {
     struct client_profile client = {0};
-    client_profile_learn(&client, &open, request);
-    client_profile_learn(&client, &(const struct multiplex_open){0}, CLIENT_ERA);
+    client_profile_learn(&client, &open, &(const struct client_message){.kind = request});
+    client_profile_learn(&client, &(const struct multiplex_open){0},
+                         &(const struct client_message){.kind = CLIENT_ERA});
     return client;
 }
 
 static bool misreads(const struct client_profile *client, const char *prefix) {
-    const struct operation listing = {.rule.names = NAMES_LISTING};
+    const struct operation listing = {.rule = {.access = ACCESS_READ, .names = NAMES_LISTING}};
     const struct client_message m = {.kind = CLIENT_LS, .u.ls.prefix = client_text_of(prefix)};
     return client_misreads_encryption(client, &listing, &m);
 }
@@ -46,6 +48,15 @@ static void a_client_of_0_4_is_recognized(void **state) {
     assert_int_equal(client_status_for(&by_field, ERR_ENCRYPTED), ERR_ENCRYPTED);
 }
 
+static void a_gateway_may_list_ciphertext(void **state) {
+    const struct client_message watch = {.kind = CLIENT_WATCH,
+                                         .u.space.name = {S3_CONFIG_SPACE, sizeof(S3_CONFIG_SPACE) - 1}};
+    struct client_profile gateway = {0};
+    (void)state;
+    client_profile_learn(&gateway, &(const struct multiplex_open){0}, &watch);
+    assert_false(misreads(&gateway, "b/"));
+}
+
 static void a_backup_needs_a_client_that_knows_the_kind(void **state) {
     const struct client_profile clients[] = {
         profile_after((struct multiplex_open){0}, CLIENT_BUCKETS),
@@ -65,6 +76,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_unknown_client_may_use_only_encrypted_names),
         cmocka_unit_test(a_client_of_0_4_is_recognized),
+        cmocka_unit_test(a_gateway_may_list_ciphertext),
         cmocka_unit_test(a_backup_needs_a_client_that_knows_the_kind),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -84,6 +84,11 @@ static bool is_link_in_tree(const struct client_message *put, const struct bucke
     return kind->layout == LAYOUT_FS && (put->u.put.attributes.mode & FS_TYPE) == FS_SYMLINK;
 }
 
+/* It has no content to hide, and a client without the key must be able to update it. */
+static bool is_folder(const struct client_message *put) {
+    return (put->u.put.attributes.mode & FS_TYPE) == FS_DIRECTORY && put->u.put.size == 0;
+}
+
 static void refuse(struct sse_target *t, const char *cause) {
     (void)keyring_fail(&t->op, ERR_DENIED, stored_verb(t->request), target_of(t->request), cause);
 }
@@ -97,7 +102,8 @@ static void target_step(struct client_op *op) {
     const struct bucket_kind kind = bucket ? bucket->u.bucket.change.kind : (struct bucket_kind){0};
     const bool replaces_sse = has_sse(t, take_response(t, t->replaced));
     const bool has_default = kind.sse != BUCKET_SSE_OFF;
-    t->encrypts = t->can_encrypt && (replaces_sse || has_default) && !is_link_in_tree(t->request, &kind);
+    t->encrypts = t->can_encrypt && (replaces_sse || (has_default && !is_folder(t->request))) &&
+                  !is_link_in_tree(t->request, &kind);
     const bool is_plain = t->source ? source && !has_sse(t, source) : !t->encrypts;
     if (is_plain && replaces_sse) {
         refuse(t, t->request->kind == CLIENT_PUT ? REPLACES PUT_REMEDY : REPLACES OTHER_REMEDY);

@@ -44,12 +44,24 @@ static bool is_expected(const struct pending *p, struct slice result) {
     return result.size == p->expected.size && memcmp(result.bytes, p->expected.bytes, result.size) == 0;
 }
 
-void early_applied(struct replica *r, const struct pending *p, enum machine_verdict verdict, struct slice result) {
-    if (p->early == EARLY_SENT) {
-        CHECK(is_expected(p, result) || verdict == VERDICT_REPEAT || verdict == VERDICT_CORRUPT);
+/* The last replica has lost a row, which any command may then rewrite. No precedent holds for later entries. */
+static void end_precedents(struct replica *r) {
+    struct pending *p;
+    TAILQ_FOREACH(p, &r->pending, link) {
+        if (p->early == EARLY_ALLOWED) {
+            p->early = EARLY_NEVER;
+        }
+        r->precedents_after = p->index;
+        p->follows_corruption = true;
     }
+}
+
+void early_applied(struct replica *r, const struct pending *p, enum machine_verdict verdict, struct slice result) {
     if (verdict == VERDICT_CORRUPT) {
-        r->precedents_after = TAILQ_LAST(&r->pending, pending_list)->index;
+        end_precedents(r);
+    }
+    if (p->early == EARLY_SENT && !p->follows_corruption) {
+        CHECK(is_expected(p, result) || verdict == VERDICT_REPEAT);
     }
     if (p->early == EARLY_UNPROVEN && verdict == VERDICT_GENERAL && is_expected(p, result)) {
         *slot_of(r->groups, &p->likeness) = (struct precedent){p->likeness, p->term, p->index};
