@@ -151,3 +151,16 @@ int file_write(int fd, const uint8_t *bytes, size_t size, bool sparse) {
     }
     return 0;
 }
+
+ssize_t safe_read_link(int root, const char *path, char *out, size_t out_size) {
+    const char *base;
+    int parent = safe_open_parent(root, path, &base);
+    if (parent < 0) {
+        return -1;
+    }
+    ssize_t size = readlinkat(parent, base, out, out_size);
+    int error = errno;
+    close(parent);
+    errno = error;
+    return size;
+}

@@ -35,5 +35,7 @@ void temp_file_close(struct temp_file *t);
 /* Writes at the file offset. With `sparse` it seeks over blocks of zeros instead, so the caller has to set the final
  * size with ftruncate. Returns 0 or an errno. */
 int file_write(int fd, const uint8_t *bytes, size_t size, bool sparse);
+/* Reads a symbolic link below the root, unterminated. Returns its size, or -1 and sets errno. */
+ssize_t safe_read_link(int root, const char *path, char *out, size_t out_size);
 
 #endif

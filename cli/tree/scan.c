@@ -143,23 +143,10 @@ void scan_secrets(const struct scan_params *params, struct tree_entries *local, 
     }
 }
 
-ssize_t scan_read_link(int root, const char *path, char *out, size_t out_size) {
-    const char *base;
-    int parent = safe_open_parent(root, path, &base);
-    if (parent < 0) {
-        return -1;
-    }
-    ssize_t size = readlinkat(parent, base, out, out_size);
-    int error = errno;
-    close(parent);
-    errno = error;
-    return size;
-}
-
 static bool digest_entry(int root, struct tree_entry *e) {
     if (S_ISLNK(e->metadata.mode)) {
         char target[PATH_MAX];
-        ssize_t size = scan_read_link(root, e->path, target, sizeof(target));
+        ssize_t size = safe_read_link(root, e->path, target, sizeof(target));
         if (size >= 0) {
             digest_bytes((const uint8_t *)target, (size_t)size, &e->digest);
         }

@@ -29,7 +29,5 @@ void scan_digests(const struct scan_params *params, struct tree_entries *local, 
                   struct filter *filter, const struct plan_options *options);
 /* Sets `precision_ns` of the local entries whose time is close to the stored one, by trying a temporary file. */
 void scan_precision(int root, struct tree_entries *local, const struct tree_entries *stored);
-/* Reads a symbolic link below the root, unterminated. Returns its size, or -1 and sets errno. */
-ssize_t scan_read_link(int root, const char *path, char *out, size_t out_size);
 
 #endif

@@ -32,7 +32,7 @@ static bool add_content(int root, const struct tree_entry *e, uint8_t block[UPLO
                         struct s3_etag_check *check) {
     ssize_t size = -1;
     if (S_ISLNK(e->metadata.mode)) {
-        size = scan_read_link(root, e->path, (char *)block, PATH_MAX);
+        size = safe_read_link(root, e->path, (char *)block, PATH_MAX);
         s3_etag_check_add(check, block, size > 0 ? (size_t)size : 0);
         return size >= 0;
     }

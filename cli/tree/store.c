@@ -55,7 +55,7 @@ static int store_file(struct tree_storing *s, struct tree_entry *e, struct uploa
 
 /* The content of a symbolic link is its target. A directory has none. */
 static int store_other(struct tree_storing *s, const struct tree_entry *e, struct upload *u) {
-    ssize_t size = e->is_directory ? 0 : scan_read_link(s->root, e->path, (char *)u->block, PATH_MAX);
+    ssize_t size = e->is_directory ? 0 : safe_read_link(s->root, e->path, (char *)u->block, PATH_MAX);
     return size < 0 ? transfer_error(&s->transfer, s->transfer.from, e->path, strerror(errno))
                     : upload_block(u, (size_t)size);
 }
