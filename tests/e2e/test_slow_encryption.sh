@@ -191,7 +191,7 @@ put 1 tree/MARKER.1 target/MARKER3 >/dev/null
 refused 1 'seal is missing or invalid' 'sync --delete' shoal 1 sync --delete pair target/
 shoal 1 rm target/MARKER3 || fail 'sync has deleted a file'
 put 1 pair target/ -r >/dev/null
-refused 1 'accepts only files that are sealed' 'a write without a seal' "$TOOLS/tamper" "$work/1" plain target/
+refused 1 'this client does not use its key' 'a write without a seal' "$TOOLS/tamper" "$work/1" plain target/
 "$TOOLS/tamper" "$work/1" foreign target/
 refused 1 'target/foreign' 'a foreign name' shoal 1 ls target/
 [ "$(wc -l <stdout)" -eq 2 ] || fail 'a foreign name hides the others'
