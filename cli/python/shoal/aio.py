@@ -364,6 +364,7 @@ class Client(_Block[shoal.Client]):
     create_bucket = _coroutine(shoal.Client.create_bucket)
     import_bucket_key = _coroutine(shoal.Client.import_bucket_key)
     set_bucket = _coroutine(shoal.Client.set_bucket)
+    set_bucket_sse = _coroutine(shoal.Client.set_bucket_sse)
     remove_bucket = _coroutine(shoal.Client.remove_bucket)
     storage_policy = _coroutine(shoal.Client.storage_policy)
     set_storage_policy = _coroutine(shoal.Client.set_storage_policy)
