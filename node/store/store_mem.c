@@ -15,9 +15,13 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
+#include "node/store/heap_internal.h"
 #include "node/store/store_impl.h"
 
 #define MEM_MAP_BYTES ((uint64_t)1 << 40) /* nominal: the host's memory is the real limit */
+#define LMDB_PAGE 4096
+#define LMDB_PAGE_HEAD 16
+#define LMDB_NODE_HEAD 10 /* with its entry in the index of the page */
 
 /* A key and its value, shared by all copies of its node. Only the fault injection functions modify it. */
 struct mem_item {
@@ -62,8 +66,17 @@ static struct slice item_stored(const struct mem_item *i) {
     return (struct slice){i->bytes + i->key_size, i->stored_size};
 }
 
-static uint64_t item_bytes(const struct mem_item *i) {
-    return (uint64_t)i->key_size + i->stored_size;
+/* The space that the row would take in LMDB, whose leaves are about two thirds full. The heap's garbage is left out. */
+static uint64_t item_bytes(enum txn_table table, const struct mem_item *i) {
+    uint64_t node = LMDB_NODE_HEAD + i->key_size;
+    if (heap_serves(table) && i->stored_size >= HEAP_VALUE_MIN) {
+        return node * 3 / 2 + i->key_size + i->stored_size;
+    }
+    if (node + i->stored_size <= (LMDB_PAGE - LMDB_PAGE_HEAD) / 2) {
+        return (node + i->stored_size) * 3 / 2;
+    }
+    uint64_t pages = (LMDB_PAGE_HEAD + i->stored_size + LMDB_PAGE - 1) / LMDB_PAGE;
+    return node * 3 / 2 + pages * LMDB_PAGE;
 }
 
 static struct mem_item *item_new(struct slice key, struct slice value, struct slice sum) {
@@ -283,11 +296,11 @@ static int mem_txn_put(struct txn *base, enum txn_table table, struct slice key,
     struct mem_txn *t = (struct mem_txn *)base;
     struct mem_item *item = item_new(key, value, sum);
     struct mem_item *replaced = NULL;
-    t->used_bytes += item_bytes(item);
+    t->used_bytes += item_bytes(table, item);
     t->roots[table] = tree_insert(t->roots[table], node_new(key, item), &replaced);
     if (replaced) {
-        CHECK(t->used_bytes >= item_bytes(replaced));
-        t->used_bytes -= item_bytes(replaced);
+        CHECK(t->used_bytes >= item_bytes(table, replaced));
+        t->used_bytes -= item_bytes(table, replaced);
         item_unref(replaced);
     }
     return 0;
@@ -299,8 +312,8 @@ static int mem_txn_del(struct txn *base, enum txn_table table, struct slice key)
     if (!i) {
         return ERR_NOT_FOUND;
     }
-    CHECK(t->used_bytes >= item_bytes(i));
-    t->used_bytes -= item_bytes(i);
+    CHECK(t->used_bytes >= item_bytes(table, i));
+    t->used_bytes -= item_bytes(table, i);
     /* Hold the item during the removal, because `key` may point into it. */
     i->refs++;
     t->roots[table] = tree_remove(t->roots[table], key, key_prefix(key));

@@ -9,7 +9,9 @@
 #include "simnet/runner/options.h"
 #include "simnet/runner/stage.h"
 #include "simnet/swarm/space_load.h"
+#include "simnet/world/stores.h"
 
+#define RUN_LMDB_EVERY 7 /* A prime, so that these seeds meet all other choices that depend on a remainder. */
 #define RUN_CAPACITY ((uint64_t)1 << 30)
 #define RUN_CLOCKS_MIN 3          /* With this many nodes, one wrong clock is a minority. */
 #define RUN_CLOCKS_OFF_MS 300000u /* The few minutes that faults_host.c gives other clocks, plus a margin. */
@@ -68,6 +70,12 @@ static bool phases(struct run *r, struct user_result *first, struct user_result 
     return good && stage_wait_audit(&r->stage);
 }
 
+static void choose_stores(struct sim *s) {
+    if (sim_seed(s) % RUN_LMDB_EVERY == 0) {
+        sim_use_lmdb(s);
+    }
+}
+
 static void start_run(struct run *r, const struct run_options *options) {
     const struct swarm_shape shape = options_shape(options);
     const struct swarm_options so = {.seed = options->seed,
@@ -80,6 +88,7 @@ static void start_run(struct run *r, const struct run_options *options) {
                                      .trace_ctx = options->trace_ctx};
     r->options = options;
     swarm_init(&r->stage.swarm, &so);
+    choose_stores(r->stage.swarm.sim);
     history_init(&r->stage.history, r->stage.swarm.sim);
     workload_init(&r->stage.load, &r->stage.swarm, &r->stage.history);
     plan_init(&r->plan, &r->stage.swarm);

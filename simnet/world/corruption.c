@@ -1,4 +1,5 @@
 /* Disk corruption: misdirected chunk reads, broken B-tree pages, emptied stores, bit rot and wrongly written rows. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "crypto/check.h"
@@ -8,6 +9,7 @@
 #include "node/store/store_impl.h"
 #include "node/store/store_report.h"
 #include "simnet/world/internal.h"
+#include "simnet/world/lmdb_file_internal.h"
 
 /* ---- misdirected reads ------------------------------------------------------------------------------------------- */
 
@@ -189,6 +191,63 @@ void sim_disk_ruin(struct sim_host *h, enum disk_env env) {
 
 /* ---- rows -------------------------------------------------------------------------------------------------------- */
 
+struct row_flip {
+    enum txn_table table;
+    struct slice key;
+    uint64_t bit;
+    bool sealed; /* The bit is in the value, and the checksum is recomputed. */
+};
+
+/* Returns the committed bytes of the row followed by their corrupt form, of *ret_size each, or NULL. Free them. */
+static uint8_t *read_and_flip(struct store *s, const struct row_flip *flip, size_t *ret_size) {
+    struct txn *t;
+    struct slice stored;
+    size_t spared = flip->sealed ? TXN_SUM_SIZE : 0;
+    CHECK(store_begin(s, false, &t) == 0);
+    if (txn_get_stored(t, flip->table, flip->key, &stored) != 0 || stored.size <= spared) {
+        store_abort(t);
+        return NULL;
+    }
+    uint8_t *both = malloc(2 * stored.size);
+    CHECK(both);
+    store_join(both, stored, stored);
+    store_abort(t);
+    uint8_t *corrupt = both + stored.size;
+    size_t size = stored.size - spared;
+    corrupt[flip->bit / 8 % size] ^= (uint8_t)(1u << flip->bit % 8);
+    if (flip->sealed) {
+        put_u64(corrupt + size, store_row_sum(flip->table, flip->key, (struct slice){corrupt, size}));
+    }
+    *ret_size = stored.size;
+    return both;
+}
+
+/* The checksum covers the key, so no other row has the same bytes. */
+static bool flip_in_lmdb(struct sim_host *h, enum disk_env env, const struct row_flip *flip) {
+    size_t size;
+    uint8_t *both = read_and_flip(h->stores[env], flip, &size);
+    if (!both) {
+        return false;
+    }
+    lmdb_file_replace(h->lmdb[env], (struct slice){both, size}, both + size);
+    /* The writer may have copied the row's page, and its commit would undo the fault. */
+    struct txn *t = sim_disk_open_txn(h, env);
+    struct slice copied;
+    if (t && txn_get_stored(t, flip->table, flip->key, &copied) == 0 && copied.size == size &&
+        memcmp(copied.bytes, both, size) == 0) {
+        CHECK(txn_put_stored(t, flip->table, flip->key, (struct slice){both + size, size}, (struct slice){0}) == 0);
+    }
+    free(both);
+    return true;
+}
+
+static bool flip_row(struct sim_host *h, enum disk_env env, const struct row_flip *flip) {
+    if (h->lmdb[env]) {
+        return flip_in_lmdb(h, env, flip);
+    }
+    return (flip->sealed ? store_mem_forge : store_mem_flip)(h->stores[env], flip->table, flip->key, flip->bit) == 0;
+}
+
 /*
  * Reports a corrupt row of the log store as the next start would: it verifies every row, and any vote or
  * acknowledgement may depend on the corrupt one.
@@ -204,7 +263,7 @@ static void report_own(struct sim_host *h, enum txn_table table, struct slice ke
 
 bool sim_disk_rot_row(struct sim_host *h, enum disk_env env, enum txn_table table, struct slice key, uint64_t random) {
     sim_record_event(h->sim, SIM_FAULT, h->number, random, key.bytes, key.size);
-    bool rots = store_mem_flip(h->stores[env], table, key, random) == 0;
+    bool rots = flip_row(h, env, &(const struct row_flip){table, key, random, .sealed = false});
     if (rots && env == DISK_LOG) {
         report_own(h, table, key);
     }
@@ -214,7 +273,7 @@ bool sim_disk_rot_row(struct sim_host *h, enum disk_env env, enum txn_table tabl
 bool sim_disk_forge_row(struct sim_host *h, enum disk_env env, enum txn_table table, struct slice key,
                         uint64_t random) {
     sim_record_event(h->sim, SIM_FAULT, h->number, random, key.bytes, key.size);
-    return store_mem_forge(h->stores[env], table, key, random) == 0;
+    return flip_row(h, env, &(const struct row_flip){table, key, random, .sealed = true});
 }
 
 /* ---- bit rot ----------------------------------------------------------------------------------------------------- */
@@ -239,7 +298,7 @@ bool sim_disk_rot(struct sim_host *h, const struct digest *d, uint64_t random) {
     }
     size_t piece = random % count;
     sim_record_event(h->sim, SIM_FAULT, h->number, random, d, sizeof(*d));
-    CHECK(store_mem_flip(h->stores[DISK_CHUNKS], TABLE_CHUNKS, (struct slice){keys[piece], sizes[piece]},
-                         random / count) == 0);
+    const struct row_flip flip = {.table = TABLE_CHUNKS, .key = {keys[piece], sizes[piece]}, .bit = random / count};
+    CHECK(flip_row(h, DISK_CHUNKS, &flip));
     return true;
 }

@@ -1,5 +1,5 @@
 /*
- * The disk port, over in-memory stores that survive crashes. Each environment has a writer with group commit, and a
+ * The disk port, over the stores of a host (stores.c). Each environment has a writer with group commit, and a
  * shared pool runs reads and CPU work. A writer is in one of three states:
  *
  *   IDLE ── lazy operations head the queue ──▶ RUNNING ─────▶ IDLE, with the transaction still open
@@ -91,7 +91,8 @@ struct disk_view {
     struct disk *disk;
     enum disk_env env;
     struct txn *txn;
-    size_t pending; /* Reads that have not run yet. */
+    uint64_t freed_before; /* The host's `freed_bytes` at its opening. */
+    size_t pending;        /* Reads that have not run yet. */
 };
 
 struct disk {
@@ -119,26 +120,6 @@ struct disk {
 };
 
 /* ---- stores ------------------------------------------------------------------------------------------------------ */
-
-int sim_stores_open(struct sim_host *h) {
-    for (int env = 0; env < DISK_ENVS; env++) {
-        CHECK(!h->stores[env]);
-        int rc = store_open_mem(&h->stores[env]);
-        if (rc != 0) {
-            return rc;
-        }
-    }
-    return 0;
-}
-
-void sim_stores_close(struct sim_host *h) {
-    CHECK(!h->up);
-    sim_journal_keep(h, false);
-    for (int env = 0; env < DISK_ENVS; env++) {
-        store_close(h->stores[env]);
-        h->stores[env] = NULL;
-    }
-}
 
 static enum disk_use use_of(enum disk_env env) {
     CHECK(env < DISK_ENVS);
@@ -169,7 +150,7 @@ static void punch_later(struct disk *d) {
 static void punch_fire(struct event *e) {
     struct disk *d = CONTAINER(e, struct disk, punch);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
-        d->host->file_bytes[env] -= sim_space_returnable_bytes(d->host, env, capacity_of(d));
+        sim_space_return(d->host, env, capacity_of(d));
     }
     punch_later(d);
 }
@@ -177,7 +158,7 @@ static void punch_fire(struct event *e) {
 static void refresh_used(struct disk *d) {
     d->used_bytes = 0;
     for (int env = 0; env < DISK_ENVS; env++) {
-        d->used_bytes += store_used_bytes(d->host->stores[env]);
+        d->used_bytes += sim_space_used_bytes(d->host, env);
     }
 }
 
@@ -322,6 +303,10 @@ static int writer_run(struct sim_writer *w, struct disk_op *op) {
     return op->status;
 }
 
+struct txn *sim_disk_open_txn(const struct sim_host *h, enum disk_env env) {
+    return h->disk ? h->disk->writers[env].txn : NULL;
+}
+
 static void writer_abort(struct sim_writer *w) {
     if (w->txn) {
         store_abort(w->txn);
@@ -377,10 +362,11 @@ static int writer_commit(struct sim_writer *w) {
         return rc;
     }
     struct txn *txn = w->txn;
-    uint64_t most = store_used_bytes(h->stores[w->env]) + bytes;
+    uint64_t most = sim_space_used_bytes(h, w->env) + bytes;
     w->txn = NULL;
     CHECK(store_commit(txn) == 0);
-    uint64_t used = store_used_bytes(h->stores[w->env]);
+    sim_space_measure(h, w->env);
+    uint64_t used = sim_space_used_bytes(h, w->env);
     w->owed_us = w->env == DISK_CHUNKS && most > used ? (most - used) * SIM_FREED_US / CHUNK_PIECE : 0;
     sim_space_freed(h, w->env, most > used ? most - used : 0);
     punch_later(w->disk);
@@ -658,6 +644,7 @@ struct disk_view *disk_view_open(struct disk *d, enum disk_env env) {
     v->env = env;
     LIST_INSERT_HEAD(&d->views, v, next);
     d->view_count++;
+    v->freed_before = d->host->freed_bytes[env];
     return v;
 }
 
@@ -671,7 +658,18 @@ static void view_free(struct disk_view *v) {
     v->disk->view_count--;
     LIST_REMOVE(v, next);
     store_abort(v->txn);
+    punch_later(v->disk);
     free(v);
+}
+
+uint64_t sim_disk_viewed_bytes(const struct sim_host *h, enum disk_env env) {
+    uint64_t oldest = h->freed_bytes[env];
+    for (const struct disk_view *v = h->disk ? LIST_FIRST(&h->disk->views) : NULL; v; v = LIST_NEXT(v, next)) {
+        if (v->env == env && v->freed_before < oldest) {
+            oldest = v->freed_before;
+        }
+    }
+    return h->freed_bytes[env] - oldest;
 }
 
 void disk_view_close(struct disk_view *v) {
@@ -702,7 +700,7 @@ static struct disk_usage usage_now(const struct disk *d) {
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         enum disk_use use = use_of(env);
         usage.spare[use] = sim_space_spare_bytes(h, env);
-        usage.held[use] = store_used_bytes(h->stores[env]);
+        usage.held[use] = sim_space_used_bytes(h, env);
         usage.most[use] = maps.cut ? disk_budget_map_holds(maps.bytes[use]) : 0;
     }
     return usage;
@@ -949,49 +947,11 @@ void sim_disk_repair(struct sim_host *h) {
     h->page.broken = h->page.suspected; /* If a writer has hit the page, the next start must repair it. */
 }
 
-static void replace_stores(struct sim_host *h) {
-    for (int env = 0; env < DISK_ENVS; env++) {
-        store_close(h->stores[env]);
-        h->stores[env] = NULL;
-        h->made[env] = false;
-        h->file_bytes[env] = 0;
-        sim_page_forget(h, (enum disk_env)env);
-    }
-    CHECK(sim_stores_open(h) == 0);
-}
-
-void sim_disk_wipe(struct sim_host *h) {
-    CHECK(!h->up);
-    sim_record_event(h->sim, SIM_FAULT, h->number, 0, "wipe", 4);
-    memset(h->reports, 0, sizeof(h->reports));
-    replace_stores(h);
-}
-
-void sim_disk_lose(struct sim_host *h, enum disk_env env) {
-    CHECK(!h->up && env < DISK_ENVS);
-    sim_record_event(h->sim, SIM_FAULT, h->number, env, "lose", 4);
-    store_close(h->stores[env]);
-    CHECK(store_open_mem(&h->stores[env]) == 0);
-    h->made[env] = false;
-    sim_page_forget(h, env);
-}
-
-bool sim_disk_holds(const struct sim_host *h, enum disk_env env) {
-    CHECK(env < DISK_ENVS);
-    return h->made[env];
-}
-
-void sim_disk_make(struct sim_host *h) {
-    for (int env = 0; env < DISK_ENVS; env++) {
-        h->made[env] = true;
-    }
-}
-
 void sim_disk_empty(struct sim_host *h) {
     CHECK(h->up);
     for (int env = 0; env < DISK_ENVS; env++) {
         CHECK(!h->disk->writers[env].txn);
     }
-    replace_stores(h);
+    sim_stores_reset(h);
     refresh_used(h->disk);
 }

@@ -105,12 +105,14 @@ struct sim_host {
     struct prng corruption_prng;
 
     struct store *stores[DISK_ENVS];
-    bool made[DISK_ENVS]; /* The store has been created, and not lost since. */
+    struct lmdb_file *lmdb[DISK_ENVS]; /* The file of a store that is real LMDB, or NULL. */
+    bool made[DISK_ENVS];              /* The store has been created, and not lost since. */
     uint32_t slow_factor[DISK_ENVS];
     uint64_t hung_until_us[DISK_ENVS];
     uint64_t txn_bytes;               /* See sim_disk_limit_txns. */
     uint64_t file_bytes[DISK_ENVS];   /* Allocated in the file system, excluding holes. */
     uint64_t pinned_bytes[DISK_ENVS]; /* Part of `file_bytes` that is freed but not yet reusable. */
+    uint64_t freed_bytes[DISK_ENVS];  /* By all commits so far. */
     bool pins_pages, refuses_holes;   /* See disk_space.h. */
     uint64_t others_bytes;            /* File system space used by other programs. */
     bool cramped;                     /* They left so little that accepted writes may not fit. */
@@ -152,6 +154,7 @@ struct sim {
     uint64_t driver_count;            /* Drivers ever created. */
     TAILQ_HEAD(, datagram) datagrams; /* In flight. */
     bool near, named;
+    bool uses_lmdb;
     bool inside_event;
     bool wall_guaranteed;
     uint64_t wall_off_ms_max;
@@ -185,8 +188,15 @@ struct disk *sim_disk_new(struct sim_host *h);
 /* Randomly keeps or loses the commits in progress, and abandons every operation. */
 void sim_disk_kill(struct disk *d);
 void sim_disk_free(struct disk *d);
-/* The stores belong to the host, and survive its crashes. */
-int sim_stores_open(struct sim_host *h);
+/* The writer's uncommitted transaction, or NULL. */
+struct txn *sim_disk_open_txn(const struct sim_host *h, enum disk_env env);
+/* The bytes that were freed since the oldest open view began. */
+uint64_t sim_disk_viewed_bytes(const struct sim_host *h, enum disk_env env);
+
+/* Gives the host empty stores (stores.c). */
+void sim_stores_reset(struct sim_host *h);
+/* Opens the stores again after a crash, so that the checkers see what the next start will find. */
+void sim_stores_recover(struct sim_host *h);
 void sim_stores_close(struct sim_host *h);
 
 /* Records the journal's state after a commit (records.c). */
@@ -207,11 +217,14 @@ void sim_client_kill_all(struct sim *s);
 void sim_driver_end_all(struct sim *s);
 
 /* ---- disk_space.c ------------------------------------------------------------------------------------------------ */
+void sim_space_measure(struct sim_host *h, enum disk_env env); /* After the store has changed. */
+uint64_t sim_space_used_bytes(const struct sim_host *h, enum disk_env env);
 uint64_t sim_space_spare_bytes(const struct sim_host *h, enum disk_env env);
 /* Grows the file for a transaction. ERR_NO_SPACE: the disk or the map is too small. */
 int sim_space_allocate(struct sim_host *h, enum disk_env env, uint64_t txn_bytes, uint64_t map_bytes);
 void sim_space_freed(struct sim_host *h, enum disk_env env, uint64_t freed_bytes); /* After a commit. */
 /* The bytes that become holes in the next step. */
 uint64_t sim_space_returnable_bytes(const struct sim_host *h, enum disk_env env, uint64_t capacity);
+void sim_space_return(struct sim_host *h, enum disk_env env, uint64_t capacity);
 
 #endif

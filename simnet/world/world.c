@@ -147,7 +147,7 @@ struct sim *sim_new(const struct sim_options *options, const struct sim_program 
     CHECK(s->hosts && s->paths);
     for (uint32_t from = 1; from <= s->host_count; from++) {
         host_init(s, from);
-        CHECK(sim_stores_open(&s->hosts[from - 1]) == 0);
+        sim_stores_reset(&s->hosts[from - 1]);
         for (uint32_t to = 1; to <= s->host_count; to++) {
             path_init(s, from, to);
         }
@@ -314,6 +314,7 @@ void sim_host_crash(struct sim_host *h, enum sim_crash how) {
     h->disk = NULL;
     h->random = NULL;
     h->clock = NULL;
+    sim_stores_recover(h);
 }
 
 void sim_host_pause(struct sim_host *h, uint64_t until_us) {

@@ -516,12 +516,14 @@ static void test_the_memory_store_frees_all_memory(void **state) {
         assert_int_equal(txn_put(t, TABLE_LOG, (struct slice){key, 8}, text("12345678")), 0);
     }
     assert_int_equal(store_commit(t), 0);
-    assert_true(store_used_bytes(p->store) == 5000 * (16 + TXN_SUM_SIZE));
+    const uint64_t row_bytes =
+        (10 + 16 + TXN_SUM_SIZE) * 3 / 2; /* with its header, in a leaf that is two thirds full */
+    assert_true(store_used_bytes(p->store) == 5000 * row_bytes);
     t = begin(p->store, true);
     assert_int_equal(txn_del_range(t, TABLE_LOG, (struct slice){0}, (struct slice){0}, 4000, &deleted), 0);
     assert_int_equal(deleted, 4000);
     assert_int_equal(store_commit(t), 0);
-    assert_true(store_used_bytes(p->store) == 1000 * (16 + TXN_SUM_SIZE)); /* the sanitizer detects other leaks */
+    assert_true(store_used_bytes(p->store) == 1000 * row_bytes); /* the sanitizer detects other leaks */
 }
 
 /* ---- LMDB alone ---- */

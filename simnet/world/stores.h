@@ -1,0 +1,12 @@
+/* Selects how the hosts of a world store their data. Call these functions before any host starts. */
+#ifndef SHOAL_SIM_STORES_H
+#define SHOAL_SIM_STORES_H
+
+#include <stdint.h>
+
+struct sim;
+
+/* Keeps the state and the chunks in real LMDB files, with the heap and hole punching, instead of in memory. */
+void sim_use_lmdb(struct sim *s);
+
+#endif
