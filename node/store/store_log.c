@@ -16,7 +16,6 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -52,6 +51,7 @@ struct log_store {
     struct store *rows;
     struct store *index;
     struct wal *wal;
+    struct wal_files *own_files; /* NULL if the caller owns the files and `rows` */
     struct wal_mark mark;
     struct txn *rows_txn; /* the changes committed since the mark, or NULL */
     bool rows_behind;     /* rows_txn was aborted and must be replayed from the log */
@@ -541,9 +541,12 @@ static void log_store_close(struct store *base) {
     if (s->rows_txn) {
         store_abort(s->rows_txn);
     }
-    store_close(s->rows);
     store_close(s->index);
     wal_close(s->wal);
+    if (s->own_files) {
+        wal_files_close(s->own_files);
+        store_close(s->rows);
+    }
     free(s);
 }
 
@@ -664,29 +667,50 @@ static int note_lost(struct log_store *s, struct store_report *r, bool rows_whol
     return store_commit(t);
 }
 
-int store_open_log(const struct store_options *options, struct store_report *report, struct store **ret_store) {
-    struct store_report unseen = {.text = ""};
-    struct store_report *r = report ? report : &unseen;
+int store_open_log_on(struct store *rows, struct wal_files *files, uint32_t segment_bytes, struct store_report *report,
+                      struct store **ret_store) {
     struct log_store *s = calloc(1, sizeof(*s));
     if (!s) {
         return ERR_NOMEM;
     }
     s->base.ops = &log_store_ops;
-    int rc = store_open_lmdb_unlocked(options, r, &s->rows);
-    bool rows_whole = store_report_is_clean(r);
-    rc = rc ? rc : store_open_mem(&s->index);
+    s->rows = rows;
+    bool rows_whole = store_report_is_clean(report);
+    int rc = store_open_mem(&s->index);
     rc = rc ? rc : read_mark(s);
-    rc = rc ? rc : wal_open(options->path, options->segment_bytes, &s->mark, r, &s->wal);
-    rc = rc ? rc : note_lost(s, r, rows_whole);
+    rc = rc ? rc : wal_open(files, segment_bytes, &s->mark, report, &s->wal);
+    rc = rc ? rc : note_lost(s, report, rows_whole);
     rc = rc ? rc : recover_index(s);
     rc = rc ? rc : rows_catch_up(s);
     if (rc != 0) {
         log_store_close(&s->base);
         return rc;
     }
-    wal_wait_for_space(s->wal, &options->space_wait);
     wal_trim(s->wal);
     wal_forget(s->wal); /* no transaction is open yet */
     *ret_store = &s->base;
+    return 0;
+}
+
+int store_open_log(const struct store_options *options, struct store_report *report, struct store **ret_store) {
+    struct store_report unseen = {.text = ""};
+    struct store_report *r = report ? report : &unseen;
+    struct wal_files *files = NULL;
+    struct store *rows;
+    int rc = store_open_lmdb_unlocked(options, r, &rows);
+    if (rc != 0) {
+        return rc;
+    }
+    rc = wal_files_open(options->path, &files);
+    if (rc == 0) {
+        rc = store_open_log_on(rows, files, options->segment_bytes, r, ret_store);
+    }
+    if (rc != 0) {
+        wal_files_close(files);
+        store_close(rows);
+        return rc;
+    }
+    wal_files_wait_for_space(files, &options->space_wait);
+    ((struct log_store *)*ret_store)->own_files = files;
     return 0;
 }

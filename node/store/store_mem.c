@@ -44,7 +44,6 @@ struct mem_store {
     struct store base;
     struct mem_node *roots[TABLE_COUNT];
     uint64_t used_bytes;
-    uint64_t position; /* commits of write transactions */
     bool writing;
     size_t open_txns;
 };
@@ -360,7 +359,6 @@ static int mem_txn_commit(struct txn *base) {
             t->roots[i] = old;
         }
         s->used_bytes = t->used_bytes;
-        s->position++;
     }
     mem_txn_abort(base);
     return 0;
@@ -407,10 +405,6 @@ static uint64_t mem_store_used_bytes(const struct store *base) {
     return ((const struct mem_store *)base)->used_bytes;
 }
 
-static uint64_t mem_store_position(const struct store *base) {
-    return ((const struct mem_store *)base)->position;
-}
-
 static uint64_t mem_store_map_bytes(const struct store *base) {
     (void)base;
     return MEM_MAP_BYTES;
@@ -421,7 +415,6 @@ static const struct store_ops mem_store_ops = {
     .close = mem_store_close,
     .used_bytes = mem_store_used_bytes,
     .map_bytes = mem_store_map_bytes,
-    .position = mem_store_position,
 };
 
 static struct mem_item *find_committed(struct store *s, enum txn_table table, struct slice key) {
@@ -480,7 +473,6 @@ int store_mem_copy(const struct store *s, struct store **ret_copy) {
         to->roots[i] = node_ref(from->roots[i]);
     }
     to->used_bytes = from->used_bytes;
-    to->position = from->position;
     *ret_copy = copy;
     return 0;
 }

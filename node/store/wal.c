@@ -1,26 +1,17 @@
 #include "node/store/wal_internal.h"
 
-#include <dirent.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <isa-l/crc64.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/store/file_read_internal.h"
 #include "node/store/format.h"
-#include "node/store/in_place_internal.h"
-#include "node/store/open_retry_internal.h"
 
 #define PATH_SIZE 4096
-#define BLOCK 4096u /* records never share a block, so a torn write corrupts only its own record */
 #define MAGIC JOURNAL_FORMAT_PREFIX STORE_FORMAT_TEXT(JOURNAL_FORMAT) "\0\0\0\0"
 #define MAGIC_SIZE 16
 #define FILE_HEAD 48
@@ -31,7 +22,6 @@
 #define RECORD_MAX (1u << 30)         /* far above any real transaction */
 #define BUFFER_KEPT ((size_t)4 << 20) /* a buffer that grew beyond this is freed */
 #define SEGMENT_MAX (64u << 20)
-#define SLOTS_MAX 65536u
 #define READ_STEP ((size_t)1 << 20)
 #define KEPT_MAX ((size_t)64 << 20) /* memory for caching files that were read at opening */
 #define SPARES_MAX 2                /* files of released segments that are kept for reuse */
@@ -60,16 +50,14 @@ struct loan {
 };
 
 struct wal {
-    char path[PATH_SIZE];
+    struct wal_files *files;
     uint32_t segment_bytes;
     uint64_t marked_oldest, marked_segment;
     uint64_t last;               /* number of the last record, even if it is lost */
     struct store_report *report; /* set only during wal_open() */
     uint64_t settled;
-    int acked_fd;                 /* -1 if the file could not be opened, which is tolerated */
     int error;                    /* sticky */
-    int fd;                       /* the current segment's file, or -1 */
-    bool direct;                  /* fd bypasses the page cache */
+    bool writable;                /* the current segment's file is open */
     struct log_segment *segments; /* in ascending order; the first `gone` are released, the last is current */
     size_t count, capacity, gone;
     uint8_t *buffer; /* the pending record, with its header; block-aligned */
@@ -79,28 +67,11 @@ struct wal {
     size_t kept_bytes;  /* memory used by all cached files */
     bool was_lent;      /* wal_bytes() has read from a file since the cache was last dropped */
     struct loan *loans; /* buffers that wal_bytes() returned */
-    struct space_wait space_wait;
 };
 
 static uint32_t blocks_up(uint64_t bytes) {
-    CHECK(bytes <= UINT32_MAX - BLOCK);
-    return (uint32_t)((bytes + BLOCK - 1) / BLOCK * BLOCK);
-}
-
-static int io_error(void) {
-    switch (errno) {
-    case ENOSPC:
-    case EDQUOT:
-    case EFBIG:
-        return ERR_NO_SPACE;
-    case EMFILE:
-    case ENFILE:
-        return ERR_NO_FILES;
-    case ENOMEM:
-        return ERR_NOMEM;
-    default:
-        return ERR_IO;
-    }
+    CHECK(bytes <= UINT32_MAX - WAL_BLOCK);
+    return (uint32_t)((bytes + WAL_BLOCK - 1) / WAL_BLOCK * WAL_BLOCK);
 }
 
 static int fail(struct wal *w, int error) {
@@ -129,11 +100,6 @@ static struct log_segment *find(const struct wal *w, uint64_t number) {
     return &w->segments[low];
 }
 
-static int path_of(const struct wal *w, uint32_t slot, char out[PATH_SIZE]) {
-    int length = snprintf(out, PATH_SIZE, "%s/wal-%u", w->path, slot);
-    return length < 0 || length >= PATH_SIZE ? ERR_INVALID : 0;
-}
-
 static uint64_t checksum(const uint8_t *head, size_t head_size, const uint8_t *body, size_t size) {
     uint64_t sum = crc64_ecma_refl(0, head, head_size);
     return size > 0 ? crc64_ecma_refl(sum, body, size) : sum;
@@ -148,9 +114,8 @@ static void lost(const struct wal *w, uint64_t first, uint64_t last, uint32_t sl
     if (last < first || last <= w->settled) {
         return;
     }
-    if (path_of(w, slot, path) == 0) {
-        store_report_set(w->report, path, offset, text);
-    }
+    (void)snprintf(path, sizeof(path), "%s/wal-%u", w->files->path, slot);
+    store_report_set(w->report, path, offset, text);
     store_report_records(w->report, first, last);
 }
 
@@ -167,45 +132,44 @@ static int reserve_loaded(struct wal *w, size_t size) {
 }
 
 /* Fills unreadable blocks with zeros, so that they hold no record. */
-static void read_blocks(int fd, uint8_t *out, size_t size) {
-    for (size_t at = 0; at < size; at += READ_STEP) {
-        size_t step = size - at < READ_STEP ? size - at : READ_STEP;
-        if (file_read(fd, out + at, step, at)) {
+static int read_blocks(struct wal *w, uint32_t slot) {
+    size_t suspect_end = 0; /* a long read has failed, so single blocks are read up to here */
+    for (size_t at = 0; at < w->loaded.size;) {
+        size_t step = at < suspect_end ? WAL_BLOCK : READ_STEP;
+        size_t size = w->loaded.size - at < step ? w->loaded.size - at : step;
+        int rc = w->files->ops->read(w->files, slot, w->loaded.bytes + at, size, at);
+        if (rc == ERR_DAMAGED && at >= suspect_end) {
+            suspect_end = at + size;
             continue;
         }
-        for (size_t block = at; block < at + step; block += BLOCK) {
-            size_t part = at + step - block < BLOCK ? at + step - block : BLOCK;
-            if (!file_read(fd, out + block, part, block)) {
-                memset(out + block, 0, part);
-            }
+        if (rc == ERR_DAMAGED) {
+            memset(w->loaded.bytes + at, 0, size);
+        } else if (rc != 0) {
+            return rc;
         }
+        at += size;
     }
+    return 0;
 }
 
 /* Reads the whole file, or its first block, into w->loaded. ERR_CORRUPT: not a regular file, or of invalid size. */
 static int load(struct wal *w, uint32_t slot, bool whole) {
-    char path[PATH_SIZE];
-    struct stat st;
-    int rc = path_of(w, slot, path);
-    int fd = rc ? -1 : open_retrying(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return rc ? rc : io_error();
+    uint64_t file_bytes;
+    w->loaded.size = 0;
+    int rc = w->files->ops->size(w->files, slot, &file_bytes);
+    if (rc != 0) {
+        return rc;
     }
-    if (fstat(fd, &st) != 0) {
-        rc = io_error();
-    } else if (!S_ISREG(st.st_mode) || st.st_size < BLOCK || st.st_size > UINT32_MAX - BLOCK) {
-        rc = ERR_CORRUPT;
-    } else {
-        w->loaded.size = whole ? (size_t)st.st_size : BLOCK;
-        rc = reserve_loaded(w, w->loaded.size);
+    if (file_bytes < WAL_BLOCK || file_bytes > UINT32_MAX - WAL_BLOCK) {
+        return ERR_CORRUPT;
     }
-    if (rc == 0) {
-        read_blocks(fd, w->loaded.bytes, w->loaded.size);
-    } else {
-        w->loaded.size = 0;
+    size_t size = whole ? (size_t)file_bytes : WAL_BLOCK;
+    rc = reserve_loaded(w, size);
+    if (rc != 0) {
+        return rc;
     }
-    (void)close(fd);
-    return rc;
+    w->loaded.size = size;
+    return read_blocks(w, slot);
 }
 
 /* Caches the loaded file, which must be this segment's, if memory allows. The bytes before s->end never change. */
@@ -246,7 +210,7 @@ static void forget_files(struct wal *w) {
 /* Parses either copy of the loaded file's header. ERR_CORRUPT: neither is valid, as after a torn header write. */
 static int read_head(const struct wal *w, struct log_segment *s) {
     const uint8_t *p = w->loaded.bytes;
-    CHECK(w->loaded.size >= BLOCK);
+    CHECK(w->loaded.size >= WAL_BLOCK);
     for (int i = 0; memcmp(p, MAGIC, MAGIC_SIZE) != 0 || get_u64(p + 40) != checksum(p, 40, NULL, 0); i++) {
         if (i == 1) {
             return ERR_CORRUPT;
@@ -258,7 +222,7 @@ static int read_head(const struct wal *w, struct log_segment *s) {
     s->salt = get_u64(p + 32);
     s->last = s->first - 1;
     s->tail = 0;
-    s->end = BLOCK;
+    s->end = WAL_BLOCK;
     return s->number == 0 || s->first == 0 ? ERR_CORRUPT : 0;
 }
 
@@ -280,7 +244,7 @@ static bool record_at(const struct wal *w, const struct log_segment *s, uint32_t
 
 /* Finds the next valid record from s->end on, skipping corrupt blocks, and advances `s` past it. */
 static bool next_record(const struct wal *w, struct log_segment *s, struct wal_record *out) {
-    for (uint32_t offset = s->end; offset < w->loaded.size; offset += BLOCK) {
+    for (uint32_t offset = s->end; offset < w->loaded.size; offset += WAL_BLOCK) {
         if (record_at(w, s, offset, out)) {
             s->last = out->number;
             s->tail = offset;
@@ -296,7 +260,7 @@ static void segment_check(const struct wal *w, struct log_segment *s) {
     struct wal_record r;
     uint64_t before = s->last;
     uint32_t end = s->end;
-    CHECK(s->end == BLOCK && s->last + 1 == s->first);
+    CHECK(s->end == WAL_BLOCK && s->last + 1 == s->first);
     while (next_record(w, s, &r)) {
         lost(w, before + 1, r.number - 1, s->slot, end, "journal records fail their checksum");
         before = s->last;
@@ -310,7 +274,7 @@ static int segment_scan(struct wal *w, struct log_segment *s, uint64_t after, wa
     bool was_kept = take_kept(w, s);
     int rc = was_kept ? 0 : load(w, s->slot, true);
     at.last = s->first - 1;
-    at.end = BLOCK;
+    at.end = WAL_BLOCK;
     while (rc == 0 && at.last < s->last && next_record(w, &at, &r)) {
         rc = r.number > after ? visit(ctx, &r) : 0;
     }
@@ -323,7 +287,7 @@ static int segment_scan(struct wal *w, struct log_segment *s, uint64_t after, wa
 int wal_scan(struct wal *w, uint64_t after, wal_visit *visit, void *ctx) {
     int rc = 0;
     for (size_t i = w->gone; i < w->count && rc == 0; i++) {
-        if (w->segments[i].last > after && w->segments[i].end > BLOCK) {
+        if (w->segments[i].last > after && w->segments[i].end > WAL_BLOCK) {
             rc = segment_scan(w, &w->segments[i], after, visit, ctx);
         }
     }
@@ -336,19 +300,13 @@ int wal_scan_oldest(struct wal *w, wal_visit *visit, void *ctx) {
 }
 
 static int lend(struct wal *w, const struct log_segment *s, uint32_t offset, uint32_t size, const uint8_t **ret_bytes) {
-    char path[PATH_SIZE];
     struct loan *loan = malloc(sizeof(*loan) + size);
-    int rc = loan ? path_of(w, s->slot, path) : ERR_NOMEM;
-    int fd = rc ? -1 : open_retrying(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 || !file_read(fd, loan->bytes, size, offset)) {
-        rc = rc ? rc : ERR_IO;
+    if (!loan) {
+        return ERR_NOMEM;
     }
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    if (rc != 0) {
+    if (w->files->ops->read(w->files, s->slot, loan->bytes, size, offset) != 0) {
         free(loan);
-        return rc;
+        return ERR_IO;
     }
     loan->next = w->loans;
     w->loans = loan;
@@ -363,7 +321,7 @@ int wal_bytes(struct wal *w, uint64_t segment, uint32_t offset, uint32_t size, c
         *ret_bytes = w->buffer + (offset - s->end);
         return 0;
     }
-    CHECK(offset >= BLOCK && offset <= s->end && size <= s->end - offset);
+    CHECK(offset >= WAL_BLOCK && offset <= s->end && size <= s->end - offset);
     w->was_lent = true;
     if (offset + (size_t)size <= s->kept.size) {
         *ret_bytes = s->kept.bytes + offset;
@@ -388,58 +346,24 @@ void wal_forget(struct wal *w) {
 
 /* ---- writing ---- */
 
-void wal_wait_for_space(struct wal *w, const struct space_wait *wait) {
-    w->space_wait = *wait;
-}
-
-/* Whether to repeat the call that has just failed. Keeps errno. */
-static bool waited_for_space(const struct wal *w) {
-    int error = errno;
-    bool again = (error == ENOSPC || error == EDQUOT) && space_wait_pause(&w->space_wait);
-    errno = error;
-    return again;
-}
-
-/* After a wait it starts over: on NFS, the error may concern the part that was already written. */
-static int write_all(const struct wal *w, const uint8_t *bytes, size_t size, off_t offset) {
-    for (size_t done = 0; done < size;) {
-        ssize_t n = pwrite(w->fd, bytes + done, size - done, offset + (off_t)done);
-        if (n < 0 && errno != EINTR && !waited_for_space(w)) {
-            return io_error();
-        }
-        done = n < 0 ? 0 : done + (size_t)n;
-    }
-    return 0;
-}
-
-/*
- * Writes whole blocks and syncs them. A file system may accept O_DIRECT but fail the writes; the flag is then cleared.
- */
 static int write_durable(struct wal *w, const uint8_t *bytes, size_t size, uint32_t offset) {
-    CHECK(size % BLOCK == 0 && offset % BLOCK == 0 && (uintptr_t)bytes % BLOCK == 0);
-    int rc = write_all(w, bytes, size, offset);
-    if (rc != 0 && w->direct && errno == EINVAL) {
-        w->direct = false;
-        int flags = fcntl(w->fd, F_GETFL);
-        if (flags >= 0 && fcntl(w->fd, F_SETFL, flags & ~O_DIRECT) == 0) {
-            rc = write_all(w, bytes, size, offset);
-        }
-    }
-    if (rc == 0 && fdatasync(w->fd) != 0) {
-        rc = io_error();
+    CHECK(size % WAL_BLOCK == 0 && offset % WAL_BLOCK == 0 && (uintptr_t)bytes % WAL_BLOCK == 0);
+    int rc = w->files->ops->write(w->files, bytes, size, offset);
+    if (rc == 0) {
+        rc = w->files->ops->sync(w->files);
     }
     return rc ? fail(w, rc) : 0;
 }
 
 static int buffer_reserve(struct wal *w, size_t size) {
-    size_t wanted = w->buffer_size ? w->buffer_size : (size_t)16 * BLOCK;
+    size_t wanted = w->buffer_size ? w->buffer_size : (size_t)16 * WAL_BLOCK;
     if (size <= w->buffer_size) {
         return 0;
     }
     while (wanted < size) {
         wanted *= 2;
     }
-    uint8_t *larger = aligned_alloc(BLOCK, wanted);
+    uint8_t *larger = aligned_alloc(WAL_BLOCK, wanted);
     if (!larger) {
         return ERR_NOMEM;
     }
@@ -465,7 +389,7 @@ int wal_begin(struct wal *w) {
 }
 
 int wal_append(struct wal *w, const void *bytes, size_t size, uint32_t *ret_offset) {
-    CHECK(w->fd >= 0);
+    CHECK(w->writable);
     if (!w->buffer_error) {
         CHECK(w->size >= RECORD_HEAD);
         w->buffer_error = size > RECORD_MAX - w->size ? ERR_TOO_LARGE : buffer_reserve(w, w->size + size);
@@ -485,17 +409,12 @@ size_t wal_pending_bytes(const struct wal *w) {
     return w->size > RECORD_HEAD ? w->size - RECORD_HEAD : 0;
 }
 
-/*
- * Records the last durable record in "acked". A failure only weakens the detection of lost records, so it is ignored.
- */
+/* Records the last durable record in "acked". */
 static void acknowledge(const struct wal *w) {
     uint8_t bytes[ACKED_SIZE];
     put_u64(bytes, w->last);
     put_u64(bytes + 8, checksum(bytes, 8, NULL, 0));
-    if (w->acked_fd >= 0) {
-        ssize_t n = pwrite(w->acked_fd, bytes, sizeof(bytes), (off_t)(w->last % 2 * ACKED_APART));
-        (void)n;
-    }
+    w->files->ops->write_acked(w->files, bytes, sizeof(bytes), (uint32_t)(w->last % 2 * ACKED_APART));
 }
 
 int wal_write(struct wal *w) {
@@ -550,44 +469,15 @@ static void segments_drop_first(struct wal *w) {
     memmove(w->segments, w->segments + 1, w->count * sizeof(w->segments[0]));
 }
 
-static int sync_directory(const char *path) {
-    int fd = open_retrying(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) {
-        return io_error();
-    }
-    int rc = fsync(fd) == 0 ? 0 : io_error();
-    (void)close(fd);
+static int slot_open(struct wal *w, uint32_t slot, bool create) {
+    int rc = w->files->ops->open(w->files, slot, create, blocks_up(w->segment_bytes));
+    w->writable = rc == 0;
     return rc;
 }
 
-/* Opens and preallocates a segment's file, with O_DIRECT if the file system supports it. */
-static int slot_open(struct wal *w, uint32_t slot, int flags) {
-    char path[PATH_SIZE];
-    int status = path_of(w, slot, path);
-    if (status != 0) {
-        return status;
-    }
-    do {
-        w->fd = open_retrying(path, O_WRONLY | O_CLOEXEC | flags);
-    } while (w->fd < 0 && waited_for_space(w));
-    if (w->fd < 0) {
-        return io_error();
-    }
-    int rc;
-    do {
-        rc = posix_fallocate(w->fd, 0, blocks_up(w->segment_bytes));
-    } while (rc == EINTR);
-    if (rc == EIO || rc == ENOMEM) {
-        errno = rc;
-        return io_error();
-    }
-    /* On a full disk, release a partial allocation of a new file. Growing it record by record may still succeed. */
-    if (rc != 0 && flags != 0 && ftruncate(w->fd, 0) != 0) {
-        return io_error();
-    }
-    int now = fcntl(w->fd, F_GETFL);
-    w->direct = now >= 0 && fcntl(w->fd, F_SETFL, now | O_DIRECT) == 0;
-    return 0;
+static void slot_close(struct wal *w) {
+    w->files->ops->close(w->files);
+    w->writable = false;
 }
 
 static bool slot_in_use(const struct wal *w, uint32_t slot) {
@@ -608,43 +498,43 @@ static int slot_take(struct wal *w, uint32_t *ret_slot) {
     if (w->gone > 0 && w->segments[0].number < w->marked_oldest) {
         *ret_slot = w->segments[0].slot;
         segments_drop_first(w);
-        return slot_open(w, *ret_slot, 0);
+        return slot_open(w, *ret_slot, false);
     }
-    while (slot < SLOTS_MAX && slot_in_use(w, slot)) {
+    while (slot < WAL_SLOTS_MAX && slot_in_use(w, slot)) {
         slot++;
     }
-    if (slot == SLOTS_MAX) {
+    if (slot == WAL_SLOTS_MAX) {
         return ERR_NO_SPACE;
     }
     *ret_slot = slot;
-    int rc = slot_open(w, slot, O_CREAT | O_TRUNC);
-    return rc ? rc : sync_directory(w->path);
+    int rc = slot_open(w, slot, true);
+    return rc ? rc : w->files->ops->sync_directory(w->files);
 }
 
 static int write_head(struct wal *w, struct log_segment *s) {
-    uint8_t *p = aligned_alloc(BLOCK, BLOCK);
-    if (!p || getrandom(&s->salt, sizeof(s->salt), 0) != (ssize_t)sizeof(s->salt)) {
+    uint8_t *p = aligned_alloc(WAL_BLOCK, WAL_BLOCK);
+    if (!p || w->files->ops->draw_salt(w->files, &s->salt) != 0) {
         free(p);
         return p ? ERR_IO : ERR_NOMEM;
     }
-    memset(p, 0, BLOCK);
+    memset(p, 0, WAL_BLOCK);
     memcpy(p, MAGIC, MAGIC_SIZE);
     put_u64(p + 16, s->number);
     put_u64(p + 24, s->first);
     put_u64(p + 32, s->salt);
     put_u64(p + 40, checksum(p, 40, NULL, 0));
     memcpy(p + JOURNAL_HEADER_COPY, p, FILE_HEAD);
-    int rc = write_durable(w, p, BLOCK, 0);
+    int rc = write_durable(w, p, WAL_BLOCK, 0);
     free(p);
     return rc;
 }
 
 bool wal_rotation_due(const struct wal *w) {
-    return w->fd < 0 || newest(w)->number != w->marked_segment || newest(w)->end >= w->segment_bytes;
+    return !w->writable || newest(w)->number != w->marked_segment || newest(w)->end >= w->segment_bytes;
 }
 
 static int segment_begin(struct wal *w) {
-    struct log_segment s = {.number = 1, .first = 1, .end = BLOCK};
+    struct log_segment s = {.number = 1, .first = 1, .end = WAL_BLOCK};
     if (w->count > 0) {
         s.number = newest(w)->number + 1;
     }
@@ -662,23 +552,12 @@ int wal_rotate(struct wal *w) {
     if (w->error) {
         return w->error;
     }
-    if (w->fd >= 0) {
-        (void)close(w->fd); /* all its records are already synced */
-        w->fd = -1;
-    }
+    slot_close(w); /* all its records are already synced */
     /* Reuse a segment that an earlier run started but did not mark. */
     bool begun = w->count > 0 && newest(w)->number > w->marked_segment;
-    int rc = begun ? slot_open(w, newest(w)->slot, 0) : segment_begin(w);
+    int rc = begun ? slot_open(w, newest(w)->slot, false) : segment_begin(w);
     rc = rc ? rc : wal_begin(w);
     return rc ? fail(w, rc) : 0;
-}
-
-/* Errors are ignored, because a leftover file only wastes space. */
-static void slot_delete(const struct wal *w, uint32_t slot) {
-    char path[PATH_SIZE];
-    if (path_of(w, slot, path) == 0) {
-        (void)unlink(path);
-    }
 }
 
 /* Also deletes the files of released segments beyond SPARES_MAX, oldest first. */
@@ -687,7 +566,7 @@ void wal_marked(struct wal *w, const struct wal_mark *mark) {
     w->marked_oldest = mark->oldest;
     w->marked_segment = mark->segment;
     while (w->gone > SPARES_MAX && w->segments[0].number < mark->oldest) {
-        slot_delete(w, w->segments[0].slot);
+        w->files->ops->remove(w->files, w->segments[0].slot);
         segments_drop_first(w);
     }
 }
@@ -709,8 +588,7 @@ void wal_trim(struct wal *w) {
 }
 
 bool wal_in_place(const struct wal *w) {
-    char path[PATH_SIZE];
-    return w->fd < 0 || w->count == 0 || path_of(w, newest(w)->slot, path) != 0 || in_place(w->fd, path);
+    return w->files->ops->in_place(w->files);
 }
 
 uint64_t wal_segment(const struct wal *w) {
@@ -749,30 +627,16 @@ static int by_number(const void *a, const void *b) {
     return (left->number > right->number) - (left->number < right->number);
 }
 
-/* Returns N for the name "wal-N", and SLOTS_MAX for any other name. */
-static uint32_t slot_of(const char *name) {
-    char again[32];
-    if (strncmp(name, "wal-", 4) != 0) {
-        return SLOTS_MAX;
-    }
-    unsigned long slot = strtoul(name + 4, NULL, 10);
-    if (slot >= SLOTS_MAX) {
-        return SLOTS_MAX;
-    }
-    (void)snprintf(again, sizeof(again), "wal-%lu", slot);
-    return strcmp(name, again) == 0 ? (uint32_t)slot : SLOTS_MAX;
-}
-
 /* A record repeats the fields of the header, and the first record has a fixed offset that no user data can reach. */
 static int read_head_from_record(struct wal *w, struct log_segment *s) {
     struct wal_record first;
     int rc = load(w, s->slot, true);
-    if (rc != 0 || w->loaded.size < BLOCK + RECORD_HEAD) {
+    if (rc != 0 || w->loaded.size < WAL_BLOCK + RECORD_HEAD) {
         return rc ? rc : ERR_CORRUPT;
     }
-    const uint8_t *p = w->loaded.bytes + BLOCK;
-    *s = (struct log_segment){.slot = s->slot, .salt = get_u64(p), .number = get_u64(p + 8), .end = BLOCK};
-    if (s->number == 0 || !record_at(w, s, BLOCK, &first)) {
+    const uint8_t *p = w->loaded.bytes + WAL_BLOCK;
+    *s = (struct log_segment){.slot = s->slot, .salt = get_u64(p), .number = get_u64(p + 8), .end = WAL_BLOCK};
+    if (s->number == 0 || !record_at(w, s, WAL_BLOCK, &first)) {
         return ERR_CORRUPT;
     }
     s->first = first.number;
@@ -784,30 +648,14 @@ static int read_head_from_record(struct wal *w, struct log_segment *s) {
  * A file with neither a header nor a first record belongs to a segment that never began, and its name is reused. A
  * segment that has lost both looks the same; check_gaps() detects it from the numbers.
  */
-static int open_slot(struct wal *w, uint32_t slot) {
+static int open_slot(void *ctx, uint32_t slot) {
+    struct wal *w = ctx;
     struct log_segment s = {.slot = slot};
     int rc = load(w, slot, false);
     if (rc == 0 && read_head(w, &s) != 0) {
         rc = read_head_from_record(w, &s);
     }
     return rc ? (rc == ERR_CORRUPT ? 0 : rc) : segment_add(w, &s);
-}
-
-static int open_files(struct wal *w) {
-    DIR *dir = opendir(w->path);
-    const struct dirent *entry;
-    int rc = dir ? 0 : io_error();
-    while (rc == 0 && (errno = 0, entry = readdir(dir)) != NULL) {
-        uint32_t slot = slot_of(entry->d_name);
-        rc = slot < SLOTS_MAX ? open_slot(w, slot) : 0;
-    }
-    if (rc == 0 && errno != 0) {
-        rc = io_error();
-    }
-    if (dir) {
-        (void)closedir(dir);
-    }
-    return rc;
 }
 
 /*
@@ -838,9 +686,9 @@ static void drop_duplicate_segments(struct wal *w) {
 
 static uint64_t read_acked(const struct wal *w) {
     uint64_t acked = 0;
-    for (uint64_t i = 0; i < 2; i++) {
+    for (uint32_t i = 0; i < 2; i++) {
         uint8_t bytes[ACKED_SIZE];
-        bool whole = w->acked_fd >= 0 && file_read(w->acked_fd, bytes, sizeof(bytes), i * ACKED_APART) &&
+        bool whole = w->files->ops->read_acked(w->files, bytes, sizeof(bytes), i * ACKED_APART) &&
                      get_u64(bytes + 8) == checksum(bytes, 8, NULL, 0);
         acked = whole && get_u64(bytes) > acked ? get_u64(bytes) : acked;
     }
@@ -881,8 +729,8 @@ static void check_gaps(struct wal *w, const struct wal_mark *mark) {
 static int sync_segment(struct wal *w, const struct log_segment *s) {
     size_t there = (s->end < w->loaded.size ? s->end : w->loaded.size) - s->tail; /* the last block may be truncated */
     CHECK(s->tail < w->loaded.size);
-    int rc = slot_open(w, s->slot, 0);
-    uint8_t *copy = rc ? NULL : aligned_alloc(BLOCK, s->end - s->tail);
+    int rc = slot_open(w, s->slot, false);
+    uint8_t *copy = rc ? NULL : aligned_alloc(WAL_BLOCK, s->end - s->tail);
     if (copy) {
         memcpy(copy, w->loaded.bytes + s->tail, there);
         memset(copy + there, 0, s->end - s->tail - there);
@@ -891,26 +739,16 @@ static int sync_segment(struct wal *w, const struct log_segment *s) {
         rc = rc ? rc : ERR_NOMEM;
     }
     free(copy);
-    if (w->fd >= 0) {
-        (void)close(w->fd);
-        w->fd = -1;
-    }
+    slot_close(w);
     return rc;
 }
 
-/* Deletes the journal files that hold no needed segment. It is called only if no record is lost. */
-static void delete_others(const struct wal *w) {
-    DIR *dir = opendir(w->path);
-    const struct dirent *entry;
-    while (dir && (entry = readdir(dir)) != NULL) {
-        uint32_t slot = slot_of(entry->d_name);
-        if (slot < SLOTS_MAX && !slot_in_use(w, slot)) {
-            slot_delete(w, slot);
-        }
+static int remove_if_unused(void *ctx, uint32_t slot) {
+    const struct wal *w = ctx;
+    if (!slot_in_use(w, slot)) {
+        w->files->ops->remove(w->files, slot);
     }
-    if (dir) {
-        (void)closedir(dir);
-    }
+    return 0;
 }
 
 static int check_segment(struct wal *w, struct log_segment *s) {
@@ -924,19 +762,8 @@ static int check_segment(struct wal *w, struct log_segment *s) {
     return rc;
 }
 
-static int open_acked(struct wal *w) {
-    char path[PATH_SIZE];
-    int length = snprintf(path, sizeof(path), "%s/" JOURNAL_ACKED_NAME, w->path);
-    if (length < 0 || (size_t)length >= sizeof(path)) {
-        return ERR_INVALID;
-    }
-    w->acked_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    return 0; /* the log works without this file */
-}
-
 static int open_log(struct wal *w, const struct wal_mark *mark) {
-    int rc = open_acked(w);
-    rc = rc ? rc : open_files(w);
+    int rc = w->files->ops->list(w->files, open_slot, w);
     if (rc != 0) {
         return rc;
     }
@@ -950,29 +777,27 @@ static int open_log(struct wal *w, const struct wal_mark *mark) {
     }
     check_gaps(w, mark);
     if (w->report->last_record == 0) {
-        delete_others(w);
+        (void)w->files->ops->list(w->files, remove_if_unused, w);
     }
     bool goes_on = w->count > 0 && newest(w)->number == mark->segment && newest(w)->end < w->segment_bytes;
-    rc = goes_on ? slot_open(w, newest(w)->slot, 0) : 0;
+    rc = goes_on ? slot_open(w, newest(w)->slot, false) : 0;
     return rc ? rc : wal_begin(w);
 }
 
-int wal_open(const char *path, uint32_t segment_bytes, const struct wal_mark *mark, struct store_report *report,
+int wal_open(struct wal_files *files, uint32_t segment_bytes, const struct wal_mark *mark, struct store_report *report,
              struct wal **ret_wal) {
-    CHECK(segment_bytes >= BLOCK && segment_bytes <= SEGMENT_MAX);
+    CHECK(segment_bytes >= WAL_BLOCK && segment_bytes <= SEGMENT_MAX);
     struct wal *w = calloc(1, sizeof(*w));
     if (!w) {
         return ERR_NOMEM;
     }
-    w->fd = -1;
-    w->acked_fd = -1;
+    w->files = files;
     w->report = report;
     w->settled = mark->settled;
     w->segment_bytes = segment_bytes;
     w->marked_oldest = mark->oldest;
     w->marked_segment = mark->segment;
-    int length = snprintf(w->path, sizeof(w->path), "%s", path);
-    int rc = length < 0 || (size_t)length >= sizeof(w->path) ? ERR_INVALID : open_log(w, mark);
+    int rc = open_log(w, mark);
     if (rc != 0) {
         wal_close(w);
         return rc;
@@ -988,12 +813,7 @@ void wal_close(struct wal *w) {
     }
     wal_forget(w);
     forget_files(w);
-    if (w->fd >= 0) {
-        (void)close(w->fd);
-    }
-    if (w->acked_fd >= 0) {
-        (void)close(w->acked_fd);
-    }
+    slot_close(w);
     free(w->segments);
     free(w->buffer);
     free(w);

@@ -31,8 +31,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "node/store/space_wait.h"
 #include "node/store/store_report.h"
+#include "node/store/wal_files.h"
 
 struct wal;
 
@@ -55,14 +55,12 @@ struct wal_record {
 typedef int wal_visit(void *ctx, const struct wal_record *record);
 
 /*
- * Opens the log in the existing directory `path`. A segment ends with the record that reaches segment_bytes. Checks all
- * records from segment mark->oldest on, and reports those that are lost. ERR_IO, ERR_NOMEM.
+ * Opens the log on `files`, which must outlive it. A segment ends with the record that reaches segment_bytes. Checks
+ * all records from segment mark->oldest on, and reports those that are lost. ERR_IO, ERR_NOMEM.
  */
-int wal_open(const char *path, uint32_t segment_bytes, const struct wal_mark *mark, struct store_report *report,
+int wal_open(struct wal_files *files, uint32_t segment_bytes, const struct wal_mark *mark, struct store_report *report,
              struct wal **ret_wal);
 void wal_close(struct wal *w); /* NULL is fine */
-/* From here on, a write or a new file that finds the disk full is repeated after a pause. A flush never is. */
-void wal_wait_for_space(struct wal *w, const struct space_wait *wait);
 
 /* Calls visit for every record after number `after`, in order, until it returns an error. body is valid during the
  * call. ERR_IO, ERR_NOMEM. */

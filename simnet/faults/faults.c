@@ -76,9 +76,6 @@ void fault_end(struct plan_fault *f) {
     if (f->kind == PLAN_TURNOVER) {
         fault_end_turnover(f);
     }
-    if (f->kind == PLAN_RECORDS) {
-        sim_journal_keep(plan_host(f->plan, f->host), false);
-    }
     if (f->slow_envs != 0) {
         f->slow_envs = 0;
         fault_set_pace(f->plan);

@@ -413,11 +413,9 @@ static void lose_records(struct plan_fault *f) {
     }
     uint32_t count = 1 + (uint32_t)prng_below(&f->prng, UINT64_C(1) << prng_below(&f->prng, FAULT_RECORDS_BITS));
     uint32_t behind = (uint32_t)prng_below(&f->prng, UINT64_C(1) << prng_below(&f->prng, FAULT_RECORDS_BITS));
-    bool entries = prng_chance(&f->prng, 300000);
     plan_crash(f, f->host, prng_chance(&f->prng, 500000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS, plan_lasting(f));
-    if (swarm_lose_records(p->swarm, f->host, behind, count, entries)) {
-        plan_describe(f, ", loses %" PRIu32 " %s of its journal, %" PRIu32 " behind the last", count,
-                      entries ? "records' entries" : "records", behind);
+    if (swarm_lose_records(p->swarm, f->host, behind, count)) {
+        plan_describe(f, ", loses %" PRIu32 " records of its journal, %" PRIu32 " behind the last", count, behind);
     }
     plan_publish(f);
 }
@@ -429,7 +427,7 @@ void begin_records(struct plan_fault *f) {
         f->until_us = 0;
         return;
     }
-    sim_journal_keep(n->host, true);
+    sim_journal_mark(n->host);
     plan_describe(f, "of the journal of node %" PRIu32 ", when it can be spared", f->host);
     fault_step_after(f, lose_records, prng_range(&f->prng, 0, FAULT_COPY_US_MAX));
 }

@@ -514,7 +514,7 @@ void fixture_clone(struct sim_fixture *d, uint32_t host, uint32_t of, const stru
 
 void fixture_keep_records(struct sim_fixture *d, uint32_t node) {
     if (!failed(d)) {
-        sim_journal_keep(fixture_host(d, node), true);
+        sim_journal_mark(fixture_host(d, node));
     }
 }
 
@@ -523,7 +523,7 @@ void fixture_lose_records(struct sim_fixture *d, uint32_t node, uint32_t behind,
     if (!failed(d)) {
         script_log(d->script, "node %" PRIu32 " loses %" PRIu32 " records, %" PRIu32 " before the newest", node, count,
                    behind);
-        bool lost = swarm_lose_records(&d->stage.swarm, node, behind, count, false);
+        bool lost = swarm_lose_records(&d->stage.swarm, node, behind, count);
         script_require(d->script, lost, "journal records are lost");
     }
 }

@@ -123,7 +123,7 @@ void scenario_forged_replica(struct script *s) {
     fixture_start_workload(d);
     fixture_run_for(d, 5000);
     fixture_stop_workload(d);
-    uint32_t kept = sim_journal_kept(fixture_host(d, FORGETFUL));
+    uint32_t kept = sim_journal_since_mark(fixture_host(d, FORGETFUL));
     fixture_lose_records(d, FORGETFUL, 0, kept > 0 ? kept : 1);
     fixture_start(d, FORGETFUL);
     fixture_run_for(d, 10000);

@@ -400,9 +400,9 @@ void scenario_journal_applied(struct script *s) {
     fixture_keep_records(d, 1);
     put_files(d, 1, 0, 20);
     fixture_run_for(d, 5000);
-    uint32_t before = s->failed ? 0 : (uint32_t)sim_journal_kept(fixture_host(d, 1));
+    uint32_t before = s->failed ? 0 : (uint32_t)sim_journal_since_mark(fixture_host(d, 1));
     put_files(d, 1, 20, FILES - 20);
-    uint32_t kept = s->failed ? 1 : (uint32_t)sim_journal_kept(fixture_host(d, 1));
+    uint32_t kept = s->failed ? 1 : (uint32_t)sim_journal_since_mark(fixture_host(d, 1));
     script_require(s, kept > before && before > 10, "the lost record has predecessors and successors");
     fixture_lose_records(d, 1, s->failed ? 0 : kept - before + 5, 1);
     fixture_start(d, 1);
@@ -427,7 +427,7 @@ void scenario_journal_moment(struct script *s) {
             fixture_start(d, 1);
             fixture_run_for(d, 1 + (round / 2 + 3 * starts) % 8);
         }
-        uint32_t kept = sim_journal_kept(fixture_host(d, 1));
+        uint32_t kept = sim_journal_since_mark(fixture_host(d, 1));
         if (kept > 0) {
             fixture_lose_records(d, 1, 0, kept);
             fixture_start(d, 1);
@@ -449,7 +449,7 @@ void scenario_journal_start(struct script *s) {
     fixture_start(d, 1);
     fixture_run_for(d, 3000);
     put_files(d, 1, 5, 5);
-    fixture_lose_records(d, 1, 0, s->failed ? 1 : sim_journal_kept(fixture_host(d, 1)));
+    fixture_lose_records(d, 1, 0, s->failed ? 1 : sim_journal_since_mark(fixture_host(d, 1)));
     fixture_start(d, 1);
     fixture_run_for(d, 20000);
     for (uint32_t node = 1; node <= 3; node++) {
@@ -470,7 +470,7 @@ void scenario_journal_members(struct script *s) {
         fixture_join(d, node, 2);
         script_require(s, fixture_ready(d, node, 30000), "another node joins");
     }
-    uint32_t half = s->failed ? 1 : (uint32_t)sim_journal_kept(fixture_host(d, 1)) / 2;
+    uint32_t half = s->failed ? 1 : (uint32_t)sim_journal_since_mark(fixture_host(d, 1)) / 2;
     fixture_lose_records(d, 1, half, half);
     fixture_start(d, 1);
     fixture_run_for(d, 20000);

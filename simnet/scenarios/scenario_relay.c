@@ -138,7 +138,7 @@ void scenario_relay_loses_writes(struct script *s) {
     fixture_keep_records(d, 1);
     expect_transfer(d, 2, 3, "before the loss");
     fixture_run_for(d, 3000);
-    fixture_lose_records(d, 1, 0, s->failed ? 1 : sim_journal_kept(fixture_host(d, 1)));
+    fixture_lose_records(d, 1, 0, s->failed ? 1 : sim_journal_since_mark(fixture_host(d, 1)));
     expect_relay_recovers(d, "after the loss");
     fixture_run_for(d, SOON_MS);
     struct sim_copy *copy = fixture_copy(d, 1);

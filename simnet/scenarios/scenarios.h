@@ -319,6 +319,8 @@
     X(state_table, "state-table", "I8, rows of a node's copy of the member table that rot")                            \
     X(state_own, "state-own", "I8, a node's local rows rot")                                                           \
     X(terms_lost, "terms-lost", "I8, I11, rows of terms and votes that are missing on the only node")                  \
+    X(journal_sectors, "journal-sectors", "I2, I8, a journal alone, on torn, lost, reordered and corrupt sectors")     \
+    X(heap_turnover, "heap-turnover", "the heap alone on real LMDB, with compaction, holes and restarts")              \
     X(journal_rots, "journal-rots", "I8, I9, records that rot in the journal of one of three, and of the only node")   \
     X(rescued, "rescued", "two of three disks are lost, and the third continues alone")                                \
     X(rescued_return, "rescued-return", "a lost node returns after a rescue")                                          \

@@ -490,8 +490,8 @@ void swarm_empty_store(struct swarm *w, uint32_t number, enum disk_env env) {
     checker_restored(w->raft_checker, number);
 }
 
-bool swarm_lose_records(struct swarm *w, uint32_t number, uint32_t behind, uint32_t count, bool entries) {
-    bool lost = sim_journal_lose(swarm_node(w, number)->host, behind, count, entries);
+bool swarm_lose_records(struct swarm *w, uint32_t number, uint32_t behind, uint32_t count) {
+    bool lost = sim_journal_lose(swarm_node(w, number)->host, behind, count);
     if (lost) {
         checker_restored(w->raft_checker, number);
     }

@@ -160,7 +160,7 @@ void swarm_roll_back(struct swarm *w, uint32_t number, const struct sim_copy *co
 /* Empties the log or the state store of a host that is down. The node must recover by itself. */
 void swarm_empty_store(struct swarm *w, uint32_t number, enum disk_env env);
 /* Corrupts journal records, as sim_journal_lose does. The host must be down. */
-bool swarm_lose_records(struct swarm *w, uint32_t number, uint32_t behind, uint32_t count, bool entries);
+bool swarm_lose_records(struct swarm *w, uint32_t number, uint32_t behind, uint32_t count);
 /*
  * Makes a vacant host a clone of host `of`, with the copy and its identity. One of the two may then exit, and is not
  * restarted.

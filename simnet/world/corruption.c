@@ -9,7 +9,7 @@
 #include "node/store/store_impl.h"
 #include "node/store/store_report.h"
 #include "simnet/world/internal.h"
-#include "simnet/world/lmdb_file_internal.h"
+#include "simnet/world/lmdb_file.h"
 
 /* ---- misdirected reads ------------------------------------------------------------------------------------------- */
 
@@ -179,7 +179,6 @@ void sim_disk_ruin(struct sim_host *h, enum disk_env env) {
     sim_disk_lose(h, env);
     sim_disk_make(h);
     if (env == DISK_LOG) {
-        sim_journal_keep(h, false);
         store_report_set(r, "log/wal-0", 0, "the last acknowledged journal records are missing");
         store_report_records(r, 1, records > 0 ? records : 1);
     } else {
@@ -241,7 +240,25 @@ static bool flip_in_lmdb(struct sim_host *h, enum disk_env env, const struct row
     return true;
 }
 
+/* Writes the corrupt row in a valid record, so that only this row is affected. sim_journal_lose corrupts records. */
+static bool flip_in_journal(struct store *journal, const struct row_flip *flip) {
+    size_t size;
+    struct txn *t;
+    uint8_t *both = read_and_flip(journal, flip, &size);
+    if (!both) {
+        return false;
+    }
+    CHECK(store_begin(journal, true, &t) == 0);
+    CHECK(txn_put_stored(t, flip->table, flip->key, (struct slice){both + size, size}, (struct slice){0}) == 0);
+    CHECK(store_commit(t) == 0);
+    free(both);
+    return true;
+}
+
 static bool flip_row(struct sim_host *h, enum disk_env env, const struct row_flip *flip) {
+    if (env == DISK_LOG) {
+        return flip_in_journal(h->stores[env], flip);
+    }
     if (h->lmdb[env]) {
         return flip_in_lmdb(h, env, flip);
     }

@@ -20,13 +20,15 @@
 #include "node/store/chunks.h"
 #include "node/store/disk_budget.h"
 #include "node/store/store.h"
+#include "simnet/world/checked_journal.h"
 #include "simnet/world/internal.h"
 
 #define SIM_POOL 4 /* The size of libuv's thread pool. */
 #define SIM_COMMIT_US 150
 #define SIM_COMMIT_JITTER_US 350
 #define SIM_KEPT_MILLIONTHS 250000
-#define SIM_FREED_US 100 /* Cost of deleting a chunk piece, which requires reading one page. */
+#define SIM_TORN_MILLIONTHS 400000 /* The journal has begun to write, and its recovery decides the outcome. */
+#define SIM_FREED_US 100           /* Cost of deleting a chunk piece, which requires reading one page. */
 #define SIM_RUN_US 10
 #define SIM_RUN_JITTER_US 25
 #define SIM_RUN_OPS 64                    /* Most lazy operations in one batch. */
@@ -372,9 +374,6 @@ static int writer_commit(struct sim_writer *w) {
     punch_later(w->disk);
     durations_add(&w->took, h->sim->now_us - w->begun_us);
     w->bytes += bytes;
-    if (w->env == DISK_LOG) {
-        sim_records_note(h);
-    }
     if (w->disk->settling[w->env]) {
         w->disk->settling[w->env] = false;
         memset(&h->reports[w->env], 0, sizeof(h->reports[w->env]));
@@ -758,6 +757,7 @@ void disk_settle(struct disk *d, enum disk_env env) {
     CHECK(env < DISK_ENVS);
     if (env == DISK_LOG) {
         d->settling[env] = true; /* Takes effect with the next journal record. */
+        store_settle(d->host->stores[env]);
     } else {
         memset(&d->host->reports[env], 0, sizeof(d->host->reports[env]));
     }
@@ -813,8 +813,12 @@ struct disk *sim_disk_new(struct sim_host *h) {
 static void writer_kill(struct sim_writer *w) {
     struct sim_host *h = w->disk->host;
     /* The commit page is written last, so most crashes lose the commit. */
-    bool kept = prng_chance(prng_at(&h->crash_prng, h->sim->now_us), SIM_KEPT_MILLIONTHS);
+    bool kept = prng_chance(prng_at(&h->crash_prng, h->sim->now_us),
+                            w->env == DISK_LOG ? SIM_TORN_MILLIONTHS : SIM_KEPT_MILLIONTHS);
     if (w->state == WRITER_COMMITTING && kept && !w->disk->broken) {
+        if (w->env == DISK_LOG) {
+            checked_journal_interrupt(h->stores[DISK_LOG]);
+        }
         int rc = writer_commit(w);
         sim_record_event(h->sim, SIM_WRITTEN, h->number, (uint64_t)(int64_t)rc, NULL, 0);
     }

@@ -12,8 +12,9 @@
 #include "crypto/errors.h"
 #include "node/store/disk_budget.h"
 #include "node/store/store.h"
+#include "simnet/world/checked_journal.h"
 #include "simnet/world/internal.h"
-#include "simnet/world/lmdb_file_internal.h"
+#include "simnet/world/lmdb_file.h"
 
 #define SCATTERED_PIECES 3 /* Scattered free space is divided into this many pieces. */
 
@@ -31,7 +32,9 @@ uint64_t sim_space_used_bytes(const struct sim_host *h, enum disk_env env) {
 
 void sim_space_measure(struct sim_host *h, enum disk_env env) {
     uint64_t used = store_used_bytes(h->stores[env]);
-    if (h->lmdb[env]) {
+    if (env == DISK_LOG) {
+        h->file_bytes[env] = checked_journal_allocated_bytes(h->stores[env]);
+    } else if (h->lmdb[env]) {
         uint64_t allocated = used + store_spare_bytes(h->stores[env]);
         if (allocated > h->file_bytes[env]) {
             h->freed_bytes[env] += allocated - h->file_bytes[env]; /* It has copied more pages than predicted. */
@@ -56,6 +59,10 @@ static uint64_t usable_spare_bytes(const struct sim_host *h, enum disk_env env) 
 }
 
 int sim_space_allocate(struct sim_host *h, enum disk_env env, uint64_t txn_bytes, uint64_t map_bytes) {
+    if (env == DISK_LOG) { /* As with copy on write, even a record in a preallocated file needs free space. */
+        checked_journal_set_free_bytes(h->stores[env], sim_disk_free_bytes(h));
+        return txn_bytes <= sim_disk_free_bytes(h) ? 0 : ERR_NO_SPACE;
+    }
     uint64_t usable = usable_spare_bytes(h, env), used = sim_space_used_bytes(h, env);
     if (env == DISK_CHUNKS && h->scattered && txn_bytes > usable / SCATTERED_PIECES) {
         usable = 0;

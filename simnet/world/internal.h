@@ -127,7 +127,7 @@ struct sim_host {
         struct digest chunk;
     } page;
     uint32_t misread_millionths; /* Probability that a chunk read is misdirected. */
-    struct sim_records *records; /* Journal history for sim_journal_lose, or NULL. */
+    uint64_t marked_record;      /* See sim_journal_mark. */
 
     /* The ports of the current boot; NULL while the host is down. */
     struct clock *clock;
@@ -154,7 +154,8 @@ struct sim {
     uint64_t driver_count;            /* Drivers ever created. */
     TAILQ_HEAD(, datagram) datagrams; /* In flight. */
     bool near, named;
-    bool uses_lmdb;
+    bool uses_lmdb; /* See stores.h. */
+    uint32_t segment_bytes;
     bool inside_event;
     bool wall_guaranteed;
     uint64_t wall_off_ms_max;
@@ -199,8 +200,6 @@ void sim_stores_reset(struct sim_host *h);
 void sim_stores_recover(struct sim_host *h);
 void sim_stores_close(struct sim_host *h);
 
-/* Records the journal's state after a commit (records.c). */
-void sim_records_note(struct sim_host *h);
 /* Runs a chunk read in a transaction that substitutes one chunk for another (corruption.c). */
 int sim_misread(struct sim_host *h, struct txn *txn, struct disk_op *op);
 /* Runs an operation, which fails with ERR_CORRUPT if it touches the broken page. */

@@ -1,4 +1,4 @@
-#include "simnet/world/lmdb_file_internal.h"
+#include "simnet/world/lmdb_file.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -248,16 +248,14 @@ void sim_disk_restore(struct sim_host *h, const struct sim_copy *copy, unsigned 
 void sim_disk_move(struct sim_host *h);
 struct store *sim_copy_store(const struct sim_copy *copy, enum disk_env env);
 void sim_copy_free(struct sim_copy *copy); /* Accepts NULL. */
-/* Starts or stops keeping the journal history that sim_journal_lose needs. */
-void sim_journal_keep(struct sim_host *h, bool keep);
-/* Returns how many of the newest records sim_journal_lose can reach. */
-uint32_t sim_journal_kept(const struct sim_host *h);
+/* sim_journal_lose reaches only the records after the last mark, which sim_journal_since_mark counts. */
+void sim_journal_mark(struct sim_host *h);
+uint32_t sim_journal_since_mark(const struct sim_host *h);
 /*
- * Corrupts `count` journal records, sparing the newest `behind`. Their writes are reverted unless overwritten since,
- * and the next start gets a report. If `entries`, only Raft log entries are reverted, as if all other rows had been
- * checkpointed. Returns false if the history does not reach that far. The host must be down.
+ * Corrupts a sector in each of `count` journal records, sparing the newest `behind`. Returns false if too few records
+ * follow the mark. The host must be down.
  */
-bool sim_journal_lose(struct sim_host *h, uint32_t behind, uint32_t count, bool entries);
+bool sim_journal_lose(struct sim_host *h, uint32_t behind, uint32_t count);
 /*
  * sim_disk_rot_row flips one bit in a row's value or checksum. sim_disk_forge_row flips one in the value and recomputes
  * the checksum, as if the row had been written wrong. Both return false if the row does not exist.

@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "node/store/disk_budget.h"
+#include "simnet/world/checked_journal.h"
 #include "simnet/world/internal.h"
-#include "simnet/world/lmdb_file_internal.h"
+#include "simnet/world/lmdb_file.h"
 
 /* A store of any kind. */
 struct any_store {
@@ -24,9 +26,15 @@ static struct any_store any_of(const struct sim_host *h, enum disk_env env) {
     return (struct any_store){h->stores[env], h->lmdb[env]};
 }
 
+static uint32_t segment_bytes(const struct sim_host *h) {
+    return h->sim->segment_bytes > 0 ? h->sim->segment_bytes : disk_budget_segment(h->sim->options.capacity_bytes);
+}
+
 static struct any_store any_open(const struct sim_host *h, enum disk_env env) {
     struct any_store s = {0};
-    if (h->sim->uses_lmdb && env != DISK_LOG) {
+    if (env == DISK_LOG) {
+        s.store = checked_journal_open(prng_mix(sim_seed(h->sim)) + h->number, segment_bytes(h));
+    } else if (h->sim->uses_lmdb) {
         s.lmdb = lmdb_file_open(NULL, env == DISK_CHUNKS);
         s.store = s.lmdb->store;
     } else {
@@ -37,7 +45,9 @@ static struct any_store any_open(const struct sim_host *h, enum disk_env env) {
 
 static struct any_store any_copy(struct any_store original, enum disk_env env) {
     struct any_store s = {0};
-    if (original.lmdb) {
+    if (env == DISK_LOG) {
+        s.store = checked_journal_copy(original.store);
+    } else if (original.lmdb) {
         s.lmdb = lmdb_file_open(original.lmdb, env == DISK_CHUNKS);
         s.store = s.lmdb->store;
     } else {
@@ -72,12 +82,13 @@ void sim_stores_reset(struct sim_host *h) {
 
 /* A chunk store keeps no state outside its file, and is expensive to copy. */
 void sim_stores_recover(struct sim_host *h) {
+    checked_journal_recover(h->stores[DISK_LOG], !h->powered, &h->reports[DISK_LOG]);
+    sim_space_measure(h, DISK_LOG);
     replace(h, DISK_META, any_copy(any_of(h, DISK_META), DISK_META));
 }
 
 void sim_stores_close(struct sim_host *h) {
     CHECK(!h->up);
-    sim_journal_keep(h, false);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         any_close(any_of(h, env));
     }
@@ -95,6 +106,11 @@ void sim_use_lmdb(struct sim *s) {
     reset_all(s);
 }
 
+void sim_use_segments(struct sim *s, uint32_t bytes) {
+    s->segment_bytes = bytes;
+    reset_all(s);
+}
+
 /* ---- losses ------------------------------------------------------------------------------------------------------ */
 
 void sim_disk_wipe(struct sim_host *h) {
@@ -109,6 +125,27 @@ void sim_disk_lose(struct sim_host *h, enum disk_env env) {
     sim_record_event(h->sim, SIM_FAULT, h->number, env, "lose", 4);
     replace(h, env, any_open(h, env));
     h->made[env] = false;
+}
+
+void sim_journal_mark(struct sim_host *h) {
+    h->marked_record = store_position(h->stores[DISK_LOG]);
+}
+
+uint32_t sim_journal_since_mark(const struct sim_host *h) {
+    uint64_t newest = store_position(h->stores[DISK_LOG]);
+    return newest > h->marked_record ? (uint32_t)(newest - h->marked_record) : 0;
+}
+
+bool sim_journal_lose(struct sim_host *h, uint32_t behind, uint32_t count) {
+    CHECK(!h->up && count > 0);
+    if ((uint64_t)behind + count > sim_journal_since_mark(h)) {
+        return false;
+    }
+    uint64_t last = store_position(h->stores[DISK_LOG]) - behind;
+    sim_record_event(h->sim, SIM_FAULT, h->number, last, "lose records", 12);
+    checked_journal_corrupt(h->stores[DISK_LOG], last - count + 1, last, &h->reports[DISK_LOG]);
+    sim_space_measure(h, DISK_LOG);
+    return true;
 }
 
 bool sim_disk_holds(const struct sim_host *h, enum disk_env env) {

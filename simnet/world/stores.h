@@ -8,5 +8,7 @@ struct sim;
 
 /* Keeps the state and the chunks in real LMDB files, with the heap and hole punching, instead of in memory. */
 void sim_use_lmdb(struct sim *s);
+/* Sets the size of the journal's files, which otherwise follows from the capacity. */
+void sim_use_segments(struct sim *s, uint32_t bytes);
 
 #endif

@@ -527,15 +527,15 @@ static void lost_records_revert_rows_not_written_since(void **state) {
     (void)state;
     struct fixture f;
     open_world(&f, 10);
-    sim_journal_keep(f.host, true);
+    sim_journal_mark(f.host);
     for (uint8_t i = 0; i < 5; i++) { /* keys 1, 2, 3, 2 and 4, each in its own record */
         disk_write(f.ports.disk, DISK_LOG, &make_op(&f, i == 3 ? 2 : i == 4 ? 4 : i + 1, run_write)->op);
         sim_run_until(f.sim, (i + 1) * (uint64_t)SIM_SECOND);
     }
-    assert_int_equal(sim_journal_kept(f.host), 5);
+    assert_int_equal(sim_journal_since_mark(f.host), 5);
     sim_host_crash(f.host, SIM_CRASH_POWER);
-    assert_false(sim_journal_lose(f.host, 1, 5, false));
-    assert_true(sim_journal_lose(f.host, 2, 2, false));
+    assert_false(sim_journal_lose(f.host, 1, 5));
+    assert_true(sim_journal_lose(f.host, 2, 2));
     sim_host_start(f.host);
     assert_true(stored_in(&f, DISK_LOG, 1));
     assert_true(stored_in(&f, DISK_LOG, 2));
