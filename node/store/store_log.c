@@ -35,6 +35,9 @@
 /* In the same table: the first (8) and last (8) lost record, or 0 once settled, and the last settled record (8). */
 #define LOST_KEY "lost"
 #define LOST_SIZE 24
+/* And the first (8) and last (8) record of each settled gap. Older releases neither read nor write this row. */
+#define GAPS_KEY "gaps"
+#define GAP_SIZE 16
 
 /* The live bytes counted for a value. The header is included so that an empty value also pins its segment. */
 #define VALUE_BYTES(size) ((uint64_t)(size) + OP_HEAD)
@@ -55,7 +58,7 @@ struct log_store {
     struct wal_mark mark;
     struct txn *rows_txn; /* the changes committed since the mark, or NULL */
     bool rows_behind;     /* rows_txn was aborted and must be replayed from the log */
-    uint64_t lost_first, lost_last;
+    uint64_t lost_first, lost_last, settled_last;
     _Atomic bool settle; /* store_settle() was called; the next mark records it */
     bool settled;        /* a mark has recorded it */
     bool writing;
@@ -431,6 +434,16 @@ static int put_lost(struct txn *t, uint64_t first, uint64_t last, uint64_t settl
                    (struct slice){value, sizeof(value)});
 }
 
+static int put_gaps(struct txn *t, const struct wal_gaps *gaps) {
+    uint8_t value[WAL_GAPS_MAX * GAP_SIZE];
+    for (size_t i = 0; i < gaps->count; i++) {
+        put_u64(value + i * GAP_SIZE, gaps->all[i].first);
+        put_u64(value + i * GAP_SIZE + 8, gaps->all[i].last);
+    }
+    return txn_put(t, TABLE_LOG, (struct slice){(const uint8_t *)GAPS_KEY, strlen(GAPS_KEY)},
+                   (struct slice){value, gaps->count * GAP_SIZE});
+}
+
 static bool settle_due(const struct log_store *s) {
     return s->lost_last > 0 && !s->settled && atomic_load(&s->settle);
 }
@@ -445,10 +458,8 @@ static int turn(struct log_store *s) {
     if (rc != 0) {
         return rc;
     }
-    const struct wal_mark mark = {.last = wal_last(s->wal),
-                                  .segment = wal_segment(s->wal),
-                                  .oldest = wal_oldest(s->wal),
-                                  .settled = settles ? s->lost_last : s->mark.settled};
+    const struct wal_mark mark = {
+        .last = wal_last(s->wal), .segment = wal_segment(s->wal), .oldest = wal_oldest(s->wal)};
     put_u64(value, mark.last);
     put_u64(value + 8, mark.segment);
     put_u64(value + 16, mark.oldest);
@@ -457,6 +468,7 @@ static int turn(struct log_store *s) {
     (void)txn_put(txn, TABLE_LOG, key, (struct slice){value, sizeof(value)});
     if (settles) {
         (void)put_lost(txn, 0, 0, s->lost_last);
+        (void)put_gaps(txn, wal_found_gaps(s->wal));
     }
     rc = store_commit(txn);
     if (rc != 0) {
@@ -620,8 +632,21 @@ static bool read_numbers(struct txn *t, const char *key, uint64_t out[3]) {
 
 _Static_assert(MARK_SIZE == 3 * sizeof(uint64_t) && LOST_SIZE == MARK_SIZE, "three numbers each");
 
+/* Without the row, every record up to `settled_last` counts as settled. With a corrupt one, none does. */
+static void read_gaps(struct txn *t, uint64_t settled_last, struct wal_gaps *out) {
+    struct slice value;
+    int rc = txn_get(t, TABLE_LOG, (struct slice){(const uint8_t *)GAPS_KEY, strlen(GAPS_KEY)}, &value);
+    out->count = 0;
+    if (rc == ERR_NOT_FOUND) {
+        out->all[out->count++] = (struct wal_gap){1, settled_last};
+    }
+    for (size_t at = 0; rc == 0 && at + GAP_SIZE <= value.size && out->count < WAL_GAPS_MAX; at += GAP_SIZE) {
+        out->all[out->count++] = (struct wal_gap){get_u64(value.bytes + at), get_u64(value.bytes + at + 8)};
+    }
+}
+
 /* Without a mark, all files are checked and replayed, and the log must begin with record 1. */
-static int read_mark(struct log_store *s) {
+static int read_mark(struct log_store *s, struct wal_losses *ret_losses) {
     struct txn *t;
     uint64_t mark[3] = {0}, gone[3] = {0};
     int rc = store_begin(s->rows, false, &t);
@@ -634,8 +659,10 @@ static int read_mark(struct log_store *s) {
     if (read_numbers(t, LOST_KEY, gone)) {
         s->lost_first = gone[0];
         s->lost_last = gone[1];
-        s->mark.settled = gone[2];
+        s->settled_last = gone[2];
     }
+    ret_losses->last = s->lost_last;
+    read_gaps(t, s->settled_last, &ret_losses->settled);
     store_abort(t);
     return 0;
 }
@@ -663,7 +690,7 @@ static int note_lost(struct log_store *s, struct store_report *r, bool rows_whol
     if (rc != 0) {
         return rc;
     }
-    (void)put_lost(t, s->lost_first, s->lost_last, s->mark.settled);
+    (void)put_lost(t, s->lost_first, s->lost_last, s->settled_last);
     return store_commit(t);
 }
 
@@ -675,10 +702,11 @@ int store_open_log_on(struct store *rows, struct wal_files *files, uint32_t segm
     }
     s->base.ops = &log_store_ops;
     s->rows = rows;
+    struct wal_losses losses;
     bool rows_whole = store_report_is_clean(report);
     int rc = store_open_mem(&s->index);
-    rc = rc ? rc : read_mark(s);
-    rc = rc ? rc : wal_open(files, segment_bytes, &s->mark, report, &s->wal);
+    rc = rc ? rc : read_mark(s, &losses);
+    rc = rc ? rc : wal_open(files, segment_bytes, &s->mark, &losses, report, &s->wal);
     rc = rc ? rc : note_lost(s, report, rows_whole);
     rc = rc ? rc : recover_index(s);
     rc = rc ? rc : rows_catch_up(s);

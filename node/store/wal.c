@@ -53,9 +53,10 @@ struct wal {
     struct wal_files *files;
     uint32_t segment_bytes;
     uint64_t marked_oldest, marked_segment;
-    uint64_t last;               /* number of the last record, even if it is lost */
-    struct store_report *report; /* set only during wal_open() */
-    uint64_t settled;
+    uint64_t last;                   /* number of the last record, even if it is lost */
+    struct store_report *report;     /* set only during wal_open() */
+    const struct wal_losses *losses; /* likewise */
+    struct wal_gaps found;
     int error;                    /* sticky */
     bool writable;                /* the current segment's file is open */
     struct log_segment *segments; /* in ascending order; the first `gone` are released, the last is current */
@@ -107,11 +108,38 @@ static uint64_t checksum(const uint8_t *head, size_t head_size, const uint8_t *b
 
 /* ---- corruption ---- */
 
+static void gaps_add(struct wal_gaps *gaps, uint64_t first, uint64_t last) {
+    if (gaps->count < WAL_GAPS_MAX) {
+        gaps->all[gaps->count++] = (struct wal_gap){first, last};
+        return;
+    }
+    struct wal_gap *rest = &gaps->all[WAL_GAPS_MAX - 1];
+    rest->first = first < rest->first ? first : rest->first;
+    rest->last = last > rest->last ? last : rest->last;
+}
+
+static bool gaps_contain(const struct wal_gaps *gaps, uint64_t first, uint64_t last) {
+    for (size_t i = 0; i < gaps->count; i++) {
+        if (gaps->all[i].first <= first && last <= gaps->all[i].last) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct wal_gaps *wal_found_gaps(const struct wal *w) {
+    return &w->found;
+}
+
 /* Reports lost records, unless the range is empty or settled. `slot` and `offset` locate the fault. */
-static void lost(const struct wal *w, uint64_t first, uint64_t last, uint32_t slot, uint32_t offset, const char *text) {
+static void lost(struct wal *w, uint64_t first, uint64_t last, uint32_t slot, uint32_t offset, const char *text) {
     char path[PATH_SIZE];
     CHECK(first > 0);
-    if (last < first || last <= w->settled) {
+    if (last < first) {
+        return;
+    }
+    gaps_add(&w->found, first, last);
+    if (gaps_contain(&w->losses->settled, first, last)) {
         return;
     }
     (void)snprintf(path, sizeof(path), "%s/wal-%u", w->files->path, slot);
@@ -256,7 +284,7 @@ static bool next_record(const struct wal *w, struct log_segment *s, struct wal_r
 }
 
 /* Finds the end of the segment, whose file must be loaded, and reports gaps in its record numbers. */
-static void segment_check(const struct wal *w, struct log_segment *s) {
+static void segment_check(struct wal *w, struct log_segment *s) {
     struct wal_record r;
     uint64_t before = s->last;
     uint32_t end = s->end;
@@ -703,6 +731,7 @@ static void check_gaps(struct wal *w, const struct wal_mark *mark) {
     uint64_t acked = read_acked(w);
     uint64_t known = acked > mark->last ? acked : mark->last, oldest = mark->oldest ? mark->oldest : 1;
     uint32_t slot = 0, end = 0;
+    known = w->losses->last > known ? w->losses->last : known;
     for (size_t i = 0; i < w->count; i++) {
         const struct log_segment *s = &w->segments[i];
         bool begins = i == 0 && s->number == oldest;
@@ -720,6 +749,9 @@ static void check_gaps(struct wal *w, const struct wal_mark *mark) {
     }
     lost(w, w->last + 1, known, slot, end, "the last acknowledged journal records are missing");
     w->last = known > w->last ? known : w->last;
+    if (w->last > acked) {
+        acknowledge(w); /* the owner will rely on a recovered record like on any other */
+    }
 }
 
 /*
@@ -784,8 +816,8 @@ static int open_log(struct wal *w, const struct wal_mark *mark) {
     return rc ? rc : wal_begin(w);
 }
 
-int wal_open(struct wal_files *files, uint32_t segment_bytes, const struct wal_mark *mark, struct store_report *report,
-             struct wal **ret_wal) {
+int wal_open(struct wal_files *files, uint32_t segment_bytes, const struct wal_mark *mark,
+             const struct wal_losses *losses, struct store_report *report, struct wal **ret_wal) {
     CHECK(segment_bytes >= WAL_BLOCK && segment_bytes <= SEGMENT_MAX);
     struct wal *w = calloc(1, sizeof(*w));
     if (!w) {
@@ -793,7 +825,7 @@ int wal_open(struct wal_files *files, uint32_t segment_bytes, const struct wal_m
     }
     w->files = files;
     w->report = report;
-    w->settled = mark->settled;
+    w->losses = losses;
     w->segment_bytes = segment_bytes;
     w->marked_oldest = mark->oldest;
     w->marked_segment = mark->segment;
@@ -803,6 +835,7 @@ int wal_open(struct wal_files *files, uint32_t segment_bytes, const struct wal_m
         return rc;
     }
     w->report = NULL;
+    w->losses = NULL;
     *ret_wal = w;
     return 0;
 }

@@ -13,8 +13,8 @@
  *
  * Recovery accepts all valid records and reports the missing ones. It detects a loss from the segments that the owner
  * requires (struct wal_mark), from gaps in the numbers, and from "acked", which names the last acknowledged record.
- * That file is written after each record, without a sync. It is exact after the process is killed, and up to half a
- * minute old after a power failure.
+ * That file is written after each record and each recovery, without a sync. It is exact after the process is killed,
+ * and up to half a minute old after a power failure.
  *
  * An invalid last record is taken for a torn write that was never acknowledged, and is dropped silently unless "acked"
  * covers it. Corruption or loss of the last records therefore goes undetected if "acked" is out of date too: after a
@@ -41,7 +41,22 @@ struct wal_mark {
     uint64_t last;    /* last record that the owner does not need replayed */
     uint64_t segment; /* segment in use when the mark was made */
     uint64_t oldest;  /* oldest segment that is still needed */
-    uint64_t settled; /* losses up to this record were handled, and are not reported again */
+};
+
+#define WAL_GAPS_MAX 256
+
+/* Ranges of lost records. If there are too many, the last one spans the rest. */
+struct wal_gaps {
+    struct wal_gap {
+        uint64_t first, last;
+    } all[WAL_GAPS_MAX];
+    size_t count;
+};
+
+/* The owner's durable knowledge of earlier losses. */
+struct wal_losses {
+    uint64_t last;           /* last record that was reported as lost; its number is not used again */
+    struct wal_gaps settled; /* these were handled, and are not reported again */
 };
 
 struct wal_record {
@@ -58,9 +73,11 @@ typedef int wal_visit(void *ctx, const struct wal_record *record);
  * Opens the log on `files`, which must outlive it. A segment ends with the record that reaches segment_bytes. Checks
  * all records from segment mark->oldest on, and reports those that are lost. ERR_IO, ERR_NOMEM.
  */
-int wal_open(struct wal_files *files, uint32_t segment_bytes, const struct wal_mark *mark, struct store_report *report,
-             struct wal **ret_wal);
+int wal_open(struct wal_files *files, uint32_t segment_bytes, const struct wal_mark *mark,
+             const struct wal_losses *losses, struct store_report *report, struct wal **ret_wal);
 void wal_close(struct wal *w); /* NULL is fine */
+/* The gaps that the opening has found, settled or not. */
+const struct wal_gaps *wal_found_gaps(const struct wal *w);
 
 /* Calls visit for every record after number `after`, in order, until it returns an error. body is valid during the
  * call. ERR_IO, ERR_NOMEM. */
