@@ -23,6 +23,7 @@ endif()
 
 option(SHOAL_WERROR "Treat compiler warnings as errors" OFF)
 option(SHOAL_FUZZ "Build the fuzzers (needs clang)" OFF)
+option(SHOAL_COVERAGE "Count the lines and branches of node/ that run" OFF)
 option(SHOAL_REQUIRE_TESTS "Fail if the tests cannot be built" OFF)
 set(SHOAL_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize= (address,undefined or thread)")
 
@@ -73,6 +74,13 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ
 endif()
 if(SHOAL_FUZZ)
   target_compile_options(shoal_options INTERFACE -fsanitize=fuzzer-no-link)
+endif()
+if(SHOAL_COVERAGE)
+  file(GLOB_RECURSE counted CONFIGURE_DEPENDS node/*.c)
+  set_source_files_properties(${counted} PROPERTIES COMPILE_OPTIONS --coverage)
+  list(FILTER counted INCLUDE REGEX "/node/(store|uv)/") # Atomic counters are slow, so only these threads get them.
+  set_property(SOURCE ${counted} APPEND PROPERTY COMPILE_OPTIONS -fprofile-update=atomic)
+  target_link_options(shoal_options INTERFACE --coverage)
 endif()
 
 # One static library per folder. Includes are relative to the top of the tree, and tests/lint/includes.sh checks which

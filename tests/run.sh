@@ -7,7 +7,8 @@
 #   tsan     the tests that use threads under the thread sanitizer
 #   fuzz     every fuzzer for FUZZ_SECONDS (default 5)
 #   tidy     clang-tidy
-#   all      all stages in this order; "rest" is all but dev
+#   all      the stages above in this order; "rest" is all but dev
+#   coverage the unit, port and simulated tests, and then the branch coverage of each folder of node/
 # Later stages are built at the lowest priority while the tests of earlier ones run.
 # Environment: JOBS (default: the number of processors), SIM_SEEDS (24) and SIM_MINUTES (5, of simulated time).
 # The last line is "N passed, N failed, N skipped". The exit status is 0 if nothing failed.
@@ -96,6 +97,7 @@ packages_of() { # STAGE
         command -v npm >/dev/null 2>&1 || say npm
         ;;
     asan | tsan) say "$test_packages" ;;
+    coverage) say "$test_packages" gcovr ;;
     fuzz) say clang llvm ;;
     tidy) say clang clang-tidy ;;
     esac
@@ -170,7 +172,7 @@ prepare() {
         # Once build/dev is built, tests may be running in it: later stages must not build it again.
         case $stage in
         dev | slow) [ -n "$dev_built" ] || { build dev all && dev_built=yes; } ;;
-        asan) build asan all ;;
+        asan | coverage) build "$stage" all ;;
         release) build release shoal ;;
         tsan) build tsan threaded ;;
         fuzz) build fuzz fuzzers ;;
@@ -280,6 +282,12 @@ stage_fuzz() {
     say "== fuzz: took $(($(seconds) - began)) s"
 }
 
+stage_coverage() {
+    find build/coverage -name '*.gcda' -delete
+    SIM_SEEDS=8 SIM_MINUTES=2 run_ctest coverage "$jobs" -L '^(unit|sim|seeds)$' -E '^sim_mutate'
+    sh tests/coverage.sh build/coverage || count 0 1
+}
+
 # It has passed when it is prepared.
 stage_tidy() {
     :
@@ -312,8 +320,8 @@ main() {
         case $stage in
         all) stages="$stages dev $later_stages" ;;
         rest) stages="$stages $later_stages" ;;
-        dev | slow | release | asan | tsan | fuzz | tidy) stages="$stages $stage" ;;
-        *) fatal "unknown stage '$stage'; use all, rest or any of: dev $later_stages" ;;
+        dev | slow | release | asan | tsan | fuzz | tidy | coverage) stages="$stages $stage" ;;
+        *) fatal "unknown stage '$stage'; use all, rest or any of: dev $later_stages coverage" ;;
         esac
     done
     # shellcheck disable=SC2086 # a list of words
