@@ -12,7 +12,8 @@
 #include "simnet/world/stores.h"
 
 #define RUN_SEGMENT_MIN (32u << 10)
-#define RUN_LMDB_EVERY 7 /* A prime, so that these seeds meet all other choices that depend on a remainder. */
+#define RUN_LMDB_HOSTS_MAX 32 /* Each host needs ten file descriptors. */
+#define RUN_LMDB_EVERY 7      /* A prime, so that these seeds meet all other choices that depend on a remainder. */
 #define RUN_CAPACITY ((uint64_t)1 << 30)
 #define RUN_CLOCKS_MIN 3          /* With this many nodes, one wrong clock is a minority. */
 #define RUN_CLOCKS_OFF_MS 300000u /* The few minutes that faults_host.c gives other clocks, plus a margin. */
@@ -74,7 +75,7 @@ static bool phases(struct run *r, struct user_result *first, struct user_result 
 /* Journal files have 32 to 256 KiB, so that crashes often meet a change of files. */
 static void choose_stores(struct sim *s) {
     sim_use_segments(s, RUN_SEGMENT_MIN << prng_mix(sim_seed(s)) % 4);
-    if (sim_seed(s) % RUN_LMDB_EVERY == 0) {
+    if (sim_seed(s) % RUN_LMDB_EVERY == 0 && sim_hosts(s) <= RUN_LMDB_HOSTS_MAX) {
         sim_use_lmdb(s);
     }
 }
