@@ -233,6 +233,7 @@ void scenario_disk_filled(struct script *s) {
     script_expect(s, fixture_put(d, 1, "again", 2 * MIB) == 0, "removals free no space");
     script_require(s, s->failed || sim_disk_free_bytes(fixture_host(d, 1)) >= before - MIB,
                    "a put reuses the space of removed files");
+    fill_all(d, NO_NAMES); /* The chunk files return their spare pages. */
     fill_all(d, 96 * MIB + 2 * MIB);
     int small = fill_by_puts(d, "small", 32000, 4 * FILES_MAX);
     script_require(s, s->failed || small >= 3, "at least 3 names fit; %d did", small);
@@ -251,6 +252,9 @@ void scenario_capacity_used(struct script *s) {
     }
     int large = fill_by_puts(d, "large", 2 * MIB, FILES_MAX);
     script_require(s, s->failed || large >= 3, "at least 3 files fit; %d did", large);
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_allow(fixture_host(d, node), 3 * MIB);
+    }
     int small = fill_by_puts(d, "small", 32000, 4 * FILES_MAX);
     expect_all_stored(d, "large", large);
     expect_all_stored(d, "small", small);
