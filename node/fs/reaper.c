@@ -6,6 +6,7 @@
 
 #define REAP_GROUPS_MAX 4
 #define REAP_WINDOW 4
+#define REAP_SOON_MS 3000 /* between the walks of an arc with a tree while space is low, and after a failure */
 
 struct reaped_tree {
     struct leader_task_item item; /* the first member */
@@ -30,7 +31,7 @@ static int read_row(void *ctx, struct leader_task_page *p) {
     bool due = false;
     int rc = page_fs_due_next(&p->rows, &p->name, &due);
     struct reaped_tree *tree = rc == 0 && due ? calloc(1, sizeof(*tree)) : NULL;
-    (void)ctx;
+    p->is_urgent |= rc == 0 && groups_free_space_low(((const struct fs *)ctx)->params.groups);
     if (tree) {
         tree->name = p->name;
         TAILQ_INSERT_TAIL(&p->items, &tree->item, link);
@@ -57,7 +58,7 @@ int fs_reaper_new(struct fs *fs) {
     const struct leader_task_params params = {.groups = fs->params.groups,
                                               .pages_max = REAP_GROUPS_MAX,
                                               .commands_max = REAP_WINDOW,
-                                              .retry_ms = fs->params.tuning.old_versions_every_ms,
+                                              .retry_ms = REAP_SOON_MS,
                                               .every_ms = fs->params.tuning.old_versions_every_ms,
                                               .wanted = has_feature,
                                               .build_query = build_query,

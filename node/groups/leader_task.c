@@ -208,9 +208,10 @@ static void page_over(struct leader_task_walk *w) {
         walk_after(w, p->pause_ms);
         return;
     }
+    const bool is_urgent = w->page && w->page->is_urgent;
     free(w->page);
     w->page = NULL;
-    if (w->failed) {
+    if (w->failed || is_urgent) {
         walk_after(w, p->retry_ms);
     } else if (w->again || p->every_ms > 0) {
         walk_after(w, w->again ? p->delay_ms : p->every_ms);

@@ -37,6 +37,7 @@ struct leader_task_page {
     struct name name;
     struct txn_intent txn;
     bool decided;
+    bool is_urgent; /* Set by `row`: the next walk follows after retry_ms. */
 };
 
 struct leader_task_params {

@@ -52,6 +52,7 @@ struct fuse_adapter {
         struct shoal_op *op;
         uint64_t bytes, read_ms;
     } usable;
+    uint64_t size_blocks; /* as statfs last reported it */
     bool logs_to_syslog;
     uint64_t logged_ms;
 };

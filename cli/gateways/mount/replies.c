@@ -139,6 +139,15 @@ static uint64_t left_of(uint64_t most, uint64_t used, uint64_t otherwise) {
     return most > 0 && left < otherwise ? left : otherwise;
 }
 
+/* Removed files still take space, so a full file system keeps its size. df would hide one of size 0. */
+static uint64_t size_blocks(uint64_t last_blocks, uint64_t used_bytes, uint64_t free_blocks) {
+    const uint64_t blocks = (used_bytes + STATFS_BLOCK - 1) / STATFS_BLOCK + free_blocks;
+    if (free_blocks > 0 || blocks > last_blocks) {
+        return blocks;
+    }
+    return last_blocks > 0 ? last_blocks : 1;
+}
+
 void reply_statfs(struct kernel_request *r, const struct shoal_fs_result *result) {
     const uint64_t usable =
         r->adapter->usable.bytes == SHOAL_USABLE_UNKNOWN ? UNKNOWN_FREE_BYTES : r->adapter->usable.bytes;
@@ -146,9 +155,10 @@ void reply_statfs(struct kernel_request *r, const struct shoal_fs_result *result
     const uint64_t inodes = result->usage.inodes;
     const uint64_t free_inodes =
         left_of(result->usage.inodes_max, inodes, left_of(SHOAL_FS_INODES_MAX, inodes, UINT64_MAX));
+    r->adapter->size_blocks = size_blocks(usable == 0 ? r->adapter->size_blocks : 0, result->usage.bytes, free_blocks);
     const struct statvfs s = {.f_bsize = STATFS_BLOCK,
                               .f_frsize = STATFS_BLOCK,
-                              .f_blocks = (result->usage.bytes + STATFS_BLOCK - 1) / STATFS_BLOCK + free_blocks,
+                              .f_blocks = r->adapter->size_blocks,
                               .f_bfree = free_blocks,
                               .f_bavail = free_blocks,
                               .f_files = inodes + free_inodes,

@@ -14,6 +14,7 @@
 #define SUBJECT_SIZE 256
 #define ATTEMPTS_MIN 3 /* before `retry_ms` ends the retries, if there are that many nodes */
 #define BACKOFF_MS 100 /* after each round over all nodes; it doubles */
+#define SPACE_RETRY_MS 2000
 #define TURNED_AWAY_ROUNDS 6
 #define DOUBLINGS_MAX 4
 #define LONG_UPLOADS_MAX 8 /* attempts that count as progress; each one sends the content again */
@@ -187,12 +188,31 @@ static void count_long_upload(struct client_call *call) {
     }
 }
 
+static void retry_after(struct client_call *call, uint64_t delay_ms) {
+    struct client *c = call->op.client;
+    client_frame_free(c, call->refusal);
+    call->refusal = NULL;
+    call->retry_at_ms = c->now_ms + delay_ms;
+    call->state = call->params.resumes && call->opened ? CALL_RESTARTING : CALL_BACKING_OFF;
+    call->opened = false;
+    call->body_sent = 0;
+    client_channel_reset(&call->channel);
+    client_op_schedule(&call->op);
+    if (call->state == CALL_RESTARTING) {
+        client_op_notify(&call->op);
+    }
+}
+
 /* A node that refuses the connection for another reason, such as its permissions, is as unusable as a dead one. */
 static void attempt_failed(struct client_call *call, int status, const char *message) {
     struct client *c = call->op.client;
     bool is_of_node = client_is_node_failure(status) || (!call->opened && status != ERR_NOMEM);
     if (call->params.optional && status == ERR_CLOSED && is_unknown_to_node(call)) {
         give_up(call, status, NULL);
+        return;
+    }
+    if (status == ERR_NO_SPACE && c->now_ms < call->params.space_due_ms && may_repeat(call)) {
+        retry_after(call, SPACE_RETRY_MS);
         return;
     }
     count_long_upload(call);
@@ -205,18 +225,8 @@ static void attempt_failed(struct client_call *call, int status, const char *mes
         give_up(call, status, message);
         return;
     }
-    client_frame_free(c, call->refusal);
-    call->refusal = NULL;
-    call->retry_at_ms = c->now_ms + backoff_ms(call);
-    call->state = call->params.resumes && call->opened ? CALL_RESTARTING : CALL_BACKING_OFF;
-    call->opened = false;
     call->earlier_sent = call->sent;
-    call->body_sent = 0;
-    client_channel_reset(&call->channel);
-    client_op_schedule(&call->op);
-    if (call->state == CALL_RESTARTING) {
-        client_op_notify(&call->op);
-    }
+    retry_after(call, backoff_ms(call));
 }
 
 void client_call_note_progress(struct client_op *op) {

@@ -126,6 +126,7 @@ struct mount {
     struct mount_slot *slots; /* MOUNT_SLOTS, by inode number */
     bool has_dropped_writes;  /* ever */
     uint64_t changes;         /* counts the starts and the ends of this mount's changes */
+    uint64_t space_due_ms;    /* a full swarm has freed the files that this mount removed by this time */
     struct {
         uint32_t thread;
         uint64_t until_ms;

@@ -9,6 +9,7 @@
 #include "cli/lib/mount/flat_internal.h"
 
 #define WAIT_MS ((uint64_t)23 * 3600 * 1000) /* a group recognizes a repeated change for a day */
+#define FREED_MS (FS_ORPHAN_MS + 15000)      /* from a removal until its space is free */
 
 struct client_op *mount_request(struct mount *m, struct client_op *parent, const struct fs_request *q) {
     if (m->flat) {
@@ -34,6 +35,11 @@ struct client_op *mount_request(struct mount *m, struct client_op *parent, const
         p.idle_timeout_ms = brief.idle_timeout_ms;
         p.failover_ms = brief.failover_ms;
         p.retry_ms = brief.retry_ms;
+    }
+    if (q->op == FS_REMOVE) {
+        m->space_due_ms = mount_now_ms(m) + FREED_MS;
+    } else {
+        p.space_due_ms = m->space_due_ms;
     }
     m->changes += fs_is_change(q);
     return client_call(m->op.client, parent, &p);
