@@ -21,6 +21,18 @@ enum disk_state {
 
 const char *disk_state_name(enum disk_state state);
 
+/*
+ * The log entries that a disk has no space for (I21). Each level includes those before it, and node/store/disk_budget.h
+ * has their thresholds. The numbers are part of the protocol.
+ */
+enum disk_level {
+    DISK_LEVEL_NORMAL,
+    DISK_LEVEL_NO_DATA,        /* the node does not count toward the quorum that new data needs */
+    DISK_LEVEL_NO_REPLICATION, /* it also refuses the data that a quorum of other nodes has accepted */
+    DISK_LEVEL_ONLY_PURGES,    /* it also refuses removals that may keep an old version */
+    DISK_LEVEL_NO_ENTRIES
+};
+
 /* A node warns when less than this part of its capacity is usable. */
 #define DISK_WARNING_PARTS 10
 

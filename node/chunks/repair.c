@@ -164,6 +164,9 @@ void chunks_installed(struct chunks *c, uint32_t group) {
     }
     g->here = true;
     repair_group_set_unverified(r, g, r->started || r->distrusted);
+    if (disk_space_low(c->params.disk)) {
+        sweep_soon(c); /* A snapshot does not report the references that it drops. */
+    }
     repair_audit_request(r, g);
     work(r);
 }

@@ -11,7 +11,8 @@ const char *files_remedy(int status) {
     case ERR_TIMEOUT:
         return "no quorum responded before the timeout; check with 'shoal status' that enough nodes are running";
     case ERR_NO_SPACE:
-        return "disk full: no space left on the nodes that store this data; remove files or add a node";
+        return "disk full: no space left on the nodes that store this data; remove files with 'shoal rm --now', or add "
+               "a node";
     case ERR_NOT_FOUND:
         return "no such file; see 'shoal ls'";
     case ERR_PRECONDITION:

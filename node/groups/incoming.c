@@ -1,23 +1,6 @@
 /* Passes Raft messages from peers to the replicas, including the appends that come from a leader's backlog. */
 #include "node/groups/internal.h"
 
-/* Returns how many entries of an append to accept. The leader resends the rest, as it would after a loss. A full disk
- * still accepts a new leader's no-op entry, which is no larger than the election's own write. Without it, a swarm with
- * full disks could not serve reads after a restart. */
-static uint32_t entries_taken(struct replica *r, const struct raft_message *m) {
-    uint32_t count = 0;
-    if (replica_backpressured(r)) {
-        return 0;
-    }
-    if (disk_has_space(r->groups->params.disk, DISK_LOG, 0)) {
-        return m->entry_count;
-    }
-    while (count < m->entry_count && m->entries[count]->kind == RAFT_ENTRY_NOOP) {
-        count++;
-    }
-    return count;
-}
-
 static void one_message(struct groups *g, uint32_t from, uint32_t group, struct raft_message *m) {
     struct replica *r = group < g->count ? g->replicas[group] : NULL;
     if (!r || r->id != m->to) {
@@ -35,7 +18,12 @@ static void one_message(struct groups *g, uint32_t from, uint32_t group, struct 
     struct raft_message taken = *m;
     taken.from_node = from;
     if (m->kind == RAFT_APPEND) {
-        taken.entry_count = entries_taken(r, m); /* This is safe: the leader could have sent fewer. */
+        const uint32_t fitting = admission_entries(r, m);
+        if (fitting == 0 && m->entry_count > 0) {
+            return; /* After a response, the leader would resend the entries at once. */
+        }
+        /* This is safe: the leader could have sent fewer. It resends the rest, as it would after a loss. */
+        taken.entry_count = replica_backpressured(r) ? 0 : fitting;
     }
     struct raft_event ev = {.kind = RAFT_EV_MESSAGE, .message = &taken};
     int rc = replica_step(r, &ev); /* ERR_PROTOCOL means that the message was dropped. */
@@ -68,7 +56,7 @@ static int readiness(const struct replica *r) {
     if (r->passive || replica_backpressured(r)) {
         return ERR_BUSY;
     }
-    return disk_has_space(r->groups->params.disk, DISK_LOG, 0) ? 0 : ERR_NO_SPACE;
+    return disk_level(r->groups->params.disk, 0) < DISK_LEVEL_NO_ENTRIES ? 0 : ERR_NO_SPACE;
 }
 
 struct backlog_input {

@@ -147,6 +147,12 @@ struct group_disk {
 };
 
 /* A snapshot that a replica is receiving. */
+/* Compares the size of a snapshot with that of the state that it replaces. */
+struct snapshot_sizes {
+    uint64_t staged_bytes, old_bytes;
+    struct machine_cursor old; /* The old state is measured up to here. */
+};
+
 struct snapshot_in {
     uint64_t from, term, index, index_term;
     struct machine_time time;
@@ -155,6 +161,7 @@ struct snapshot_in {
     uint32_t next;       /* Number of the next expected piece. */
     bool staging;        /* A piece is being written. */
     uint64_t contact_ms; /* Arrival time of the last piece. */
+    struct snapshot_sizes sizes;
 };
 
 struct removed_replica {
@@ -224,6 +231,7 @@ struct replica {
     bool pins_journal;        /* The journal has had to rewrite entries since the last compaction. */
     uint64_t steps, led_term; /* For groups_summary. */
     uint64_t log_bytes;       /* Size of the retained log, as included in the sum in struct groups. */
+    /* A follower tracks itself here, while it has no space for its next entry. */
     struct {
         uint64_t replica, match; /* The slowest follower, and its match index at the last check. */
         uint64_t ms;             /* Time at which that match index was first seen. */
@@ -410,6 +418,7 @@ struct groups {
     void (*backlog_written)(struct replica *r); /* Called when a write to the replica's backlog is durable. */
     uint64_t log_bytes;                         /* Sum of all retained logs. */
     uint64_t log_excess;                        /* Sum of each log's excess over compact_bytes. */
+    uint32_t borrower;                          /* The group whose snapshot was the last to use the disk's reserve. */
     uint32_t compact_bytes; /* Compaction threshold of one log: the tuned value, or its share of logs_bytes_max. */
     struct replica_list apply, apply_later, needs_reconcile, announce;
     struct timer defer_timer; /* Fires when the replicas on apply_later are due. */
@@ -475,6 +484,13 @@ void defer_balance_soon(struct groups *g);   /* Reviews them within a second. */
 
 /* disk_watchdog.c */
 void watch_begin(struct groups *g, enum watch_kind kind);
+
+/* admission.c */
+enum disk_level admission_level_of(const struct groups *g, uint32_t node);
+/* Returns the environment in which the leader or its quorum has no space for the command, or else DISK_ENVS. */
+enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size);
+/* Returns how many entries of an append the follower has space for. */
+uint32_t admission_entries(struct replica *r, const struct raft_message *m);
 
 /* replica_request.c. replica_query_new returns NULL if it is out of memory. */
 struct replica_query *replica_query_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op);

@@ -352,11 +352,12 @@ int command_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, s
 bool txn_part_of(const struct command *c, uint64_t *ret_position, bool *ret_changes);
 
 /* Traits: the properties of a command that matter to code that routes it without interpreting it. */
-#define COMMAND_ADDS_BYTES 1u /* It stores data, so it is refused when the disk is nearly full. */
-#define COMMAND_DEFERRABLE 2u /* Only its proposer waits for it, and can be answered at commit. */
-#define COMMAND_OFFLINE 4u    /* It cannot be proposed; a rescue writes it directly into the log. */
-#define COMMAND_OF_TXN 8u     /* An ERR_BUSY result goes to its proposer, and is not retried automatically. */
-#define COMMAND_MAY_HOLD 16u  /* It may create a fence, an intent or a feed, which can block other commands. */
+#define COMMAND_ADDS_BYTES 1u   /* It stores data, so it is refused when the disk is nearly full. */
+#define COMMAND_DEFERRABLE 2u   /* Only its proposer waits for it, and can be answered at commit. */
+#define COMMAND_OFFLINE 4u      /* It cannot be proposed; a rescue writes it directly into the log. */
+#define COMMAND_OF_TXN 8u       /* An ERR_BUSY result goes to its proposer, and is not retried automatically. */
+#define COMMAND_MAY_HOLD 16u    /* It may create a fence, an intent or a feed, which can block other commands. */
+#define COMMAND_KEEPS_BYTES 32u /* It may keep an old version, so it must leave the last free space to purges. */
 unsigned command_traits(const uint8_t *bytes, size_t size); /* Returns 0 for bytes that are no command. */
 
 /* The result of a command. */

@@ -109,6 +109,10 @@ unsigned command_traits(const uint8_t *bytes, size_t size) {
         row = row_of(bytes, size);
         traits |= row && row->claims ? row->traits & COMMAND_ADDS_BYTES : 0;
     }
-    bool needs_quota = row && row->adds_bytes && command_decode(bytes, size, none, &c) == 0;
-    return traits | (needs_quota && row->adds_bytes(&c) ? COMMAND_ADDS_BYTES : 0);
+    if (!row || (!row->adds_bytes && !row->keeps_bytes) || command_decode(bytes, size, none, &c) != 0) {
+        return traits;
+    }
+    traits |= row->adds_bytes && row->adds_bytes(&c) ? COMMAND_ADDS_BYTES : 0;
+    traits |= row->keeps_bytes && row->keeps_bytes(&c) ? COMMAND_KEEPS_BYTES : 0;
+    return traits;
 }

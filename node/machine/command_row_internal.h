@@ -41,9 +41,10 @@ struct command_row {
     /* Whether the command is for this arc; a pure function of the two. NULL for a command of the root group. */
     bool (*belongs)(const struct machine_arc *arc, const struct command *c);
     machine_handler *apply;
-    unsigned traits;                             /* See command.h. */
-    bool (*adds_bytes)(const struct command *c); /* Decides COMMAND_ADDS_BYTES for each command; may be NULL. */
-    bool carries;                                /* It embeds a command, and adds bytes if that one does. */
+    unsigned traits;                              /* See command.h. */
+    bool (*adds_bytes)(const struct command *c);  /* Decides COMMAND_ADDS_BYTES for each command; may be NULL. */
+    bool (*keeps_bytes)(const struct command *c); /* The same for COMMAND_KEEPS_BYTES. */
+    bool carries;                                 /* It embeds a command, and adds bytes if that one does. */
     /* Whether the command succeeds regardless of the state, and the version in its result. NULL means never. */
     bool (*is_blind)(const struct command *c, struct version *ret_version);
     /* A command with claims may be part of a cross-group transaction, and is blocked by conflicting ones. May be

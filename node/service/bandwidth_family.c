@@ -69,7 +69,7 @@ static void bandwidth_begin(struct service_request *r, const struct client_messa
     if ((b->upload > 0 && b->upload < CLIENT_BANDWIDTH_MIN) ||
         (b->background > 0 && b->background < CLIENT_BANDWIDTH_MIN)) {
         request_refuse(r, ERR_INVALID, "a limit must be at least 64KiB per second");
-    } else if (changes(b) && !disk_has_space(r->node->disk, DISK_LOG, ROW_SIZE)) {
+    } else if (changes(b) && disk_level(r->node->disk, 0) == DISK_LEVEL_NO_ENTRIES) {
         request_refuse(r, ERR_NO_SPACE, "the node's disk is full; free some space first");
     } else {
         submit(r->node, r, *b);

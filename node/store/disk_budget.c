@@ -12,7 +12,15 @@
 #define RESERVE_OF_GROWTH(reserve) ((reserve) / 2) /* growth of the chunk files */
 #define RESERVE_OF_NAMES(reserve) ((reserve) / 8 * 3)
 #define RESERVE_OF_SPARE(reserve) ((reserve) / 4) /* a write into free pages still grows the logs */
+#define RESERVE_OF_FOLLOWERS(reserve) ((reserve) / 16 * 3)
 #define RESERVE_OF_LOGS(reserve) ((reserve) / 8)
+#define RESERVE_OF_PURGES(reserve) ((reserve) / 16)
+#define LEVEL_WRITE (MIB / 2)  /* a node reports space for names only if this much fits */
+#define WASTE_SHARE 32         /* of the space above the reserve */
+#define RECLAIM_STEP (2 * MIB) /* other writes wait for a step */
+#define RECLAIM_FREE_STEPS 4   /* a step needs this many times its size in free space */
+#define TXN_FREE_SHARE 16
+#define TXN_LEAST (MIB / 8)
 /* Space is scarce if less than this share of the capacity, up to SCARCE_MAX, is left for chunks. */
 #define SCARCE_SHARE 8
 #define SCARCE_MAX (4096 * MIB)
@@ -36,7 +44,7 @@
  * fit between the levels of names and logs, so that deletions can continue afterwards.
  */
 #define TXN_RESERVE_SHARE 8
-#define SEGMENT_RESERVE_SHARE 16
+#define SEGMENT_RESERVE_SHARE 32
 #define HEADROOM_LOGS MIB /* for the rows beside the journal, whose files are preallocated anyway */
 #define FILE_MARGIN (2 * TXN_CHUNKS)
 #define FILE_MARGIN_SHARE 32
@@ -73,6 +81,20 @@ uint32_t disk_budget_segment(uint64_t capacity) {
 
 uint64_t disk_budget_txn(uint64_t capacity, enum disk_use use) {
     return use == DISK_USE_CHUNKS ? TXN_CHUNKS : least(TXN, disk_budget_reserve(capacity) / TXN_RESERVE_SHARE);
+}
+
+uint64_t disk_budget_state_txn(uint64_t capacity, uint64_t free_bytes) {
+    return least(disk_budget_txn(capacity, DISK_USE_NAMES), TXN_LEAST + free_bytes / TXN_FREE_SHARE);
+}
+
+uint64_t disk_budget_waste(const struct disk_usage *r) {
+    const uint64_t left = least(r->free_bytes, above(r->capacity, r->used_bytes));
+    return above(left, disk_budget_reserve(r->capacity)) / WASTE_SHARE;
+}
+
+uint64_t disk_budget_reclaim_step(uint64_t capacity, uint64_t free_bytes) {
+    const uint64_t bytes = least(disk_budget_state_txn(capacity, free_bytes), RECLAIM_STEP);
+    return free_bytes >= RECLAIM_FREE_STEPS * bytes ? bytes : 0;
 }
 
 /* A write of chunks can still be refused when it does not fit, so it needs none. */
@@ -146,6 +168,21 @@ bool free_space_allows(const struct disk_usage *r, enum disk_use use, uint64_t s
     CHECK(use < DISK_USES);
     uint64_t free_space = within_limits(r, use, space_available(r, use, size));
     return free_space > 0 && size <= free_space;
+}
+
+enum disk_level free_space_level(const struct disk_usage *logs, const struct disk_usage *names, uint64_t size) {
+    const uint64_t reserve = disk_budget_reserve(logs->capacity);
+    const uint64_t free_bytes = above(least(logs->free_bytes, names->free_bytes), size);
+    if (free_bytes <= RESERVE_OF_PURGES(reserve)) {
+        return DISK_LEVEL_NO_ENTRIES;
+    }
+    if (free_bytes <= RESERVE_OF_LOGS(reserve)) {
+        return DISK_LEVEL_ONLY_PURGES;
+    }
+    if (free_bytes <= RESERVE_OF_FOLLOWERS(reserve)) {
+        return DISK_LEVEL_NO_REPLICATION;
+    }
+    return free_space_allows(names, DISK_USE_NAMES, LEVEL_WRITE + size) ? DISK_LEVEL_NORMAL : DISK_LEVEL_NO_DATA;
 }
 
 uint64_t free_space_in_file_system(const struct disk_usage *r) {

@@ -5,19 +5,24 @@
  * On a completely full file system, a node could not even delete a file. Each kind of write therefore stops at its own
  * level of free space, and the logs, which deletions need, stop last:
  *
- *   free ──────▶ chunks stop ──▶ names stop ──▶ logs stop ──▶ 0
- *                 reserve       reserve * 3/8   reserve / 8
+ *   free ──▶ chunks stop ──▶ names stop ──▶ followers stop ──▶ logs stop ──▶ purges stop ──▶ 0
+ *            the reserve     3/8 of it      3/16               1/8           1/16
  *
  * Chunks also reuse the free pages in their files. If those are too fragmented, the files may grow until half of the
  * reserve is left. A write that fits easily into the free pages of its file is accepted down to a quarter of the
- * reserve. Between the levels of names and logs, only deletions continue. Below that nothing does, because the entries
- * already in the logs must still be applied.
+ * reserve. Followers stop later than leaders, so that equal disks stay in step. Below the level of logs, only commands
+ * that keep no data continue. The rest is for applying the entries that are already in the logs.
+ *
+ * A removal only turns data into waste: garbage in the heap, and free pages. The waste that the state may hold shrinks
+ * with the free space, and so do its transactions.
  */
 #ifndef SHOAL_DISK_BUDGET_H
 #define SHOAL_DISK_BUDGET_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "node/base/disk_state.h"
 
 enum disk_use { DISK_USE_LOGS, DISK_USE_NAMES, DISK_USE_CHUNKS, DISK_USES };
 
@@ -63,6 +68,16 @@ uint64_t disk_budget_txn(uint64_t capacity, enum disk_use use);
 /* The disk space that a store holds in advance, in case another program fills the file system. */
 uint64_t disk_budget_headroom(uint64_t capacity, enum disk_use use);
 
+/* disk_budget_txn() for the state, whose commits must also fit into a nearly full disk. */
+uint64_t disk_budget_state_txn(uint64_t capacity, uint64_t free_bytes);
+/* The garbage, and likewise the free pages, that the state may hold. Both are reclaimed beyond that. */
+uint64_t disk_budget_waste(const struct disk_usage *r);
+/* The size of a step of store_reclaim(), or 0 if none fits. */
+uint64_t disk_budget_reclaim_step(uint64_t capacity, uint64_t free_bytes);
+#define DISK_RECLAIM_STEPS_MAX 32 /* after one commit on a nearly full disk */
+
+/* The two usages differ if the logs and the state are on separate file systems. */
+enum disk_level free_space_level(const struct disk_usage *logs, const struct disk_usage *names, uint64_t size);
 /* Whether `size` bytes may be written. Logs may exceed the capacity, or a full node could not delete anything. */
 bool free_space_allows(const struct disk_usage *r, enum disk_use use, uint64_t size);
 /* The bytes of chunks that still fit: into the file system alone, and within the node's limits too. */

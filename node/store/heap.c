@@ -22,6 +22,8 @@
 #define KEY_SIZE 8
 #define NO_SEGMENT 0   /* in the pointer of a row whose segment was lost */
 #define SWEEP_MAX 1024 /* segments that one transaction examines */
+#define PARTS 1024     /* the unit of the share of garbage in a segment */
+#define SPARSE_PARTS (PARTS / 8 * 3)
 
 struct heap_change {
     uint64_t segment;
@@ -435,9 +437,9 @@ static int move_segment(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t
     return rc == HEAP_ROW_CORRUPT ? 0 : rc; /* reads of the affected rows report the corruption */
 }
 
-/* Whether at most 5/8 of a segment from an earlier transaction is live, after this transaction's changes. */
-static int sparse(const struct heap_txn *t, const MDB_val *key, const MDB_val *usage, uint64_t *ret_segment,
-                  bool *ret_sparse) {
+/* Whether more than `parts` of a segment from an earlier transaction are garbage, after this transaction's changes. */
+static int sparse(const struct heap_txn *t, const MDB_val *key, const MDB_val *usage, int64_t parts,
+                  uint64_t *ret_segment, bool *ret_sparse) {
     struct heap_change *c;
     int64_t live, bytes;
     int rc = usage_read(key, usage, &live, &bytes);
@@ -448,7 +450,7 @@ static int sparse(const struct heap_txn *t, const MDB_val *key, const MDB_val *u
     HASH_FIND(hh, t->changes, &segment, sizeof(segment), c);
     live += c ? c->live : 0;
     *ret_segment = segment;
-    *ret_sparse = live > 0 && live <= bytes / 8 * 5; /* count_segment() deletes an empty one */
+    *ret_sparse = live > 0 && (bytes - live) * PARTS > bytes * parts; /* count_segment() deletes an empty one */
     return 0;
 }
 
@@ -459,10 +461,10 @@ static uint64_t moves_max(const struct heap_txn *t) {
 }
 
 /* Compacts sparse segments. Each transaction continues where the previous one stopped, and wraps around. */
-static int sweep(struct heap_txn *t, MDB_cursor *const *cursors) {
+static int sweep(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t most, int64_t parts) {
     struct heap *h = t->heap;
     uint8_t from[KEY_SIZE];
-    uint64_t moved = 0, most = moves_max(t);
+    uint64_t moved = 0;
     MDB_cursor *cursor;
     int rc = mdb_cursor_open(t->txn, h->usage, &cursor);
     if (rc != 0) {
@@ -478,7 +480,7 @@ static int sweep(struct heap_txn *t, MDB_cursor *const *cursors) {
             break;
         }
         uint64_t segment = 0;
-        rc = rc ? rc : sparse(t, &key, &usage, &segment, &is_sparse);
+        rc = rc ? rc : sparse(t, &key, &usage, parts, &segment, &is_sparse);
         h->sweep = segment + 1;
         if (rc == 0 && is_sparse) {
             rc = move_segment(t, cursors, segment, &moved);
@@ -488,13 +490,31 @@ static int sweep(struct heap_txn *t, MDB_cursor *const *cursors) {
     return rc;
 }
 
+bool heap_has_garbage(const struct heap *h, uint64_t allowed_bytes) {
+    const uint64_t garbage = h->bytes - h->live;
+    return garbage > allowed_bytes && !(h->stuck && garbage == h->swept_garbage);
+}
+
+/* The segments with more than half of the average share hold at least half of the garbage. */
+int heap_reclaim(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t step_bytes) {
+    struct heap *h = t->heap;
+    const uint64_t garbage = h->bytes - h->live;
+    CHECK(garbage > 0 && garbage <= h->bytes);
+    int rc = sweep(t, cursors, step_bytes, (int64_t)(garbage * (PARTS / 2) / h->bytes));
+    h->stuck = h->sweep == 0 && !t->changes && garbage == h->swept_garbage;
+    if (h->sweep == 0) {
+        h->swept_garbage = garbage;
+    }
+    return rc;
+}
+
 int heap_prepare(struct heap_txn *t, MDB_cursor *const *cursors) {
     struct heap *h = t->heap;
     struct heap_change *c, *next;
     int rc = 0;
     CHECK(h->live <= h->bytes);
     if (moves_max(t) > 0 && h->bytes - h->live > h->live + HEAP_GARBAGE_MIN) {
-        rc = sweep(t, cursors);
+        rc = sweep(t, cursors, moves_max(t), SPARSE_PARTS);
     }
     rc = rc ? rc : flush(t);
     HASH_ITER(hh, t->changes, c, next) {

@@ -19,7 +19,7 @@
  *
  * A segment is deleted when no row points into it. When more than about half of all bytes are garbage, the live records
  * of sparse segments are appended again. A transaction moves about as many bytes as it wrote or, up to
- * HEAP_DROPPED_MAX, as it dropped.
+ * HEAP_DROPPED_MAX, as it dropped. On a disk with little free space, heap_reclaim() goes further.
  */
 #ifndef SHOAL_HEAP_H
 #define SHOAL_HEAP_H
@@ -43,7 +43,9 @@ struct heap {
     MDB_dbi segments, usage;
     uint64_t next; /* number of the next new segment */
     uint64_t bytes, live;
-    uint64_t sweep; /* segment at which the search for sparse segments resumes */
+    uint64_t sweep;         /* segment at which the search for sparse segments resumes */
+    uint64_t swept_garbage; /* the garbage when heap_reclaim() last reached the end */
+    bool stuck;             /* a whole pass has not changed it, because the remaining segments are corrupt */
 };
 
 /* A transaction's changes to the usage counts of one segment. */
@@ -87,6 +89,10 @@ int heap_forget(struct heap_txn *t, enum txn_table table, const MDB_val *key, co
  * `cursors` is indexed by table, and must have a cursor for each table that the heap serves.
  */
 int heap_prepare(struct heap_txn *t, MDB_cursor *const *cursors);
+/* Whether there are more than `allowed_bytes` of garbage, and heap_reclaim() may reduce them. */
+bool heap_has_garbage(const struct heap *h, uint64_t allowed_bytes);
+/* Moves about `step_bytes` out of the segments with the most garbage. Call this before heap_prepare(). */
+int heap_reclaim(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t step_bytes);
 /* Call this after the commit or abort. */
 void heap_end(struct heap_txn *t, bool committed);
 

@@ -13,6 +13,7 @@
 #define PUNCH_PAGES 16      /* minimum cost of punching a hole, in pages */
 #define META_PAGES 2        /* at the start of the file */
 #define BLOCK UINT64_C(512) /* unit of st_blocks */
+#define PINNED_TXNS 2       /* a reader that is more commits behind is a long one */
 #define RESTS 30            /* calls to skip after a pass that released nothing */
 
 struct page_run {
@@ -53,6 +54,15 @@ static int reader(const char *line, void *ctx) {
 static size_t oldest_seen(MDB_env *env, MDB_txn *txn) {
     size_t oldest = mdb_txn_id(txn) - 1;
     return mdb_reader_list(env, reader, &oldest) < 0 ? 0 : oldest;
+}
+
+bool holes_are_pinned(MDB_env *env) {
+    MDB_envinfo info;
+    size_t oldest = SIZE_MAX - PINNED_TXNS;
+    if (mdb_env_info(env, &info) != 0 || mdb_reader_list(env, reader, &oldest) < 0) {
+        return true;
+    }
+    return oldest + PINNED_TXNS < info.me_last_txnid;
 }
 
 /* The free list has no checksums, and a wrong number would punch a hole into a page in use. */

@@ -29,6 +29,8 @@ uint64_t holes_allocated(MDB_env *env);
  * taken from the free list meanwhile. Returns true if the pass over the list is not finished.
  */
 bool holes_punch(MDB_env *env, struct holes *h, uint64_t most);
+/* Whether a long reader keeps the pages that recent commits have freed. */
+bool holes_are_pinned(MDB_env *env);
 /* Makes the file system release the blocks under earlier holes, where punching alone does not. The same rules apply. */
 bool holes_free_extents(MDB_env *env, struct holes *h);
 enum file_system_holes holes_kind(MDB_env *env);

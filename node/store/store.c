@@ -51,6 +51,10 @@ bool store_return_space(struct store *s, bool all) {
     return s->ops->give_back && s->ops->give_back(s, all);
 }
 
+int store_reclaim(struct store *s, uint64_t allowed_bytes, uint64_t step_bytes) {
+    return s->ops->reclaim ? s->ops->reclaim(s, allowed_bytes, step_bytes) : 0;
+}
+
 uint64_t store_position(const struct store *s) {
     return s->ops->position ? s->ops->position(s) : 0;
 }

@@ -106,6 +106,12 @@ uint64_t store_map_bytes(const struct store *s);   /* maximum size of the store 
  */
 bool store_return_space(struct store *s, bool all);
 /*
+ * Commits one step that turns the space of removed rows into spare space that can be returned, if more than
+ * `allowed_bytes` of it are held. The step writes about `step_bytes`, and changes no value. The same rules apply.
+ * Returns 1 if it took a step, 0 if there was nothing to do, or the error of the commit.
+ */
+int store_reclaim(struct store *s, uint64_t allowed_bytes, uint64_t step_bytes);
+/*
  * For a store with a log: the number of the last record that is durable or known to be lost. It never decreases, unless
  * the files are replaced by older ones.
  */

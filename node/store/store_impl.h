@@ -45,12 +45,13 @@ struct store_ops {
     uint64_t (*used_bytes)(const struct store *s);
     uint64_t (*spare_bytes)(const struct store *s); /* NULL: always 0 */
     uint64_t (*map_bytes)(const struct store *s);
-    bool (*give_back)(struct store *s, bool all); /* NULL: nothing to return */
-    uint64_t (*position)(const struct store *s);  /* NULL: always 0 */
-    void (*settle)(struct store *s);              /* NULL: there is nothing to settle */
-    void (*suspect)(struct store *s);             /* NULL: every opening checks everything */
-    bool (*in_place)(const struct store *s);      /* NULL: always true */
-    bool (*checking)(const struct store *s);      /* NULL: always false */
+    bool (*give_back)(struct store *s, bool all);                                 /* NULL: nothing to return */
+    int (*reclaim)(struct store *s, uint64_t allowed_bytes, uint64_t step_bytes); /* may be NULL */
+    uint64_t (*position)(const struct store *s);                                  /* NULL: always 0 */
+    void (*settle)(struct store *s);                                              /* NULL: there is nothing to settle */
+    void (*suspect)(struct store *s);        /* NULL: every opening checks everything */
+    bool (*in_place)(const struct store *s); /* NULL: always true */
+    bool (*checking)(const struct store *s); /* NULL: always false */
     int (*check_slice)(struct store *s);
 };
 

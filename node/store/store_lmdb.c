@@ -33,6 +33,7 @@
 #define READ_AHEAD_ROWS 17               /* the rows of one full chunk */
 #define PREFETCH_GAP_MAX 65536           /* between two values that are still read in one request */
 #define RESTED_SLICES 4                  /* of the background check after a clean close */
+#define UNPIN_MIN ((uint64_t)256 << 10)  /* less spare space is not worth a commit */
 #define LOCK_NAME "exclusive.lock"
 #define FORMAT_VALUE STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT)
 #define FORMAT_VALUE_SPAN STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_SPAN)
@@ -57,6 +58,7 @@ struct lmdb_store {
     MDB_dbi format_table;
     struct heap heap;
     struct holes holes;
+    bool unpinned; /* the last commit was that of unpin() */
     struct headroom headroom;
     struct space_wait space_wait;
 };
@@ -268,14 +270,20 @@ static void close_cursors(struct lmdb_txn *t) {
     }
 }
 
-/* Prepares the heap for the commit. It needs cursors to update the rows whose values it moves. */
-static int prepare(struct lmdb_txn *t) {
+/* The heap needs cursors to update the rows whose values it moves. */
+static int open_heap_cursors(struct lmdb_txn *t) {
     MDB_cursor *cursor;
     int rc = 0;
     for (enum txn_table table = 0; table < TABLE_COUNT && rc == 0; table++) {
         rc = heap_serves(table) ? cursor_of(t, table, &cursor) : 0;
     }
-    return rc ? rc : heap_prepare(&t->heap, t->cursors);
+    return rc;
+}
+
+static int prepare(struct lmdb_txn *t) {
+    t->store->unpinned = false;
+    TRY(open_heap_cursors(t));
+    return heap_prepare(&t->heap, t->cursors);
 }
 
 /* A failed commit loses its transaction, and LMDB does not report whether a write or the sync failed. So the store
@@ -451,6 +459,43 @@ static bool lmdb_store_give_back(struct store *base, bool all) {
     return more || holes_free_extents(s->env, &s->holes);
 }
 
+static int compact(struct lmdb_txn *t, uint64_t step_bytes) {
+    TRY(open_heap_cursors(t));
+    return heap_reclaim(&t->heap, t->cursors, step_bytes);
+}
+
+/* The pages that a commit has freed stay in use until the next one. LMDB skips an empty commit, so rewrite a row. */
+static int unpin(struct lmdb_txn *t) {
+    char format[sizeof(FORMAT_VALUE_FORMS)];
+    MDB_val key = text_val(STORE_FORMAT_KEY), value;
+    int rc = mdb_get(t->txn, t->store->format_table, &key, &value);
+    if (rc != 0 || value.mv_size > sizeof(format)) {
+        return MDB_CORRUPTED;
+    }
+    value.mv_data = memcpy(format, value.mv_data, value.mv_size);
+    return mdb_put(t->txn, t->store->format_table, &key, &value, 0);
+}
+
+/* While freed pages cannot be returned, a step would only take more space. */
+static int lmdb_store_reclaim(struct store *base, uint64_t allowed_bytes, uint64_t step_bytes) {
+    struct lmdb_store *s = (struct lmdb_store *)base;
+    struct txn *txn;
+    const bool compacts = heap_has_garbage(&s->heap, allowed_bytes);
+    const bool unpins = !s->unpinned && lmdb_store_spare_bytes(base) > allowed_bytes + UNPIN_MIN;
+    if ((!compacts && !unpins) || atomic_load(&s->checking) || holes_are_pinned(s->env)) {
+        return 0;
+    }
+    TRY(lmdb_store_begin(base, true, &txn));
+    int rc = compacts ? compact(lmdb_txn_of(txn), step_bytes) : unpin(lmdb_txn_of(txn));
+    if (rc != 0) {
+        lmdb_txn_abort(txn);
+        return lmdb_env_error(rc);
+    }
+    TRY(lmdb_txn_commit(txn));
+    s->unpinned = !compacts;
+    return 1;
+}
+
 static uint64_t lmdb_store_map_bytes(const struct store *base) {
     const struct lmdb_store *s = (const struct lmdb_store *)base;
     MDB_envinfo info;
@@ -514,6 +559,7 @@ static const struct store_ops lmdb_store_ops = {
     .spare_bytes = lmdb_store_spare_bytes,
     .map_bytes = lmdb_store_map_bytes,
     .give_back = lmdb_store_give_back,
+    .reclaim = lmdb_store_reclaim,
     .settle = lmdb_store_settle,
     .suspect = lmdb_store_suspect,
     .in_place = lmdb_store_in_place,

@@ -45,6 +45,7 @@
 #define CARRY_SEGMENTS 4
 #define CARRY_SHARE 4
 #define CARRY_PER_TURN 2
+#define RELEASED_MAX 4
 
 /* Log records store table numbers. */
 _Static_assert(TABLE_LOCAL == 0 && TABLE_HARD == 1 && TABLE_LOG == 2, "part of the format");
@@ -448,6 +449,11 @@ static bool settle_due(const struct log_store *s) {
     return s->lost_last > 0 && !s->settled && atomic_load(&s->settle);
 }
 
+/* Only a turn deletes the files of released segments, and a node with a full disk may write too little to reach one. */
+static bool release_due(const struct log_store *s) {
+    return wal_oldest(s->wal) > s->mark.oldest + RELEASED_MAX;
+}
+
 /* Starts the next segment, and commits the LMDB transaction together with the new mark. */
 static int turn(struct log_store *s) {
     uint8_t value[MARK_SIZE];
@@ -489,7 +495,7 @@ static int turn(struct log_store *s) {
 
 static int begin_write(struct log_store *s) {
     int rc = s->error;
-    if (rc == 0 && (wal_rotation_due(s->wal) || settle_due(s))) {
+    if (rc == 0 && (wal_rotation_due(s->wal) || settle_due(s) || release_due(s))) {
         rc = turn(s);
         s->error = rc;
     }

@@ -365,6 +365,15 @@ static bool span_give_back(struct store *base, bool all) {
     return more;
 }
 
+static int span_reclaim(struct store *base, uint64_t allowed_bytes, uint64_t step_bytes) {
+    struct span_store *s = (struct span_store *)base;
+    int rc = 0;
+    for (unsigned i = 0; rc == 0 && i < atomic_load(&s->count); i++) {
+        rc = store_reclaim(s->files[i].store, allowed_bytes, step_bytes);
+    }
+    return rc;
+}
+
 static void span_settle(struct store *base) {
     for_each(base, store_settle);
 }
@@ -395,6 +404,7 @@ static const struct store_ops span_ops = {
     .spare_bytes = span_spare_bytes,
     .map_bytes = span_map_bytes,
     .give_back = span_give_back,
+    .reclaim = span_reclaim,
     .settle = span_settle,
     .suspect = span_suspect,
     .in_place = span_in_place,

@@ -11,6 +11,8 @@ void roster_describe(const struct roster *r, struct peer_ping *out) {
     out->epoch = members_epoch(r->members);
     out->used = disk_used_bytes(r->params.disk);
     out->disk = groups_disk_state(r->params.groups);
+    out->level =
+        groups_has_feature(r->params.groups, FEATURE_DISK_LEVELS) ? disk_level(r->params.disk, 0) : DISK_LEVEL_NORMAL;
     out->damage_found = corruption.found;
     out->damage_mended = corruption.mended;
     out->scrub = (struct scrubbed){.ended_ms = s.ended_ms,

@@ -78,6 +78,14 @@ int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size) {
     return !lost && free_space_allows(&usage, use_of(env), size);
 }
 
+enum disk_level disk_level(const struct disk *d, uint64_t size) {
+    if (disk_lost(d, DISK_LOG) || disk_lost(d, DISK_META)) {
+        return DISK_LEVEL_NO_ENTRIES;
+    }
+    const struct disk_usage logs = usage_of(d, DISK_LOG), names = usage_of(d, DISK_META);
+    return free_space_level(&logs, &names, size);
+}
+
 uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes) {
     const struct writer *w = &d->writers[DISK_CHUNKS];
     uint64_t whole = atomic_load(&w->total_bytes), most = disk_budget_map_holds(d->maps.bytes[DISK_USE_CHUNKS]);

@@ -129,6 +129,56 @@ static void writer_count(struct writer *w, uint64_t took_ns, uint64_t bytes) {
     uv_mutex_unlock(&w->mutex);
 }
 
+static uint64_t writer_txn_bytes_max(const struct writer *w) {
+    return w->env == DISK_META ? disk_budget_state_txn(w->capacity, writer_free_bytes(w)) : w->txn_bytes_max;
+}
+
+static bool writer_needs_spare(const struct writer *w) {
+    return disk_budget_needs_spare(w->disk->capacity, writer_free_bytes(w));
+}
+
+/* Returns 1 if the store took a step, 0, or an error. No operation depends on a step, so one that does not fit is
+ * dropped. */
+static int writer_reclaim(struct writer *w, uint64_t allowed_bytes) {
+    const uint64_t step_bytes = disk_budget_reclaim_step(w->capacity, writer_free_bytes(w));
+    if (step_bytes == 0) {
+        return 0;
+    }
+    int rc = store_reclaim(w->disk->stores[w->env], allowed_bytes, step_bytes);
+    return rc == ERR_NO_SPACE ? 0 : rc;
+}
+
+/* Takes one step toward returning the space of removed rows to the file system (I21). */
+static int writer_give_back(struct writer *w) {
+    struct disk *d = w->disk;
+    struct store *store = d->stores[w->env];
+    const struct disk_usage usage = {
+        .capacity = d->capacity, .free_bytes = writer_free_bytes(w), .used_bytes = disk_used_bytes(d)};
+    const uint64_t allowed_bytes = disk_budget_waste(&usage);
+    const bool is_limited = w->env == DISK_META || writer_needs_spare(w);
+    CHECK(!w->txn);
+    int steps = is_limited ? writer_reclaim(w, allowed_bytes) : 0;
+    if (steps < 0) {
+        return steps;
+    }
+    w->gives_more = store_return_space(store, is_limited && store_spare_bytes(store) > allowed_bytes) || steps > 0;
+    w->gave_back_ns = uv_hrtime();
+    if (w->gives_more) {
+        writer_refresh(w);
+    }
+    return 0;
+}
+
+/* A removal that keeps a version copies it. On a nearly full disk, further writes wait until that is reclaimed. */
+static int writer_keep_reserve(struct writer *w) {
+    bool more = w->env == DISK_META && !w->was_urgent;
+    for (int i = 0; i < DISK_RECLAIM_STEPS_MAX && more && writer_needs_spare(w); i++) {
+        TRY(writer_give_back(w));
+        more = w->gives_more;
+    }
+    return 0;
+}
+
 static int writer_commit(struct writer *w) {
     struct txn *txn = w->txn;
     CHECK(txn);
@@ -152,7 +202,7 @@ static int writer_commit(struct writer *w) {
         refresh_free(w);
     }
     disk_finish(w->disk, &w->run, &w->waiting);
-    return 0;
+    return writer_keep_reserve(w);
 }
 
 static void writer_report(struct writer *w) {
@@ -207,7 +257,7 @@ static int writer_run(struct writer *w, struct disk_op *op) {
 
 /* Whether the open transaction has reached its limits. */
 static bool writer_full(const struct writer *w) {
-    return w->txn && (w->waiting_count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= w->txn_bytes_max);
+    return w->txn && (w->waiting_count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= writer_txn_bytes_max(w));
 }
 
 static bool writer_due(const struct writer *w) {
@@ -304,9 +354,7 @@ void writer_main(void *writer) {
             writer_refresh(w);
         }
         if (rc == 0 && !w->txn && uv_hrtime() - w->gave_back_ns >= (w->gives_more ? GIVE_MORE_NS : GIVE_BACK_NS)) {
-            bool all = w->env == DISK_CHUNKS && disk_budget_needs_spare(w->disk->capacity, writer_free_bytes(w));
-            w->gives_more = store_return_space(w->disk->stores[w->env], all);
-            w->gave_back_ns = uv_hrtime();
+            rc = writer_give_back(w);
         }
     }
     if (w->txn) {

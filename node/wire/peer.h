@@ -117,9 +117,10 @@ struct peer_ping {
     struct scrubbed scrub;
     uint32_t unheard[PEER_UNREACHABLE_MAX]; /* members that the sender cannot reach; truncated if full */
     uint32_t unheard_count;
-    uint32_t pause_ms;  /* maximum time until the next ping */
-    bool apart;         /* the sender does not need this connection (node/peers/pruning.c) */
-    uint64_t agreed_ms; /* from an observer: the time on which a majority of the clocks agrees; else 0 */
+    uint32_t pause_ms;     /* maximum time until the next ping */
+    bool apart;            /* the sender does not need this connection (node/peers/pruning.c) */
+    uint64_t agreed_ms;    /* from an observer: the time on which a majority of the clocks agrees; else 0 */
+    enum disk_level level; /* the sender's; needs FEATURE_DISK_LEVELS */
 };
 struct peer_usage {
     uint32_t node;

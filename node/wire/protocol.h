@@ -50,6 +50,7 @@
     X(OFFERS, 10, "skipping chunks that the swarm has")                    \
     X(CLIENT_CHANGES, 10, "write prefixes and changing a client's rights") \
     X(FORWARDING, 10, "replicas that forward chunks")                      \
+    X(DISK_LEVELS, 11, "reporting the free space of followers")            \
     X(KINDS, 11, "server-side encryption as a setting of the bucket")
 
 enum feature {

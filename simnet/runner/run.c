@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "simnet/runner/filling.h"
 #include "simnet/runner/history_json.h"
 #include "simnet/runner/losses.h"
 #include "simnet/runner/options.h"
@@ -56,7 +57,9 @@ static bool break_everything(struct run *r) {
 }
 
 static bool phases(struct run *r, struct user_result *first, struct user_result *response) {
+    const bool has_small_disks = filling_draw_disks(&r->stage.swarm);
     if (!stage_form_swarm(&r->stage, response) || !stage_wait_healthy(&r->stage, response) ||
+        (has_small_disks && !filling_check_drawn(&r->stage, response)) ||
         !stage_draw_policies(&r->stage, false, response) || !losses_store(&r->stage, response) ||
         !break_everything(r)) {
         return false;

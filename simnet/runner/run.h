@@ -22,6 +22,7 @@
     X(RESPONSE, "responses")    /* a fault explains each error */         \
     X(INVARIANT, "invariants")  /* hold throughout the run */             \
     X(HEALTH, "health")         /* the swarm recovers in time */          \
+    X(RECOVERY, "recovery")     /* removals free full disks */            \
     X(WRITING, "writing")       /* every node can store files */          \
     X(READING, "reading back")  /* every file can be read */              \
     X(LISTING, "listing")       /* listings are complete */               \

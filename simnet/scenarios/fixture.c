@@ -12,6 +12,8 @@
 #include "simnet/swarm/storage.h"
 #include "simnet/world/content.h"
 #include "simnet/world/sim.h"
+#include "simnet/world/disk_space.h"
+#include "simnet/world/stores.h"
 
 #define CAPACITY ((uint64_t)4 << 30)
 #define LEADER_MS 30000
@@ -81,6 +83,12 @@ struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_optio
     d->stage.result = s->result;
     d->stage.founders = o->founders > 0 ? o->founders : o->nodes;
     swarm_init(&d->stage.swarm, &so);
+    for (uint32_t node = 1; node <= o->small_disks; node++) {
+        sim_disk_resize(fixture_host(d, node), (uint64_t)32 << 20);
+    }
+    if (o->lmdb) {
+        sim_use_lmdb(sim_of(d));
+    }
     history_init(&d->stage.history, sim_of(d));
     workload_init(&d->stage.load, &d->stage.swarm, &d->stage.history);
     d->stage.load.log_line = s->log_line;

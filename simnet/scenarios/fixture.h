@@ -19,6 +19,8 @@ struct fixture_options {
     uint32_t machines;                                                     /* See struct swarm_options. */
     uint32_t hidden;       /* This node accepts no inbound connections. */
     uint64_t behind_nat;   /* Bit n: node n is behind its own NAT router. */
+    uint32_t small_disks;  /* This many nodes, from node 1 on, have a disk of 32 MiB. */
+    bool lmdb;             /* The state and the chunks are in real LMDB files. */
     bool detours;          /* Callbacks and relays may replace a path that is cut. */
     bool near;             /* All hosts are on one LAN. */
     bool named;            /* A DNS name resolves to all hosts. */

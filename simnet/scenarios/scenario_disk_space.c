@@ -9,6 +9,7 @@
 #include "crypto/errors.h"
 #include "node/store/disk_budget.h"
 #include "node/store/store.h"
+#include "simnet/runner/filling.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/disk_space.h"
@@ -21,6 +22,9 @@
 #define NO_LOGS (24 * MIB)
 #define SOON_MS 10000
 #define FILES_MAX 60
+#define OVERFLOW_FILES 700
+#define HEAP_FILES 300
+#define HEAP_FILE_SIZE 12000
 #define HOLES_FILES 26 /* Of 2 MiB each: fewer spare bytes than a store keeps on a disk with free space. */
 
 static const struct fixture_options three = {.nodes = 3, .bits = 2};
@@ -89,15 +93,16 @@ void scenario_disk_full_names(struct script *s) {
     fixture_end(d);
 }
 
-/* At the last level even removals are refused, because a logged entry needs space to be applied. */
+/* At the level of logs, removals that may keep a version are refused too. */
 void scenario_disk_full_logs(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     script_expect(s, fixture_put(d, 1, "kept", SMALL) == 0, "a put fails while there is free space");
     fill_all(d, NO_LOGS);
-    int rc = remove_one(d, 2, "kept");
+    int rc = fixture_remove_kept(d, 2, "kept");
     script_expect(s, rc == ERR_NO_SPACE, "a write to full disks returns %s", err_name(rc));
     script_expect(s, fixture_get(d, 3, "kept") == 0, "full disks cannot be read");
     expect_all_up(s, d);
+    fill_all(d, NO_LOGS / 2);
     for (uint32_t node = 1; node <= 3; node++) {
         fixture_crash(d, node, SIM_CRASH_POWER);
         fixture_start(d, node);
@@ -354,5 +359,82 @@ void scenario_spare_pages_pinned(struct script *s) {
     script_expect(s, rc == ERR_NO_SPACE, "a put into the space that removals need ends with %s", err_name(rc));
     script_expect(s, remove_one(d, 2, "removed") == 0, "nothing can be removed from full disks");
     expect_all_up(s, d);
+    fixture_end(d);
+}
+
+/* Nodes 1 to `count` get a disk that holds less than the clients try to store. */
+static void overflow_small_disks(struct script *s, uint32_t count) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .small_disks = count});
+    for (uint32_t node = 1; node <= count; node++) {
+        sim_disk_fill(fixture_host(d, node), (12 + 2 * node) * MIB);
+    }
+    s->failed = s->failed || !filling_check(&d->stage, OVERFLOW_FILES, d->response);
+    fixture_end(d);
+}
+
+void scenario_small_follower(struct script *s) {
+    overflow_small_disks(s, 1);
+}
+
+void scenario_small_majority(struct script *s) {
+    overflow_small_disks(s, 2);
+}
+
+/* The leader accepts a put before the followers' pings report their full disks. */
+void scenario_full_unnoticed(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    fixture_run_for(d, SOON_MS);
+    const uint32_t leader = fixture_leader(d, fixture_group(d, "a"));
+    script_expect(s, fixture_put(d, leader, "a", SMALL) == 0, "a put fails while there is free space");
+    d->stage.swarm.low_on_disk = true;
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_fill(fixture_host(d, node), node == leader ? SIM_DISK_EMPTY : 40 * MIB);
+    }
+    (void)fixture_put(d, leader, "a", SMALL);
+    script_expect(s, remove_one(d, leader, "a") == 0, "a put that the followers refuse blocks a removal");
+    script_expect(s, fixture_put(d, leader, "a", SMALL) == ERR_NO_SPACE, "a put uses the followers' reserve");
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+void scenario_last_reserve(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails while there is free space");
+    fill_all(d, NO_LOGS / 2);
+    script_expect(s, remove_one(d, 2, "a") == ERR_NO_SPACE, "a purge takes the space that logged entries need");
+    fill_all(d, NO_LOGS);
+    script_expect(s, remove_one(d, 2, "a") == 0, "a purge is refused");
+    script_expect(s, stage_check_invite(&d->stage, d->response), "no ticket can be created");
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+/* Stores or removes every `step`th small file. They are too many for the history, so it does not record them. */
+static void change_small_files(struct sim_fixture *d, enum user_kind kind, int step) {
+    for (int i = 0; i < HEAP_FILES && !d->script->failed; i += step) {
+        struct user_request q = {.kind = kind, .size = HEAP_FILE_SIZE, .content = (uint64_t)i};
+        snprintf(q.name, sizeof(q.name), "heap/%d", i);
+        script_expect(d->script, stage_request(&d->stage, 1, &q, d->response) && d->response->status == 0,
+                      "a request for %s fails", q.name);
+    }
+    fixture_run_for(d, SOON_MS);
+}
+
+static uint64_t state_bytes(struct sim_fixture *d) {
+    const struct store *state = sim_host_store(fixture_host(d, 1), DISK_META);
+    return store_used_bytes(state) + store_spare_bytes(state);
+}
+
+/* Files that are stored together share the heap's segments, so removing every third one empties few of them. */
+void scenario_heap_garbage(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .lmdb = true});
+    fill_all(d, NO_CHUNKS);
+    change_small_files(d, USER_PUT, 1);
+    const uint64_t before = state_bytes(d);
+    change_small_files(d, USER_REMOVE, 3);
+    script_expect(s, state_bytes(d) < before / 4 * 3, "the state went from %" PRIu64 " to %" PRIu64 " bytes", before,
+                  state_bytes(d));
+    fill_all(d, SIM_DISK_EMPTY);
     fixture_end(d);
 }

@@ -59,6 +59,11 @@
     X(disk_full_logs, "disk-full-logs", "all disks fill up until log entries are refused, with a power cut")           \
     X(disk_full_last_byte, "disk-full-last-byte", "all disks fill up to the last byte, and writes wait for space")     \
     X(disk_full_follower, "disk-full-follower", "one of three disks is full, and the arcs must not count as healthy")  \
+    X(small_follower, "small-follower", "one small disk of three overflows, and recovers after removals (I21)")        \
+    X(small_majority, "small-majority", "two small disks of three fill up, and removals still work (I21)")             \
+    X(full_unnoticed, "full-unnoticed", "an entry that full followers refuse blocks no removal (I21)")                 \
+    X(heap_garbage, "heap-garbage", "the space of small files returns when a third of them are removed (I21)")         \
+    X(last_reserve, "last-reserve", "purges and tickets work when other removals no longer fit (I21)")                 \
     X(disk_full_snapshot, "disk-full-snapshot", "a node whose disk is full accepts no snapshot until there is space")  \
     X(disk_filled, "disk-filled", "the nodes fill their disks, and reuse the space of removed files")                  \
     X(capacity_used, "capacity-used", "the nodes reach their capacity, and reuse the space of removed files")          \

@@ -182,7 +182,7 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
         .local = "socket",
         .zone = zone,
         .host = machine,
-        .capacity = w->capacity,
+        .capacity = sim_disk_size_bytes(n->host),
         .begin = begin,
         .join = n->ticket.host_count > 0 ? &n->ticket : NULL,
         .enrol = n->enrol,

@@ -134,16 +134,28 @@ static struct disk_budget_maps maps_of(const struct sim_host *h) {
     return maps;
 }
 
+static uint64_t txn_bytes_max(const struct sim_host *h) {
+    const uint64_t usual = h->txn_bytes ? h->txn_bytes : SIM_TXN_BYTES;
+    const uint64_t fitting = disk_budget_state_txn(h->size_bytes, sim_disk_free_bytes(h));
+    return usual < fitting ? usual : fitting;
+}
+
 static uint64_t capacity_of(const struct disk *d) {
     const struct sim_host *h = d->host;
-    return disk_budget_capacity(d->allowed_bytes,
-                                disk_budget_capacity(h->allowed_bytes, h->sim->options.capacity_bytes));
+    return disk_budget_capacity(d->allowed_bytes, disk_budget_capacity(h->allowed_bytes, h->size_bytes));
+}
+
+static void refresh_used(struct disk *d) {
+    d->used_bytes = 0;
+    for (int env = 0; env < DISK_ENVS; env++) {
+        d->used_bytes += sim_space_used_bytes(d->host, env);
+    }
 }
 
 static void punch_later(struct disk *d) {
     struct sim_host *h = d->host;
     for (enum disk_env env = 0; env < DISK_ENVS && !d->dead && d->punch.slot == 0; env++) {
-        if (sim_space_returnable_bytes(h, env, capacity_of(d)) > 0) {
+        if (sim_space_may_return(h, env, capacity_of(d))) {
             events_add(&h->sim->events, &d->punch, h->sim->now_us + SIM_SECOND);
         }
     }
@@ -154,14 +166,8 @@ static void punch_fire(struct event *e) {
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         sim_space_return(d->host, env, capacity_of(d));
     }
+    refresh_used(d);
     punch_later(d);
-}
-
-static void refresh_used(struct disk *d) {
-    d->used_bytes = 0;
-    for (int env = 0; env < DISK_ENVS; env++) {
-        d->used_bytes += sim_space_used_bytes(d->host, env);
-    }
 }
 
 /* ---- queues of operations ---------------------------------------------------------------------------------------- */
@@ -371,6 +377,9 @@ static int writer_commit(struct sim_writer *w) {
     uint64_t used = sim_space_used_bytes(h, w->env);
     w->owed_us = w->env == DISK_CHUNKS && most > used ? (most - used) * SIM_FREED_US / CHUNK_PIECE : 0;
     sim_space_freed(h, w->env, most > used ? most - used : 0);
+    if (w->env == DISK_META && disk_budget_needs_spare(capacity_of(w->disk), sim_disk_free_bytes(h))) {
+        sim_space_return(h, w->env, capacity_of(w->disk));
+    }
     punch_later(w->disk);
     durations_add(&w->took, h->sim->now_us - w->begun_us);
     w->bytes += bytes;
@@ -409,7 +418,7 @@ static void writer_hold(struct sim_writer *w) {
     if (w->waiting.count == 0 || w->due) {
         return;
     }
-    if (w->waiting.count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= (h->txn_bytes ? h->txn_bytes : SIM_TXN_BYTES)) {
+    if (w->waiting.count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= txn_bytes_max(h)) {
         events_cancel(&h->sim->events, &w->hold);
         w->due = true;
     } else if (w->hold.slot == 0) {
@@ -708,6 +717,11 @@ static struct disk_usage usage_now(const struct disk *d) {
 int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size) {
     const struct disk_usage usage = usage_now(d);
     return !disk_waits_for_space(d, env) && free_space_allows(&usage, use_of(env), size);
+}
+
+enum disk_level disk_level(const struct disk *d, uint64_t size) {
+    const struct disk_usage usage = usage_now(d);
+    return disk_waits_for_space(d, DISK_LOG) ? DISK_LEVEL_NO_ENTRIES : free_space_level(&usage, &usage, size);
 }
 
 int disk_full(const struct disk *d) {

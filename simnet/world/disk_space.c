@@ -23,7 +23,7 @@ uint64_t sim_disk_free_bytes(const struct sim_host *h) {
     for (int env = 0; env < DISK_ENVS; env++) {
         taken += h->file_bytes[env];
     }
-    return taken < h->sim->options.capacity_bytes ? h->sim->options.capacity_bytes - taken : 0;
+    return taken < h->size_bytes ? h->size_bytes - taken : 0;
 }
 
 uint64_t sim_space_used_bytes(const struct sim_host *h, enum disk_env env) {
@@ -83,24 +83,80 @@ void sim_space_freed(struct sim_host *h, enum disk_env env, uint64_t freed_bytes
     }
 }
 
-static bool returns_all(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
-    return env == DISK_CHUNKS && disk_budget_needs_spare(capacity, sim_disk_free_bytes(h));
+static uint64_t waste_allowed(const struct sim_host *h, uint64_t capacity) {
+    struct disk_usage usage = {.capacity = capacity, .free_bytes = sim_disk_free_bytes(h)};
+    for (enum disk_env env = 0; env < DISK_ENVS; env++) {
+        usage.used_bytes += sim_space_used_bytes(h, env);
+    }
+    return disk_budget_waste(&usage);
 }
 
-uint64_t sim_space_returnable_bytes(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
+static bool limits_waste(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
+    return env == DISK_META || (env == DISK_CHUNKS && disk_budget_needs_spare(capacity, sim_disk_free_bytes(h)));
+}
+
+static bool returns_all(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
+    return limits_waste(h, env, capacity) && sim_space_spare_bytes(h, env) > waste_allowed(h, capacity);
+}
+
+/* store_reclaim() releases the pages that only the last commit pins. */
+static bool unpins(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
+    return h->pinned_bytes[env] > 0 && !h->pins_pages && returns_all(h, env, capacity);
+}
+
+static uint64_t returnable_bytes(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
     bool all = returns_all(h, env, capacity);
     uint64_t wanted = disk_budget_to_return(sim_space_used_bytes(h, env), sim_space_spare_bytes(h, env), all);
     uint64_t usable = env == DISK_LOG || h->refuses_holes ? 0 : usable_spare_bytes(h, env);
     return wanted < usable ? wanted : usable;
 }
 
-void sim_space_return(struct sim_host *h, enum disk_env env, uint64_t capacity) {
-    uint64_t bytes = sim_space_returnable_bytes(h, env, capacity);
-    if (!h->lmdb[env]) {
-        h->file_bytes[env] -= bytes;
-    } else if (bytes > 0 && !sim_disk_open_txn(h, env)) {
+bool sim_space_may_return(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
+    const bool may_compact =
+        h->lmdb[env] && env == DISK_META && sim_space_used_bytes(h, env) > waste_allowed(h, capacity);
+    return may_compact || unpins(h, env, capacity) || returnable_bytes(h, env, capacity) > 0;
+}
+
+/* Takes one step as node/uv/disk_writer.c does, and returns whether another may follow. */
+static bool return_from_lmdb(struct sim_host *h, enum disk_env env, uint64_t capacity) {
+    const uint64_t step_bytes = disk_budget_reclaim_step(capacity, sim_disk_free_bytes(h));
+    int steps = 0;
+    if (step_bytes > 0 && limits_waste(h, env, capacity) && !h->pins_pages) {
+        steps = store_reclaim(h->stores[env], waste_allowed(h, capacity), step_bytes);
+        CHECK(steps >= 0);
+        sim_space_measure(h, env);
+    }
+    if (returnable_bytes(h, env, capacity) > 0) {
         (void)store_return_space(h->stores[env], returns_all(h, env, capacity));
         sim_space_measure(h, env);
+    }
+    return steps > 0;
+}
+
+void sim_space_return(struct sim_host *h, enum disk_env env, uint64_t capacity) {
+    if (unpins(h, env, capacity)) {
+        h->pinned_bytes[env] = 0;
+    }
+    if (!h->lmdb[env]) {
+        h->file_bytes[env] -= returnable_bytes(h, env, capacity);
+        return;
+    }
+    bool more = !sim_disk_open_txn(h, env);
+    for (int i = 0; i < DISK_RECLAIM_STEPS_MAX && more; i++) {
+        more = return_from_lmdb(h, env, capacity);
+    }
+}
+
+uint64_t sim_disk_size_bytes(const struct sim_host *h) {
+    return h->size_bytes;
+}
+
+void sim_disk_resize(struct sim_host *h, uint64_t size_bytes) {
+    CHECK(size_bytes <= h->sim->options.capacity_bytes);
+    sim_record_event(h->sim, SIM_FAULT, h->number, size_bytes, "resize", 6);
+    h->size_bytes = size_bytes;
+    if (h->boots == 0) {
+        sim_stores_reset(h); /* The size of the journal's files depends on it. */
     }
 }
 

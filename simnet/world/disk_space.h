@@ -11,6 +11,9 @@ struct sim_host;
 void sim_disk_pin_pages(struct sim_host *h, bool pinned);
 /* The file system cannot punch holes, so spare pages stay in their files. */
 void sim_disk_refuse_holes(struct sim_host *h, bool refused);
+/* The size of the host's file system: at first, and at most, the world's `capacity_bytes`. */
+uint64_t sim_disk_size_bytes(const struct sim_host *h);
+void sim_disk_resize(struct sim_host *h, uint64_t size_bytes);
 /* Commits a lazy transaction as soon as it has this size, as a node with a small capacity does. 0 for the default. */
 void sim_disk_limit_txns(struct sim_host *h, uint64_t bytes);
 

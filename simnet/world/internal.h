@@ -116,6 +116,7 @@ struct sim_host {
     bool pins_pages, refuses_holes;   /* See disk_space.h. */
     uint64_t others_bytes;            /* File system space used by other programs. */
     bool cramped;                     /* They left so little that accepted writes may not fit. */
+    uint64_t size_bytes;              /* Of the file system. */
     uint64_t allowed_bytes;           /* The node's capacity, or 0 for no limit. */
     uint64_t address_bytes;           /* Address space for mapped files, or 0 for no limit. */
     bool scattered;                   /* Free space inside the chunk files is fragmented. */
@@ -222,8 +223,8 @@ uint64_t sim_space_spare_bytes(const struct sim_host *h, enum disk_env env);
 /* Grows the file for a transaction. ERR_NO_SPACE: the disk or the map is too small. */
 int sim_space_allocate(struct sim_host *h, enum disk_env env, uint64_t txn_bytes, uint64_t map_bytes);
 void sim_space_freed(struct sim_host *h, enum disk_env env, uint64_t freed_bytes); /* After a commit. */
-/* The bytes that become holes in the next step. */
-uint64_t sim_space_returnable_bytes(const struct sim_host *h, enum disk_env env, uint64_t capacity);
+/* Whether sim_space_return() may have work. */
+bool sim_space_may_return(const struct sim_host *h, enum disk_env env, uint64_t capacity);
 void sim_space_return(struct sim_host *h, enum disk_env env, uint64_t capacity);
 
 #endif

@@ -27,7 +27,7 @@ static struct any_store any_of(const struct sim_host *h, enum disk_env env) {
 }
 
 static uint32_t segment_bytes(const struct sim_host *h) {
-    return h->sim->segment_bytes > 0 ? h->sim->segment_bytes : disk_budget_segment(h->sim->options.capacity_bytes);
+    return h->sim->segment_bytes > 0 ? h->sim->segment_bytes : disk_budget_segment(h->size_bytes);
 }
 
 static struct any_store any_open(const struct sim_host *h, enum disk_env env) {

@@ -102,6 +102,7 @@ static void host_init(struct sim *s, uint32_t number) {
     h->sim = s;
     h->number = number;
     h->place = number;
+    h->size_bytes = s->options.capacity_bytes;
     h->port = SIM_PORT;
     h->powered = true;
     h->slowness = 1;

@@ -116,7 +116,8 @@ static const struct situation situations[] = {
      "degraded: all 64 arcs have 2 of 3 replicas\n"
      "degraded: node 3 runs on files that were deleted or replaced; read the node's log before you stop it\n"
      "degraded: node 2 has a disk that does not respond; check the disk, and restart the node when the disk works\n"
-     "degraded: nodes 1 and 4 have full disks; free some space, raise the limit with 'shoal set NODE capacity=SIZE', "
+     "degraded: nodes 1 and 4 have full disks; free some space with 'shoal rm --now', raise the limit with 'shoal set "
+     "NODE capacity=SIZE', "
      "or add a node\n"},
     {"clocks",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}, .clocks_differ_ms = 7200000),

@@ -49,7 +49,7 @@ static void logs_are_short_on_a_small_disk(void **state) {
     assert_int_equal(disk_budget_logs(4 * GIB), 64 * MIB);
     assert_int_equal(disk_budget_logs(PLENTY), 64 * MIB);
     assert_int_equal(disk_budget_segment(16 * MIB), MIB / 4);
-    assert_int_equal(disk_budget_segment(64 * MIB), MIB);
+    assert_int_equal(disk_budget_segment(64 * MIB), MIB / 2);
     assert_int_equal(disk_budget_segment(PLENTY), 8 * MIB);
     assert_int_equal(disk_budget_txn(16 * MIB, DISK_USE_NAMES), MIB / 2);
     assert_int_equal(disk_budget_txn(PLENTY, DISK_USE_NAMES), 16 * MIB);

@@ -203,12 +203,12 @@ static uint64_t add_batch(struct journal *j, uint64_t bytes) {
 static void a_journal_that_is_needed_is_not_sparse(void **state) {
     struct journal *j = &((struct fixture *)*state)->journal;
     add_batch(j, JOURNAL_KEEP_BYTES);
-    assert_false(journal_is_sparse(j, 0));
+    assert_false(journal_is_sparse(j, 0, JOURNAL_KEEP_BYTES));
     add_batch(j, JOURNAL_KEEP_BYTES);
-    assert_true(journal_is_sparse(j, 0));
-    assert_true(journal_is_sparse(j, JOURNAL_KEEP_BYTES / 4));
-    assert_false(journal_is_sparse(j, JOURNAL_KEEP_BYTES / 2));
-    assert_false(journal_is_sparse(j, (uint64_t)2 * JOURNAL_KEEP_BYTES));
+    assert_true(journal_is_sparse(j, 0, JOURNAL_KEEP_BYTES));
+    assert_true(journal_is_sparse(j, JOURNAL_KEEP_BYTES / 4, JOURNAL_KEEP_BYTES));
+    assert_false(journal_is_sparse(j, JOURNAL_KEEP_BYTES / 2, JOURNAL_KEEP_BYTES));
+    assert_false(journal_is_sparse(j, (uint64_t)2 * JOURNAL_KEEP_BYTES, JOURNAL_KEEP_BYTES));
 }
 
 /* Otherwise an overlong journal would keep rewriting itself. */
@@ -218,7 +218,7 @@ static void no_more_is_written_again_than_is_written(void **state) {
     add_batch(j, (uint64_t)8 * JOURNAL_KEEP_BYTES);
     for (int turn = 0; turn < 1000; turn++) {
         uint64_t here = 0;
-        while (journal_is_sparse(j, 0) && journal_spend(j, 500)) {
+        while (journal_is_sparse(j, 0, JOURNAL_KEEP_BYTES) && journal_spend(j, 500)) {
             here += add_batch(j, 500);
         }
         again += here;

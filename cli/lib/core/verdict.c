@@ -688,10 +688,11 @@ static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) 
     if (worst) {
         add(out->remedy, " under %s on node %" PRIu32, worst->text, worst->node);
     }
-    add(out->remedy, worst && worst->value > 0
-                         ? ": delete other programs' files there, or enlarge the file system; until then, the node "
-                           "cannot even remove files"
-                         : ", raise the limit with 'shoal set NODE capacity=SIZE', or add a node");
+    add(out->remedy,
+        worst && worst->value > 0
+            ? ": delete other programs' files there, or enlarge the file system; until then, the node "
+              "cannot even remove files"
+            : " with 'shoal rm --now', raise the limit with 'shoal set NODE capacity=SIZE', or add a node");
     return true;
 }
 

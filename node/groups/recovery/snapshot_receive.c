@@ -6,6 +6,9 @@
 
 #include "node/groups/internal.h"
 
+#define INSTALL_STEP_BYTES ((uint64_t)GROUPS_STEP_PIECES * MACHINE_PIECE_MAX)
+#define BORROWED_MAX ((uint64_t)64 << 20) /* Bounds the rows that one piece makes the writer read. */
+
 struct stage_op {
     struct disk_op op;
     struct replica *replica;
@@ -13,13 +16,34 @@ struct stage_op {
     uint32_t group;
     struct machine_arc arc;
     bool first, last;
-    int status; /* The error if the piece is malformed. */
+    bool borrows; /* The piece fits only into the reserve. */
+    struct snapshot_sizes sizes;
+    int status; /* The error if the piece is malformed or does not fit. */
     size_t size;
     uint8_t bytes[];
 };
 
+/* A snapshot may borrow from the reserve if its installation frees at least as much (I21). */
+static bool old_state_repays(struct txn *t, const struct machine_arc *arc, struct snapshot_sizes *sizes) {
+    struct buf rows;
+    int rc = sizes->staged_bytes <= BORROWED_MAX ? 0 : ERR_TOO_LARGE;
+    buf_init(&rows, PEER_BODY_MAX);
+    while (rc == 0 && !sizes->old.done && sizes->old_bytes < sizes->staged_bytes) {
+        buf_clear(&rows);
+        rc = machine_export(t, arc, &sizes->old, MACHINE_PIECE_MAX, &rows);
+        sizes->old_bytes += rows.size;
+    }
+    buf_release(&rows);
+    return sizes->old_bytes > 0 && sizes->old_bytes >= sizes->staged_bytes;
+}
+
 static int stage_run(struct txn *t, struct disk_op *op) {
     struct stage_op *s = (struct stage_op *)op;
+    s->sizes.staged_bytes += s->size;
+    if (s->borrows && !old_state_repays(t, &s->arc, &s->sizes)) {
+        s->status = ERR_NO_SPACE;
+        return 0;
+    }
     int rc = s->first ? machine_stage_clear(t, s->group) : 0;
     if (rc) {
         return rc;
@@ -83,6 +107,7 @@ static void stage_ran(struct disk_op *op) {
         CHECK(r->in && r->in->staging);
         r->in->staging = false;
         r->in->next++;
+        r->in->sizes = s->sizes;
         if (s->status) {
             abandon(r);
         } else if (s->last) {
@@ -101,9 +126,32 @@ static void stage_done(struct disk_op *op, int status) {
     free(s);
 }
 
+static bool needs_reserve(const struct groups *g, const struct snapshot_piece *p) {
+    return !disk_has_space(g->params.disk, DISK_META, 2 * (uint64_t)p->size);
+}
+
+/* The reserve must hold the piece and a step of the installation. It serves one snapshot at a time. */
+static int claim_reserve(struct replica *r, const struct snapshot_piece *p) {
+    struct groups *g = r->groups;
+    const struct replica *last = g->replicas[g->borrower];
+    const uint64_t staged = p->size + (r->in && p->number > 0 ? r->in->sizes.staged_bytes : 0);
+    const uint64_t step = staged < INSTALL_STEP_BYTES ? staged : INSTALL_STEP_BYTES;
+    if (disk_level(g->params.disk, 2 * (p->size + step)) == DISK_LEVEL_NO_ENTRIES) {
+        if (r->in) {
+            abandon(r);
+        }
+        return ERR_NO_SPACE;
+    }
+    if (last && last != r && (last->in || last->installing)) {
+        return ERR_BUSY;
+    }
+    g->borrower = r->group;
+    return 0;
+}
+
 /* Returns 0 if the piece should be staged, and ERR_EXISTS if it is already staged and the acknowledgement was lost.
  * ERR_BUSY means to retry later. ERR_STALE means that the piece is out of sequence and the transfer must restart.
- * ERR_NO_SPACE ends the transfer too: the reserve of DISK_META belongs to the entries that the logs have accepted. */
+ * ERR_NO_SPACE ends the transfer too. */
 static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_piece *p) {
     if (p->number == 0 && r->in && !r->in->staging && r->in->next > GROUPS_STEP_PIECES) {
         abandon(r); /* The earlier stage is too large for the first piece to clear. */
@@ -111,8 +159,8 @@ static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_
     if (r->installing || (r->in && r->in->staging) || r->groups->disks[r->group].job) {
         return ERR_BUSY;
     }
-    if (!disk_has_space(r->groups->params.disk, DISK_META, 2 * (uint64_t)p->size)) {
-        return ERR_NO_SPACE;
+    if (needs_reserve(r->groups, p)) {
+        TRY(claim_reserve(r, p));
     }
     if (p->number == 0) {
         free(r->in);
@@ -127,6 +175,7 @@ static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_
         r->in->index_term = p->index_term;
         r->in->time = (struct machine_time){p->stamp_ms, p->wall_ms};
         r->in->config = p->config;
+        machine_cursor_init(&r->in->sizes.old);
         return 0;
     }
     bool same = r->in && r->in->from == p->from && r->in->index == p->index && r->in->index_term == p->index_term;
@@ -169,6 +218,8 @@ void snapshot_receive(struct groups *g, struct peers_call *call, const struct sn
     groups_arc(g, r->group, &s->arc);
     s->first = piece->number == 0;
     s->last = piece->last;
+    s->borrows = needs_reserve(g, piece);
+    s->sizes = r->in->sizes;
     s->size = piece->size;
     if (piece->size) {
         memcpy(s->bytes, piece->bytes, piece->size);

@@ -4,9 +4,6 @@
 #include "node/groups/internal.h"
 
 #define QUERY_RESPONSE_MAX PEER_BODY_MAX
-#define SPACE_OF_STATE 2
-/* Multiple of its size that an entry needs: in the log, in the state, and as table overhead. */
-#define SPACE_OF_ENTRY 3
 
 /* Refuses a request to a leader whose state is corrupt. Normally another replica will lead soon. If none is intact, the
  * response is ERR_DAMAGED for a state that is entirely lost, and ERR_BUSY for one that is about to return to
@@ -36,18 +33,6 @@ static struct replica *serving(struct groups *g, struct peers_call *call, uint32
         return NULL;
     }
     return r;
-}
-
-/* Returns the environment that has no space for the command, or DISK_ENVS if all have. Entries that are in the logs but
- * not yet applied will also need space in the state. */
-static enum disk_env full_env(const struct groups *g, const struct group_request *req) {
-    struct disk *d = g->params.disk;
-    uint64_t space = SPACE_OF_ENTRY * (uint64_t)req->size;
-    bool adds = command_traits(req->bytes, req->size) & COMMAND_ADDS_BYTES;
-    if (!disk_has_space(d, DISK_LOG, space)) {
-        return DISK_LOG;
-    }
-    return adds && !disk_has_space(d, DISK_META, space + SPACE_OF_STATE * g->log_excess) ? DISK_META : DISK_ENVS;
 }
 
 static void refuse(struct groups *g, struct peers_call *call, int status, uint32_t group) {
@@ -80,7 +65,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
         refuse(g, call, ERR_INVALID, r->group); /* In the log, an empty command would be a comparison entry. */
         return;
     }
-    enum disk_env full = full_env(g, req);
+    enum disk_env full = admission_full_env(r, req->bytes, req->size);
     if (full != DISK_ENVS) {
         g->params.metrics->disk_refusals[full]++;
         /* Refuse now, because a disk commit that runs out of space stops the node. */

@@ -24,7 +24,7 @@ bool groups_disk_stuck(const struct groups *g) {
 
 enum disk_state groups_disk_state(const struct groups *g) {
     const struct disk *d = g->params.disk;
-    enum disk_state state = disk_full(d) ? DISK_FULL : DISK_WORKS;
+    enum disk_state state = disk_full(d) || disk_level(d, 0) != DISK_LEVEL_NORMAL ? DISK_FULL : DISK_WORKS;
     for (enum disk_env env = 0; env < DISK_ENVS && state != DISK_LOST; env++) {
         state = disk_stalled_ms(d, env) >= DISK_HUNG_MS ? DISK_HUNG : state;
         state = disk_lost(d, env) ? DISK_LOST : state;

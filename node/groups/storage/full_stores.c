@@ -25,6 +25,6 @@ struct full_stores full_stores_of(const struct disk *d) {
         const char *separator = i == 0 ? "" : i + 1 == count ? " and " : ", ";
         at += (size_t)snprintf(out.names + at, sizeof(out.names) - at, "%s%s", separator, names[full[i]]);
     }
-    out.blocks_removals = out.waits || (count > 0 && full[0] == DISK_LOG);
+    out.blocks_removals = out.waits || (count > 0 && disk_level(d, 0) == DISK_LEVEL_NO_ENTRIES);
     return out;
 }

@@ -63,8 +63,8 @@ void journal_earn(struct journal *j, uint64_t bytes) {
     j->credit = bytes < JOURNAL_KEEP_BYTES - j->credit ? j->credit + bytes : JOURNAL_KEEP_BYTES;
 }
 
-bool journal_is_sparse(const struct journal *j, uint64_t needed) {
-    return j->bytes > JOURNAL_KEEP_BYTES && (j->bytes - JOURNAL_KEEP_BYTES) / 2 > needed;
+bool journal_is_sparse(const struct journal *j, uint64_t needed, uint64_t slack) {
+    return j->bytes > slack && (j->bytes - slack) / 2 > needed;
 }
 
 bool journal_spend(struct journal *j, uint64_t bytes) {

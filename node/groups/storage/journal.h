@@ -25,7 +25,7 @@
 #include "node/store/txn.h"
 
 #define JOURNAL_PART (16u * 4096 - 16)          /* Whole LMDB pages, less the first page's header. */
-#define JOURNAL_KEEP_BYTES (16u * 1024 * 1024)  /* Allowed size of the journal beyond twice its live data. */
+#define JOURNAL_KEEP_BYTES (16u * 1024 * 1024)  /* Limit of the slack, and of the credit for rewriting. */
 #define JOURNAL_BATCH_BYTES (32u * 1024 * 1024) /* A batch is closed when it reaches this size. */
 
 struct journal_run {
@@ -60,8 +60,9 @@ void journal_add_run(struct journal *j, struct journal_batch *b, const struct jo
 void journal_drop_oldest(struct journal *j);
 /* Adds rewrite credit for `bytes` of new entries. */
 void journal_earn(struct journal *j, uint64_t bytes);
-/* Returns whether to rewrite the oldest batch's live entries, given that `needed` bytes of the journal are live. */
-bool journal_is_sparse(const struct journal *j, uint64_t needed);
+/* Returns whether to rewrite the oldest batch's live entries, given that `needed` bytes of the journal are live.
+ * The journal may exceed twice that by `slack` bytes. */
+bool journal_is_sparse(const struct journal *j, uint64_t needed, uint64_t slack);
 /* Spends credit to rewrite `bytes`. Returns false if there is not enough. */
 bool journal_spend(struct journal *j, uint64_t bytes);
 uint64_t journal_run_bytes(struct raft_entry *const *entries, uint32_t count);

@@ -80,6 +80,22 @@ static bool all_reachable(const struct replica *r, uint64_t ms) {
     return true;
 }
 
+/* Returns whether a follower has stopped at an entry that it has no space for. The removals that would free its space
+ * come later in the log, so only a snapshot can bring them (I21). */
+static bool follower_needs_snapshot(struct replica *r) {
+    struct raft_status st;
+    if (!r->leading || r->missing != RAFT_INTACT) {
+        return false;
+    }
+    raft_status(r->raft, &st);
+    const struct raft_progress *p = slowest_voter(r, &st);
+    if (!p || p->match >= r->saved) {
+        return false;
+    }
+    const enum disk_level level = admission_level_of(r->groups, p->node);
+    return level > DISK_LEVEL_NORMAL && level < DISK_LEVEL_NO_ENTRIES && !makes_progress(r, p, GROUPS_KEEP_MS);
+}
+
 /* Returns the index up to which entries should leave memory. Once the log is long enough, these are the applied entries
  * that every active replica has, unless one lags by more than log_bytes_max. That limit is stretched for entries that
  * follow a snapshot in transfer, and for a voter that is catching up. A short log is compacted too if
@@ -88,6 +104,9 @@ static uint64_t compactable(struct replica *r, const struct raft_status *st) {
     const struct groups *g = r->groups;
     const struct groups_tuning *tuning = &g->params.tuning;
     uint64_t base = st->first - 1, upto = r->saved;
+    if (upto > base && follower_needs_snapshot(r)) {
+        return upto;
+    }
     const bool is_short = st->last - base < tuning->compact_entries && st->log_bytes < g->compact_bytes;
     if (r->missing != RAFT_INTACT || upto <= base || (is_short && !(r->pins_journal && all_reachable(r, 0)))) {
         return base;
@@ -132,7 +151,8 @@ void log_length_review(struct groups *g) {
         struct replica *r = g->replicas[i];
         if (!r) {
             backlog_discard(g, i);
-        } else if (g->disks[i].backlog || r->log_bytes > g->compact_bytes || r->pins_journal) {
+        } else if (g->disks[i].backlog || r->log_bytes > g->compact_bytes || r->pins_journal ||
+                   follower_needs_snapshot(r)) {
             if (now >= r->time.at_ms + GROUPS_FLOOR_STALE_MS && all_reachable(r, GROUPS_FLOOR_STALE_MS)) {
                 r->floor = r->commit;
             }

@@ -4,6 +4,8 @@
 
 #include "node/groups/internal.h"
 
+#define BATCH_PADDING 4096 /* A synced write takes whole blocks of this size. */
+
 struct log_op {
     struct disk_op op;
     struct groups *groups;
@@ -140,6 +142,15 @@ static bool write_again(struct groups *g, struct log_op *p, const struct journal
     return true;
 }
 
+/* On a small disk, the obsolete batches must fit into the reserve (I21). Small batches are mostly padding. */
+static bool is_sparse(const struct groups *g) {
+    const struct journal *j = &g->journal;
+    const uint32_t share = g->params.tuning.logs_bytes_max / 4;
+    const uint64_t slack = share < JOURNAL_KEEP_BYTES ? share : JOURNAL_KEEP_BYTES;
+    const uint64_t padding = (j->next - STAILQ_FIRST(&j->batches)->number) * BATCH_PADDING;
+    return journal_is_sparse(j, g->log_bytes, slack) || padding > slack + 2 * g->log_bytes;
+}
+
 /* Deletes obsolete batches. They are deleted in order, so a few entries of idle groups can pin all later batches. When
  * the journal becomes sparse, those entries are rewritten run by run, because a whole batch may exceed the credit. The
  * credit comes from new writes, so rewriting at most doubles the bytes written. */
@@ -148,9 +159,10 @@ static void trim(struct groups *g, struct log_op *p) {
     struct journal_batch *b;
     while ((b = STAILQ_FIRST(&j->batches)) != NULL) {
         while (batch_needed(g, b)) {
-            if (!p->batch || !journal_is_sparse(j, g->log_bytes) || !write_again(g, p, &b->runs[b->dead])) {
+            if (!is_sparse(g) || !write_again(g, p, &b->runs[b->dead])) {
                 return;
             }
+            p->batch = j->next;
             b->dead++;
         }
         p->drop_first = p->drop_first ? p->drop_first : b->number;
@@ -200,7 +212,7 @@ void log_writer_flush(struct groups *g) {
         }
         if (p->batch) {
             note_batch(g, p);
-            journal_earn(&g->journal, p->bytes);
+            journal_earn(&g->journal, p->bytes + BATCH_PADDING);
         }
         watch_begin(g, WATCH_LOG);
         disk_write(g->params.disk, DISK_LOG, &p->op);

@@ -606,6 +606,10 @@ static void claim_put(const struct command *c, struct claims *out) {
     claims_name(&c->u.put.name, true, out);
 }
 
+static bool rm_keeps_bytes(const struct command *c) {
+    return c->u.rm.removal != REMOVAL_NOW && version_is_zero(&c->u.rm.version);
+}
+
 static void claim_rm(const struct command *c, struct claims *out) {
     claims_name(&c->u.rm.name, c->kind != COMMAND_NAME_CHECK, out);
 }
@@ -654,14 +658,19 @@ static const struct command_optional removal_later_fields[] = {
 static const struct command_optional restore_later_fields[] = {{F_BOOL(struct command, counts_return), NULL},
                                                                COMMAND_LATER_END};
 
-const struct command_row command_name_rm = {
-    COMMAND_FIELDS(rm_fields), .later = removal_later_fields, .valid = rm_valid, .belongs = rm_belongs,
-    .apply = name_rm,          .traits = COMMAND_MAY_HOLD,    .claims = claim_rm};
+const struct command_row command_name_rm = {COMMAND_FIELDS(rm_fields),
+                                            .later = removal_later_fields,
+                                            .valid = rm_valid,
+                                            .belongs = rm_belongs,
+                                            .apply = name_rm,
+                                            .traits = COMMAND_MAY_HOLD,
+                                            .keeps_bytes = rm_keeps_bytes,
+                                            .claims = claim_rm};
 const struct command_row command_name_check = {COMMAND_FIELDS(rm_fields), .belongs = rm_belongs, .apply = name_check,
                                                .claims = claim_rm};
 const struct command_row command_name_restore = {COMMAND_FIELDS(restore_fields), .later = restore_later_fields,
-                                                 .belongs = version_belongs, .apply = name_restore,
-                                                 .claims = claim_version};
+                                                 .belongs = version_belongs,     .apply = name_restore,
+                                                 .traits = COMMAND_KEEPS_BYTES,  .claims = claim_version};
 const struct command_row command_version_settle = {COMMAND_FIELDS(settle_fields), .valid = command_has_version,
                                                    .belongs = version_belongs, .apply = version_settle,
                                                    .claims = claim_version};

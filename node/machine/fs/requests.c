@@ -30,7 +30,7 @@ static int fs_usage(struct fs_tree *x) {
 
 static const struct {
     fs_handler *run;
-    bool adds_bytes;
+    bool adds_bytes, keeps_bytes;
 } operations[FS_CHANGES_END] = {
     [FS_LOOKUP] = {.run = fs_lookup},
     [FS_GETATTR] = {.run = fs_getattr},
@@ -45,18 +45,18 @@ static const struct {
     [FS_PATH_READ] = {.run = fs_path_read},
     [FS_CREATE] = {.run = fs_create, .adds_bytes = true},
     [FS_LINK] = {.run = fs_link, .adds_bytes = true},
-    [FS_REMOVE] = {.run = fs_remove},
-    [FS_RENAME] = {.run = fs_rename},
-    [FS_SETATTR] = {.run = fs_setattr},
+    [FS_REMOVE] = {.run = fs_remove, .keeps_bytes = true},
+    [FS_RENAME] = {.run = fs_rename, .keeps_bytes = true},
+    [FS_SETATTR] = {.run = fs_setattr, .keeps_bytes = true},
     [FS_WRITE] = {.run = fs_write, .adds_bytes = true},
-    [FS_PUNCH] = {.run = fs_punch},
+    [FS_PUNCH] = {.run = fs_punch, .keeps_bytes = true},
     [FS_CLONE] = {.run = fs_clone, .adds_bytes = true},
     [FS_SETXATTR] = {.run = fs_setxattr, .adds_bytes = true},
-    [FS_REMOVEXATTR] = {.run = fs_removexattr},
+    [FS_REMOVEXATTR] = {.run = fs_removexattr, .keeps_bytes = true},
     [FS_SESSION] = {.run = fs_session},
     [FS_LOCK] = {.run = fs_lock},
     [FS_KEEP] = {.run = fs_keep},
-    [FS_SNAPSHOT] = {.run = fs_snapshot},
+    [FS_SNAPSHOT] = {.run = fs_snapshot, .keeps_bytes = true},
     [FS_SNAPSHOT_REMOVE] = {.run = fs_snapshot_remove},
     [FS_REAP] = {.run = fs_reap},
     [FS_PATH_CHANGE] = {.run = fs_path_change},
@@ -198,10 +198,21 @@ static bool adds_bytes(const struct command *c) {
     return operations[q->op].adds_bytes;
 }
 
+static bool keeps_bytes(const struct command *c) {
+    const struct fs_request *q = &c->u.fs.request;
+    struct fs_path_request p;
+    if (q->op == FS_PATH_CHANGE && schema_decode(&fs_path_request_schema, q->data.bytes, q->data.size, &p) == 0) {
+        const bool has_version = memcmp(&p.version, &(const struct fs_version){0}, sizeof(p.version)) != 0;
+        return p.action != FS_PATH_REMOVE || !(p.is_final || has_version);
+    }
+    return operations[q->op].keeps_bytes;
+}
+
 /* The tree must not change while the deletion of its bucket is prepared. */
 static void claim(const struct command *c, struct claims *out) {
     claims_bucket(&c->u.fs.name, name_partition(&c->u.fs.name), false, out);
 }
 
 const struct command_row command_fs = {COMMAND_FIELDS(fields), .valid = valid,           .belongs = belongs,
-                                       .apply = fs_apply,      .adds_bytes = adds_bytes, .claims = claim};
+                                       .apply = fs_apply,      .adds_bytes = adds_bytes, .keeps_bytes = keeps_bytes,
+                                       .claims = claim};

@@ -1,0 +1,117 @@
+/* Decides which entries the disks have space for (I21).
+ *
+ * A log is applied in order, so an entry that a quorum cannot store would block the removals behind it. A leader
+ * therefore accepts a command only if a quorum reports space for it. A follower in the minority refuses such entries
+ * before they use up its reserve. It then catches up with a snapshot, which leaves out the files that were removed. */
+#include "node/groups/internal.h"
+
+#define SPACE_OF_STATE 2
+/* Multiple of its size that an entry needs: in the log, in the state, and as table overhead. */
+#define SPACE_OF_ENTRY 3
+#define NEEDED_AFTER_MS 1000 /* If a refused entry is not committed in this time, the quorum needs this follower. */
+
+/* Returns the level from which a command with these traits is refused. */
+static enum disk_level refusal_level(unsigned traits, bool leading) {
+    if (traits & COMMAND_ADDS_BYTES) {
+        return leading ? DISK_LEVEL_NO_DATA : DISK_LEVEL_NO_REPLICATION;
+    }
+    return traits & COMMAND_KEEPS_BYTES ? DISK_LEVEL_ONLY_PURGES : DISK_LEVEL_NO_ENTRIES;
+}
+
+enum disk_level admission_level_of(const struct groups *g, uint32_t node) {
+    if (node == g->self) {
+        return disk_level(g->params.disk, 0);
+    }
+    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
+    return ping ? ping->level : DISK_LEVEL_NORMAL;
+}
+
+/* ---- on the leader ----------------------------------------------------------------------------------------------- */
+
+/* Returns whether the voters with this flag have a reachable majority only with nodes at `level` or beyond. */
+static bool quorum_is_full(const struct replica *r, uint8_t flag, enum disk_level level) {
+    const struct groups *g = r->groups;
+    const struct raft_config *c = raft_config(r->raft);
+    uint32_t voters = 0, reachable = 0, full = 0;
+    for (uint32_t i = 0; i < c->count; i++) {
+        const uint32_t node = c->replicas[i].node;
+        if (!(c->replicas[i].flags & flag)) {
+            continue;
+        }
+        voters++;
+        if (node == g->self || peers_alive(g->params.peers, node)) {
+            reachable++;
+            full += admission_level_of(g, node) >= level;
+        }
+    }
+    return full > 0 && 2 * (reachable - full) <= voters;
+}
+
+enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size) {
+    const struct groups *g = r->groups;
+    const struct disk *d = g->params.disk;
+    const unsigned traits = command_traits(command, size);
+    const enum disk_level level = refusal_level(traits, true);
+    const bool adds = traits & COMMAND_ADDS_BYTES;
+    const uint64_t space = SPACE_OF_ENTRY * (uint64_t)size;
+    if (adds ? !disk_has_space(d, DISK_LOG, space) : disk_level(d, 0) >= level) {
+        return DISK_LOG;
+    }
+    /* Entries that are in the logs but not yet applied will also need space in the state. */
+    if (adds && !disk_has_space(d, DISK_META, space + SPACE_OF_STATE * g->log_excess)) {
+        return DISK_META;
+    }
+    if (quorum_is_full(r, RAFT_VOTER, level) || quorum_is_full(r, RAFT_VOTER_OLD, level)) {
+        return adds ? DISK_META : DISK_LOG;
+    }
+    return DISK_ENVS;
+}
+
+/* ---- on a follower ----------------------------------------------------------------------------------------------- */
+
+static bool is_stored(const struct replica *r, const struct raft_entry *e) {
+    const struct raft_entry *own = raft_entry_at(r->raft, e->index);
+    return e->index <= r->commit || (own && own->term == e->term);
+}
+
+/* A new leader's no-op entry is no larger than the election's own write. Without it, a swarm with full disks could not
+ * serve reads after a restart. `pending_bytes` is the space that earlier entries and this one will still take. */
+static bool entry_fits(const struct disk *d, const struct raft_entry *e, uint64_t pending_bytes) {
+    if (e->kind == RAFT_ENTRY_NOOP) {
+        return true;
+    }
+    const bool has_command = e->kind != RAFT_ENTRY_CONFIG && e->size > STAMP_SIZE;
+    const unsigned traits = has_command ? command_traits(e->data + STAMP_SIZE, e->size - STAMP_SIZE) : 0;
+    return disk_level(d, traits & COMMAND_ADDS_BYTES ? pending_bytes : 0) < refusal_level(traits, false);
+}
+
+/* The leader may have accepted entries before it learned that this disk is full. */
+static bool quorum_waits_for(struct replica *r, uint64_t index, uint64_t commit) {
+    const uint64_t now = clock_now_ms(r->groups->params.clock);
+    if (r->slow.replica != r->id || r->slow.match != index - 1) {
+        r->slow.replica = r->id;
+        r->slow.match = index - 1;
+        r->slow.ms = now;
+    }
+    return index > commit && now - r->slow.ms >= NEEDED_AFTER_MS;
+}
+
+uint32_t admission_entries(struct replica *r, const struct raft_message *m) {
+    const struct disk *d = r->groups->params.disk;
+    const enum disk_level level = disk_level(d, 0);
+    uint64_t pending_bytes = r->groups->log_excess;
+    if (level == DISK_LEVEL_NORMAL) {
+        return m->entry_count;
+    }
+    for (uint32_t i = 0; i < m->entry_count; i++) {
+        const struct raft_entry *e = m->entries[i];
+        pending_bytes += SPACE_OF_STATE * (uint64_t)e->size;
+        if (!entry_fits(d, e, pending_bytes) && !is_stored(r, e)) {
+            /* An append that does not continue the log is rejected anyway, and must not restart the wait. */
+            const bool is_next = m->index <= r->commit || raft_entry_at(r->raft, m->index);
+            const bool is_needed = is_next && quorum_waits_for(r, e->index, m->commit);
+            return is_needed && level < DISK_LEVEL_NO_ENTRIES ? m->entry_count : i;
+        }
+    }
+    return m->entry_count;
+}

@@ -1,0 +1,120 @@
+#!/bin/sh
+# I21 on small, unequal ext4 images: rounds of filling the swarm and removing at random, with mixed sizes, kept versions,
+# a mount, restarts and a join. ROUNDS (default 2) sets their number.
+# shellcheck shell=dash
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+rounds=${ROUNDS:-2}
+(: <>/dev/fuse && command -v fusermount3) >/dev/null 2>&1 || skip 'mounting needs fuse3 and access to /dev/fuse'
+
+at_end() {
+    fusermount3 -uzq "$work/mount"
+    umount "$work"/disk? 2>/dev/null
+}
+
+make_disk() { # N MIB
+    mkdir "$work/disk$1"
+    truncate -s "$2M" "$work/$1.img"
+    mkfs.ext4 -q -b 4096 -m 0 -N 256 "$work/$1.img" || skip 'mkfs.ext4 is not installed'
+    mount -o loop "$work/$1.img" "$work/disk$1" 2>/dev/null || skip 'no image can be mounted'
+    mkdir "$work/disk$1/node"
+    ln -s "disk$1/node" "$work/$1"
+}
+
+# Stores batches of 4 MB until one is refused. A batch has files of each size in equal parts.
+fill() { # FOLDER SIZE...
+    local folder="$1" batch size
+    shift
+    for batch in $(seq 60); do
+        rm -rf "$work/batch"
+        mkdir "$work/batch"
+        for size; do
+            head -c $((4000000 / $#)) /dev/urandom | split -b "$size" -a 3 - "$work/batch/$size-"
+        done
+        run shoal 1 put -r "$work/batch" "$folder/$batch/"
+        if [ "$status" -ne 0 ]; then
+            grep -q 'disk full' "$work/stderr" || fail "a put fails for another reason: $(tail -n 3 "$work/stderr")"
+            return
+        fi
+    done
+    fail "the disks never fill up"
+}
+
+remove_share() { # BUCKET PERCENT [OPTION...]
+    local bucket="$1" percent="$2"
+    shift 2
+    shoal 1 ls -r "$bucket/" | grep -v '/$' >"$work/names"
+    shuf -n $(($(wc -l <"$work/names") * percent / 100)) "$work/names" |
+        xargs -r -P 16 -n 50 "$SHOAL" rm -d "$work/1" "$@" >/dev/null || fail "cannot remove from $bucket"
+}
+
+purge() { # BUCKET
+    run shoal 1 rm -r --now "$1/"
+    [ "$status" -eq 0 ] || [ "$status" -eq 3 ] || fail "cannot empty $1: $(tail -n 3 "$work/stderr")"
+}
+
+stored_kb() {
+    for bucket in plain kept; do
+        shoal 1 ls -r --json "$bucket/"
+    done | jq -s '[.. | .size? // empty] | add / 1000 | floor'
+}
+
+usable_bytes() { # N
+    shoal "$1" metrics | awk '$1 == "shoal_disk_usable_bytes" { print $2 }'
+}
+
+has_space() { # N BYTES
+    [ "$(usable_bytes "$1")" -ge "$2" ]
+}
+
+# Node 1 never fills. Node 3 overflows while the others are a quorum, and node 2 then stops the writes.
+make_disk 1 160
+make_disk 2 96
+make_disk 3 72
+make_disk 4 80
+swarm 3 --arcs 16
+members=3
+shoal 1 bucket create kept keep=30d >/dev/null || fail 'cannot keep versions'
+shoal 1 bucket create home layout=fs >/dev/null || fail 'cannot create a file system'
+mkdir "$work/mount"
+"$SHOAL" mount -f -d "$work/1" home "$work/mount" 2>"$work/mount.log" &
+pids="$pids $!"
+wait_for 30 "the mount" grep -q " $work/mount " /proc/mounts
+random_file "$work/witness" 1500000
+put 1 "$work/witness" witness || fail "cannot store"
+empty_bytes=$(usable_bytes 3)
+
+for round in $(seq "$rounds"); do
+    head -c 2000000 /dev/urandom >"$work/mount/file" || fail "cannot write to the mount"
+    fill plain/a 9000 15000 30000 500000
+    fill kept/a 9000 15000
+    fitted_kb=$(stored_kb)
+    first_kb=${first_kb:-$fitted_kb}
+    remove_share kept 60
+    shoal 1 invite >/dev/null || fail "no ticket on full disks"
+    victim=$(shuf -n 1 -i "2-$members")
+    kill_nodes "$victim"
+    start "$victim"
+
+    remove_share plain 45 --now
+    wait_for 120 "space after a part was removed" has_space 2 2000000
+    fill kept/b 12000 30000
+    : >"$work/mount/file" || fail "cannot truncate in a full mount"
+    purge kept
+    purge plain
+    wait_for 120 "the smallest disk is empty again" has_space 3 $((empty_bytes * 3 / 4))
+    if [ "$round" -eq $((rounds / 2)) ]; then
+        join 4 1
+        members=4
+    fi
+    await_healthy 1 "$members"
+    must_be_same 3 witness "$work/witness"
+    ok "round $round: $fitted_kb kB fitted"
+done
+[ "$fitted_kb" -ge $((first_kb * 9 / 10)) ] || fail "$first_kb kB fitted at first, and $fitted_kb kB at last"
+
+dd if=/dev/urandom of="$work/mount/file" bs=1M count=300 conv=fsync 2>/dev/null && fail "the mount never fills up"
+rm "$work/mount/file" || fail "cannot remove in a full mount"
+[ "$(stat -f -c %b "$work/mount")" -gt 0 ] || fail "df shows a size of 0"
+dd if=/dev/urandom of="$work/mount/next" bs=1M count=20 conv=fsync status=none || fail "a write after rm fails"
+ok "a write to a full mount waits for the space of a removed file"
