@@ -15,8 +15,9 @@
 #define RESERVE_OF_FOLLOWERS(reserve) ((reserve) / 16 * 3)
 #define RESERVE_OF_LOGS(reserve) ((reserve) / 8)
 #define RESERVE_OF_PURGES(reserve) ((reserve) / 16)
-#define LEVEL_WRITE (MIB / 2)  /* a node reports space for names only if this much fits */
+#define LEVEL_WRITE (MIB / 4)  /* a node reports space for names only if this much fits */
 #define WASTE_SHARE 32         /* of the space above the reserve */
+#define WASTE_LEAST (MIB / 4)  /* small commits then need no new blocks */
 #define RECLAIM_STEP (2 * MIB) /* other writes wait for a step */
 #define RECLAIM_FREE_STEPS 4   /* a step needs this many times its size in free space */
 #define TXN_FREE_SHARE 16
@@ -89,7 +90,8 @@ uint64_t disk_budget_state_txn(uint64_t capacity, uint64_t free_bytes) {
 
 uint64_t disk_budget_waste(const struct disk_usage *r) {
     const uint64_t left = least(r->free_bytes, above(r->capacity, r->used_bytes));
-    return above(left, disk_budget_reserve(r->capacity)) / WASTE_SHARE;
+    const uint64_t reserve = disk_budget_reserve(r->capacity);
+    return above(left, reserve) / WASTE_SHARE + WASTE_LEAST;
 }
 
 uint64_t disk_budget_reclaim_step(uint64_t capacity, uint64_t free_bytes) {
@@ -203,4 +205,15 @@ bool free_space_low(const struct disk_usage *r) {
 
 bool disk_budget_needs_spare(uint64_t capacity, uint64_t free_bytes) {
     return free_bytes <= RESERVE_OF_GROWTH(disk_budget_reserve(capacity));
+}
+
+/* Names may reuse free pages below their own level. Those pages stay unless they would raise the disk above it. */
+bool disk_budget_returns_all(const struct disk_usage *r, enum disk_use use) {
+    const uint64_t reserve = disk_budget_reserve(r->capacity);
+    if (use != DISK_USE_NAMES) {
+        return disk_budget_needs_spare(r->capacity, r->free_bytes);
+    }
+    const bool is_reusable = r->free_bytes > RESERVE_OF_SPARE(reserve);
+    const bool raises = r->free_bytes + r->spare[use] > RESERVE_OF_NAMES(reserve) + SPARE_AMPLE * LEVEL_WRITE;
+    return r->spare[use] > disk_budget_waste(r) && (raises || !is_reusable);
 }

@@ -92,5 +92,7 @@ bool free_space_low(const struct disk_usage *r);
  * the file system.
  */
 bool disk_budget_needs_spare(uint64_t capacity, uint64_t free_bytes);
+/* Whether the files of this use must return all their free pages now. */
+bool disk_budget_returns_all(const struct disk_usage *r, enum disk_use use);
 
 #endif

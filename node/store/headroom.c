@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "node/store/file_system.h"
 
@@ -49,13 +50,15 @@ static uint64_t refill(struct headroom *h, uint64_t file_bytes) {
     return free_bytes - missing;
 }
 
-/* Allocated blocks beyond those that the pages need must lie behind the end of the file, so they count as headroom. */
+/* Allocated blocks beyond those that the pages need must lie behind the end of the file, so they count as headroom.
+ * In a file with holes they would hide those. Moving the offset is safe, because LMDB sets it before each write. */
 void headroom_init(struct headroom *h, int fd, uint64_t wanted_bytes, uint64_t file_bytes) {
     h->fd = fd;
     h->wanted_bytes = wanted_bytes;
     h->in_place = file_system_holes(fd) == HOLES_PLAIN;
     if (wanted_bytes > 0 && h->in_place) {
-        atomic_store(&h->end, least(allocated_bytes(h), file_bytes + wanted_bytes));
+        const bool has_holes = lseek(fd, 0, SEEK_HOLE) < (off_t)file_bytes;
+        atomic_store(&h->end, has_holes ? 0 : least(allocated_bytes(h), file_bytes + wanted_bytes));
         (void)refill(h, file_bytes);
     }
 }

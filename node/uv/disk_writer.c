@@ -152,7 +152,8 @@ static int writer_reclaim(struct writer *w, uint64_t allowed_bytes) {
 static int writer_give_back(struct writer *w) {
     struct disk *d = w->disk;
     struct store *store = d->stores[w->env];
-    const struct disk_usage usage = {
+    const enum disk_use use = w->env == DISK_META ? DISK_USE_NAMES : DISK_USE_CHUNKS; /* the journal has no spare */
+    struct disk_usage usage = {
         .capacity = d->capacity, .free_bytes = writer_free_bytes(w), .used_bytes = disk_used_bytes(d)};
     const uint64_t allowed_bytes = disk_budget_waste(&usage);
     const bool is_limited = w->env == DISK_META || writer_needs_spare(w);
@@ -161,7 +162,8 @@ static int writer_give_back(struct writer *w) {
     if (steps < 0) {
         return steps;
     }
-    w->gives_more = store_return_space(store, is_limited && store_spare_bytes(store) > allowed_bytes) || steps > 0;
+    usage.spare[use] = store_spare_bytes(store);
+    w->gives_more = store_return_space(store, disk_budget_returns_all(&usage, use)) || steps > 0;
     w->gave_back_ns = uv_hrtime();
     if (w->gives_more) {
         writer_refresh(w);

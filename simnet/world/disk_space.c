@@ -83,11 +83,17 @@ void sim_space_freed(struct sim_host *h, enum disk_env env, uint64_t freed_bytes
     }
 }
 
-static uint64_t waste_allowed(const struct sim_host *h, uint64_t capacity) {
+static struct disk_usage usage_of(const struct sim_host *h, uint64_t capacity) {
     struct disk_usage usage = {.capacity = capacity, .free_bytes = sim_disk_free_bytes(h)};
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         usage.used_bytes += sim_space_used_bytes(h, env);
     }
+    usage.spare[DISK_USE_NAMES] = sim_space_spare_bytes(h, DISK_META);
+    return usage;
+}
+
+static uint64_t waste_allowed(const struct sim_host *h, uint64_t capacity) {
+    const struct disk_usage usage = usage_of(h, capacity);
     return disk_budget_waste(&usage);
 }
 
@@ -96,7 +102,8 @@ static bool limits_waste(const struct sim_host *h, enum disk_env env, uint64_t c
 }
 
 static bool returns_all(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
-    return limits_waste(h, env, capacity) && sim_space_spare_bytes(h, env) > waste_allowed(h, capacity);
+    const struct disk_usage usage = usage_of(h, capacity);
+    return env != DISK_LOG && disk_budget_returns_all(&usage, env == DISK_META ? DISK_USE_NAMES : DISK_USE_CHUNKS);
 }
 
 /* store_reclaim() releases the pages that only the last commit pins. */

@@ -114,7 +114,7 @@ stop_node chunks
 rm -r "$small/chunks"
 ok "while a deletion waits for space in chunks/, other writes of chunks are refused"
 
-# The journal of a follower has space, so the entries that it has accepted use up the headroom of its state.
+# The journal of a follower has space, but its state has none.
 found 2 --arcs 4 --capacity 64MiB
 join 3 2 --capacity 64MiB
 mkdir "$work/in" "$work/out"
@@ -129,10 +129,10 @@ fill
 wait_for 30 "another node names the directory" names_full 2 meta/ 3
 head -c 4500000 /dev/urandom | split -b 30000 - "$work/in/"
 shoal 2 put -r "$work/in" b/ >/dev/null || fail "two of three nodes with space are not enough"
-wait_for 30 "the follower waits" grep -q 'a write waits for free space under meta/' "$work/4.log"
+grep -q 'a write waits for free space' "$work/4.log" && fail "the follower has accepted entries that do not fit"
 wait_for 30 "its status names the directory" names_full 4 meta/ 3
 rm "$small/other"
 await_healthy 2 3
 shoal 4 get -r b/ "$work/out" >/dev/null || fail "cannot read through the follower"
 diff -r "$work/in" "$work/out" || fail "the files have changed"
-ok "a follower that has waited for space catches up"
+ok "a follower refuses entries that its state has no space for, and catches up later"

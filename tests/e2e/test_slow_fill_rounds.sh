@@ -90,6 +90,7 @@ for round in $(seq "$rounds"); do
     fill kept/a 9000 15000
     fitted_kb=$(stored_kb)
     first_kb=${first_kb:-$fitted_kb}
+    [ "$fitted_kb" -ge $((first_kb * 9 / 10)) ] || fail "$first_kb kB fitted at first, and now $fitted_kb kB"
     remove_share kept 60
     shoal 1 invite >/dev/null || fail "no ticket on full disks"
     victim=$(shuf -n 1 -i "2-$members")
@@ -111,7 +112,6 @@ for round in $(seq "$rounds"); do
     must_be_same 3 witness "$work/witness"
     ok "round $round: $fitted_kb kB fitted"
 done
-[ "$fitted_kb" -ge $((first_kb * 9 / 10)) ] || fail "$first_kb kB fitted at first, and $fitted_kb kB at last"
 
 dd if=/dev/urandom of="$work/mount/file" bs=1M count=300 conv=fsync 2>/dev/null && fail "the mount never fills up"
 rm "$work/mount/file" || fail "cannot remove in a full mount"

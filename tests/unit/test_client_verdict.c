@@ -263,7 +263,8 @@ static void a_full_disk_names_the_directories_that_block_removals(void **state) 
     struct swarm_verdict verdict;
     (void)state;
     verdict_reach(&status, members, 3, &(struct facts){full, 1, 1, 0}, &verdict);
-    assert_non_null(strstr(verdict.reasons[0].remedy, "under chunks/ on node 1, raise the limit"));
+    assert_non_null(
+        strstr(verdict.reasons[0].remedy, "under chunks/ on node 1 with 'shoal rm --now', raise the limit"));
     verdict_reach(&status, members, 3, &(struct facts){full, 2, 2, 0}, &verdict);
     assert_non_null(strstr(verdict.reasons[0].remedy, "under log/ on node 3: delete other programs' files"));
 }

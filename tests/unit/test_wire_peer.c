@@ -84,7 +84,8 @@ static void test_ping(void **state) {
                            2,
                            1000,
                            true,
-                           9};
+                           9,
+                           DISK_LEVEL_ONLY_PURGES};
     struct peer_ping out;
     enum peer_kind kind;
     peer_ping_frame(&in, &b);

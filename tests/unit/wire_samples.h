@@ -125,7 +125,8 @@ static inline void sample_pings(struct samples *s) {
                              2,
                              1000,
                              true,
-                             0};
+                             0,
+                             DISK_LEVEL_NORMAL};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
     ping = (struct peer_ping){UINT64_MAX,
@@ -143,7 +144,8 @@ static inline void sample_pings(struct samples *s) {
                               0,
                               UINT32_MAX,
                               false,
-                              0};
+                              0,
+                              DISK_LEVEL_NORMAL};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
     peer_ping_frame(&(const struct peer_ping){.wall_ms = 1700000000000, .agreed_ms = 1700000000123}, &s->buf);
