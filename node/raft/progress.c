@@ -77,8 +77,14 @@ void raft_peer_accepted(struct raft_peer *p, uint64_t match, uint64_t base) {
     if (match < p->match) {
         return; /* superseded by a later acknowledgement */
     }
+    if (match > p->match) {
+        p->resends = 0;
+    }
     p->match = match;
     inflight_acknowledge(p, match);
+    if (p->state == RAFT_PEER_PROBE && match < base && p->next > base) {
+        return; /* the rest of a transfer may still wait for the replica's disk; if not, it rejects the probe */
+    }
     bool fed_by_log = p->state == RAFT_PEER_SNAPSHOT && match >= base;
     if (p->state == RAFT_PEER_PROBE || fed_by_log) {
         /* The replica may acknowledge the start of a probe before the probe's entries are durable. */

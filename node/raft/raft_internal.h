@@ -125,6 +125,8 @@ struct raft_peer {
     bool fed;            /* a snapshot is being sent alongside the log */
     bool poke;           /* send an append even without entries, to learn its match index */
     uint8_t beats;       /* unanswered heartbeats; each has doubled the interval */
+    uint8_t resends;     /* times that entries were lost or refused since `match` last advanced */
+    uint16_t lost_ms;    /* the last of those times, modulo 2^16; a wrap at worst repeats a pause */
     uint64_t match;      /* last index known to be durable on the replica */
     uint64_t next;       /* first entry not sent */
     uint64_t contact_ms;

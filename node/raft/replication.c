@@ -5,6 +5,8 @@
 #include "node/raft/raft_internal.h"
 
 #define BEATS_DOUBLED_MAX 3 /* times that the interval between unanswered heartbeats doubles */
+#define RESEND_PAUSE_MS 8u  /* doubles with each resend that brings no progress */
+#define RESENDS_MAX 8       /* from here on the pause is constant, and only one entry is sent */
 
 bool raft_own_term_committed(const struct raft *r) {
     return r->role == RAFT_LEADER && raft_log_term(&r->log, r->commit) == r->hard.term;
@@ -57,6 +59,14 @@ static void note_contact(struct raft *r, struct raft_peer *p, const struct raft_
     }
 }
 
+/* The first loss is repaired at once. Further ones mean that the replica refuses entries, as it does on a full disk. */
+static void pause_resend(const struct raft *r, struct raft_peer *p) {
+    if (p->resends < RESENDS_MAX) {
+        p->resends++;
+    }
+    p->lost_ms = (uint16_t)r->now_ms;
+}
+
 static void peer_rejected(struct raft *r, struct raft_peer *p, const struct raft_message *m) {
     if (m->index < p->match || p->state == RAFT_PEER_SNAPSHOT) {
         return; /* a stale rejection */
@@ -65,6 +75,9 @@ static void peer_rejected(struct raft *r, struct raft_peer *p, const struct raft
     uint64_t next = (at > p->match ? at : p->match) + 1;
     if (p->state == RAFT_PEER_PROBE && next >= p->next) {
         return; /* it rejects an earlier probe, and the current one need not be sent twice */
+    }
+    if (p->state == RAFT_PEER_REPLICATE) {
+        pause_resend(r, p);
     }
     raft_peer_probe(p, next < p->next ? next : p->next);
 }
@@ -108,6 +121,7 @@ int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m) {
         p->mark_round = 0;
         uint64_t has = m->index > p->match ? m->index : p->match;
         if (has < p->mark) {
+            pause_resend(r, p);
             raft_peer_replicate(p);
             p->next = has + 1;
         }
@@ -453,10 +467,10 @@ static void send_snapshot_beside_log(const struct raft *r, struct raft_peer *p, 
     }
 }
 
-static uint32_t slice(const struct raft *r, uint64_t from, size_t *ret_bytes) {
+static uint32_t slice(const struct raft *r, uint64_t from, uint32_t count_max, size_t *ret_bytes) {
     uint32_t count = 0;
     size_t bytes = 0;
-    while (count < RAFT_APPEND_ENTRIES_MAX) {
+    while (count < count_max) {
         const struct raft_entry *e = raft_log_at(&r->log, from + count);
         if (!e || (count > 0 && bytes + e->size > RAFT_APPEND_BYTES_MAX)) {
             break;
@@ -468,6 +482,21 @@ static uint32_t slice(const struct raft *r, uint64_t from, size_t *ret_bytes) {
     return count;
 }
 
+/* Returns how many entries the next append may carry. Heartbeats continue during a pause, so it needs no timer. */
+static uint32_t entries_allowed(const struct raft *r, const struct raft_peer *p) {
+    if (p->resends > 1 && (uint16_t)(r->now_ms - p->lost_ms) < RESEND_PAUSE_MS << p->resends) {
+        return 0;
+    }
+    if (p->resends < RESENDS_MAX) {
+        return RAFT_APPEND_ENTRIES_MAX;
+    }
+    return p->next == p->match + 1 ? 1 : 0;
+}
+
+static bool can_send_entries(const struct raft *r, struct raft_peer *p) {
+    return p->next <= raft_log_last(&r->log) && entries_allowed(r, p) > 0 && raft_peer_window_open(p);
+}
+
 static void send_append(struct raft *r, struct raft_peer *p, bool bare, struct raft_update *out) {
     uint64_t previous = p->next - 1;
     CHECK(previous >= r->log.base_index);
@@ -477,7 +506,7 @@ static void send_append(struct raft *r, struct raft_peer *p, bool bare, struct r
     m->commit = r->commit;
     m->context = r->round;
     size_t bytes = 0;
-    m->entry_count = bare ? 0 : slice(r, p->next, &bytes);
+    m->entry_count = bare ? 0 : slice(r, p->next, entries_allowed(r, p), &bytes);
     if (m->entry_count > 0) {
         m->entries = &r->log.slots[r->log.head + (size_t)(previous - r->log.base_index)];
     }
@@ -521,7 +550,7 @@ static unsigned send_entries(struct raft *r, struct raft_peer *p, struct raft_up
         return 1;
     }
     unsigned sent = 0;
-    while (sent < RAFT_SENDS_MAX && p->next <= raft_log_last(&r->log) && raft_peer_window_open(p)) {
+    while (sent < RAFT_SENDS_MAX && can_send_entries(r, p)) {
         send_append(r, p, false, out);
         sent++;
     }

@@ -85,6 +85,22 @@ static void report_of_a_snapshot_resumes_by_probing(void **state) {
     cluster_free(c);
 }
 
+static void partial_acknowledgement_starts_no_second_transfer(void **state) {
+    (void)state;
+    struct cluster *c = with_a_straggler();
+    request_for_one(c);
+    struct raft_config config = cluster_voters(3);
+    assert_int_equal(cluster_install(c, 3, 1, 2, 1, 1, &config), 0);
+    cluster_sent(c, 1, 3, 4, true);
+    cluster_persist(c, 3);
+    cluster_deliver(c, 3, 1);
+    assert_int_equal(cluster_status(c, 1).progress[1].match, 2);
+    assert_int_equal(cluster_at(c, 1)->snapshot_count, 0);
+    cluster_settle(c); /* only the rejected probe shows that the rest is missing */
+    assert_int_equal(cluster_at(c, 1)->snapshot_count, 1);
+    cluster_free(c);
+}
+
 static void failed_snapshot_is_retried_at_heartbeat_pace(void **state) {
     (void)state;
     struct cluster *c = with_a_straggler();
@@ -295,6 +311,7 @@ int main(void) {
         cmocka_unit_test(install_is_acknowledged_when_durable),
         cmocka_unit_test(acknowledgement_overtaking_the_report_resumes_feeding),
         cmocka_unit_test(report_of_a_snapshot_resumes_by_probing),
+        cmocka_unit_test(partial_acknowledgement_starts_no_second_transfer),
         cmocka_unit_test(failed_snapshot_is_retried_at_heartbeat_pace),
         cmocka_unit_test(unresponsive_replica_is_sent_no_snapshot),
         cmocka_unit_test(snapshot_behind_the_commit_index_is_only_acknowledged),
