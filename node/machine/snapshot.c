@@ -1,4 +1,6 @@
 /* Operations on all rows of an arc: export, digest, wipe, and the staging and installation of a snapshot. */
+#include "node/machine/snapshot.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +13,9 @@
 #define ROW_COST 256       /* Bytes of a step's budget for writing or deleting a row, apart from its value. */
 #define STAGE_HEAD_SIZE 5  /* group, table */
 #define STAGE_GROUP_SIZE 4
+/* A staged row with this flag in its table is a gap: it deletes the rows from its key up to the key in its value,
+ * exclusive, or to the end of the arc if that is empty. Release 0.4.0 takes it for corrupt, and gets a new snapshot. */
+#define STAGE_GAP 0x80u
 
 /* ---- walking an arc ---- */
 
@@ -206,7 +211,7 @@ int machine_stage_clear(struct txn *t, uint32_t group) {
     return discard_some(t, group, &budget);
 }
 
-static int stage_row(struct txn *t, uint32_t group, enum txn_table table, struct slice key, struct slice value) {
+static int stage_row(struct txn *t, uint32_t group, unsigned table, struct slice key, struct slice value) {
     struct row_key staged;
     CHECK(key.size <= TXN_KEY_MAX - STAGE_HEAD_SIZE);
     stage_group(group, &staged);
@@ -216,8 +221,66 @@ static int stage_row(struct txn *t, uint32_t group, enum txn_table table, struct
     return txn_put(t, TABLE_STAGE, row_key_slice(&staged), value);
 }
 
-static int stage_rows(struct txn *t, uint32_t group, const struct machine_arc *arc, struct cbor_reader *r,
-                      struct chunk_ref *space) {
+static bool is_before(struct slice key, struct slice end) {
+    return end.size == 0 || slice_compare(key, end) < 0;
+}
+
+/* Stages a gap if the state has rows between the cursor and `end`. */
+static int stage_gap(struct txn *t, uint32_t group, const struct machine_arc *arc, const struct machine_cursor *after,
+                     struct slice end) {
+    struct slice key, value;
+    int rc = cursor_peek(t, arc, after, &key, &value);
+    if (rc != 0) {
+        return rc == ERR_NOT_FOUND ? 0 : rc;
+    }
+    if (key.size > TXN_KEY_MAX - STAGE_HEAD_SIZE) {
+        return ERR_CORRUPT;
+    }
+    return is_before(key, end) ? stage_row(t, group, after->table | STAGE_GAP, key, end) : 0;
+}
+
+static int diff_end_table(struct txn *t, uint32_t group, const struct machine_arc *arc,
+                          const struct machine_diff *diff) {
+    return diff->last.started ? stage_gap(t, group, arc, &diff->last, (struct slice){0}) : 0;
+}
+
+static int diff_row(struct txn *t, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
+                    enum txn_table table, struct slice key, struct slice value) {
+    struct machine_cursor *last = &diff->last;
+    struct slice old;
+    if (!diff->has_rows[table]) {
+        TRY(diff_end_table(t, group, arc, diff));
+        *last = (struct machine_cursor){.table = table, .started = true};
+        diff->has_rows[table] = true;
+    }
+    if (table != last->table || slice_compare(key, (struct slice){last->key, last->key_size}) <= 0) {
+        return ERR_PROTOCOL;
+    }
+    TRY(stage_gap(t, group, arc, last, key));
+    cursor_take(last, key);
+    int rc = txn_get(t, table, key, &old);
+    if (rc == ERR_NOT_FOUND || (rc == 0 && !slice_equal(old, value))) {
+        return stage_row(t, group, table, key, value);
+    }
+    diff->equal_bytes += key.size + value.size;
+    return rc;
+}
+
+int machine_diff_finish(struct txn *t, uint32_t group, const struct machine_arc *arc, const struct machine_diff *diff) {
+    size_t count = 0;
+    const enum txn_table *tables = machine_tables(arc, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct machine_cursor start = {.table = tables[i]};
+        if (!diff->has_rows[tables[i]]) {
+            TRY(stage_gap(t, group, arc, &start, (struct slice){0}));
+        }
+    }
+    return diff_end_table(t, group, arc, diff);
+}
+
+/* Stages every row if `diff` is NULL. */
+static int stage_rows(struct txn *t, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
+                      struct cbor_reader *r, struct chunk_ref *space) {
     int rc = 0;
     while (rc == 0 && r->offset < r->size) {
         struct slice key = {0}, value = {0};
@@ -227,13 +290,14 @@ static int stage_rows(struct txn *t, uint32_t group, const struct machine_arc *a
         value.bytes = cbor_get_bytes(r, MACHINE_ROW_MAX, &value.size);
         rc = r->error ? r->error : machine_row_check(arc, table, key, value, space);
         if (rc == 0) {
-            rc = stage_row(t, group, table, key, value);
+            rc = diff ? diff_row(t, group, arc, diff, table, key, value) : stage_row(t, group, table, key, value);
         }
     }
     return rc;
 }
 
-int machine_stage(struct txn *t, uint32_t group, const struct machine_arc *arc, const uint8_t *piece, size_t size) {
+int machine_diff_stage(struct txn *t, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
+                       const uint8_t *piece, size_t size) {
     struct cbor_reader r;
     CHECK(piece || size == 0);
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
@@ -241,21 +305,46 @@ int machine_stage(struct txn *t, uint32_t group, const struct machine_arc *arc, 
         return ERR_NOMEM;
     }
     cbor_reader_init(&r, piece, size);
-    int rc = stage_rows(t, group, arc, &r, space);
+    int rc = stage_rows(t, group, arc, diff, &r, space);
     free(space);
     return rc;
 }
 
-/* Copies the value first, because a write may move the page that holds it. */
-static int install_row(struct txn *t, const struct row_key *staged, struct slice value, struct buf *copy) {
+int machine_stage(struct txn *t, uint32_t group, const struct machine_arc *arc, const uint8_t *piece, size_t size) {
+    return machine_diff_stage(t, group, arc, NULL, piece, size);
+}
+
+/* Deletes the first row of a gap. Returns ERR_NOT_FOUND if none is left. */
+static int shrink_gap(struct txn *t, const struct machine_arc *arc, enum txn_table table, struct slice first,
+                      struct slice end) {
+    struct slice key;
+    TRY(txn_seek(t, table, first, &key, NULL));
+    if (!in_range(arc, key) || !is_before(key, end)) {
+        return ERR_NOT_FOUND;
+    }
+    int rc = txn_del(t, table, key);
+    return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc;
+}
+
+/* Moves a staged row into the state. A gap stays staged until it is empty. Copies the value first, because a write may
+ * move the page that holds it. */
+static int install_row(struct txn *t, const struct machine_arc *arc, const struct row_key *staged, struct slice value,
+                       struct buf *copy) {
     const struct slice key = {staged->bytes + STAGE_HEAD_SIZE, staged->size - STAGE_HEAD_SIZE};
-    enum txn_table table = (enum txn_table)staged->bytes[STAGE_GROUP_SIZE];
+    enum txn_table table = (enum txn_table)(staged->bytes[STAGE_GROUP_SIZE] & ~STAGE_GAP);
     buf_clear(copy);
     buf_append(copy, value.bytes, value.size);
-    if (copy->error) {
-        return copy->error;
+    TRY(copy->error);
+    value.bytes = copy->bytes;
+    if (staged->bytes[STAGE_GROUP_SIZE] & STAGE_GAP) {
+        int rc = shrink_gap(t, arc, table, key, value);
+        if (rc != ERR_NOT_FOUND) {
+            return rc;
+        }
+    } else {
+        TRY(txn_put(t, table, key, value));
     }
-    return txn_put(t, table, key, (struct slice){copy->bytes, copy->size});
+    return txn_del(t, TABLE_STAGE, row_key_slice(staged));
 }
 
 /* Returns whether a staged row belongs to this arc. It was checked on arrival, but has been on disk since. */
@@ -267,7 +356,7 @@ static bool staged_for(const struct machine_arc *arc, struct slice key) {
     }
     const struct slice row = {key.bytes + STAGE_HEAD_SIZE, key.size - STAGE_HEAD_SIZE};
     for (size_t i = 0; i < count; i++) {
-        if (key.bytes[STAGE_GROUP_SIZE] == (uint8_t)tables[i]) {
+        if ((key.bytes[STAGE_GROUP_SIZE] & ~STAGE_GAP) == (uint8_t)tables[i]) {
             return in_range(arc, row);
         }
     }
@@ -292,8 +381,7 @@ static int move_some(struct txn *t, uint32_t group, const struct machine_arc *ar
             *budget -= cost < *budget ? cost : *budget;
             memcpy(at.bytes, key.bytes, key.size);
             at.size = key.size;
-            rc = install_row(t, &at, value, &copy);
-            rc = rc ? rc : txn_del(t, TABLE_STAGE, row_key_slice(&at));
+            rc = install_row(t, arc, &at, value, &copy);
         }
     }
     buf_release(&copy);

@@ -4,6 +4,7 @@
  */
 #include "crypto/identity.h"
 #include "node/base/codec.h"
+#include "node/machine/snapshot.h"
 #include "tests/unit/machine_world.h"
 #include "tests/unit/scratch.h"
 
@@ -115,6 +116,47 @@ static void check_equal(struct world *a, struct world *b) {
     assert_true(same_digest(world_digest(a), world_digest(b)));
 }
 
+/* Makes `to` equal to `from` by their differences, in the smallest steps. Returns the number of steps. */
+static unsigned carry_differences(struct world *from, struct world *to, size_t max_bytes) {
+    struct machine_diff diff = {0};
+    struct machine_cursor cursor;
+    struct buf piece;
+    unsigned steps = 0;
+    buf_init(&piece, MACHINE_PIECE_MAX);
+    machine_cursor_init(&cursor);
+    struct txn *source = begin(from->store, false), *t = begin(to->store, true);
+    while (!cursor.done) {
+        buf_clear(&piece);
+        assert_int_equal(machine_export(source, &from->arc, &cursor, max_bytes, &piece), 0);
+        assert_int_equal(machine_diff_stage(t, GROUP, &to->arc, &diff, piece.bytes, piece.size), 0);
+    }
+    assert_int_equal(machine_diff_finish(t, GROUP, &to->arc, &diff), 0);
+    if (piece.size > 0) { /* A repeated piece is out of order. */
+        assert_int_equal(machine_diff_stage(t, GROUP, &to->arc, &diff, piece.bytes, piece.size), ERR_PROTOCOL);
+    }
+    for (enum machine_job job = MACHINE_MOVE; job != MACHINE_DONE; steps++) {
+        assert_int_equal(machine_job_step(t, GROUP, &to->arc, 1, &job), 0);
+    }
+    assert_int_equal(store_commit(t), 0);
+    store_abort(source);
+    buf_release(&piece);
+    check_equal(from, to);
+    assert_int_equal(world_rows(to, TABLE_STAGE), 0);
+    return steps;
+}
+
+static void check_differences(struct world *a, struct world *b, uint64_t seed, size_t max_bytes) {
+    assert_int_equal(carry_differences(a, b, max_bytes), 1);
+    apply_random(a, &seed, 40);
+    apply_random(b, &seed, 40);
+    assert_true(carry_differences(a, b, max_bytes) > 1);
+    struct txn *t = begin(a->store, true);
+    assert_int_equal(machine_wipe(t, &a->arc), 0);
+    assert_int_equal(store_commit(t), 0);
+    apply_random(a, &seed, (unsigned)(seed % 4)); /* Most tables stay empty. */
+    assert_true(carry_differences(a, b, max_bytes) > 1);
+}
+
 /* Two state machines with the same commands stay equal if one starts from a snapshot of the other half-way. */
 static void run_seed(struct world *a, struct world *b, uint64_t seed, size_t max_bytes) {
     uint64_t again;
@@ -129,6 +171,7 @@ static void run_seed(struct world *a, struct world *b, uint64_t seed, size_t max
     apply_random(a, &seed, 150);
     apply_random(b, &again, 150);
     check_equal(a, b);
+    check_differences(a, b, seed, max_bytes);
 }
 
 static void test_equal_after_snapshot(void **state) {
