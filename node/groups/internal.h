@@ -13,6 +13,7 @@
 #include "crypto/errors.h"
 #include "node/base/codec.h"
 #include "node/groups/groups.h"
+#include "node/machine/snapshot.h"
 #include "node/groups/storage/backlog_rows_internal.h"
 #include "node/groups/storage/journal.h"
 #include "node/groups/storage/rows.h"
@@ -162,6 +163,8 @@ struct snapshot_in {
     bool staging;        /* A piece is being written. */
     uint64_t contact_ms; /* Arrival time of the last piece. */
     struct snapshot_sizes sizes;
+    uint64_t diff_from; /* Only the differences from the state at this index are staged; 0 if all rows are. */
+    struct machine_diff diff;
 };
 
 struct removed_replica {
@@ -229,6 +232,7 @@ struct replica {
     bool compare_holds;       /* Applying is paused until compare.c has opened a view of the state. */
     bool handed_over;         /* Received a leadership transfer since it last led. */
     bool pins_journal;        /* The journal has had to rewrite entries since the last compaction. */
+    uint8_t refusals;         /* Transfers that found no space on the receiver (snapshot_send.c). */
     uint64_t steps, led_term; /* For groups_summary. */
     uint64_t log_bytes;       /* Size of the retained log, as included in the sum in struct groups. */
     /* A follower tracks itself here, while it has no space for its next entry. */
@@ -350,6 +354,10 @@ struct snapshot_out {
     uint64_t acked_ms;   /* Time of the last acknowledgement. */
     uint64_t index;      /* The receiver needs only the entries after this index; 0 until it is known. */
     uint64_t piece_last; /* Last entry in the piece of the backlog; 0 if that is empty. */
+    uint64_t resume_ms;  /* End of the current pause. */
+    uint64_t free_bytes; /* Of the local file system, when the view was opened. */
+    uint64_t commit;     /* The group's commit index when the transfer began. */
+    unsigned fullness;   /* The receiver's, when the transfer began. */
     bool snapshot_sent;
     bool counted; /* It counts towards snapshots_max. */
     /* The core has requested a newer snapshot for the same replica, and is notified only about that one. */

@@ -150,7 +150,9 @@ static void role_changed(struct replica *r) {
         r->handed_over = false;
         pending_fail(r, ERR_NOT_LEADER);
     }
-    r->move = (struct move){.floor = r->floor};
+    /* An earlier leader may have sent an older floor than the one up to which this replica has compacted. */
+    const uint64_t base = backlog_base(r);
+    r->move = (struct move){.floor = r->floor > base ? r->floor : base};
     r->slow.replica = 0;
     outgoing_announce(r);
     r->groups->params.hooks.leader(r->groups->params.hooks.ctx, r->group, leading);

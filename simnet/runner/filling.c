@@ -132,6 +132,9 @@ bool filling_check(struct stage *t, uint32_t files_max, struct user_result *resp
     t->checking = RUN_RECOVERY;
     t->swarm.low_on_disk = true;
     const uint32_t files = fill(t, &prng, files_max);
+    if (t->swarm.seed % 2 == 0 && !stage_wait_idle(t)) { /* With other seeds, the removals follow at once. */
+        return false;
+    }
     if (prng_chance(&prng, CRASH_CHANCE)) {
         const uint32_t number = draw_node(t, &prng);
         sim_host_crash(sim_host(t->swarm.sim, number), SIM_CRASH_POWER);

@@ -72,7 +72,7 @@ static bool phases(struct run *r, struct user_result *first, struct user_result 
                 stage_draw_policies(&r->stage, true, response);
     good = stage_check_history(&r->stage) && good;
     good = stage_check_spaces(&r->stage, &r->spaces) && good;
-    return good && stage_wait_audit(&r->stage);
+    return good && stage_wait_audit(&r->stage) && stage_wait_idle(&r->stage);
 }
 
 /* Journal files have 32 to 256 KiB, so that crashes often meet a change of files. */

@@ -29,6 +29,7 @@
     X(HISTORY, "histories")     /* are linearizable */                    \
     X(SPACES, "spaces")         /* the checks of the space workloads */   \
     X(AUDIT, "audit")           /* the disks become consistent in time */ \
+    X(TRAFFIC, "traffic")       /* an idle swarm sends little */          \
     X(SCENARIO, "scenario")     /* a scenario's assertions */             \
     X(SITUATION, "situation")   /* a scenario's preconditions */          \
     X(TWICE, "two runs differ") /* for the same seed */                   \

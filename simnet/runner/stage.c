@@ -21,6 +21,9 @@ _Static_assert(RUN_USERS_MAX == WORKLOAD_USERS_MAX, "each client needs a selecti
 /* Time to recover after healing: elections, catch-up, removals, joins and moves. */
 #define HEALTHY_US (180 * SIM_SECOND)
 /* Cleanup waits until a reference is two minutes old, by clocks that may differ by six minutes. */
+#define IDLE_WINDOW_US (10 * (uint64_t)SIM_SECOND)
+#define IDLE_WINDOWS_MAX 30
+#define IDLE_BYTES_MAX ((uint64_t)256 << 10) /* In one window, for each node and for each arc. */
 #define QUIET_US (720 * (uint64_t)SIM_SECOND)
 #define POLL_US SIM_SECOND
 #define POLICY_STREAM 42
@@ -454,6 +457,30 @@ bool stage_wait_audit(struct stage *t) {
         }
     }
     return audit_bytes(&t->swarm, message, sizeof(message)) || stage_fail(t, "%s", message);
+}
+
+static uint64_t bytes_sent(struct stage *t) {
+    struct metrics m = {0};
+    swarm_metrics(&t->swarm, &m);
+    return m.peer_sent_bytes[LANE_CONTROL] + m.peer_sent_bytes[LANE_BULK];
+}
+
+bool stage_wait_idle(struct stage *t) {
+    const uint64_t bytes_max = IDLE_BYTES_MAX * (t->swarm.count + ((uint64_t)1 << t->swarm.bits));
+    uint64_t bytes = 0;
+    for (int i = 0; i < IDLE_WINDOWS_MAX; i++) {
+        const uint64_t before = bytes_sent(t);
+        if (!stage_run_until(t, IDLE_WINDOW_US, NULL, NULL)) {
+            return false;
+        }
+        bytes = bytes_sent(t) - before;
+        if (bytes <= bytes_max) {
+            return true;
+        }
+    }
+    t->checking = RUN_TRAFFIC;
+    return stage_fail(t, "the idle swarm keeps sending %" PRIu64 " bytes a second",
+                      bytes * SIM_SECOND / IDLE_WINDOW_US);
 }
 
 bool stage_check_history(struct stage *t) {

@@ -62,5 +62,7 @@ bool stage_check_history(struct stage *t);
 bool stage_check_spaces(struct stage *t, struct space_load *load);
 /* Waits until the background work is done and the disks pass the audit (audit.h). */
 bool stage_wait_audit(struct stage *t);
+/* Waits until the nodes send little to each other. Without clients they must, whether or not the swarm is healthy. */
+bool stage_wait_idle(struct stage *t);
 
 #endif

@@ -1,11 +1,11 @@
-/* Scenarios about replicas that are far behind: the backlog, and snapshots that are installed in steps. Each swarm has
- * one arc. */
+/* Scenarios about replicas that are far behind: the backlog, and snapshots that are installed in steps. */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "crypto/errors.h"
 #include "node/store/store.h"
 #include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/raw_client.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/checker.h"
 #include "simnet/world/disk_space.h"
@@ -14,6 +14,8 @@
 #define FILE_SIZE 30000 /* Bytes. Stored inline, so the log and the state hold them. */
 #define FILES 30
 #define MISSED 10
+#define MANY_FILES 120
+#define MIB ((uint64_t)1 << 20)
 #define SOON_MS 20000
 #define LINK_BYTES_PER_MS 200
 
@@ -206,4 +208,157 @@ void scenario_install_crash(struct script *s) {
     fixture_run_for(d, SOON_MS);
     script_expect(s, s->failed || checker_state_good(d->stage.swarm.raft_checker, 3, ARC), "the state is incomplete");
     fixture_end(d);
+}
+
+/* ---- the cost of catching up ------------------------------------------------------------------------------------- */
+
+/* Stores or removes files of one group, or of any if that is 0. The history does not record them. */
+static void change_files(struct sim_fixture *d, enum user_kind kind, uint32_t group, uint32_t first, uint32_t count) {
+    for (uint32_t i = 0, file = 0; file < first + count && !d->script->failed; i++) {
+        struct user_request q = {.kind = kind, .now = true, .size = FILE_SIZE, .content = sim_now_us(sim_of(d))};
+        snprintf(q.name, sizeof(q.name), "many%" PRIu32 "/file", i);
+        if ((group != 0 && fixture_group(d, q.name) != group) || file++ < first) {
+            continue;
+        }
+        const bool has_response = stage_request(&d->stage, 1, &q, d->response);
+        script_expect(d->script, has_response && d->response->status == 0, "a request for %s ends with %s", q.name,
+                      err_name(d->response->status));
+    }
+}
+
+static uint64_t bytes_received(struct sim_fixture *d, uint32_t node) {
+    const struct metrics m = metrics_of(d, node);
+    return m.peer_received_bytes[LANE_CONTROL] + m.peer_received_bytes[LANE_BULK];
+}
+
+static void end_with_space(struct sim_fixture *d) {
+    for (uint32_t node = 1; node <= d->stage.swarm.count; node++) {
+        sim_disk_fill(fixture_host(d, node), SIM_DISK_EMPTY);
+    }
+    fixture_end(d);
+}
+
+/* The journal is slower than the network, so the acknowledgements of a backlog arrive after its transfer has ended. */
+void scenario_backlog_many_arcs(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 3});
+    const uint32_t missed = MANY_FILES / 2;
+    change_files(d, USER_PUT, 0, 0, MANY_FILES);
+    fixture_run_for(d, 5000);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_run_for(d, 5000);
+    change_files(d, USER_PUT, 0, MANY_FILES, missed);
+    fixture_run_for(d, 5000);
+    fixture_start(d, 3);
+    fixture_slow(d, DISK_LOG, 20);
+    fixture_run_for(d, SOON_MS);
+    fixture_wait_healthy(d);
+    const uint64_t bytes = metrics_of(d, 3).peer_received_bytes[LANE_BULK];
+    script_expect(s, bytes <= missed * FILE_SIZE / 16 * 17, "the transfers have %" PRIu64 " bytes", bytes);
+    fixture_end(d);
+}
+
+void scenario_refused_entries(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3});
+    fixture_run_for(d, SOON_MS);
+    const uint32_t full = fixture_other(d, fixture_leader(d, ARC), 1);
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, full), 4 * MIB);
+    change_files(d, USER_PUT, ARC, 0, FILES);
+    s->failed = s->failed || !stage_wait_idle(&d->stage);
+    script_require(s, fixture_info(d, full, ARC).commit < fixture_info(d, 1, ARC).commit, "the follower is behind");
+    end_with_space(d);
+}
+
+/* Returns a swarm in which node 3 is down, and the others have no space for a backlog. */
+static struct sim_fixture *without_backlog(struct script *s, uint32_t files) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 3, .bits = 4, .small_disks = 3, .small_logs = true, .lmdb = true});
+    d->stage.swarm.low_on_disk = true;
+    change_files(d, USER_PUT, ARC, 0, files);
+    fixture_run_for(d, 5000);
+    leave_free(d, 3, MIB);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_run_for(d, 5000);
+    return d;
+}
+
+void scenario_refused_snapshot(struct script *s) {
+    struct sim_fixture *d = without_backlog(s, 0);
+    change_files(d, USER_PUT, ARC, 0, MANY_FILES);
+    fixture_start(d, 3);
+    fixture_run_for(d, 2 * SOON_MS);
+    const uint64_t before = bytes_received(d, 3);
+    fixture_run_for(d, 2 * SOON_MS);
+    const uint64_t bytes = bytes_received(d, 3) - before;
+    script_expect(s, bytes <= MANY_FILES * FILE_SIZE, "the full node receives %" PRIu64 " more bytes", bytes);
+    script_require(s, fixture_info(d, 3, ARC).commit < MANY_FILES, "the snapshot does not fit");
+    end_with_space(d);
+}
+
+void scenario_snapshot_changes(struct script *s) {
+    struct sim_fixture *d = without_backlog(s, MANY_FILES);
+    for (uint32_t i = 0; i < 6; i++) {
+        change_files(d, USER_PUT, ARC, FILES, MISSED);
+        change_files(d, USER_REMOVE, ARC, 2 * FILES + 2 * i, 2);
+    }
+    fixture_run_for(d, SOON_MS);
+    const struct replica_wait w = {d, 3, fixture_info(d, 1, ARC).commit};
+    sim_disk_limit_txns(fixture_host(d, 3), 2 * FILE_SIZE);
+    fixture_start(d, 3);
+    const struct step_wait installs = {d, 3, MACHINE_MOVE};
+    script_expect(s, fixture_run_until(d, SOON_MS, job_is_stored, &installs), "no snapshot is installed");
+    cut_power_during(d, 3, MACHINE_MOVE);
+    script_expect(s, has_applied(&w), "an interrupted installation is not resumed");
+    fixture_isolate(d, 3, false);
+    end_with_space(d);
+}
+
+static void limit_background(struct sim_fixture *d, uint32_t node, uint64_t rate) {
+    struct raw_client *c = raw_connect(d, node, 1);
+    const struct client_message m = {.kind = CLIENT_BANDWIDTH, .u.bandwidth = {UINT64_MAX, rate}};
+    script_expect(d->script, raw_status(raw_open(c, &m)) == 0, "a node refuses its limit");
+    raw_close(c);
+}
+
+/* Returns a swarm that node 4 has just joined. Arc 1 is large, and the others are empty. */
+static struct sim_fixture *with_slow_join(struct script *s, uint64_t free_bytes, uint64_t limit,
+                                          uint32_t link_bytes_per_ms) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){
+               .nodes = 4, .founders = 3, .replicas = 5, .bits = 4, .small_disks = 3, .small_logs = true});
+    d->stage.swarm.low_on_disk = true;
+    change_files(d, USER_PUT, ARC, 0, MANY_FILES);
+    for (uint32_t node = 1; node <= 3; node++) {
+        limit_background(d, node, limit);
+        sim_disk_fill(fixture_host(d, node), free_bytes);
+    }
+    narrow_links_to(d, 4, link_bytes_per_ms);
+    fixture_join(d, 4, 1);
+    script_require(s, fixture_run_until(d, SOON_MS, is_learner, &(const struct replica_wait){d, 4, 0}),
+                   "node 4 gets a replica");
+    fixture_run_for(d, 1000);
+    script_require(s, fixture_info(d, 4, ARC).applied == 0, "a snapshot is in transit");
+    return d;
+}
+
+/* The large arc gets no backlog from this, but its view pins the freed pages. */
+static void overwrite_other_arc(struct sim_fixture *d) {
+    for (uint32_t i = 0; i < 2 * MANY_FILES / MISSED; i++) {
+        change_files(d, USER_PUT, ARC + 1, 0, MISSED);
+        fixture_run_for(d, 500);
+    }
+}
+
+void scenario_snapshot_limited(struct script *s) {
+    struct sim_fixture *d = with_slow_join(s, SIM_DISK_EMPTY, CLIENT_BANDWIDTH_MIN, 0);
+    overwrite_other_arc(d);
+    script_expect(s, fixture_info(d, 4, ARC).applied > 0, "the snapshot does not arrive");
+    end_with_space(d);
+}
+
+void scenario_snapshot_slow_link(struct script *s) {
+    struct sim_fixture *d = with_slow_join(s, 9 * MIB, 0, LINK_BYTES_PER_MS / 4);
+    overwrite_other_arc(d);
+    narrow_links_to(d, 4, 0);
+    end_with_space(d);
 }

@@ -318,6 +318,12 @@
     X(backlog_return, "backlog-return", "I19, a returning node gets only what it missed, also from a new leader")      \
     X(backlog_snapshot, "backlog-snapshot", "I19, writes outrun the retained log while a snapshot is sent")            \
     X(backlog_full_disk, "backlog-full-disk", "a backlog gives way when the disk fills")                               \
+    X(backlog_many_arcs, "backlog-many-arcs", "no snapshot follows a backlog that is not yet durable")                 \
+    X(refused_entries, "refused-entries", "entries that a full follower refuses are resent rarely")                    \
+    X(refused_snapshot, "refused-snapshot", "a snapshot that does not fit is resent rarely")                           \
+    X(snapshot_limited, "snapshot-limited", "a bandwidth limit must not let a snapshot fill its sender's disk")        \
+    X(snapshot_slow_link, "snapshot-slow-link", "a slow link must not let a snapshot fill its sender's disk")          \
+    X(snapshot_changes, "snapshot-changes", "a snapshot needs space only for the rows that have changed")              \
     X(backlog_replaced, "backlog-replaced", "a dead node's backlog must not stop writes during its replacement")       \
     X(install_crash, "install-crash", "I1, a power cut between the steps of an installation")                          \
     X(state_compared, "state-compared", "the comparison of replicas raises no false alarm under load")                 \

@@ -3,8 +3,13 @@
 #   1. A second node joins: its peak of private memory, and the slowest write to the root group meanwhile.
 #   2. A third node joins, and is killed again and again while it installs the snapshot.
 #   3. That node misses some writes, the two others restart in turn, and it returns: the bytes that it receives.
-# SHOAL is the program (default build/release/shoal). The nodes lie below TMPDIR. It needs jq.
+#   4. In swarms of 16 and 1,024 arcs with 48 MiB, a node misses 3 MiB: the bytes on the interface when it returns.
+# SHOAL is the program (default build/release/shoal). The nodes lie below TMPDIR. It needs jq, ip and unshare.
 set -eu
+if [ -z "${OWN_NETWORK:-}" ]; then
+    OWN_NETWORK=1 exec unshare -rn sh "$0" "$@"
+fi
+ip link set lo up
 cd "$(dirname "$0")/../.."
 . tests/bench/lib.sh
 mib=${1:-1024}
@@ -12,6 +17,10 @@ scratch ""
 
 metric() { # NODE NAME: the sum over all labels
     "$shoal" metrics -d "$dir/$1" | awk -v name="shoal_$2" '$1 == name || index($1, name "{") == 1 {sum += $2} END {printf "%.0f\n", sum}'
+}
+
+interface_bytes() {
+    awk '$1 == "lo:" {print $2}' /proc/net/dev
 }
 
 put_files() { # PREFIX COUNT
@@ -79,4 +88,21 @@ for count in 5 1000; do
     retry healthy
     echo "return after $((count * 32768)) missed bytes: $(metric 3 peer_received_bytes_total) bytes received," \
         "$(metric 3 snapshots_installed_total) snapshots"
+done
+
+for arcs in 16 1024; do
+    cleanup
+    scratch ""
+    ARCS=$arcs swarm 3
+    put_files all 1536
+    retry healthy
+    kill "$pid"
+    wait "$pid"
+    put_files more 96
+    sleep 2 # The logs are compacted.
+    before=$(interface_bytes)
+    start 3
+    retry healthy
+    sleep 5 # A needless snapshot would still be in transit.
+    echo "return to $arcs arcs after $((96 * 32768)) missed bytes: $(($(interface_bytes) - before)) bytes on the interface"
 done

@@ -18,7 +18,9 @@ struct stage_op {
     bool first, last;
     bool borrows; /* The piece fits only into the reserve. */
     struct snapshot_sizes sizes;
-    int status; /* The error if the piece is malformed or does not fit. */
+    bool is_diff;
+    struct machine_diff diff;
+    int status; /* The error if the piece is malformed or does not fit, or if the state is corrupt. */
     size_t size;
     uint8_t bytes[];
 };
@@ -37,6 +39,14 @@ static bool old_state_repays(struct txn *t, const struct machine_arc *arc, struc
     return sizes->old_bytes > 0 && sizes->old_bytes >= sizes->staged_bytes;
 }
 
+static int stage_piece(struct txn *t, struct stage_op *s) {
+    if (!s->is_diff) {
+        return machine_stage(t, s->group, &s->arc, s->bytes, s->size);
+    }
+    TRY(machine_diff_stage(t, s->group, &s->arc, &s->diff, s->bytes, s->size));
+    return s->last ? machine_diff_finish(t, s->group, &s->arc, &s->diff) : 0;
+}
+
 static int stage_run(struct txn *t, struct disk_op *op) {
     struct stage_op *s = (struct stage_op *)op;
     s->sizes.staged_bytes += s->size;
@@ -48,9 +58,9 @@ static int stage_run(struct txn *t, struct disk_op *op) {
     if (rc) {
         return rc;
     }
-    rc = machine_stage(t, s->group, &s->arc, s->bytes, s->size);
-    if (rc == ERR_PROTOCOL) {
-        s->status = rc; /* The peer's fault, so the disk operation must not fail. */
+    rc = stage_piece(t, s);
+    if (rc == ERR_PROTOCOL || (s->is_diff && state_is_corruption(rc))) {
+        s->status = rc; /* The transfer fails, but the disk operation must not. */
         return 0;
     }
     return rc;
@@ -98,6 +108,11 @@ static void install(struct replica *r) {
     r->in = NULL;
 }
 
+/* Returns the index of the state, or 0 if it is unusable or is changing. */
+static uint64_t stable_index(const struct replica *r) {
+    return r->missing == RAFT_INTACT && !r->applying && !r->installing ? r->applied : 0;
+}
+
 /* Acknowledges a piece before it is durable, because a crash restarts the whole transfer anyway. */
 static void stage_ran(struct disk_op *op) {
     struct stage_op *s = (struct stage_op *)op;
@@ -108,6 +123,13 @@ static void stage_ran(struct disk_op *op) {
         r->in->staging = false;
         r->in->next++;
         r->in->sizes = s->sizes;
+        r->in->diff = s->diff;
+        if (state_is_corruption(s->status)) {
+            groups_report_corruption(r->groups, r->group, "while receiving a snapshot");
+        }
+        if (s->is_diff && stable_index(r) != r->in->diff_from) {
+            s->status = ERR_STALE;
+        }
         if (s->status) {
             abandon(r);
         } else if (s->last) {
@@ -134,7 +156,8 @@ static bool needs_reserve(const struct groups *g, const struct snapshot_piece *p
 static int claim_reserve(struct replica *r, const struct snapshot_piece *p) {
     struct groups *g = r->groups;
     const struct replica *last = g->replicas[g->borrower];
-    const uint64_t staged = p->size + (r->in && p->number > 0 ? r->in->sizes.staged_bytes : 0);
+    const uint64_t staged =
+        p->size + (r->in && p->number > 0 ? r->in->sizes.staged_bytes - r->in->diff.equal_bytes : 0);
     const uint64_t step = staged < INSTALL_STEP_BYTES ? staged : INSTALL_STEP_BYTES;
     if (disk_level(g->params.disk, 2 * (p->size + step)) == DISK_LEVEL_NO_ENTRIES) {
         if (r->in) {
@@ -175,6 +198,7 @@ static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_
         r->in->index_term = p->index_term;
         r->in->time = (struct machine_time){p->stamp_ms, p->wall_ms};
         r->in->config = p->config;
+        r->in->diff_from = disk_checking(r->groups->params.disk) ? 0 : stable_index(r);
         machine_cursor_init(&r->in->sizes.old);
         return 0;
     }
@@ -220,6 +244,8 @@ void snapshot_receive(struct groups *g, struct peers_call *call, const struct sn
     s->last = piece->last;
     s->borrows = needs_reserve(g, piece);
     s->sizes = r->in->sizes;
+    s->is_diff = r->in->diff_from != 0;
+    s->diff = r->in->diff;
     s->size = piece->size;
     if (piece->size) {
         memcpy(s->bytes, piece->bytes, piece->size);

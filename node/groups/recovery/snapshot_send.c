@@ -11,6 +11,13 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
+#define REFUSALS_MAX 5      /* Times that the pause after a refusal doubles. */
+#define REFUSALS_BUSY 2     /* The same while the state or the free space changes. */
+#define PAUSE_CHECK_MS 1000 /* A paused snapshot checks the local disk this often. */
+/* A view pins the pages that any group frees. These are fractions of the free space at its opening. */
+#define HURRY_SHARE 8 /* Once this much is gone, the snapshot is no longer throttled. */
+#define ABORT_SHARE 2 /* Once this much is gone and space is low, the snapshot is abandoned. */
+
 static uint64_t now_of(const struct snapshot_out *s) {
     return clock_now_ms(s->groups->params.clock);
 }
@@ -56,6 +63,7 @@ static void finish(struct snapshot_out *s, bool ok) {
     release_slot(s);
     timer_stop(g->params.timers, &s->again);
     if (r && r->id == s->from && !s->overtaken) {
+        r->refusals = ok ? 0 : r->refusals;
         struct raft_event ev = {.kind = RAFT_EV_SNAPSHOT_SENT, .sent = {.replica = s->to, .index = s->index, .ok = ok}};
         (void)replica_step(r, &ev);
     }
@@ -78,13 +86,49 @@ static void give_up_later(struct snapshot_out *s) {
     resume_in(s, GROUPS_TRANSFER_RETRY_MS, give_up_fire);
 }
 
+/* Returns a rank that falls when the receiver reports more free space. */
+static unsigned receiver_fullness(const struct snapshot_out *s) {
+    const struct peer_ping *ping = peers_last_ping(s->groups->params.peers, s->node);
+    return ping ? (unsigned)ping->level + (ping->disk == DISK_FULL) : 0;
+}
+
+static uint8_t busy_refusals(const struct replica *r) {
+    return r->refusals < REFUSALS_BUSY ? r->refusals : REFUSALS_BUSY;
+}
+
+static void refusal_fire(struct timer *t) {
+    struct snapshot_out *s = CONTAINER(t, struct snapshot_out, again);
+    struct replica *r = sender_of(s);
+    if (r && (r->commit != s->commit || receiver_fullness(s) < s->fullness)) {
+        r->refusals = busy_refusals(r);
+        finish(s, false);
+    } else if (r && now_of(s) < s->resume_ms) {
+        resume_in(s, GROUPS_TRANSFER_RETRY_MS, refusal_fire);
+    } else {
+        finish(s, false);
+    }
+}
+
+/* The same state will hardly fit into the same space, so the pause grows longest while neither changes. */
+static void pause_after_refusal(struct snapshot_out *s) {
+    struct replica *r = sender_of(s);
+    if (!r) {
+        finish(s, false);
+        return;
+    }
+    release_slot(s);
+    s->resume_ms = now_of(s) + ((uint64_t)GROUPS_TRANSFER_RETRY_MS << r->refusals);
+    resume_in(s, (uint64_t)GROUPS_TRANSFER_RETRY_MS << busy_refusals(r), refusal_fire);
+    r->refusals += r->refusals < REFUSALS_MAX;
+}
+
 /* Handles a piece that was not accepted. `retry` sends the next attempt. */
 static void piece_failed(struct snapshot_out *s, int status, void (*retry)(struct timer *t)) {
     bool passing = status == ERR_CLOSED || status == ERR_UNREACHABLE || status == ERR_BUSY || status == ERR_IN_USE;
     if (passing && !s->overtaken && now_of(s) < s->acked_ms + GROUPS_SNAPSHOT_MS) {
         resume_in(s, GROUPS_RESUME_MS, retry);
     } else if (status == ERR_NO_SPACE) {
-        give_up_later(s);
+        pause_after_refusal(s);
     } else {
         finish(s, false);
     }
@@ -193,12 +237,34 @@ static void snapshot_again_fire(struct timer *t) {
     snapshot_send(CONTAINER(t, struct snapshot_out, again));
 }
 
-/* Continues after a pacing delay without checking the budget again. Every transfer has paid for its pieces, so none
- * waits longer than another. */
-static void snapshot_next_fire(struct timer *t) {
-    struct snapshot_out *s = CONTAINER(t, struct snapshot_out, again);
+static uint64_t local_free_bytes(const struct snapshot_out *s) {
+    struct metrics m = {0};
+    disk_measure(s->groups->params.disk, &m);
+    return m.disk_free_bytes;
+}
+
+static bool has_lost_space(const struct snapshot_out *s, uint64_t share) {
+    return local_free_bytes(s) < s->free_bytes - s->free_bytes / share;
+}
+
+static void snapshot_next_fire(struct timer *t);
+
+/* Reads the next piece after the pacing delay, without checking the budget again. Every transfer has paid for its
+ * pieces, so none waits longer than another. */
+static void snapshot_next(struct snapshot_out *s) {
     s->acked_ms = now_of(s);
-    disk_view_read(s->view, &s->op);
+    if (has_lost_space(s, ABORT_SHARE) && disk_space_low(s->groups->params.disk)) {
+        give_up_later(s);
+    } else if (s->acked_ms >= s->resume_ms || has_lost_space(s, HURRY_SHARE)) {
+        disk_view_read(s->view, &s->op);
+    } else {
+        const uint64_t left_ms = s->resume_ms - s->acked_ms;
+        resume_in(s, left_ms < PAUSE_CHECK_MS ? left_ms : PAUSE_CHECK_MS, snapshot_next_fire);
+    }
+}
+
+static void snapshot_next_fire(struct timer *t) {
+    snapshot_next(CONTAINER(t, struct snapshot_out, again));
 }
 
 /* The transfer also lasts through a long installation, because the floor must stay at the snapshot until then. */
@@ -232,18 +298,20 @@ static void snapshot_acknowledged(void *ctx, int status, const uint8_t *body, si
     /* Do not throttle if the group's clients wait for this snapshot, or would after one more failure. */
     bool needed = !r || reconcile_is_thin(r) || !reconcile_goes_on(r, (struct member_domain){.node = s->node}) ||
                   backlog_is_over_budget(r);
-    uint64_t wait_ms = needed ? 0 : pace_wait_ms(&s->groups->pace, now_of(s), PACE_SNAPSHOTS);
-    if (wait_ms == 0) {
-        disk_view_read(s->view, &s->op);
-    } else {
-        resume_in(s, wait_ms, snapshot_next_fire);
-    }
+    s->resume_ms = needed ? 0 : now_of(s) + pace_wait_ms(&s->groups->pace, now_of(s), PACE_SNAPSHOTS);
+    snapshot_next(s);
+}
+
+/* The receiver may have reached the retained log since the core requested the snapshot. */
+static bool is_wanted(const struct snapshot_out *s, const struct replica *r) {
+    const struct raft_progress p = receiver_of(s, r);
+    return p.snapshot || p.missing != RAFT_INTACT;
 }
 
 static void snapshot_send(struct snapshot_out *s) {
     struct groups *g = s->groups;
     const struct replica *r = sender_of(s);
-    if (s->piece.error || !r || s->row.replica != s->from) {
+    if (s->piece.error || !r || s->row.replica != s->from || !is_wanted(s, r)) {
         finish(s, false);
         return;
     }
@@ -317,6 +385,7 @@ static void snapshot_begin(struct snapshot_out *s) {
         return;
     }
     s->index = r->saved; /* The view is at least as new. */
+    s->free_bytes = local_free_bytes(s);
     s->acked_ms = now_of(s);
     s->op = (struct disk_op){.run = snapshot_run, .done = snapshot_read};
     disk_view_read(s->view, &s->op);
@@ -335,13 +404,15 @@ uint64_t snapshot_send_keeps(const struct replica *r) {
     return index;
 }
 
-/* A match index of 0 is unknown, so the backlog may serve that follower too. */
+/* The follower may have more entries than its match index shows, so any backlog is tried first. */
 static void transfer_begin(struct snapshot_out *s) {
     const struct replica *r = sender_of(s);
     const struct raft_progress p = r ? receiver_of(s, r) : (struct raft_progress){0};
     s->acked_ms = now_of(s);
+    s->commit = r ? r->commit : 0;
+    s->fullness = receiver_fullness(s);
     if (r && p.snapshot && p.missing == RAFT_INTACT && groups_has_feature(s->groups, FEATURE_BACKLOG) &&
-        backlog_base(r) < r->base && (p.match == 0 || p.match >= backlog_base(r))) {
+        backlog_base(r) < r->base) {
         s->index = p.match;
         backlog_poll(s);
     } else {

@@ -102,7 +102,7 @@ void state_replace(struct replica *r) {
     r->ops++;
     state_job_start(&(const struct state_job){.groups = r->groups,
                                               .group = r->group,
-                                              .left = MACHINE_REPLACE,
+                                              .left = in->diff_from != 0 ? MACHINE_MOVE : MACHINE_REPLACE,
                                               .source = in->node,
                                               .row = {.replica = r->id,
                                                       .index = in->index,
