@@ -13,6 +13,7 @@
 #include "crypto/errors.h"
 #include "node/base/codec.h"
 #include "node/groups/groups.h"
+#include "node/machine/snapshot.h"
 #include "node/groups/storage/backlog_rows_internal.h"
 #include "node/groups/storage/journal.h"
 #include "node/groups/storage/rows.h"
@@ -163,6 +164,12 @@ struct group_disk {
 };
 
 /* A snapshot that a replica is receiving. */
+/* Compares the size of a snapshot with that of the state that it replaces. */
+struct snapshot_sizes {
+    uint64_t staged_bytes, old_bytes;
+    struct machine_cursor old; /* The old state is measured up to here. */
+};
+
 struct snapshot_in {
     uint64_t from, term, index, index_term;
     struct machine_time time;
@@ -171,6 +178,9 @@ struct snapshot_in {
     uint32_t next;       /* Number of the next expected piece. */
     bool staging;        /* A piece is being written. */
     uint64_t contact_ms; /* Arrival time of the last piece. */
+    struct snapshot_sizes sizes;
+    uint64_t diff_from; /* Only the differences from the state at this index are staged; 0 if all rows are. */
+    struct machine_diff diff;
 };
 
 struct removed_replica {
@@ -238,8 +248,10 @@ struct replica {
     bool compare_holds;       /* Applying is paused until compare.c has opened a view of the state. */
     bool handed_over;         /* Received a leadership transfer since it last led. */
     bool pins_journal;        /* The journal has had to rewrite entries since the last compaction. */
+    uint8_t refusals;         /* Transfers that found no space on the receiver (snapshot_send.c). */
     uint64_t steps, led_term; /* For groups_summary. */
     uint64_t log_bytes;       /* Size of the retained log, as included in the sum in struct groups. */
+    /* A follower tracks itself here, while it has no space for its next entry. */
     struct {
         uint64_t replica, match; /* The slowest follower, and its match index at the last check. */
         uint64_t ms;             /* Time at which that match index was first seen. */
@@ -358,6 +370,10 @@ struct snapshot_out {
     uint64_t acked_ms;   /* Time of the last acknowledgement. */
     uint64_t index;      /* The receiver needs only the entries after this index; 0 until it is known. */
     uint64_t piece_last; /* Last entry in the piece of the backlog; 0 if that is empty. */
+    uint64_t resume_ms;  /* End of the current pause. */
+    uint64_t free_bytes; /* Of the local file system, when the view was opened. */
+    uint64_t commit;     /* The group's commit index when the transfer began. */
+    unsigned fullness;   /* The receiver's, when the transfer began. */
     bool snapshot_sent;
     bool counted; /* It counts towards snapshots_max. */
     /* The core has requested a newer snapshot for the same replica, and is notified only about that one. */
@@ -427,6 +443,7 @@ struct groups {
     void (*backlog_written)(struct replica *r); /* Called when a write to the replica's backlog is durable. */
     uint64_t log_bytes;                         /* Sum of all retained logs. */
     uint64_t log_excess;                        /* Sum of each log's excess over compact_bytes. */
+    uint32_t borrower;                          /* The group whose snapshot was the last to use the disk's reserve. */
     uint32_t compact_bytes; /* Compaction threshold of one log: the tuned value, or its share of logs_bytes_max. */
     struct replica_list apply, apply_later, needs_reconcile, announce;
     struct timer defer_timer; /* Fires when the replicas on apply_later are due. */
@@ -498,6 +515,13 @@ void defer_balance_soon(struct groups *g);   /* Reviews them within a second. */
 
 /* disk_watchdog.c */
 void watch_begin(struct groups *g, enum watch_kind kind);
+
+/* admission.c */
+enum disk_level admission_level_of(const struct groups *g, uint32_t node);
+/* Returns the environment in which the leader or its quorum has no space for the command, or else DISK_ENVS. */
+enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size);
+/* Returns how many entries of an append the follower has space for. */
+uint32_t admission_entries(struct replica *r, const struct raft_message *m);
 
 /* replica_request.c. replica_query_new returns NULL if it is out of memory. */
 struct replica_query *replica_query_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op);

@@ -359,6 +359,7 @@ bool txn_part_of(const struct command *c, uint64_t *ret_position, bool *ret_chan
 #define COMMAND_OF_TXN 8u     /* An ERR_BUSY result goes to its proposer, and is not retried automatically. */
 /* It changes nothing that a rule of a small put reads (node/groups/requests/early.c). */
 #define COMMAND_KEEPS_PRECEDENTS 16u
+#define COMMAND_KEEPS_BYTES 32u /* It may keep an old version, so it must leave the last free space to purges. */
 unsigned command_traits(const uint8_t *bytes, size_t size); /* Returns 0 for bytes that are no command. */
 
 /* The result of a command. */

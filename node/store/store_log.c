@@ -16,7 +16,6 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -36,6 +35,9 @@
 /* In the same table: the first (8) and last (8) lost record, or 0 once settled, and the last settled record (8). */
 #define LOST_KEY "lost"
 #define LOST_SIZE 24
+/* And the first (8) and last (8) record of each settled gap. Older releases neither read nor write this row. */
+#define GAPS_KEY "gaps"
+#define GAP_SIZE 16
 
 /* The live bytes counted for a value. The header is included so that an empty value also pins its segment. */
 #define VALUE_BYTES(size) ((uint64_t)(size) + OP_HEAD)
@@ -43,6 +45,7 @@
 #define CARRY_SEGMENTS 4
 #define CARRY_SHARE 4
 #define CARRY_PER_TURN 2
+#define RELEASED_MAX 4
 
 /* Log records store table numbers. */
 _Static_assert(TABLE_LOCAL == 0 && TABLE_HARD == 1 && TABLE_LOG == 2, "part of the format");
@@ -52,10 +55,11 @@ struct log_store {
     struct store *rows;
     struct store *index;
     struct wal *wal;
+    struct wal_files *own_files; /* NULL if the caller owns the files and `rows` */
     struct wal_mark mark;
     struct txn *rows_txn; /* the changes committed since the mark, or NULL */
     bool rows_behind;     /* rows_txn was aborted and must be replayed from the log */
-    uint64_t lost_first, lost_last;
+    uint64_t lost_first, lost_last, settled_last;
     _Atomic bool settle; /* store_settle() was called; the next mark records it */
     bool settled;        /* a mark has recorded it */
     bool writing;
@@ -431,8 +435,23 @@ static int put_lost(struct txn *t, uint64_t first, uint64_t last, uint64_t settl
                    (struct slice){value, sizeof(value)});
 }
 
+static int put_gaps(struct txn *t, const struct wal_gaps *gaps) {
+    uint8_t value[WAL_GAPS_MAX * GAP_SIZE];
+    for (size_t i = 0; i < gaps->count; i++) {
+        put_u64(value + i * GAP_SIZE, gaps->all[i].first);
+        put_u64(value + i * GAP_SIZE + 8, gaps->all[i].last);
+    }
+    return txn_put(t, TABLE_LOG, (struct slice){(const uint8_t *)GAPS_KEY, strlen(GAPS_KEY)},
+                   (struct slice){value, gaps->count * GAP_SIZE});
+}
+
 static bool settle_due(const struct log_store *s) {
     return s->lost_last > 0 && !s->settled && atomic_load(&s->settle);
+}
+
+/* Only a turn deletes the files of released segments, and a node with a full disk may write too little to reach one. */
+static bool release_due(const struct log_store *s) {
+    return wal_oldest(s->wal) > s->mark.oldest + RELEASED_MAX;
 }
 
 /* Starts the next segment, and commits the LMDB transaction together with the new mark. */
@@ -445,10 +464,8 @@ static int turn(struct log_store *s) {
     if (rc != 0) {
         return rc;
     }
-    const struct wal_mark mark = {.last = wal_last(s->wal),
-                                  .segment = wal_segment(s->wal),
-                                  .oldest = wal_oldest(s->wal),
-                                  .settled = settles ? s->lost_last : s->mark.settled};
+    const struct wal_mark mark = {
+        .last = wal_last(s->wal), .segment = wal_segment(s->wal), .oldest = wal_oldest(s->wal)};
     put_u64(value, mark.last);
     put_u64(value + 8, mark.segment);
     put_u64(value + 16, mark.oldest);
@@ -457,6 +474,7 @@ static int turn(struct log_store *s) {
     (void)txn_put(txn, TABLE_LOG, key, (struct slice){value, sizeof(value)});
     if (settles) {
         (void)put_lost(txn, 0, 0, s->lost_last);
+        (void)put_gaps(txn, wal_found_gaps(s->wal));
     }
     rc = store_commit(txn);
     if (rc != 0) {
@@ -477,7 +495,7 @@ static int turn(struct log_store *s) {
 
 static int begin_write(struct log_store *s) {
     int rc = s->error;
-    if (rc == 0 && (wal_rotation_due(s->wal) || settle_due(s))) {
+    if (rc == 0 && (wal_rotation_due(s->wal) || settle_due(s) || release_due(s))) {
         rc = turn(s);
         s->error = rc;
     }
@@ -541,9 +559,12 @@ static void log_store_close(struct store *base) {
     if (s->rows_txn) {
         store_abort(s->rows_txn);
     }
-    store_close(s->rows);
     store_close(s->index);
     wal_close(s->wal);
+    if (s->own_files) {
+        wal_files_close(s->own_files);
+        store_close(s->rows);
+    }
     free(s);
 }
 
@@ -617,8 +638,21 @@ static bool read_numbers(struct txn *t, const char *key, uint64_t out[3]) {
 
 _Static_assert(MARK_SIZE == 3 * sizeof(uint64_t) && LOST_SIZE == MARK_SIZE, "three numbers each");
 
+/* Without the row, every record up to `settled_last` counts as settled. With a corrupt one, none does. */
+static void read_gaps(struct txn *t, uint64_t settled_last, struct wal_gaps *out) {
+    struct slice value;
+    int rc = txn_get(t, TABLE_LOG, (struct slice){(const uint8_t *)GAPS_KEY, strlen(GAPS_KEY)}, &value);
+    out->count = 0;
+    if (rc == ERR_NOT_FOUND) {
+        out->all[out->count++] = (struct wal_gap){1, settled_last};
+    }
+    for (size_t at = 0; rc == 0 && at + GAP_SIZE <= value.size && out->count < WAL_GAPS_MAX; at += GAP_SIZE) {
+        out->all[out->count++] = (struct wal_gap){get_u64(value.bytes + at), get_u64(value.bytes + at + 8)};
+    }
+}
+
 /* Without a mark, all files are checked and replayed, and the log must begin with record 1. */
-static int read_mark(struct log_store *s) {
+static int read_mark(struct log_store *s, struct wal_losses *ret_losses) {
     struct txn *t;
     uint64_t mark[3] = {0}, gone[3] = {0};
     int rc = store_begin(s->rows, false, &t);
@@ -631,8 +665,10 @@ static int read_mark(struct log_store *s) {
     if (read_numbers(t, LOST_KEY, gone)) {
         s->lost_first = gone[0];
         s->lost_last = gone[1];
-        s->mark.settled = gone[2];
+        s->settled_last = gone[2];
     }
+    ret_losses->last = s->lost_last;
+    read_gaps(t, s->settled_last, &ret_losses->settled);
     store_abort(t);
     return 0;
 }
@@ -660,33 +696,55 @@ static int note_lost(struct log_store *s, struct store_report *r, bool rows_whol
     if (rc != 0) {
         return rc;
     }
-    (void)put_lost(t, s->lost_first, s->lost_last, s->mark.settled);
+    (void)put_lost(t, s->lost_first, s->lost_last, s->settled_last);
     return store_commit(t);
 }
 
-int store_open_log(const struct store_options *options, struct store_report *report, struct store **ret_store) {
-    struct store_report unseen = {.text = ""};
-    struct store_report *r = report ? report : &unseen;
+int store_open_log_on(struct store *rows, struct wal_files *files, uint32_t segment_bytes, struct store_report *report,
+                      struct store **ret_store) {
     struct log_store *s = calloc(1, sizeof(*s));
     if (!s) {
         return ERR_NOMEM;
     }
     s->base.ops = &log_store_ops;
-    int rc = store_open_lmdb_unlocked(options, r, &s->rows);
-    bool rows_whole = store_report_is_clean(r);
-    rc = rc ? rc : store_open_mem(&s->index);
-    rc = rc ? rc : read_mark(s);
-    rc = rc ? rc : wal_open(options->path, options->segment_bytes, &s->mark, r, &s->wal);
-    rc = rc ? rc : note_lost(s, r, rows_whole);
+    s->rows = rows;
+    struct wal_losses losses;
+    bool rows_whole = store_report_is_clean(report);
+    int rc = store_open_mem(&s->index);
+    rc = rc ? rc : read_mark(s, &losses);
+    rc = rc ? rc : wal_open(files, segment_bytes, &s->mark, &losses, report, &s->wal);
+    rc = rc ? rc : note_lost(s, report, rows_whole);
     rc = rc ? rc : recover_index(s);
     rc = rc ? rc : rows_catch_up(s);
     if (rc != 0) {
         log_store_close(&s->base);
         return rc;
     }
-    wal_wait_for_space(s->wal, &options->space_wait);
     wal_trim(s->wal);
     wal_forget(s->wal); /* no transaction is open yet */
     *ret_store = &s->base;
+    return 0;
+}
+
+int store_open_log(const struct store_options *options, struct store_report *report, struct store **ret_store) {
+    struct store_report unseen = {.text = ""};
+    struct store_report *r = report ? report : &unseen;
+    struct wal_files *files = NULL;
+    struct store *rows;
+    int rc = store_open_lmdb_unlocked(options, r, &rows);
+    if (rc != 0) {
+        return rc;
+    }
+    rc = wal_files_open(options->path, &files);
+    if (rc == 0) {
+        rc = store_open_log_on(rows, files, options->segment_bytes, r, ret_store);
+    }
+    if (rc != 0) {
+        wal_files_close(files);
+        store_close(rows);
+        return rc;
+    }
+    wal_files_wait_for_space(files, &options->space_wait);
+    ((struct log_store *)*ret_store)->own_files = files;
     return 0;
 }

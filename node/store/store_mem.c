@@ -15,9 +15,13 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
+#include "node/store/heap_internal.h"
 #include "node/store/store_impl.h"
 
 #define MEM_MAP_BYTES ((uint64_t)1 << 40) /* nominal: the host's memory is the real limit */
+#define LMDB_PAGE 4096
+#define LMDB_PAGE_HEAD 16
+#define LMDB_NODE_HEAD 10 /* with its entry in the index of the page */
 
 /* A key and its value, shared by all copies of its node. Only the fault injection functions modify it. */
 struct mem_item {
@@ -40,7 +44,6 @@ struct mem_store {
     struct store base;
     struct mem_node *roots[TABLE_COUNT];
     uint64_t used_bytes;
-    uint64_t position; /* commits of write transactions */
     bool writing;
     size_t open_txns;
 };
@@ -62,8 +65,17 @@ static struct slice item_stored(const struct mem_item *i) {
     return (struct slice){i->bytes + i->key_size, i->stored_size};
 }
 
-static uint64_t item_bytes(const struct mem_item *i) {
-    return (uint64_t)i->key_size + i->stored_size;
+/* The space that the row would take in LMDB, whose leaves are about two thirds full. The heap's garbage is left out. */
+static uint64_t item_bytes(enum txn_table table, const struct mem_item *i) {
+    uint64_t node = LMDB_NODE_HEAD + i->key_size;
+    if (heap_serves(table) && i->stored_size >= HEAP_VALUE_MIN) {
+        return node * 3 / 2 + i->key_size + i->stored_size;
+    }
+    if (node + i->stored_size <= (LMDB_PAGE - LMDB_PAGE_HEAD) / 2) {
+        return (node + i->stored_size) * 3 / 2;
+    }
+    uint64_t pages = (LMDB_PAGE_HEAD + i->stored_size + LMDB_PAGE - 1) / LMDB_PAGE;
+    return node * 3 / 2 + pages * LMDB_PAGE;
 }
 
 static struct mem_item *item_new(struct slice key, struct slice value, struct slice sum) {
@@ -283,11 +295,11 @@ static int mem_txn_put(struct txn *base, enum txn_table table, struct slice key,
     struct mem_txn *t = (struct mem_txn *)base;
     struct mem_item *item = item_new(key, value, sum);
     struct mem_item *replaced = NULL;
-    t->used_bytes += item_bytes(item);
+    t->used_bytes += item_bytes(table, item);
     t->roots[table] = tree_insert(t->roots[table], node_new(key, item), &replaced);
     if (replaced) {
-        CHECK(t->used_bytes >= item_bytes(replaced));
-        t->used_bytes -= item_bytes(replaced);
+        CHECK(t->used_bytes >= item_bytes(table, replaced));
+        t->used_bytes -= item_bytes(table, replaced);
         item_unref(replaced);
     }
     return 0;
@@ -299,8 +311,8 @@ static int mem_txn_del(struct txn *base, enum txn_table table, struct slice key)
     if (!i) {
         return ERR_NOT_FOUND;
     }
-    CHECK(t->used_bytes >= item_bytes(i));
-    t->used_bytes -= item_bytes(i);
+    CHECK(t->used_bytes >= item_bytes(table, i));
+    t->used_bytes -= item_bytes(table, i);
     /* Hold the item during the removal, because `key` may point into it. */
     i->refs++;
     t->roots[table] = tree_remove(t->roots[table], key, key_prefix(key));
@@ -347,7 +359,6 @@ static int mem_txn_commit(struct txn *base) {
             t->roots[i] = old;
         }
         s->used_bytes = t->used_bytes;
-        s->position++;
     }
     mem_txn_abort(base);
     return 0;
@@ -394,10 +405,6 @@ static uint64_t mem_store_used_bytes(const struct store *base) {
     return ((const struct mem_store *)base)->used_bytes;
 }
 
-static uint64_t mem_store_position(const struct store *base) {
-    return ((const struct mem_store *)base)->position;
-}
-
 static uint64_t mem_store_map_bytes(const struct store *base) {
     (void)base;
     return MEM_MAP_BYTES;
@@ -408,7 +415,6 @@ static const struct store_ops mem_store_ops = {
     .close = mem_store_close,
     .used_bytes = mem_store_used_bytes,
     .map_bytes = mem_store_map_bytes,
-    .position = mem_store_position,
 };
 
 static struct mem_item *find_committed(struct store *s, enum txn_table table, struct slice key) {
@@ -467,7 +473,6 @@ int store_mem_copy(const struct store *s, struct store **ret_copy) {
         to->roots[i] = node_ref(from->roots[i]);
     }
     to->used_bytes = from->used_bytes;
-    to->position = from->position;
     *ret_copy = copy;
     return 0;
 }

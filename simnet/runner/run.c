@@ -4,12 +4,17 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "simnet/runner/filling.h"
 #include "simnet/runner/history_json.h"
 #include "simnet/runner/losses.h"
 #include "simnet/runner/options.h"
 #include "simnet/runner/stage.h"
 #include "simnet/swarm/space_load.h"
+#include "simnet/world/stores.h"
 
+#define RUN_SEGMENT_MIN (32u << 10)
+#define RUN_LMDB_HOSTS_MAX 32 /* Each host needs ten file descriptors. */
+#define RUN_LMDB_EVERY 7      /* A prime, so that these seeds meet all other choices that depend on a remainder. */
 #define RUN_CAPACITY ((uint64_t)1 << 30)
 #define RUN_CLOCKS_MIN 3          /* With this many nodes, one wrong clock is a minority. */
 #define RUN_CLOCKS_OFF_MS 300000u /* The few minutes that faults_host.c gives other clocks, plus a margin. */
@@ -52,7 +57,9 @@ static bool break_everything(struct run *r) {
 }
 
 static bool phases(struct run *r, struct user_result *first, struct user_result *response) {
+    const bool has_small_disks = filling_draw_disks(&r->stage.swarm);
     if (!stage_form_swarm(&r->stage, response) || !stage_wait_healthy(&r->stage, response) ||
+        (has_small_disks && !filling_check_drawn(&r->stage, response)) ||
         !stage_draw_policies(&r->stage, false, response) || !losses_store(&r->stage, response) ||
         !break_everything(r)) {
         return false;
@@ -65,7 +72,15 @@ static bool phases(struct run *r, struct user_result *first, struct user_result 
                 stage_draw_policies(&r->stage, true, response);
     good = stage_check_history(&r->stage) && good;
     good = stage_check_spaces(&r->stage, &r->spaces) && good;
-    return good && stage_wait_audit(&r->stage);
+    return good && stage_wait_audit(&r->stage) && stage_wait_idle(&r->stage);
+}
+
+/* Journal files have 32 to 256 KiB, so that crashes often meet a change of files. */
+static void choose_stores(struct sim *s) {
+    sim_use_segments(s, RUN_SEGMENT_MIN << prng_mix(sim_seed(s)) % 4);
+    if (sim_seed(s) % RUN_LMDB_EVERY == 0 && sim_hosts(s) <= RUN_LMDB_HOSTS_MAX) {
+        sim_use_lmdb(s);
+    }
 }
 
 static void start_run(struct run *r, const struct run_options *options) {
@@ -80,6 +95,7 @@ static void start_run(struct run *r, const struct run_options *options) {
                                      .trace_ctx = options->trace_ctx};
     r->options = options;
     swarm_init(&r->stage.swarm, &so);
+    choose_stores(r->stage.swarm.sim);
     history_init(&r->stage.history, r->stage.swarm.sim);
     workload_init(&r->stage.load, &r->stage.swarm, &r->stage.history);
     plan_init(&r->plan, &r->stage.swarm);

@@ -12,6 +12,8 @@
 #include "simnet/swarm/storage.h"
 #include "simnet/world/content.h"
 #include "simnet/world/sim.h"
+#include "simnet/world/disk_space.h"
+#include "simnet/world/stores.h"
 
 #define CAPACITY ((uint64_t)4 << 30)
 #define LEADER_MS 30000
@@ -81,6 +83,12 @@ struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_optio
     d->stage.result = s->result;
     d->stage.founders = o->founders > 0 ? o->founders : o->nodes;
     swarm_init(&d->stage.swarm, &so);
+    for (uint32_t node = 1; node <= o->small_disks; node++) {
+        sim_disk_resize(fixture_host(d, node), (uint64_t)32 << 20);
+    }
+    if (o->lmdb) {
+        sim_use_lmdb(sim_of(d));
+    }
     history_init(&d->stage.history, sim_of(d));
     workload_init(&d->stage.load, &d->stage.swarm, &d->stage.history);
     d->stage.load.log_line = s->log_line;
@@ -514,7 +522,7 @@ void fixture_clone(struct sim_fixture *d, uint32_t host, uint32_t of, const stru
 
 void fixture_keep_records(struct sim_fixture *d, uint32_t node) {
     if (!failed(d)) {
-        sim_journal_keep(fixture_host(d, node), true);
+        sim_journal_mark(fixture_host(d, node));
     }
 }
 
@@ -523,7 +531,7 @@ void fixture_lose_records(struct sim_fixture *d, uint32_t node, uint32_t behind,
     if (!failed(d)) {
         script_log(d->script, "node %" PRIu32 " loses %" PRIu32 " records, %" PRIu32 " before the newest", node, count,
                    behind);
-        bool lost = swarm_lose_records(&d->stage.swarm, node, behind, count, false);
+        bool lost = swarm_lose_records(&d->stage.swarm, node, behind, count);
         script_require(d->script, lost, "journal records are lost");
     }
 }

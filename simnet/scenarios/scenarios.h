@@ -63,6 +63,11 @@
     X(disk_full_logs, "disk-full-logs", "all disks fill up until log entries are refused, with a power cut")           \
     X(disk_full_last_byte, "disk-full-last-byte", "all disks fill up to the last byte, and writes wait for space")     \
     X(disk_full_follower, "disk-full-follower", "one of three disks is full, and the arcs must not count as healthy")  \
+    X(small_follower, "small-follower", "one small disk of three overflows, and recovers after removals (I21)")        \
+    X(small_majority, "small-majority", "two small disks of three fill up, and removals still work (I21)")             \
+    X(full_unnoticed, "full-unnoticed", "an entry that full followers refuse blocks no removal (I21)")                 \
+    X(heap_garbage, "heap-garbage", "the space of small files returns when a third of them are removed (I21)")         \
+    X(last_reserve, "last-reserve", "purges and tickets work when other removals no longer fit (I21)")                 \
     X(disk_full_snapshot, "disk-full-snapshot", "a node whose disk is full accepts no snapshot until there is space")  \
     X(disk_filled, "disk-filled", "the nodes fill their disks, and reuse the space of removed files")                  \
     X(capacity_used, "capacity-used", "the nodes reach their capacity, and reuse the space of removed files")          \
@@ -317,12 +322,20 @@
     X(backlog_return, "backlog-return", "I19, a returning node gets only what it missed, also from a new leader")      \
     X(backlog_snapshot, "backlog-snapshot", "I19, writes outrun the retained log while a snapshot is sent")            \
     X(backlog_full_disk, "backlog-full-disk", "a backlog gives way when the disk fills")                               \
+    X(backlog_many_arcs, "backlog-many-arcs", "no snapshot follows a backlog that is not yet durable")                 \
+    X(refused_entries, "refused-entries", "entries that a full follower refuses are resent rarely")                    \
+    X(refused_snapshot, "refused-snapshot", "a snapshot that does not fit is resent rarely")                           \
+    X(snapshot_limited, "snapshot-limited", "a bandwidth limit must not let a snapshot fill its sender's disk")        \
+    X(snapshot_slow_link, "snapshot-slow-link", "a slow link must not let a snapshot fill its sender's disk")          \
+    X(snapshot_changes, "snapshot-changes", "a snapshot needs space only for the rows that have changed")              \
     X(backlog_replaced, "backlog-replaced", "a dead node's backlog must not stop writes during its replacement")       \
     X(install_crash, "install-crash", "I1, a power cut between the steps of an installation")                          \
     X(state_compared, "state-compared", "the comparison of replicas raises no false alarm under load")                 \
     X(state_table, "state-table", "I8, rows of a node's copy of the member table that rot")                            \
     X(state_own, "state-own", "I8, a node's local rows rot")                                                           \
     X(terms_lost, "terms-lost", "I8, I11, rows of terms and votes that are missing on the only node")                  \
+    X(journal_sectors, "journal-sectors", "I2, I8, a journal alone, on torn, lost, reordered and corrupt sectors")     \
+    X(heap_turnover, "heap-turnover", "the heap alone on real LMDB, with compaction, holes and restarts")              \
     X(journal_rots, "journal-rots", "I8, I9, records that rot in the journal of one of three, and of the only node")   \
     X(rescued, "rescued", "two of three disks are lost, and the third continues alone")                                \
     X(rescued_return, "rescued-return", "a lost node returns after a rescue")                                          \

@@ -182,7 +182,7 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
         .local = "socket",
         .zone = zone,
         .host = machine,
-        .capacity = w->capacity,
+        .capacity = sim_disk_size_bytes(n->host),
         .begin = begin,
         .join = n->ticket.host_count > 0 ? &n->ticket : NULL,
         .enrol = n->enrol,
@@ -490,8 +490,8 @@ void swarm_empty_store(struct swarm *w, uint32_t number, enum disk_env env) {
     checker_restored(w->raft_checker, number);
 }
 
-bool swarm_lose_records(struct swarm *w, uint32_t number, uint32_t behind, uint32_t count, bool entries) {
-    bool lost = sim_journal_lose(swarm_node(w, number)->host, behind, count, entries);
+bool swarm_lose_records(struct swarm *w, uint32_t number, uint32_t behind, uint32_t count) {
+    bool lost = sim_journal_lose(swarm_node(w, number)->host, behind, count);
     if (lost) {
         checker_restored(w->raft_checker, number);
     }

@@ -1,5 +1,5 @@
 /*
- * The disk port, over in-memory stores that survive crashes. Each environment has a writer with group commit, and a
+ * The disk port, over the stores of a host (stores.c). Each environment has a writer with group commit, and a
  * shared pool runs reads and CPU work. A writer is in one of three states:
  *
  *   IDLE ── lazy operations head the queue ──▶ RUNNING ─────▶ IDLE, with the transaction still open
@@ -20,13 +20,15 @@
 #include "node/store/chunks.h"
 #include "node/store/disk_budget.h"
 #include "node/store/store.h"
+#include "simnet/world/checked_journal.h"
 #include "simnet/world/internal.h"
 
 #define SIM_POOL 4 /* The size of libuv's thread pool. */
 #define SIM_COMMIT_US 150
 #define SIM_COMMIT_JITTER_US 350
 #define SIM_KEPT_MILLIONTHS 250000
-#define SIM_FREED_US 100 /* Cost of deleting a chunk piece, which requires reading one page. */
+#define SIM_TORN_MILLIONTHS 400000 /* The journal has begun to write, and its recovery decides the outcome. */
+#define SIM_FREED_US 100           /* Cost of deleting a chunk piece, which requires reading one page. */
 #define SIM_RUN_US 10
 #define SIM_RUN_JITTER_US 25
 #define SIM_RUN_OPS 64                    /* Most lazy operations in one batch. */
@@ -91,7 +93,8 @@ struct disk_view {
     struct disk *disk;
     enum disk_env env;
     struct txn *txn;
-    size_t pending; /* Reads that have not run yet. */
+    uint64_t freed_before; /* The host's `freed_bytes` at its opening. */
+    size_t pending;        /* Reads that have not run yet. */
 };
 
 struct disk {
@@ -120,26 +123,6 @@ struct disk {
 
 /* ---- stores ------------------------------------------------------------------------------------------------------ */
 
-int sim_stores_open(struct sim_host *h) {
-    for (int env = 0; env < DISK_ENVS; env++) {
-        CHECK(!h->stores[env]);
-        int rc = store_open_mem(&h->stores[env]);
-        if (rc != 0) {
-            return rc;
-        }
-    }
-    return 0;
-}
-
-void sim_stores_close(struct sim_host *h) {
-    CHECK(!h->up);
-    sim_journal_keep(h, false);
-    for (int env = 0; env < DISK_ENVS; env++) {
-        store_close(h->stores[env]);
-        h->stores[env] = NULL;
-    }
-}
-
 static enum disk_use use_of(enum disk_env env) {
     CHECK(env < DISK_ENVS);
     return env == DISK_LOG ? DISK_USE_LOGS : env == DISK_META ? DISK_USE_NAMES : DISK_USE_CHUNKS;
@@ -151,16 +134,28 @@ static struct disk_budget_maps maps_of(const struct sim_host *h) {
     return maps;
 }
 
+static uint64_t txn_bytes_max(const struct sim_host *h) {
+    const uint64_t usual = h->txn_bytes ? h->txn_bytes : SIM_TXN_BYTES;
+    const uint64_t fitting = disk_budget_state_txn(h->size_bytes, sim_disk_free_bytes(h));
+    return usual < fitting ? usual : fitting;
+}
+
 static uint64_t capacity_of(const struct disk *d) {
     const struct sim_host *h = d->host;
-    return disk_budget_capacity(d->allowed_bytes,
-                                disk_budget_capacity(h->allowed_bytes, h->sim->options.capacity_bytes));
+    return disk_budget_capacity(d->allowed_bytes, disk_budget_capacity(h->allowed_bytes, h->size_bytes));
+}
+
+static void refresh_used(struct disk *d) {
+    d->used_bytes = 0;
+    for (int env = 0; env < DISK_ENVS; env++) {
+        d->used_bytes += sim_space_used_bytes(d->host, env);
+    }
 }
 
 static void punch_later(struct disk *d) {
     struct sim_host *h = d->host;
     for (enum disk_env env = 0; env < DISK_ENVS && !d->dead && d->punch.slot == 0; env++) {
-        if (sim_space_returnable_bytes(h, env, capacity_of(d)) > 0) {
+        if (sim_space_may_return(h, env, capacity_of(d))) {
             events_add(&h->sim->events, &d->punch, h->sim->now_us + SIM_SECOND);
         }
     }
@@ -169,16 +164,10 @@ static void punch_later(struct disk *d) {
 static void punch_fire(struct event *e) {
     struct disk *d = CONTAINER(e, struct disk, punch);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
-        d->host->file_bytes[env] -= sim_space_returnable_bytes(d->host, env, capacity_of(d));
+        sim_space_return(d->host, env, capacity_of(d));
     }
+    refresh_used(d);
     punch_later(d);
-}
-
-static void refresh_used(struct disk *d) {
-    d->used_bytes = 0;
-    for (int env = 0; env < DISK_ENVS; env++) {
-        d->used_bytes += store_used_bytes(d->host->stores[env]);
-    }
 }
 
 /* ---- queues of operations ---------------------------------------------------------------------------------------- */
@@ -322,6 +311,10 @@ static int writer_run(struct sim_writer *w, struct disk_op *op) {
     return op->status;
 }
 
+struct txn *sim_disk_open_txn(const struct sim_host *h, enum disk_env env) {
+    return h->disk ? h->disk->writers[env].txn : NULL;
+}
+
 static void writer_abort(struct sim_writer *w) {
     if (w->txn) {
         store_abort(w->txn);
@@ -377,18 +370,19 @@ static int writer_commit(struct sim_writer *w) {
         return rc;
     }
     struct txn *txn = w->txn;
-    uint64_t most = store_used_bytes(h->stores[w->env]) + bytes;
+    uint64_t most = sim_space_used_bytes(h, w->env) + bytes;
     w->txn = NULL;
     CHECK(store_commit(txn) == 0);
-    uint64_t used = store_used_bytes(h->stores[w->env]);
+    sim_space_measure(h, w->env);
+    uint64_t used = sim_space_used_bytes(h, w->env);
     w->owed_us = w->env == DISK_CHUNKS && most > used ? (most - used) * SIM_FREED_US / CHUNK_PIECE : 0;
     sim_space_freed(h, w->env, most > used ? most - used : 0);
+    if (w->env == DISK_META && disk_budget_needs_spare(capacity_of(w->disk), sim_disk_free_bytes(h))) {
+        sim_space_return(h, w->env, capacity_of(w->disk));
+    }
     punch_later(w->disk);
     durations_add(&w->took, h->sim->now_us - w->begun_us);
     w->bytes += bytes;
-    if (w->env == DISK_LOG) {
-        sim_records_note(h);
-    }
     if (w->disk->settling[w->env]) {
         w->disk->settling[w->env] = false;
         memset(&h->reports[w->env], 0, sizeof(h->reports[w->env]));
@@ -424,7 +418,7 @@ static void writer_hold(struct sim_writer *w) {
     if (w->waiting.count == 0 || w->due) {
         return;
     }
-    if (w->waiting.count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= (h->txn_bytes ? h->txn_bytes : SIM_TXN_BYTES)) {
+    if (w->waiting.count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= txn_bytes_max(h)) {
         events_cancel(&h->sim->events, &w->hold);
         w->due = true;
     } else if (w->hold.slot == 0) {
@@ -658,6 +652,7 @@ struct disk_view *disk_view_open(struct disk *d, enum disk_env env) {
     v->env = env;
     LIST_INSERT_HEAD(&d->views, v, next);
     d->view_count++;
+    v->freed_before = d->host->freed_bytes[env];
     return v;
 }
 
@@ -671,7 +666,18 @@ static void view_free(struct disk_view *v) {
     v->disk->view_count--;
     LIST_REMOVE(v, next);
     store_abort(v->txn);
+    punch_later(v->disk);
     free(v);
+}
+
+uint64_t sim_disk_viewed_bytes(const struct sim_host *h, enum disk_env env) {
+    uint64_t oldest = h->freed_bytes[env];
+    for (const struct disk_view *v = h->disk ? LIST_FIRST(&h->disk->views) : NULL; v; v = LIST_NEXT(v, next)) {
+        if (v->env == env && v->freed_before < oldest) {
+            oldest = v->freed_before;
+        }
+    }
+    return h->freed_bytes[env] - oldest;
 }
 
 void disk_view_close(struct disk_view *v) {
@@ -702,7 +708,7 @@ static struct disk_usage usage_now(const struct disk *d) {
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         enum disk_use use = use_of(env);
         usage.spare[use] = sim_space_spare_bytes(h, env);
-        usage.held[use] = store_used_bytes(h->stores[env]);
+        usage.held[use] = sim_space_used_bytes(h, env);
         usage.most[use] = maps.cut ? disk_budget_map_holds(maps.bytes[use]) : 0;
     }
     return usage;
@@ -711,6 +717,11 @@ static struct disk_usage usage_now(const struct disk *d) {
 int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size) {
     const struct disk_usage usage = usage_now(d);
     return !disk_waits_for_space(d, env) && free_space_allows(&usage, use_of(env), size);
+}
+
+enum disk_level disk_level(const struct disk *d, uint64_t size) {
+    const struct disk_usage usage = usage_now(d);
+    return disk_waits_for_space(d, DISK_LOG) ? DISK_LEVEL_NO_ENTRIES : free_space_level(&usage, &usage, size);
 }
 
 int disk_full(const struct disk *d) {
@@ -760,6 +771,7 @@ void disk_settle(struct disk *d, enum disk_env env) {
     CHECK(env < DISK_ENVS);
     if (env == DISK_LOG) {
         d->settling[env] = true; /* Takes effect with the next journal record. */
+        store_settle(d->host->stores[env]);
     } else {
         memset(&d->host->reports[env], 0, sizeof(d->host->reports[env]));
     }
@@ -815,8 +827,12 @@ struct disk *sim_disk_new(struct sim_host *h) {
 static void writer_kill(struct sim_writer *w) {
     struct sim_host *h = w->disk->host;
     /* The commit page is written last, so most crashes lose the commit. */
-    bool kept = prng_chance(prng_at(&h->crash_prng, h->sim->now_us), SIM_KEPT_MILLIONTHS);
+    bool kept = prng_chance(prng_at(&h->crash_prng, h->sim->now_us),
+                            w->env == DISK_LOG ? SIM_TORN_MILLIONTHS : SIM_KEPT_MILLIONTHS);
     if (w->state == WRITER_COMMITTING && kept && !w->disk->broken) {
+        if (w->env == DISK_LOG) {
+            checked_journal_interrupt(h->stores[DISK_LOG]);
+        }
         int rc = writer_commit(w);
         sim_record_event(h->sim, SIM_WRITTEN, h->number, (uint64_t)(int64_t)rc, NULL, 0);
     }
@@ -949,49 +965,11 @@ void sim_disk_repair(struct sim_host *h) {
     h->page.broken = h->page.suspected; /* If a writer has hit the page, the next start must repair it. */
 }
 
-static void replace_stores(struct sim_host *h) {
-    for (int env = 0; env < DISK_ENVS; env++) {
-        store_close(h->stores[env]);
-        h->stores[env] = NULL;
-        h->made[env] = false;
-        h->file_bytes[env] = 0;
-        sim_page_forget(h, (enum disk_env)env);
-    }
-    CHECK(sim_stores_open(h) == 0);
-}
-
-void sim_disk_wipe(struct sim_host *h) {
-    CHECK(!h->up);
-    sim_record_event(h->sim, SIM_FAULT, h->number, 0, "wipe", 4);
-    memset(h->reports, 0, sizeof(h->reports));
-    replace_stores(h);
-}
-
-void sim_disk_lose(struct sim_host *h, enum disk_env env) {
-    CHECK(!h->up && env < DISK_ENVS);
-    sim_record_event(h->sim, SIM_FAULT, h->number, env, "lose", 4);
-    store_close(h->stores[env]);
-    CHECK(store_open_mem(&h->stores[env]) == 0);
-    h->made[env] = false;
-    sim_page_forget(h, env);
-}
-
-bool sim_disk_holds(const struct sim_host *h, enum disk_env env) {
-    CHECK(env < DISK_ENVS);
-    return h->made[env];
-}
-
-void sim_disk_make(struct sim_host *h) {
-    for (int env = 0; env < DISK_ENVS; env++) {
-        h->made[env] = true;
-    }
-}
-
 void sim_disk_empty(struct sim_host *h) {
     CHECK(h->up);
     for (int env = 0; env < DISK_ENVS; env++) {
         CHECK(!h->disk->writers[env].txn);
     }
-    replace_stores(h);
+    sim_stores_reset(h);
     refresh_used(h->disk);
 }

@@ -116,7 +116,8 @@ static const struct situation situations[] = {
      "degraded: all 64 arcs have 2 of 3 replicas\n"
      "degraded: node 3 runs on files that were deleted or replaced; read the node's log before you stop it\n"
      "degraded: node 2 has a disk that does not respond; check the disk, and restart the node when the disk works\n"
-     "degraded: nodes 1 and 4 have full disks; free some space, raise the limit with 'shoal set NODE capacity=SIZE', "
+     "degraded: nodes 1 and 4 have full disks; free some space with 'shoal rm --now', raise the limit with 'shoal set "
+     "NODE capacity=SIZE', "
      "or add a node\n"},
     {"clocks",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}, .clocks_differ_ms = 7200000),
@@ -262,7 +263,8 @@ static void a_full_disk_names_the_directories_that_block_removals(void **state) 
     struct swarm_verdict verdict;
     (void)state;
     verdict_reach(&status, members, 3, &(struct facts){full, 1, 1, 0}, &verdict);
-    assert_non_null(strstr(verdict.reasons[0].remedy, "under chunks/ on node 1, raise the limit"));
+    assert_non_null(
+        strstr(verdict.reasons[0].remedy, "under chunks/ on node 1 with 'shoal rm --now', raise the limit"));
     verdict_reach(&status, members, 3, &(struct facts){full, 2, 2, 0}, &verdict);
     assert_non_null(strstr(verdict.reasons[0].remedy, "under log/ on node 3: delete other programs' files"));
 }
