@@ -232,10 +232,6 @@ uint32_t groups_count(const struct groups *g) {
     return g->count;
 }
 
-unsigned groups_bits(const struct groups *g) {
-    return g->bits;
-}
-
 uint32_t groups_self(const struct groups *g) {
     return g->self;
 }

@@ -187,7 +187,6 @@ bool groups_has_feature(const struct groups *g, enum feature feature);
 
 uint32_t groups_of(const struct groups *g, uint64_t position); /* The group that serves a ring position. */
 uint32_t groups_count(const struct groups *g);
-unsigned groups_bits(const struct groups *g);
 uint32_t groups_self(const struct groups *g); /* This node's number. */
 const struct route *groups_route(const struct groups *g, uint32_t group);
 uint32_t groups_known_leader(const struct groups *g, uint32_t group); /* The leader's node, or 0 if unknown. */

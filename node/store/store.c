@@ -84,10 +84,6 @@ void store_settle(struct store *s) {
     }
 }
 
-uint64_t store_map_bytes(const struct store *s) {
-    return s->ops->map_bytes(s);
-}
-
 int store_table_digest(struct txn *t, enum txn_table table, struct digest *out) {
     struct digest sum = {{0}};
     struct slice key = {0};

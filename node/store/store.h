@@ -99,7 +99,6 @@ uint64_t store_txn_bytes(const struct txn *t);
 
 uint64_t store_used_bytes(const struct store *s);  /* as of the last commit; excludes free pages */
 uint64_t store_spare_bytes(const struct store *s); /* allocated but unused; mostly available for later writes */
-uint64_t store_map_bytes(const struct store *s);   /* maximum size of the store */
 /*
  * Returns some spare space to the file system, if there is a lot of it or if `all` is set. Only the writer thread may
  * call this, between write transactions. Returns true if there is more to return.

@@ -43,8 +43,7 @@ struct store_ops {
     int (*begin)(struct store *s, bool write, struct txn **ret_txn);
     void (*close)(struct store *s);
     uint64_t (*used_bytes)(const struct store *s);
-    uint64_t (*spare_bytes)(const struct store *s); /* NULL: always 0 */
-    uint64_t (*map_bytes)(const struct store *s);
+    uint64_t (*spare_bytes)(const struct store *s);                               /* NULL: always 0 */
     bool (*give_back)(struct store *s, bool all);                                 /* NULL: nothing to return */
     int (*reclaim)(struct store *s, uint64_t allowed_bytes, uint64_t step_bytes); /* may be NULL */
     uint64_t (*position)(const struct store *s);                                  /* NULL: always 0 */

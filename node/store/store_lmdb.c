@@ -496,13 +496,6 @@ static int lmdb_store_reclaim(struct store *base, uint64_t allowed_bytes, uint64
     return 1;
 }
 
-static uint64_t lmdb_store_map_bytes(const struct store *base) {
-    const struct lmdb_store *s = (const struct lmdb_store *)base;
-    MDB_envinfo info;
-    CHECK(mdb_env_info(s->env, &info) == 0);
-    return info.me_mapsize;
-}
-
 /* ---- opening and closing ---- */
 
 static void lmdb_store_close(struct store *base) {
@@ -557,7 +550,6 @@ static const struct store_ops lmdb_store_ops = {
     .close = lmdb_store_close,
     .used_bytes = lmdb_store_used_bytes,
     .spare_bytes = lmdb_store_spare_bytes,
-    .map_bytes = lmdb_store_map_bytes,
     .give_back = lmdb_store_give_back,
     .reclaim = lmdb_store_reclaim,
     .settle = lmdb_store_settle,
@@ -571,7 +563,6 @@ static const struct store_ops read_only_ops = {
     .begin = lmdb_store_begin,
     .close = lmdb_store_close,
     .used_bytes = lmdb_store_used_bytes,
-    .map_bytes = lmdb_store_map_bytes,
 };
 
 /*

@@ -536,10 +536,6 @@ static uint64_t log_store_used_bytes(const struct store *base) {
     return store_used_bytes(s->rows) + wal_used_bytes(s->wal);
 }
 
-static uint64_t log_store_map_bytes(const struct store *base) {
-    return store_map_bytes(((const struct log_store *)base)->rows);
-}
-
 static uint64_t log_store_position(const struct store *base) {
     return wal_last(((const struct log_store *)base)->wal);
 }
@@ -572,7 +568,6 @@ static const struct store_ops log_store_ops = {
     .begin = log_store_begin,
     .close = log_store_close,
     .used_bytes = log_store_used_bytes,
-    .map_bytes = log_store_map_bytes,
     .position = log_store_position,
     .settle = log_store_settle,
     .in_place = log_store_in_place,

@@ -18,7 +18,6 @@
 #include "node/store/heap_internal.h"
 #include "node/store/store_impl.h"
 
-#define MEM_MAP_BYTES ((uint64_t)1 << 40) /* nominal: the host's memory is the real limit */
 #define LMDB_PAGE 4096
 #define LMDB_PAGE_HEAD 16
 #define LMDB_NODE_HEAD 10 /* with its entry in the index of the page */
@@ -405,16 +404,10 @@ static uint64_t mem_store_used_bytes(const struct store *base) {
     return ((const struct mem_store *)base)->used_bytes;
 }
 
-static uint64_t mem_store_map_bytes(const struct store *base) {
-    (void)base;
-    return MEM_MAP_BYTES;
-}
-
 static const struct store_ops mem_store_ops = {
     .begin = mem_store_begin,
     .close = mem_store_close,
     .used_bytes = mem_store_used_bytes,
-    .map_bytes = mem_store_map_bytes,
 };
 
 static struct mem_item *find_committed(struct store *s, enum txn_table table, struct slice key) {

@@ -352,10 +352,6 @@ static uint64_t span_spare_bytes(const struct store *base) {
     return sum_of(base, store_spare_bytes);
 }
 
-static uint64_t span_map_bytes(const struct store *base) {
-    return sum_of(base, store_map_bytes);
-}
-
 static bool span_give_back(struct store *base, bool all) {
     struct span_store *s = (struct span_store *)base;
     bool more = false;
@@ -402,7 +398,6 @@ static const struct store_ops span_ops = {
     .close = span_close,
     .used_bytes = span_used_bytes,
     .spare_bytes = span_spare_bytes,
-    .map_bytes = span_map_bytes,
     .give_back = span_give_back,
     .reclaim = span_reclaim,
     .settle = span_settle,

@@ -309,10 +309,6 @@ static uint64_t checked_used_bytes(const struct store *s) {
     return ((const struct checked_journal *)s)->used_bytes;
 }
 
-static uint64_t checked_map_bytes(const struct store *s) {
-    return store_map_bytes(((const struct checked_journal *)s)->real);
-}
-
 static uint64_t checked_position(const struct store *s) {
     return ((const struct checked_journal *)s)->position;
 }
@@ -327,7 +323,6 @@ struct store *checked_journal_open(uint64_t seed, uint32_t segment_bytes) {
     static const struct store_ops ops = {.begin = checked_begin,
                                          .close = checked_close,
                                          .used_bytes = checked_used_bytes,
-                                         .map_bytes = checked_map_bytes,
                                          .position = checked_position,
                                          .settle = checked_settle};
     struct checked_journal *j = malloc(sizeof(*j));

@@ -377,7 +377,6 @@ static void test_large_values(void **state) {
         store_abort(t);
     }
     assert_true(store_used_bytes(p->store) >= 6u << 20);
-    assert_true(store_map_bytes(p->store) >= MAP_SIZE);
     struct txn *t = begin(p->store, true);
     size_t deleted;
     assert_int_equal(txn_del_range(t, TABLE_CHUNKS, (struct slice){0}, (struct slice){0}, 100, &deleted), 0);
