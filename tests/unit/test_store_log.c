@@ -23,6 +23,7 @@
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/store/store.h"
+#include "node/store/wal_internal.h"
 #include "tests/unit/scratch.h"
 #include "tests/unit/store_use.h"
 #include "tests/unit/child_process.h"
@@ -645,6 +646,66 @@ static void test_loss_is_reported_until_it_is_settled(void **state) {
     assert_int_equal(store_position(p->store), 3);
 }
 
+static void settle_and_close(struct store *s) {
+    store_settle(s);
+    put_one(s, TABLE_LOG, "after", "the loss");
+    store_close(s);
+}
+
+/* Every second record is lost, which makes more gaps than the store lists. */
+static void test_settled_gaps_do_not_hide_a_new_one(void **state) {
+    struct place *p = *state;
+    const unsigned records = 2 * (WAL_GAPS_MAX + 2);
+    const struct store_options one_file = {.path = p->dir, .map_size = MAP_SIZE, .segment_bytes = 2 * records * BLOCK};
+    char path[2 * PATH_SIZE];
+    store_close(p->store);
+    assert_int_equal(store_open_log(&one_file, NULL, &p->store), 0);
+    for (unsigned record = 1; record <= records; record++) {
+        put_one(p->store, TABLE_LOG, "key", "value");
+    }
+    store_close(p->store);
+    (void)snprintf(path, sizeof(path), "%s/wal-0", p->dir);
+    for (off_t record = 2; record <= records; record += 2) {
+        blank(path, record * BLOCK, BLOCK);
+    }
+    open_corrupt(p->dir, 2, records, &p->store);
+    settle_and_close(p->store);
+    open_corrupt(p->dir, 0, 0, &p->store);
+    store_close(p->store);
+    blank(path, 5 * BLOCK, BLOCK);
+    open_corrupt(p->dir, 4, 6, &p->store);
+}
+
+static void test_two_files_of_one_segment_are_reported(void **state) {
+    struct place *p = *state;
+    char path[2 * PATH_SIZE], twin[2 * PATH_SIZE];
+    off_t last = 0, end = 0;
+    put_one(p->store, TABLE_LOG, "first", "1");
+    store_close(p->store);
+    newest_file(p->dir, path, &last, &end);
+    (void)snprintf(twin, sizeof(twin), "%s/wal-77", p->dir);
+    copy_file(path, twin);
+    open_corrupt(p->dir, 1, 1, &p->store);
+    settle_and_close(p->store);
+    open_corrupt(p->dir, 0, 0, &p->store);
+    expect_one(p->store, TABLE_LOG, "first", "1");
+}
+
+static void test_the_mark_alone_reveals_a_missing_file(void **state) {
+    struct place *p = *state;
+    char path[2 * PATH_SIZE];
+    off_t last = 0, end = 0;
+    put_one(p->store, TABLE_LOG, "first", "1");
+    store_close(p->store);
+    newest_file(p->dir, path, &last, &end);
+    assert_int_equal(unlink(path), 0);
+    forget_acked(p->dir);
+    open_corrupt(p->dir, 1, 1, &p->store);
+    settle_and_close(p->store);
+    open_corrupt(p->dir, 0, 0, &p->store);
+    assert_int_equal(store_position(p->store), 2);
+}
+
 /* Record numbers are never reused, not even those of lost records. */
 static void test_numbers_continue_after_lost_records(void **state) {
     struct place *p = *state;
@@ -858,6 +919,9 @@ int main(void) {
         TEST(test_corruption_before_the_end_is_reported),
         TEST(test_a_missing_end_or_file_is_reported),
         TEST(test_loss_is_reported_until_it_is_settled),
+        TEST(test_settled_gaps_do_not_hide_a_new_one),
+        TEST(test_two_files_of_one_segment_are_reported),
+        TEST(test_the_mark_alone_reveals_a_missing_file),
         TEST(test_numbers_continue_after_lost_records),
         TEST(test_all_corruption_is_reported),
         TEST(test_corrupt_rows_wait_for_free_space),
