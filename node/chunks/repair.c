@@ -162,11 +162,11 @@ void chunks_installed(struct chunks *c, uint32_t group) {
     TAILQ_FOREACH(it, &g->items, group_link) {
         repair_lost_revoke(it); /* It may also have references that were never reported. */
     }
-    g->here = true;
-    repair_group_set_unverified(r, g, r->started || r->distrusted);
-    if (disk_space_low(c->params.disk)) {
+    if (g->here) {
         sweep_soon(c); /* A snapshot does not report the references that it drops. */
     }
+    g->here = true;
+    repair_group_set_unverified(r, g, r->started || r->distrusted);
     repair_audit_request(r, g);
     work(r);
 }

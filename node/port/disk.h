@@ -24,8 +24,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "node/base/disk_state.h"
-
 struct disk;
 struct txn; /* node/store/txn.h */
 
@@ -120,8 +118,8 @@ uint64_t disk_used_bytes(const struct disk *d);
  * that neither may use, so that entries that delete data are accepted longest.
  */
 int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size);
-/* Returns the level that the disk would have after `size` more bytes. */
-enum disk_level disk_level(const struct disk *d, uint64_t size);
+/* Returns the enum disk_level (node/base/disk_state.h) that the disk would have after `size` more bytes. */
+unsigned disk_level(const struct disk *d, uint64_t size);
 /*
  * Limits the disk usage to `allowed_bytes`, or to the whole file system if 0. Returns the resulting capacity, which
  * follows the present size of the file system. An increase may not take full effect until the disk is opened again.

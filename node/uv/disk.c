@@ -78,7 +78,7 @@ int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size) {
     return !lost && free_space_allows(&usage, use_of(env), size);
 }
 
-enum disk_level disk_level(const struct disk *d, uint64_t size) {
+unsigned disk_level(const struct disk *d, uint64_t size) {
     if (disk_lost(d, DISK_LOG) || disk_lost(d, DISK_META)) {
         return DISK_LEVEL_NO_ENTRIES;
     }

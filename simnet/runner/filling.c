@@ -48,13 +48,13 @@ static struct user_request request_for(enum user_kind kind, uint32_t file, uint6
     return q;
 }
 
-struct batch {
+struct filling_batch {
     struct user_request requests[BATCH];
     uint32_t pending, failed;
 };
 
 static void request_ended(void *ctx, const struct user_result *result) {
-    struct batch *b = ctx;
+    struct filling_batch *b = ctx;
     b->pending--;
     b->failed += result->status != 0 && result->status != ERR_NOT_FOUND;
 }
@@ -62,7 +62,7 @@ static void request_ended(void *ctx, const struct user_result *result) {
 /* Stores or removes the files from `first` on, and returns the number of failures. Each request has a timeout. */
 static uint32_t run_batch(struct stage *t, struct prng *prng, enum user_kind kind, uint32_t first) {
     struct sim *s = t->swarm.sim;
-    struct batch b = {.pending = BATCH};
+    struct filling_batch b = {.pending = BATCH};
     for (uint32_t i = 0; i < BATCH; i++) {
         const bool is_chunked = prng_chance(prng, CHUNKED_CHANCE);
         b.requests[i] =

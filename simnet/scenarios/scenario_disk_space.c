@@ -18,7 +18,7 @@
 #define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
 #define SMALL 20000   /* Stored inline. */
 #define NO_CHUNKS (150 * MIB)
-#define NO_NAMES (48 * MIB)
+#define NO_NAMES (56 * MIB)
 #define NO_LOGS (24 * MIB)
 #define SOON_MS 10000
 #define FILES_MAX 60
@@ -354,6 +354,8 @@ void scenario_spare_pages_pinned(struct script *s) {
     remove_all(d, "early", 2 * FILES_MAX);
     fill_all(d, 80 * MIB);
     script_require(s, s->failed || fixture_put(d, 2, "removed", SMALL) == 0, "spare pages are used for names");
+    fill_all(d, NO_NAMES);
+    script_expect(s, fixture_put(d, 2, "small", SMALL) == ERR_NO_SPACE, "a put takes the space that followers need");
     fill_all(d, 33 * MIB);
     int rc = fixture_put(d, 2, "small", SMALL);
     script_expect(s, rc == ERR_NO_SPACE, "a put into the space that removals need ends with %s", err_name(rc));

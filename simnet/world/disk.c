@@ -719,7 +719,7 @@ int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size) {
     return !disk_waits_for_space(d, env) && free_space_allows(&usage, use_of(env), size);
 }
 
-enum disk_level disk_level(const struct disk *d, uint64_t size) {
+unsigned disk_level(const struct disk *d, uint64_t size) {
     const struct disk_usage usage = usage_now(d);
     return disk_waits_for_space(d, DISK_LOG) ? DISK_LEVEL_NO_ENTRIES : free_space_level(&usage, &usage, size);
 }

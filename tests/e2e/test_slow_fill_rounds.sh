@@ -103,7 +103,8 @@ for round in $(seq "$rounds"); do
     : >"$work/mount/file" || fail "cannot truncate in a full mount"
     purge kept
     purge plain
-    wait_for 120 "the smallest disk is empty again" has_space 3 $((empty_bytes * 3 / 4))
+    until_true 120 has_space 3 $((empty_bytes * 3 / 4)) ||
+        fail "only $(usable_bytes 3) of $empty_bytes bytes are usable again: $(du -k "$work/3/")"
     if [ "$round" -eq $((rounds / 2)) ]; then
         join 4 1
         members=4

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "node/base/disk_state.h"
 #include "node/store/chunks.h"
 
 static bool is_full(const struct disk *d, enum disk_env env) {
