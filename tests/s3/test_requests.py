@@ -29,8 +29,8 @@ def test_an_unknown_subresource_changes_nothing(gateway, s3, bucket):
     assert gateway.raw("PUT", f"/{bucket}-new?anyNewName").error == NOT_IMPLEMENTED
     assert gateway.raw("HEAD", f"/{bucket}-new").status == 404
     s3.put_object(Bucket=bucket, Key="k", Body=b"data", Tagging="a=1")
-    queries = ["annotation&annotationName=a", "restore", "torrent", "new=1", "tagging&new", "Tagging", "versionid=1"]
-    for query in [*queries, "x-amz-copy-source=a%2Fb", "=", "%C3%A9"]:
+    queries = ["annotation&annotationName=a", "restore", "torrent", "new=", "tagging&new", "Tagging", "versionid=1"]
+    for query in [*queries, "x-amz-copy-source=a%2Fb", "=", "%C3%A9", "restore=1", "uploadid=1", "If-Match=a"]:
         for method in "PUT", "DELETE":
             assert gateway.raw(method, f"/{bucket}/k?{query}").error == NOT_IMPLEMENTED, (method, query)
     assert gateway.raw("PATCH", f"/{bucket}/k").error == NOT_IMPLEMENTED
@@ -49,6 +49,9 @@ def test_a_misplaced_version_or_part_number_changes_nothing(gateway, s3, bucket)
 
 def test_the_parameters_that_clients_add_are_accepted(gateway, s3, bucket):
     assert gateway.raw("PUT", f"/{bucket}/k?x-id=PutObject&x-user=me").status == 200
+    assert gateway.raw("PUT", f"/{bucket}/k?trace=1", body=b"traced").status == 200
+    assert read(s3, bucket, "k") == b"traced"
+    assert gateway.raw("DELETE", f"/{bucket}/k?trace=1").status == 204
     hoisted = {"Content-Type": "a/b", "Cache-Control": "no-cache", "x-amz-meta-a": "1", "X-Amz-User-Agent": "js"}
     assert gateway.raw("PUT", presign(gateway, "PUT", f"/{bucket}/k", hoisted), body=b"data", key=None).status == 200
     assert gateway.raw("GET", f"/{bucket}/k?v=2&1700000000").body == b"data"

@@ -131,5 +131,7 @@ const struct s3_route *s3_route_of(enum s3_operation operation);
 const struct s3_route *s3_route_find(const struct s3_request *r);
 /* Whether a query parameter selects an operation of S3, supported or not. */
 bool s3_is_subresource(const char *name);
+/* The same, but it ignores case. */
+bool s3_resembles_subresource(const char *name);
 
 #endif

@@ -1,5 +1,6 @@
 /* The query parameters that select an operation. */
 #include <string.h>
+#include <strings.h>
 
 #include "cli/gateways/s3/routes.h"
 
@@ -18,6 +19,15 @@ static const char *const subresources[] = {
 bool s3_is_subresource(const char *name) {
     for (size_t i = 0; i < sizeof(subresources) / sizeof(subresources[0]); i++) {
         if (name[0] == subresources[i][0] && strcmp(name, subresources[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool s3_resembles_subresource(const char *name) {
+    for (size_t i = 0; i < sizeof(subresources) / sizeof(subresources[0]); i++) {
+        if (strcasecmp(name, subresources[i]) == 0) {
             return true;
         }
     }

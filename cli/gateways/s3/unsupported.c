@@ -42,14 +42,27 @@ static struct s3_verdict unknown_parameter(struct s3_request *r, const char *nam
                                                http_url_encode(&r->arena, name, false), r->method));
 }
 
-static struct s3_verdict check_parameter(struct s3_request *r, const char *name) {
+/* Applications add pairs such as trace=1, which S3 ignores. A subresource that is still unknown here has no value. A
+ * header, or a known parameter in another case, is meant to have an effect. */
+static bool is_application_pair(const struct http_pair *p) {
+    if (p->name[0] == '\0' || p->value[0] == '\0') {
+        return false;
+    }
+    return !s3_is_listed("x-amz- if- versionId partNumber", p->name) && !s3_resembles_subresource(p->name);
+}
+
+static struct s3_verdict check_parameter(struct s3_request *r, const struct http_pair *p) {
+    const char *name = p->name;
     const bool is_version = strcmp(name, "versionId") == 0;
     if (is_version || strcmp(name, "partNumber") == 0) {
         return s3_is_listed(is_version ? VERSION_OPERATIONS : "UploadPart UploadPartCopy", r->route->name)
                    ? S3_ACCEPT
                    : S3_REJECT(InvalidArgument, s3_printf(r, "%s does not take a %s.", r->route->name, name));
     }
-    return s3_is_subresource(name) || is_harmless(r, name) ? S3_ACCEPT : unknown_parameter(r, name);
+    if (s3_is_subresource(name) || is_harmless(r, name) || is_application_pair(p)) {
+        return S3_ACCEPT;
+    }
+    return unknown_parameter(r, name);
 }
 
 static struct s3_verdict check_header(struct s3_request *r, const char *name) {
@@ -82,7 +95,7 @@ struct s3_verdict s3_refuse_unsupported(struct s3_request *r) {
         return check_read(r);
     }
     for (size_t i = 0; i < r->query_count && !verdict.error; i++) {
-        verdict = check_parameter(r, r->query[i].name);
+        verdict = check_parameter(r, &r->query[i]);
     }
     for (size_t i = 0; i < r->header_count && !verdict.error; i++) {
         verdict = check_header(r, r->headers[i].name);
