@@ -65,10 +65,20 @@ static int list(struct batch *b, const struct cli_args *args) {
     return snapshot_list(args, &names, SNAPSHOT_NOW, NULL);
 }
 
+static int report_empty(const struct batch *b, const char *command) {
+    if (!b->params->versions) {
+        return names_report_empty_folder(command, b->prefix);
+    }
+    cli_error("%s: there is nothing below '%s', not even an old version: 'shoal bucket ls' lists the buckets and their "
+              "retention",
+              command, b->prefix);
+    return CLI_NOT_FOUND;
+}
+
 static int summarize(const struct batch *b, const char *command, int exit_code) {
     unsigned long long failed = b->pool.failed;
     if (exit_code == CLI_DONE && b->last[0] == '\0') {
-        return names_report_empty_folder(command, b->prefix);
+        return report_empty(b, command);
     }
     if (!b->params->dry_run) {
         printf("%llu %s", b->done, b->params->done);

@@ -38,7 +38,7 @@ const char *files_remedy(int status) {
         return "the bucket's backlog of event notifications is full; repair its webhook, or remove its notification "
                "rules";
     case ERR_LAYOUT:
-        return "the bucket has the layout fs, which does not support this; use a flat bucket, or 'shoal mount'";
+        return "the bucket has the layout fs, which does not support this; use a bucket without layout=fs";
     case ERR_ENCRYPTED:
         return "the bucket is encrypted, and this client does not use its key; use the current release on a machine "
                "that has the key, or run 'shoal bucket key import'";

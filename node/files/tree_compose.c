@@ -20,7 +20,7 @@ struct tree_compose {
     void *ctx;
     struct files_put *put; /* NULL once it is over */
     struct files_get *get; /* of the current piece, or NULL */
-    bool is_waiting, is_streaming, is_committing;
+    bool is_checking, is_abandoned, is_waiting, is_streaming, is_committing;
     struct version read;        /* the version of the current piece */
     struct files_result result; /* a failure of a piece, or that of the put */
     uint32_t count, taken;
@@ -226,6 +226,37 @@ static void start_streams(struct files *f) {
     }
 }
 
+static void await_stream(struct tree_compose *c) {
+    TAILQ_REMOVE(&c->files->tree_compositions, c, link);
+    TAILQ_INSERT_TAIL(&c->files->tree_compositions, c, link);
+    c->is_waiting = true;
+    start_streams(c->files);
+}
+
+/* A failed query does not stop the move, because the removal checks the fence again. */
+static void fence_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct tree_compose *c = ctx;
+    struct page_reader page;
+    (void)config;
+    c->is_checking = false;
+    if (c->is_abandoned) {
+        fail(c, ERR_CLOSED, NULL);
+    } else if (status == 0 && page_open(result, size, &page) == 0 && page_has_fence_of(&page, &c->from)) {
+        fail(c, ERR_REFUSED, "the name is guarded by a lock; copy the file, and remove it with 'shoal rm --fence'");
+    } else {
+        await_stream(c);
+    }
+}
+
+/* A move must not replace its target if it cannot remove its source. */
+static void check_fence(struct tree_compose *c) {
+    struct groups *g = c->files->params.groups;
+    uint8_t after[FENCE_ID_MAX];
+    const struct query query = query_fence_of(&c->from, after);
+    c->is_checking = true;
+    groups_query(g, groups_of(g, name_position(&c->from)), &query, FILES_TIMEOUT_MS, fence_read, c);
+}
+
 struct tree_compose *tree_compose_begin(struct files *f, const struct tree_compose_params *params) {
     struct tree_compose *c = calloc(1, sizeof(*c) + params->count * sizeof(c->pieces[0]));
     const struct files_compose_params *q = params->request;
@@ -240,9 +271,12 @@ struct tree_compose *tree_compose_begin(struct files *f, const struct tree_compo
     memcpy(c->pieces, params->pieces, params->count * sizeof(c->pieces[0]));
     TAILQ_INSERT_TAIL(&f->tree_compositions, c, link);
     take_name(c, &c->pieces[0]);
-    if (q->kind != FILES_MOVE || strcmp(c->from.bucket, c->to.bucket) != 0) {
-        c->is_waiting = true;
-        start_streams(f);
+    if (q->kind != FILES_MOVE) {
+        await_stream(c);
+        return c;
+    }
+    if (strcmp(c->from.bucket, c->to.bucket) != 0) {
+        check_fence(c);
         return c;
     }
     struct fs_path_request move = tree_request(FS_PATH_MOVE, &c->from);
@@ -254,7 +288,8 @@ struct tree_compose *tree_compose_begin(struct files *f, const struct tree_compo
 }
 
 void tree_compose_abandon(struct tree_compose *c) {
-    if (!c->is_committing) {
+    c->is_abandoned = true;
+    if (!c->is_checking && !c->is_committing) {
         fail(c, ERR_CLOSED, NULL);
     }
 }

@@ -91,7 +91,7 @@ static const struct {
                                       "file; remove it first with 'shoal rm -r'"},
     [FS_TOO_LARGE] = {ERR_TOO_LARGE, "the file is too large, or is a symbolic link without a valid target"},
     [FS_NO_SPACE] = {ERR_NO_SPACE, "the bucket has as many files and directories as the layout fs allows"},
-    [FS_OVER_QUOTA] = {ERR_FULL, "the bucket's quota is exceeded; see 'shoal bucket stat'"},
+    [FS_OVER_QUOTA] = {ERR_FULL, "the bucket's quota is exceeded; remove files, or raise it with 'shoal bucket set'"},
     [FS_PLAIN_TEXT] = {ERR_DENIED, NULL},
     [FS_CORRUPT] = {ERR_DAMAGED, NULL},
     [FS_CHUNK_GONE] = {ERR_ABORTED, NULL}};

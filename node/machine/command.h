@@ -632,6 +632,9 @@ struct ticket_row {
 };
 int page_ticket_next(struct page_reader *p, struct ticket_row *out);
 
+/* The QUERY_FENCES whose page begins with the fence of this name, if it has one. The query points into `after`. */
+struct query query_fence_of(const struct name *n, uint8_t after[FENCE_ID_MAX]);
+bool page_has_fence_of(struct page_reader *p, const struct name *n);
 int page_fence_next(struct page_reader *p, struct fence_entry *out); /* The id points into the input. */
 int page_feed_state(struct page_reader *p, struct feed_state *out);
 int page_feed_next(struct page_reader *p, struct feed_change *out);                /* It points into the input. */

@@ -58,6 +58,8 @@ static const char *reason_of(int status) {
     case ERR_BUSY:
     case ERR_TIMEOUT:
         return "conflict with another transaction, or timeout; nothing was changed, so it is safe to retry";
+    case ERR_REFUSED:
+        return "the name is guarded by a lock, and a transaction has no fence; use put or rm with --fence";
     case ERR_ENCRYPTED:
         return "a transaction cannot include a file in an encrypted bucket; use a conditional put";
     case ERR_DENIED:

@@ -101,6 +101,33 @@ static void claim_fence(const struct command *c, struct claims *out) {
 const struct command_row command_name_fence = {COMMAND_FIELDS(fence_fields), .valid = fence_valid,
                                                .belongs = fence_belongs, .apply = name_fence, .claims = claim_fence};
 
+/* ---- the fence of one name ---- */
+
+/* The query starts after the greatest id that sorts before the name's. */
+struct query query_fence_of(const struct name *n, uint8_t after[FENCE_ID_MAX]) {
+    struct row_key key;
+    row_key_name(n, &key);
+    CHECK(key.size > FENCE_ID_MIN && key.size <= FENCE_ID_MAX);
+    const size_t last = key.size - 1;
+    memset(after, UINT8_MAX, FENCE_ID_MAX);
+    memcpy(after, key.bytes, key.size);
+    if (after[last] == 0) {
+        return (struct query){.kind = QUERY_FENCES, .after_fence = {after, last}};
+    }
+    after[last]--;
+    return (struct query){.kind = QUERY_FENCES, .after_fence = {after, FENCE_ID_MAX}};
+}
+
+bool page_has_fence_of(struct page_reader *p, const struct name *n) {
+    struct fence_entry first;
+    struct row_key key;
+    if (p->left == 0 || page_fence_next(p, &first) != 0) {
+        return false;
+    }
+    row_key_name(n, &key);
+    return first.id.size == key.size && memcmp(first.id.bytes, key.bytes, key.size) == 0;
+}
+
 /* ---- backup and restore ---- */
 
 int machine_fences(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
