@@ -6,6 +6,7 @@
 #include "cli/term/bucket_keys.h"
 #include "cli/term/bucket_sse.h"
 #include "cli/term/bucket_text.h"
+#include "cli/term/bucket_warnings.h"
 #include "cli/term/format.h"
 #include "cli/term/fs_call.h"
 #include "cli/term/json.h"
@@ -392,21 +393,66 @@ static void print_coded_note(struct bucket_command *c) {
     shoal_op_free(op);
 }
 
-static int change_storage(struct bucket_command *c) {
-    struct shoal_storage_policy policy;
-    int exit_code = find_storage(c, c->bucket, &policy);
-    const bool was_coded = policy.storage_class == SHOAL_CLASS_CODED;
-    if (exit_code != CLI_DONE) {
-        return exit_code;
+static int send_storage(struct bucket_command *c, const struct shoal_storage_policy *policy, bool was_coded) {
+    TRY(cli_finish(shoal_bucket_set_storage(c->shoal, c->bucket, policy)));
+    if (!was_coded && policy->storage_class == SHOAL_CLASS_CODED) {
+        print_coded_note(c);
     }
+    return CLI_DONE;
+}
+
+/* The settings are already stored, so a failure to read the bucket's kind only loses a warning. */
+static void warn_of_settings(struct bucket_command *c, const struct shoal_bucket *b,
+                             const struct shoal_storage_policy *policy) {
+    struct bucket_traits traits = bucket_traits_of(b, &c->record, policy);
+    if (c->sets_limits) {
+        const char *layout = fs_layout_name(c->shoal, c->bucket);
+        traits.is_fs = layout && strcmp(layout, "fs") == 0;
+    }
+    if (traits.compresses) {
+        (void)bucket_encrypts_result(shoal_bucket_key_id(c->shoal, c->bucket), &traits.encrypts);
+    }
+    for (int i = 2; i < c->args->operand_count; i++) {
+        const char *value, *text = c->args->operands[i];
+        const char *warning = bucket_setting_warning(&traits, setting_of(text, &value)->key);
+        if (warning) {
+            cli_error("warning: bucket %s: %s %s", c->bucket, text, warning);
+        }
+    }
+}
+
+static int apply_settings(struct bucket_command *c, struct shoal_bucket *b, bool creates) {
+    const bool creates_fs = c->record.layout == SHOAL_LAYOUT_FS;
+    struct shoal_storage_policy policy = {0};
+    if (c->sets_storage) {
+        TRY(find_storage(c, c->bucket, &policy));
+    }
+    const bool was_coded = policy.storage_class == SHOAL_CLASS_CODED;
     if (!take_storage(c, &policy)) {
         return cli_refuse(c->args, "bucket: after= needs class=coded");
     }
-    exit_code = cli_finish(shoal_bucket_set_storage(c->shoal, c->bucket, &policy));
-    if (exit_code == CLI_DONE && !was_coded && policy.storage_class == SHOAL_CLASS_CODED) {
-        print_coded_note(c);
+    take_settings(c, &b->settings);
+    c->record.size = sizeof(c->record);
+    if (c->encrypt) {
+        TRY(bucket_keys_create(c->shoal, c->bucket));
     }
-    return exit_code;
+    /* The record comes first, because the bucket's kind may refuse it. */
+    if (creates_fs) {
+        TRY(cli_finish(shoal_bucket_create(c->shoal, c->bucket, &c->record)));
+    } else if (sets_record(c)) {
+        TRY(send_record(c, &b->record));
+    }
+    if (c->sets_storage) {
+        TRY(send_storage(c, &policy, was_coded));
+    }
+    if (creates || c->sets_limits) {
+        TRY(send_settings(c, &b->settings));
+    }
+    if (creates && !creates_fs && !c->encrypt && !sets_record(c)) {
+        TRY(send_record(c, &b->record));
+    }
+    warn_of_settings(c, b, &policy);
+    return CLI_DONE;
 }
 
 static int change_settings(struct bucket_command *c, bool creates) {
@@ -427,20 +473,7 @@ static int change_settings(struct bucket_command *c, bool creates) {
         return creates ? refuse(c, ERR_EXISTS, "the bucket already exists: change it with 'shoal bucket set'")
                        : refuse(c, ERR_NOT_FOUND, "no such bucket: use 'shoal bucket create' with the same settings");
     }
-    take_settings(c, &b.settings);
-    const bool creates_fs = c->record.layout == SHOAL_LAYOUT_FS;
-    c->record.size = sizeof(c->record);
-    exit_code = creates_fs ? cli_finish(shoal_bucket_create(c->shoal, c->bucket, &c->record)) : CLI_DONE;
-    exit_code = c->encrypt ? bucket_keys_create(c->shoal, c->bucket) : exit_code;
-    if (exit_code == CLI_DONE && sets_record(c) && !creates_fs) {
-        exit_code = send_record(c, &b.record);
-    }
-    exit_code = exit_code == CLI_DONE && c->sets_storage ? change_storage(c) : exit_code;
-    if (exit_code == CLI_DONE && (creates || c->sets_limits)) {
-        exit_code = send_settings(c, &b.settings);
-    }
-    const bool lacks_record = creates && !creates_fs && !c->encrypt && !sets_record(c);
-    return exit_code == CLI_DONE && lacks_record ? send_record(c, &b.record) : exit_code;
+    return apply_settings(c, &b, creates);
 }
 
 static int bucket_create(struct bucket_command *c) {

@@ -27,20 +27,28 @@ static bool means_flat(int status) {
            status == SHOAL_ERR_VERSION;
 }
 
+struct shoal_op *fs_probe(struct shoal_op *fs) {
+    return shoal_fs_call(fs, SHOAL_OPTIONS(shoal_fs_call, .kind = SHOAL_FS_USAGE));
+}
+
+int fs_probe_result(struct shoal_op *op, bool *ret_is_fs) {
+    const struct shoal_fs_result *result = NULL;
+    const int ended = shoal_fs_result(op, &result), rc = ended != 0 ? ended : result->status;
+    *ret_is_fs = rc == 0;
+    return means_flat(rc) ? 0 : rc;
+}
+
 /* It frees its operations, because a backup checks every bucket. Returns the status of a failure. */
 static int find_layout(struct shoal *s, const char *bucket, bool reports, bool *ret_is_fs) {
     const struct shoal_fs_result *result = NULL;
-    struct shoal_op *fs = shoal_fs_open(s, bucket, NULL);
-    struct shoal_op *op = shoal_fs_call(fs, SHOAL_OPTIONS(shoal_fs_call, .kind = SHOAL_FS_USAGE));
-    const int ended = shoal_fs_result(op, &result), rc = ended != 0 ? ended : result->status;
-    const bool is_flat = means_flat(rc);
-    if (reports && !is_flat) {
-        (void)report(bucket, rc, ended != 0 ? shoal_op_error(op) : result->message);
+    struct shoal_op *fs = shoal_fs_open(s, bucket, NULL), *op = fs_probe(fs);
+    const int rc = fs_probe_result(op, ret_is_fs);
+    if (reports && rc != 0) {
+        (void)report(bucket, rc, shoal_fs_result(op, &result) != 0 ? shoal_op_error(op) : result->message);
     }
-    *ret_is_fs = rc == 0;
     shoal_op_free(op);
     shoal_op_free(fs);
-    return is_flat ? 0 : rc;
+    return rc;
 }
 
 int fs_check_layout(struct shoal *s, const char *bucket, bool *ret_is_fs) {

@@ -20,4 +20,9 @@ struct fs_history {
 };
 int fs_read_history(struct shoal *s, const char *bucket, struct fs_history *out); /* returns an exit code */
 
+/* For an event loop: finds the layout of the bucket that shoal_fs_open was given. The result is a status of libshoal.
+ */
+struct shoal_op *fs_probe(struct shoal_op *fs);
+int fs_probe_result(struct shoal_op *op, bool *ret_is_fs);
+
 #endif

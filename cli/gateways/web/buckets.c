@@ -1,5 +1,7 @@
 /* The routes of buckets and their settings. */
 #include "cli/term/bucket_text.h"
+#include "cli/term/bucket_warnings.h"
+#include "cli/term/fs_call.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/s3_user.h"
 
@@ -96,6 +98,8 @@ struct web_bucket_change {
     struct shoal_bucket bucket;
     struct shoal_storage_policy policy;
     struct shoal_bucket_options record;
+    struct bucket_traits traits;
+    struct shoal_op *fs;
     bool sets_limits, sets_storage, has_begun;
 };
 
@@ -136,31 +140,69 @@ static void read_settings(struct web_request *r, struct web_bucket_change *c) {
     }
 }
 
+static void send_warnings(struct web_request *r, const struct web_bucket_change *c) {
+    json_t *settings = json_object_get(r->parameters, "settings"), *value;
+    const char *key, *text = "";
+    json_object_foreach(settings, key, value) {
+        const char *warning = bucket_setting_warning(&c->traits, key);
+        if (warning) {
+            text = http_arena_printf(&r->arena, "%s%sThe setting %s %s.", text, text[0] ? " " : "", key, warning);
+        }
+    }
+    WEB_SEND(r, json_if(text[0] != '\0', json_text("warning", text)));
+}
+
+/* The record comes first, because the bucket's kind may refuse it. */
 static void send_next_change(struct web_request *r) {
     struct web_bucket_change *c = r->state;
     if (r->over || !web_has_result(r, c->has_begun ? shoal_wait(r->op) : 0)) {
         return;
     }
     c->has_begun = true;
-    if (c->sets_storage) {
-        c->sets_storage = false;
-        web_follow(r, shoal_bucket_set_storage(r->shoal, c->bucket.name, &c->policy), send_next_change);
-    } else if (c->record.versioning != SHOAL_VERSIONING_OFF) {
+    if (c->record.versioning != SHOAL_VERSIONING_OFF) {
         const struct shoal_bucket_options options = bucket_record_change(&c->record, &c->bucket.record);
         c->record.versioning = SHOAL_VERSIONING_OFF;
         web_follow(r, shoal_bucket_update(r->shoal, c->bucket.name, &options), send_next_change);
+    } else if (c->sets_storage) {
+        c->sets_storage = false;
+        web_follow(r, shoal_bucket_set_storage(r->shoal, c->bucket.name, &c->policy), send_next_change);
     } else if (c->sets_limits) {
-        web_finish(r, shoal_bucket_set(r->shoal, c->bucket.name, &c->bucket.settings));
+        c->sets_limits = false;
+        web_follow(r, shoal_bucket_set(r->shoal, c->bucket.name, &c->bucket.settings), send_next_change);
     } else {
-        web_send(r);
+        send_warnings(r, c);
+    }
+}
+
+static void layout_found(struct web_request *r) {
+    struct web_bucket_change *c = r->state;
+    if (web_has_result(r, fs_probe_result(r->op, &c->traits.is_fs))) {
+        send_next_change(r);
+    }
+}
+
+static void close_file_system(struct web_request *r) {
+    shoal_op_free(((struct web_bucket_change *)r->state)->fs);
+}
+
+static void encryption_found(struct web_request *r) {
+    struct web_bucket_change *c = r->state;
+    if (web_has_result(r, bucket_encrypts_result(r->op, &c->traits.encrypts))) {
+        c->fs = shoal_fs_open(r->shoal, c->bucket.name, NULL);
+        r->release = close_file_system;
+        web_follow(r, fs_probe(c->fs), layout_found);
     }
 }
 
 static void policy_found(struct web_request *r) {
     struct web_bucket_change *c = r->state;
-    if (take_policy(r, &c->policy)) {
-        read_settings(r, c);
-        send_next_change(r);
+    if (!take_policy(r, &c->policy)) {
+        return;
+    }
+    read_settings(r, c);
+    if (!r->over) {
+        c->traits = bucket_traits_of(&c->bucket, &c->record, &c->policy);
+        web_follow(r, shoal_bucket_key_id(r->shoal, c->bucket.name), encryption_found);
     }
 }
 

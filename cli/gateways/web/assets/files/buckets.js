@@ -10,6 +10,7 @@ import { textField } from '../ui/fields.js';
 import { openForm } from '../ui/form.js';
 import { Pager, pageOf } from '../ui/pager.js';
 import { table, truncationNote } from '../ui/table.js';
+import { toast } from '../ui/toast.js';
 import { button, facts, muted, pageHeader, placeholder, usageBar } from '../ui/widgets.js';
 import { entryLabel } from './entry.js';
 
@@ -41,7 +42,10 @@ function editSettings({ name, settings }, onChange) {
         submit: async values => {
             const changed = Object.entries(values).filter(([setting, value]) => value !== settings[setting]);
             if (changed.length > 0) {
-                await api.patch('buckets', { name, settings: Object.fromEntries(changed) });
+                const { warning } = await api.patch('buckets', { name, settings: Object.fromEntries(changed) });
+                if (warning) {
+                    toast(warning, { stays: true });
+                }
                 onChange();
             }
         },
