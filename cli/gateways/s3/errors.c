@@ -36,6 +36,7 @@ enum s3_error s3_error_of(int status) {
         return S3_NoSuchBucket;
     case SHOAL_ERR_LAYOUT:
         return S3_NotImplemented;
+    case SHOAL_ERR_REFUSED: /* a lock guards the name */
     case SHOAL_ERR_LOCKED:
     case SHOAL_ERR_DENIED:
     case SHOAL_ERR_ENCRYPTED:

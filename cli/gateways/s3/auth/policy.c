@@ -325,6 +325,19 @@ bool s3_policy_has_deny(const struct s3_policy *policy) {
     return false;
 }
 
+bool s3_policy_has_key_pattern(const struct s3_policy *policy, bool (*test)(const char *pattern)) {
+    for (size_t i = 0; i < policy->count; i++) {
+        const struct s3_texts *resources = &policy->statements[i].resources;
+        for (size_t k = 0; k < resources->count; k++) {
+            const char *slash = strchr(resources->items[k], '/');
+            if (slash && test(slash + 1)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 const char *s3_policy_flaw(const struct s3_policy *policy) {
     return policy->flaw;
 }

@@ -42,5 +42,7 @@ enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct 
 bool s3_policy_is_public(const struct s3_policy *policy);
 /* Whether any of its statements is a Deny. */
 bool s3_policy_has_deny(const struct s3_policy *policy);
+/* Whether `test` holds for the part after the bucket in any of its resources. */
+bool s3_policy_has_key_pattern(const struct s3_policy *policy, bool (*test)(const char *pattern));
 
 #endif

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/buckets/encrypted.h"
 #include "cli/gateways/s3/objects/object_record.h"
 #include "cli/gateways/s3/routes.h"
 
@@ -184,11 +185,19 @@ static struct object_listing *begin(struct s3_request *r, enum listing_api api) 
     return l;
 }
 
+/* The last part of a prefix may be the start of an encrypted name. */
+static bool is_in_plain_folder(struct s3_request *r, const char *prefix) {
+    const char *slash = strrchr(prefix, '/');
+    return slash && s3_has_plain_name(http_arena_copy(&r->arena, prefix, (size_t)(slash - prefix)));
+}
+
 static void list_after(struct s3_request *r, const char *after) {
     struct object_listing *l = r->state;
     const char *prefix = parameter(r, "prefix");
     l->options.after = after[0] != '\0' ? after : NULL;
-    if (l->keys_max == 0 || strlen(prefix) > SHOAL_FILE_KEY_MAX) {
+    if (r->settings->is_encrypted && is_in_plain_folder(r, prefix)) {
+        s3_failf(r, S3_AccessDenied, S3_ENCRYPTED_NAMES "; use 'shoal ls' on a machine that has the key.");
+    } else if (l->keys_max == 0 || strlen(prefix) > SHOAL_FILE_KEY_MAX) {
         send_page(r, false);
     } else {
         s3_follow(r, shoal_list(r->shoal, s3_printf(r, "%s/%s", r->bucket, prefix), &l->options), entries_ready);

@@ -2,10 +2,11 @@
 #include <string.h>
 
 #include "cli/gateways/s3/auth/access_key.h"
-#include "cli/gateways/s3/buckets/bucket.h"
+#include "cli/gateways/s3/buckets/encrypted.h"
 #include "cli/gateways/s3/call_internal.h"
 #include "cli/gateways/s3/events/rules.h"
 #include "cli/gateways/s3/events/webhook.h"
+#include "cli/term/fs_call.h"
 
 static const char *row_of(struct s3_request *r) {
     return s3_printf(r, S3_NOTIFY_ROW_FORMAT, r->bucket, r->settings->record.created_ms);
@@ -77,12 +78,39 @@ static void feed_probed(struct s3_request *r, struct shoal_op *op, int status) {
     }
 }
 
-static bool check_webhooks(struct s3_request *r, const struct s3_event_rules *rules, struct s3_refusal *why) {
+static void layout_probed(struct s3_request *r, struct shoal_op *op, int status) {
+    const struct rules_change *c = r->state;
+    bool is_fs;
+    status = fs_probe_result(op, &is_fs);
+    if (status != 0) {
+        s3_fail_op(r, op, status);
+    } else if (is_fs) {
+        s3_failf(r, S3_NotImplemented, "A bucket with the layout fs has no notifications; use one without layout=fs.");
+    } else {
+        s3_await(r, shoal_feed_read(r->shoal, &c->feed, 0, UINT64_MAX), feed_probed);
+    }
+}
+
+static void close_file_system(void *fs) {
+    shoal_op_free(fs);
+}
+
+static void probe_layout(struct s3_request *r) {
+    struct shoal_op *fs = shoal_fs_open(r->shoal, r->bucket, NULL);
+    s3_defer(r, close_file_system, fs);
+    s3_await(r, fs_probe(fs), layout_probed);
+}
+
+static bool check_rules(struct s3_request *r, const struct s3_event_rules *rules, struct s3_refusal *why) {
     for (size_t i = 0; i < rules->count; i++) {
-        if (!s3_webhook_find(s3_call_of(r)->service->webhooks, rules->rules[i].webhook)) {
+        const struct s3_event_rule *rule = &rules->rules[i];
+        if (r->settings->is_encrypted && (s3_has_plain_name(rule->prefix) || s3_has_plain_name(rule->suffix))) {
+            return s3_refuse(why, S3_InvalidArgument, S3_ENCRYPTED_NAMES "; remove the filter.");
+        }
+        if (!s3_webhook_find(s3_call_of(r)->service->webhooks, rule->webhook)) {
             return s3_refuse(why, S3_InvalidArgument,
                              "The gateway has no webhook '%.64s'; start it with 'shoal s3 --webhook NAME=URL'.",
-                             rules->rules[i].webhook);
+                             rule->webhook);
         }
     }
     return true;
@@ -105,11 +133,11 @@ void s3_put_bucket_notification(struct s3_request *r) {
         return;
     }
     c->feed = (struct shoal_feed){.bucket = r->bucket, .created_ms = r->settings->record.created_ms};
-    if (!s3_event_rules_parse(&r->arena, root, &c->rules, &why) || !check_webhooks(r, &c->rules, &why) ||
+    if (!s3_event_rules_parse(&r->arena, root, &c->rules, &why) || !check_rules(r, &c->rules, &why) ||
         !normalize(r, root, &c->document, &why)) {
         s3_fail_as(r, &why);
     } else if (c->rules.count > 0) {
-        s3_await(r, shoal_feed_read(r->shoal, &c->feed, 0, UINT64_MAX), feed_probed);
+        probe_layout(r);
     } else {
         store_row(r);
     }

@@ -211,29 +211,12 @@ static void inherit_content(struct s3_copy *c) {
     c->target.cipher = c->source_cipher;
 }
 
-/* As in S3, a website redirect is never copied, and always comes from the request. */
-static void inherit_metadata(struct s3_request *r, struct s3_object *o, const struct s3_object *source) {
-    const char *redirect = http_pair_value(o->headers, o->header_count, S3_REDIRECT_HEADER);
-    struct http_pair *headers = s3_alloc(r, (source->header_count + 1) * sizeof(*headers));
-    o->headers = headers;
-    o->header_count = 0;
-    for (size_t i = 0; i < source->header_count; i++) {
-        if (strcmp(source->headers[i].name, S3_REDIRECT_HEADER) != 0) {
-            headers[o->header_count++] = source->headers[i];
-        }
-    }
-    if (redirect) {
-        headers[o->header_count++] = (struct http_pair){S3_REDIRECT_HEADER, redirect};
-    }
-    o->attributes = source->attributes;
-}
-
 static void copy_whole(struct s3_request *r, struct s3_copy *c) {
     const struct s3_object *source = c->source;
     struct s3_object *o = &c->target.object;
     enum s3_algorithm algorithm = o->summary.checksum.algorithm;
     if (!c->replaces_metadata) {
-        inherit_metadata(r, o, source);
+        s3_inherit_metadata(r, o, source);
     }
     if (!c->replaces_tags) {
         o->tags = source->tags;

@@ -245,3 +245,29 @@ void s3_xml_etag(struct s3_xml *x, const struct s3_summary *summary) {
     s3_etag_text(summary, etag);
     s3_xml_text(x, "ETag", etag);
 }
+
+/* ---- copies ------------------------------------------------------------------------------------------------------ */
+
+/* As in S3, a website redirect is never copied, and always comes from the request. */
+void s3_inherit_metadata(struct s3_request *r, struct s3_object *o, const struct s3_object *source) {
+    const char *redirect = http_pair_value(o->headers, o->header_count, S3_REDIRECT_HEADER);
+    struct http_pair *headers = s3_alloc(r, (source->header_count + CONTENT_HEADER_COUNT) * sizeof(*headers));
+    o->headers = headers;
+    o->header_count = 0;
+    for (size_t i = 0; i < source->header_count; i++) {
+        if (strcmp(source->headers[i].name, S3_REDIRECT_HEADER) != 0) {
+            headers[o->header_count++] = source->headers[i];
+        }
+    }
+    /* A copy that gets a new ETag no longer counts as a file of the commands. */
+    for (size_t i = 0; i < CONTENT_HEADER_COUNT; i++) {
+        const char *name = content_headers[i].name, *value = header_of_commands(r, source, name);
+        if (value && content_headers[i].override && !http_pair_value(headers, o->header_count, name)) {
+            headers[o->header_count++] = (struct http_pair){name, value};
+        }
+    }
+    if (redirect) {
+        headers[o->header_count++] = (struct http_pair){S3_REDIRECT_HEADER, redirect};
+    }
+    o->attributes = source->attributes;
+}

@@ -9,6 +9,8 @@
 
 /* Reads the content headers and the user metadata of a new object. Returns false after responding with an error. */
 bool s3_metadata_from_request(struct s3_request *r, struct s3_object *o);
+/* Gives a copy those of its source instead. */
+void s3_inherit_metadata(struct s3_request *r, struct s3_object *o, const struct s3_object *source);
 
 /* Adds the content headers, with the overrides in the query, and the user metadata. */
 void s3_add_metadata_headers(struct s3_request *r, const struct s3_object *o);

@@ -1,6 +1,7 @@
 #include "cli/gateways/s3/objects/object_lookup.h"
 
 #include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/buckets/encrypted.h"
 #include "cli/gateways/s3/objects/tags.h"
 
 #define CHANGE_ATTEMPTS_MAX 32
@@ -81,7 +82,9 @@ static void fail_missing(struct s3_request *r, const struct s3_address *address,
         s3_add_header(r, "x-amz-delete-marker", "true");
         s3_add_version_header(r, "x-amz-version-id", address->bucket, &marker->version, marker->is_versioned);
     }
-    if (!marker || !address->has_version) {
+    if (address->bucket->is_encrypted && !address->has_version && s3_has_plain_name(address->key)) {
+        s3_failf(r, S3_NoSuchKey, S3_ENCRYPTED_NAMES "; use 'shoal get' on a machine that has the key.");
+    } else if (!marker || !address->has_version) {
         s3_fail(r, address->has_version ? S3_NoSuchVersion : S3_NoSuchKey);
     } else if (address->is_source) {
         s3_failf(r, S3_InvalidRequest, "The source of a copy cannot be a delete marker.");
