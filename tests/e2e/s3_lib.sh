@@ -5,7 +5,7 @@
 # shellcheck shell=dash
 # shellcheck disable=SC2154 # lib.sh sets $e2e and $work
 s3_venv=${SHOAL_S3_VENV:-$(realpath -m "$TOOLS/../s3-venv")}
-s3_packages='boto3 awscli pytest pyarrow s3cmd'
+s3_packages='boto3 awscli fsspec pytest pyarrow s3cmd'
 
 install_s3_clients() (
     flock 9
@@ -16,9 +16,13 @@ install_s3_clients() (
         echo "$s3_packages" >"$s3_venv/installed"
 ) 9>"$s3_venv.lock"
 
-run_s3_tests() { # PYTEST-ARGUMENT...
+need_s3_clients() {
     install_s3_clients >"$work/install" 2>&1 ||
         skip "the S3 clients cannot be installed from PyPI: $(tail -n 1 "$work/install")"
+}
+
+run_s3_tests() { # PYTEST-ARGUMENT...
+    need_s3_clients
     SHOAL=$(realpath "$SHOAL")
     cd "$e2e/../s3" || exit 1
     SHOAL=$SHOAL WORK=$work PATH=$s3_venv/bin:$PATH PYTHONPYCACHEPREFIX=$s3_venv/cache PYTHONDONTWRITEBYTECODE='' \

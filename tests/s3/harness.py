@@ -168,8 +168,8 @@ class Gateway(Process):
 class Swarm:
     """Nodes are numbered from 1. As a context manager it stops all of its processes, and fails if one has crashed."""
 
-    def __init__(self, folder, node_count=1):
-        self.folder, self.node_count = pathlib.Path(folder), node_count
+    def __init__(self, folder, node_count=1, has_key=True):
+        self.folder, self.node_count, self.has_key = pathlib.Path(folder), node_count, has_key
         self.nodes, self.gateways = {}, []
 
     def __enter__(self):
@@ -179,7 +179,8 @@ class Swarm:
             for n in range(2, self.node_count + 1):
                 self.start(n, "--join", self.shoal("invite").strip())
             wait_for("the swarm is healthy", self.is_healthy)
-            self.main = self.new_key("main", "--create-buckets")
+            if self.has_key:
+                self.main = self.new_key("main", "--create-buckets")
         except BaseException:
             self.__exit__()
             raise

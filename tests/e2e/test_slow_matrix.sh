@@ -1,0 +1,31 @@
+#!/bin/sh
+# Every kind of bucket with every client; see tests/matrix/README.md. The hash of the present commit selects a sample of the
+# cells. MATRIX=all runs all of them, and MATRIX=PATTERN those with matching names.
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/s3_lib.sh
+. "$e2e/s3_lib.sh"
+
+[ -z "${SANITIZE:-}" ] || skip "Python cannot load a library that was built with a sanitizer"
+need_s3_clients
+top=$(realpath "$e2e/../..")
+
+at_end() {
+    for directory in "$work"/mounts/*; do
+        fusermount3 -uzq "$directory" 2>/dev/null
+    done
+}
+
+# test_slow_rolling_upgrade.sh leaves the release that it has built beside the program.
+[ ! -x "$TOOLS/shoal-88d52cbb" ] || : "${SHOAL_0_3_0:=$TOOLS/shoal-88d52cbb}"
+[ ! -x "$TOOLS/shoal-aa2a776a" ] || : "${SHOAL_0_4_0:=$TOOLS/shoal-aa2a776a}"
+
+umask 022
+expect 0 "a master key for SSE-S3" "$SHOAL" sse-key add "$work/sse.keys" first
+# With an empty environment, no client finds the user's keys, logins or proxy.
+env -i PATH="$PATH" HOME="$work" WORK="$work" MATRIX="${MATRIX:-}" AWS_EC2_METADATA_DISABLED=true \
+    SHOAL="$SHOAL" SHOAL_LIBRARY="$TOOLS/libshoal.so.0" SHOAL_0_3_0="${SHOAL_0_3_0:-}" SHOAL_0_4_0="${SHOAL_0_4_0:-}" \
+    PYTHONPATH="$top/cli/python:$top/tests/s3" PYTHONPYCACHEPREFIX="$s3_venv/cache" \
+    "$s3_venv/bin/python" "$top/tests/matrix/run.py" "$(git -C "$top" rev-parse HEAD 2>/dev/null)" ||
+    fail "the matrix; repeat a cell with MATRIX=NAME"
+ok "the matrix"

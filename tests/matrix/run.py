@@ -1,0 +1,77 @@
+"""Runs the cells of the matrix that the environment selects; see README.md."""
+
+import collections
+import fnmatch
+import os
+import random
+import shutil
+import sys
+import traceback
+
+import backup_checks
+import condition_checks
+import file_checks
+import remedy_checks
+import rule_checks
+from clients import CLIENTS
+from known_faults import known_fault
+from outcomes import Refusal, Warned
+from testbed import WORK, Testbed
+
+SAMPLE_SIZE = 500
+
+
+def name_of(cell):
+    check, *arguments = cell
+    return "/".join([check.__name__, *(getattr(argument, "name", argument) for argument in arguments)])
+
+
+def select(cells, patterns, seed):
+    if not patterns:
+        return random.Random(seed).sample(cells, SAMPLE_SIZE)
+    if patterns == ["all"]:
+        return cells
+    return [cell for cell in cells if any(fnmatch.fnmatchcase(name_of(cell), pattern) for pattern in patterns)]
+
+
+def run_cell(bed, cell):
+    """Returns the outcome and its explanation. A cell makes the same random choices in every run."""
+    check, *arguments = cell
+    if fault := known_fault(name_of(cell)):
+        return "known", fault
+    random.seed(name_of(cell))
+    try:
+        check(bed, *arguments)
+    except Refusal as refusal:
+        return "refused", str(refusal)
+    except Warned as warning:
+        return "warned", str(warning)
+    except Exception as error:
+        return "wrong", f"{error}\n{traceback.format_exc()}"
+    finally:
+        shutil.rmtree(WORK / "local", ignore_errors=True)
+    return "right", ""
+
+
+def main(seed):
+    patterns = os.environ.get("MATRIX", "").split()
+    modules = file_checks, condition_checks, rule_checks, remedy_checks, backup_checks
+    cells = select([cell for module in modules for cell in module.cells()], patterns, seed)
+    if not cells:
+        sys.exit(f"no cell matches {patterns}")
+    for client in CLIENTS:
+        if client.missing:
+            print(f"without the client {client.name}: {client.missing}")
+    counts = collections.Counter()
+    with Testbed(node_count=3) as bed:
+        for cell in cells:
+            outcome, explanation = run_cell(bed, cell)
+            counts[outcome] += 1
+            if patterns or outcome == "wrong":
+                print(outcome, name_of(cell), explanation.replace("\n", "\n    "), flush=True)
+    print(f"{len(cells)} cells:", ", ".join(f"{count} {outcome}" for outcome, count in counts.most_common()))
+    return 1 if counts["wrong"] else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(seed=sys.argv[1]))
