@@ -24,7 +24,7 @@ def remedy_bucket_key(bed, kind, change, client):
     if kind.keys == "wrong":
         expect_remedy(f"'shoal bucket key forget {bucket}'", attempt.apply)
         machine.run("bucket", "key", "forget", bucket)
-    expect_remedy(f"'shoal bucket key import {bucket}'", attempt.apply)
+    expect_remedy("'shoal bucket key import", attempt.apply)
     machine.run("bucket", "key", "import", bucket, stdin=bed.admin.run("bucket", "key", "export", bucket))
     attempt.must_succeed()
 

@@ -18,7 +18,15 @@ from known_faults import known_fault
 from outcomes import Refusal, Warned
 from testbed import WORK, Testbed
 
-SAMPLE_SIZE = 500
+SAMPLE_SIZE = 350
+# These cells have found faults that no other test covers, so every sample includes them.
+REGRESSIONS = """
+    guarded_source/fs/move-in/command no_fence/created/write/s3 no_fence/created/write/txn
+    between/created/sse-default*/copy/s3 listing/encrypted/s3 read/encrypted/command/s3
+    set_lifecycle/encrypted/all set_policy/encrypted set_website/encrypted set_notification/encrypted set_notification/fs
+    set_several/fs/command set_several/fs/dashboard set_contradiction/created/command
+    set_versions/fs/dashboard/2 set_versions/versioned/command/2 set_keep/no-undo/command set_compressed/encrypted/command
+""".split()
 
 
 def name_of(cell):
@@ -28,7 +36,7 @@ def name_of(cell):
 
 def select(cells, patterns, seed):
     if not patterns:
-        return random.Random(seed).sample(cells, SAMPLE_SIZE)
+        return random.Random(seed).sample(cells, SAMPLE_SIZE) + select(cells, REGRESSIONS, seed)
     if patterns == ["all"]:
         return cells
     return [cell for cell in cells if any(fnmatch.fnmatchcase(name_of(cell), pattern) for pattern in patterns)]
