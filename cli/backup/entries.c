@@ -239,6 +239,8 @@ static void count_item(const struct catalog_item *item, struct catalog_totals *t
     }
     t->buckets += strcmp(item->kind, "bucket") == 0;
     t->trees += strcmp(item->kind, "bucket") == 0 && catalog_bucket_is_fs(item->value);
+    t->sse_buckets += strcmp(item->kind, "bucket") == 0 &&
+                      json_integer_value(json_object_get(item->value, "sse")) == SHOAL_SSE_REQUIRED;
     t->fences += strcmp(item->kind, "fence") == 0;
     *(item->part ? &t->keys : &t->spaces) += strcmp(item->kind, "space") == 0;
 }

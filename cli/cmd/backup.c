@@ -86,6 +86,9 @@ static int take_snapshot(struct backup_run *b, const struct cli_args *args) {
         catalog_count(&b->catalog, &b->totals);
         b->snapshot.lost_versions = b->totals.lost_versions;
         b->snapshot.format = b->totals.trees > 0 ? ARCHIVE_FORMAT_TREES : ARCHIVE_FORMAT_PACKS;
+        if (b->totals.sse_buckets > 0) {
+            b->snapshot.format = ARCHIVE_FORMAT_SSE;
+        }
         rc = catalog_store(&b->archive, &b->catalog, &b->previous, &b->snapshot.catalog);
     }
     rc = rc ? rc : snapshot_commit(&b->archive, &b->snapshot);

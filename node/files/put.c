@@ -824,7 +824,8 @@ static void put_checked(void *ctx, int status, const struct raft_config *config,
 /* Fails a large put early if its condition is already false, to save the upload. The name_put makes the final check. */
 static void check_condition(struct files_put *p) {
     struct groups *g = p->files->params.groups;
-    struct query q = {.kind = p->params.as_object ? QUERY_OBJECT : QUERY_NAME, .name = p->name};
+    struct query q = {
+        .kind = p->params.as_object ? QUERY_OBJECT : QUERY_NAME, .name = p->name, .plain_only = p->params.plain_only};
     if ((p->params.condition == CONDITION_ANY && !p->params.as_object) || p->params.size_hint <= INLINE_MAX) {
         return;
     }

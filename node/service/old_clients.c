@@ -58,8 +58,8 @@ bool client_misreads_encryption(const struct client_profile *client, const struc
     if (knows_encryption(client)) {
         return false;
     }
-    if (client->is_s3_gateway && op->rule.access == ACCESS_READ) {
-        return false; /* it serves the ciphertext, for rclone */
+    if ((client->is_s3_gateway || client->makes_backup) && op->rule.access == ACCESS_READ) {
+        return false; /* both expect ciphertext; see also client_misreads_in_backup */
     }
     const struct client_text name = name_in(op, m);
     const char *slash = name.size > 0 ? memchr(name.bytes, '/', name.size) : NULL;

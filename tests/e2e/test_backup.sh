@@ -166,6 +166,6 @@ describe_swarm 3 | sed 's/^{"after_seconds":0,"class":"replicated","compress":"n
 check_fences 3 "$(cat "$fixture/token.txt")"
 
 [ "$(cut -d ' ' -f 2- "$b/shoal-backup" | jq .format)" = 2 ] || fail "release 0.3.0 would write into this backup"
-header='{"format":4}'
+header='{"format":5}'
 echo "$(printf %s "$header" | b2sum -l 256 | cut -d ' ' -f 1) $header" >"$b/shoal-backup"
-refused 1 'format 4' "a later format" shoal 1 backup "$b"
+refused 1 'format 5' "a later format" shoal 1 backup "$b"

@@ -18,9 +18,6 @@ KNOWN_FAULTS = {
     "a client of 0.4.0 returns the ciphertext of SSE-C": [r"read(_range)?/sse-c/(s3/|multipart/)?0\.4\.0"],
     # With sse=off the nodes allow it, as S3 does.
     "a released client replaces an object with SSE-C by plain text": [f"replace/sse-c/{RELEASED}"],
-    "a restore by 0.4.0 turns sse=required into sse=default": [r"restore_swarm/sse-required/command/0\.4\.0"],
-    "a node takes a restore by 0.4.0 for a client of 0.3.0": [r"restore_swarm/encrypted/command/0\.4\.0"],
-    "a node checks the condition before it refuses a client of 0.3.0": [r"same_version/encrypted/write/0\.3\.0"],
     "a write in a mount drops the metadata, content type and tags": ["append/fs/mount/.*"],
 }
 

@@ -14,8 +14,6 @@
 static struct client_profile profile_after(struct multiplex_open open, enum client_kind request) {
     struct client_profile client = {0};
     client_profile_learn(&client, &open, &(const struct client_message){.kind = request});
-    client_profile_learn(&client, &(const struct multiplex_open){0},
-                         &(const struct client_message){.kind = CLIENT_ERA});
     return client;
 }
 
@@ -58,13 +56,15 @@ static void a_gateway_may_list_ciphertext(void **state) {
 }
 
 static void a_backup_needs_a_client_that_knows_the_kind(void **state) {
-    const struct client_profile clients[] = {
+    struct client_profile clients[] = {
         profile_after((struct multiplex_open){0}, CLIENT_BUCKETS),
         profile_after((struct multiplex_open){0}, CLIENT_FS_QUERY),
         profile_after((struct multiplex_open){.protocol = SOCKET_PROTOCOL_KINDS}, CLIENT_BUCKETS)};
     (void)state;
     for (size_t i = 0; i < sizeof(clients) / sizeof(clients[0]); i++) {
-        const struct client_profile *c = &clients[i];
+        struct client_profile *c = &clients[i];
+        client_profile_learn(c, &(const struct multiplex_open){0}, &(const struct client_message){.kind = CLIENT_ERA});
+        assert_false(misreads(c, "b/")); /* a restore lists its buckets */
         assert_false(client_misreads_in_backup(c, &(const struct bucket_kind){0}));
         assert_int_equal(client_misreads_in_backup(c, &(const struct bucket_kind){.layout = LAYOUT_FS}), i < 1);
         assert_int_equal(client_misreads_in_backup(c, &(const struct bucket_kind){.key_id = {1}}), i < 1);

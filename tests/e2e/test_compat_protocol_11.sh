@@ -1,0 +1,20 @@
+#!/bin/sh
+# A store with the rows of protocol 11 opens, and a backup of format 4 is restored.
+# shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/backup_lib.sh"
+. "$(dirname "$0")/../compat/lib.sh"
+
+check_swarm() { # N
+    [ "$(SHOAL_S3_SSE_KEYS_FILE=$work/sse.keys shoal "$1" cat required/file)" = secret ] || fail "the object differs"
+    [ "$(shoal "$1" cat tree/file)" = second ] || fail "the file differs"
+    [ "$(shoal "$1" bucket --json stat tree | jq -r '.layout + " " + .sse')" = 'fs default' ] || fail "the kind differs"
+    refused 1 'plain text' "node $1 refuses plain text" put_text "$1" required/plain text
+}
+
+unpack "$compat/protocol-11/node.tar.xz"
+start_unpacked
+check_swarm 1
+found 2 --arcs 2 --replicas 1
+expect 0 "a restore" shoal 2 restore "$work/backup-4"
+check_swarm 2
