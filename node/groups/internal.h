@@ -522,6 +522,9 @@ enum disk_level admission_level_of(const struct groups *g, uint32_t node);
 enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size);
 /* Returns how many entries of an append the follower has space for. */
 uint32_t admission_entries(struct replica *r, const struct raft_message *m);
+/* Whether the reachable voters have no majority without this follower, and its disk has more than the reserve of
+ * purges. It must then catch up, or the group could not even remove files. */
+bool admission_is_indispensable(const struct replica *r);
 
 /* replica_request.c. replica_query_new returns NULL if it is out of memory. */
 struct replica_query *replica_query_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op);

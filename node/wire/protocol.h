@@ -50,6 +50,7 @@
     X(OFFERS, 10, "skipping chunks that the swarm has")                    \
     X(CLIENT_CHANGES, 10, "write prefixes and changing a client's rights") \
     X(FORWARDING, 10, "replicas that forward chunks")                      \
+    X(STAGED_GAPS, 11, "staging the differences of a snapshot")            \
     X(DISK_LEVELS, 11, "reporting the free space of followers")            \
     X(CLOCK_JUMPS, 11, "expiry by measured time")                          \
     X(KINDS, 11, "server-side encryption as a setting of the bucket")      \

@@ -400,6 +400,23 @@ void scenario_full_unnoticed(struct script *s) {
     fixture_end(d);
 }
 
+/* A full follower has refused a put, and then the other follower fails. Odd seeds wait until it needs a snapshot. */
+void scenario_full_needed(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    fixture_run_for(d, SOON_MS);
+    const uint32_t leader = fixture_leader(d, fixture_group(d, "a")), full = leader % 3 + 1, lost = full % 3 + 1;
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, full), 40 * MIB);
+    script_expect(s, fixture_put(d, leader, "a", SMALL) == 0, "a put fails although a majority has space");
+    fixture_run_for(d, s->seed % 2 * 10 * SOON_MS);
+    fixture_crash(d, lost, SIM_CRASH_PROCESS);
+    fixture_run_for(d, 200000); /* Longer than the pause after a refused snapshot. */
+    script_expect(s, remove_one(d, leader, "a") == 0, "a put that a full follower has refused blocks a removal");
+    fixture_start(d, lost);
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
 void scenario_last_reserve(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails while there is free space");

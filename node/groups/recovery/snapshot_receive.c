@@ -28,7 +28,7 @@ struct stage_op {
 /* A snapshot may borrow from the reserve if its installation frees at least as much (I21). */
 static bool old_state_repays(struct txn *t, const struct machine_arc *arc, struct snapshot_sizes *sizes) {
     struct buf rows;
-    int rc = sizes->staged_bytes <= BORROWED_MAX ? 0 : ERR_TOO_LARGE;
+    int rc = sizes->staged_bytes <= sizes->old_bytes + BORROWED_MAX ? 0 : ERR_TOO_LARGE;
     buf_init(&rows, PEER_BODY_MAX);
     while (rc == 0 && !sizes->old.done && sizes->old_bytes < sizes->staged_bytes) {
         buf_clear(&rows);
@@ -198,7 +198,9 @@ static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_
         r->in->index_term = p->index_term;
         r->in->time = (struct machine_time){p->stamp_ms, p->wall_ms};
         r->in->config = p->config;
-        r->in->diff_from = disk_checking(r->groups->params.disk) ? 0 : stable_index(r);
+        if (groups_has_feature(r->groups, FEATURE_STAGED_GAPS) && !disk_checking(r->groups->params.disk)) {
+            r->in->diff_from = stable_index(r);
+        }
         machine_cursor_init(&r->in->sizes.old);
         return 0;
     }
@@ -242,7 +244,7 @@ void snapshot_receive(struct groups *g, struct peers_call *call, const struct sn
     groups_arc(g, r->group, &s->arc);
     s->first = piece->number == 0;
     s->last = piece->last;
-    s->borrows = needs_reserve(g, piece);
+    s->borrows = needs_reserve(g, piece) && !admission_is_indispensable(r);
     s->sizes = r->in->sizes;
     s->is_diff = r->in->diff_from != 0;
     s->diff = r->in->diff;

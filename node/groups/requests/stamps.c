@@ -10,6 +10,9 @@
  *
  * The wall time gives dates. It is the time on which a majority of clocks agree (node/peers/clocks.h). Until there is
  * such a majority, and while dates.c distrusts it, it is the last wall time in the logs plus the elapsed time. */
+#include <sys/param.h>
+
+#include "node/base/clock_jumps.h"
 #include "node/groups/internal.h"
 #include "node/groups/requests/dates.h"
 
@@ -114,9 +117,12 @@ struct machine_time stamps_now(const struct replica *r) {
         passed_ms = wall_ms - t->last.wall_ms;
     }
     bool known = peers_clocks(r->groups->params.peers)->was_sure || t->last.wall_ms == 0;
-    if (!known || groups_clocks_behind_ms(r->groups) > 0) {
-        const uint64_t by_group_ms = add(t->last.wall_ms, passed_ms), by_node_ms = dates_estimate_ms(r->groups);
-        wall_ms = by_group_ms > by_node_ms ? by_group_ms : by_node_ms;
+    const uint64_t by_group_ms = add(t->last.wall_ms, passed_ms);
+    if (!groups_has_feature(r->groups, FEATURE_CLOCK_JUMPS)) {
+        /* No jump is recorded, so a date that was once ahead in another group would end this group's object locks. */
+        wall_ms = known && wall_ms >= DATE_EARLIEST_MS ? wall_ms : MAX(by_group_ms, DATE_EARLIEST_MS);
+    } else if (!known || groups_clocks_behind_ms(r->groups) > 0) {
+        wall_ms = MAX(by_group_ms, dates_estimate_ms(r->groups));
     }
     return (struct machine_time){.stamp_ms = add(t->last.stamp_ms, passed_ms), .wall_ms = wall_ms};
 }

@@ -96,11 +96,25 @@ static bool quorum_waits_for(struct replica *r, uint64_t index, uint64_t commit)
     return index > commit && now - r->slow.ms >= NEEDED_AFTER_MS;
 }
 
+bool admission_is_indispensable(const struct replica *r) {
+    const struct groups *g = r->groups;
+    const struct raft_config *c = raft_config(r->raft);
+    uint32_t voters = 0, others = 0;
+    for (uint32_t i = 0; i < c->count; i++) {
+        const uint32_t node = c->replicas[i].node;
+        if (c->replicas[i].flags & RAFT_VOTER) {
+            voters++;
+            others += node != g->self && peers_alive(g->params.peers, node);
+        }
+    }
+    return voters > 0 && 2 * others <= voters && disk_level(g->params.disk, g->log_excess) < DISK_LEVEL_ONLY_PURGES;
+}
+
 uint32_t admission_entries(struct replica *r, const struct raft_message *m) {
     const struct disk *d = r->groups->params.disk;
     const enum disk_level level = disk_level(d, 0);
     uint64_t pending_bytes = r->groups->log_excess;
-    if (level == DISK_LEVEL_NORMAL) {
+    if (level == DISK_LEVEL_NORMAL || admission_is_indispensable(r)) {
         return m->entry_count;
     }
     for (uint32_t i = 0; i < m->entry_count; i++) {
