@@ -34,20 +34,29 @@ static bool knows_encryption(const struct client_profile *client) {
     return client->protocol >= SOCKET_PROTOCOL_PLAIN_ONLY;
 }
 
-static struct client_text name_in(const struct operation *op, const struct client_message *m) {
+static bool is_plain_name(struct client_text name) {
+    const char *slash = name.size > 0 ? memchr(name.bytes, '/', name.size) : NULL;
+    return !slash || !name_cipher_has_form(slash + 1, name.size - (size_t)(slash + 1 - name.bytes));
+}
+
+static bool has_plain_names(const struct operation *op, const struct client_message *m) {
     switch (op->rule.names) {
     case NAMES_GET:
-        return m->u.get.name;
+        return is_plain_name(m->u.get.name);
     case NAMES_PUT:
-        return m->u.put.name;
+        return is_plain_name(m->u.put.name);
     case NAMES_UPDATE:
-        return m->u.update.name;
+        return is_plain_name(m->u.update.name);
     case NAMES_COPY:
-        return m->u.copy.to;
+        return is_plain_name(m->u.copy.to);
     case NAMES_LISTING:
-        return m->u.ls.prefix;
+        return is_plain_name(m->u.ls.prefix);
+    case NAMES_COMPOSE:
+    case NAMES_PIECES:
+    case NAMES_COMMIT:
+        return true;
     default:
-        return client_text_of("");
+        return m->kind == CLIENT_STORED_SIZE && is_plain_name(m->u.get.name);
     }
 }
 
@@ -61,9 +70,7 @@ bool client_misreads_encryption(const struct client_profile *client, const struc
     if ((client->is_s3_gateway || client->makes_backup) && op->rule.access == ACCESS_READ) {
         return false; /* both expect ciphertext; see also client_misreads_in_backup */
     }
-    const struct client_text name = name_in(op, m);
-    const char *slash = name.size > 0 ? memchr(name.bytes, '/', name.size) : NULL;
-    return !slash || !name_cipher_has_form(slash + 1, name.size - (size_t)(slash + 1 - name.bytes));
+    return has_plain_names(op, m);
 }
 
 /* A gateway reads objects, and a backup reads by version. Both expect ciphertext. */

@@ -73,8 +73,8 @@ static void begin(struct channel *a, const struct operation *op, const struct cl
         job_requests_pool(m->u.space.name, r->pool);
     }
     r->checks_body = r->checks_body || r->audits_body || r->pool[0] != '\0';
-    a->plain_only = groups_has_feature(s->params.groups, FEATURE_ENCRYPTION) &&
-                    (a->has_no_key || client_misreads_encryption(&a->client, op, m));
+    const bool lacks_key = a->has_no_key || client_misreads_encryption(&a->client, op, m);
+    a->plain_only = lacks_key && groups_has_feature(s->params.groups, FEATURE_ENCRYPTION);
     audit_begin(r, m);
     if (!op->gated || request_needs(r, op->feature)) {
         op->begin(r, m);

@@ -120,6 +120,10 @@ void scenario_disk_full_last_byte(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     script_expect(s, fixture_put(d, 1, "kept", CHUNKY) == 0, "a put fails while there is free space");
     script_expect(s, fixture_put(d, 1, "last", SMALL) == 0, "a put fails while there is free space");
+    for (int i = 0; i < 8; i++) { /* The replay of these needs more than the state's spare pages. */
+        const char name[] = {(char)('a' + i), '\0'};
+        script_expect(s, fixture_put(d, 1, name, 32000) == 0, "a put fails while there is free space");
+    }
     fill_all(d, 0);
     for (uint32_t node = 1; node <= 3; node++) {
         fixture_crash(d, node, SIM_CRASH_POWER);
