@@ -44,14 +44,6 @@ const char *uv_disk_network_file_system(const struct disk *d, enum disk_env env)
     return file_system_network_name(d->writers[env].dir);
 }
 
-uint64_t disk_used_bytes(const struct disk *d) {
-    uint64_t used = 0;
-    for (size_t env = 0; env < DISK_ENVS; env++) {
-        used += atomic_load(&d->writers[env].used_bytes);
-    }
-    return used;
-}
-
 /* The bytes that a store may hold because of the address space and the file size limit; 0: neither limits it. */
 static uint64_t most_bytes(const struct disk *d, enum disk_env env) {
     uint64_t mapped = d->maps.cut ? disk_budget_map_holds(d->maps.bytes[use_of(env)]) : 0;

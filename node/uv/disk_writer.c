@@ -148,6 +148,14 @@ static int writer_reclaim(struct writer *w, uint64_t allowed_bytes) {
     return rc == ERR_NO_SPACE ? 0 : rc;
 }
 
+uint64_t disk_used_bytes(const struct disk *d) {
+    uint64_t used = 0;
+    for (size_t env = 0; env < DISK_ENVS; env++) {
+        used += atomic_load(&d->writers[env].used_bytes);
+    }
+    return used;
+}
+
 /* Takes one step toward returning the space of removed rows to the file system (I21). */
 static int writer_give_back(struct writer *w) {
     struct disk *d = w->disk;

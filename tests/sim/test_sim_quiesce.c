@@ -307,6 +307,8 @@ static void a_leader_whose_disk_hangs_is_replaced(void **state) {
     (void)state;
     world_init(&w, 1);
     uint32_t victim = leads_most(&w);
+    write_all(&w, victim); /* the precedents, without which a put waits for the state */
+    (void)all_written_ms(&w, sim_now_us(w.swarm.sim));
     inflict(&w, DISK, victim);
     for (int i = 0; i < 4; i++) {
         uint64_t since_us = sim_now_us(w.swarm.sim);
