@@ -14,6 +14,14 @@ bool put_needs_key(const struct files_put *p) {
            groups_has_feature(p->files->params.groups, FEATURE_KINDS);
 }
 
+bool put_was_withdrawn(const struct files_put *p, int status) {
+    if (!p->params.key.retry || p->moves || name_is_upload(&p->name) ||
+        memcmp(&p->completes.upload, &(const struct version){0}, sizeof(struct version)) != 0) {
+        return false;
+    }
+    return status == ERR_NOT_FOUND || (status == ERR_PRECONDITION && p->params.condition == CONDITION_ANY);
+}
+
 const char *put_remedy(const struct files_put *p, int status) {
     if (status == ERR_NOT_FOUND && !p->moves) {
         return FILES_NO_UPLOAD;

@@ -254,8 +254,10 @@ static void file_read(struct kind_writer *w, int status) {
         } else if (is_stored && w->read != w->puts && w->fates[w->read] != FATE_UNKNOWN) {
             task_group_fail(w->task.group, "put %u of %s succeeded, but an earlier one is stored", w->puts, w->name);
         }
-    } else if (status == ERR_VERSION || status == ERR_STALE) {
-        return; /* The node has missed the upgrade, or a late put has replaced the file. */
+    } else if (status == ERR_VERSION || status == ERR_STALE || status == ERR_DENIED) {
+        /* The node has missed the upgrade, a late put has replaced the file, or the client takes a restarting node for
+         * an old one and so gets no ciphertext. */
+        return;
     } else if (status != ERR_NOT_FOUND && !is_refusal(status)) {
         task_expect_fault(&w->task, status);
     } else if (is_stored) {

@@ -110,7 +110,10 @@ wait_for 60 "the job of a killed agent is stopped" has_ended orphan
 start_agent ant --ttl 5s
 has_ended abandoned || fail "a process of the previous agent still runs"
 running "$stranger" || fail "the agent has killed another process of the jobs' user"
-[ -z "$(ls ant/attempts)" ] || fail "old attempts remain: $(ls ant/attempts)"
+has_no_attempts() { # The runner of the orphan may still be ending.
+    [ -z "$(ls ant/attempts)" ]
+}
+until_true 60 has_no_attempts || fail "old attempts remain: $(ls ant/attempts)"
 ! "$SHOAL" client ls | grep job.orphan | grep -v revoked || fail "the credentials of the killed job remain"
 ok "a restart leaves no orphan, and kills no stranger"
 

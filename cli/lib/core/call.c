@@ -338,7 +338,7 @@ static void refused(struct client_call *call) {
         keyring_explain_missing(call->op.client->keyring, name_of(call), message, sizeof(message));
     }
     /* The node has missed the upgrade or lost its member table, and will soon know better. */
-    const bool lags = m->u.result.status == ERR_VERSION && call->op.client->has_seen_fs &&
+    const bool lags = m->u.result.status == ERR_VERSION && call->op.client->has_seen_protocol_10 &&
                       client_response_kind(call->kind) == CLIENT_FS_REPLY;
     attempt_failed(call, lags ? ERR_UNAVAILABLE : m->u.result.status, message[0] ? message : NULL);
 }
@@ -442,7 +442,7 @@ int client_call_next(struct client_op *op, const struct client_message **ret_mes
     }
     client_frame_free(op->client, call->taken);
     call->taken = client_channel_take(&call->channel);
-    op->client->has_seen_fs |= call->taken->message.kind == CLIENT_FS_REPLY;
+    op->client->has_seen_protocol_10 |= call->taken->message.kind == CLIENT_FS_REPLY;
     call->failures = shows_progress(&call->taken->message) ? 0 : call->failures;
     client_op_schedule(op);
     *ret_message = &call->taken->message;

@@ -258,7 +258,8 @@ static void become_ready(struct client_conn *conn) {
 
 /* A plain connection cannot act for another client, and would have all rights. */
 static bool may_fall_back(const struct client_conn *conn) {
-    return !conn->client->has_seen_fs && !conn->client->nodes[conn->node].endpoint.remote && !conn->client->acts;
+    return !conn->client->has_seen_protocol_10 && !conn->client->nodes[conn->node].endpoint.remote &&
+           !conn->client->acts;
 }
 
 /* Closes the connection. Its waiting channels attach again, to a plain connection if `plain`. */
@@ -474,7 +475,7 @@ void client_conn_set_socket(struct client_conn *conn, void *socket) {
 /* ---- lifetime --------------------------------------------------------------------------------------------------- */
 
 static bool uses_plain(const struct client *c) {
-    return !c->has_seen_fs && c->now_ms < c->nodes[c->current].plain_until_ms;
+    return !c->has_seen_protocol_10 && c->now_ms < c->nodes[c->current].plain_until_ms;
 }
 
 static bool takes_channel(const struct client_conn *conn) {

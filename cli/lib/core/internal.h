@@ -41,10 +41,10 @@ struct client {
 
     struct client_node *nodes;
     uint32_t node_count;
-    uint32_t current;    /* the node that gets new requests */
-    bool has_seen_fs;    /* The swarm serves file systems, so none of its nodes is too old to multiplex. */
-    bool has_connected;  /* to any node, at any time */
-    uint32_t slow_nodes; /* liveness timeouts since the last timely PONG; each doubles the timeout (I14) */
+    uint32_t current;          /* the node that gets new requests */
+    bool has_seen_protocol_10; /* The swarm has a file system or a key, so all its nodes multiplex. */
+    bool has_connected;        /* to any node, at any time */
+    uint32_t slow_nodes;       /* liveness timeouts since the last timely PONG; each doubles the timeout (I14) */
 
     struct throttle throttle;
     struct timers timers;

@@ -237,6 +237,7 @@ static int take_id(struct client_op *owner, struct key_lookup *l, const struct n
     const uint8_t *id = rc == 0 ? m->u.bucket.change.kind.key_id : no_id;
     if (memcmp(id, l->has_key ? l->key.id : no_id, BUCKET_KEY_ID_SIZE) == 0) {
         remember(owner->client, n, id, KNOWN_MS);
+        owner->client->has_seen_protocol_10 |= l->has_key; /* a plain connection would carry no seals */
         client_op_free(l->call);
         l->call = NULL;
         resume_in_order(owner->client);
