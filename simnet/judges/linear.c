@@ -40,10 +40,11 @@ struct search {
     struct entry *entries;
     struct entry **calls, **returns; /* Indexed by operation. */
     struct entry head;
-    uint64_t *placed;   /* A bit for each operation. */
-    uint64_t *row;      /* The current search state, as a row of `memory`. */
-    bool is_greedy;     /* The row omits the placed operations of unknown outcome; see linear_check(). */
-    uint32_t *stand_in; /* Per operation: an equivalent one that must be placed first, or NOBODY. */
+    uint64_t *placed;    /* A bit for each operation. */
+    uint64_t *row;       /* The current search state, as a row of `memory`. */
+    bool is_greedy;      /* The row omits the placed operations of unknown outcome; see linear_check(). */
+    uint64_t horizon_us; /* Unless 0, such an operation takes effect within this time of its call, or never. */
+    uint32_t *stand_in;  /* Per operation: an equivalent one that must be placed first, or NOBODY. */
     struct frame *stack;
     size_t depth;
     size_t known_left; /* Returned operations that are not yet placed. */
@@ -223,6 +224,28 @@ static bool strands(const struct search *s, uint64_t state_after) {
     return s->model->strands && state_after != s->state && s->model->strands(s->history, s->placed, s->state);
 }
 
+/* The time of the first return that is still in the list. The next operation takes effect before it. */
+static uint64_t frontier_us(const struct search *s) {
+    const struct entry *e = s->head.next;
+    while (!e->is_return) {
+        e = e->next;
+    }
+    return e->at_us;
+}
+
+static bool has_expired(const struct search *s, uint32_t op, uint64_t now_us) {
+    return is_unknown(s, op) && s->spans[op].call_us + s->horizon_us < now_us;
+}
+
+/* An expired operation counts as placed, so that rows which differ only in such operations are equal. */
+static void row_expire(struct search *s) {
+    const uint64_t now_us = frontier_us(s);
+    memcpy(&s->row[ROW_PLACED], s->placed, (s->memory.row_words - ROW_PLACED) * sizeof(*s->row));
+    for (const struct entry *e = s->head.next; !e->is_return; e = e->next) {
+        s->row[ROW_PLACED + e->op / 64] |= (uint64_t)has_expired(s, e->op, now_us) << (e->op % 64);
+    }
+}
+
 /* Places this call's operation next, unless the model rejects it, it is pruned, or the state was already visited. */
 static bool try_place(struct search *s, struct entry *call) {
     uint64_t state;
@@ -232,7 +255,13 @@ static bool try_place(struct search *s, struct entry *call) {
         return false;
     }
     bool unknown = is_unknown(s, call->op);
+    if (s->horizon_us != 0 && has_expired(s, call->op, frontier_us(s))) {
+        return false;
+    }
     placed_flip(s, call->op);
+    if (s->horizon_us != 0) {
+        row_expire(s);
+    }
     s->row[ROW_LAST] = 1 + (unknown ? (uint64_t)call->op + 1 : 0);
     s->row[ROW_STATE] = state;
     s->row[ROW_BEFORE] = unknown ? s->state : 0;
@@ -302,7 +331,8 @@ static enum linear_verdict search_run(struct search *s, size_t steps_max) {
 
 /*
  * With many operations of unknown outcome, their subsets can exhaust the steps. A greedy search then continues only
- * from the first subset that reaches each state. An order that it finds is valid, but its failure proves nothing.
+ * from the first subset that reaches each state. Further searches let those operations expire. An order that one of
+ * them finds is valid, but their failure proves nothing.
  */
 enum linear_verdict linear_check(const struct linear_model *model, const void *history, const struct linear_span *spans,
                                  size_t count, size_t steps_max, size_t *ret_deepest) {
@@ -317,8 +347,11 @@ enum linear_verdict linear_check(const struct linear_model *model, const void *h
         *ret_deepest = s.furthest;
     }
     search_release(&s);
-    if (verdict == LINEAR_UNDECIDED) {
-        s = (struct search){.model = model, .history = history, .spans = spans, .count = count, .is_greedy = true};
+    static const uint64_t horizons_us[] = {0, 10000000, 30000000, 60000000, 120000000};
+    for (size_t i = 0; i < sizeof(horizons_us) / sizeof(horizons_us[0]) && verdict == LINEAR_UNDECIDED; i++) {
+        s = (struct search){.model = model, .history = history, .spans = spans, .count = count};
+        s.horizon_us = horizons_us[i];
+        s.is_greedy = s.horizon_us == 0;
         search_init(&s);
         verdict = search_run(&s, steps_max) == LINEAR_YES ? LINEAR_YES : LINEAR_UNDECIDED;
         search_release(&s);
