@@ -479,7 +479,7 @@ static int unpin(struct lmdb_txn *t) {
 /* While freed pages cannot be returned, a step would only take more space. */
 static int lmdb_store_reclaim(struct store *base, uint64_t allowed_bytes, uint64_t step_bytes) {
     struct lmdb_store *s = (struct lmdb_store *)base;
-    struct txn *txn;
+    struct txn *txn = NULL;
     const bool compacts = heap_has_garbage(&s->heap, allowed_bytes);
     const bool unpins = !s->unpinned && lmdb_store_spare_bytes(base) > allowed_bytes + UNPIN_MIN;
     if ((!compacts && !unpins) || atomic_load(&s->checking) || holes_are_pinned(s->env)) {

@@ -164,6 +164,11 @@ class TestShoal(Fixtures):
         assert stat.S_IMODE(path.stat().st_mode) == 0o750 and path.stat().st_mtime > 1000
         assert fs.client.stat(name).meta == {"content-type": "text/csv"}
 
+    def test_the_close_of_a_compressor_keeps_the_error_of_a_write(self, fs_path):
+        denied = fsspec.filesystem("shoal", credentials=remote_credentials("--allow", "read"))
+        with pytest.raises(PermissionError), denied.open(f"shoal://{fs_path}", "wb", compression="gzip") as file:
+            file.write(os.urandom(8 << 20))
+
     @pytest.mark.parametrize("compression", [None, "gzip", "bz2", "xz", "zip"])
     def test_compressed_writes_report_their_result(self, fs, fs_path, compression):
         options = {"credentials": remote_credentials("--allow", "read")}

@@ -93,6 +93,7 @@ class Writer(io.BufferedIOBase):
         self._if_absent = options.if_absent
         self._size = 0
         self._failure: str | None = None
+        self._write_error: BaseException | None = None
         self._blocks = 0  # the `with` blocks that are in progress
         self._wrappers = Wrappers()
         self._seems_closed = False  # to wrappers, whose close did not end the upload
@@ -114,6 +115,8 @@ class Writer(io.BufferedIOBase):
         self._handle.check()
         if self._wrappers.lost_data:
             self._fail("the garbage collector closed a wrapper, which can lose buffered data")
+        if self._write_error and self._write_error is sys.exception():
+            raise self._write_error  # a wrapper's last write must not hide the cause
         if self._failure:
             raise InvalidError(f"{self.name}: the file was not stored, because {self._failure}; open it again")
         return self._op
@@ -140,7 +143,8 @@ class Writer(io.BufferedIOBase):
                     _write(op, content[at : at + PIECE_SIZE].tobytes())
                 self._size += len(content)
             return len(content)
-        except BaseException:  # an unknown part was written
+        except BaseException as error:  # an unknown part was written
+            self._write_error = error
             self._fail("a write failed")
             raise
 
