@@ -213,7 +213,7 @@ static void put_responded(struct files_put *p, int status, bool raced, const str
     } else if (put_was_withdrawn(p, status)) {
         release_references(p);
         put_fail(p, ERR_ABORTED,
-                 "an earlier attempt was refused, and its response was lost; nothing was stored, so retry");
+                 "the put was refused, and its cause was lost with a connection; nothing was stored, so retry");
     } else if (status) {
         /* If the client has the result from another node, the group may have dropped it: this version may be live. */
         bool forgotten = status == ERR_STALE && p->params.key.key != 0;

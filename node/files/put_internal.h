@@ -107,7 +107,7 @@ size_t tree_put_held(const struct tree_put *t);
 enum bucket_operation put_operation(const struct files_put *p);
 /* Whether its client has sealed the file for the bucket, which may have been replaced since. */
 bool put_needs_key(const struct files_put *p);
-/* Whether the status is not one of a put, but that of the removal with which an earlier attempt used up the key. */
+/* Whether the status may be that of the removal with which an earlier attempt used up the key. */
 bool put_was_withdrawn(const struct files_put *p, int status);
 /* Returns the error text, or NULL for the status's default. */
 const char *put_remedy(const struct files_put *p, int status);

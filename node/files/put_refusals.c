@@ -15,7 +15,7 @@ bool put_needs_key(const struct files_put *p) {
 }
 
 bool put_was_withdrawn(const struct files_put *p, int status) {
-    if (!p->params.key.retry || p->moves || name_is_upload(&p->name) ||
+    if (!p->params.key.retry || p->moves ||
         memcmp(&p->completes.upload, &(const struct version){0}, sizeof(struct version)) != 0) {
         return false;
     }

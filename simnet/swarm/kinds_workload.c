@@ -231,6 +231,9 @@ static void put_ended(struct kind_writer *w, int status) {
 static void kind_read(struct kind_writer *w, int status) {
     const struct client_message *m;
     w->step = WRITER_READ;
+    if (status == ERR_VERSION) {
+        return; /* The client takes a restarting node for an old one. */
+    }
     if (status != 0 || client_call_next(w->task.op, &m, NULL) != 0) {
         task_expect_fault(&w->task, status);
         return;

@@ -10,8 +10,6 @@
  *
  * The wall time gives dates. It is the time on which a majority of clocks agree (node/peers/clocks.h). Until there is
  * such a majority, and while dates.c distrusts it, it is the last wall time in the logs plus the elapsed time. */
-#include <sys/param.h>
-
 #include "node/base/clock_jumps.h"
 #include "node/groups/internal.h"
 #include "node/groups/requests/dates.h"
@@ -102,6 +100,10 @@ static uint64_t add(uint64_t a, uint64_t b) {
     return a < UINT64_MAX - b ? a + b : UINT64_MAX;
 }
 
+static uint64_t later(uint64_t a_ms, uint64_t b_ms) {
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
 /* A group's first stamp has nothing to measure from. */
 static bool leaves_out_downtime(const struct replica *r) {
     return r->group != GROUPS_ROOT && r->time.last.wall_ms != 0 && groups_has_feature(r->groups, FEATURE_CLOCK_JUMPS);
@@ -120,9 +122,9 @@ struct machine_time stamps_now(const struct replica *r) {
     const uint64_t by_group_ms = add(t->last.wall_ms, passed_ms);
     if (!groups_has_feature(r->groups, FEATURE_CLOCK_JUMPS)) {
         /* No jump is recorded, so a date that was once ahead in another group would end this group's object locks. */
-        wall_ms = known && wall_ms >= DATE_EARLIEST_MS ? wall_ms : MAX(by_group_ms, DATE_EARLIEST_MS);
+        wall_ms = known && wall_ms >= DATE_EARLIEST_MS ? wall_ms : later(by_group_ms, DATE_EARLIEST_MS);
     } else if (!known || groups_clocks_behind_ms(r->groups) > 0) {
-        wall_ms = MAX(by_group_ms, dates_estimate_ms(r->groups));
+        wall_ms = later(by_group_ms, dates_estimate_ms(r->groups));
     }
     return (struct machine_time){.stamp_ms = add(t->last.stamp_ms, passed_ms), .wall_ms = wall_ms};
 }
