@@ -62,7 +62,7 @@ static void serve(struct fuzzed *f, const struct fs_request *q) {
     } else if (fs_is_query(q)) {
         query(f, &(const struct query){.kind = QUERY_FS, .name = f->name, .fs = *q});
     } else if (fs_is_change(q)) {
-        apply(f, &(const struct command){.kind = COMMAND_FS, .u.fs = {f->name, *q}});
+        apply(f, &(const struct command){.kind = COMMAND_FS, .u.fs = {.name = f->name, .request = *q}});
     } else {
         query(f, &(const struct query){.kind = QUERY_FS_DUE, .from_start = true, .before_ms = q->offset});
     }
