@@ -106,6 +106,19 @@ static void a_claim_on_another_name_prevents_a_precedent(void **state) {
     buf_release(&encoded);
 }
 
+static void each_form_of_file_needs_its_own_precedent(void **state) {
+    struct world *w = *state;
+    struct machine_likeness likenesses[SAMPLES];
+    for (enum sample sample = PLAIN; sample < SAMPLES; sample++) {
+        (void)put(w, sample);
+        assert_true(machine_expected_result(&w->arc, (struct machine_time){1, 1}, w->command.bytes, w->command.size,
+                                            &likenesses[sample], &w->response));
+        for (enum sample other = PLAIN; other < sample; other++) {
+            assert_memory_not_equal(&likenesses[sample], &likenesses[other], sizeof(likenesses[0]));
+        }
+    }
+}
+
 static void a_repeated_put_is_no_precedent(void **state) {
     struct world *w = *state;
     const struct command c = put_inline(NAME, 1, "text");
@@ -119,9 +132,13 @@ static void a_repeated_put_is_no_precedent(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_kind_accepts_only_its_files), TEST(a_default_keeps_an_object_encrypted),
-        TEST(a_setting_that_cannot_hold_is_refused),        TEST(a_fence_on_another_name_prevents_a_precedent),
-        TEST(a_claim_on_another_name_prevents_a_precedent), TEST(a_repeated_put_is_no_precedent),
+        cmocka_unit_test(each_kind_accepts_only_its_files),
+        TEST(a_default_keeps_an_object_encrypted),
+        TEST(a_setting_that_cannot_hold_is_refused),
+        TEST(a_fence_on_another_name_prevents_a_precedent),
+        TEST(a_claim_on_another_name_prevents_a_precedent),
+        TEST(each_form_of_file_needs_its_own_precedent),
+        TEST(a_repeated_put_is_no_precedent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
