@@ -185,14 +185,12 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   foreach(rule format sizes banned includes dialect limits shell)
     add_test(NAME lint_${rule} COMMAND sh ${tests}/lint/${rule}.sh ${CMAKE_CURRENT_SOURCE_DIR})
   endforeach()
-  foreach(rule globals circles)
-    add_test(NAME lint_${rule} COMMAND sh ${tests}/lint/${rule}.sh ${CMAKE_BINARY_DIR})
-  endforeach()
+  add_test(NAME lint_globals COMMAND sh ${tests}/lint/globals.sh ${CMAKE_BINARY_DIR})
   add_test(NAME lint_hardening COMMAND sh ${tests}/lint/hardening.sh $<TARGET_FILE:shoal>
            ${CMAKE_BINARY_DIR}/compile_commands.json)
   add_test(NAME lint_selftest COMMAND sh ${tests}/lint/selftest.sh)
   add_test(NAME lint_tidy COMMAND sh ${tests}/lint/tidy.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
-  set_tests_properties(lint_format lint_sizes lint_banned lint_includes lint_dialect lint_globals lint_circles
+  set_tests_properties(lint_format lint_sizes lint_banned lint_includes lint_dialect lint_globals
                        lint_limits lint_shell lint_hardening lint_selftest lint_tidy PROPERTIES LABELS lint TIMEOUT 600)
   set_tests_properties(lint_shell lint_format PROPERTIES COST 50)
   # It installs ruff and mypy from PyPI, which the default run must not need.

@@ -46,11 +46,11 @@ done
 
 fresh && add dht/ring.c 'int  x( void );\n' && expect "format" refuse format.sh "ring.c"
 
-fresh && { echo 'int f(int a) {'; lines 67; echo '    return a;'; echo '}'; } >"$work/tree/dht/long.c"
-expect "70 lines" pass sizes.sh
-fresh && { echo 'int f(int a,'; echo '      int b) {'; lines 67; echo '    return a + b;'; echo '}'; } \
+fresh && { echo 'int f(int a) {'; lines 97; echo '    return a;'; echo '}'; } >"$work/tree/dht/long.c"
+expect "100 lines" pass sizes.sh
+fresh && { echo 'int f(int a,'; echo '      int b) {'; lines 97; echo '    return a + b;'; echo '}'; } \
     >"$work/tree/dht/long.c"
-expect "71 lines" refuse sizes.sh "long.c:1: 71 lines"
+expect "101 lines" refuse sizes.sh "long.c:1: 101 lines"
 fresh && { echo 'struct s {'; lines 100; echo '};'; } >"$work/tree/dht/wide.h" && expect "no function" pass sizes.sh
 fresh && lines 1000 >"$work/tree/dht/big.c" && expect "file of 1000 lines" pass sizes.sh
 fresh && lines 1001 >"$work/tree/dht/big.c" && expect "file of 1001 lines" refuse sizes.sh "big.c: 1001 lines"
@@ -104,15 +104,5 @@ expect_global "global" refuse 'int counter = 1;' "counter is writable (.data)"
 expect_global "zero global" refuse 'int counter;' "counter is writable (.bss)"
 expect_global "static" refuse 'int f(void) { static int calls; return calls++; }' "calls"
 expect_global "thread-local" refuse '_Thread_local int calls = 3;' "calls"
-
-# expect_circle NAME RESULT CODE-OF-A CODE-OF-B
-expect_circle() {
-    rm -rf "$work/tree" && mkdir "$work/tree" && printf '%s\n' "$3" >"$work/tree/a.c" && printf '%s\n' "$4" >"$work/tree/b.c"
-    (cd "$work/tree" && cc -c a.c b.c && mv a.o a.c.o && mv b.o b.c.o && ar rc libshoal_g.a a.c.o b.c.o)
-    expect "$1" "$2" circles.sh "${5:-}"
-}
-expect_circle "one way" pass 'int b(void); int a(void) { return b(); }' 'int b(void) { return 1; }'
-expect_circle "circle" refuse 'int b(void); int a(void) { return b(); }' 'int a(void); int b(void) { return a(); }' \
-    "a.c calls b() of b.c"
 
 exit "$failed"

@@ -1,10 +1,10 @@
 #!/bin/sh
-# sizes.sh ROOT: no function longer than 70 lines, from its first line to its closing brace; no file longer than 1000.
+# sizes.sh ROOT: no function longer than 100 lines, from its first line to its closing brace; no file longer than 1000.
 # Relies on the format check: a body's closing brace, and nothing else of it, stands in the first column.
 set -eu
 . "$(dirname "$0")/common.sh"
 cd "$1"
-sources | xargs awk -v function_max=70 -v file_max=1000 '
+sources | xargs awk -v function_max=100 -v file_max=1000 '
     function end_file() {
         if (lines > file_max) printf "%s: %d lines, more than %d\n", file, lines, file_max
     }

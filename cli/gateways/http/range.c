@@ -2,7 +2,8 @@
 
 #include <string.h>
 #include <strings.h>
-#include <sys/param.h>
+
+#include "crypto/minmax.h"
 
 #define BYTES_UNIT "bytes="
 

@@ -1,11 +1,11 @@
 #include "cli/gateways/web/activity.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "crypto/check.h"
 #include "dht/members.h"
 #include "node/system/system.h"
+#include "crypto/minmax.h"
 
 #define SAMPLES_MAX 900
 #define EVENTS_MAX 500

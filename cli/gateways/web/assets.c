@@ -2,9 +2,9 @@
 #include "cli/gateways/web/assets.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "cli/gateways/web/request.h"
+#include "crypto/minmax.h"
 
 #define PREFIX "/assets/"
 #define PATH_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/"

@@ -2,11 +2,11 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "node/base/buf.h"
+#include "crypto/minmax.h"
 
 #define COUNTERS 4096 /* names that collide share one */
 

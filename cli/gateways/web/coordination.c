@@ -1,11 +1,11 @@
 /* The routes of spaces, keys, locks, queues and services. */
-#include <sys/param.h>
 
 #include "cli/coord/key_format.h"
 #include "cli/coord/service_instance.h"
 #include "cli/gateways/s3/auth/access_key.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/space_walk.h"
+#include "crypto/minmax.h"
 
 #define VISITED_MAX 200                             /* spaces that each take a request */
 #define ENTRIES_MAX 200                             /* waiters of a lock, or instances of a service */

@@ -6,13 +6,13 @@
 #include "cli/gateways/web/download.h"
 
 #include <strings.h>
-#include <sys/param.h>
 
 #include "cli/gateways/http/range.h"
 #include "cli/gateways/s3/objects/object_record.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/preconditions.h"
 #include "node/base/s3_record.h"
+#include "crypto/minmax.h"
 
 #define WINDOW_BYTES (2 << 20)
 #define SANDBOX "; sandbox; style-src 'unsafe-inline'; img-src data:"

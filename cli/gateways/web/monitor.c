@@ -4,7 +4,6 @@
 #include "cli/gateways/web/monitor.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 #include <uv.h>
 
 #include "cli/status/node_print.h"
@@ -14,6 +13,7 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "node/system/system.h"
+#include "crypto/minmax.h"
 
 #define TICK_MS 1000
 #define WATCHED_MS 10000 /* after the last request of a page */

@@ -2,10 +2,10 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "crypto/check.h"
 #include "dht/members.h"
+#include "crypto/minmax.h"
 
 /* A swarm with fewer nodes than replicas is complete when each node has one, as in its status. */
 void web_ring_init(struct web_ring *ring, const struct shoal_swarm *swarm) {

@@ -1,11 +1,11 @@
 #include "cli/gateways/web/scraper.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "cli/gateways/web/exposition.h"
 #include "cli/gateways/web/request.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define FRESH_MS 1000
 #define TIMEOUT_MS 4000

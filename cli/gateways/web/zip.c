@@ -2,13 +2,13 @@
  *
  * A file that cannot be opened is left out, and named in a last entry. A failure within a file aborts the response, so
  * that the client does not take the zip file for a whole one. */
-#include <sys/param.h>
 
 #include "cli/gateways/web/download.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/s3_user.h"
 #include "cli/gateways/web/zip_writer.h"
 #include "node/system/system.h"
+#include "crypto/minmax.h"
 
 /* The central directory of each zip file stays in memory, with all paths. */
 #define ZIPS_MAX 8

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/param.h>
 
 #include "cli/gateways/s3/objects/conditions.h"
 #include "cli/gateways/s3/buckets/bucket.h"
@@ -15,6 +14,7 @@
 #include "cli/gateways/s3/objects/object_lock.h"
 #include "cli/gateways/s3/routes.h"
 #include "cli/gateways/s3/objects/tags.h"
+#include "crypto/minmax.h"
 
 /* The response begins when this much has arrived, so that most failures can still be reported with a status. */
 #define PREFIX_MAX ((size_t)32 * 1024)

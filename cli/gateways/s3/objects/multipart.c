@@ -3,9 +3,9 @@
 
 #include <string.h>
 #include <strings.h>
-#include <sys/param.h>
 
 #include "cli/gateways/s3/routes.h"
+#include "crypto/minmax.h"
 
 bool s3_upload_id_of_request(struct s3_request *r, struct shoal_version *out) {
     const char *id = s3_query(r, "uploadId");

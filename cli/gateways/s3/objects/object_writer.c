@@ -1,7 +1,8 @@
 #include "cli/gateways/s3/objects/object_writer.h"
 
 #include <string.h>
-#include <sys/param.h>
+
+#include "crypto/minmax.h"
 
 /* A put that is not rewindable keeps up to 4 MiB for a failover, which would add up over many connections. S3 clients
  * retry by themselves. */
