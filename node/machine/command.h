@@ -1,8 +1,7 @@
 /* The commands that a group replicates, the queries that read its state, their results, and their CBOR codecs.
  *
  * Decoders never allocate memory. Decoded pointers point into the input, except for chunk lists, which go into an array
- * that the caller supplies. In the identifiers of this folder, the "shard" of a bucket or name is one of the bucket's
- * partitions. */
+ * that the caller supplies. */
 #ifndef SHOAL_COMMAND_H
 #define SHOAL_COMMAND_H
 

@@ -50,7 +50,7 @@ static bool decode_file(const struct salvage_cursor *c, struct slice value, stru
 
 int salvage_next_file(struct txn *t, struct salvage_cursor *cursor, struct salvage_file *out) {
     static const enum txn_table tables[] = {
-        [STAGE_CURRENT] = TABLE_NAMES, [STAGE_OLD] = TABLE_OLD_VERSIONS, [STAGE_TREES] = TABLE_FS};
+        [STAGE_CURRENT] = TABLE_NAMES, [STAGE_OLD] = TABLE_OLD_VERSIONS, [STAGE_TREES] = TABLE_FS_IN_HARD};
     out->is_block = false;
     for (;;) {
         const bool in_trees = cursor->stage == STAGE_TREES;

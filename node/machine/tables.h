@@ -16,6 +16,6 @@
     X(LEASES, "leases")     \
     X(FENCES, "fences")     \
     X(TXNS, "txns")         \
-    X(FS, "fs")
+    X(FS_IN_HARD, "fs")
 
 #endif

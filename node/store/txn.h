@@ -57,8 +57,14 @@ enum txn_table {
         TABLE_COUNT
 };
 
-/* meta: the trees of file systems. They use a table that every release creates, so that stores keep their format. */
-#define TABLE_FS TABLE_HARD
+/* Two kinds of rows in meta have no table of their own, because a new table would change the store's format.
+ *
+ * The trees of file systems fill the table "hard", which has no other rows in meta.
+ *
+ * The feeds of buckets share the table "buckets" with the rows of bucket partitions, so a walk of that table must check
+ * feed_is_key(). They lie together at the first position of their arc, where one seek shows whether it has a feed. */
+#define TABLE_FS_IN_HARD TABLE_HARD
+#define TABLE_FEEDS_IN_BUCKETS TABLE_BUCKETS
 
 struct slice {
     const uint8_t *bytes;

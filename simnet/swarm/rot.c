@@ -94,13 +94,13 @@ static bool corrupt(struct swarm *w, uint32_t host, enum txn_table table, const 
 
 /* The rows of a tree share one position, so a random key would always find the first. */
 static bool find_in_trees(struct swarm *w, uint32_t host, struct prng *prng, struct row *out) {
-    if (!find(w, host, TABLE_FS, (struct slice){NULL, 0}, out) || !prng_chance(prng, TREE_CHANCE)) {
+    if (!find(w, host, TABLE_FS_IN_HARD, (struct slice){NULL, 0}, out) || !prng_chance(prng, TREE_CHANCE)) {
         return false;
     }
     for (uint64_t skipped = prng_below(prng, TREE_ROWS_MAX); skipped > 0; skipped--) {
         struct row next = *out;
         next.key[next.size++] = 0;
-        (void)find(w, host, TABLE_FS, row_key(&next), out);
+        (void)find(w, host, TABLE_FS_IN_HARD, row_key(&next), out);
     }
     return true;
 }
@@ -116,7 +116,7 @@ bool rot_any(struct swarm *w, uint32_t host, struct prng *prng, enum txn_table *
         prng_fill(prng, from, sizeof(from));
         uint64_t random = prng_u64(prng);
         if (find_in_trees(w, host, prng, &r)) {
-            *ret_table = TABLE_FS;
+            *ret_table = TABLE_FS_IN_HARD;
         } else if (!find(w, host, *ret_table, (struct slice){from, sizeof(from)}, &r)) {
             continue;
         }

@@ -133,7 +133,7 @@ static const char *read_past(struct audited_tree *a, struct slice key, size_t ba
     memcpy(from, key.bytes, base);
     from[base] = 's';
     memcpy(from + base + 1, value.bytes, NUMBER);
-    if (txn_seek(a->t, TABLE_FS, (struct slice){from, base + 1 + NUMBER}, &found, NULL) != 0 ||
+    if (txn_seek(a->t, TABLE_FS_IN_HARD, (struct slice){from, base + 1 + NUMBER}, &found, NULL) != 0 ||
         !starts_with(found, from, base + 1) ||
         get_u64(after(found, base + 1).bytes) >= get_u64(key.bytes + key.size - NUMBER)) {
         return "a past row of a tree belongs to no snapshot";
@@ -245,7 +245,7 @@ static const char *audit_partition(const struct groups *g, struct audited_tree *
         has_tree = has_tree || at.size > base;
         a->is_marked = a->is_marked || at.size == base;
         violation = at.size > base ? read_row(a, at, base, *value) : NULL;
-        *rc = txn_next(a->t, TABLE_FS, at, key, value);
+        *rc = txn_next(a->t, TABLE_FS_IN_HARD, at, key, value);
     } while (!violation && *rc == 0 && starts_with(*key, last, base));
     return violation || !has_tree ? violation : check_tree(a, g);
 }
@@ -253,7 +253,7 @@ static const char *audit_partition(const struct groups *g, struct audited_tree *
 const char *tree_audit(const struct groups *g, struct txn *t, tree_reference_cb *needs, void *ctx) {
     const char *violation = NULL;
     struct slice key, value;
-    int rc = txn_seek(t, TABLE_FS, (struct slice){NULL, 0}, &key, &value);
+    int rc = txn_seek(t, TABLE_FS_IN_HARD, (struct slice){NULL, 0}, &key, &value);
     while (rc == 0 && !violation) {
         struct audited_tree *a = calloc(1, sizeof(*a));
         CHECK(a);

@@ -47,8 +47,8 @@ static void install(struct fuzzed *f, const struct fs_request *q) {
     struct row_key key;
     row_key_bucket(f->name.bucket, f->name.bucket_size, name_partition(&f->name), &key);
     fs_key_add(&key, q->name.bytes, q->name.size);
-    if (machine_row_check(&f->arc, TABLE_FS, row_key_slice(&key), value, f->space) == 0) {
-        CHECK(txn_put(f->t, TABLE_FS, row_key_slice(&key), value) == 0);
+    if (machine_row_check(&f->arc, TABLE_FS_IN_HARD, row_key_slice(&key), value, f->space) == 0) {
+        CHECK(txn_put(f->t, TABLE_FS_IN_HARD, row_key_slice(&key), value) == 0);
         f->effects.alone = true;
     }
 }
@@ -70,9 +70,9 @@ static void serve(struct fuzzed *f, const struct fs_request *q) {
 
 static void check_rows(struct fuzzed *f) {
     struct slice key = {0}, value;
-    for (int rc = txn_seek(f->t, TABLE_FS, key, &key, &value); rc == 0;
-         rc = txn_next(f->t, TABLE_FS, key, &key, &value)) {
-        CHECK(machine_row_check(&f->arc, TABLE_FS, key, value, f->space) == 0);
+    for (int rc = txn_seek(f->t, TABLE_FS_IN_HARD, key, &key, &value); rc == 0;
+         rc = txn_next(f->t, TABLE_FS_IN_HARD, key, &key, &value)) {
+        CHECK(machine_row_check(&f->arc, TABLE_FS_IN_HARD, key, value, f->space) == 0);
     }
 }
 

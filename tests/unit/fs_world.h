@@ -106,9 +106,9 @@ static inline size_t tree_rows(struct world *w, enum fs_tag tag) {
     struct slice key;
     size_t count = 0;
     struct txn *t = begin(w->store, false);
-    int rc = txn_seek(t, TABLE_FS, row_key_slice(&prefix), &key, NULL);
+    int rc = txn_seek(t, TABLE_FS_IN_HARD, row_key_slice(&prefix), &key, NULL);
     for (; rc == 0 && slice_starts(key, row_key_slice(&prefix)); count++) {
-        rc = txn_next(t, TABLE_FS, key, &key, NULL);
+        rc = txn_next(t, TABLE_FS_IN_HARD, key, &key, NULL);
     }
     store_abort(t);
     return count;

@@ -147,7 +147,7 @@ static void check_holds(struct run *r) {
         struct fs_hold hold;
         if (r->model.chunks[c] == CHUNK_IS_HELD) {
             fs_key_add(&key, id.bytes, sizeof(id.bytes));
-            assert_int_equal(txn_get(t, TABLE_FS, row_key_slice(&key), &value), 0);
+            assert_int_equal(txn_get(t, TABLE_FS_IN_HARD, row_key_slice(&key), &value), 0);
             assert_int_equal(schema_decode(&fs_hold_schema, value.bytes, value.size, &hold), 0);
             assert_int_equal(hold.blocks, r->uses[c]);
             held++;
@@ -189,7 +189,7 @@ static void check_counts(struct run *r) {
 }
 
 static void audit(struct run *r) {
-    static const enum txn_table tables[] = {TABLE_FS, TABLE_BUCKETS, TABLE_OUTBOX, TABLE_LEASES};
+    static const enum txn_table tables[] = {TABLE_FS_IN_HARD, TABLE_BUCKETS, TABLE_OUTBOX, TABLE_LEASES};
     struct model *m = &r->model;
     uint64_t snapshots = 0;
     check_tree(r, &m->tree, 0);
@@ -603,7 +603,7 @@ static void run_seed(struct run *r, uint64_t seed) {
     check_holds(r);
     empty_the_outbox(r);
     assert_int_equal(world_rows(&r->world, TABLE_OUTBOX), 0);
-    assert_int_equal(world_rows(&r->world, TABLE_FS), 1); /* the head */
+    assert_int_equal(world_rows(&r->world, TABLE_FS_IN_HARD), 1); /* the head */
     world_close(&r->world);
 }
 

@@ -178,7 +178,7 @@ static void an_inode_has_a_limited_number_of_locks(void **state) {
         q.lock.first = q.lock.last = 2 * i;
         assert_int_equal(tree_run(w, q).refusal, i < FS_LOCKS_MAX ? FS_OK : FS_TOO_MANY_LOCKS);
     }
-    check_rows(w, TABLE_FS);
+    check_rows(w, TABLE_FS_IN_HARD);
     q.lock.first = q.lock.last = 1; /* It joins two ranges. */
     (void)tree_ok(w, q);
 }
@@ -213,7 +213,7 @@ static void a_peer_cannot_send_an_exhausted_counter(void **state) {
         schema_encode(is_head ? &fs_head_schema : &fs_hold_schema, is_head ? (const void *)&heads[i] : &hold,
                       &w->command);
         const struct slice value = {w->command.bytes, w->command.size};
-        assert_int_equal(machine_row_check(&w->arc, TABLE_FS, row_key_slice(&key), value, w->space), ERR_PROTOCOL);
+        assert_int_equal(machine_row_check(&w->arc, TABLE_FS_IN_HARD, row_key_slice(&key), value, w->space), ERR_PROTOCOL);
     }
 }
 
@@ -265,14 +265,14 @@ static void corrupt_last_copy(struct world *w, enum fs_tag tag, uint64_t inode) 
     if (inode != 0) {
         fs_key_add_number(&key, inode);
     }
-    corrupt(w, TABLE_FS, key);
+    corrupt(w, TABLE_FS_IN_HARD, key);
     w->effects.alone = true;
 }
 
 static void a_corrupt_row_stops_a_replica_that_is_not_alone(void **state) {
     struct world *w = *state;
     const struct fs_request q = {FS_SETATTR, .inode = file_of(w, "f", 1), .set.parts = FS_SET_SIZE};
-    corrupt(w, TABLE_FS, tree_key(FS_TAG_BLOCK));
+    corrupt(w, TABLE_FS_IN_HARD, tree_key(FS_TAG_BLOCK));
     assert_int_equal(tree_try(w, (struct fs_request){FS_BLOCK_ROW, .inode = q.inode}, &(struct fs_response){0}),
                      ERR_DAMAGED);
     buf_clear(&w->command);
@@ -299,7 +299,7 @@ static void a_file_with_a_corrupt_row_can_be_removed(void **state) {
         assert_int_equal(remove_file(w, "f"), FS_OK);
         corrupt_last_copy(w, FS_TAG_ORPHAN, 0);
         (void)reap_later(w);
-        check_rows(w, TABLE_FS);
+        check_rows(w, TABLE_FS_IN_HARD);
         assert_int_equal(tree_rows(w, tags[i]), tags[i] == FS_TAG_INODE); /* the root */
     }
     assert_int_equal(tree_rows(w, FS_TAG_HOLD), 1); /* The corrupt block no longer names its chunk. */
@@ -312,7 +312,7 @@ static void a_corrupt_entry_can_be_removed(void **state) {
     corrupt_last_copy(w, FS_TAG_ENTRY, FS_ROOT);
     assert_int_equal(remove_file(w, "f"), FS_OK);
     assert_int_equal(tree_ok(w, (struct fs_request){FS_READDIR, .inode = FS_ROOT}).number, 0);
-    check_rows(w, TABLE_FS);
+    check_rows(w, TABLE_FS_IN_HARD);
 }
 
 static void a_corrupt_block_refuses_a_write(void **state) {
@@ -352,7 +352,7 @@ static void a_snapshot_does_not_show_a_corrupt_block_as_a_hole(void **state) {
         (void)tree_ok(w, (struct fs_request){FS_SETATTR, .inode = inode, .set.parts = FS_SET_SIZE});
     }
     assert_true(chunk_in(w, epoch, lost) == 0 && chunk_in(w, epoch, rewritten) == 1);
-    check_rows(w, TABLE_FS);
+    check_rows(w, TABLE_FS_IN_HARD);
     (void)snapshot(w, FS_SNAPSHOT_REMOVE);
     (void)reap_later(w);
     assert_int_equal(tree_rows(w, FS_TAG_PAST), 0);

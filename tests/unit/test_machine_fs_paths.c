@@ -154,7 +154,7 @@ static void random_changes_leave_no_rows_behind(void **state) {
                     (inodes == tree_rows(w, FS_TAG_INODE) && orphans == tree_rows(w, FS_TAG_ORPHAN)));
         assert_int_equal(usage_of(w).inodes, tree_rows(w, FS_TAG_ENTRY));
         if (step % 100 == 0) {
-            check_rows(w, TABLE_FS);
+            check_rows(w, TABLE_FS_IN_HARD);
             reap_after(w, DAY_MS);
         }
     }

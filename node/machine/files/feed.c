@@ -1,5 +1,4 @@
-/* The feeds of buckets. Their rows are in BUCKETS at the first position of the arc, so that one seek shows whether the
- * arc has a feed. README.md has the layout. */
+/* The feeds of buckets. node/machine/README.md has the layout of their rows. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -79,7 +78,7 @@ static int number_get(struct txn *t, const struct machine_arc *arc, enum feed_ta
     struct row_key key;
     struct slice value;
     key_of(arc, tag, q, &key);
-    int rc = txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
+    int rc = txn_get(t, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&key), &value);
     rc = rc == 0 && stamp_value_decode(value, ret_number) != 0 ? ERR_CORRUPT : rc;
     *ret_number = rc == 0 ? *ret_number : 0;
     *ret_exists = rc != ERR_NOT_FOUND;
@@ -97,7 +96,7 @@ static int number_put(struct apply_context *a, enum feed_tag tag, const struct f
     struct row_key key;
     key_of(a->arc, tag, q, &key);
     stamp_value_encode(number, &a->row);
-    return apply_put_row(a, TABLE_BUCKETS, &key);
+    return apply_put_row(a, TABLE_FEEDS_IN_BUCKETS, &key);
 }
 
 /* ---- recording ---- */
@@ -132,7 +131,7 @@ static int add(struct apply_context *a, const struct name *n, struct feed_change
     change->key = (struct space_text){n->key, n->key_size};
     key_of_change(a->arc, &q, change->sequence, &key);
     schema_encode(&feed_change_schema, change, &a->row);
-    int rc = apply_put_row(a, TABLE_BUCKETS, &key);
+    int rc = apply_put_row(a, TABLE_FEEDS_IN_BUCKETS, &key);
     return rc ? rc : number_put(a, TAG_COUNT, &q, s->feed.count + 1);
 }
 
@@ -189,10 +188,10 @@ int feed_fill_page(struct txn *t, const struct machine_arc *arc, const struct fe
     page_put_feed_state(page, &state);
     key_of(arc, TAG_CHANGE, q, &changes);
     key_of_change(arc, q, q->sequence, &after);
-    rc = txn_next(t, TABLE_BUCKETS, row_key_slice(&after), &key, &value);
+    rc = txn_next(t, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&after), &key, &value);
     while (rc == 0 && slice_starts(key, row_key_slice(&changes)) && page_has_space(page)) {
         page_put_encoded(page, value);
-        rc = txn_next(t, TABLE_BUCKETS, key, &key, &value);
+        rc = txn_next(t, TABLE_FEEDS_IN_BUCKETS, key, &key, &value);
     }
     return rc == ERR_DAMAGED && !slice_starts(key, row_key_slice(&changes)) ? 0 : rc;
 }
@@ -205,14 +204,14 @@ static int trim(struct apply_context *a, const struct feed_request *q, uint64_t 
     size_t deleted = 0;
     key_of(a->arc, TAG_CHANGE, q, &first);
     key_of_change(a->arc, q, q->action == FEED_STOP ? UINT64_MAX : q->sequence, &last);
-    int rc = txn_del_range(a->t, TABLE_BUCKETS, row_key_slice(&first), row_key_slice(&last), TRIM_ROWS_MAX, &deleted);
+    int rc = txn_del_range(a->t, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&first), row_key_slice(&last), TRIM_ROWS_MAX, &deleted);
     if (rc != 0) {
         return rc;
     }
     r->live = deleted == TRIM_ROWS_MAX;
     if (q->action == FEED_STOP && !r->live) {
         key_of(a->arc, TAG_COUNT, q, &first);
-        return apply_del_row(a, TABLE_BUCKETS, &first);
+        return apply_del_row(a, TABLE_FEEDS_IN_BUCKETS, &first);
     }
     return number_put(a, TAG_COUNT, q, count > deleted ? count - deleted : 0);
 }

@@ -3,7 +3,7 @@
 #include "node/machine/apply_internal.h"
 
 int machine_layout_get(struct txn *t, const struct row_key *partition, struct bucket_kind *kind) {
-    const int rc = txn_get(t, TABLE_FS, row_key_slice(partition), NULL);
+    const int rc = txn_get(t, TABLE_FS_IN_HARD, row_key_slice(partition), NULL);
     kind->layout = rc == 0 ? LAYOUT_FS : LAYOUT_FLAT;
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }

@@ -67,7 +67,7 @@ static int hold_drop(struct fs_tree *x, const struct fs_chunk *chunk) {
     fields_put_chunks(&list, &(const struct chunk_ref){hold.digest, hold.size}, 1);
     rc = list.error ? list.error : machine_outbox_add(x->a, x->name, &id, (struct slice){list.bytes, list.size});
     buf_release(&list);
-    return rc ? rc : apply_del_row(x->a, TABLE_FS, &key);
+    return rc ? rc : apply_del_row(x->a, TABLE_FS_IN_HARD, &key);
 }
 
 /* ---- blocks ---- */
@@ -172,9 +172,9 @@ int fs_block_set(struct fs_tree *x, struct fs_inode *inode, uint64_t index, cons
         next.revision = inode->content;
         x->head.patch_bytes += b->patches.size;
         schema_encode(&fs_block_schema, &next, fs_row_begin(x));
-        rc = apply_put_row(x->a, TABLE_FS, &key);
+        rc = apply_put_row(x->a, TABLE_FS_IN_HARD, &key);
     } else if (rc == 0) {
-        rc = apply_del_row(x->a, TABLE_FS, &key);
+        rc = apply_del_row(x->a, TABLE_FS_IN_HARD, &key);
     }
     return rc || kept ? rc : fs_block_release(x, &old.chunk, old.patches.size);
 }

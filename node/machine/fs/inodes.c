@@ -40,7 +40,7 @@ int fs_inode_put(struct fs_tree *x, const struct fs_inode *inode) {
         return rc;
     }
     schema_encode(&fs_inode_schema, inode, fs_row_begin(x));
-    return apply_put_row(x->a, TABLE_FS, &key);
+    return apply_put_row(x->a, TABLE_FS_IN_HARD, &key);
 }
 
 int fs_inode_changed(struct fs_tree *x, struct fs_inode *inode) {

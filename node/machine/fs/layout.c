@@ -4,7 +4,7 @@
 #include "node/machine/fs/layout_internal.h"
 
 static int is_marked(struct txn *t, const struct row_key *partition, bool *ret_has) {
-    int rc = txn_get(t, TABLE_FS, row_key_slice(partition), NULL);
+    int rc = txn_get(t, TABLE_FS_IN_HARD, row_key_slice(partition), NULL);
     *ret_has = rc == 0;
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
@@ -14,7 +14,7 @@ int fs_holds_reference(struct txn *t, const struct name *n, const struct version
     row_key_bucket(n->bucket, n->bucket_size, name_partition(n), &key);
     key.bytes[key.size++] = FS_TAG_HOLD;
     fs_key_add(&key, id->bytes, sizeof(id->bytes));
-    int rc = txn_get(t, TABLE_FS, row_key_slice(&key), NULL);
+    int rc = txn_get(t, TABLE_FS_IN_HARD, row_key_slice(&key), NULL);
     *ret_holds = rc == 0;
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
@@ -61,11 +61,11 @@ static int reset_tree(struct apply_context *a, const struct name *name, struct b
     fs_key(&x, FS_TAG_HEAD, &key);
     rc = rc ? rc : fs_plain_put(&x, &key, &fs_head_schema, &x.head);
     fs_key_of(&x, FS_TAG_INODE, FS_ROOT, &key);
-    rc = rc ? rc : apply_del_row(a, TABLE_FS, &key);
+    rc = rc ? rc : apply_del_row(a, TABLE_FS_IN_HARD, &key);
     fs_key_of(&x, FS_TAG_LOCKS, FS_ROOT, &key);
-    rc = rc ? rc : apply_del_row(a, TABLE_FS, &key);
+    rc = rc ? rc : apply_del_row(a, TABLE_FS_IN_HARD, &key);
     fs_key_of(&x, FS_TAG_XATTR, FS_ROOT, &key);
-    rc = rc ? rc : txn_del_range(a->t, TABLE_FS, row_key_slice(&key), row_key_slice(&key), SIZE_MAX, &deleted);
+    rc = rc ? rc : txn_del_range(a->t, TABLE_FS_IN_HARD, row_key_slice(&key), row_key_slice(&key), SIZE_MAX, &deleted);
     fs_tree_release(&x);
     return rc;
 }
@@ -76,9 +76,9 @@ int fs_layout_apply(struct apply_context *a, const struct command *c, struct buc
     bool has = false;
     if (change->kind.layout == LAYOUT_FS) {
         cbor_put_uint(&a->row, change->kind.layout);
-        return apply_put_row(a, TABLE_FS, &s->key);
+        return apply_put_row(a, TABLE_FS_IN_HARD, &s->key);
     }
     int rc = change->action == BUCKET_DELETE ? is_marked(a->t, &s->key, &has) : 0;
     rc = rc == 0 && has && tree_name(c, &name) ? reset_tree(a, &name, s) : rc;
-    return rc == 0 && has ? apply_del_row(a, TABLE_FS, &s->key) : rc;
+    return rc == 0 && has ? apply_del_row(a, TABLE_FS_IN_HARD, &s->key) : rc;
 }

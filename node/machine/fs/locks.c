@@ -75,7 +75,7 @@ static int place_lock(struct fs_tree *x, struct row_key *ret_key, uint32_t *ret_
     struct slice value = {0};
     int rc = wanted.first <= wanted.last ? fs_inode_get(x, x->q->inode, &x->response.inode) : fs_refuse(x, FS_INVALID);
     fs_key_of(x, FS_TAG_LOCKS, x->q->inode, ret_key);
-    rc = fs_stops(x, rc) ? rc : txn_get(x->t, TABLE_FS, row_key_slice(ret_key), &value);
+    rc = fs_stops(x, rc) ? rc : txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(ret_key), &value);
     rc = rc == ERR_NOT_FOUND ? 0 : rc;
     for (struct rows_reader rows = locks_of(value); rc == 0 && rows.offset < rows.size;) {
         bool holds = false;
@@ -109,8 +109,8 @@ int fs_lock(struct fs_tree *x) {
         fs_refuse(x, x->response.lock.mode != FS_UNLOCKED ? FS_LOCKED : FS_TOO_MANY_LOCKS);
     }
     if (!fs_stops(x, rc)) {
-        rc = count > 0 ? txn_put(x->t, TABLE_FS, row_key_slice(&key), (struct slice){x->data.bytes, x->data.size})
-                       : apply_del_row(x->a, TABLE_FS, &key);
+        rc = count > 0 ? txn_put(x->t, TABLE_FS_IN_HARD, row_key_slice(&key), (struct slice){x->data.bytes, x->data.size})
+                       : apply_del_row(x->a, TABLE_FS_IN_HARD, &key);
     }
     buf_clear(&x->data);
     return rc;

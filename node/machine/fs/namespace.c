@@ -87,7 +87,7 @@ static int entry_add(struct fs_tree *x, struct fs_inode *directory, struct space
     }
     put_u64(number, inode->number);
     buf_append(fs_row_begin(x), number, sizeof(number));
-    return apply_put_row(x->a, TABLE_FS, &key);
+    return apply_put_row(x->a, TABLE_FS_IN_HARD, &key);
 }
 
 static int entry_remove(struct fs_tree *x, struct fs_inode *directory, struct space_bytes name,
@@ -261,7 +261,7 @@ static int remove_corrupt_entry(struct fs_tree *x) {
     int rc = directory_get(x, x->q->inode, directory);
     for (int of_directory = 0; rc == 0 && of_directory < 2; of_directory++) {
         entry_key(x, directory->number, x->q->name, of_directory, &key);
-        if (txn_get(x->t, TABLE_FS, row_key_slice(&key), &value) == ERR_DAMAGED) {
+        if (txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(&key), &value) == ERR_DAMAGED) {
             machine_count_subtract(&x->partition.value.count.names, 1);
             rc = entry_remove(x, directory, x->q->name,
                               &(struct fs_inode){.mode = of_directory ? FS_DIRECTORY : FS_FILE});

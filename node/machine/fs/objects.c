@@ -71,7 +71,7 @@ int fs_description_set(struct fs_tree *x, struct fs_inode *inode, const struct f
     if (rc == 0) {
         inode->xattr_bytes += description_cost(value.size);
         buf_append(fs_row_begin(x), value.bytes, value.size);
-        rc = apply_put_row(x->a, TABLE_FS, &key);
+        rc = apply_put_row(x->a, TABLE_FS_IN_HARD, &key);
     }
     buf_release(&value);
     return rc;

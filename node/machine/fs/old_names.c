@@ -13,7 +13,7 @@ int fs_directory_named(struct fs_tree *x, const struct fs_inode *directory, stru
     struct row_key key;
     fs_key_of(x, FS_TAG_NAME, directory->number, &key);
     buf_append(&x->a->row, name.bytes, name.size);
-    return apply_put_row(x->a, TABLE_FS, &key);
+    return apply_put_row(x->a, TABLE_FS_IN_HARD, &key);
 }
 
 /* It grows towards its start. */
@@ -39,7 +39,7 @@ static int prepend_parents(const struct fs_tree *x, uint64_t directory, struct r
         struct row_key key;
         struct slice name;
         fs_key_of(x, FS_TAG_NAME, at.parent, &key);
-        rc = txn_get(x->t, TABLE_FS, row_key_slice(&key), &name);
+        rc = txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(&key), &name);
         rc = rc ? rc : prepend(p, name.bytes, name.size, true);
         rc = rc ? rc : fs_inode_find(x, at.parent, &at);
     }
@@ -68,12 +68,12 @@ int fs_old_add(struct fs_tree *x, const struct fs_inode *inode, uint64_t directo
     put_u64(value, inode->number);
     put_u64(value + sizeof(uint64_t), x->a->wall_ms);
     buf_append(&x->a->row, value, sizeof(value));
-    return apply_put_row(x->a, TABLE_FS, ret_key);
+    return apply_put_row(x->a, TABLE_FS_IN_HARD, ret_key);
 }
 
 int fs_old_remove(struct fs_tree *x, const struct row_key *key) {
     struct slice value;
-    const int rc = fs_has_history(x) ? txn_get(x->t, TABLE_FS, row_key_slice(key), &value) : ERR_NOT_FOUND;
+    const int rc = fs_has_history(x) ? txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(key), &value) : ERR_NOT_FOUND;
     if (rc == 0 && value.size == VALUE_SIZE) {
         fs_history_trim(x, get_u64(value.bytes + sizeof(uint64_t)));
     } else if (rc == 0 || apply_tolerates_corruption(x->a, rc)) {
@@ -81,7 +81,7 @@ int fs_old_remove(struct fs_tree *x, const struct row_key *key) {
     } else if (rc != ERR_NOT_FOUND) {
         return rc;
     }
-    return apply_del_row(x->a, TABLE_FS, key);
+    return apply_del_row(x->a, TABLE_FS_IN_HARD, key);
 }
 
 bool fs_old_row_valid(struct slice rest, struct slice value) {

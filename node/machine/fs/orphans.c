@@ -49,7 +49,7 @@ static int dequeue(struct fs_tree *x, const struct fs_inode *inode) {
     struct row_key key;
     orphan_key(x, inode, &key);
     int rc = forget_path(x, &key);
-    return rc ? rc : apply_del_row(x->a, TABLE_FS, &key);
+    return rc ? rc : apply_del_row(x->a, TABLE_FS_IN_HARD, &key);
 }
 
 int fs_orphan_discard(struct fs_tree *x, struct fs_inode *inode) {
@@ -99,15 +99,15 @@ static int renew(struct fs_tree *x, struct fs_inode *inode) {
     struct row_key key;
     struct slice value;
     orphan_key(x, inode, &key);
-    int rc = txn_get(x->t, TABLE_FS, row_key_slice(&key), &value);
+    int rc = txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(&key), &value);
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc;
     }
     buf_append(&x->a->row, value.bytes, value.size);
-    rc = apply_del_row(x->a, TABLE_FS, &key);
+    rc = apply_del_row(x->a, TABLE_FS_IN_HARD, &key);
     inode->orphaned_ms = x->a->stamp_ms | (inode->orphaned_ms & DISCARDED);
     orphan_key(x, inode, &key);
-    rc = rc ? rc : apply_put_row(x->a, TABLE_FS, &key);
+    rc = rc ? rc : apply_put_row(x->a, TABLE_FS_IN_HARD, &key);
     return rc ? rc : fs_inode_put(x, inode);
 }
 
@@ -161,7 +161,7 @@ int fs_reap_is_due(struct fs_tree *x, uint64_t stamp_ms, bool *ret_due) {
     int rc = find_due(x, stamp_ms, &key, &inode);
     if (rc == ERR_NOT_FOUND) {
         fs_key(x, FS_TAG_SWEEP, &key);
-        rc = txn_get(x->t, TABLE_FS, row_key_slice(&key), NULL);
+        rc = txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(&key), NULL);
     }
     *ret_due = rc == 0;
     return rc == ERR_NOT_FOUND ? 0 : rc;
@@ -181,9 +181,9 @@ static int delete_inode(struct fs_tree *x, uint64_t number) {
         machine_count_subtract(&c->old_bytes, rc == 0 ? inode.stored : 0);
     }
     fs_key_of(x, FS_TAG_LOCKS, number, &key);
-    rc = apply_del_row(x->a, TABLE_FS, &key);
+    rc = apply_del_row(x->a, TABLE_FS_IN_HARD, &key);
     fs_key_of(x, FS_TAG_NAME, number, &key);
-    rc = rc ? rc : apply_del_row(x->a, TABLE_FS, &key);
+    rc = rc ? rc : apply_del_row(x->a, TABLE_FS_IN_HARD, &key);
     fs_key_of(x, FS_TAG_INODE, number, &key);
     return rc ? rc : fs_row_delete(x, &key);
 }
@@ -212,7 +212,7 @@ int fs_reap(struct fs_tree *x) {
         rc = rc ? rc : forget_path(x, &key);
         rc = rc ? rc : delete_inode(x, number);
         rc = rc ? rc : delete_part(x, number);
-        rc = rc == ERR_NOT_FOUND ? apply_del_row(x->a, TABLE_FS, &key) : rc;
+        rc = rc == ERR_NOT_FOUND ? apply_del_row(x->a, TABLE_FS_IN_HARD, &key) : rc;
         if (rc != 0) {
             return rc;
         }

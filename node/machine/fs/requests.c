@@ -66,7 +66,7 @@ static const struct {
 
 /* Returns the reason why the bucket has no tree in *ret_status. */
 static int check_layout(struct fs_tree *x, int *ret_status) {
-    int rc = txn_get(x->t, TABLE_FS, row_key_slice(&x->base), NULL);
+    int rc = txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(&x->base), NULL);
     if (rc != ERR_NOT_FOUND || x->q->op == FS_REAP) {
         return rc == ERR_NOT_FOUND ? 0 : rc;
     }
@@ -91,7 +91,7 @@ int fs_query(struct txn *t, const struct query *q, struct buf *out) {
     rc = rc ? rc : check_layout(&x, &status);
     if (rc == 0 && status == 0 && q->fs.snapshot != 0) {
         fs_key_of(&x, FS_TAG_SNAPSHOT, q->fs.snapshot, &key);
-        rc = txn_get(t, TABLE_FS, row_key_slice(&key), NULL);
+        rc = txn_get(t, TABLE_FS_IN_HARD, row_key_slice(&key), NULL);
         rc = rc == ERR_NOT_FOUND ? fs_refuse(&x, FS_NO_INODE) : rc;
     }
     rc = fs_stops(&x, rc) || status ? rc : operations[q->fs.op].run(&x);
@@ -132,11 +132,11 @@ int fs_fill_due(struct txn *t, const struct machine_arc *arc, const struct query
         row_key_bucket(q->name.bucket, q->name.bucket_size, name_partition(&q->name), &at);
         at.bytes[at.size++] = FS_TAG_END;
     }
-    int rc = txn_seek(t, TABLE_FS, row_key_slice(&at), &key, NULL);
+    int rc = txn_seek(t, TABLE_FS_IN_HARD, row_key_slice(&at), &key, NULL);
     while (rc == 0 && key.size > sizeof(uint64_t) && machine_arc_holds(arc, get_u64(key.bytes)) &&
            page_has_space(page)) {
         rc = add_due(t, q, key, &at, page);
-        rc = rc ? rc : txn_seek(t, TABLE_FS, row_key_slice(&at), &key, NULL);
+        rc = rc ? rc : txn_seek(t, TABLE_FS_IN_HARD, row_key_slice(&at), &key, NULL);
     }
     return rc;
 }

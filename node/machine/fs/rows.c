@@ -90,23 +90,23 @@ void fs_tree_release(struct fs_tree *x) {
 
 int fs_plain_seek(const struct fs_tree *x, size_t prefix_size, struct row_key *at, struct slice *ret_value) {
     struct slice key;
-    int rc = txn_seek(x->t, TABLE_FS, row_key_slice(at), &key, NULL);
+    int rc = txn_seek(x->t, TABLE_FS_IN_HARD, row_key_slice(at), &key, NULL);
     if (rc != 0 || !slice_starts(key, (struct slice){at->bytes, prefix_size})) {
         return rc ? rc : ERR_NOT_FOUND;
     }
     row_key_set(at, key);
-    return ret_value ? txn_get(x->t, TABLE_FS, row_key_slice(at), ret_value) : 0;
+    return ret_value ? txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(at), ret_value) : 0;
 }
 
 int fs_plain_get(const struct fs_tree *x, const struct row_key *key, const struct schema *s, void *out) {
     struct slice value;
-    int rc = txn_get(x->t, TABLE_FS, row_key_slice(key), &value);
+    int rc = txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(key), &value);
     return rc == 0 && schema_decode(s, value.bytes, value.size, out) != 0 ? ERR_CORRUPT : rc;
 }
 
 int fs_plain_put(struct fs_tree *x, const struct row_key *key, const struct schema *s, const void *value) {
     schema_encode(s, value, &x->a->row);
-    return apply_put_row(x->a, TABLE_FS, key);
+    return apply_put_row(x->a, TABLE_FS_IN_HARD, key);
 }
 
 /* ---- rows that snapshots keep ---- */
@@ -144,7 +144,7 @@ static int strip_epoch(const struct fs_tree *x, int rc, struct slice *value) {
 
 int fs_row_get(const struct fs_tree *x, const struct row_key *key, struct slice *ret_value) {
     struct row_key past;
-    int rc = strip_epoch(x, txn_get(x->t, TABLE_FS, row_key_slice(key), ret_value), ret_value);
+    int rc = strip_epoch(x, txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(key), ret_value), ret_value);
     if (rc != ERR_NOT_FOUND || x->q->snapshot == 0) {
         return rc;
     }
@@ -155,7 +155,7 @@ int fs_row_get(const struct fs_tree *x, const struct row_key *key, struct slice 
 int fs_row_retire(struct fs_tree *x, const struct row_key *key, bool *ret_kept) {
     struct row_key past;
     struct slice value = {0};
-    int rc = x->head.newest_snapshot ? txn_get(x->t, TABLE_FS, row_key_slice(key), &value) : ERR_NOT_FOUND;
+    int rc = x->head.newest_snapshot ? txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(key), &value) : ERR_NOT_FOUND;
     const bool kept = rc == 0 && value.size >= FS_EPOCH_SIZE && get_u64(value.bytes) <= x->head.newest_snapshot;
     if (ret_kept) {
         *ret_kept = kept;
@@ -165,14 +165,14 @@ int fs_row_retire(struct fs_tree *x, const struct row_key *key, bool *ret_kept) 
     }
     past_key_until(x, key, x->head.epoch, &past);
     buf_append(&x->a->row, value.bytes, value.size);
-    return apply_put_row(x->a, TABLE_FS, &past);
+    return apply_put_row(x->a, TABLE_FS_IN_HARD, &past);
 }
 
 int fs_row_retire_as(struct fs_tree *x, const struct row_key *key, const struct schema *s, const void *value) {
     static const uint8_t first_epoch[FS_EPOCH_SIZE];
     struct row_key past;
     past_key_until(x, key, x->head.epoch, &past);
-    int rc = x->head.newest_snapshot ? txn_get(x->t, TABLE_FS, row_key_slice(&past), NULL) : 0;
+    int rc = x->head.newest_snapshot ? txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(&past), NULL) : 0;
     if (rc != ERR_NOT_FOUND) {
         return rc;
     }
@@ -190,5 +190,5 @@ struct buf *fs_row_begin(struct fs_tree *x) {
 
 int fs_row_delete(struct fs_tree *x, const struct row_key *key) {
     int rc = fs_row_retire(x, key, NULL);
-    return rc ? rc : apply_del_row(x->a, TABLE_FS, key);
+    return rc ? rc : apply_del_row(x->a, TABLE_FS_IN_HARD, key);
 }

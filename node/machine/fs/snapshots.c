@@ -69,7 +69,7 @@ static int sweep_from(struct fs_tree *x, const struct row_key *at) {
     struct row_key key;
     fs_key(x, FS_TAG_SWEEP, &key);
     buf_append(&x->a->row, at->bytes + x->base.size, at->size - x->base.size);
-    return apply_put_row(x->a, TABLE_FS, &key);
+    return apply_put_row(x->a, TABLE_FS_IN_HARD, &key);
 }
 
 int fs_snapshot_remove(struct fs_tree *x) {
@@ -81,7 +81,7 @@ int fs_snapshot_remove(struct fs_tree *x) {
     }
     x->head.newest_snapshot = all.newest_other;
     fs_key_of(x, FS_TAG_SNAPSHOT, all.named, &key);
-    rc = apply_del_row(x->a, TABLE_FS, &key);
+    rc = apply_del_row(x->a, TABLE_FS_IN_HARD, &key);
     fs_key(x, FS_TAG_PAST, &key);
     return rc ? rc : sweep_from(x, &key);
 }
@@ -91,7 +91,7 @@ static int sweep_row(struct fs_tree *x, const struct row_key *key, uint32_t *del
     struct fs_snapshot s = {0};
     struct fs_block b = {0};
     struct slice value;
-    int rc = txn_get(x->t, TABLE_FS, row_key_slice(key), &value);
+    int rc = txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(key), &value);
     if (rc == 0 && (value.size < FS_EPOCH_SIZE || key->size < x->base.size + 2 + FS_EPOCH_SIZE)) {
         rc = ERR_CORRUPT;
     }
@@ -103,7 +103,7 @@ static int sweep_row(struct fs_tree *x, const struct row_key *key, uint32_t *del
         return apply_tolerates_corruption(x->a, rc) ? 0 : rc;
     }
     ++*deleted;
-    rc = apply_del_row(x->a, TABLE_FS, key);
+    rc = apply_del_row(x->a, TABLE_FS_IN_HARD, key);
     return rc ? rc : fs_block_release(x, &b.chunk, b.patches.size);
 }
 
@@ -112,7 +112,7 @@ int fs_sweep(struct fs_tree *x) {
     struct slice cursor;
     uint32_t deleted = 0;
     fs_key(x, FS_TAG_SWEEP, &sweep);
-    int rc = txn_get(x->t, TABLE_FS, row_key_slice(&sweep), &cursor);
+    int rc = txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(&sweep), &cursor);
     if (rc == 0 && cursor.size > 0 && cursor.bytes[0] == FS_TAG_PAST && cursor.size < sizeof(at.bytes) - at.size) {
         fs_key_add(&at, cursor.bytes, cursor.size);
     } else if (rc == 0 || apply_tolerates_corruption(x->a, rc)) {
@@ -131,5 +131,5 @@ int fs_sweep(struct fs_tree *x) {
         }
         fs_key_add(&at, "", 1);
     }
-    return rc == ERR_NOT_FOUND ? apply_del_row(x->a, TABLE_FS, &sweep) : rc;
+    return rc == ERR_NOT_FOUND ? apply_del_row(x->a, TABLE_FS_IN_HARD, &sweep) : rc;
 }

@@ -77,7 +77,7 @@ int fs_setxattr(struct fs_tree *x) {
         return rc;
     }
     buf_append(fs_row_begin(x), q->data.bytes, q->data.size);
-    rc = apply_put_row(x->a, TABLE_FS, &key);
+    rc = apply_put_row(x->a, TABLE_FS_IN_HARD, &key);
     x->response.inode.xattr_bytes = (uint32_t)bytes;
     return rc ? rc : fs_inode_changed(x, &x->response.inode);
 }

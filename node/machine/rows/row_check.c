@@ -163,7 +163,7 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
                                                                              : space_row_check(key, value);
     case TABLE_FENCES:
         return fence_row_check(value);
-    case TABLE_FS:
+    case TABLE_FS_IN_HARD:
         return fs_row_check(key, value);
     case TABLE_TXNS:
         return txn_row_check(key, value);
