@@ -175,7 +175,7 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
         b->record = row->record;
     }
     if (row->record.created_ms != 0) {
-        b->recorded |= 1u << row->shard;
+        b->recorded |= 1u << row->partition;
     }
     if (memcmp(&row->kind, &(const struct bucket_kind){0}, sizeof(row->kind)) != 0) {
         b->kind = row->kind;
@@ -204,7 +204,7 @@ static int take_page(struct bucket_request *q, const uint8_t *result, size_t siz
         q->query.from_start = false;
         q->query.name = (struct name){.bucket_size = row.bucket_size};
         memcpy(q->query.name.bucket, row.bucket, row.bucket_size);
-        q->query.shard = row.shard;
+        q->query.partition = row.partition;
     }
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
@@ -263,13 +263,13 @@ static void query_slot(struct bucket_work *w, uint32_t place, struct bucket_requ
     }
     q->group = groups_of(g, name_partition_position(n->bucket, n->bucket_size, place));
     if (!w->sets) {
-        q->query = (struct query){.kind = QUERY_BUCKET, .name = *n, .shard = place};
+        q->query = (struct query){.kind = QUERY_BUCKET, .name = *n, .partition = place};
         put_request(q);
         return;
     }
     const struct command c = {
         .kind = w->storage.changed_ms != 0 ? COMMAND_BUCKET_STORAGE : COMMAND_BUCKET_SET,
-        .u.bucket = {.bucket = *n, .shard = place, .settings = w->settings, .storage = w->storage}};
+        .u.bucket = {.bucket = *n, .partition = place, .settings = w->settings, .storage = w->storage}};
     groups_command(g, q->group, &c, w->timeout_ms, set_done, q);
 }
 
@@ -522,7 +522,7 @@ static void commit_change(struct bucket_work *w) {
     struct command *commands = calloc(NAME_PARTITIONS, sizeof(*commands));
     for (unsigned shard = 0; commands && shard < NAME_PARTITIONS; shard++) {
         commands[shard] = (struct command){.kind = COMMAND_BUCKET_CHANGE,
-                                           .u.bucket = {.bucket = w->bucket, .shard = shard, .change = w->change}};
+                                           .u.bucket = {.bucket = w->bucket, .partition = shard, .change = w->change}};
     }
     if (!commands || txns_commit(w->files->params.txns, commands, NAME_PARTITIONS, record_changed, w) != 0) {
         fail_later(w, ERR_NOMEM, NULL);

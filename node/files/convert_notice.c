@@ -40,7 +40,7 @@ static void build_query(void *ctx, const struct leader_task_page *p, struct quer
     (void)ctx;
     out->kind = QUERY_BUCKETS;
     out->name = p->name;
-    out->shard = (uint32_t)p->position;
+    out->partition = (uint32_t)p->position;
 }
 
 static int read_row(void *ctx, struct leader_task_page *p) {
@@ -52,8 +52,8 @@ static int read_row(void *ctx, struct leader_task_page *p) {
     }
     p->name = (struct name){.bucket_size = row.bucket_size};
     memcpy(p->name.bucket, row.bucket, row.bucket_size);
-    p->position = row.shard;
-    if (row.shard == 0 && row.storage.storage_class == STORAGE_CODED && is_notice_due(f, p->group)) {
+    p->position = row.partition;
+    if (row.partition == 0 && row.storage.storage_class == STORAGE_CODED && is_notice_due(f, p->group)) {
         f->notice_due_ms = clock_now_ms(f->params.clock) + f->params.tuning.convert_every_ms / 2;
         convert_notice_send(f, OP_CODED_BUCKET);
     }

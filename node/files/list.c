@@ -102,11 +102,11 @@ static uint32_t likely_entries(const struct list *l, const struct list_stream *s
 
 static void query_stream(struct list *l, struct list_stream *s, struct query *q) {
     struct groups *g = l->files->params.groups;
-    q->shard = (unsigned)(s - l->streams);
+    q->partition = (unsigned)(s - l->streams);
     q->limit = likely_entries(l, s);
     s->list = l;
     l->open++;
-    groups_query(g, groups_of(g, name_partition_position(q->name.bucket, q->name.bucket_size, q->shard)), q,
+    groups_query(g, groups_of(g, name_partition_position(q->name.bucket, q->name.bucket_size, q->partition)), q,
                  FILES_TIMEOUT_MS, listed, s);
 }
 

@@ -112,7 +112,7 @@ static void policy_read(void *ctx, int status, const struct raft_config *config,
 /* Every partition of a bucket has its policy. That of the name is read, because a put needs that group anyway. */
 static struct policy_query *query_begin(struct files *f, const struct name *n, uint64_t timeout_ms, void *ctx) {
     struct groups *g = f->params.groups;
-    const struct query shard = {.kind = QUERY_BUCKET, .name = name_without_upload(n), .shard = name_partition(n)};
+    const struct query shard = {.kind = QUERY_BUCKET, .name = name_without_upload(n), .partition = name_partition(n)};
     struct policy_query *q = calloc(1, sizeof(*q));
     CHECK(q);
     *q = (struct policy_query){.files = f, .name = *n, .sent_ms = clock_now_ms(f->params.clock), .ctx = ctx};

@@ -71,7 +71,7 @@ static void quota_learned(void *ctx, int status, const struct raft_config *confi
 /* Every partition of a bucket has its settings, so query that of the name. */
 static void learn(struct files *f, const struct name *n) {
     struct groups *g = f->params.groups;
-    const struct query shard = {.kind = QUERY_BUCKET, .name = *n, .shard = name_partition(n)};
+    const struct query shard = {.kind = QUERY_BUCKET, .name = *n, .partition = name_partition(n)};
     (void)remember(f, n, false, QUOTA_LEARN_MS);
     groups_query(g, groups_of(g, name_position(n)), &shard, QUOTA_TIMEOUT_MS, quota_learned, request_new(f, n));
 }

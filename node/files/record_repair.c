@@ -71,7 +71,7 @@ static void bucket_read(void *ctx, const struct files_result *result, const stru
     struct command *commands = calloc(NAME_PARTITIONS, sizeof(*commands));
     for (unsigned i = 0; commands && i < NAME_PARTITIONS; i++) {
         commands[i] = (struct command){.kind = COMMAND_BUCKET_CHANGE,
-                                       .u.bucket = {.bucket = tree, .shard = i, .change = change_for(bucket, i)}};
+                                       .u.bucket = {.bucket = tree, .partition = i, .change = change_for(bucket, i)}};
     }
     if (!commands ||
         txns_commit(repair->files->params.txns, commands, NAME_PARTITIONS, record_committed, repair) != 0) {

@@ -90,7 +90,7 @@ struct bucket_partition {
     bool unsure;            /* A row of unknown size was removed, so machine_partition_put must recount. */
     struct feed_state feed; /* Only machine_partition_of sets it, and only `started` and `count`. */
 };
-int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned shard,
+int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned partition,
                           struct bucket_partition *out);
 int machine_partition_of(struct apply_context *a, const struct name *n, struct bucket_partition *out);
 int machine_partition_put(struct apply_context *a, struct bucket_partition *s);

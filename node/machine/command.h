@@ -246,7 +246,7 @@ struct command {
         } old_versions;
         struct {
             struct name bucket; /* Its key is unused. */
-            unsigned shard;
+            unsigned partition;
             struct bucket_settings settings; /* A changed_ms of 0 restores the defaults. */
             struct bucket_change change;     /* For BUCKET_CHANGE only. */
             struct storage_policy storage;   /* For BUCKET_STORAGE only. */
@@ -438,7 +438,7 @@ enum query_kind {
 struct query {
     enum query_kind kind;
     struct name name;             /* NAME. For LIST: the bucket, with the prefix as the key. */
-    unsigned shard;               /* LIST, PAST, BUCKET: the partition. */
+    unsigned partition;           /* LIST, PAST, BUCKET: the partition. */
     char after[NAME_KEY_MAX + 1]; /* LIST: start after this key. PAST: start after `version` of this key. */
     size_t after_size;
     uint32_t limit;         /* Maximum rows in a page; 0 means as many as fit. */
@@ -448,7 +448,7 @@ struct query {
     uint64_t position;      /* OUTBOX */
     bool no_room;           /* EXPIRED: as in OLD_VERSIONS_EXPIRE. */
     /* For paged queries: ignore the fields that give a starting point. Otherwise EXPIRED starts after `name`, and
-     * BUCKETS after partition `shard` of its bucket. */
+     * BUCKETS after partition `partition` of its bucket. */
     bool from_start;
     uint8_t ticket[TICKET_ID_SIZE];  /* TICKET. TICKETS: start after it. */
     uint8_t client[ACCESS_KEY_SIZE]; /* CLIENT. CLIENTS: start after it. */
@@ -573,7 +573,7 @@ bool bucket_within_quota(const struct bucket_settings *s, const struct bucket_co
 struct bucket_row {
     char bucket[NAME_BUCKET_MAX + 1];
     size_t bucket_size;
-    unsigned shard;
+    unsigned partition;
     struct bucket_settings settings;
     struct bucket_count count;
     struct bucket_record record;

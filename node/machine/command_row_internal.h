@@ -26,7 +26,7 @@ struct claims {
 };
 void claims_name(const struct name *n, bool changes, struct claims *out); /* `out` points into the name. */
 /* A change of the bucket's record conflicts with every name in the partition, and a read of it with none. */
-void claims_bucket(const struct name *bucket, unsigned shard, bool changes, struct claims *out);
+void claims_bucket(const struct name *bucket, unsigned partition, bool changes, struct claims *out);
 
 struct command_row {
     struct schema schema; /* The fixed items after the head; see COMMAND_FIELDS. */

@@ -452,7 +452,7 @@ int page_bucket_next(struct page_reader *p, struct bucket_row *out) {
     rc = row_end(p, &r);
     if (rc == 0) {
         *out = (struct bucket_row){.bucket_size = name.bucket_size,
-                                   .shard = value.shard,
+                                   .partition = value.partition,
                                    .settings = value.settings,
                                    .count = value.count,
                                    .record = value.record,

@@ -370,7 +370,7 @@ static bool name_belongs(const struct machine_arc *arc, const struct query *q) {
 }
 
 static bool partition_belongs(const struct machine_arc *arc, const struct query *q) {
-    return machine_arc_holds(arc, name_partition_position(q->name.bucket, q->name.bucket_size, q->shard));
+    return machine_arc_holds(arc, name_partition_position(q->name.bucket, q->name.bucket_size, q->partition));
 }
 
 static bool digest_belongs(const struct machine_arc *arc, const struct query *q) {
@@ -511,7 +511,7 @@ static int check_flat(const struct query_context *a, const struct query_row *row
     if (!row->is_flat) {
         return 0;
     }
-    const unsigned partition = row->belongs == name_belongs ? name_partition(n) : a->q->shard;
+    const unsigned partition = row->belongs == name_belongs ? name_partition(n) : a->q->partition;
     TRY(machine_kind_get(a->t, n->bucket, n->bucket_size, partition, &kind));
     if (a->q->plain_only) {
         TRY(bucket_kind_refusal(&kind, BUCKET_OP_PLAIN_NAMES));
@@ -561,7 +561,7 @@ static void get_last_name(struct cbor_reader *r, void *value) {
 static void put_last_bucket(const void *value, struct buf *out) {
     const struct query *q = value;
     cbor_put_text(out, q->name.bucket, q->from_start ? 0 : q->name.bucket_size);
-    cbor_put_uint(out, q->from_start ? 0 : q->shard);
+    cbor_put_uint(out, q->from_start ? 0 : q->partition);
 }
 
 static void get_last_bucket(struct cbor_reader *r, void *value) {
@@ -571,7 +571,7 @@ static void get_last_bucket(struct cbor_reader *r, void *value) {
     } else {
         fields_get_bucket(r, &q->name);
     }
-    q->shard = (unsigned)cbor_get_uint(r, q->from_start ? 0 : NAME_PARTITIONS - 1);
+    q->partition = (unsigned)cbor_get_uint(r, q->from_start ? 0 : NAME_PARTITIONS - 1);
 }
 
 static const struct field_codec after_codec = {"key", 1, put_after, get_after};
@@ -581,15 +581,15 @@ static const struct field_codec last_bucket_codec = {"partition", 2, put_last_bu
 static const struct field name_fields[] = {F_OWN(struct query, name, field_any_name)};
 static const struct field version_fields[] = {F_OWN(struct query, name, field_any_name),
                                               F_FIXED(struct query, version)};
-static const struct field list_fields[] = {F_OWN(struct query, name, field_prefix), F_UINT(struct query, shard),
+static const struct field list_fields[] = {F_OWN(struct query, name, field_prefix), F_UINT(struct query, partition),
                                            F_WHOLE(after_codec), F_UINT(struct query, limit)};
-static const struct field old_versions_fields[] = {F_OWN(struct query, name, field_prefix), F_UINT(struct query, shard),
-                                                   F_WHOLE(after_codec), F_UINT(struct query, limit),
-                                                   F_FIXED(struct query, version)};
+static const struct field old_versions_fields[] = {F_OWN(struct query, name, field_prefix),
+                                                   F_UINT(struct query, partition), F_WHOLE(after_codec),
+                                                   F_UINT(struct query, limit), F_FIXED(struct query, version)};
 static const struct field over_fields[] = {F_UINT(struct query, limit), F_UINT(struct query, before_ms),
                                            F_BOOL(struct query, no_room), F_BOOL(struct query, from_start),
                                            F_WHOLE(last_name_codec)};
-static const struct field bucket_fields[] = {F_OWN(struct query, name, field_bucket), F_UINT(struct query, shard)};
+static const struct field bucket_fields[] = {F_OWN(struct query, name, field_bucket), F_UINT(struct query, partition)};
 static const struct field buckets_fields[] = {F_UINT(struct query, limit), F_BOOL(struct query, from_start),
                                               F_WHOLE(last_bucket_codec)};
 static const struct field refs_fields[] = {F_UINT(struct query, limit), F_UINT(struct query, before_ms),
@@ -617,7 +617,7 @@ static const struct field txns_fields[] = {F_UINT(struct query, limit), F_BOOL(s
                                            F_PART(struct query, after_txn, txn_intent_schema)};
 static const struct field fences_fields[] = {F_BYTES(struct query, after_fence.bytes, after_fence.size, FENCE_ID_MAX)};
 static const struct field entries_fields[] = {F_OWN(struct query, name, field_bucket),
-                                              F_UINT(struct query, shard),
+                                              F_UINT(struct query, partition),
                                               F_UINT(struct query, scope),
                                               F_STRUCT(struct query, filter, key_filter_schema),
                                               F_BYTES(struct query, from.bytes, from.size, KEY_BOUND_MAX),
@@ -637,8 +637,8 @@ static bool feed_valid(const struct query *q) {
     return feed_request_valid(&q->feed);
 }
 
-static bool shard_valid(const struct query *q) {
-    return q->shard < NAME_PARTITIONS;
+static bool partition_valid(const struct query *q) {
+    return q->partition < NAME_PARTITIONS;
 }
 
 static bool space_valid(const struct query *q) {
@@ -650,7 +650,7 @@ static bool renew_valid(const struct query *q) {
 }
 
 static bool entries_valid(const struct query *q) {
-    return shard_valid(q) && q->scope <= LISTING_UPLOADS && key_bytes_valid(q->from);
+    return partition_valid(q) && q->scope <= LISTING_UPLOADS && key_bytes_valid(q->from);
 }
 
 static bool parts_valid(const struct query *q) {
@@ -662,7 +662,8 @@ static bool parts_valid(const struct query *q) {
 
 static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_NAME] = {FIELDS(name_fields), NULL, name_belongs, .response = query_name, .is_flat = true},
-    [QUERY_LIST] = {FIELDS(list_fields), shard_valid, partition_belongs, .response = page_of_names, .is_flat = true},
+    [QUERY_LIST] = {FIELDS(list_fields), partition_valid, partition_belongs, .response = page_of_names,
+                    .is_flat = true},
     [QUERY_PENDING] = {FIELDS(refs_fields), NULL, refs_belong, .response = page_of_refs},
     [QUERY_REFS] = {FIELDS(refs_fields), NULL, refs_belong, .response = page_of_refs},
     [QUERY_REF] = {FIELDS(ref_fields), NULL, digest_belongs, .response = query_ref},
@@ -677,10 +678,10 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_PARTS] = {FIELDS(parts_fields), parts_valid, name_belongs, .response = page_of_entries},
     [QUERY_UPLOADS_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, .response = page_of_uploads_over},
     [QUERY_OBJECT] = {FIELDS(version_fields), NULL, name_belongs, .response = query_object, .is_flat = true},
-    [QUERY_OLD_VERSIONS] = {FIELDS(old_versions_fields), shard_valid, partition_belongs,
+    [QUERY_OLD_VERSIONS] = {FIELDS(old_versions_fields), partition_valid, partition_belongs,
                             .response = page_of_old_versions, .is_flat = true},
     [QUERY_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, .response = page_of_over},
-    [QUERY_BUCKET] = {FIELDS(bucket_fields), shard_valid, partition_belongs, .response = page_of_buckets},
+    [QUERY_BUCKET] = {FIELDS(bucket_fields), partition_valid, partition_belongs, .response = page_of_buckets},
     [QUERY_BUCKETS] = {FIELDS(buckets_fields), NULL, buckets_belong, .response = page_of_buckets},
     [QUERY_SPACE] = {FIELDS(space_fields), space_valid, space_belongs, .response = keys_of_space},
     [QUERY_CHANGES] = {FIELDS(space_fields), space_valid, space_belongs, .response = changes_of_space},
@@ -697,7 +698,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_FEED] = {FIELDS(feed_fields), feed_valid, feed_belongs, .response = page_of_feed},
     [QUERY_FS] = {FIELDS(fs_fields), fs_valid, name_belongs, .response = response_of_fs},
     [QUERY_FS_DUE] = {FIELDS(over_fields), NULL, over_belongs, .response = page_of_fs_due},
-    [QUERY_VERSION_TIMES] = {FIELDS(old_versions_fields), shard_valid, partition_belongs,
+    [QUERY_VERSION_TIMES] = {FIELDS(old_versions_fields), partition_valid, partition_belongs,
                              .response = page_of_old_versions, .is_flat = true},
 };
 
@@ -789,7 +790,7 @@ static bool claims_of_query(const struct query *q, struct claims *out) {
         return true;
     }
     if (q->kind == QUERY_BUCKET || q->kind == QUERY_FS) {
-        claims_bucket(&q->name, q->kind == QUERY_FS ? name_partition(&q->name) : q->shard, false, out);
+        claims_bucket(&q->name, q->kind == QUERY_FS ? name_partition(&q->name) : q->partition, false, out);
         return true;
     }
     if (q->kind == QUERY_FEED) { /* A bucket whose creation is only prepared here must not appear as deleted. */

@@ -39,8 +39,8 @@ struct salvage_ref {
 int salvage_next_file(struct txn *t, struct salvage_cursor *cursor, struct salvage_file *out);
 int salvage_next_ref(struct txn *t, struct salvage_cursor *cursor, struct salvage_ref *out);
 
-/* fs/salvage_tree.c. The first decodes a row of TABLE_FS_IN_HARD for salvage_next_file. The second returns false unless the
- * label is that of a block. Its query tells the third whether a file with a name still has that block. */
+/* fs/salvage_tree.c. The first decodes a row of TABLE_FS_IN_HARD for salvage_next_file. The second returns false unless
+ * the label is that of a block. Its query tells the third whether a file with a name still has that block. */
 bool salvage_tree_row(struct txn *t, struct slice key, struct slice value, struct salvage_file *out);
 bool salvage_label_query(const struct salvage_label *label, struct query *out);
 bool salvage_label_is_gone(const struct salvage_label *label, int status, const uint8_t *result, size_t size);

@@ -130,8 +130,8 @@ static bool table_empty(struct txn *t, enum txn_table table) {
  * Checks that the node has no rows of arcs that it does not serve. Each key in these tables begins with its position.
  */
 static bool rows_are_served(struct audit *a, uint32_t i, struct txn *t) {
-    static const enum txn_table tables[] = {TABLE_NAMES,        TABLE_REFS,    TABLE_ABORTED, TABLE_CLIENTS,
-                                            TABLE_OLD_VERSIONS, TABLE_BUCKETS, TABLE_SPACES,  TABLE_LEASES,
+    static const enum txn_table tables[] = {TABLE_NAMES,        TABLE_REFS,    TABLE_ABORTED,   TABLE_CLIENTS,
+                                            TABLE_OLD_VERSIONS, TABLE_BUCKETS, TABLE_SPACES,    TABLE_LEASES,
                                             TABLE_FENCES,       TABLE_TXNS,    TABLE_FS_IN_HARD};
     const struct groups *g = node_groups(a->swarm->nodes[i].node);
     for (size_t k = 0; k < sizeof(tables) / sizeof(tables[0]); k++) {

@@ -89,7 +89,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     CHECK(store_open_mem(&store) == 0 && store_begin(store, true, &f.t) == 0);
     CHECK(fs_name_of("home", strlen("home"), &f.name) == 0);
     create.u.bucket.bucket = f.name;
-    create.u.bucket.shard = name_partition(&f.name);
+    create.u.bucket.partition = name_partition(&f.name);
     apply(&f, &create);
     for (struct fs_request q; rows_next(&rows, &q) == 0;) {
         serve(&f, &q);

@@ -15,7 +15,7 @@ static inline struct space_bytes bytes_of(const char *text) {
 
 static inline struct command bucket_command(struct world *w, enum bucket_action action, enum bucket_layout layout) {
     struct command c = {.kind = COMMAND_BUCKET_CHANGE, .u.bucket.bucket = named(TREE)};
-    c.u.bucket.shard = name_partition(&c.u.bucket.bucket);
+    c.u.bucket.partition = name_partition(&c.u.bucket.bucket);
     c.u.bucket.change =
         (struct bucket_change){.action = action, .record.created_ms = w->stamp_ms, .kind.layout = layout};
     return c;

@@ -175,7 +175,7 @@ static inline int buckets_page_pass(const uint8_t *bytes, size_t size) {
     bool open = rc == 0;
     while (rc == 0) {
         rc = page_bucket_next(&page, &row);
-        CHECK(rc || (row.bucket_size <= NAME_BUCKET_MAX && row.shard < NAME_PARTITIONS));
+        CHECK(rc || (row.bucket_size <= NAME_BUCKET_MAX && row.partition < NAME_PARTITIONS));
     }
     return open && rc == ERR_NOT_FOUND ? 0 : rc;
 }

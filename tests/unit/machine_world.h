@@ -215,7 +215,7 @@ static inline struct command rm(const char *name) {
 static inline struct command bucket_of(const char *name, struct bucket_settings settings) {
     struct command c = {.kind = COMMAND_BUCKET_SET};
     c.u.bucket.bucket = named(name);
-    c.u.bucket.shard = name_partition(&c.u.bucket.bucket);
+    c.u.bucket.partition = name_partition(&c.u.bucket.bucket);
     c.u.bucket.settings = settings;
     return c;
 }

@@ -188,14 +188,14 @@ static struct command client_sample(unsigned i) {
         {.kind = COMMAND_NAME_UPDATE,
          .u.update = {named("b/k"), versioned(1), true, {.parts = UPDATE_LEGAL_HOLD, .to.system.revision = 4}}},
         {.kind = COMMAND_BUCKET_CHANGE,
-         .u.bucket = {.bucket = named("b/k"), .shard = 3, .change.record = {.created_ms = 5, .owner = "alice"}}},
+         .u.bucket = {.bucket = named("b/k"), .partition = 3, .change.record = {.created_ms = 5, .owner = "alice"}}},
         {.kind = COMMAND_UPLOAD_END, .u.upload = {upload_named("b/k", 0), true}},
         {.kind = COMMAND_VERSION_PIN, .u.pin = {named("b/k"), versioned(1), 7, 60000}},
         {.kind = COMMAND_REF_CLASS,
          .u.refs = {.version = versioned(1), .chunk_count = 2, .chunks = two_chunks, .coded = true}},
         {.kind = COMMAND_CHUNK_MARK, .u.mark = {.digest = {{1}}, .k = 2, .config_index = 3, .since = 4}},
         {.kind = COMMAND_BUCKET_STORAGE,
-         .u.bucket = {.bucket = named("b/k"), .shard = 3, .storage = {5, STORAGE_CODED, 60000, COMPRESSION_ZSTD}}},
+         .u.bucket = {.bucket = named("b/k"), .partition = 3, .storage = {5, STORAGE_CODED, 60000, COMPRESSION_ZSTD}}},
         {.kind = COMMAND_FEED, .u.feed = {FEED_TRIM, "photos", 5, 6, 3, 7}},
         {.kind = COMMAND_FS,
          .u.fs = {named("home/(blocks)"), {.op = FS_SETXATTR, .inode = 2, .data = {(const uint8_t *)"value", 5}}}},
@@ -492,7 +492,7 @@ static void check_fields(const struct command *a, const struct command *b) {
         break;
     case COMMAND_BUCKET_SET:
         assert_string_equal(a->u.bucket.bucket.bucket, b->u.bucket.bucket.bucket);
-        assert_int_equal(a->u.bucket.shard, b->u.bucket.shard);
+        assert_int_equal(a->u.bucket.partition, b->u.bucket.partition);
         assert_memory_equal(&a->u.bucket.settings, &b->u.bucket.settings, sizeof(a->u.bucket.settings));
         break;
     case COMMAND_ROOT_UPGRADE:
@@ -721,7 +721,7 @@ static struct query late_query_sample(enum query_kind kind) {
     if (kind == QUERY_ENTRIES) {
         return (struct query){.kind = kind,
                               .name = {.bucket = "photos", .bucket_size = 6},
-                              .shard = 3,
+                              .partition = 3,
                               .filter = {{"a\xff", 2}, {"/", 1}, 1},
                               .from = {"ab", 2},
                               .limit = 9};
@@ -758,14 +758,14 @@ static struct query query_sample(enum query_kind kind) {
     }
     if (kind == QUERY_BUCKETS || kind == QUERY_BUCKET) {
         q.name = (struct name){.bucket = "photos", .bucket_size = 6};
-        q.shard = 3;
+        q.partition = 3;
     }
     if (kind == QUERY_EXPIRED) {
         q.no_room = true;
         q.before_ms = 12345;
     }
     if (kind == QUERY_LIST || kind == QUERY_OLD_VERSIONS) {
-        q.shard = NAME_PARTITIONS - 1;
+        q.partition = NAME_PARTITIONS - 1;
         memcpy(q.after, "2024/b", 6);
         q.after_size = 6;
     }
@@ -820,7 +820,7 @@ static struct query query_sample(enum query_kind kind) {
 static void check_query(const struct query *a, const struct query *b) {
     assert_int_equal(a->kind, b->kind);
     check_name(&a->name, &b->name);
-    assert_int_equal(a->shard, b->shard);
+    assert_int_equal(a->partition, b->partition);
     assert_string_equal(a->after, b->after);
     assert_int_equal(a->after_size, b->after_size);
     assert_memory_equal(a->ticket, b->ticket, sizeof(a->ticket));
@@ -889,7 +889,7 @@ static void test_list_of_everything(void **state) {
     assert_int_equal(query_decode(b.bytes, b.size, &back), 0);
     assert_int_equal(back.name.key_size, 0);
     buf_release(&b);
-    q.shard = NAME_PARTITIONS;
+    q.partition = NAME_PARTITIONS;
     query_encode(&q, &b);
     assert_int_equal(query_decode(b.bytes, b.size, &back), ERR_PROTOCOL);
     buf_release(&b);

@@ -121,7 +121,7 @@ static void golden_old_versions_commands(struct golden *g) {
     golden_command(g, "past-expire", &c);
     c = (struct command){.kind = COMMAND_BUCKET_SET};
     c.u.bucket.bucket = name_of("photos/a.jpg");
-    c.u.bucket.shard = 15;
+    c.u.bucket.partition = 15;
     c.u.bucket.settings = (struct bucket_settings){.changed_ms = 1700000000000, .versions = 3, .lasts_ms = 3600000};
     golden_command(g, "bucket-set", &c);
 }
@@ -261,7 +261,7 @@ static void golden_file_systems(struct golden *g) {
     golden_done(g, "query", "fs");
     query_encode(&(const struct query){.kind = QUERY_FS_DUE, .name = name, .before_ms = 5, .no_room = true}, &g->buf);
     golden_done(g, "query", "fs-due");
-    c = (struct command){.kind = COMMAND_BUCKET_CHANGE, .u.bucket = {.bucket = name, .shard = 15}};
+    c = (struct command){.kind = COMMAND_BUCKET_CHANGE, .u.bucket = {.bucket = name, .partition = 15}};
     c.u.bucket.change = (struct bucket_change){.record.created_ms = 1700000000000, .kind.layout = LAYOUT_FS};
     golden_command(g, "bucket-create-fs", &c);
 }
@@ -283,8 +283,9 @@ static void golden_objects(struct golden *g) {
         .kind = COMMAND_NAME_UPDATE,
         .u.update = {name, version_of(1), true, {UPDATE_ALL, {.mode = 0644, .system = system}, true, true}}};
     golden_command(g, "name-update", &c);
-    c = (struct command){.kind = COMMAND_BUCKET_CHANGE,
-                         .u.bucket = {.bucket = name, .shard = 15, .change = {BUCKET_UPDATE, true, 5, record, {0}}}};
+    c = (struct command){
+        .kind = COMMAND_BUCKET_CHANGE,
+        .u.bucket = {.bucket = name, .partition = 15, .change = {BUCKET_UPDATE, true, 5, record, {0}}}};
     golden_command(g, "bucket-change", &c);
     c.u.bucket.change.kind.sse = BUCKET_SSE_REQUIRED;
     c.u.bucket.change.sets_sse = true;
@@ -307,7 +308,7 @@ static void golden_objects(struct golden *g) {
     struct page page;
     struct buf value;
     buf_init(&value, GOLDEN_MAX);
-    bucket_value_encode(&(const struct bucket_value){.shard = 3, .count = {1, 2, 3, 4, 3, 4}, .record = record},
+    bucket_value_encode(&(const struct bucket_value){.partition = 3, .count = {1, 2, 3, 4, 3, 4}, .record = record},
                         &value);
     page_init(&page, 1, PAGE_BYTES_MAX);
     page_put_bucket(&page, (struct slice){(const uint8_t *)"photos", 6}, (struct slice){value.bytes, value.size});
@@ -368,7 +369,7 @@ static void golden_queries(struct golden *g) {
     leases_encode(&lease, 1, &leases);
     for (int kind = 0; kind < QUERY_ENTRIES; kind++) {
         struct query q = {.kind = (enum query_kind)kind, .name = name_of("photos/a"), .limit = 100};
-        q.shard = NAME_PARTITIONS - 1;
+        q.partition = NAME_PARTITIONS - 1;
         memcpy(q.after, "b", 2);
         q.after_size = 1;
         q.before_ms = 5000;
@@ -425,7 +426,7 @@ static void golden_uploads(struct golden *g) {
                    &(const struct command){.kind = COMMAND_VERSION_PIN, .u.pin = {name, version_of(1), 7, 60000}});
     query_encode(&(const struct query){.kind = QUERY_ENTRIES,
                                        .name = name,
-                                       .shard = 2,
+                                       .partition = 2,
                                        .scope = LISTING_VERSIONS,
                                        .filter = {{"a\xc3", 2}, {"/", 1}, 1},
                                        .from = {"ab", 2},
@@ -521,7 +522,7 @@ static void golden_old_versions_rows(struct golden *g) {
     struct buf value;
     struct name_head head = {.key = "a.jpg", .key_size = 5};
     const struct slice bucket = {(const uint8_t *)"photos", 6};
-    const struct bucket_value v = {.shard = 3,
+    const struct bucket_value v = {.partition = 3,
                                    .settings = BUCKET_SETTINGS_DEFAULT,
                                    .count = {.names = 1, .bytes = 2, .old_versions = 3, .old_bytes = 4}};
     page_init(&page, 2, PAGE_BYTES_MAX);

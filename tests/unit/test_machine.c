@@ -680,7 +680,7 @@ static void test_list_in_order_with_prefix(void **state) {
     }
     assert_int_equal(apply_status(w, put_inline("c/many/1", 1, "x")), 0);
     for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
-        struct query q = {.kind = QUERY_LIST, .name = named("b/many/"), .shard = shard, .limit = 3};
+        struct query q = {.kind = QUERY_LIST, .name = named("b/many/"), .partition = shard, .limit = 3};
         assert_int_equal(list_all(w, q, last), prefixed[shard]);
         q.name.key_size = 0;
         q.limit = 0;
@@ -697,7 +697,7 @@ static void test_list_entry_fields(void **state) {
     struct list_entry e;
     w->stamp_ms = 77;
     assert_int_equal(apply_status(w, put_inline("b/k", 9, "four")), 0);
-    const struct query q = {.kind = QUERY_LIST, .name = named("b/k"), .shard = shard_of("b/k")};
+    const struct query q = {.kind = QUERY_LIST, .name = named("b/k"), .partition = shard_of("b/k")};
     struct page_reader p = world_page(w, &q);
     assert_int_equal(page_list_next(&p, &e), 0);
     assert_string_equal(e.key, "k");
@@ -736,7 +736,7 @@ static void check_long_names(size_t shared) {
     world_open(&w, whole_ring());
     put_long_names(&w, shared, per_shard, hundreds);
     for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
-        struct query q = {.kind = QUERY_LIST, .name = named("b/x"), .shard = shard};
+        struct query q = {.kind = QUERY_LIST, .name = named("b/x"), .partition = shard};
         static const uint32_t limits[] = {1, 2, 7, 0};
         for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
             q.limit = limits[i];
@@ -770,7 +770,7 @@ static void test_long_and_short_keys_mixed(void **state) {
         per_shard[shard_of(text)]++;
     }
     for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
-        struct query q = {.kind = QUERY_LIST, .name = named("b/x"), .shard = shard, .limit = 1};
+        struct query q = {.kind = QUERY_LIST, .name = named("b/x"), .partition = shard, .limit = 1};
         assert_int_equal(list_all(w, q, last), per_shard[shard]);
     }
 }

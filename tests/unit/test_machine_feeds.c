@@ -10,7 +10,7 @@ static int apply(struct world *w, struct command c) {
 
 static struct command bucket_change(enum bucket_action action, enum versioning versioning, uint64_t created_ms) {
     struct command c = {.kind = COMMAND_BUCKET_CHANGE, .u.bucket.bucket = named(NAME)};
-    c.u.bucket.shard = name_partition(&c.u.bucket.bucket);
+    c.u.bucket.partition = name_partition(&c.u.bucket.bucket);
     c.u.bucket.change = (struct bucket_change){.action = (uint8_t)action,
                                                .record = {.created_ms = created_ms, .versioning = (uint8_t)versioning}};
     return c;

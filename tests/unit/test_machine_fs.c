@@ -167,7 +167,7 @@ static void check_counts(struct run *r) {
     const struct name name = named(TREE);
     const struct bucket_count count = count_of(&m->tree);
     struct page_reader page =
-        world_page(&r->world, &(const struct query){QUERY_BUCKET, .name = name, .shard = name_partition(&name)});
+        world_page(&r->world, &(const struct query){QUERY_BUCKET, .name = name, .partition = name_partition(&name)});
     struct bucket_row row;
     struct fs_tree x;
     uint64_t patch_bytes = 0, blocks = 0;

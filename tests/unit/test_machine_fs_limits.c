@@ -213,7 +213,8 @@ static void a_peer_cannot_send_an_exhausted_counter(void **state) {
         schema_encode(is_head ? &fs_head_schema : &fs_hold_schema, is_head ? (const void *)&heads[i] : &hold,
                       &w->command);
         const struct slice value = {w->command.bytes, w->command.size};
-        assert_int_equal(machine_row_check(&w->arc, TABLE_FS_IN_HARD, row_key_slice(&key), value, w->space), ERR_PROTOCOL);
+        assert_int_equal(machine_row_check(&w->arc, TABLE_FS_IN_HARD, row_key_slice(&key), value, w->space),
+                         ERR_PROTOCOL);
     }
 }
 

@@ -10,7 +10,7 @@ enum sample { PLAIN, EMPTY, SSE, KEY_1, KEY_2, KEY_2_AS_STORED, SAMPLES };
 
 static int change(struct world *w, enum bucket_action action, struct bucket_kind kind) {
     struct command c = {.kind = COMMAND_BUCKET_CHANGE, .u.bucket.bucket = named(NAME)};
-    c.u.bucket.shard = name_partition(&c.u.bucket.bucket);
+    c.u.bucket.partition = name_partition(&c.u.bucket.bucket);
     c.u.bucket.change = (struct bucket_change){
         .action = (uint8_t)action, .record.created_ms = 7, .kind = kind, .sets_sse = action == BUCKET_UPDATE};
     return world_apply(w, &c).status;

@@ -18,7 +18,7 @@ static int apply(struct world *w, struct command c) {
 static struct command change(enum bucket_action action, struct bucket_record record) {
     struct command c = {.kind = COMMAND_BUCKET_CHANGE,
                         .u.bucket = {.bucket = named(NAME), .change = {.action = (uint8_t)action, .record = record}}};
-    c.u.bucket.shard = name_partition(&c.u.bucket.bucket);
+    c.u.bucket.partition = name_partition(&c.u.bucket.bucket);
     c.u.bucket.change.record.created_ms = 7;
     return c;
 }
@@ -88,7 +88,7 @@ static void expect_current(struct world *w, uint32_t number) {
 static struct bucket_row shard(struct world *w) {
     struct query q = {.kind = QUERY_BUCKET, .name = named(NAME)};
     struct bucket_row row = {0};
-    q.shard = name_partition(&q.name);
+    q.partition = name_partition(&q.name);
     struct page_reader page = world_page(w, &q);
     (void)page_bucket_next(&page, &row);
     return row;
@@ -223,7 +223,7 @@ static void a_listing_survives_the_removal_of_its_cursor(void **state) {
     struct world *w = *state;
     struct query q = {.kind = QUERY_OLD_VERSIONS, .name = named(NAME), .limit = 1};
     struct list_entry e;
-    q.shard = name_partition(&q.name);
+    q.partition = name_partition(&q.name);
     create(w, VERSIONING_ENABLED, false);
     for (uint32_t number = 1; number <= 4; number++) {
         assert_int_equal(apply(w, put_object(number)), 0);

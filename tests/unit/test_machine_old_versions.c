@@ -34,7 +34,7 @@ static int version_status(struct world *w, const char *text, uint8_t version) {
 
 static struct bucket_row shard_of(struct world *w, const char *text) {
     const struct name n = named(text);
-    const struct query q = {.kind = QUERY_BUCKET, .name = n, .shard = name_partition(&n)};
+    const struct query q = {.kind = QUERY_BUCKET, .name = n, .partition = name_partition(&n)};
     struct bucket_row row = {0};
     struct page_reader p = world_page(w, &q);
     int rc = page_bucket_next(&p, &row);
@@ -344,7 +344,7 @@ static void test_listing_of_old_versions(void **state) {
     keeps(w, longest, 5, 0);
     put(w, longest, 1);
     put(w, longest, 2);
-    for (q.shard = 0; q.shard < NAME_PARTITIONS; q.shard++) {
+    for (q.partition = 0; q.partition < NAME_PARTITIONS; q.partition++) {
         struct list_entry e = {0};
         q.after_size = 0;
         for (bool more = true; more;) {
@@ -379,7 +379,7 @@ static void test_all_buckets_of_an_arc(void **state) {
         while (page_bucket_next(&p, &row) == 0) {
             q.name = (struct name){.bucket_size = row.bucket_size};
             memcpy(q.name.bucket, row.bucket, row.bucket_size);
-            q.shard = row.shard;
+            q.partition = row.partition;
             found++;
         }
     }

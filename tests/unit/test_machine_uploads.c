@@ -43,7 +43,8 @@ static int end_upload(struct world *w, bool aborts) {
 static struct bucket_count counted(struct world *w) {
     const struct name n = named(TARGET);
     struct bucket_row row = {0};
-    struct page_reader p = world_page(w, &(const struct query){.kind = QUERY_BUCKET, .name = n, .shard = n.shard});
+    struct page_reader p =
+        world_page(w, &(const struct query){.kind = QUERY_BUCKET, .name = n, .partition = name_partition(&n)});
     (void)page_bucket_next(&p, &row);
     return row.count;
 }
@@ -65,7 +66,8 @@ static void parts_are_bytes_of_the_bucket_but_no_files(void **state) {
     assert_int_equal(world_rows(w, TABLE_OUTBOX), 1);
     assert_int_equal(counted(w).bytes, 1003);
     assert_int_equal(counted(w).names, 0);
-    const struct query list = {.kind = QUERY_LIST, .name = {.bucket = "b", .bucket_size = 1}, .shard = n.shard};
+    const struct query list = {
+        .kind = QUERY_LIST, .name = {.bucket = "b", .bucket_size = 1}, .partition = name_partition(&n)};
     assert_int_equal(world_page(w, &list).left, 0);
     assert_int_equal(end_upload(w, true), 0);
     assert_int_equal(end_upload(w, true), ERR_NOT_FOUND);
@@ -212,7 +214,7 @@ static void a_listing_pauses_among_many_names_without_versions(void **state) {
         }
     }
     assert_int_equal(apply_status(w, put_inline("b/z", 1, "")), 0);
-    struct query q = {.kind = QUERY_ENTRIES, .name = named("b/z"), .shard = shard, .scope = LISTING_VERSIONS};
+    struct query q = {.kind = QUERY_ENTRIES, .name = named("b/z"), .partition = shard, .scope = LISTING_VERSIONS};
     struct list_entry e;
     struct page_reader p = world_page(w, &q);
     assert_true(p.more && page_entry_next(&p, &e) == 0 && e.kind == ENTRY_RESUME);

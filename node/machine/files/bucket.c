@@ -31,11 +31,11 @@ static void count_row(struct bucket_count *c, enum txn_table table, struct slice
     }
 }
 
-static int count_rows(struct apply_context *a, enum txn_table table, const struct row_key *shard,
+static int count_rows(struct apply_context *a, enum txn_table table, const struct row_key *partition,
                       struct bucket_count *c) {
     struct slice key, value;
-    int rc = txn_seek(a->t, table, row_key_slice(shard), &key, &value);
-    while ((rc == 0 || rc == ERR_DAMAGED) && slice_starts(key, row_key_slice(shard))) {
+    int rc = txn_seek(a->t, table, row_key_slice(partition), &key, &value);
+    while ((rc == 0 || rc == ERR_DAMAGED) && slice_starts(key, row_key_slice(partition))) {
         struct name_head head = {0};
         if (rc == 0 && name_head_decode(value, &head) != 0) {
             rc = ERR_CORRUPT;
@@ -60,17 +60,17 @@ static int recount(struct apply_context *a, struct bucket_partition *s) {
     return rc == 0 ? count_rows(a, TABLE_OLD_VERSIONS, &s->key, c) : rc;
 }
 
-int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned shard,
+int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned partition,
                           struct bucket_partition *out) {
     struct slice value;
     *out = (struct bucket_partition){0};
-    row_key_bucket(bucket, size, shard, &out->key);
+    row_key_bucket(bucket, size, partition, &out->key);
     int rc = apply_get_row(a, TABLE_BUCKETS, &out->key, &value);
     if (rc == 0 && bucket_value_decode(value, &out->value) != 0) {
         rc = ERR_CORRUPT;
     }
     if (rc == ERR_NOT_FOUND || apply_tolerates_corruption(a, rc)) {
-        out->value = (struct bucket_value){.shard = shard, .settings = BUCKET_SETTINGS_DEFAULT};
+        out->value = (struct bucket_value){.partition = partition, .settings = BUCKET_SETTINGS_DEFAULT};
         out->value.settings = rc == ERR_NOT_FOUND ? out->value.settings : undo_settings_if_corrupt;
         rc = recount(a, out);
     }
@@ -110,7 +110,7 @@ static int bucket_set(struct apply_context *a, const struct command *c, struct c
     const struct bucket_settings *to = &c->u.bucket.settings;
     struct bucket_partition s;
     CHECK(c->kind == COMMAND_BUCKET_SET);
-    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.shard, &s);
+    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.partition, &s);
     if (rc != 0) {
         return rc;
     }
@@ -130,7 +130,7 @@ static int bucket_storage(struct apply_context *a, const struct command *c, stru
     const struct name *n = &c->u.bucket.bucket;
     struct bucket_partition s;
     CHECK(c->kind == COMMAND_BUCKET_STORAGE);
-    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.shard, &s);
+    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.partition, &s);
     if (rc != 0) {
         return rc;
     }
@@ -207,7 +207,7 @@ static int bucket_change(struct apply_context *a, const struct command *c, struc
     const struct name *n = &c->u.bucket.bucket;
     struct bucket_partition s;
     CHECK(c->kind == COMMAND_BUCKET_CHANGE);
-    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.shard, &s);
+    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.partition, &s);
     if (rc != 0) {
         return rc;
     }
@@ -242,7 +242,7 @@ static int add_bucket(struct page *page, struct slice key, struct slice value) {
 int machine_bucket(struct txn *t, const struct query *q, struct page *page) {
     struct row_key key;
     struct slice value;
-    row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &key);
+    row_key_bucket(q->name.bucket, q->name.bucket_size, q->partition, &key);
     struct bucket_kind kind;
     TRY(machine_layout_get(t, &key, &kind));
     const int rc = txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
@@ -268,7 +268,7 @@ int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct q
     struct slice key, value;
     machine_range(arc, &at, &last);
     if (!q->from_start) {
-        row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &at);
+        row_key_bucket(q->name.bucket, q->name.bucket_size, q->partition, &at);
     }
     int rc = q->from_start ? txn_seek(t, TABLE_BUCKETS, row_key_slice(&at), &key, &value)
                            : txn_next(t, TABLE_BUCKETS, row_key_slice(&at), &key, &value);
@@ -284,13 +284,13 @@ int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct q
 /* ---- encodings and command rows ---- */
 
 static const struct field set_fields[] = {F_OWN(struct command, u.bucket.bucket, field_bucket),
-                                          F_RANGE(struct command, u.bucket.shard, 0, NAME_PARTITIONS - 1),
+                                          F_RANGE(struct command, u.bucket.partition, 0, NAME_PARTITIONS - 1),
                                           F_STRUCT(struct command, u.bucket.settings, bucket_settings_schema)};
 static const struct field storage_fields[] = {F_OWN(struct command, u.bucket.bucket, field_bucket),
-                                              F_RANGE(struct command, u.bucket.shard, 0, NAME_PARTITIONS - 1),
+                                              F_RANGE(struct command, u.bucket.partition, 0, NAME_PARTITIONS - 1),
                                               F_STRUCT(struct command, u.bucket.storage, storage_policy_schema)};
 static const struct field change_fields[] = {F_OWN(struct command, u.bucket.bucket, field_bucket),
-                                             F_RANGE(struct command, u.bucket.shard, 0, NAME_PARTITIONS - 1),
+                                             F_RANGE(struct command, u.bucket.partition, 0, NAME_PARTITIONS - 1),
                                              F_STRUCT(struct command, u.bucket.change, bucket_change_schema)};
 
 static bool storage_valid(const struct command *c) {
@@ -306,7 +306,7 @@ static bool change_valid(const struct command *c) {
 }
 
 static void claim_change(const struct command *c, struct claims *out) {
-    claims_bucket(&c->u.bucket.bucket, c->u.bucket.shard, true, out);
+    claims_bucket(&c->u.bucket.bucket, c->u.bucket.partition, true, out);
 }
 
 static bool change_adds_bytes(const struct command *c) {
@@ -315,7 +315,7 @@ static bool change_adds_bytes(const struct command *c) {
 
 static bool set_belongs(const struct machine_arc *arc, const struct command *c) {
     const struct name *n = &c->u.bucket.bucket;
-    return machine_arc_holds(arc, name_partition_position(n->bucket, n->bucket_size, c->u.bucket.shard));
+    return machine_arc_holds(arc, name_partition_position(n->bucket, n->bucket_size, c->u.bucket.partition));
 }
 
 const struct command_row command_bucket_set = {COMMAND_FIELDS(set_fields), .belongs = set_belongs, .apply = bucket_set};

@@ -204,7 +204,8 @@ static int trim(struct apply_context *a, const struct feed_request *q, uint64_t 
     size_t deleted = 0;
     key_of(a->arc, TAG_CHANGE, q, &first);
     key_of_change(a->arc, q, q->action == FEED_STOP ? UINT64_MAX : q->sequence, &last);
-    int rc = txn_del_range(a->t, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&first), row_key_slice(&last), TRIM_ROWS_MAX, &deleted);
+    int rc = txn_del_range(a->t, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&first), row_key_slice(&last), TRIM_ROWS_MAX,
+                           &deleted);
     if (rc != 0) {
         return rc;
     }

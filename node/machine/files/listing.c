@@ -224,7 +224,7 @@ int machine_list(struct txn *t, const struct query *q, struct page *page) {
     struct listing l = {
         .t = t, .q = q, .page = page, .filter.prefix = {q->name.key, q->name.key_size}, .list_key = list_file};
     struct key_bound bound;
-    row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &l.base);
+    row_key_bucket(q->name.bucket, q->name.bucket_size, q->partition, &l.base);
     (void)add_cursor(&l, TABLE_NAMES, NAME_INDEX_KEY, 0);
     key_bound_after(&l.filter, (struct key_bytes){q->after, q->after_size}, &bound);
     return list_from(&l, bound, NULL);
@@ -234,11 +234,11 @@ int machine_entries(struct txn *t, const struct query *q, struct page *page) {
     struct listing l = {.t = t, .q = q, .page = page, .filter = q->filter};
     struct key_bound bound;
     if (q->scope == LISTING_UPLOADS) {
-        row_key_uploads(q->name.bucket, q->name.bucket_size, q->shard, &l.base);
+        row_key_uploads(q->name.bucket, q->name.bucket_size, q->partition, &l.base);
         (void)add_cursor(&l, TABLE_NAMES, NAME_OLD_VERSION_KEY, UPLOAD_ID_SIZE);
         l.list_key = list_uploads;
     } else {
-        row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &l.base);
+        row_key_bucket(q->name.bucket, q->name.bucket_size, q->partition, &l.base);
         (void)add_cursor(&l, TABLE_NAMES, NAME_INDEX_KEY, 0);
         l.list_key = q->scope == LISTING_VERSIONS ? list_versions : list_file;
     }

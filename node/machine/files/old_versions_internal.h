@@ -30,7 +30,7 @@ struct old_versions_walk {
     struct row_key key; /* The current row. */
     bool over;
     uint32_t nth;
-    struct row_key shard; /* The partition that `settings` belongs to. */
+    struct row_key partition; /* The partition that `settings` belongs to. */
     struct bucket_settings settings;
 };
 /* These return ERR_NOT_FOUND at the end, or a storage error. The caller may delete the current row. */

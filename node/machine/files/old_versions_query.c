@@ -14,19 +14,19 @@ struct old_versions_listing {
     bool with_times;
     struct clock_jumps jumps;
     struct page *page;
-    struct row_key shard; /* The common prefix of the partition's rows. */
-    struct row_key range; /* That prefix, and as much of the requested prefix as row keys hold. */
+    struct row_key partition; /* The common prefix of the partition's rows. */
+    struct row_key range;     /* That prefix, and as much of the requested prefix as row keys hold. */
     struct slice prefix;
 };
 
 /* The first row after (after, version), or for a version of zeros after all rows of the name. If the version is gone,
  * its position is unknown, so the name is listed from its start: a repeated version is better than a missing one. */
 static int behind(const struct old_versions_listing *l, const struct query *q, struct slice *ret_key) {
-    struct row_key start = l->shard, from;
+    struct row_key start = l->partition, from;
     struct name after = q->name;
     row_key_old_version_in((struct slice){(const uint8_t *)q->after, q->after_size}, &start);
     if (version_is_zero(&q->version) || name_set_key(&after, q->after, q->after_size) != 0 ||
-        name_partition(&after) != q->shard) {
+        name_partition(&after) != q->partition) {
         start.bytes[start.size - 1] = 1;
         return txn_seek(l->t, TABLE_OLD_VERSIONS, row_key_slice(&start), ret_key, NULL);
     }
@@ -75,8 +75,8 @@ int machine_old_versions_list(struct txn *t, const struct machine_arc *arc, stru
                                      .prefix = {(const uint8_t *)q->name.key, q->name.key_size}};
     struct slice key = {0};
     size_t indexed = l.prefix.size < NAME_OLD_VERSION_KEY ? l.prefix.size : NAME_OLD_VERSION_KEY;
-    row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &l.shard);
-    l.range = l.shard;
+    row_key_bucket(q->name.bucket, q->name.bucket_size, q->partition, &l.partition);
+    l.range = l.partition;
     memcpy(l.range.bytes + l.range.size, l.prefix.bytes, indexed);
     l.range.size += indexed;
     if (l.with_times) {

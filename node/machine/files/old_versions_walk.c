@@ -36,18 +36,18 @@ int old_version_name_of(struct slice key, struct slice value, struct name *out) 
     return good ? 0 : ERR_CORRUPT;
 }
 
-static int read_settings(struct old_versions_walk *w, struct slice shard) {
+static int read_settings(struct old_versions_walk *w, struct slice partition) {
     struct slice value;
     struct bucket_value bucket = {.settings = BUCKET_SETTINGS_DEFAULT};
-    if (slice_equal(shard, row_key_slice(&w->shard))) {
+    if (slice_equal(partition, row_key_slice(&w->partition))) {
         return 0;
     }
-    int rc = txn_get(w->t, TABLE_BUCKETS, shard, &value);
+    int rc = txn_get(w->t, TABLE_BUCKETS, partition, &value);
     if (rc == 0 && bucket_value_decode(value, &bucket) != 0) {
         rc = ERR_CORRUPT;
     }
     bool doubt = w->lenient && (rc == ERR_DAMAGED || rc == ERR_CORRUPT);
-    row_key_set(&w->shard, shard);
+    row_key_set(&w->partition, partition);
     w->settings = doubt ? undo_settings_if_corrupt : bucket.settings;
     return rc == ERR_NOT_FOUND || doubt ? 0 : rc;
 }
@@ -73,8 +73,8 @@ static int stand_at(struct old_versions_walk *w, int rc, struct slice key) {
     if (rc != 0) {
         return rc;
     }
-    size_t shard = partition_prefix_size(key);
-    if (key.size <= shard + OLD_VERSIONS_TAIL) {
+    size_t partition = partition_prefix_size(key);
+    if (key.size <= partition + OLD_VERSIONS_TAIL) {
         return ERR_CORRUPT;
     }
     if (!machine_arc_holds(w->arc, get_u64(key.bytes))) {
@@ -84,7 +84,7 @@ static int stand_at(struct old_versions_walk *w, int rc, struct slice key) {
     bool same = w->key.size == key.size && slice_starts(row_key_slice(&w->key), name);
     w->nth = same ? w->nth + 1 : 0;
     row_key_set(&w->key, key);
-    rc = read_settings(w, (struct slice){w->key.bytes, shard});
+    rc = read_settings(w, (struct slice){w->key.bytes, partition});
     const struct expiry_rules j = {.settings = w->settings, .now_ms = w->now_ms, .no_room = w->no_room};
     w->over = !old_version_key_is_retained(row_key_slice(&w->key)) &&
               old_version_is_expired(&j, w->nth, old_version_key_ended(row_key_slice(&w->key)));

@@ -7,7 +7,7 @@
 #include "node/machine/jumps.h"
 
 struct version_removal {
-    struct bucket_partition shard;
+    struct bucket_partition partition;
     struct row_key key; /* The name's key in NAMES. */
     struct current now;
     bool is_current;
@@ -31,7 +31,7 @@ static int find_successor(struct apply_context *a, const struct name *n, struct 
 
 static int plan(struct apply_context *a, const struct name *n, const struct version *v, struct version_removal *x) {
     *x = (struct version_removal){0};
-    int rc = machine_partition_of(a, n, &x->shard);
+    int rc = machine_partition_of(a, n, &x->partition);
     if (rc != 0) {
         return rc;
     }
@@ -48,7 +48,7 @@ static int plan(struct apply_context *a, const struct name *n, const struct vers
 
 static int refusal(const struct command *c, const struct version_removal *x) {
     bool bypass = c->u.rm.bypass_governance;
-    if (c->u.rm.as_object && x->shard.value.record.created_ms == 0) {
+    if (c->u.rm.as_object && x->partition.value.record.created_ms == 0) {
         return ERR_NO_BUCKET;
     }
     if (!x->is_current && !x->target.exists) {
@@ -56,7 +56,7 @@ static int refusal(const struct command *c, const struct version_removal *x) {
     }
     int status = x->successor.corrupt ? ERR_DAMAGED : current_refusal(&x->now, c->u.rm.condition, &c->u.rm.match);
     if (status != 0 || !x->is_current) {
-        return status ? status : retained_refusal(&x->target, &x->shard, bypass);
+        return status ? status : retained_refusal(&x->target, &x->partition, bypass);
     }
     return object_lock_protects(&x->now.head.attributes.system.lock, x->lock_date_ms, bypass) ? ERR_LOCKED : 0;
 }
@@ -65,8 +65,8 @@ static int promote(struct apply_context *a, const struct command *c, struct vers
     const struct name *n = &c->u.rm.name;
     struct buf row;
     buf_init(&row, MACHINE_ROW_MAX);
-    int rc = retained_take(a, n, &x->successor, &x->shard, &row);
-    rc = rc ? rc : current_set(a, c, n, &row, 0, &x->shard, &(struct command_result){0});
+    int rc = retained_take(a, n, &x->successor, &x->partition, &row);
+    rc = rc ? rc : current_set(a, c, n, &row, 0, &x->partition, &(struct command_result){0});
     buf_release(&row);
     return rc;
 }
@@ -74,8 +74,8 @@ static int promote(struct apply_context *a, const struct command *c, struct vers
 /* Without versioning, the version can be undone like any other removal. */
 static int remove_current(struct apply_context *a, const struct command *c, struct version_removal *x) {
     const struct name *n = &c->u.rm.name;
-    bool keeps = c->u.rm.removal == REMOVAL_KEEPS && !current_is_retained(&x->now, &x->shard);
-    int rc = keeps ? current_retire(a, n, &x->now, &x->shard) : current_discard(a, n, &x->now, &x->shard);
+    bool keeps = c->u.rm.removal == REMOVAL_KEEPS && !current_is_retained(&x->now, &x->partition);
+    int rc = keeps ? current_retire(a, n, &x->now, &x->partition) : current_discard(a, n, &x->now, &x->partition);
     return rc ? rc : apply_del_row(a, TABLE_NAMES, &x->key);
 }
 
@@ -92,8 +92,8 @@ static int remove_undo(struct apply_context *a, const struct command *c, struct 
         return 0;
     }
     r->version = c->u.rm.version;
-    rc = machine_old_versions_forget(a, n, &key, &x->shard);
-    return rc ? rc : machine_partition_put(a, &x->shard);
+    rc = machine_old_versions_forget(a, n, &key, &x->partition);
+    return rc ? rc : machine_partition_put(a, &x->partition);
 }
 
 int machine_remove_version(struct apply_context *a, const struct command *c, struct command_result *r) {
@@ -103,7 +103,7 @@ int machine_remove_version(struct apply_context *a, const struct command *c, str
     if (rc != 0) {
         return rc;
     }
-    r->status = bucket_kind_refusal(&x.shard.value.kind, BUCKET_OP_FLAT_NAMES);
+    r->status = bucket_kind_refusal(&x.partition.value.kind, BUCKET_OP_FLAT_NAMES);
     if (r->status != 0) {
         return 0;
     }
@@ -112,7 +112,7 @@ int machine_remove_version(struct apply_context *a, const struct command *c, str
     }
     r->status = refusal(c, &x);
     if (r->status == 0) {
-        r->status = feed_refusal(a, &x.shard);
+        r->status = feed_refusal(a, &x.partition);
     }
     bool changes_current = x.is_current || x.successor.exists;
     if (r->status == 0 && changes_current) {
@@ -128,11 +128,11 @@ int machine_remove_version(struct apply_context *a, const struct command *c, str
         return 0;
     }
     CHECK(x.is_current || x.target.exists);
-    rc = x.is_current ? remove_current(a, c, &x) : retained_drop(a, n, &x.target, &x.shard);
+    rc = x.is_current ? remove_current(a, c, &x) : retained_drop(a, n, &x.target, &x.partition);
     rc = rc == 0 && x.successor.exists ? promote(a, c, &x) : rc;
     rc = rc == 0 && changes_current ? machine_fence_see(a, n, &c->u.rm.fence) : rc;
-    rc = rc ? rc : feed_add_removal(a, n, FEED_REMOVED, &r->version, r->flags & SYSTEM_VERSIONED, &x.shard);
-    return rc ? rc : machine_partition_put(a, &x.shard);
+    rc = rc ? rc : feed_add_removal(a, n, FEED_REMOVED, &r->version, r->flags & SYSTEM_VERSIONED, &x.partition);
+    return rc ? rc : machine_partition_put(a, &x.partition);
 }
 
 /* OLD_VERSION_DROP has no claims of its own, but removing a marker can change the current version. */

@@ -22,7 +22,7 @@ int fs_holds_reference(struct txn *t, const struct name *n, const struct version
 /* Returns false if another partition holds the tree. */
 static bool tree_name(const struct command *c, struct name *out) {
     const struct name *bucket = &c->u.bucket.bucket;
-    return fs_name_of(bucket->bucket, bucket->bucket_size, out) == 0 && name_partition(out) == c->u.bucket.shard;
+    return fs_name_of(bucket->bucket, bucket->bucket_size, out) == 0 && name_partition(out) == c->u.bucket.partition;
 }
 
 /* The partition's counts do not decide this alone, because they are lost with a corrupt row. */

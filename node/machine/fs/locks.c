@@ -109,8 +109,9 @@ int fs_lock(struct fs_tree *x) {
         fs_refuse(x, x->response.lock.mode != FS_UNLOCKED ? FS_LOCKED : FS_TOO_MANY_LOCKS);
     }
     if (!fs_stops(x, rc)) {
-        rc = count > 0 ? txn_put(x->t, TABLE_FS_IN_HARD, row_key_slice(&key), (struct slice){x->data.bytes, x->data.size})
-                       : apply_del_row(x->a, TABLE_FS_IN_HARD, &key);
+        rc = count > 0
+                 ? txn_put(x->t, TABLE_FS_IN_HARD, row_key_slice(&key), (struct slice){x->data.bytes, x->data.size})
+                 : apply_del_row(x->a, TABLE_FS_IN_HARD, &key);
     }
     buf_clear(&x->data);
     return rc;

@@ -66,7 +66,7 @@ static int check_bucket(struct slice key, struct slice value) {
     if (bucket_value_decode(value, &v) != 0 || bucket_of(key, &name) != 0) {
         return ERR_PROTOCOL;
     }
-    row_key_bucket(name.bucket, name.bucket_size, v.shard, &expected);
+    row_key_bucket(name.bucket, name.bucket_size, v.partition, &expected);
     return slice_equal(key, row_key_slice(&expected)) ? 0 : ERR_PROTOCOL;
 }
 

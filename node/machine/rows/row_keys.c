@@ -67,8 +67,8 @@ static void key_bucket(uint64_t position, const char *bucket, size_t bucket_size
     add_bytes(out, bucket, bucket_size);
 }
 
-void row_key_bucket(const char *bucket, size_t bucket_size, unsigned shard, struct row_key *out) {
-    key_bucket(name_partition_position(bucket, bucket_size, shard), bucket, bucket_size, out);
+void row_key_bucket(const char *bucket, size_t bucket_size, unsigned partition, struct row_key *out) {
+    key_bucket(name_partition_position(bucket, bucket_size, partition), bucket, bucket_size, out);
 }
 
 void row_key_name_in(struct slice key, struct row_key *out) {
@@ -102,8 +102,8 @@ uint8_t row_key_region(struct slice key) {
     return key.size > POSITION_SIZE ? key.bytes[POSITION_SIZE] & (REGION_UPLOADS | REGION_PARTS) : REGION_FILES;
 }
 
-void row_key_uploads(const char *bucket, size_t bucket_size, unsigned shard, struct row_key *out) {
-    row_key_bucket(bucket, bucket_size, shard, out);
+void row_key_uploads(const char *bucket, size_t bucket_size, unsigned partition, struct row_key *out) {
+    row_key_bucket(bucket, bucket_size, partition, out);
     out->bytes[POSITION_SIZE] |= REGION_UPLOADS;
 }
 

@@ -242,7 +242,7 @@ static unsigned bucket_fields(const struct bucket_value *v) {
 
 void bucket_value_encode(const struct bucket_value *v, struct buf *out) {
     cbor_put_array(out, bucket_fields(v));
-    cbor_put_uint(out, v->shard);
+    cbor_put_uint(out, v->partition);
     schema_encode(&bucket_settings_schema, &v->settings, out);
     cbor_put_uint(out, v->count.names);
     cbor_put_uint(out, v->count.bytes);
@@ -267,7 +267,7 @@ void bucket_value_encode(const struct bucket_value *v, struct buf *out) {
 void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
     uint64_t fields = cbor_get_array(r, BUCKET_SSE_FIELDS);
     *out = (struct bucket_value){0};
-    out->shard = (unsigned)cbor_get_uint(r, NAME_PARTITIONS - 1);
+    out->partition = (unsigned)cbor_get_uint(r, NAME_PARTITIONS - 1);
     schema_get_array(&bucket_settings_schema, r, &out->settings);
     out->count.names = cbor_get_uint(r, UINT64_MAX);
     out->count.bytes = cbor_get_uint(r, UINT64_MAX);

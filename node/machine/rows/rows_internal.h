@@ -24,7 +24,7 @@ int slice_compare(struct slice a, struct slice b); /* Compares in key order. */
 bool machine_arc_holds(const struct machine_arc *arc, uint64_t position);
 
 /* NAMES. row_key_bucket gives the common prefix of all keys of a bucket partition. */
-void row_key_bucket(const char *bucket, size_t bucket_size, unsigned shard, struct row_key *out);
+void row_key_bucket(const char *bucket, size_t bucket_size, unsigned partition, struct row_key *out);
 void row_key_name(const struct name *n, struct row_key *out);
 void row_key_name_in(struct slice key, struct row_key *out); /* Appends `key` to a partition's prefix. */
 /* The rows of uploads follow the files at their position, because the region is added to the bucket's length byte.
@@ -33,7 +33,7 @@ void row_key_name_in(struct slice key, struct row_key *out); /* Appends `key` to
 enum { REGION_FILES = 0, REGION_UPLOADS = 0x40, REGION_PARTS = 0x80 };
 #define PART_NUMBER_SIZE 4
 uint8_t row_key_region(struct slice key);
-void row_key_uploads(const char *bucket, size_t bucket_size, unsigned shard, struct row_key *out);
+void row_key_uploads(const char *bucket, size_t bucket_size, unsigned partition, struct row_key *out);
 void row_key_upload_in(struct slice key, const uint8_t id[UPLOAD_ID_SIZE], struct row_key *out);
 void row_key_part(const struct name *upload, uint32_t part, struct row_key *out);
 /* PAST. A key ends with a tail: the end time and the version. The time is inverted, so the newest version sorts first.
@@ -135,7 +135,7 @@ struct retained_value {
 extern const struct schema retained_value_schema;
 
 struct bucket_value {
-    unsigned shard;
+    unsigned partition;
     struct bucket_settings settings;
     struct bucket_count count;
     struct bucket_record record;

@@ -12,8 +12,8 @@ void claims_name(const struct name *n, bool changes, struct claims *out) {
     out->of[0] = (struct claim){.keys = {.span = SPACE_ONE, .key = {n->key, n->key_size}}, .changes = changes};
 }
 
-void claims_bucket(const struct name *bucket, unsigned shard, bool changes, struct claims *out) {
-    out->position = name_partition_position(bucket->bucket, bucket->bucket_size, shard);
+void claims_bucket(const struct name *bucket, unsigned partition, bool changes, struct claims *out) {
+    out->position = name_partition_position(bucket->bucket, bucket->bucket_size, partition);
     out->count = 1;
     out->of[0] =
         (struct claim){.keys = {.span = changes ? SPACE_PREFIX : SPACE_ONE, .key = {"", 0}}, .changes = changes};
