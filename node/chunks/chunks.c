@@ -4,6 +4,16 @@
 #include "node/chunks/mark_internal.h"
 #include "node/chunks/swap_internal.h"
 #include "node/chunks/write_shards_internal.h"
+#include "crypto/minmax.h"
+
+static int create_parts(struct chunks *c) {
+    TRY(hashing_new(&c->params, &c->hashing));
+    TRY(repair_new(c));
+    TRY(swap_new(c));
+    TRY(drops_new(c));
+    TRY(sweep_new(c));
+    return scrub_new(c);
+}
 
 int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
     struct chunks *c = calloc(1, sizeof(*c));
@@ -11,9 +21,6 @@ int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
         return ERR_NOMEM;
     }
     c->params = *params;
-    c->looked = repair_note_read;
-    c->is_lost = chunks_is_lost;
-    c->storing = swap_restart;
     TAILQ_INIT(&c->arrivals);
     TAILQ_INIT(&c->incoming);
     TAILQ_INIT(&c->writes);
@@ -22,14 +29,9 @@ int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
     TAILQ_INIT(&c->confirmations);
     TAILQ_INIT(&c->lost_listings);
     TAILQ_INIT(&c->fetches);
-    TAILQ_INIT(&c->looks);
+    TAILQ_INIT(&c->attempts);
     TAILQ_INIT(&c->requests);
-    int rc = hashing_new(&c->params, &c->hashing);
-    rc = rc ? rc : repair_new(c);
-    rc = rc ? rc : swap_new(c);
-    rc = rc ? rc : drops_new(c);
-    rc = rc ? rc : sweep_new(c);
-    rc = rc ? rc : scrub_new(c);
+    int rc = create_parts(c);
     if (rc) {
         chunks_free(c);
         return rc;
@@ -76,6 +78,12 @@ void chunks_stop(struct chunks *c) {
     swap_stop(c);
     sweep_stop(c);
     scrub_stop(c);
+}
+
+uint32_t chunks_page_rows(const struct chunks *c, uint32_t capacity) {
+    uint32_t rows = c->params.tuning.page_rows;
+    CHECK(rows > 0 && rows <= CHUNKS_PAGE_MAX);
+    return MIN(rows, capacity);
 }
 
 void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effect *effects, size_t count) {

@@ -8,6 +8,7 @@
 
 #include "node/base/container.h"
 #include "node/chunks/copies_internal.h"
+#include "node/chunks/swap_internal.h"
 
 /* ---- the receiver ---- */
 
@@ -26,54 +27,66 @@ static int barrier_run(struct txn *t, struct disk_op *op) {
 }
 
 static int lookup_run(struct txn *t, struct disk_op *op) {
-    const struct copies_lookup *l = CONTAINER(op, struct copies_lookup, op);
-    int rc = 0;
-    for (size_t i = 0; i < l->count && rc == 0; i++) {
-        rc = chunk_has(t, &l->digests[i]);
+    const struct copies_lookup *lookup = CONTAINER(op, struct copies_lookup, op);
+    for (size_t i = 0; i < lookup->count; i++) {
+        TRY(chunk_has(t, &lookup->digests[i]));
     }
-    return rc;
+    return 0;
+}
+
+static bool any_is_corrupt(const struct copies_lookup *lookup) {
+    for (size_t i = 0; i < lookup->count; i++) {
+        if (repair_is_corrupt(lookup->chunks, &lookup->digests[i])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void lookup_done(struct disk_op *op, int status) {
-    struct copies_lookup *l = CONTAINER(op, struct copies_lookup, op);
-    if (!l->chunks->stopped) {
-        for (size_t i = 0; i < l->count && status == 0; i++) {
-            status = repair_is_corrupt(l->chunks, &l->digests[i]) ? ERR_NOT_FOUND : 0;
+    struct copies_lookup *lookup = CONTAINER(op, struct copies_lookup, op);
+    if (!lookup->chunks->stopped) {
+        if (status == 0 && any_is_corrupt(lookup)) {
+            status = ERR_NOT_FOUND;
         }
-        peers_reply(l->call, status, NULL, 0);
+        peers_reply(lookup->call, status, NULL, 0);
     }
-    free(l);
+    free(lookup);
 }
 
 static void barrier_done(struct disk_op *op, int status) {
-    struct copies_lookup *l = CONTAINER(op, struct copies_lookup, op);
-    if (status || l->chunks->stopped) {
+    struct copies_lookup *lookup = CONTAINER(op, struct copies_lookup, op);
+    if (status || lookup->chunks->stopped) {
         lookup_done(op, status);
         return;
     }
-    l->op = (struct disk_op){.run = lookup_run, .done = lookup_done};
-    disk_read(l->chunks->params.disk, DISK_CHUNKS, &l->op);
+    lookup->op = (struct disk_op){.run = lookup_run, .done = lookup_done};
+    disk_read(lookup->chunks->params.disk, DISK_CHUNKS, &lookup->op);
 }
 
 /* A swap that has yet to queue its write starts over, and the barrier waits for the others. */
 void serve_chunk_copies(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
-    const struct disk *d = c->params.disk;
-    int rc = size > 0 && size % DIGEST_SIZE == 0 && size / DIGEST_SIZE <= COMMAND_CHUNKS_MAX ? 0 : ERR_PROTOCOL;
-    if (rc == 0 && (disk_waits_for_space(d, DISK_CHUNKS) || disk_stalled_ms(d, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS)) {
-        rc = ERR_BUSY;
-    }
-    struct copies_lookup *l = rc ? NULL : malloc(sizeof(*l) + size);
-    if (!l) {
-        peers_reply(call, rc ? rc : ERR_NOMEM, NULL, 0);
+    const struct disk *disk = c->params.disk;
+    if (size == 0 || size % DIGEST_SIZE != 0 || size / DIGEST_SIZE > COMMAND_CHUNKS_MAX) {
+        peers_reply(call, ERR_PROTOCOL, NULL, 0);
         return;
     }
-    *l = (struct copies_lookup){
-        .op = {.run = barrier_run, .done = barrier_done}, .chunks = c, .call = call, .count = size / DIGEST_SIZE};
-    memcpy(l->digests, body, size);
-    for (size_t i = 0; i < l->count; i++) {
-        c->storing(c, &l->digests[i]);
+    if (disk_waits_for_space(disk, DISK_CHUNKS) || disk_stalled_ms(disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
+        peers_reply(call, ERR_BUSY, NULL, 0);
+        return;
     }
-    disk_write(c->params.disk, DISK_CHUNKS, &l->op);
+    struct copies_lookup *lookup = malloc(sizeof(*lookup) + size);
+    if (!lookup) {
+        peers_reply(call, ERR_NOMEM, NULL, 0);
+        return;
+    }
+    *lookup = (struct copies_lookup){
+        .op = {.run = barrier_run, .done = barrier_done}, .chunks = c, .call = call, .count = size / DIGEST_SIZE};
+    memcpy(lookup->digests, body, size);
+    for (size_t i = 0; i < lookup->count; i++) {
+        swap_restart(c, &lookup->digests[i]);
+    }
+    disk_write(c->params.disk, DISK_CHUNKS, &lookup->op);
 }
 
 /* ---- the sender ---- */
@@ -87,44 +100,45 @@ struct confirmation {
     void *ctx;
 };
 
-static void confirmation_free(struct confirmation *n) {
-    TAILQ_REMOVE(&n->chunks->confirmations, n, link);
-    free(n);
+static void confirmation_free(struct confirmation *confirmation) {
+    TAILQ_REMOVE(&confirmation->chunks->confirmations, confirmation, link);
+    free(confirmation);
 }
 
 static void copies_reported(void *ctx, int status, const uint8_t *body, size_t size) {
     struct copy *copy = ctx;
-    struct confirmation *n = CONTAINER(copy->copies, struct confirmation, copies);
+    struct confirmation *confirmation = CONTAINER(copy->copies, struct confirmation, copies);
     (void)body;
     (void)size;
-    CHECK(n->pending > 0 && copy->state == COPY_REQUESTED);
+    CHECK(confirmation->pending > 0 && copy->state == COPY_REQUESTED);
     copy->state = status == 0 ? COPY_STORED : COPY_REFUSED;
-    const bool confirmed = copies_durable(&n->copies);
-    if (n->cb && !n->chunks->stopped && (confirmed || !copies_possible(&n->copies))) {
-        n->cb(n->ctx, confirmed);
-        n->cb = NULL;
+    const bool confirmed = copies_durable(&confirmation->copies);
+    if (confirmation->cb && !confirmation->chunks->stopped && (confirmed || !copies_possible(&confirmation->copies))) {
+        confirmation->cb(confirmation->ctx, confirmed);
+        confirmation->cb = NULL;
     }
-    if (--n->pending == 0) {
-        confirmation_free(n);
+    if (--confirmation->pending == 0) {
+        confirmation_free(confirmation);
     }
 }
 
 void chunks_confirm_copies(struct chunks *c, const struct raft_config *config, const struct chunk_ref *refs,
                            uint32_t count, chunks_confirmed_cb *cb, void *ctx) {
-    struct confirmation *n = calloc(1, sizeof(*n));
+    struct confirmation *confirmation = calloc(1, sizeof(*confirmation));
     struct buf body;
-    CHECK(n && config->count > 0 && count > 0 && count <= COMMAND_CHUNKS_MAX);
-    *n = (struct confirmation){.chunks = c, .cb = cb, .ctx = ctx};
-    TAILQ_INSERT_TAIL(&c->confirmations, n, link);
+    CHECK(confirmation && config->count > 0 && count > 0 && count <= COMMAND_CHUNKS_MAX);
+    *confirmation = (struct confirmation){.chunks = c, .cb = cb, .ctx = ctx};
+    TAILQ_INSERT_TAIL(&c->confirmations, confirmation, link);
     buf_init(&body, PEER_BODY_MAX);
     for (uint32_t i = 0; i < count; i++) {
         buf_append(&body, refs[i].digest.bytes, DIGEST_SIZE);
     }
-    copies_set_config(&n->copies, config);
-    copies_plan(&n->copies, groups_route(c->params.groups, chunks_group_of(c, &refs[0].digest)));
-    for (struct copy *copy = n->copies.all; copy < n->copies.all + n->copies.count; copy++) {
+    copies_set_config(&confirmation->copies, config);
+    copies_plan(&confirmation->copies, groups_route(c->params.groups, chunks_group_of(c, &refs[0].digest)));
+    for (struct copy *copy = confirmation->copies.all; copy < confirmation->copies.all + confirmation->copies.count;
+         copy++) {
         copy->state = COPY_REQUESTED;
-        n->pending++;
+        confirmation->pending++;
         peers_request(c->params.peers, copy->node, LANE_BULK, OP_CHUNK_COPIES, &body, CHUNKS_ATTEMPT_MS,
                       copies_reported, copy);
     }

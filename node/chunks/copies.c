@@ -16,8 +16,11 @@ static void add(struct copies *c, uint32_t node) {
 }
 
 void copies_plan(struct copies *c, const struct route *route) {
-    for (uint32_t i = 0; c->config.count == 0 && i < route->count; i++) {
-        add(c, route->nodes[i]);
+    if (c->config.count == 0) {
+        for (uint32_t i = 0; i < route->count; i++) {
+            add(c, route->nodes[i]);
+        }
+        return;
     }
     for (uint32_t i = 0; i < c->config.count; i++) {
         if (c->config.replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) {
@@ -36,8 +39,10 @@ static bool may_be_source(const struct chunks_params *p, const struct copy *copy
 const struct copy *copies_source(const struct chunks *chunks, const struct copy *copy) {
     const struct groups *g = chunks->params.groups;
     const struct copy *first = NULL;
-    if (copy->has_failed || copy->node == groups_self(g) ||
-        !(chunks->has_thin_uplink || groups_zones_differ(g, groups_self(g), copy->node))) {
+    if (copy->has_failed || copy->node == groups_self(g)) {
+        return NULL;
+    }
+    if (!chunks->has_thin_uplink && !groups_zones_differ(g, groups_self(g), copy->node)) {
         return NULL;
     }
     for (const struct copy *earlier = copy->copies->all; earlier < copy; earlier++) {
@@ -45,7 +50,9 @@ const struct copy *copies_source(const struct chunks *chunks, const struct copy 
             if (!groups_zones_differ(g, earlier->node, copy->node)) {
                 return earlier;
             }
-            first = first ? first : earlier;
+            if (!first) {
+                first = earlier;
+            }
         }
     }
     return chunks->has_thin_uplink ? first : NULL;
@@ -53,7 +60,10 @@ const struct copy *copies_source(const struct chunks *chunks, const struct copy 
 
 static enum copy_state state_of(const struct copies *c, uint64_t replica) {
     const struct raft_replica *row = raft_config_find(&c->config, replica);
-    for (uint32_t i = 0; row && i < c->count; i++) {
+    if (!row) {
+        return COPY_IDLE;
+    }
+    for (uint32_t i = 0; i < c->count; i++) {
         if (c->all[i].node == row->node) {
             return c->all[i].state;
         }
@@ -79,10 +89,16 @@ bool copies_possible(struct copies *c) {
 
 /* A node that stored the chunk for an earlier configuration may have left the group since, and dropped it. */
 void copies_set_config(struct copies *c, const struct raft_config *config) {
-    for (uint32_t i = 0; c->config.count > 0 && i < c->count; i++) {
-        c->all[i].state = c->all[i].state == COPY_REQUESTED ? COPY_REQUESTED : COPY_IDLE;
-    }
+    const bool is_first = c->config.count == 0;
     c->config = *config;
+    if (is_first) {
+        return;
+    }
+    for (uint32_t i = 0; i < c->count; i++) {
+        if (c->all[i].state != COPY_REQUESTED) {
+            c->all[i].state = COPY_IDLE;
+        }
+    }
 }
 
 struct copies_route {
@@ -93,11 +109,15 @@ struct copies_route {
 static bool is_on_route(void *ctx, uint64_t replica) {
     const struct copies_route *r = ctx;
     const struct raft_replica *row = raft_config_find(r->config, replica);
-    bool found = false;
-    for (uint32_t i = 0; row && i < r->route->count; i++) {
-        found = found || r->route->nodes[i] == row->node;
+    if (!row) {
+        return false;
     }
-    return found;
+    for (uint32_t i = 0; i < r->route->count; i++) {
+        if (r->route->nodes[i] == row->node) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool copies_outdated(const struct copies *c, const struct route *route) {
@@ -106,17 +126,21 @@ bool copies_outdated(const struct copies *c, const struct route *route) {
 }
 
 bool copies_before(const struct copies *c) {
-    bool before = false;
     for (uint32_t i = 0; i < c->count; i++) {
-        before = before || c->all[i].before;
+        if (c->all[i].before) {
+            return true;
+        }
     }
-    return before;
+    return false;
 }
 
 int copies_verify_hashed(const struct digest *digest, const struct digest *actual, const uint8_t *stored, size_t size) {
     uint32_t flags;
     uint64_t plain;
-    return digest_equal(actual, digest) ? chunk_header_decode(stored, size, &flags, &plain) : ERR_CORRUPT;
+    if (!digest_equal(actual, digest)) {
+        return ERR_CORRUPT;
+    }
+    return chunk_header_decode(stored, size, &flags, &plain);
 }
 
 int copies_verify(const struct digest *digest, const uint8_t *stored, size_t size) {

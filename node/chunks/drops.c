@@ -27,12 +27,13 @@ struct drops {
 
 static int drops_run(struct txn *t, struct disk_op *op) {
     const struct drops *d = (const struct drops *)op;
-    int rc = 0;
-    for (uint32_t i = 0; i < d->count && rc == 0; i++) {
-        rc = chunk_del(t, &d->batch[i]);
-        rc = rc == ERR_NOT_FOUND ? 0 : rc;
+    for (uint32_t i = 0; i < d->count; i++) {
+        int rc = chunk_del(t, &d->batch[i]);
+        if (rc != 0 && rc != ERR_NOT_FOUND) {
+            return rc;
+        }
     }
-    return rc;
+    return 0;
 }
 
 static void forget(struct drops *d, struct drop *it) {

@@ -20,6 +20,7 @@
 #include "node/chunks/latency_internal.h"
 #include "node/groups/placement/slots.h"
 #include "node/store/compress.h"
+#include "crypto/minmax.h"
 
 #define FETCH_MAGIC 0x46455443u
 #define FETCH_LOCAL 0 /* in place of a node's number: this node's disk */
@@ -68,7 +69,7 @@ struct fetch {
     uint32_t magic;
     struct chunks *chunks;
     TAILQ_ENTRY(fetch) link;
-    struct fetch_attempt *look; /* pending, or NULL */
+    struct fetch_attempt *attempt; /* pending, or NULL */
     struct fetch_request *requests[FETCH_REQUESTS_MAX];
     uint32_t request_count;
     struct timer timeout; /* of the local disk, or of the next request to become late */
@@ -94,23 +95,23 @@ static bool is_read(enum fetch_purpose purpose) {
     return purpose == FETCH_READ || purpose == FETCH_UNVERIFIED;
 }
 
-static void attempt_free(struct fetch_attempt *k) {
-    TAILQ_REMOVE(&k->chunks->looks, k, link);
-    shard_set_release(&k->shards);
-    blob_unref(k->frame);
-    free(k->bytes);
-    free(k);
+static void attempt_free(struct fetch_attempt *attempt) {
+    TAILQ_REMOVE(&attempt->chunks->attempts, attempt, link);
+    shard_set_release(&attempt->shards);
+    blob_unref(attempt->frame);
+    free(attempt->bytes);
+    free(attempt);
 }
 
-static void request_free(struct fetch_request *k) {
-    TAILQ_REMOVE(&k->chunks->requests, k, link);
-    free(k);
+static void request_free(struct fetch_request *request) {
+    TAILQ_REMOVE(&request->chunks->requests, request, link);
+    free(request);
 }
 
 static void abandon_attempt(struct fetch *x) {
-    if (x->look) {
-        x->look->fetch = NULL;
-        x->look = NULL;
+    if (x->attempt) {
+        x->attempt->fetch = NULL;
+        x->attempt = NULL;
     }
 }
 
@@ -152,8 +153,16 @@ static void note_failure(struct fetch *x, int status) {
 
 /* Takes over the reference. A node with a shard does not have the chunk, if no further shards are found. */
 static void keep_shard(struct fetch *x, uint32_t from, struct blob *shard) {
-    int rc = shard ? shard_set_add(&x->shards, from, shard) : ERR_NOMEM;
-    note_failure(x, rc ? rc : ERR_NOT_FOUND);
+    if (!shard) {
+        note_failure(x, ERR_NOMEM);
+        return;
+    }
+    int rc = shard_set_add(&x->shards, from, shard);
+    if (rc) {
+        note_failure(x, rc);
+        return;
+    }
+    note_failure(x, ERR_NOT_FOUND);
 }
 
 static void send_get(struct chunks *c, uint32_t node, const struct digest *digest, bool doubt, peers_reply_cb *cb,
@@ -172,60 +181,83 @@ void fetch_request_copy(struct chunks *c, uint32_t node, const struct digest *di
 
 /* ---- steps on the pool ------------------------------------------------------------------------------------------- */
 
-static int check_header(const struct fetch_attempt *k) {
+static int check_header(const struct fetch_attempt *attempt) {
     uint32_t flags;
     uint64_t plain_size;
-    return chunk_header_decode(k->bytes, k->size, &flags, &plain_size);
+    return chunk_header_decode(attempt->bytes, attempt->size, &flags, &plain_size);
 }
 
-static int read_local(struct txn *t, struct fetch_attempt *k) {
-    enum chunk_form form = CHUNK_SHARD;
-    int rc = k->only_shard ? chunk_form_of(t, &k->digest, &form) : 0;
-    if (rc || form != CHUNK_SHARD) {
-        return rc ? rc : ERR_NOT_FOUND;
+static int allocate_bytes(struct fetch_attempt *attempt) {
+    CHECK(!attempt->bytes);
+    attempt->bytes = malloc(CHUNK_STORED_MAX);
+    if (!attempt->bytes) {
+        return ERR_NOMEM;
     }
-    k->bytes = malloc(CHUNK_STORED_MAX);
-    rc = k->bytes ? held_read(t, &k->digest, k->bytes, &form, &k->size) : ERR_NOMEM;
-    k->found_shard = rc == 0 && form == CHUNK_SHARD;
+    return 0;
+}
+
+static int read_local(struct txn *t, struct fetch_attempt *attempt) {
+    enum chunk_form form;
+    if (attempt->only_shard) {
+        TRY(chunk_form_of(t, &attempt->digest, &form));
+        if (form != CHUNK_SHARD) {
+            return ERR_NOT_FOUND;
+        }
+    }
+    TRY(allocate_bytes(attempt));
+    TRY(held_read(t, &attempt->digest, attempt->bytes, &form, &attempt->size));
+    attempt->found_shard = form == CHUNK_SHARD;
+    return 0;
+}
+
+static int join(struct fetch_attempt *attempt) {
+    TRY(allocate_bytes(attempt));
+    int rc = shard_set_join(&attempt->shards, attempt->bytes, &attempt->size);
+    if (rc == ERR_INVALID) {
+        return ERR_CORRUPT;
+    }
     return rc;
 }
 
-static int join(struct fetch_attempt *k) {
-    k->bytes = malloc(CHUNK_STORED_MAX);
-    int rc = k->bytes ? shard_set_join(&k->shards, k->bytes, &k->size) : ERR_NOMEM;
-    return rc == ERR_INVALID ? ERR_CORRUPT : rc;
-}
-
-static int decompress(struct fetch_attempt *k) {
-    k->bytes = malloc(CHUNK_STORED_MAX);
-    return k->bytes ? chunk_decompress(k->frame->bytes, k->frame->size, k->bytes, CHUNK_STORED_MAX, &k->size)
-                    : ERR_NOMEM;
+static int decompress(struct fetch_attempt *attempt) {
+    TRY(allocate_bytes(attempt));
+    return chunk_decompress(attempt->frame->bytes, attempt->frame->size, attempt->bytes, CHUNK_STORED_MAX,
+                            &attempt->size);
 }
 
 static int attempt_run(struct txn *t, struct disk_op *op) {
-    struct fetch_attempt *k = (struct fetch_attempt *)op;
-    int rc = k->kind == ATTEMPT_LOCAL    ? read_local(t, k)
-             : k->kind == ATTEMPT_SHARDS ? join(k)
-             : k->frame                  ? decompress(k)
-                                         : 0;
-    return rc || k->found_shard ? rc : check_header(k);
+    struct fetch_attempt *attempt = (struct fetch_attempt *)op;
+    if (attempt->kind == ATTEMPT_LOCAL) {
+        TRY(read_local(t, attempt));
+    } else if (attempt->kind == ATTEMPT_SHARDS) {
+        TRY(join(attempt));
+    } else if (attempt->frame) {
+        TRY(decompress(attempt));
+    }
+    if (attempt->found_shard) {
+        return 0;
+    }
+    return check_header(attempt);
 }
 
 static int compare_run(struct txn *t, struct disk_op *op) {
-    struct fetch_attempt *k = (struct fetch_attempt *)op;
+    struct fetch_attempt *attempt = (struct fetch_attempt *)op;
     (void)t;
-    return shard_set_wrong(&k->shards, &k->digest, k->bytes, k->size, &k->wrong);
+    return shard_set_wrong(&attempt->shards, &attempt->digest, attempt->bytes, attempt->size, &attempt->wrong);
 }
 
 /* The digest covers the shards that were used, so their checksums matter only if no subset matches. */
 static int search_run(struct txn *t, struct disk_op *op) {
-    struct fetch_attempt *k = (struct fetch_attempt *)op;
-    int rc = shard_set_rebuild(&k->shards, &k->digest, k->bytes, &k->size);
+    struct fetch_attempt *attempt = (struct fetch_attempt *)op;
+    int rc = shard_set_rebuild(&attempt->shards, &attempt->digest, attempt->bytes, &attempt->size);
     if (rc == ERR_CORRUPT) {
-        k->wrong = shard_set_corrupt(&k->shards, &k->digest);
+        attempt->wrong = shard_set_corrupt(&attempt->shards, &attempt->digest);
     }
-    rc = rc ? rc : check_header(k);
-    return rc ? rc : compare_run(t, op);
+    if (rc) {
+        return rc;
+    }
+    TRY(check_header(attempt));
+    return compare_run(t, op);
 }
 
 static void doubt_responded(void *ctx, int status, const uint8_t *body, size_t size) {
@@ -237,80 +269,88 @@ static void doubt_responded(void *ctx, int status, const uint8_t *body, size_t s
 
 /* Returns whether the local shard is wrong. Only a read reports that here: a repair replaces the shard anyway, and a
  * scrub gets it as its status. */
-static bool report_findings(const struct fetch_attempt *k, int status) {
-    struct chunks *c = k->chunks;
+static bool report_findings(const struct fetch_attempt *attempt, int status) {
+    struct chunks *c = attempt->chunks;
     bool local_wrong = false;
-    if (k->kind == ATTEMPT_LOCAL && !k->only_shard) {
-        c->looked(c, &k->digest, status, is_read(k->purpose));
+    if (attempt->kind == ATTEMPT_LOCAL && !attempt->only_shard) {
+        repair_note_read(c, &attempt->digest, status, is_read(attempt->purpose));
     }
-    if (k->kind == ATTEMPT_WHOLE && status == ERR_CORRUPT) {
-        send_get(c, k->from, &k->digest, true, doubt_responded, NULL);
+    if (attempt->kind == ATTEMPT_WHOLE && status == ERR_CORRUPT) {
+        send_get(c, attempt->from, &attempt->digest, true, doubt_responded, NULL);
     }
-    for (uint32_t i = 0; i < k->shards.count; i++) {
-        if (k->wrong & 1u << i && k->shards.at[i].from != FETCH_LOCAL) {
-            send_get(c, k->shards.at[i].from, &k->digest, true, doubt_responded, NULL);
-        } else if (k->wrong & 1u << i) {
+    for (uint32_t i = 0; i < attempt->shards.count; i++) {
+        if (!(attempt->wrong & 1u << i)) {
+            continue;
+        }
+        if (attempt->shards.at[i].from != FETCH_LOCAL) {
+            send_get(c, attempt->shards.at[i].from, &attempt->digest, true, doubt_responded, NULL);
+        } else {
             local_wrong = true;
         }
     }
-    if (local_wrong && is_read(k->purpose)) {
-        c->looked(c, &k->digest, ERR_CORRUPT, true);
+    if (local_wrong && is_read(attempt->purpose)) {
+        repair_note_read(c, &attempt->digest, ERR_CORRUPT, true);
     }
     return local_wrong;
 }
 
 static void attempt_done(struct disk_op *op, int status) {
-    struct fetch_attempt *k = (struct fetch_attempt *)op;
-    struct chunks *c = k->chunks;
-    bool local_wrong = !c->stopped && report_findings(k, status);
-    struct fetch *x = k->fetch;
+    struct fetch_attempt *attempt = (struct fetch_attempt *)op;
+    struct chunks *c = attempt->chunks;
+    bool local_wrong = false;
+    if (!c->stopped) {
+        local_wrong = report_findings(attempt, status);
+    }
+    struct fetch *x = attempt->fetch;
     if (x) {
-        CHECK(x->magic == FETCH_MAGIC && x->look == k);
-        x->look = NULL;
+        CHECK(x->magic == FETCH_MAGIC && x->attempt == attempt);
+        x->attempt = NULL;
         timer_stop(c->params.timers, &x->timeout);
     }
     if (!x || c->stopped) {
-        attempt_free(k);
+        attempt_free(attempt);
         return;
     }
     if (local_wrong && x->purpose == FETCH_SCRUB) {
         fetch_finish(x, ERR_DAMAGED, NULL, 0);
-    } else if (status == 0 && !k->found_shard) {
-        c->params.metrics->chunks_decoded += k->kind == ATTEMPT_SHARDS;
-        x->frame = k->frame;
-        fetch_finish(x, 0, k->bytes, k->size);
-        k->bytes = NULL;
+    } else if (status == 0 && !attempt->found_shard) {
+        c->params.metrics->chunks_decoded += attempt->kind == ATTEMPT_SHARDS;
+        x->frame = attempt->frame;
+        fetch_finish(x, 0, attempt->bytes, attempt->size);
+        attempt->bytes = NULL;
+    } else if (status == 0) {
+        keep_shard(x, FETCH_LOCAL, blob_take(attempt->bytes, attempt->size));
+        attempt->bytes = NULL;
+        advance(x);
     } else {
-        if (status == 0) {
-            keep_shard(x, FETCH_LOCAL, blob_take(k->bytes, k->size));
-            k->bytes = NULL;
-        } else {
-            note_failure(x, status);
-        }
+        note_failure(x, status);
         advance(x);
     }
-    attempt_free(k);
+    attempt_free(attempt);
 }
 
-static void attempt_verified(struct fetch_attempt *k, int status) {
-    bool searches = status == ERR_CORRUPT && k->kind == ATTEMPT_SHARDS;
-    if (!k->chunks->stopped && (searches || (status == 0 && k->compares))) {
-        k->op = (struct disk_op){.run = searches ? search_run : compare_run, .done = attempt_done};
-        disk_work(k->chunks->params.disk, &k->op);
+static void attempt_verified(struct fetch_attempt *attempt, int status) {
+    bool searches = status == ERR_CORRUPT && attempt->kind == ATTEMPT_SHARDS;
+    if (!attempt->chunks->stopped && (searches || (status == 0 && attempt->compares))) {
+        attempt->op = (struct disk_op){.run = searches ? search_run : compare_run, .done = attempt_done};
+        disk_work(attempt->chunks->params.disk, &attempt->op);
     } else {
-        attempt_done(&k->op, status);
+        attempt_done(&attempt->op, status);
     }
 }
 
 static void attempt_hashed(struct hash_job *job, int status) {
-    struct fetch_attempt *k = CONTAINER(job, struct fetch_attempt, hash);
-    attempt_verified(k, status || digest_equal(&job->digest, &k->digest) ? status : ERR_CORRUPT);
+    struct fetch_attempt *attempt = CONTAINER(job, struct fetch_attempt, hash);
+    if (status == 0 && !digest_equal(&job->digest, &attempt->digest)) {
+        status = ERR_CORRUPT;
+    }
+    attempt_verified(attempt, status);
 }
 
-static bool others_are_fetching(const struct fetch_attempt *k) {
+static bool others_are_fetching(const struct fetch_attempt *attempt) {
     const struct fetch *x;
-    TAILQ_FOREACH(x, &k->chunks->fetches, link) {
-        if (!x->look || !x->look->hash.bytes) {
+    TAILQ_FOREACH(x, &attempt->chunks->fetches, link) {
+        if (!x->attempt || !x->attempt->hash.bytes) {
             return true;
         }
     }
@@ -318,64 +358,64 @@ static bool others_are_fetching(const struct fetch_attempt *k) {
 }
 
 static void attempt_assembled(struct disk_op *op, int status) {
-    struct fetch_attempt *k = (struct fetch_attempt *)op;
-    if (k->chunks->stopped || k->found_shard) {
+    struct fetch_attempt *attempt = (struct fetch_attempt *)op;
+    if (attempt->chunks->stopped || attempt->found_shard) {
         attempt_done(op, status);
-    } else if (status || k->purpose == FETCH_UNVERIFIED) {
-        attempt_verified(k, status);
+    } else if (status || attempt->purpose == FETCH_UNVERIFIED) {
+        attempt_verified(attempt, status);
     } else {
-        k->hash = (struct hash_job){.bytes = k->bytes, .size = k->size, .done = attempt_hashed};
-        hashing_defer(k->chunks->hashing, &k->hash);
-        if (k->size == CHUNK_STORED_MAX && others_are_fetching(k)) {
-            hashing_flush_within(k->chunks->hashing, FETCH_BATCH_MS);
+        attempt->hash = (struct hash_job){.bytes = attempt->bytes, .size = attempt->size, .done = attempt_hashed};
+        hashing_defer(attempt->chunks->hashing, &attempt->hash);
+        if (attempt->size == CHUNK_STORED_MAX && others_are_fetching(attempt)) {
+            hashing_flush_within(attempt->chunks->hashing, FETCH_BATCH_MS);
         } else {
-            hashing_flush(k->chunks->hashing);
+            hashing_flush(attempt->chunks->hashing);
         }
     }
 }
 
 static struct fetch_attempt *attempt_new(struct fetch *x, enum attempt_kind kind) {
-    struct fetch_attempt *k = calloc(1, sizeof(*k));
-    CHECK(k && !x->look);
-    k->op = (struct disk_op){.run = attempt_run, .done = attempt_assembled};
-    k->chunks = x->chunks;
-    k->fetch = x;
-    k->digest = x->digest;
-    k->kind = kind;
-    k->purpose = x->purpose;
-    k->compares = x->shards.count > 0 && (x->purpose == FETCH_SCRUB || x->decoded > 0);
-    shard_set_copy(&x->shards, &k->shards);
-    x->look = k;
-    TAILQ_INSERT_TAIL(&x->chunks->looks, k, link);
+    struct fetch_attempt *attempt = calloc(1, sizeof(*attempt));
+    CHECK(attempt && !x->attempt);
+    attempt->op = (struct disk_op){.run = attempt_run, .done = attempt_assembled};
+    attempt->chunks = x->chunks;
+    attempt->fetch = x;
+    attempt->digest = x->digest;
+    attempt->kind = kind;
+    attempt->purpose = x->purpose;
+    attempt->compares = x->shards.count > 0 && (x->purpose == FETCH_SCRUB || x->decoded > 0);
+    shard_set_copy(&x->shards, &attempt->shards);
+    x->attempt = attempt;
+    TAILQ_INSERT_TAIL(&x->chunks->attempts, attempt, link);
     timer_stop(x->chunks->params.timers, &x->timeout);
-    return k;
+    return attempt;
 }
 
 static void read_locally(struct fetch *x) {
     struct chunks *c = x->chunks;
-    struct fetch_attempt *k = attempt_new(x, ATTEMPT_LOCAL);
-    k->only_shard = x->purpose == FETCH_REPAIR && x->candidate_count > 0;
+    struct fetch_attempt *attempt = attempt_new(x, ATTEMPT_LOCAL);
+    attempt->only_shard = x->purpose == FETCH_REPAIR && x->candidate_count > 0;
     timer_start(c->params.timers, &x->timeout, clock_now_ms(c->params.clock) + CHUNKS_ATTEMPT_MS);
-    disk_read(c->params.disk, DISK_CHUNKS, &k->op);
+    disk_read(c->params.disk, DISK_CHUNKS, &attempt->op);
 }
 
 /* Takes over the bytes. */
 static void verify_whole(struct fetch *x, uint32_t from, uint8_t *bytes, size_t size) {
-    struct fetch_attempt *k = attempt_new(x, ATTEMPT_WHOLE);
-    k->from = from;
+    struct fetch_attempt *attempt = attempt_new(x, ATTEMPT_WHOLE);
+    attempt->from = from;
     if (chunk_is_compressed(bytes, size)) {
-        k->frame = blob_take(bytes, size);
+        attempt->frame = blob_take(bytes, size);
     } else {
-        k->bytes = bytes;
-        k->size = size;
+        attempt->bytes = bytes;
+        attempt->size = size;
     }
-    disk_work(x->chunks->params.disk, &k->op);
+    disk_work(x->chunks->params.disk, &attempt->op);
 }
 
 static void verify_shards(struct fetch *x) {
-    struct fetch_attempt *k = attempt_new(x, ATTEMPT_SHARDS);
+    struct fetch_attempt *attempt = attempt_new(x, ATTEMPT_SHARDS);
     x->decoded = x->shards.count;
-    disk_work(x->chunks->params.disk, &k->op);
+    disk_work(x->chunks->params.disk, &attempt->op);
 }
 
 /* ---- other nodes ------------------------------------------------------------------------------------------------- */
@@ -385,43 +425,60 @@ static void take_response(struct fetch *x, uint32_t from, int status, const uint
         x->reported_lost = true;
         status = ERR_NOT_FOUND;
     }
-    if (!status && (size < CHUNK_HEADER_SIZE || size > CHUNK_STORED_MAX)) {
-        status = ERR_CORRUPT;
+    if (status) {
+        note_failure(x, status);
+        return;
     }
-    if (!status && x->look && !shard_is(body, size)) {
+    if (size < CHUNK_HEADER_SIZE || size > CHUNK_STORED_MAX) {
+        note_failure(x, ERR_CORRUPT);
+        return;
+    }
+    if (shard_is(body, size)) {
+        keep_shard(x, from, peers_keep_response(x->chunks->params.peers, body, size));
+        return;
+    }
+    if (x->attempt) {
         CHECK(x->candidate_count < FETCH_NODES_MAX);
         x->candidates[x->candidate_count++] = from; /* in case the pending verification fails */
         return;
     }
-    const bool is_shard = !status && shard_is(body, size);
-    uint8_t *bytes = status || is_shard ? NULL : malloc(size);
-    if (is_shard) {
-        keep_shard(x, from, peers_keep_response(x->chunks->params.peers, body, size));
-    } else if (bytes) {
-        verify_whole(x, from, memcpy(bytes, body, size), size);
-    } else {
-        note_failure(x, status ? status : ERR_NOMEM);
+    uint8_t *bytes = malloc(size);
+    if (!bytes) {
+        note_failure(x, ERR_NOMEM);
+        return;
     }
-    advance(x);
+    memcpy(bytes, body, size);
+    verify_whole(x, from, bytes, size);
 }
 
-static void responded(void *ctx, int status, const uint8_t *body, size_t size) {
-    struct fetch_request *k = ctx;
-    struct fetch *x = k->fetch;
-    struct chunks *c = k->chunks;
-    uint32_t node = k->node;
-    latency_learn(c, node, clock_now_ms(c->params.clock) - k->requested_ms + (status ? CHUNKS_ATTEMPT_MS : 0));
-    for (uint32_t i = 0; x && i < x->request_count; i++) {
-        if (x->requests[i] == k) {
+static void remove_request(struct fetch *x, const struct fetch_request *request) {
+    for (uint32_t i = 0; i < x->request_count; i++) {
+        if (x->requests[i] == request) {
             x->requests[i] = x->requests[--x->request_count];
-            break;
+            return;
         }
     }
-    request_free(k);
-    if (x) {
-        CHECK(x->magic == FETCH_MAGIC);
-        take_response(x, node, status, body, size);
+}
+
+static void node_responded(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct fetch_request *request = ctx;
+    struct fetch *x = request->fetch;
+    struct chunks *c = request->chunks;
+    const uint32_t node = request->node;
+    uint64_t took_ms = clock_now_ms(c->params.clock) - request->requested_ms;
+    if (status) {
+        took_ms += CHUNKS_ATTEMPT_MS;
     }
+    latency_learn(c, node, took_ms);
+    if (!x) {
+        request_free(request);
+        return;
+    }
+    CHECK(x->magic == FETCH_MAGIC);
+    remove_request(x, request);
+    request_free(request);
+    take_response(x, node, status, body, size);
+    advance(x);
 }
 
 static void add_candidate(struct fetch *x, uint32_t node) {
@@ -487,9 +544,16 @@ static bool is_in_other_zone(const struct fetch *x, uint32_t node) {
 
 /* A data shard needs no decoding, which outweighs small differences in latency. Only a replica knows the slots. */
 static uint64_t cost(struct fetch *x, const struct raft_config *config, uint32_t node) {
-    const struct raft_replica *replica = x->shards.count > 0 ? raft_config_find_node(config, node) : NULL;
-    uint64_t score = latency_score(x->chunks, node);
-    return replica && raft_slot(replica->id) >= x->shards.at[0].info.k ? score + score / 2 + 1 : score;
+    const uint64_t score = latency_score(x->chunks, node);
+    if (x->shards.count == 0) {
+        return score;
+    }
+    const struct raft_replica *replica = raft_config_find_node(config, node);
+    const bool holds_parity = replica && raft_slot(replica->id) >= x->shards.at[0].info.k;
+    if (holds_parity) {
+        return score + score / 2 + 1;
+    }
+    return score;
 }
 
 static uint32_t choose(struct fetch *x) {
@@ -497,17 +561,26 @@ static uint32_t choose(struct fetch *x) {
     struct groups_info info;
     groups_info(c->params.groups, x->group, &info);
     uint32_t n = x->candidate_count;
-    uint32_t a = (uint32_t)(random_u64(c->params.random) % n), b = (uint32_t)(random_u64(c->params.random) % n);
+    CHECK(n > 0);
+    uint32_t a = (uint32_t)(random_u64(c->params.random) % n);
+    uint32_t b = (uint32_t)(random_u64(c->params.random) % n);
     uint64_t costs[FETCH_NODES_MAX];
     uint32_t best = 0;
     bool has_own_zone = false;
     for (uint32_t i = 0; i < n; i++) {
-        has_own_zone = has_own_zone || !is_in_other_zone(x, x->candidates[i]);
+        if (!is_in_other_zone(x, x->candidates[i])) {
+            has_own_zone = true;
+        }
     }
     for (uint32_t i = 0; i < n; i++) {
         const bool is_far = has_own_zone && is_in_other_zone(x, x->candidates[i]);
-        costs[i] = cost(x, &info.config, x->candidates[i]) + (is_far ? OTHER_ZONE_MS * LATENCY_SCORE_MS : 0);
-        best = costs[i] < costs[best] ? i : best;
+        costs[i] = cost(x, &info.config, x->candidates[i]);
+        if (is_far) {
+            costs[i] += (uint64_t)OTHER_ZONE_MS * LATENCY_SCORE_MS;
+        }
+        if (costs[i] < costs[best]) {
+            best = i;
+        }
     }
     const uint32_t drawn = costs[a] <= costs[b] ? a : b;
     const bool is_similar = costs[drawn] <= 2 * costs[best] + (uint64_t)SIMILAR_MS * LATENCY_SCORE_MS &&
@@ -517,25 +590,32 @@ static uint32_t choose(struct fetch *x) {
 
 /* A request within the zone is repeated in another one only when that would have responded too. */
 static uint64_t late_after_ms(struct fetch *x, uint32_t node) {
-    uint64_t others_ms = x->candidate_count > 0 && !is_in_other_zone(x, node) ? UINT64_MAX : 0;
-    for (uint32_t i = 0; i < x->candidate_count; i++) {
-        const uint64_t ms = is_in_other_zone(x, x->candidates[i]) ? latency_late_ms(x->chunks, x->candidates[i]) : 0;
-        others_ms = ms < others_ms ? ms : others_ms;
+    const uint64_t own_ms = latency_late_ms(x->chunks, node);
+    if (x->candidate_count == 0 || is_in_other_zone(x, node)) {
+        return own_ms;
     }
-    return latency_late_ms(x->chunks, node) + others_ms;
+    uint64_t others_ms = UINT64_MAX;
+    for (uint32_t i = 0; i < x->candidate_count; i++) {
+        if (!is_in_other_zone(x, x->candidates[i])) {
+            return own_ms;
+        }
+        const uint64_t ms = latency_late_ms(x->chunks, x->candidates[i]);
+        others_ms = MIN(ms, others_ms);
+    }
+    return own_ms + others_ms;
 }
 
 static void request_next(struct fetch *x) {
     struct chunks *c = x->chunks;
-    struct fetch_request *k = calloc(1, sizeof(*k));
-    CHECK(k && x->request_count < FETCH_REQUESTS_MAX);
-    *k = (struct fetch_request){
+    struct fetch_request *request = calloc(1, sizeof(*request));
+    CHECK(request && x->request_count < FETCH_REQUESTS_MAX);
+    *request = (struct fetch_request){
         .chunks = c, .fetch = x, .node = choose(x), .requested_ms = clock_now_ms(c->params.clock)};
-    k->late_at_ms = k->requested_ms + late_after_ms(x, k->node);
-    latency_note_request(c, k->node);
-    TAILQ_INSERT_TAIL(&c->requests, k, link);
-    x->requests[x->request_count++] = k;
-    send_get(c, k->node, &x->digest, false, responded, k);
+    request->late_at_ms = request->requested_ms + late_after_ms(x, request->node);
+    latency_note_request(c, request->node);
+    TAILQ_INSERT_TAIL(&c->requests, request, link);
+    x->requests[x->request_count++] = request;
+    send_get(c, request->node, &x->digest, false, node_responded, request);
 }
 
 /* ---- the next step ----------------------------------------------------------------------------------------------- */
@@ -564,7 +644,7 @@ static void watch_lateness(struct fetch *x) {
 }
 
 static void advance(struct fetch *x) {
-    if (x->look) {
+    if (x->attempt) {
         return;
     }
     unsigned missing = shard_set_missing(&x->shards);
@@ -572,7 +652,7 @@ static void advance(struct fetch *x) {
         verify_shards(x);
         return;
     }
-    while (may_request(x, missing > 0 ? missing : 1)) {
+    while (may_request(x, MAX(missing, 1))) {
         request_next(x);
     }
     if (x->request_count > 0) {
@@ -580,7 +660,9 @@ static void advance(struct fetch *x) {
         return;
     }
     /* A replica that declared the chunk lost has had a response from the nodes that the swarm has given up since. */
-    x->reported_lost = x->reported_lost || x->chunks->is_lost(x->chunks, &x->digest);
+    if (chunks_is_lost(x->chunks, &x->digest)) {
+        x->reported_lost = true;
+    }
     const bool may_be_elsewhere = x->unreachable || (x->given_up && !x->reported_lost);
     const bool open = x->worst == 0 || (is_conclusive(x->worst) && may_be_elsewhere);
     fetch_finish(x, open ? ERR_UNAVAILABLE : x->worst, NULL, 0);
@@ -598,10 +680,14 @@ static void timeout_fire(struct timer *t) {
     for (uint32_t i = 0; i < x->request_count; i++) {
         x->requests[i]->late = x->requests[i]->late_at_ms <= clock_now_ms(c->params.clock);
     }
-    x->unreachable = x->unreachable || x->look;
+    if (x->attempt) {
+        x->unreachable = true;
+    }
     abandon_attempt(x);
     advance(x); /* It cannot finish the fetch, because a candidate is left. */
-    c->params.metrics->chunk_fetches_late += before > 0 ? x->request_count - before : 0;
+    if (before > 0) {
+        c->params.metrics->chunk_fetches_late += x->request_count - before;
+    }
 }
 
 struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fetch_purpose purpose, fetch_cb *cb,
@@ -625,7 +711,9 @@ struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fe
     if ((info.here && !hangs) || x->candidate_count == 0) {
         read_locally(x);
     } else {
-        x->unreachable = x->unreachable || info.here;
+        if (info.here) {
+            x->unreachable = true;
+        }
         advance(x);
     }
     return x;
@@ -661,8 +749,8 @@ void fetch_release(struct chunks *c) {
     while (!TAILQ_EMPTY(&c->fetches)) {
         fetch_free(TAILQ_FIRST(&c->fetches));
     }
-    while (!TAILQ_EMPTY(&c->looks)) {
-        attempt_free(TAILQ_FIRST(&c->looks));
+    while (!TAILQ_EMPTY(&c->attempts)) {
+        attempt_free(TAILQ_FIRST(&c->attempts));
     }
     while (!TAILQ_EMPTY(&c->requests)) {
         request_free(TAILQ_FIRST(&c->requests));

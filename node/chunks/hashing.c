@@ -5,6 +5,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
+#include "crypto/minmax.h"
 
 #define BATCHES_MAX 8 /* running at once; more than the pool has threads */
 
@@ -78,7 +79,7 @@ static void batch_start(struct hashing *h) {
         b->jobs[b->count++] = STAILQ_FIRST(&h->queue);
         STAILQ_REMOVE_HEAD(&h->queue, link);
     }
-    h->flushed -= h->flushed < b->count ? h->flushed : b->count;
+    h->flushed -= MIN(h->flushed, b->count);
     if (h->queued == 0) {
         timer_stop(h->params->timers, &h->deadline);
     }

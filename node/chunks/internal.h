@@ -19,34 +19,40 @@
 struct chunks {
     struct chunks_params params;
     bool stopped;
-    /* Reports the result of reading the local copy of a chunk; see repair_note_read. */
-    void (*looked)(struct chunks *c, const struct digest *digest, int status, bool acknowledged);
-    bool (*is_lost)(const struct chunks *c, const struct digest *digest); /* chunks_is_lost */
-    void (*storing)(struct chunks *c, const struct digest *digest);       /* a write or a claim is being queued */
+
+    /* store.c and serve.c */
     TAILQ_HEAD(, arrival) arrivals;
     TAILQ_HEAD(, incoming) incoming; /* received puts that have no response yet */
     uint64_t waiting_bytes;          /* of incoming and arrivals */
     uint64_t writing_bytes;          /* the part that is queued for the disk */
     uint64_t deferred_behind_bytes;  /* of those, the part that received chunks wait for before they are hashed */
+    uint64_t announced_until_ms;     /* a writer has recently announced a chunk to this node */
+
+    /* serve_get.c */
+    bool compares_shard;    /* a peer doubted a local shard, and a fetch checks it */
+    struct digest compared; /* the chunk of that shard */
+
+    /* write.c and write_shards.c */
     TAILQ_HEAD(, chunk_write) writes;
     TAILQ_HEAD(, shard_write) shard_writes;
-    TAILQ_HEAD(, marking) markings;
-    TAILQ_HEAD(, confirmation) confirmations;
-    TAILQ_HEAD(, lost_listing) lost_listings;
     bool has_thin_uplink;
-    uint64_t direct_until_ms;    /* after a replica failed to fetch a chunk from another, none is forwarded */
-    uint64_t announced_until_ms; /* a writer has recently announced a chunk to this node */
-    bool written_before;         /* the last chunk that became durable was a duplicate */
+    uint64_t direct_until_ms; /* after a replica failed to fetch a chunk from another, none is forwarded */
+    bool written_before;      /* the last chunk that became durable was a duplicate */
     struct written {
         struct digest digest;
         struct version version; /* for which it is durable */
     } written[CHUNKS_WRITTEN];  /* recently durable chunks, hashed by digest */
+
+    /* fetch.c and latency.c */
     TAILQ_HEAD(, fetch) fetches;
-    TAILQ_HEAD(, fetch_attempt) looks;
+    TAILQ_HEAD(, fetch_attempt) attempts;
     TAILQ_HEAD(, fetch_request) requests;
     struct latency *latencies; /* by node */
-    bool compares_shard;       /* a peer doubted a local shard, and a fetch checks it */
-    struct digest compared;    /* the chunk of that shard */
+
+    /* Each of these belongs to one other file. */
+    TAILQ_HEAD(, marking) markings;
+    TAILQ_HEAD(, confirmation) confirmations;
+    TAILQ_HEAD(, lost_listing) lost_listings;
     struct hashing *hashing;
     struct repair *repair;
     struct swaps *swaps;
@@ -83,7 +89,7 @@ void store_chunk_as(struct chunks *c, const struct store_request *request, store
  * the disk's reserve: callers keep only a few in flight. After ERR_NO_SPACE the old copy stays. */
 void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form form, struct blob *bytes,
                 store_chunk_cb *cb, void *ctx);
-void store_chunk_effect(struct chunks *c, const struct machine_effect *e);
+void store_chunk_effect(struct chunks *c, const struct machine_effect *effect);
 bool store_chunk_fits(const struct chunks *c, uint64_t size); /* ignores the writes that are still queued */
 void store_chunk_release(struct chunks *c);
 

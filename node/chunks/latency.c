@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "node/chunks/latency_internal.h"
+#include "crypto/minmax.h"
 
 #define LATENCY_WEIGHT LATENCY_SCORE_MS /* A new sample counts for an eighth of the average. */
 #define DEVIATION_WEIGHT 4              /* It counts for a quarter of the deviation. */
@@ -56,8 +57,11 @@ uint64_t latency_score(struct chunks *c, uint32_t node) {
 
 uint64_t latency_late_ms(struct chunks *c, uint32_t node) {
     const struct latency *l = latency_of(c, node);
+    if (!l->known) {
+        return LATE_UNKNOWN_MS;
+    }
     uint64_t late = l->average_ms8 / LATENCY_WEIGHT + LATE_DEVIATIONS * l->deviation_ms4 / DEVIATION_WEIGHT;
-    return !l->known ? LATE_UNKNOWN_MS : late > LATE_LEAST_MS ? late : LATE_LEAST_MS;
+    return MAX(late, LATE_LEAST_MS);
 }
 
 void latency_release(struct chunks *c) {

@@ -35,12 +35,15 @@ static bool precedes(const struct digest *a, const struct digest *b) {
 static void find_upcoming(struct lost_listing *l) {
     l->upcoming_count = l->upcoming_next = 0;
     for (const struct repair_item *it = l->chunks->repair->items; it; it = it->hh.next) {
-        const bool full = l->upcoming_count == LOST_ROWS_MAX;
-        if (!it->lost || !precedes(&l->digest, &it->digest) ||
-            (full && !precedes(&it->digest, &l->upcoming[LOST_ROWS_MAX - 1]))) {
+        if (it->presence != PRESENCE_LOST || !precedes(&l->digest, &it->digest)) {
             continue;
         }
-        uint32_t at = full ? LOST_ROWS_MAX - 1 : l->upcoming_count++;
+        if (l->upcoming_count < LOST_ROWS_MAX) {
+            l->upcoming_count++;
+        } else if (!precedes(&it->digest, &l->upcoming[LOST_ROWS_MAX - 1])) {
+            continue;
+        }
+        uint32_t at = l->upcoming_count - 1;
         for (; at > 0 && precedes(&it->digest, &l->upcoming[at - 1]); at--) {
             l->upcoming[at] = l->upcoming[at - 1];
         }
@@ -70,26 +73,48 @@ static void add_row(struct lost_listing *l, const struct ref_row *ref) {
 
 static void read_references(struct lost_listing *l);
 
-static void references_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
-                            size_t size) {
-    struct lost_listing *l = ctx;
-    const bool is_lost = chunks_is_lost(l->chunks, &l->digest);
+/* Adds the references of the current chunk, and updates `more`: whether it may have further ones. ERR_NOT_FOUND at the
+ * end of the result. */
+static int add_rows(struct lost_listing *l, const uint8_t *result, size_t size, bool *more) {
     struct page_reader page;
-    struct ref_row ref;
-    bool continues = false;
-    (void)config;
-    int rc = status ? status : page_open(result, size, &page);
-    while (rc == 0 && is_lost && l->page.count < LOST_ROWS_MAX && (rc = page_ref_next(&page, &ref)) == 0) {
-        continues = digest_equal(&ref.digest, &l->digest);
-        if (!continues) {
+    TRY(page_open(result, size, &page));
+    if (!chunks_is_lost(l->chunks, &l->digest)) {
+        return 0;
+    }
+    while (l->page.count < LOST_ROWS_MAX) {
+        struct ref_row ref;
+        TRY(page_ref_next(&page, &ref));
+        if (!digest_equal(&ref.digest, &l->digest)) {
+            *more = false;
             break;
         }
         add_row(l, &ref);
         l->version = ref.version;
+        *more = page.more;
     }
-    if (rc != 0 && rc != ERR_NOT_FOUND) {
-        listing_end(l, rc);
-    } else if (l->page.count < LOST_ROWS_MAX && ((continues && page.more) || next_chunk(l))) {
+    return 0;
+}
+
+static void references_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                            size_t size) {
+    struct lost_listing *l = ctx;
+    bool more = false;
+    (void)config;
+    if (status == 0) {
+        status = add_rows(l, result, size, &more);
+    }
+    if (status != 0 && status != ERR_NOT_FOUND) {
+        listing_end(l, status);
+        return;
+    }
+    if (l->page.count == LOST_ROWS_MAX) {
+        listing_end(l, 0);
+        return;
+    }
+    if (!more) {
+        more = next_chunk(l);
+    }
+    if (more) {
         read_references(l);
     } else {
         listing_end(l, 0);

@@ -52,7 +52,9 @@ static void claim_responded(void *ctx, int status, const uint8_t *body, size_t s
     (void)body;
     (void)size;
     CHECK(m->magic == MARKING_MAGIC && m->claims > 0);
-    m->status = m->status ? m->status : status;
+    if (m->status == 0) {
+        m->status = status;
+    }
     if (--m->claims > 0) {
         return;
     }
@@ -84,9 +86,17 @@ static void references_read(void *ctx, int status, const struct raft_config *non
     struct chunk_mark mark;
     struct groups_info info;
     (void)none;
-    int rc = status ? status : machine_mark_response(result, size, &mark);
-    if (rc || mark.since == 0 || m->chunks->stopped) {
-        marking_end(m, rc || mark.k ? rc : ERR_IN_USE);
+    int rc = status;
+    if (rc == 0) {
+        rc = machine_mark_response(result, size, &mark);
+    }
+    if (rc) {
+        marking_end(m, rc);
+        return;
+    }
+    if (mark.since == 0 || m->chunks->stopped) {
+        const bool is_marked = mark.k > 0;
+        marking_end(m, is_marked ? 0 : ERR_IN_USE);
         return;
     }
     groups_info(m->chunks->params.groups, m->group, &info);

@@ -22,7 +22,7 @@
 
 #define REPAIR_GRACES 16 /* maximum grace periods for a chunk that may be in transit */
 
-static void work(struct repair *r) {
+void repair_work(struct repair *r) {
     CHECK(r->magic == REPAIR_MAGIC);
     if (!r->started || r->chunks->stopped) {
         return;
@@ -42,7 +42,7 @@ static void work(struct repair *r) {
 }
 
 static void pause_fire(struct timer *t) {
-    work(CONTAINER(t, struct repair, pause));
+    repair_work(CONTAINER(t, struct repair, pause));
 }
 
 /* ---- interface --------------------------------------------------------------------------------------------------- */
@@ -50,11 +50,12 @@ static void pause_fire(struct timer *t) {
 /* Writers send chunks only to voters, so a learner that waited for one would only delay its promotion. */
 static bool receives_writes(const struct chunks *c, uint32_t group) {
     const struct route *route = groups_route(c->params.groups, group);
-    bool votes = route->count == 0;
     for (uint8_t i = 0; i < route->count; i++) {
-        votes = votes || route->nodes[i] == groups_self(c->params.groups);
+        if (route->nodes[i] == groups_self(c->params.groups)) {
+            return true;
+        }
     }
-    return votes;
+    return route->count == 0;
 }
 
 void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const struct digest *digest) {
@@ -84,15 +85,18 @@ static struct repair_item *suspect(struct chunks *c, const struct digest *digest
     struct repair *r = c->repair;
     uint32_t group = chunks_group_of(c, digest);
     struct repair_item *it = repair_item_find(r, digest);
-    if (c->stopped || !repair_group_of(r, group)->here || (!it && r->item_count >= repair_audit_items_max(r))) {
+    if (c->stopped || !repair_group_of(r, group)->here) {
         return NULL;
     }
     if (it) {
         repair_item_renew(it, FOUND_BY_AUDIT);
-    } else {
-        it = repair_item_new(r, group, FOUND_BY_AUDIT, digest);
-        repair_item_ready(it);
+        return it;
     }
+    if (r->item_count >= repair_audit_items_max(r)) {
+        return NULL;
+    }
+    it = repair_item_new(r, group, FOUND_BY_AUDIT, digest);
+    repair_item_ready(it);
     return it;
 }
 
@@ -110,19 +114,19 @@ bool repair_report_corrupt(struct chunks *c, const struct digest *digest) {
     if (!it) {
         return c->stopped || !repair_group_of(c->repair, chunks_group_of(c, digest))->here;
     }
-    if (!it->bad) {
-        it->bad = true;
+    if (!it->corrupt) {
+        it->corrupt = true;
         it->acknowledged = true; /* it had been stored here */
         repair_item_recount(it);
         log_corrupt(it);
-        work(c->repair);
+        repair_work(c->repair);
     }
     return true;
 }
 
 bool repair_is_corrupt(const struct chunks *c, const struct digest *digest) {
     const struct repair_item *it = repair_item_find(c->repair, digest);
-    return it && it->bad;
+    return it && it->corrupt;
 }
 
 void repair_note_read(struct chunks *c, const struct digest *digest, int status, bool acknowledged) {
@@ -130,14 +134,20 @@ void repair_note_read(struct chunks *c, const struct digest *digest, int status,
     if (status != 0 && !acknowledged && repair_group_of(c->repair, chunks_group_of(c, digest))->lost_untracked) {
         return;
     }
-    struct repair_item *it = status == ERR_NOT_FOUND ? suspect(c, digest) : NULL;
     if (status == ERR_CORRUPT) {
         repair_report_corrupt(c, digest);
+        return;
     }
+    if (status != ERR_NOT_FOUND) {
+        return;
+    }
+    struct repair_item *it = suspect(c, digest);
     if (it) {
-        it->acknowledged = it->acknowledged || acknowledged;
+        if (acknowledged) {
+            it->acknowledged = true;
+        }
         repair_item_recount(it);
-        work(c->repair);
+        repair_work(c->repair);
     }
 }
 
@@ -148,7 +158,7 @@ void repair_audit(struct chunks *c) {
             repair_audit_request(r, &r->groups[i]);
         }
     }
-    work(r);
+    repair_work(r);
 }
 
 void chunks_installed(struct chunks *c, uint32_t group) {
@@ -168,7 +178,7 @@ void chunks_installed(struct chunks *c, uint32_t group) {
     g->here = true;
     repair_group_set_unverified(r, g, r->started || r->distrusted);
     repair_audit_request(r, g);
-    work(r);
+    repair_work(r);
 }
 
 void chunks_removed(struct chunks *c, uint32_t group) {
@@ -182,10 +192,11 @@ void chunks_removed(struct chunks *c, uint32_t group) {
     g->lost_untracked = false;
     repair_group_set_unverified(r, g, false);
     while (!TAILQ_EMPTY(&g->items)) {
-        if (TAILQ_FIRST(&g->items)->bad) {
-            repair_log_repaired(TAILQ_FIRST(&g->items), false);
+        struct repair_item *it = TAILQ_FIRST(&g->items);
+        if (it->corrupt) {
+            repair_log_repaired(it, false);
         }
-        repair_item_forget(TAILQ_FIRST(&g->items));
+        repair_item_forget(it);
     }
     for (uint32_t i = 0; i < REPAIR_AUDITS; i++) {
         if (r->audits[i].group == group) {
@@ -197,13 +208,12 @@ void chunks_removed(struct chunks *c, uint32_t group) {
     }
     g->audit = AUDIT_NONE;
     sweep_soon(c);
-    work(r);
+    repair_work(r);
 }
 
 bool chunks_pull_stalled(const struct chunks *c, const struct digest *digest) {
-    const struct repair_item *it;
-    HASH_FIND(hh, c->repair->items, digest, sizeof(*digest), it);
-    return it && it->missing && it->backoff_ms >= REPAIR_BACKOFF_MAX_MS;
+    const struct repair_item *it = repair_item_find(c->repair, digest);
+    return it && repair_item_is_missing(it) && it->backoff_ms >= REPAIR_BACKOFF_MAX_MS;
 }
 
 bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
@@ -220,7 +230,8 @@ bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
         return false;
     }
     TAILQ_FOREACH(it, &r->groups[group].items, group_link) {
-        if (it->index <= index && !(it->lost && it->lost_in == r->groups[group].reviewed_in)) {
+        const bool has_verdict = it->presence == PRESENCE_LOST && it->lost_in == r->groups[group].reviewed_in;
+        if (it->index <= index && !has_verdict) {
             return false;
         }
     }
@@ -252,7 +263,6 @@ int repair_new(struct chunks *c) {
     }
     r->magic = REPAIR_MAGIC;
     r->chunks = c;
-    r->work = work;
     TAILQ_INIT(&r->ready);
     TAILQ_INIT(&r->missing);
     TAILQ_INIT(&r->queued);
@@ -271,7 +281,7 @@ int repair_new(struct chunks *c) {
 
 /* Only the check or pull that holds it still knows an item whose group has left. */
 static void free_held(struct repair_item *it) {
-    if (it && it->gone) {
+    if (it && it->pending == PENDING_FREE) {
         free(it);
     }
 }
@@ -295,7 +305,9 @@ void repair_free(struct chunks *c) {
     timer_stop(c->params.timers, &r->pause);
     while (r->items) {
         struct repair_item *it = r->items;
-        it->state = repair_item_held(it) ? ITEM_WAITING : it->state; /* no callback will come for it */
+        if (repair_item_held(it)) {
+            repair_item_enter(it, ITEM_WAITING); /* no callback will come for it */
+        }
         repair_item_forget(it);
     }
     free(r->groups);
@@ -312,7 +324,7 @@ void chunks_distrust(struct chunks *c) {
 void repair_start(struct chunks *c) {
     CHECK(!c->repair->started);
     c->repair->started = true;
-    work(c->repair);
+    repair_work(c->repair);
 }
 
 void repair_stop(struct chunks *c) {

@@ -9,11 +9,26 @@ static int audit_read_page(struct chunk_audit *a, const uint8_t *bytes, size_t s
     struct page_reader page;
     struct ref_row row;
     uint32_t rows = 0;
+    a->more = false;
     int rc = page_open(bytes, size, &page);
-    while (!rc && rows < CHUNKS_PAGE_MAX && (rc = page_ref_next(&page, &row)) == 0) {
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
+    }
+    if (rc) {
+        return rc;
+    }
+    while (rows < CHUNKS_PAGE_MAX) {
+        rc = page_ref_next(&page, &row);
+        if (rc == ERR_NOT_FOUND) {
+            break;
+        }
+        if (rc) {
+            return rc;
+        }
         rows++;
         /* The references of one chunk are adjacent, but may span pages. */
-        if (!a->begun || !digest_equal(&row.digest, &a->after_digest) || (a->count == 0 && !row.pending)) {
+        const bool is_new_chunk = !a->begun || !digest_equal(&row.digest, &a->after_digest);
+        if (is_new_chunk || (a->count == 0 && !row.pending)) {
             a->acknowledged[a->count] = false;
             a->page[a->count++] = row.digest;
         }
@@ -24,9 +39,8 @@ static int audit_read_page(struct chunk_audit *a, const uint8_t *bytes, size_t s
         a->after_digest = row.digest;
         a->after_version = row.version;
     }
-    rc = rc == ERR_NOT_FOUND ? 0 : rc;
-    a->more = !rc && rows > 0 && page.more;
-    return rc;
+    a->more = rows > 0 && page.more;
+    return 0;
 }
 
 static void audit_page(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
@@ -35,7 +49,14 @@ static void audit_page(void *ctx, int status, const struct raft_config *config, 
     (void)config;
     CHECK(a->magic == AUDIT_MAGIC && a->reading && a->count == 0);
     a->reading = false;
-    if (a->group && (status || audit_read_page(a, result, size))) {
+    if (!a->group) {
+        repair_work(a->repair);
+        return;
+    }
+    if (status == 0) {
+        status = audit_read_page(a, result, size);
+    }
+    if (status) {
         /* The content of this page is unknown, so the audit restarts. */
         a->begun = false;
         a->more = true;
@@ -43,7 +64,7 @@ static void audit_page(void *ctx, int status, const struct raft_config *config, 
         timer_start(c->params.timers, &a->timer, clock_now_ms(c->params.clock) + REPAIR_AUDIT_RETRY_MS);
         return;
     }
-    a->repair->work(a->repair);
+    repair_work(a->repair);
 }
 
 static void audit_read(struct chunk_audit *a) {
@@ -106,9 +127,15 @@ static void audit_add(struct repair *r, uint32_t group, const struct digest *dig
         it = repair_item_new(r, group, FOUND_BY_AUDIT, digest);
         repair_item_ready(it);
     }
-    it->acknowledged = it->acknowledged || acknowledged;
-    it->distrusted = it->distrusted || r->distrusted;
-    it->unverified = it->unverified || (!it->missing && repair_group_of(r, group)->unverified);
+    if (acknowledged) {
+        it->acknowledged = true;
+    }
+    if (r->distrusted) {
+        it->distrusted = true;
+    }
+    if (it->presence == PRESENCE_UNCHECKED && repair_group_of(r, group)->unverified) {
+        repair_item_set_presence(it, PRESENCE_UNVERIFIED);
+    }
     repair_item_recount(it);
 }
 

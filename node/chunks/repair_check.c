@@ -17,23 +17,36 @@ static struct check *check_of(struct disk_op *op) {
     return CONTAINER(op, struct check, op);
 }
 
+static int find_chunk(struct txn *t, const struct digest *digest, struct finding *out) {
+    enum chunk_form form;
+    *out = (struct finding){.holding = HOLDS_COPY};
+    TRY(chunk_form_of(t, digest, &form));
+    if (form != CHUNK_SHARD) {
+        return 0;
+    }
+    out->holding = HOLDS_SHARD;
+    return held_shard_info(t, digest, &out->shard);
+}
+
 /* A chunk behind a broken page of the store counts as missing. Writing it stops the node, and the next start repairs
  * the store. */
 static int check_run(struct txn *t, struct disk_op *op) {
     struct check *c = check_of(op);
-    int rc = 0;
-    for (c->looked = 0; c->looked < c->count && (rc == 0 || rc == ERR_NOT_FOUND); c->looked++) {
+    c->looked = 0;
+    while (c->looked < c->count) {
         struct finding *f = &c->findings[c->looked];
-        enum chunk_form form;
-        *f = (struct finding){.holding = HOLDS_COPY};
-        rc = chunk_form_of(t, &c->digests[c->looked], &form);
-        if (rc == 0 && form == CHUNK_SHARD) {
-            f->holding = HOLDS_SHARD;
-            rc = held_shard_info(t, &c->digests[c->looked], &f->shard);
+        int rc = find_chunk(t, &c->digests[c->looked], f);
+        c->looked++;
+        if (rc == ERR_NOT_FOUND) {
+            f->holding = HOLDS_NOTHING;
+        } else if (rc == ERR_CORRUPT) {
+            f->holding = HOLDS_UNREADABLE;
+            return 0;
+        } else if (rc) {
+            return rc;
         }
-        f->holding = rc == 0 ? f->holding : rc == ERR_NOT_FOUND ? HOLDS_NOTHING : HOLDS_UNREADABLE;
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_CORRUPT ? 0 : rc;
+    return 0;
 }
 
 /* A mark that cannot be read counts as absent, which requires a full copy. */
@@ -65,7 +78,7 @@ uint64_t repair_bulk_received(const struct repair *r) {
 /* On a narrow link a reference arrives long before its chunk, and a pull would only lengthen the queue. The chunk may
  * still come while bytes flow, and fewer have arrived since the reference than a queue holds. */
 static bool may_be_queued(const struct repair_item *it) {
-    return it->graces > 0 && !it->bad && !it->missing &&
+    return it->graces > 0 && !it->corrupt && !repair_item_is_missing(it) &&
            repair_bulk_received(it->repair) - it->received_at_first < PEERS_BULK_UNSENT_MAX;
 }
 
@@ -94,13 +107,13 @@ static void check_done(struct disk_op *op, int status) {
         struct repair_item *it = c->items[i];
         const struct finding *f = &c->findings[i];
         CHECK(it->magic == ITEM_MAGIC && it->state == ITEM_CHECKING);
-        if (it->gone) {
+        if (it->pending == PENDING_FREE) {
             free(it);
         } else if (status) {
             repair_item_failed(it);
         } else if (i >= c->looked) {
             repair_item_ready(it);
-        } else if (is_enough(it, f) && !it->bad) {
+        } else if (is_enough(it, f) && !it->corrupt) {
             if (f->holding == HOLDS_COPY && f->marked_k > 0) {
                 swap_add(r->chunks, &it->digest);
             }
@@ -116,17 +129,22 @@ static void check_done(struct disk_op *op, int status) {
         }
     }
     c->count = 0;
-    r->work(r);
+    repair_work(r);
+}
+
+static bool may_be_marked(const struct check *c, const struct groups *groups) {
+    for (uint32_t i = 0; i < c->looked; i++) {
+        if (c->findings[i].holding == HOLDS_SHARD) {
+            return true;
+        }
+    }
+    return groups_has_feature(groups, FEATURE_CODED_CHUNKS);
 }
 
 static void check_chunks_read(struct disk_op *op, int status) {
     struct check *c = check_of(op);
     const struct chunks *chunks = CONTAINER(c, struct repair, check)->chunks;
-    bool may_be_marked = groups_has_feature(chunks->params.groups, FEATURE_CODED_CHUNKS);
-    for (uint32_t i = 0; status == 0 && i < c->looked; i++) {
-        may_be_marked = may_be_marked || c->findings[i].holding == HOLDS_SHARD;
-    }
-    if (status || chunks->stopped || !may_be_marked) {
+    if (status || chunks->stopped || !may_be_marked(c, chunks->params.groups)) {
         check_done(op, status);
     } else {
         c->op = (struct disk_op){.run = marks_run, .done = check_done};
@@ -156,7 +174,7 @@ void repair_check_begin(struct repair *r) {
     while (c->count < REPAIR_CHECKS && !TAILQ_EMPTY(&r->ready)) {
         struct repair_item *it = TAILQ_FIRST(&r->ready);
         repair_item_detach(it);
-        it->state = ITEM_CHECKING;
+        repair_item_enter(it, ITEM_CHECKING);
         c->items[c->count] = it;
         c->digests[c->count] = it->digest;
         c->count++;

@@ -20,6 +20,32 @@
 
 enum item_state { ITEM_WAITING, ITEM_READY, ITEM_CHECKING, ITEM_MISSING, ITEM_PULLING };
 
+/* This node's knowledge of its own copy.
+ *
+ *   UNCHECKED ──▶ UNVERIFIED ──▶ MISSING ◀──▶ LOST      Each returns to UNCHECKED when the item settles.
+ *       └───────────────────────────▲
+ */
+enum item_presence {
+    PRESENCE_UNCHECKED,
+    PRESENCE_UNVERIFIED, /* not checked yet, and its group is unverified */
+    PRESENCE_MISSING,    /* a check has not found it */
+    PRESENCE_LOST        /* nor can any replica supply it; see repair_lost.c */
+};
+
+/* The result of the last fetch. */
+enum item_supply {
+    SUPPLY_UNKNOWN,
+    SUPPLY_AVAILABLE,
+    SUPPLY_NOWHERE /* all replicas responded, and none has it */
+};
+
+/* An event during CHECKING or PULLING, which takes effect when that state ends. */
+enum item_pending {
+    PENDING_NONE,
+    PENDING_RECHECK, /* it got a reference */
+    PENDING_FREE     /* its group left, and only the check or the pull still knows the item */
+};
+
 struct repair_item {
     uint32_t magic;
     struct repair *repair;
@@ -29,26 +55,28 @@ struct repair_item {
     struct timer timer; /* WAITING */
     struct digest digest;
     uint32_t group;
-    uint64_t index;   /* of the chunk's oldest tracked reference */
-    uint64_t lost_in; /* the index of the configuration in which it was last found to be lost */
-    uint32_t backoff_ms;
-    uint32_t failures; /* consecutive pulls in which all replicas responded, and none could supply it */
-    uint32_t graces;   /* remaining grace periods */
-    uint64_t received_at_first, received_at_look; /* see repair_bulk_received */
+    uint64_t index; /* of the chunk's oldest tracked reference */
+
+    /* repair_item.c */
     enum item_state state;
-    bool missing;      /* a check has not found it */
-    bool unverified;   /* not checked yet, and its group is unverified */
+    enum item_presence presence;
+    enum item_pending pending;
+    uint32_t backoff_ms;
     bool acknowledged; /* it has a confirmed reference, so its write was acknowledged */
     bool distrusted;   /* it may have been stored here before the chunk store was recreated */
-    bool nowhere;      /* all replicas responded, and none has it */
     bool counted;      /* in the counts of missing chunks */
-    bool bad;          /* the local copy is corrupt, and counts as missing */
-    bool occupied;     /* the disk holds something else of the chunk, which only a full copy may replace */
-    bool available;    /* the last fetch succeeded */
-    bool lost;         /* see repair_lost.c */
+
+    /* repair_check.c */
+    uint32_t graces;                              /* remaining grace periods */
+    uint64_t received_at_first, received_at_look; /* see repair_bulk_received */
+    bool corrupt;                                 /* the local copy is corrupt, and counts as missing */
+    bool occupied; /* the disk holds something else of the chunk, which only a full copy may replace */
+
+    /* repair_pull.c and repair_lost.c */
+    enum item_supply supply;
+    uint32_t failures; /* consecutive pulls in which all replicas responded, and none could supply it */
+    uint64_t lost_in;  /* the index of the configuration in which it was last found to be lost */
     bool settled;      /* PULLING: no write of the chunk is in progress */
-    bool again;        /* referenced while CHECKING or PULLING */
-    bool gone;         /* its group left while CHECKING or PULLING */
 };
 TAILQ_HEAD(item_list, repair_item);
 
@@ -129,7 +157,6 @@ struct lost_example {
 struct repair {
     uint32_t magic;
     struct chunks *chunks;
-    void (*work)(struct repair *r); /* starts the checks, pulls and audits that have become possible */
     bool started;
     bool distrusted;           /* chunks may have been lost before the start */
     struct repair_item *items; /* by digest */
@@ -148,16 +175,23 @@ struct repair {
     struct chunk_audit audits[REPAIR_AUDITS];
 };
 
+/* repair.c */
+/* Starts the checks, pulls and audits that have become possible. */
+void repair_work(struct repair *r);
+
 /* repair_item.c */
 /* Allocates the table on first use, because the number of groups is unknown until they load. */
 struct repair_group *repair_group_of(struct repair *r, uint32_t group);
 void repair_audit_request(struct repair *r, struct repair_group *g);
+void repair_item_enter(struct repair_item *it, enum item_state state);
 bool repair_item_held(const struct repair_item *it);
+bool repair_item_is_missing(const struct repair_item *it); /* also if it is lost */
 /* Removes the item from the queue of its state, or stops its timer. */
 void repair_item_detach(struct repair_item *it);
 /* An unacknowledged chunk belongs to a running or failed put, so it counts as missing only if it is distrusted. */
 void repair_item_recount(struct repair_item *it);
-void repair_item_set_lost(struct repair_item *it, bool lost);
+/* Also updates the counts of missing and lost chunks. */
+void repair_item_set_presence(struct repair_item *it, enum item_presence presence);
 void repair_group_set_unverified(struct repair *r, struct repair_group *g, bool unverified);
 /* Stops tracking the item. If a check or a pull holds it, that one frees it. */
 void repair_item_forget(struct repair_item *it);

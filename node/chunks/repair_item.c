@@ -3,6 +3,7 @@
 
 #include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
+#include "crypto/minmax.h"
 
 struct repair_group *repair_group_of(struct repair *r, uint32_t group) {
     if (!r->groups) {
@@ -26,6 +27,23 @@ void repair_audit_request(struct repair *r, struct repair_group *g) {
     }
 }
 
+void repair_item_enter(struct repair_item *it, enum item_state state) {
+    static const unsigned allowed[] = {
+        [ITEM_WAITING] = 1u << ITEM_WAITING | 1u << ITEM_READY,
+        [ITEM_READY] = 1u << ITEM_CHECKING,
+        [ITEM_CHECKING] = 1u << ITEM_WAITING | 1u << ITEM_READY | 1u << ITEM_MISSING,
+        [ITEM_MISSING] = 1u << ITEM_PULLING,
+        [ITEM_PULLING] = 1u << ITEM_WAITING | 1u << ITEM_READY,
+    };
+    CHECK(allowed[it->state] & 1u << state);
+    CHECK(it->pending != PENDING_FREE);
+    it->state = state;
+}
+
+bool repair_item_is_missing(const struct repair_item *it) {
+    return it->presence == PRESENCE_MISSING || it->presence == PRESENCE_LOST;
+}
+
 bool repair_item_held(const struct repair_item *it) {
     return it->state == ITEM_CHECKING || it->state == ITEM_PULLING;
 }
@@ -41,64 +59,96 @@ void repair_item_detach(struct repair_item *it) {
     }
 }
 
-void repair_item_recount(struct repair_item *it) {
-    struct repair *r = it->repair;
-    bool counts = (it->missing || it->unverified) && (it->acknowledged || (it->distrusted && !it->nowhere)) &&
-                  !it->lost && !it->gone;
-    if (counts != it->counted) {
-        struct repair_group *g = repair_group_of(r, it->group);
-        CHECK(counts || (g->missing > 0 && r->missing_count > 0));
-        g->missing += counts ? 1u : (uint32_t)-1;
-        r->missing_count += counts ? 1u : (uint32_t)-1;
-        it->counted = counts;
+static bool counts_as_missing(const struct repair_item *it) {
+    if (it->presence != PRESENCE_MISSING && it->presence != PRESENCE_UNVERIFIED) {
+        return false;
     }
+    return it->acknowledged || (it->distrusted && it->supply != SUPPLY_NOWHERE);
 }
 
-void repair_item_set_lost(struct repair_item *it, bool lost) {
+void repair_item_recount(struct repair_item *it) {
     struct repair *r = it->repair;
-    const uint32_t change = lost ? 1u : (uint32_t)-1;
-    if (lost == it->lost) {
+    const bool counts = counts_as_missing(it);
+    if (counts == it->counted) {
         return;
     }
-    it->lost = lost;
-    r->lost_count += change;
-    r->item_count -= change;
-    repair_group_of(r, it->group)->lost += change;
+    struct repair_group *g = repair_group_of(r, it->group);
+    if (counts) {
+        g->missing++;
+        r->missing_count++;
+    } else {
+        CHECK(g->missing > 0 && r->missing_count > 0);
+        g->missing--;
+        r->missing_count--;
+    }
+    it->counted = counts;
+}
+
+static void count_as_lost(const struct repair_item *it) {
+    struct repair *r = it->repair;
+    CHECK(r->item_count > 0);
+    r->item_count--;
+    r->lost_count++;
+    repair_group_of(r, it->group)->lost++;
+}
+
+static void stop_counting_as_lost(const struct repair_item *it) {
+    struct repair *r = it->repair;
+    CHECK(r->lost_count > 0);
+    r->item_count++;
+    r->lost_count--;
+    repair_group_of(r, it->group)->lost--;
     for (uint32_t i = 0; i < CHUNKS_LOST_NAMES; i++) {
         if (r->examples[i].item == it) {
             r->examples[i].item = NULL;
         }
     }
-    repair_item_recount(it);
 }
 
-static void item_set_missing(struct repair_item *it, bool missing) {
-    if (!missing) {
-        repair_item_set_lost(it, false);
-        it->failures = 0;
+void repair_item_set_presence(struct repair_item *it, enum item_presence presence) {
+    static const unsigned allowed[] = {
+        [PRESENCE_UNCHECKED] = 1u << PRESENCE_UNVERIFIED | 1u << PRESENCE_MISSING,
+        [PRESENCE_UNVERIFIED] = 1u << PRESENCE_UNCHECKED | 1u << PRESENCE_MISSING,
+        [PRESENCE_MISSING] = 1u << PRESENCE_UNCHECKED | 1u << PRESENCE_LOST,
+        [PRESENCE_LOST] = 1u << PRESENCE_UNCHECKED | 1u << PRESENCE_MISSING,
+    };
+    if (presence == it->presence) {
+        return;
     }
-    it->missing = missing;
-    it->unverified = it->unverified && missing;
+    CHECK(allowed[it->presence] & 1u << presence);
+    if (presence == PRESENCE_LOST) {
+        count_as_lost(it);
+    } else if (it->presence == PRESENCE_LOST) {
+        stop_counting_as_lost(it);
+    }
+    it->presence = presence;
     repair_item_recount(it);
 }
 
 void repair_group_set_unverified(struct repair *r, struct repair_group *g, bool unverified) {
-    if (g->unverified != unverified) {
-        r->missing_count += unverified ? 1u : (uint32_t)-1;
-        g->unverified = unverified;
+    if (g->unverified == unverified) {
+        return;
     }
+    if (unverified) {
+        r->missing_count++;
+    } else {
+        CHECK(r->missing_count > 0);
+        r->missing_count--;
+    }
+    g->unverified = unverified;
 }
 
 void repair_item_forget(struct repair_item *it) {
     struct repair *r = it->repair;
-    CHECK(it->magic == ITEM_MAGIC && !it->gone);
+    CHECK(it->magic == ITEM_MAGIC && it->pending != PENDING_FREE);
     repair_item_detach(it);
-    item_set_missing(it, false);
+    repair_item_set_presence(it, PRESENCE_UNCHECKED);
+    CHECK(!it->counted);
     CHECK(r->item_count > 0);
     HASH_DEL(r->items, it);
     TAILQ_REMOVE(&r->groups[it->group].items, it, group_link);
     r->item_count--;
-    it->gone = true;
+    it->pending = PENDING_FREE;
     if (!repair_item_held(it)) {
         it->magic = 0;
         free(it);
@@ -106,20 +156,22 @@ void repair_item_forget(struct repair_item *it) {
 }
 
 void repair_item_ready(struct repair_item *it) {
-    it->state = ITEM_READY;
+    repair_item_enter(it, ITEM_READY);
     TAILQ_INSERT_TAIL(&it->repair->ready, it, link);
 }
 
 void repair_item_missing(struct repair_item *it) {
-    it->unverified = false;
-    item_set_missing(it, true);
-    it->state = ITEM_MISSING;
+    if (it->presence != PRESENCE_LOST) {
+        repair_item_set_presence(it, PRESENCE_MISSING);
+    }
+    repair_item_recount(it); /* A failed pull may have found that the chunk was acknowledged. */
+    repair_item_enter(it, ITEM_MISSING);
     TAILQ_INSERT_TAIL(&it->repair->missing, it, link);
 }
 
 void repair_item_wait(struct repair_item *it, uint64_t ms) {
     const struct chunks *c = it->repair->chunks;
-    it->state = ITEM_WAITING;
+    repair_item_enter(it, ITEM_WAITING);
     timer_start(c->params.timers, &it->timer, clock_now_ms(c->params.clock) + ms);
 }
 
@@ -127,7 +179,7 @@ static void item_fire(struct timer *t) {
     struct repair_item *it = CONTAINER(t, struct repair_item, timer);
     CHECK(it->magic == ITEM_MAGIC && it->state == ITEM_WAITING);
     repair_item_ready(it);
-    it->repair->work(it->repair);
+    repair_work(it->repair);
 }
 
 uint32_t repair_audit_items_max(const struct repair *r) {
@@ -157,17 +209,20 @@ struct repair_item *repair_item_new(struct repair *r, uint32_t group, uint64_t i
 }
 
 void repair_item_renew(struct repair_item *it, uint64_t index) {
-    it->index = index < it->index ? index : it->index;
-    it->again = it->again || repair_item_held(it);
+    it->index = MIN(index, it->index);
+    if (repair_item_held(it)) {
+        it->pending = PENDING_RECHECK;
+    }
 }
 
 void repair_item_settled(struct repair_item *it) {
-    if (it->again) {
-        it->again = false;
-        item_set_missing(it, false);
+    if (it->pending == PENDING_RECHECK) {
+        it->pending = PENDING_NONE;
+        it->failures = 0;
+        repair_item_set_presence(it, PRESENCE_UNCHECKED);
         repair_item_ready(it);
     } else {
-        it->state = ITEM_WAITING; /* no check or pull holds it */
+        repair_item_enter(it, ITEM_WAITING); /* no check or pull holds it */
         repair_item_forget(it);
     }
 }
@@ -178,5 +233,5 @@ void repair_item_failed(struct repair_item *it) {
     if (it->backoff_ms < REPAIR_BACKOFF_MAX_MS) {
         it->backoff_ms *= 2;
     }
-    it->again = false; /* the retry checks it anyway */
+    it->pending = PENDING_NONE; /* the retry checks it anyway */
 }

@@ -10,6 +10,7 @@
 
 #include "node/chunks/repair_internal.h"
 #include "node/wire/fs.h"
+#include "crypto/minmax.h"
 
 #define LOST_AFTER_FAILURES 5 /* With the backoff they take 7.5 s, which a transient read error does not outlast. */
 #define LOST_RETRY_MS 60000
@@ -54,31 +55,31 @@ static void keep_name(struct repair_item *it, const struct name *name) {
 }
 
 bool repair_lost_is_certain(const struct repair_item *it, bool reported) {
-    return it->lost || reported || it->failures >= LOST_AFTER_FAILURES;
+    return it->presence == PRESENCE_LOST || reported || it->failures >= LOST_AFTER_FAILURES;
 }
 
 void repair_lost_declare(struct repair_item *it, uint64_t config_index, const struct name *name) {
     struct repair *r = it->repair;
     const uint64_t spread_ms = (uint64_t)r->lost_count * LOST_RETRY_EACH_MS;
-    CHECK(it->state == ITEM_PULLING && it->missing && !it->gone);
-    if (!it->lost) {
+    CHECK(it->state == ITEM_PULLING && repair_item_is_missing(it) && it->pending != PENDING_FREE);
+    if (it->presence != PRESENCE_LOST) {
         log_lost(it);
     }
-    if (!it->lost && r->lost_count >= LOST_PER_ITEM * r->chunks->params.tuning.repair_items) {
+    if (it->presence != PRESENCE_LOST && r->lost_count >= LOST_PER_ITEM * r->chunks->params.tuning.repair_items) {
         repair_group_of(r, it->group)->lost_untracked = r->lost_untracked = true;
-        it->state = ITEM_WAITING; /* no pull holds it */
+        repair_item_enter(it, ITEM_WAITING); /* no pull holds it */
         repair_item_forget(it);
         return;
     }
-    repair_item_set_lost(it, true);
+    repair_item_set_presence(it, PRESENCE_LOST);
     it->lost_in = config_index;
-    it->again = false;
+    it->pending = PENDING_NONE;
     keep_name(it, name);
-    repair_item_wait(it, spread_ms > LOST_RETRY_MS ? spread_ms : LOST_RETRY_MS);
+    repair_item_wait(it, MAX(spread_ms, LOST_RETRY_MS));
 }
 
 void repair_lost_retry(struct repair_item *it, uint64_t after_ms) {
-    if (it->lost && it->state == ITEM_WAITING) {
+    if (it->presence == PRESENCE_LOST && it->state == ITEM_WAITING) {
         repair_item_detach(it);
         repair_item_wait(it, after_ms);
     }
@@ -86,7 +87,9 @@ void repair_lost_retry(struct repair_item *it, uint64_t after_ms) {
 
 void repair_lost_revoke(struct repair_item *it) {
     repair_lost_retry(it, it->repair->chunks->params.tuning.grace_ms);
-    repair_item_set_lost(it, false);
+    if (it->presence == PRESENCE_LOST) {
+        repair_item_set_presence(it, PRESENCE_MISSING);
+    }
     it->failures = 0;
     it->settled = false;
 }
@@ -136,7 +139,7 @@ void repair_dropped(struct chunks *c, const struct digest *digest) {
 
 bool chunks_is_lost(const struct chunks *c, const struct digest *digest) {
     const struct repair_item *it = repair_item_find(c->repair, digest);
-    return it && it->lost;
+    return it && it->presence == PRESENCE_LOST;
 }
 
 bool chunks_has_lost(const struct chunks *c, uint32_t group) {

@@ -38,7 +38,7 @@ static void pull_over(struct pull *p, int status) {
     struct repair_item *it = pull_item(p);
     p->item = NULL;
     pace_refund(groups_pace(p->repair->chunks->params.groups), PACE_CHUNKS, CHUNK_STORED_MAX - p->size);
-    if (it->gone) {
+    if (it->pending == PENDING_FREE) {
         free(it);
     } else if (status == PULL_LOST && it->settled && p->config_index == repair_config_index(p->repair, it->group)) {
         repair_lost_declare(it, p->config_index, &p->name);
@@ -47,17 +47,19 @@ static void pull_over(struct pull *p, int status) {
             p->repair->chunks->params.metrics->chunks_repaired++;
             p->repair->chunks->params.metrics->chunks_repaired_bytes += p->size;
             /* The mark may have changed meanwhile, and a full copy of a marked chunk must be converted. */
-            it->again = it->again || groups_has_feature(p->repair->chunks->params.groups, FEATURE_CODED_CHUNKS);
+            if (groups_has_feature(p->repair->chunks->params.groups, FEATURE_CODED_CHUNKS)) {
+                it->pending = PENDING_RECHECK;
+            }
         }
-        if (it->bad) {
+        if (it->corrupt) {
             repair_log_repaired(it, status == 0);
         }
-        it->bad = false;
+        it->corrupt = false;
         repair_item_settled(it);
     } else {
         repair_item_failed(it);
     }
-    p->repair->work(p->repair);
+    repair_work(p->repair);
 }
 
 static void pull_stored(void *ctx, int status, bool before) {
@@ -80,12 +82,15 @@ static void shard_ready(struct disk_op *op, int status) {
     struct pull *p = CONTAINER(op, struct pull, cut);
     const struct repair_item *it = pull_item(p);
     struct chunks *c = p->repair->chunks;
-    struct blob *shard = status ? NULL : blob_take(p->shard, p->shard_size);
+    struct blob *shard = NULL;
+    if (status == 0) {
+        shard = blob_take(p->shard, p->shard_size);
+    }
     free(p->chunk);
     p->chunk = p->shard = NULL;
     if (c->stopped) {
         blob_unref(shard);
-    } else if (status || it->gone) {
+    } else if (status || it->pending == PENDING_FREE) {
         blob_unref(shard);
         pull_over(p, status);
     } else {
@@ -103,7 +108,9 @@ static uint32_t predecessor(const struct groups_info *info) {
         if (row->flags == RAFT_VOTER && row->id != info->replica) {
             return 0;
         }
-        leaving = row->flags == RAFT_VOTER_OLD && row->id != info->replica ? row->node : leaving;
+        if (row->flags == RAFT_VOTER_OLD && row->id != info->replica) {
+            leaving = row->node;
+        }
     }
     return leaving;
 }
@@ -111,7 +118,10 @@ static uint32_t predecessor(const struct groups_info *info) {
 /* ERR_EXISTS: the disk has an intact shard already. */
 static void shard_kept(void *ctx, int status, bool before) {
     (void)before;
-    pull_over(ctx, status == 0 || status == ERR_EXISTS ? PULL_LOST : status);
+    if (status == 0 || status == ERR_EXISTS) {
+        status = PULL_LOST;
+    }
+    pull_over(ctx, status);
 }
 
 /* All replicas have responded, and none could supply the chunk. */
@@ -127,7 +137,10 @@ static void pull_failed_everywhere(struct pull *p, const struct fetch *fetch) {
     }
     groups_info(p->repair->chunks->params.groups, it->group, &info);
     const uint32_t leaving = predecessor(&info);
-    struct blob *shard = leaving ? fetch_intact_shard(fetch, leaving) : NULL;
+    struct blob *shard = NULL;
+    if (leaving) {
+        shard = fetch_intact_shard(fetch, leaving);
+    }
     if (shard) {
         const struct store_request r = {
             .group = it->group, .digest = &it->digest, .form = CHUNK_SHARD, .bytes = blob_ref(shard)};
@@ -137,41 +150,53 @@ static void pull_failed_everywhere(struct pull *p, const struct fetch *fetch) {
     }
 }
 
-static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
-    struct pull *p = ctx;
-    struct repair_item *it = pull_item(p);
-    const struct fetch *fetch = p->fetch;
-    struct blob *frame = status ? NULL : fetch_frame(fetch);
-    bool cuts = p->k > 0 && !it->occupied && !it->bad;
-    p->fetch = NULL;
-    it->nowhere = status == ERR_NOT_FOUND || status == ERR_CORRUPT;
-    it->available = status == 0;
-    it->failures = it->nowhere ? it->failures : 0;
-    if (it->available) {
-        repair_lost_revoke(it); /* The chunk is not lost, even if it cannot be stored. */
-    }
-    repair_item_recount(it);
-    if (it->nowhere && !it->gone) {
-        pull_failed_everywhere(p, fetch);
-    } else if (status || it->gone || !store_chunk_fits(p->repair->chunks, CHUNK_STORED_MAX)) {
-        free(stored);
-        pull_over(p, ERR_UNAVAILABLE);
-    } else if (frame && (!cuts || frame->size <= shard_size(p->k, size))) {
+/* Stores the chunk in the smallest form that is allowed. Takes over `stored`. `frame` may be NULL. */
+static void pull_store(struct pull *p, struct blob *frame, uint8_t *stored, size_t size) {
+    const struct repair_item *it = pull_item(p);
+    struct chunks *c = p->repair->chunks;
+    const bool cuts = p->k > 0 && !it->occupied && !it->corrupt;
+    if (frame && (!cuts || frame->size <= shard_size(p->k, size))) {
         const struct store_request r = {
             .group = it->group, .digest = &it->digest, .form = CHUNK_ZSTD, .bytes = blob_ref(frame)};
         free(stored);
         p->size = frame->size;
-        store_chunk_as(p->repair->chunks, &r, pull_stored, p);
-    } else if (cuts) {
-        p->size = size;
-        p->chunk = stored;
-        p->digest = it->digest;
-        p->slot = groups_slot(p->repair->chunks->params.groups, it->group);
-        p->cut = (struct disk_op){.run = cut_run, .done = shard_ready};
-        disk_work(p->repair->chunks->params.disk, &p->cut);
+        store_chunk_as(c, &r, pull_stored, p);
+        return;
+    }
+    p->size = size;
+    if (!cuts) {
+        store_chunk(c, it->group, &it->digest, NULL, blob_take(stored, size), false, pull_stored, p);
+        return;
+    }
+    p->chunk = stored;
+    p->digest = it->digest;
+    p->slot = groups_slot(c->params.groups, it->group);
+    p->cut = (struct disk_op){.run = cut_run, .done = shard_ready};
+    disk_work(c->params.disk, &p->cut);
+}
+
+static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
+    struct pull *p = ctx;
+    struct repair_item *it = pull_item(p);
+    const struct fetch *fetch = p->fetch;
+    p->fetch = NULL;
+    if (status == ERR_NOT_FOUND || status == ERR_CORRUPT) {
+        it->supply = SUPPLY_NOWHERE;
+    } else if (status) {
+        it->supply = SUPPLY_UNKNOWN;
+        it->failures = 0;
     } else {
-        p->size = size;
-        store_chunk(p->repair->chunks, it->group, &it->digest, NULL, blob_take(stored, size), false, pull_stored, p);
+        it->supply = SUPPLY_AVAILABLE;
+        repair_lost_revoke(it); /* The chunk is not lost, even if it cannot be stored. */
+    }
+    repair_item_recount(it);
+    if (it->supply == SUPPLY_NOWHERE && it->pending != PENDING_FREE) {
+        pull_failed_everywhere(p, fetch);
+    } else if (status || it->pending == PENDING_FREE || !store_chunk_fits(p->repair->chunks, CHUNK_STORED_MAX)) {
+        free(stored);
+        pull_over(p, ERR_UNAVAILABLE);
+    } else {
+        pull_store(p, fetch_frame(fetch), stored, size);
     }
 }
 
@@ -179,9 +204,9 @@ static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
 
 static void pull_fetch(struct pull *p) {
     struct repair_item *it = pull_item(p);
-    if (!p->used || it->gone) {
+    if (!p->used || it->pending == PENDING_FREE) {
         pull_over(p, ERR_NOT_FOUND);
-    } else if (it->available && !store_chunk_fits(p->repair->chunks, CHUNK_STORED_MAX)) {
+    } else if (it->supply == SUPPLY_AVAILABLE && !store_chunk_fits(p->repair->chunks, CHUNK_STORED_MAX)) {
         pull_over(p, ERR_NO_SPACE); /* A full disk still fetches any other chunk, to learn whether it is lost. */
     } else {
         repair_item_recount(it);
@@ -194,14 +219,17 @@ static void read_references(struct pull *p);
 static bool is_version(const uint8_t *result, size_t size) {
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
     struct name_row row;
-    const bool found = space && machine_name_response(result, size, space, &row) == 0;
+    if (!space) {
+        return false;
+    }
+    const bool found = machine_name_response(result, size, space, &row) == 0;
     free(space);
     return found;
 }
 
 static void version_checked(struct pull *p, bool exists) {
     struct repair_item *it = pull_item(p);
-    if (exists && !it->gone) {
+    if (exists && it->pending != PENDING_FREE) {
         it->acknowledged = true;
         read_references(p);
     } else {
@@ -213,8 +241,11 @@ static void version_checked(struct pull *p, bool exists) {
 static void hold_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct fs_response r;
     (void)config;
-    version_checked(ctx, status == 0 && schema_decode(&fs_response_schema, result, size, &r) == 0 &&
-                             (r.refusal == FS_OK || r.refusal == FS_NO_INODE));
+    if (status == 0) {
+        status = schema_decode(&fs_response_schema, result, size, &r);
+    }
+    const bool is_held = status == 0 && (r.refusal == FS_OK || r.refusal == FS_NO_INODE);
+    version_checked(ctx, is_held);
 }
 
 /* In a bucket with the layout fs, a hold takes the place of the version; see fs_find_user. */
@@ -250,8 +281,19 @@ static void references_read(void *ctx, int status, const struct raft_config *con
     struct ref_row row;
     bool continues = false;
     (void)config;
-    int rc = status ? status : page_open(result, size, &page);
-    while (rc == 0 && !it->gone && (rc = page_ref_next(&page, &row)) == 0) {
+    if (status == 0) {
+        status = page_open(result, size, &page);
+    }
+    if (status != 0 && status != ERR_NOT_FOUND) {
+        pull_over(p, status);
+        return;
+    }
+    if (status == ERR_NOT_FOUND || it->pending == PENDING_FREE) {
+        pull_fetch(p);
+        return;
+    }
+    int rc;
+    while ((rc = page_ref_next(&page, &row)) == 0) {
         continues = digest_equal(&row.digest, &it->digest);
         if (!continues) {
             break;
@@ -260,7 +302,9 @@ static void references_read(void *ctx, int status, const struct raft_config *con
         p->k = row.k;
         p->after = row.version;
         p->name = row.name;
-        it->acknowledged = it->acknowledged || !row.pending;
+        if (!row.pending) {
+            it->acknowledged = true;
+        }
         if (row.pending && it->settled) {
             read_version(p);
             return;
@@ -295,8 +339,8 @@ static void pull_begin(struct pull *p, struct repair_item *it) {
     p->after = (struct version){0}; /* no version is all zeros */
     p->config_index = repair_config_index(p->repair, it->group);
     repair_item_detach(it);
-    it->state = ITEM_PULLING;
-    it->settled = it->failures > 0 || it->lost;
+    repair_item_enter(it, ITEM_PULLING);
+    it->settled = it->failures > 0 || it->presence == PRESENCE_LOST;
     p->item = it;
     read_references(p);
 }

@@ -20,6 +20,7 @@
 #include "node/store/store_report.h"
 
 #include "node/base/container.h"
+#include "crypto/minmax.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -62,7 +63,7 @@ struct scrub {
     struct chunks_scrub info; /* as reported to callers */
     uint64_t last_began_ms;   /* wall clock */
     uint64_t started_ms, saved_ms, submitted_ms;
-    uint32_t tries, reported; /* told: finds of the page that have been reported */
+    uint32_t tries, reported; /* reported: finds of the page that have been reported */
     uint64_t undecoded;       /* shards of this pass that could not be compared with their chunk */
     struct buf row;
     /* Corruption that only an operator can repair: counted as found and not yet as repaired; seen in this pass. */
@@ -93,14 +94,12 @@ static void encode(const struct scrub *s, struct buf *b) {
 
 static int decode(struct scrub *s, struct slice value) {
     struct scrub_row row;
-    int rc = scrub_row_decode(value, &row);
-    if (rc == 0) {
-        s->info = row.info;
-        s->requested = row.requested;
-        s->place = row.place;
-        s->last_began_ms = row.last_began_ms;
-    }
-    return rc;
+    TRY(scrub_row_decode(value, &row));
+    s->info = row.info;
+    s->requested = row.requested;
+    s->place = row.place;
+    s->last_began_ms = row.last_began_ms;
+    return 0;
 }
 
 static struct scrub *of_io(struct disk_op *op) {
@@ -120,9 +119,12 @@ static void save_done(struct disk_op *op, int status) {
     struct scrub *s = of_io(op);
     CHECK((status == 0 || s->chunks->stopped) && s->saving);
     s->saving = false;
-    if (s->save_again && !s->chunks->stopped) {
+    if (s->chunks->stopped) {
+        return;
+    }
+    if (s->save_again) {
         save(s);
-    } else if (s->settles && !s->chunks->stopped) {
+    } else if (s->settles) {
         s->settles = false;
         disk_settle(s->chunks->params.disk, DISK_CHUNKS);
     }
@@ -159,7 +161,7 @@ static uint64_t rate(const struct scrub *s) {
     /* A quarter above the required rate, to allow for the time that is not spent reading. */
     uint64_t seconds = half_period_ms(s) * 4 / 5 / 1000 + 1;
     uint64_t needed = disk_used_bytes(s->chunks->params.disk) / seconds;
-    return needed > SCRUB_RATE_MIN ? needed : SCRUB_RATE_MIN;
+    return MAX(needed, SCRUB_RATE_MIN);
 }
 
 static bool clients_wait(const struct chunks *c) {
@@ -172,17 +174,20 @@ static void rest(struct scrub *s) {
     uint64_t per_second = rate(s);
     uint64_t ms = s->page.bytes / per_second * 1000 + s->page.bytes % per_second * 1000 / per_second;
     bool late = s->submitted_ms > s->timer.at_ms + SCRUB_LATE_MS;
-    uint64_t least = clients_wait(s->chunks) || late ? SCRUB_STEP_MS + SCRUB_YIELD * took
-                     : s->requested                  ? 1
-                                                     : SCRUB_STEP_MS;
+    uint64_t least = SCRUB_STEP_MS;
+    if (clients_wait(s->chunks) || late) {
+        least += SCRUB_YIELD * took;
+    } else if (s->requested) {
+        least = 1;
+    }
     s->state = SCRUB_PAUSE;
-    fire_after(s, ms > least ? ms : least);
+    fire_after(s, MAX(ms, least));
 }
 
 /* ---- reporting corruption ---------------------------------------------------------------------------------------- */
 
 static const char *shown(const struct scrub_find *f, char out[HEX_SIZE(SCRUB_SHORT_ID)]) {
-    hex_encode(f->key, f->key_size < SCRUB_SHORT_ID ? f->key_size : SCRUB_SHORT_ID, out);
+    hex_encode(f->key, MIN(f->key_size, SCRUB_SHORT_ID), out);
     return out;
 }
 
@@ -231,7 +236,7 @@ static void settle_standing(struct scrub *s) {
     }
 }
 
-static void pass_on_row(struct scrub *s, enum scrub_stage stage, const struct scrub_find *f) {
+static void report_row(struct scrub *s, enum scrub_stage stage, const struct scrub_find *f) {
     char key[HEX_SIZE(SCRUB_SHORT_ID)];
     uint32_t group = 0;
     shown(f, key);
@@ -257,10 +262,10 @@ static void pass_on_row(struct scrub *s, enum scrub_stage stage, const struct sc
 }
 
 /* Reports a find. Returns false if repair cannot track another chunk. */
-static bool pass_on(struct scrub *s, const struct scrub_find *f) {
+static bool report_find(struct scrub *s, const struct scrub_find *f) {
     enum scrub_stage stage = s->page.from.stage;
     if (stage != SCRUB_CHUNKS) {
-        pass_on_row(s, stage, f);
+        report_row(s, stage, f);
         return true;
     }
     struct digest d;
@@ -272,11 +277,12 @@ static bool pass_on(struct scrub *s, const struct scrub_find *f) {
 /* ---- a pass ----------------------------------------------------------------------------------------------------- */
 
 static void idle(struct scrub *s) {
-    uint64_t wall = clock_wall_ms(s->chunks->params.clock), half = half_period_ms(s);
+    uint64_t wall = clock_wall_ms(s->chunks->params.clock);
+    uint64_t half = half_period_ms(s);
     uint64_t since = wall > s->last_began_ms ? wall - s->last_began_ms : 0;
-    uint64_t wait = since < half ? half - since : 0;
+    uint64_t wait = half - MIN(since, half);
     s->state = SCRUB_IDLE;
-    fire_after(s, wait < SCRUB_SLEEP_MAX_MS ? wait : SCRUB_SLEEP_MAX_MS);
+    fire_after(s, MIN(wait, SCRUB_SLEEP_MAX_MS));
 }
 
 static void pass_begin(struct scrub *s) {
@@ -338,14 +344,14 @@ static void page_failed(struct scrub *s, int status) {
 static uint64_t save_interval_ms(const struct scrub *s) {
     uint64_t most_ms = s->chunks->params.tuning.scrub_period_ms / SCRUB_SAVES;
     uint64_t ms = (now_ms(s) - s->started_ms) / SCRUB_UPTIME_SHARE;
-    ms = ms > SCRUB_SAVE_MS ? ms : SCRUB_SAVE_MS;
-    return ms < most_ms ? ms : most_ms;
+    ms = MAX(ms, SCRUB_SAVE_MS);
+    return MIN(ms, most_ms);
 }
 
 static void page_over(struct scrub *s) {
     const struct scrub_page *p = &s->page;
     while (s->reported < p->find_count) {
-        if (!pass_on(s, &p->finds[s->reported])) {
+        if (!report_find(s, &p->finds[s->reported])) {
             s->state = SCRUB_PAUSE; /* the page is then read again */
             fire_after(s, SCRUB_RETRY_MS);
             return;
@@ -423,7 +429,11 @@ static void read_page(struct scrub *s) {
     s->page.from = s->place;
     s->page.judge = s->chunks->params.hooks.judge;
     s->page.capacity = chunks_page_rows(s->chunks, SCRUB_ROWS);
-    s->page.chunk_bytes = clients_wait(s->chunks) ? 0 : rate(s) / SCRUB_CHUNK_PAGES;
+    if (clients_wait(s->chunks)) {
+        s->page.chunk_bytes = 0;
+    } else {
+        s->page.chunk_bytes = rate(s) / SCRUB_CHUNK_PAGES;
+    }
     s->page.op = (struct disk_op){.run = scrub_page_run, .done = page_done};
     s->submitted_ms = clock_exact_us(s->chunks->params.clock) / 1000;
     disk_read(d, scrub_env(s->place.stage), &s->page.op);
@@ -454,12 +464,10 @@ static void scrub_fire(struct timer *t) {
 static int load_run(struct txn *t, struct disk_op *op) {
     struct scrub *s = of_io(op);
     struct slice value;
-    int rc = txn_get(t, TABLE_LOCAL, ROW_KEY, &value);
     buf_clear(&s->row);
-    if (rc == 0) {
-        buf_append(&s->row, value.bytes, value.size);
-    }
-    return rc;
+    TRY(txn_get(t, TABLE_LOCAL, ROW_KEY, &value));
+    buf_append(&s->row, value.bytes, value.size);
+    return 0;
 }
 
 static void load_done(struct disk_op *op, int status) {
@@ -469,7 +477,11 @@ static void load_done(struct disk_op *op, int status) {
         return;
     }
     if (status == 0) {
-        status = s->row.error ? ERR_CORRUPT : decode(s, (struct slice){s->row.bytes, s->row.size});
+        if (s->row.error) {
+            status = ERR_CORRUPT;
+        } else {
+            status = decode(s, (struct slice){s->row.bytes, s->row.size});
+        }
     }
     if (status && status != ERR_NOT_FOUND) {
         corruption_found(s->chunks->params.corruption, CORRUPTION_LOCAL,
@@ -477,7 +489,10 @@ static void load_done(struct disk_op *op, int status) {
         corruption_repaired(s->chunks->params.corruption, CORRUPTION_LOCAL, "log: replaced the saved scrub position");
     }
     if (status) { /* a new node waits half a period; after corruption a pass is due at once */
-        s->last_began_ms = clock_wall_ms(s->chunks->params.clock) - (status == ERR_NOT_FOUND ? 0 : half_period_ms(s));
+        s->last_began_ms = clock_wall_ms(s->chunks->params.clock);
+        if (status != ERR_NOT_FOUND) {
+            s->last_began_ms -= half_period_ms(s);
+        }
         save(s); /* otherwise a node that restarts every half period would never scrub */
     }
     /* The corruption may have removed later pieces of a chunk and left the first, which is all that an audit checks. */
@@ -537,7 +552,12 @@ static uint32_t permille(const struct scrub *s) {
     if (p->stage < SCRUB_CHUNKS) {
         return 100 * p->stage / SCRUB_CHUNKS; /* rows are usually the smaller part */
     }
-    uint32_t first = p->stage == SCRUB_STAGES ? 65536 : p->key_size < 2 ? 0 : (uint32_t)p->key[0] << 8 | p->key[1];
+    uint32_t first = 0; /* the first two bytes of the digest */
+    if (p->stage == SCRUB_STAGES) {
+        first = 65536;
+    } else if (p->key_size >= 2) {
+        first = (uint32_t)p->key[0] << 8 | p->key[1];
+    }
     return 100 + 899 * first / 65536;
 }
 
@@ -551,7 +571,9 @@ int chunks_scrub(struct chunks *c, bool now, uint64_t rate_bytes) {
     if (c->stopped || s->state == SCRUB_LOADING) {
         return ERR_UNAVAILABLE;
     }
-    s->info.rate = rate_bytes == CHUNKS_SCRUB_RATE_KEEP ? s->info.rate : rate_bytes;
+    if (rate_bytes != CHUNKS_SCRUB_RATE_KEEP) {
+        s->info.rate = rate_bytes;
+    }
     if (now) {
         s->requested = true;
         pass_begin(s);

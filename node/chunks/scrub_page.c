@@ -48,14 +48,14 @@ void scrub_page_add_find(struct scrub_page *p, struct slice key, int status) {
     f->status = status;
 }
 
-static bool whole(const struct scrub_page *p) {
+static bool is_full(const struct scrub_page *p) {
     return p->rows + p->chunks == p->capacity || p->bytes >= SCRUB_BYTES || p->find_count == SCRUB_FINDS;
 }
 
 /* Reads each key without its value first, so that the scan can continue after an unreadable value. */
 static int read_rows(struct txn *t, struct scrub_page *p) {
     enum txn_table table = STAGES[p->from.stage].table;
-    while (!whole(p)) {
+    while (!is_full(p)) {
         struct slice key, value;
         int rc = txn_next(t, table, (struct slice){p->to.key, p->to.key_size}, &key, NULL);
         if (rc == ERR_NOT_FOUND) {
@@ -69,8 +69,11 @@ static int read_rows(struct txn *t, struct scrub_page *p) {
         key = (struct slice){p->to.key, p->to.key_size};
         rc = txn_get(t, table, key, &value);
         p->rows++;
-        p->bytes += key.size + (rc ? 0 : value.size);
-        rc = rc ? rc : p->judge(table, value);
+        p->bytes += key.size;
+        if (rc == 0) {
+            p->bytes += value.size;
+            rc = p->judge(table, value);
+        }
         if (rc == ERR_NOMEM) {
             return rc;
         }
@@ -97,18 +100,26 @@ static int read_chunk(struct txn *t, struct scrub_page *p, const struct digest *
     enum chunk_form form = CHUNK_WHOLE;
     size_t size = 0;
     uint8_t *bytes = malloc(CHUNK_STORED_MAX);
-    int rc = bytes ? held_read(t, d, bytes, &form, &size) : ERR_NOMEM;
-    p->bytes += rc ? 0 : size;
-    if (rc == 0 && form != CHUNK_SHARD) {
+    if (!bytes) {
+        return ERR_NOMEM;
+    }
+    int rc = held_read(t, d, bytes, &form, &size);
+    if (rc) {
+        goto done;
+    }
+    p->bytes += size;
+    if (form != CHUNK_SHARD) {
         batch->digests[batch->count] = *d;
         batch->inputs[batch->count] = (struct digest_input){.bytes = bytes, .size = size};
         batch->bytes[batch->count++] = bytes;
         return 0;
     }
-    rc = rc ? rc : held_check(d, form, bytes, size);
-    if (rc == 0) {
-        p->shards[p->shard_count++] = *d;
+    rc = held_check(d, form, bytes, size);
+    if (rc) {
+        goto done;
     }
+    p->shards[p->shard_count++] = *d;
+done:
     free(bytes);
     return rc;
 }
@@ -145,17 +156,25 @@ static int read_chunks(struct txn *t, struct scrub_page *p) {
         struct digest d;
         rc = next_chunk(t, p, &d);
         p->end = rc == ERR_NOT_FOUND;
-        if (rc || (rc = read_chunk(t, p, &d, &batch)) == ERR_NOMEM) {
+        if (rc) {
+            break;
+        }
+        rc = read_chunk(t, p, &d, &batch);
+        if (rc == ERR_NOMEM) {
             break;
         }
         to_key(&p->to, (struct slice){d.bytes, sizeof(d.bytes)});
         p->chunks++;
         if (rc) {
             find_chunk(p, &d, rc);
+            break;
         }
-    } while (rc == 0 && p->chunks < DIGEST_BATCH && p->bytes < p->chunk_bytes);
+    } while (p->chunks < DIGEST_BATCH && p->bytes < p->chunk_bytes);
     verify_and_free(p, &batch);
-    return p->end || p->chunks > 0 ? 0 : rc;
+    if (p->end || p->chunks > 0) {
+        return 0;
+    }
+    return rc;
 }
 
 int scrub_page_run(struct txn *t, struct disk_op *op) {
@@ -165,5 +184,8 @@ int scrub_page_run(struct txn *t, struct disk_op *op) {
     p->end = false;
     p->rows = p->chunks = p->find_count = p->shard_count = 0;
     p->bytes = 0;
-    return p->from.stage == SCRUB_CHUNKS ? read_chunks(t, p) : read_rows(t, p);
+    if (p->from.stage == SCRUB_CHUNKS) {
+        return read_chunks(t, p);
+    }
+    return read_rows(t, p);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/chunks/scrub_internal.h"
+#include "crypto/minmax.h"
 
 #define SCRUB_FORMAT 1
 #define LATER_STAGES (SCRUB_CHUNKS - SCRUB_CLIENTS - 1)
@@ -28,7 +29,7 @@ static void put_position(struct buf *b, const struct scrub_position *p) {
     key[LATER_HEAD_SIZE - 1] = (uint8_t)p->stage;
     memcpy(key + LATER_HEAD_SIZE, p->key, p->key_size);
     cbor_put_uint(b, SCRUB_CLIENTS);
-    cbor_put_bytes(b, key, size < TXN_KEY_MAX ? size : TXN_KEY_MAX); /* A shortened key only repeats rows. */
+    cbor_put_bytes(b, key, MIN(size, TXN_KEY_MAX)); /* A shortened key only repeats rows. */
 }
 
 static void get_position(struct cbor_reader *r, struct scrub_position *out) {

@@ -37,8 +37,13 @@ struct incoming {
 static int verify_frame(const struct incoming *in) {
     size_t size;
     uint8_t *chunk = malloc(CHUNK_STORED_MAX);
-    int rc = chunk ? chunk_decompress(in->bytes->bytes, in->size, chunk, CHUNK_STORED_MAX, &size) : ERR_NOMEM;
-    rc = rc ? rc : copies_verify(&in->digest, chunk, size);
+    if (!chunk) {
+        return ERR_NOMEM;
+    }
+    int rc = chunk_decompress(in->bytes->bytes, in->size, chunk, CHUNK_STORED_MAX, &size);
+    if (rc == 0) {
+        rc = copies_verify(&in->digest, chunk, size);
+    }
     free(chunk);
     return rc;
 }
@@ -46,7 +51,10 @@ static int verify_frame(const struct incoming *in) {
 static int incoming_run(struct txn *t, struct disk_op *op) {
     struct incoming *in = (struct incoming *)op;
     (void)t;
-    return in->form == CHUNK_ZSTD ? verify_frame(in) : held_check(&in->digest, in->form, in->bytes->bytes, in->size);
+    if (in->form == CHUNK_ZSTD) {
+        return verify_frame(in);
+    }
+    return held_check(&in->digest, in->form, in->bytes->bytes, in->size);
 }
 
 static void incoming_free(struct incoming *in) {
@@ -94,7 +102,10 @@ static void incoming_done(struct disk_op *op, int status) {
 
 static void incoming_hashed(struct hash_job *job, int status) {
     struct incoming *in = CONTAINER(job, struct incoming, hash);
-    incoming_done(&in->op, status ? status : copies_verify_hashed(&in->digest, &job->digest, job->bytes, job->size));
+    if (status == 0) {
+        status = copies_verify_hashed(&in->digest, &job->digest, job->bytes, job->size);
+    }
+    incoming_done(&in->op, status);
 }
 
 /*
@@ -105,7 +116,9 @@ static void incoming_hash(struct incoming *in) {
     struct chunks *c = in->chunks;
     in->hash = (struct hash_job){.bytes = in->bytes->bytes, .size = in->size, .done = incoming_hashed};
     if (in->size == CHUNK_STORED_MAX && c->writing_bytes > 0) {
-        c->deferred_behind_bytes = c->deferred_behind_bytes > 0 ? c->deferred_behind_bytes : c->writing_bytes;
+        if (c->deferred_behind_bytes == 0) {
+            c->deferred_behind_bytes = c->writing_bytes;
+        }
         hashing_defer(c->hashing, &in->hash);
     } else {
         hashing_submit(c->hashing, &in->hash);
@@ -124,7 +137,10 @@ static void incoming_verify(struct incoming *in) {
 static void source_responded(void *ctx, int status, const uint8_t *body, size_t size) {
     struct incoming *in = ctx;
     const bool is_copy = status == 0 && size >= CHUNK_HEADER_SIZE && size <= in->size && !shard_is(body, size);
-    in->bytes = is_copy && !in->chunks->stopped ? peers_keep_response(in->chunks->params.peers, body, size) : NULL;
+    CHECK(!in->bytes);
+    if (is_copy && !in->chunks->stopped) {
+        in->bytes = peers_keep_response(in->chunks->params.peers, body, size);
+    }
     if (!in->bytes) {
         incoming_done(&in->op, ERR_NOT_FOUND);
         return;
@@ -137,22 +153,37 @@ static void source_responded(void *ctx, int status, const uint8_t *body, size_t 
 
 static bool is_claimed_shard(const struct incoming *in, const uint8_t *bytes, size_t size) {
     struct shard_info info;
-    return in->form == CHUNK_SHARD && shard_parse(bytes, size, &info) == 0 && info.k == in->k &&
-           info.index == in->slot && (in->checksum == 0 || in->checksum == shard_checksum(bytes));
+    if (in->form != CHUNK_SHARD || shard_parse(bytes, size, &info) != 0) {
+        return false;
+    }
+    if (info.k != in->k || info.index != in->slot) {
+        return false;
+    }
+    return in->checksum == 0 || in->checksum == shard_checksum(bytes);
+}
+
+static int verify_claim(struct txn *t, struct incoming *in, uint8_t bytes[CHUNK_STORED_MAX]) {
+    enum chunk_form form;
+    size_t size;
+    TRY(held_read(t, &in->digest, bytes, &form, &size));
+    TRY(held_check(&in->digest, form, bytes, size));
+    if (form == CHUNK_SHARD && !is_claimed_shard(in, bytes, size)) {
+        return ERR_NOT_FOUND;
+    }
+    if (form == CHUNK_WHOLE && in->form == CHUNK_ZSTD) {
+        in->frame = chunk_compress(bytes, size, &in->frame_size);
+    }
+    return 0;
 }
 
 /* A claim has no bytes, so this verifies the stored copy. */
 static int claim_run(struct txn *t, struct disk_op *op) {
     struct incoming *in = (struct incoming *)op;
     uint8_t *bytes = malloc(CHUNK_STORED_MAX);
-    enum chunk_form form;
-    size_t size;
-    int rc = bytes ? held_read(t, &in->digest, bytes, &form, &size) : ERR_NOMEM;
-    rc = rc == 0 ? held_check(&in->digest, form, bytes, size) : rc;
-    rc = rc == 0 && form == CHUNK_SHARD && !is_claimed_shard(in, bytes, size) ? ERR_NOT_FOUND : rc;
-    if (rc == 0 && form == CHUNK_WHOLE && in->form == CHUNK_ZSTD) {
-        in->frame = chunk_compress(bytes, size, &in->frame_size);
+    if (!bytes) {
+        return ERR_NOMEM;
     }
+    int rc = verify_claim(t, in, bytes);
     free(bytes);
     return rc;
 }
@@ -185,12 +216,18 @@ int serve_chunk_refusal(const struct chunks *c, size_t size) {
         c->waiting_bytes + size > CHUNKS_WAITING_MAX) {
         return ERR_BUSY;
     }
-    return size > 0 && !store_chunk_fits(c, size) ? ERR_NO_SPACE : 0;
+    if (size > 0 && !store_chunk_fits(c, size)) {
+        return ERR_NO_SPACE;
+    }
+    return 0;
 }
 
 /* Only a verified copy can replace one that is known to be wrong. */
 int serve_shard_refusal(const struct chunks *c, const struct digest *digest, size_t size) {
-    return size > 0 && repair_is_corrupt(c, digest) ? ERR_EXISTS : serve_chunk_refusal(c, size);
+    if (size > 0 && repair_is_corrupt(c, digest)) {
+        return ERR_EXISTS;
+    }
+    return serve_chunk_refusal(c, size);
 }
 
 /* A chunk from a source counts with the largest size until it arrives. */
@@ -204,35 +241,63 @@ static int put_refusal(struct chunks *c, const struct chunk_put_request *req) {
         (req->source != 0 && req->size > 0)) {
         return ERR_INVALID;
     }
-    const int rc = req->form == CHUNK_SHARD ? serve_shard_refusal(c, &req->digest, size) : serve_chunk_refusal(c, size);
-    c->params.metrics->disk_refusals[DISK_CHUNKS] += rc == ERR_NO_SPACE;
-    const bool is_futile = req->source != 0 ? !peers_reaches(c->params.peers, req->source)
-                                            : size == 0 && repair_is_corrupt(c, &req->digest);
-    return rc == 0 && is_futile ? ERR_NOT_FOUND : rc;
+    int rc;
+    if (req->form == CHUNK_SHARD) {
+        rc = serve_shard_refusal(c, &req->digest, size);
+    } else {
+        rc = serve_chunk_refusal(c, size);
+    }
+    if (rc == ERR_NO_SPACE) {
+        c->params.metrics->disk_refusals[DISK_CHUNKS]++;
+    }
+    if (rc) {
+        return rc;
+    }
+    if (req->source != 0 && !peers_reaches(c->params.peers, req->source)) {
+        return ERR_NOT_FOUND;
+    }
+    if (size == 0 && repair_is_corrupt(c, &req->digest)) {
+        return ERR_NOT_FOUND;
+    }
+    return 0;
 }
 
 static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
     struct chunk_put_request req;
     int rc = chunk_put_decode(body, size, &req);
-    if (rc == 0 && req.announces) {
+    if (rc) {
+        peers_reply(call, rc, NULL, 0);
+        return;
+    }
+    if (req.announces) {
         c->announced_until_ms = clock_now_ms(c->params.clock) + ANNOUNCED_MS;
         peers_reply(call, 0, NULL, 0);
         return;
     }
-    rc = rc ? rc : put_refusal(c, &req);
-    struct incoming *in = rc ? NULL : calloc(1, sizeof(*in));
-    struct blob *bytes = in && req.size > 0 ? peers_keep(call, req.bytes, req.size) : NULL;
-    if (!in || (!bytes && req.size > 0)) {
-        free(in);
-        peers_reply(call, rc ? rc : ERR_NOMEM, NULL, 0);
+    rc = put_refusal(c, &req);
+    if (rc) {
+        peers_reply(call, rc, NULL, 0);
         return;
+    }
+
+    struct incoming *in = calloc(1, sizeof(*in));
+    if (!in) {
+        peers_reply(call, ERR_NOMEM, NULL, 0);
+        return;
+    }
+    if (req.size > 0) {
+        in->bytes = peers_keep(call, req.bytes, req.size);
+        if (!in->bytes) {
+            free(in);
+            peers_reply(call, ERR_NOMEM, NULL, 0);
+            return;
+        }
     }
     in->chunks = c;
     in->call = call;
     in->group = req.group;
     in->digest = req.digest;
     memcpy(in->version.bytes, req.version, sizeof(in->version.bytes));
-    in->bytes = bytes;
     in->size = size_of_put(&req);
     in->form = req.form;
     in->k = req.k;
@@ -242,7 +307,7 @@ static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *
     TAILQ_INSERT_TAIL(&c->incoming, in, link);
     if (req.source != 0) {
         fetch_request_copy(c, req.source, &in->digest, source_responded, in);
-    } else if (bytes) {
+    } else if (in->bytes) {
         incoming_verify(in);
     } else {
         in->op = (struct disk_op){.run = claim_run, .done = claim_done};

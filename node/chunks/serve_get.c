@@ -30,12 +30,15 @@ static int outgoing_run(struct txn *t, struct disk_op *op) {
     struct chunk_reply *o = (struct chunk_reply *)op;
     const struct digest *digest = &o->req.digest;
     o->bytes = malloc(CHUNK_STORED_MAX);
-    int rc = o->bytes ? read_copy(t, o) : ERR_NOMEM;
-    if (rc == 0 && o->req.doubt) {
-        rc = held_check(digest, o->form, o->bytes, o->size);
+    if (!o->bytes) {
+        return ERR_NOMEM;
+    }
+    TRY(read_copy(t, o));
+    if (o->req.doubt) {
+        TRY(held_check(digest, o->form, o->bytes, o->size));
         o->size = 0;
     }
-    return rc;
+    return 0;
 }
 
 static void shard_compared(void *ctx, int status, uint8_t *stored, size_t size) {
@@ -80,7 +83,10 @@ static void outgoing_done(struct disk_op *op, int status) {
 
 void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
     struct chunk_reply *o = calloc(1, sizeof(*o));
-    int rc = o ? chunk_get_decode(body, size, &o->req) : ERR_NOMEM;
+    int rc = ERR_NOMEM;
+    if (o) {
+        rc = chunk_get_decode(body, size, &o->req);
+    }
     if (disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
         rc = ERR_BUSY; /* The disk hangs, and the client should not wait for a timeout. */
     }

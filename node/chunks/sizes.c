@@ -34,40 +34,48 @@ static uint64_t held_bytes(struct txn *t, const uint8_t *entry) {
     if (form == CHUNK_WHOLE) {
         return get_u32(entry + DIGEST_SIZE);
     }
-    return chunk_held_size(t, &digest, &form, &size) == 0 ? size : 0;
+    if (chunk_held_size(t, &digest, &form, &size) != 0) {
+        return 0;
+    }
+    return size;
 }
 
 static int lookup_run(struct txn *t, struct disk_op *op) {
-    struct sizes_lookup *l = CONTAINER(op, struct sizes_lookup, op);
-    for (size_t at = 0; at < l->size; at += ENTRY_SIZE) {
-        l->bytes += held_bytes(t, l->entries + at);
+    struct sizes_lookup *lookup = CONTAINER(op, struct sizes_lookup, op);
+    for (size_t at = 0; at < lookup->size; at += ENTRY_SIZE) {
+        lookup->bytes += held_bytes(t, lookup->entries + at);
     }
     return 0;
 }
 
 static void lookup_done(struct disk_op *op, int status) {
-    struct sizes_lookup *l = CONTAINER(op, struct sizes_lookup, op);
+    struct sizes_lookup *lookup = CONTAINER(op, struct sizes_lookup, op);
     uint8_t body[sizeof(uint64_t)];
-    put_u64(body, l->bytes);
-    if (!l->chunks->stopped) {
-        peers_reply(l->call, status, body, status ? 0 : sizeof(body));
+    put_u64(body, lookup->bytes);
+    if (!lookup->chunks->stopped) {
+        peers_reply(lookup->call, status, body, status ? 0 : sizeof(body));
     }
-    free(l);
+    free(lookup);
 }
 
 void serve_chunk_sizes(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
-    int rc = size > 0 && size % ENTRY_SIZE == 0 && size <= CHUNKS_SIZES_MAX * ENTRY_SIZE ? 0 : ERR_PROTOCOL;
-    if (rc == 0 && disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
-        rc = ERR_BUSY;
-    }
-    struct sizes_lookup *l = rc ? NULL : malloc(sizeof(*l) + size);
-    if (!l) {
-        peers_reply(call, rc ? rc : ERR_NOMEM, NULL, 0);
+    if (size == 0 || size % ENTRY_SIZE != 0 || size > CHUNKS_SIZES_MAX * ENTRY_SIZE) {
+        peers_reply(call, ERR_PROTOCOL, NULL, 0);
         return;
     }
-    *l = (struct sizes_lookup){.op = {.run = lookup_run, .done = lookup_done}, .chunks = c, .call = call, .size = size};
-    memcpy(l->entries, body, size);
-    disk_read(c->params.disk, DISK_CHUNKS, &l->op);
+    if (disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
+        peers_reply(call, ERR_BUSY, NULL, 0);
+        return;
+    }
+    struct sizes_lookup *lookup = malloc(sizeof(*lookup) + size);
+    if (!lookup) {
+        peers_reply(call, ERR_NOMEM, NULL, 0);
+        return;
+    }
+    *lookup =
+        (struct sizes_lookup){.op = {.run = lookup_run, .done = lookup_done}, .chunks = c, .call = call, .size = size};
+    memcpy(lookup->entries, body, size);
+    disk_read(c->params.disk, DISK_CHUNKS, &lookup->op);
 }
 
 /* ---- the sender ---- */
@@ -90,7 +98,10 @@ static unsigned holders_of(const struct chunks *c, const struct digest *digest, 
     uint32_t group = chunks_group_of(c, digest);
     const struct route *route = groups_route(c->params.groups, group);
     *ret_nodes = route->nodes;
-    return route->count > 0 ? route->count : groups_placed(c->params.groups, group, ret_nodes);
+    if (route->count > 0) {
+        return route->count;
+    }
+    return groups_placed(c->params.groups, group, ret_nodes);
 }
 
 /* Returns the lowest number above `node` that holds any of the chunks, or 0. Appends the entries for `node` itself. */
@@ -101,7 +112,9 @@ static uint32_t gather(const struct chunks *c, const struct chunk_ref *refs, uin
         const uint32_t *nodes = NULL;
         unsigned holders = holders_of(c, &ref->digest, &nodes);
         for (unsigned i = 0; i < holders; i++) {
-            next = nodes[i] > node && (next == 0 || nodes[i] < next) ? nodes[i] : next;
+            if (nodes[i] > node && (next == 0 || nodes[i] < next)) {
+                next = nodes[i];
+            }
             if (nodes[i] == node) {
                 uint8_t size[sizeof(uint32_t)];
                 put_u32(size, (uint32_t)ref->size + CHUNK_HEADER_SIZE);

@@ -20,6 +20,8 @@
 #include "node/base/container.h"
 #include "node/chunks/internal.h"
 #include "node/store/store.h"
+#include "node/chunks/swap_internal.h"
+#include "crypto/minmax.h"
 
 #define ARRIVAL_MAGIC 0x41525256u
 #define ARRIVAL_WAIT_MS 10000 /* timeout for the reference to be applied */
@@ -74,7 +76,7 @@ static void flush_deferred(struct chunks *c, size_t written) {
     if (c->deferred_behind_bytes > 0 && c->deferred_behind_bytes <= written) {
         hashing_flush(c->hashing);
     }
-    c->deferred_behind_bytes -= written < c->deferred_behind_bytes ? written : c->deferred_behind_bytes;
+    c->deferred_behind_bytes -= MIN(written, c->deferred_behind_bytes);
 }
 
 static void arrival_free(struct arrival *a) {
@@ -106,10 +108,18 @@ static void arrival_finish(struct arrival *a, int status) {
 static int claim_or_write(struct txn *t, const struct arrival *a) {
     enum chunk_form held;
     if (!a->bytes) {
-        return a->form == CHUNK_SHARD ? chunk_form_of(t, &a->digest, &held) : chunk_has(t, &a->digest);
+        if (a->form == CHUNK_SHARD) {
+            return chunk_form_of(t, &a->digest, &held);
+        }
+        return chunk_has(t, &a->digest);
     }
-    int rc = a->swaps ? chunk_form_of(t, &a->digest, &held) : 0;
-    return rc ? rc : (a->replaces ? chunk_replace : chunk_add)(t, &a->digest, a->form, a->bytes->bytes, a->size);
+    if (a->swaps) {
+        TRY(chunk_form_of(t, &a->digest, &held));
+    }
+    if (a->replaces) {
+        return chunk_replace(t, &a->digest, a->form, a->bytes->bytes, a->size);
+    }
+    return chunk_add(t, &a->digest, a->form, a->bytes->bytes, a->size);
 }
 
 static int write_run(struct txn *t, struct disk_op *op) {
@@ -117,8 +127,12 @@ static int write_run(struct txn *t, struct disk_op *op) {
     uint64_t written = store_txn_bytes(t);
     int rc = claim_or_write(t, a);
     a->before = rc == 0 && store_txn_bytes(t) == written;
-    a->refusal = rc == ERR_NOT_FOUND || rc == ERR_EXISTS ? rc : 0;
-    return a->refusal ? 0 : rc;
+    if (rc == ERR_NOT_FOUND || rc == ERR_EXISTS) {
+        a->refusal = rc;
+        return 0;
+    }
+    a->refusal = 0;
+    return rc;
 }
 
 static void arrival_write(struct arrival *a);
@@ -128,7 +142,10 @@ static void write_done(struct disk_op *op, int status) {
     struct chunks *c = a->chunks;
     CHECK(status == 0 || status == ERR_NO_SPACE);
     c->params.metrics->disk_refusals[DISK_CHUNKS] += status == ERR_NO_SPACE;
-    arrival_finish(a, status ? status : a->refusal);
+    if (status == 0) {
+        status = a->refusal;
+    }
+    arrival_finish(a, status);
     for (a = TAILQ_FIRST(&c->arrivals); a && !c->stopped; a = next) {
         next = TAILQ_NEXT(a, link);
         if (a->state == ARRIVAL_CROWDED) {
@@ -166,7 +183,7 @@ static void arrival_write(struct arrival *a) {
     }
     timer_stop(c->params.timers, &a->timer);
     sweep_spare(c, &a->digest);
-    c->storing(c, &a->digest);
+    swap_restart(c, &a->digest);
     queue_write(a);
 }
 
@@ -188,7 +205,8 @@ static void barrier_done(struct disk_op *op, int status) {
     }
 }
 
-static void looked(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void reference_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                           size_t size) {
     struct arrival *a = ctx;
     (void)config;
     CHECK(a->magic == ARRIVAL_MAGIC);
@@ -197,7 +215,10 @@ static void looked(void *ctx, int status, const struct raft_config *config, cons
         arrival_write(a);
         return;
     }
-    int rc = status ? status : machine_status_response(result, size);
+    int rc = status;
+    if (rc == 0) {
+        rc = machine_status_response(result, size);
+    }
     if (rc == 0) {
         a->state = ARRIVAL_BARRIER;
         a->looking = true;
@@ -220,10 +241,10 @@ static void arrival_fire(struct timer *t) {
     }
 }
 
-static void look(struct arrival *a) {
+static void read_reference(struct arrival *a) {
     struct query q = {.kind = a->any_version ? QUERY_USED : QUERY_REF, .digest = a->digest, .version = a->version};
     a->looking = true;
-    groups_query_local(a->chunks->params.groups, a->group, &q, looked, a);
+    groups_query_local(a->chunks->params.groups, a->group, &q, reference_read, a);
 }
 
 static struct arrival *arrival_new(struct chunks *c, const struct store_request *r, store_chunk_cb *cb, void *ctx) {
@@ -254,7 +275,7 @@ static struct arrival *arrival_new(struct chunks *c, const struct store_request 
 void store_chunk_as(struct chunks *c, const struct store_request *request, store_chunk_cb *cb, void *ctx) {
     struct arrival *a = arrival_new(c, request, cb, ctx);
     timer_start(c->params.timers, &a->timer, clock_now_ms(c->params.clock) + ARRIVAL_WAIT_MS);
-    look(a);
+    read_reference(a);
 }
 
 void store_chunk(struct chunks *c, uint32_t group, const struct digest *digest, const struct version *version,
@@ -284,13 +305,19 @@ void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form f
     timer_start(c->params.timers, &a->timer, clock_now_ms(c->params.clock));
 }
 
+static bool waits_for(const struct arrival *a, const struct machine_effect *effect) {
+    if (a->state >= ARRIVAL_CROWDED || !digest_equal(&a->digest, &effect->digest)) {
+        return false;
+    }
+    return a->any_version || memcmp(&a->version, &effect->version, sizeof(a->version)) == 0;
+}
+
 /* A reference was applied, so the chunks that wait for it may be written. */
-void store_chunk_effect(struct chunks *c, const struct machine_effect *e) {
+void store_chunk_effect(struct chunks *c, const struct machine_effect *effect) {
     struct arrival *a, *next;
     for (a = TAILQ_FIRST(&c->arrivals); a; a = next) {
         next = TAILQ_NEXT(a, link);
-        if (a->state < ARRIVAL_CROWDED && digest_equal(&a->digest, &e->digest) &&
-            (a->any_version || memcmp(&a->version, &e->version, sizeof(a->version)) == 0)) {
+        if (waits_for(a, effect)) {
             a->seen = true;
             if (!a->looking) {
                 arrival_write(a);

@@ -103,28 +103,44 @@ static bool may_swap(const struct chunks *c, const struct digest *digest, uint8_
     return groups_has_parity(g, group, k) && (disk_space_low(c->params.disk) || !groups_others_miss_chunks(g, group));
 }
 
+/* ERR_NOT_FOUND: the copy was deleted meanwhile. */
+static enum swap_outcome outcome_of(int status) {
+    if (status == 0 || status == ERR_NOT_FOUND) {
+        return SWAP_DONE;
+    }
+    return SWAP_POSTPONED;
+}
+
 static void shard_stored(void *ctx, int status, bool before) {
     struct swap_run *run = run_of(ctx);
     (void)before;
     run->swaps->chunks->params.metrics->chunks_swapped += status == 0;
-    run_end(run, status == 0 || status == ERR_NOT_FOUND ? SWAP_DONE : SWAP_POSTPONED);
+    run_end(run, outcome_of(status));
+}
+
+static int verify_and_cut(struct txn *t, struct swap_run *run, uint8_t chunk[CHUNK_STORED_MAX]) {
+    enum chunk_form form;
+    size_t size = 0, held = 0;
+    TRY(chunk_get(t, &run->digest, chunk, CHUNK_STORED_MAX, &size));
+    TRY(copies_verify(&run->digest, chunk, size));
+    TRY(chunk_held_size(t, &run->digest, &form, &held));
+    if (held <= shard_size(run->k, size)) {
+        return 0;
+    }
+    run->shard = malloc(shard_size(run->k, size));
+    if (!run->shard) {
+        return ERR_NOMEM;
+    }
+    run->shard_size = shard_cut(&run->digest, chunk, size, run->k, run->slot, run->shard);
+    return 0;
 }
 
 static int cut_run(struct txn *t, struct disk_op *op) {
-    struct swap_run *run = CONTAINER(op, struct swap_run, op);
-    enum chunk_form form;
-    size_t size = 0, held = 0;
     uint8_t *chunk = malloc(CHUNK_STORED_MAX);
-    int rc = chunk ? chunk_get(t, &run->digest, chunk, CHUNK_STORED_MAX, &size) : ERR_NOMEM;
-    rc = rc ? rc : copies_verify(&run->digest, chunk, size);
-    rc = rc ? rc : chunk_held_size(t, &run->digest, &form, &held);
-    if (rc == 0 && held > shard_size(run->k, size)) {
-        run->shard = malloc(shard_size(run->k, size));
-        rc = run->shard ? 0 : ERR_NOMEM;
+    if (!chunk) {
+        return ERR_NOMEM;
     }
-    if (run->shard) {
-        run->shard_size = shard_cut(&run->digest, chunk, size, run->k, run->slot, run->shard);
-    }
+    int rc = verify_and_cut(t, CONTAINER(op, struct swap_run, op), chunk);
     free(chunk);
     return rc;
 }
@@ -137,10 +153,10 @@ static void cut_done(struct disk_op *op, int status) {
         return;
     }
     if (status == ERR_CORRUPT) {
-        c->looked(c, &run->digest, status, true);
+        repair_note_read(c, &run->digest, status, true);
         run_end(run, SWAP_DONE);
     } else if (!run->shard) {
-        run_end(run, status == 0 || status == ERR_NOT_FOUND ? SWAP_DONE : SWAP_POSTPONED);
+        run_end(run, outcome_of(status));
     } else if (run->item->restarted || !may_swap(c, &run->digest, run->k)) {
         run_end(run, SWAP_POSTPONED);
     } else {
@@ -155,7 +171,10 @@ static void mark_read(void *ctx, int status, const struct raft_config *config, c
     struct chunks *c = run->swaps->chunks;
     struct chunk_mark mark;
     (void)config;
-    int rc = status ? status : machine_mark_response(result, size, &mark);
+    int rc = status;
+    if (rc == 0) {
+        rc = machine_mark_response(result, size, &mark);
+    }
     if (rc == 0 && mark.k == 0) {
         run_end(run, SWAP_DONE);
     } else if (rc != 0 || c->stopped || !may_swap(c, &run->digest, mark.k)) {
@@ -205,13 +224,20 @@ static struct swap_item *take_item(struct swaps *s) {
 static void work(struct swaps *s) {
     const struct chunks_params *p = &s->chunks->params;
     const uint64_t now = clock_now_ms(p->clock);
-    const uint64_t wait_ms = TAILQ_EMPTY(&s->queued) ? 0 : pace_wait_ms(groups_pace(p->groups), now, PACE_CHUNKS);
+    uint64_t wait_ms = 0;
+    if (!TAILQ_EMPTY(&s->queued)) {
+        wait_ms = pace_wait_ms(groups_pace(p->groups), now, PACE_CHUNKS);
+    }
     if (wait_ms > 0) {
         timer_start(p->timers, &s->pause, now + wait_ms);
         return;
     }
     for (struct swap_run *run = s->runs; run < s->runs + SWAPS_AT_ONCE; run++) {
-        if (!run->item && (run->item = take_item(s)) != NULL) {
+        if (run->item) {
+            continue;
+        }
+        run->item = take_item(s);
+        if (run->item) {
             run->item->restarted = false;
             run->digest = run->item->digest;
             run->op = (struct disk_op){.run = attempt_run, .done = attempt_done};
@@ -261,7 +287,7 @@ void swap_restart(struct chunks *c, const struct digest *digest) {
     }
 }
 
-static void scan_found(struct chunks *c, const struct digest *digests, uint32_t count) {
+void swap_add_page(struct chunks *c, const struct digest *digests, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
         swap_add(c, &digests[i]);
     }
@@ -274,7 +300,7 @@ int swap_new(struct chunks *c) {
         return ERR_NOMEM;
     }
     s->chunks = c;
-    s->scan = (struct swap_scan){.chunks = c, .found = scan_found};
+    s->scan = (struct swap_scan){.chunks = c};
     s->retry.fire = retry_fire;
     s->pause.fire = pause_fire;
     TAILQ_INIT(&s->queued);

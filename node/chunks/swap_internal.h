@@ -9,6 +9,8 @@ void swap_free(struct chunks *c);
 void swap_stop(struct chunks *c);
 /* The chunk may be marked while this node has a full copy. A wrong guess costs only time. */
 void swap_add(struct chunks *c, const struct digest *digest);
+/* Adds a page of the scan, which may be empty, and continues the scan. */
+void swap_add_page(struct chunks *c, const struct digest *digests, uint32_t count);
 /* Makes a running swap of the chunk start over. NULL: all of them. */
 void swap_restart(struct chunks *c, const struct digest *digest);
 
@@ -16,7 +18,6 @@ void swap_restart(struct chunks *c, const struct digest *digest);
 #define SWAP_SCAN_PAGE 64
 struct swap_scan {
     struct chunks *chunks;
-    void (*found)(struct chunks *c, const struct digest *digests, uint32_t count); /* after every page */
     bool wanted; /* set by the caller: a pass begins, after the running one */
     bool busy, begun;
     struct disk_op op;

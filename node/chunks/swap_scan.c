@@ -8,7 +8,7 @@
 static void page_over(struct swap_scan *s, int status) {
     s->busy = false;
     if (!s->chunks->stopped) {
-        s->found(s->chunks, s->page, status == 0 ? s->count : 0);
+        swap_add_page(s->chunks, s->page, status == 0 ? s->count : 0);
     }
 }
 
@@ -61,7 +61,9 @@ void swap_scan_step(struct swap_scan *s) {
     if (s->busy || (!s->begun && !s->wanted)) {
         return;
     }
-    s->wanted = s->wanted && s->begun;
+    if (!s->begun) {
+        s->wanted = false;
+    }
     s->busy = true;
     s->op = (struct disk_op){.run = digests_run, .done = digests_done};
     disk_read(s->chunks->params.disk, DISK_CHUNKS, &s->op);

@@ -15,6 +15,7 @@
 
 #include "node/base/container.h"
 #include "node/chunks/internal.h"
+#include "crypto/minmax.h"
 
 #define SWEEP_MAGIC 0x53574550u
 #define SWEEP_PAGE 64
@@ -64,13 +65,13 @@ static void sweep_after(struct sweep *s, uint64_t pause_ms) {
 static void page_over(struct sweep *s, bool more) {
     const struct chunks_params *p = &s->chunks->params;
     uint64_t page_ms = clock_now_ms(p->clock) - s->page_began_ms + SWEEP_PAUSE_MS;
-    s->pass_ms += page_ms < SWEEP_PAGE_MS_MAX ? page_ms : SWEEP_PAGE_MS_MAX;
+    s->pass_ms += MIN(page_ms, SWEEP_PAGE_MS_MAX);
     if (more) {
         s->state = SWEEP_PAUSE;
         sweep_after(s, SWEEP_PAUSE_MS);
     } else {
         uint64_t rest_ms = s->pass_ms * SWEEP_REST_FACTOR;
-        rest_ms = rest_ms > p->tuning.sweep_every_ms ? rest_ms : p->tuning.sweep_every_ms;
+        rest_ms = MAX(rest_ms, p->tuning.sweep_every_ms);
         s->state = SWEEP_IDLE;
         sweep_after(s, s->again ? SWEEP_SOON_MS : rest_ms);
         s->begun = s->again = false;
@@ -82,14 +83,22 @@ static void page_over(struct sweep *s, bool more) {
 /* ---- checking the references ------------------------------------------------------------------------------------- */
 
 /* A chunk counts as used if the query fails. */
-static bool used(struct txn *t, const struct candidate *d) {
-    struct query q = {.kind = QUERY_USED, .digest = d->digest};
+static bool used(struct txn *t, const struct candidate *candidate) {
+    struct query q = {.kind = QUERY_USED, .digest = candidate->digest};
     struct buf query, response;
     buf_init(&query, PEER_BODY_MAX);
     buf_init(&response, PEER_BODY_MAX);
     query_encode(&q, &query);
-    int rc = query.error ? query.error : machine_query(t, &d->arc, query.bytes, query.size, &response);
-    rc = rc ? rc : machine_status_response(response.bytes, response.size);
+    int rc = query.error;
+    if (rc) {
+        goto done;
+    }
+    rc = machine_query(t, &candidate->arc, query.bytes, query.size, &response);
+    if (rc) {
+        goto done;
+    }
+    rc = machine_status_response(response.bytes, response.size);
+done:
     buf_release(&query);
     buf_release(&response);
     return rc != ERR_NOT_FOUND;
@@ -98,10 +107,21 @@ static bool used(struct txn *t, const struct candidate *d) {
 static int query_run(struct txn *t, struct disk_op *op) {
     struct sweep *s = sweep_of(op);
     for (uint32_t i = 0; i < s->count; i++) {
-        struct candidate *d = &s->page[i];
-        d->used = d->queried && used(t, d);
+        struct candidate *candidate = &s->page[i];
+        candidate->used = candidate->queried && used(t, candidate);
     }
     return 0;
+}
+
+static void drop_unused(struct sweep *s) {
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (s->page[i].used || s->page[i].spared) {
+            continue;
+        }
+        if (!drops_add(s->chunks, &s->page[i].digest)) {
+            s->again = true;
+        }
+    }
 }
 
 static void query_done(struct disk_op *op, int status) {
@@ -110,40 +130,42 @@ static void query_done(struct disk_op *op, int status) {
     if (s->chunks->stopped) {
         return;
     }
-    for (uint32_t i = 0; i < s->count && status == 0; i++) {
-        if (!s->page[i].used && !s->page[i].spared) {
-            s->again = !drops_add(s->chunks, &s->page[i].digest) || s->again;
-        }
+    if (status == 0) {
+        drop_unused(s);
     }
     page_over(s, true);
 }
 
 static bool is_placed(const struct groups *g, uint32_t group) {
     const uint32_t *nodes = NULL;
-    unsigned count = groups_placed(g, group, &nodes), i = 0;
-    while (i < count && nodes[i] != groups_self(g)) {
-        i++;
+    unsigned count = groups_placed(g, group, &nodes);
+    for (unsigned i = 0; i < count; i++) {
+        if (nodes[i] == groups_self(g)) {
+            return true;
+        }
     }
-    return i < count;
+    return false;
 }
 
-static void send_request(struct sweep *s) {
+static void check_references(struct sweep *s) {
     struct groups *g = s->chunks->params.groups;
     CHECK(s->state == SWEEP_SCANNING && s->count > 0);
     for (uint32_t i = 0; i < s->count; i++) {
-        struct candidate *d = &s->page[i];
+        struct candidate *candidate = &s->page[i];
         struct groups_info info;
-        uint32_t group = chunks_group_of(s->chunks, &d->digest);
+        uint32_t group = chunks_group_of(s->chunks, &candidate->digest);
         groups_info(g, group, &info);
-        d->queried = info.here;
+        candidate->queried = info.here;
         /*
          * A replica that awaits its first snapshot, or has yet to reapply entries that a crash undid, does not know
          * which chunks it needs. Neither does a replica that is placed here but not created yet, perhaps because this
          * node lost its Raft state. These chunks may then be the only copies apart from one other node's.
          */
-        d->spared = info.here ? info.applied == 0 || !info.recovered : is_placed(g, group);
-        if (d->queried) {
-            groups_arc(g, group, &d->arc);
+        if (info.here) {
+            candidate->spared = info.applied == 0 || !info.recovered;
+            groups_arc(g, group, &candidate->arc);
+        } else {
+            candidate->spared = is_placed(g, group);
         }
     }
     s->state = SWEEP_CHECKING;
@@ -155,18 +177,21 @@ static void send_request(struct sweep *s) {
 
 static int scan_run(struct txn *t, struct disk_op *op) {
     struct sweep *s = sweep_of(op);
-    int rc = 0;
     CHECK(s->count == 0);
-    while (rc == 0 && s->count < chunks_page_rows(s->chunks, SWEEP_PAGE)) {
+    while (s->count < chunks_page_rows(s->chunks, SWEEP_PAGE)) {
         struct digest found;
-        rc = chunk_next(t, s->begun ? &s->last : NULL, &found);
-        if (rc == 0) {
-            s->page[s->count++] = (struct candidate){.digest = found};
-            s->last = found;
-            s->begun = true;
+        int rc = chunk_next(t, s->begun ? &s->last : NULL, &found);
+        if (rc == ERR_NOT_FOUND) {
+            break;
         }
+        if (rc) {
+            return rc;
+        }
+        s->page[s->count++] = (struct candidate){.digest = found};
+        s->last = found;
+        s->begun = true;
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return 0;
 }
 
 static void scan_done(struct disk_op *op, int status) {
@@ -178,7 +203,7 @@ static void scan_done(struct disk_op *op, int status) {
     if (status || s->count == 0) {
         page_over(s, false);
     } else {
-        send_request(s);
+        check_references(s);
     }
 }
 
@@ -209,8 +234,12 @@ static void sweep_fire(struct timer *t) {
 bool sweep_spare(struct chunks *c, const struct digest *digest) {
     struct sweep *s = c->sweep;
     CHECK(s && s->magic == SWEEP_MAGIC);
-    for (uint32_t i = 0; s->state == SWEEP_CHECKING && i < s->count; i++) {
-        s->page[i].spared = s->page[i].spared || digest_equal(&s->page[i].digest, digest);
+    if (s->state == SWEEP_CHECKING) {
+        for (uint32_t i = 0; i < s->count; i++) {
+            if (digest_equal(&s->page[i].digest, digest)) {
+                s->page[i].spared = true;
+            }
+        }
     }
     return drops_spare(c, digest);
 }

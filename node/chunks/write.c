@@ -150,7 +150,7 @@ static void write_durable(struct chunk_write *c, bool before) {
     write_finish(c, true);
 }
 
-static void check(struct chunk_write *c) {
+static void finish_if_decided(struct chunk_write *c) {
     if (copies_durable(&c->copies)) {
         write_durable(c, copies_before(&c->copies));
     } else if (!copies_possible(&c->copies)) {
@@ -169,10 +169,13 @@ static void note_progress(struct chunk_write *c) {
 
 /* ---- forwarding ---- */
 
-static void sent(void *ctx, int status, const uint8_t *body, size_t size);
+static void copy_sent(void *ctx, int status, const uint8_t *body, size_t size);
 
 static const struct copy *source_of(const struct chunk_write *c, const struct copy *copy) {
-    return c->forwards && copy->given && copy->state == COPY_IDLE ? copies_source(c->chunks, copy) : NULL;
+    if (!c->forwards || !copy->given || copy->state != COPY_IDLE) {
+        return NULL;
+    }
+    return copies_source(c->chunks, copy);
 }
 
 /* On the bulk lane it would wait behind other chunks. */
@@ -192,14 +195,17 @@ static uint64_t send_without_bytes(const struct chunk_write *c, struct copy *cop
 
 /* This continues after the chunk is durable, because the majority need not include these copies. */
 static void forward_all(struct chunk_write *c) {
-    const bool is_needed = !c->chunks->stopped && (c->writer ? !c->writer->over : c->is_durable);
-    for (struct copy *copy = c->copies.all; is_needed && copy < c->copies.all + c->copies.count; copy++) {
+    const bool is_needed = c->writer ? !c->writer->over : c->is_durable;
+    if (!is_needed || c->chunks->stopped) {
+        return;
+    }
+    for (struct copy *copy = c->copies.all; copy < c->copies.all + c->copies.count; copy++) {
         const struct copy *source = source_of(c, copy);
         if (source && source->state == COPY_STORED && peers_reaches(c->chunks->params.peers, copy->node)) {
             copy->state = COPY_REQUESTED;
             copy->forwarded = true;
             c->refs++;
-            copy->request = send_without_bytes(c, copy, (struct chunk_put_request){.source = source->node}, sent);
+            copy->request = send_without_bytes(c, copy, (struct chunk_put_request){.source = source->node}, copy_sent);
         }
     }
 }
@@ -228,19 +234,29 @@ static void announce_all(struct chunk_write *c) {
 
 /* ---- whole copies ---- */
 
-static void on_response(void *ctx, int status, bool before) {
+static void copy_responded(void *ctx, int status, bool before) {
     struct copy *copy = ctx;
     struct chunk_write *c = CONTAINER(copy->copies, struct chunk_write, copies);
     CHECK(c->magic == WRITE_MAGIC);
-    copy->state = status == 0 ? COPY_STORED : status == ERR_NO_SPACE ? COPY_REFUSED : COPY_IDLE;
+    if (status == 0) {
+        copy->state = COPY_STORED;
+    } else if (status == ERR_NO_SPACE) {
+        copy->state = COPY_REFUSED;
+    } else {
+        copy->state = COPY_IDLE;
+    }
     copy->before = status == 0 && !copy->tried && before;
     copy->tried = copy->given;
-    bool spared = status == 0 && !copy->given && copy->node != groups_self(c->chunks->params.groups);
-    c->chunks->params.metrics->chunks_spared_bytes += spared ? c->size : 0;
+    if (status == 0 && !copy->given && copy->node != groups_self(c->chunks->params.groups)) {
+        c->chunks->params.metrics->chunks_spared_bytes += c->size;
+    }
     /* A node that does not support claims reports one as corrupt bytes. */
     bool is_missing = !copy->given && (status == ERR_NOT_FOUND || status == ERR_CORRUPT);
-    copy->given = copy->given || is_missing;
-    copy->has_failed = copy->has_failed || (status != 0 && !is_missing);
+    if (is_missing) {
+        copy->given = true;
+    } else if (status != 0) {
+        copy->has_failed = true;
+    }
     if (copy->forwarded && copy->state == COPY_IDLE) {
         c->chunks->direct_until_ms = clock_now_ms(c->chunks->params.clock) + WRITE_DIRECT_MS;
     }
@@ -250,7 +266,7 @@ static void on_response(void *ctx, int status, bool before) {
         if (status == 0) {
             note_progress(c);
         }
-        check(c);
+        finish_if_decided(c);
     }
     if (c->writer && copy->state == COPY_IDLE && (is_missing || c->timer.slot == 0)) {
         retry_after(c, is_missing ? 0 : WRITE_RETRY_MS);
@@ -258,10 +274,10 @@ static void on_response(void *ctx, int status, bool before) {
     write_unref(c);
 }
 
-static void sent(void *ctx, int status, const uint8_t *body, size_t size) {
+static void copy_sent(void *ctx, int status, const uint8_t *body, size_t size) {
     struct chunk_stored stored = {0};
     bool valid = status == 0 && chunk_stored_decode(body, size, &stored) == 0;
-    on_response(ctx, status, valid && stored.before);
+    copy_responded(ctx, status, valid && stored.before);
 }
 
 static struct blob *copy_bytes(const struct chunk_write *c) {
@@ -273,12 +289,15 @@ static enum chunk_form copy_form(const struct chunk_write *c) {
 }
 
 /*
- * Stores the local copy directly, without verifying the digest that was just computed. Returns false for another node,
- * or if this one would refuse the chunk; the normal request then returns the reason.
+ * Stores the local copy directly, without verifying the digest that was just computed. Returns false for a claim, for
+ * another node, or if this one would refuse the chunk; the normal request then returns the reason.
  */
 static bool keep_copy(struct chunk_write *c, struct copy *copy) {
     struct chunks *chunks = c->chunks;
-    if (copy->node != groups_self(chunks->params.groups) || serve_chunk_refusal(chunks, copy_bytes(c)->size) != 0) {
+    if (!copy->given || copy->node != groups_self(chunks->params.groups)) {
+        return false;
+    }
+    if (serve_chunk_refusal(chunks, copy_bytes(c)->size) != 0) {
         return false;
     }
     copy->state = COPY_REQUESTED;
@@ -289,7 +308,7 @@ static bool keep_copy(struct chunk_write *c, struct copy *copy) {
                                           .form = copy_form(c),
                                           .bytes = blob_ref(copy_bytes(c)),
                                           .wait = true};
-    store_chunk_as(chunks, &request, on_response, copy);
+    store_chunk_as(chunks, &request, copy_responded, copy);
     return true;
 }
 
@@ -305,7 +324,7 @@ static void encode_request(const struct chunk_write *c, bool with_bytes, struct 
 
 /* `request` is empty, or was already encoded for another copy. */
 static void send_copy(struct chunk_write *c, struct copy *copy, struct buf *request) {
-    if (copy->given && keep_copy(c, copy)) {
+    if (keep_copy(c, copy)) {
         return;
     }
     if (request->size == 0) {
@@ -314,7 +333,7 @@ static void send_copy(struct chunk_write *c, struct copy *copy, struct buf *requ
     copy->state = COPY_REQUESTED;
     c->refs++;
     copy->request = peers_request(c->chunks->params.peers, copy->node, LANE_BULK, OP_CHUNK_PUT, request,
-                                  CHUNKS_ATTEMPT_MS, sent, copy);
+                                  CHUNKS_ATTEMPT_MS, copy_sent, copy);
 }
 
 static void send_all(struct chunk_write *c) {
@@ -329,7 +348,9 @@ static void send_all(struct chunk_write *c) {
     for (uint32_t i = 0; i < c->copies.count; i++) {
         struct copy *copy = &c->copies.all[i];
         if (copy->state == COPY_IDLE && peers_reaches(p->peers, copy->node)) {
-            copy->given = copy->given || !c->claims;
+            if (!c->claims) {
+                copy->given = true;
+            }
             if (!source_of(c, copy)) {
                 send_copy(c, copy, copy->given ? &bytes : &claim);
             }
@@ -340,7 +361,8 @@ static void send_all(struct chunk_write *c) {
     forward_all(c);
 }
 
-static void referenced(void *ctx, int status, const struct raft_config *config, const struct command_result *result);
+static void reference_committed(void *ctx, int status, const struct raft_config *config,
+                                const struct command_result *result);
 
 static void commit_reference(struct chunk_write *c, bool coded, groups_command_cb *done) {
     struct command reference = c->writer->reference;
@@ -353,7 +375,9 @@ static void commit_reference(struct chunk_write *c, bool coded, groups_command_c
 }
 
 static void note_referenced(struct chunk_write *c, const struct command_result *result) {
-    c->writer->since_ms = c->writer->since_ms ? c->writer->since_ms : result->modified_ms;
+    if (c->writer->since_ms == 0) {
+        c->writer->since_ms = result->modified_ms;
+    }
     c->writer->progress_ms = clock_now_ms(c->chunks->params.clock);
 }
 
@@ -366,11 +390,12 @@ static bool group_has_moved(struct chunk_write *c) {
 }
 
 static bool waits_for_link(const struct chunk_write *c) {
-    bool waits = false;
     for (const struct copy *copy = c->copies.all; copy < c->copies.all + c->copies.count; copy++) {
-        waits = waits || (copy->state == COPY_REQUESTED && peers_is_delayed(c->chunks->params.peers, copy->request));
+        if (copy->state == COPY_REQUESTED && peers_is_delayed(c->chunks->params.peers, copy->request)) {
+            return true;
+        }
     }
-    return waits;
+    return false;
 }
 
 static void write_fire(struct timer *t) {
@@ -382,7 +407,7 @@ static void write_fire(struct timer *t) {
             c->writer->progress_ms = clock_now_ms(c->chunks->params.clock);
         }
         if (group_has_moved(c)) {
-            commit_reference(c, false, referenced);
+            commit_reference(c, false, reference_committed);
         }
         send_all(c);
         announce_all(c);
@@ -391,19 +416,24 @@ static void write_fire(struct timer *t) {
     write_unref(c);
 }
 
-static void referenced(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+static void reference_committed(void *ctx, int status, const struct raft_config *config,
+                                const struct command_result *result) {
     struct chunk_write *c = ctx;
     CHECK(c->magic == WRITE_MAGIC);
-    if (wanted(c) && status) {
-        c->writer->failed(c->writer, status);
-    } else if (c->writer) {
-        copies_set_config(&c->copies, config);
-        c->referenced_ms = clock_now_ms(c->chunks->params.clock);
-        c->holds_back = false;
-        note_referenced(c, result);
-        send_all(c);
-        check(c);
+    if (!wanted(c)) {
+        goto done;
     }
+    if (status) {
+        c->writer->failed(c->writer, status);
+        goto done;
+    }
+    copies_set_config(&c->copies, config);
+    c->referenced_ms = clock_now_ms(c->chunks->params.clock);
+    c->holds_back = false;
+    note_referenced(c, result);
+    send_all(c);
+    finish_if_decided(c);
+done:
     write_unref(c);
 }
 
@@ -412,24 +442,30 @@ static void referenced(void *ctx, int status, const struct raft_config *config, 
 static void fall_back(struct chunk_write *c) {
     CHECK(c->holds_back && !c->shards);
     c->chunks->params.metrics->chunks_coded_fallbacks++;
-    commit_reference(c, false, referenced);
+    commit_reference(c, false, reference_committed);
 }
 
 static void shards_reported(void *ctx, enum shard_write_event event) {
     struct chunk_write *c = ctx;
     CHECK(c->magic == WRITE_MAGIC && c->writer && c->shards);
     c->refs++;
-    c->shards = event == SHARDS_PROGRESS ? c->shards : NULL;
-    if (wanted(c) && event == SHARDS_FAILED) {
+    if (event != SHARDS_PROGRESS) {
+        c->shards = NULL;
+    }
+    if (!wanted(c)) {
+        goto done;
+    }
+    if (event == SHARDS_FAILED) {
         c->writer->whole_until_ms = clock_now_ms(c->chunks->params.clock) + WRITE_WHOLE_MS;
         fall_back(c);
-    } else if (c->writer) {
-        note_progress(c);
-        if (event != SHARDS_PROGRESS) {
-            c->chunks->params.metrics->chunks_coded_written++;
-            write_durable(c, event == SHARDS_FOUND);
-        }
+        goto done;
     }
+    note_progress(c);
+    if (event != SHARDS_PROGRESS) {
+        c->chunks->params.metrics->chunks_coded_written++;
+        write_durable(c, event == SHARDS_FOUND);
+    }
+done:
     write_unref(c);
 }
 
@@ -453,16 +489,20 @@ static void send_shards(struct chunk_write *c, const struct raft_config *config,
     }
 }
 
-static void referenced_coded(void *ctx, int status, const struct raft_config *config,
-                             const struct command_result *result) {
+static void coded_reference_committed(void *ctx, int status, const struct raft_config *config,
+                                      const struct command_result *result) {
     struct chunk_write *c = ctx;
     CHECK(c->magic == WRITE_MAGIC);
-    if (wanted(c) && status) {
-        c->writer->failed(c->writer, status);
-    } else if (c->writer) {
-        note_referenced(c, result);
-        send_shards(c, config, result);
+    if (!wanted(c)) {
+        goto done;
     }
+    if (status) {
+        c->writer->failed(c->writer, status);
+        goto done;
+    }
+    note_referenced(c, result);
+    send_shards(c, config, result);
+done:
     write_unref(c);
 }
 
@@ -480,11 +520,15 @@ static bool wants_shards(const struct chunk_write *c) {
 static bool shards_may_succeed(const struct chunk_write *c) {
     const struct chunks_params *p = &c->chunks->params;
     const struct route *route = groups_route(p->groups, c->group);
-    bool may = clock_now_ms(p->clock) >= c->writer->whole_until_ms;
-    for (uint32_t i = 0; i < route->count; i++) {
-        may = may && peers_reaches(p->peers, route->nodes[i]);
+    if (clock_now_ms(p->clock) < c->writer->whole_until_ms) {
+        return false;
     }
-    return may;
+    for (uint32_t i = 0; i < route->count; i++) {
+        if (!peers_reaches(p->peers, route->nodes[i])) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- the start ---- */
@@ -496,9 +540,9 @@ static void reference_and_send(struct chunk_write *c) {
     c->forwards = copy_bytes(c)->size >= FORWARDED_SIZE_MIN && c->announced_ms >= c->chunks->direct_until_ms &&
                   groups_has_feature(c->chunks->params.groups, FEATURE_FORWARDING);
     if (!c->holds_back) {
-        commit_reference(c, false, referenced);
+        commit_reference(c, false, reference_committed);
     } else if (shards_may_succeed(c)) {
-        commit_reference(c, true, referenced_coded);
+        commit_reference(c, true, coded_reference_committed);
     } else {
         fall_back(c);
     }
@@ -516,8 +560,10 @@ static int compress_run(struct txn *t, struct disk_op *op) {
 static void compress_done(struct disk_op *op, int status) {
     struct chunk_write *c = CONTAINER(op, struct chunk_write, compress);
     CHECK(c->magic == WRITE_MAGIC && c->writer && (status == 0 || c->chunks->stopped));
-    c->frame = c->compressed ? blob_take(c->compressed, c->compressed_size) : NULL;
-    c->compressed = NULL;
+    if (c->compressed) {
+        c->frame = blob_take(c->compressed, c->compressed_size);
+        c->compressed = NULL;
+    }
     if (wanted(c)) {
         reference_and_send(c);
     }
@@ -557,7 +603,9 @@ void chunk_write(struct chunk_writer *w, struct chunk_ref *ref, uint8_t *stored,
     c->version = w->reference.u.refs.version;
     c->bytes = blob_take(stored, size);
     c->size = size;
-    w->before = w->begun ? w->before : c->chunks->written_before;
+    if (!w->begun) {
+        w->before = c->chunks->written_before;
+    }
     w->begun = true;
     c->claims = w->next_is_stored || (w->before && !w->always_sends);
     c->timer.fire = write_fire;

@@ -85,36 +85,40 @@ static void write_succeed(struct shard_write *w) {
 }
 
 /* A voter is slow if it needs much longer than the first k, so a link that is narrow for all is not taken for that. */
-static void note_stored(struct shard_target *t, bool before) {
-    struct shard_write *w = t->write;
+static void note_stored(struct shard_target *target, bool before) {
+    struct shard_write *w = target->write;
     const struct chunks_params *p = &w->chunks->params;
     const uint64_t now = clock_now_ms(p->clock);
-    t->state = COPY_STORED;
-    w->before = w->before || before;
-    if (!t->given && t->node != groups_self(p->groups)) {
+    target->state = COPY_STORED;
+    if (before) {
+        w->before = true;
+    }
+    if (!target->given && target->node != groups_self(p->groups)) {
         p->metrics->chunks_spared_bytes += shard_size(w->params.k, w->params.chunk->size);
     }
     if (++w->stored == w->count) {
         write_succeed(w);
         return;
     }
-    w->late_ms = w->stored == w->params.k ? now + SHARD_LATE_MS + (now - w->begun_ms) : w->late_ms;
+    if (w->stored == w->params.k) {
+        w->late_ms = now + SHARD_LATE_MS + (now - w->begun_ms);
+    }
     w->params.report(w->params.ctx, SHARDS_PROGRESS);
 }
 
-static void send_shard(struct shard_target *t);
+static void send_shard(struct shard_target *target);
 
 static void shard_responded(void *ctx, int status, bool before) {
-    struct shard_target *t = ctx;
-    struct shard_write *w = t->write;
-    CHECK(w->magic == SHARD_WRITE_MAGIC && t->state == COPY_REQUESTED);
-    t->state = COPY_IDLE;
+    struct shard_target *target = ctx;
+    struct shard_write *w = target->write;
+    CHECK(w->magic == SHARD_WRITE_MAGIC && target->state == COPY_REQUESTED);
+    target->state = COPY_IDLE;
     if (w->params.report && !w->chunks->stopped) {
         if (status == 0) {
-            note_stored(t, before);
-        } else if (status == ERR_NOT_FOUND && !t->given) {
-            t->given = true;
-            send_shard(t);
+            note_stored(target, before);
+        } else if (status == ERR_NOT_FOUND && !target->given) {
+            target->given = true;
+            send_shard(target);
         } else if (status != ERR_BUSY || clock_now_ms(w->chunks->params.clock) >= w->begun_ms + CHUNKS_ATTEMPT_MS) {
             write_end(w, SHARDS_FAILED);
         }
@@ -128,48 +132,50 @@ static void shard_sent(void *ctx, int status, const uint8_t *body, size_t size) 
     shard_responded(ctx, status, decoded && stored.before);
 }
 
-static void send_request(struct shard_target *t, const struct blob *shard) {
-    const struct shard_write_params *p = &t->write->params;
+static void send_request(struct shard_target *target, const struct blob *shard) {
+    const struct shard_write_params *p = &target->write->params;
     struct chunk_put_request request = {.group = p->group, .digest = p->digest, .form = CHUNK_SHARD};
     struct buf body;
     memcpy(request.version, p->version.bytes, sizeof(request.version));
-    if (t->given) {
+    if (target->given) {
         request.bytes = shard->bytes;
         request.size = shard->size;
     } else {
         request.k = p->k;
-        request.slot = t->slot;
+        request.slot = target->slot;
         request.checksum = shard_checksum(shard->bytes);
     }
     buf_init(&body, PEER_BODY_MAX);
     chunk_put_encode(&request, &body);
-    peers_request(t->write->chunks->params.peers, t->node, LANE_BULK, OP_CHUNK_PUT, &body, CHUNKS_ATTEMPT_MS,
-                  shard_sent, t);
+    peers_request(target->write->chunks->params.peers, target->node, LANE_BULK, OP_CHUNK_PUT, &body, CHUNKS_ATTEMPT_MS,
+                  shard_sent, target);
     buf_release(&body);
 }
 
-static void send_shard(struct shard_target *t) {
-    struct chunks *c = t->write->chunks;
-    const struct shard_write_params *p = &t->write->params;
+static void send_shard(struct shard_target *target) {
+    struct chunks *c = target->write->chunks;
+    const struct shard_write_params *p = &target->write->params;
     uint8_t *bytes = malloc(shard_size(p->k, p->chunk->size));
-    CHECK(t->state == COPY_IDLE);
+    CHECK(target->state == COPY_IDLE);
     if (!bytes) {
-        t->write->late_ms = 0; /* write_fire reports the failure */
+        target->write->late_ms = 0; /* write_fire reports the failure */
         return;
     }
-    struct blob *shard = blob_take(bytes, shard_cut(&p->digest, p->chunk->bytes, p->chunk->size, p->k, t->slot, bytes));
-    t->state = COPY_REQUESTED;
-    t->write->pending++;
-    if (t->given && t->node == groups_self(c->params.groups) && serve_shard_refusal(c, &p->digest, shard->size) == 0) {
+    struct blob *shard =
+        blob_take(bytes, shard_cut(&p->digest, p->chunk->bytes, p->chunk->size, p->k, target->slot, bytes));
+    target->state = COPY_REQUESTED;
+    target->write->pending++;
+    if (target->given && target->node == groups_self(c->params.groups) &&
+        serve_shard_refusal(c, &p->digest, shard->size) == 0) {
         const struct store_request request = {.group = p->group,
                                               .digest = &p->digest,
                                               .version = &p->version,
                                               .form = CHUNK_SHARD,
                                               .bytes = shard,
                                               .wait = true};
-        store_chunk_as(c, &request, shard_responded, t);
+        store_chunk_as(c, &request, shard_responded, target);
     } else {
-        send_request(t, shard);
+        send_request(target, shard);
         blob_unref(shard);
     }
 }
@@ -184,15 +190,23 @@ static void send_idle(struct shard_write *w) {
     timer_start(p->timers, &w->timer, clock_now_ms(p->clock) + SHARD_POLL_MS);
 }
 
+static bool has_failed(const struct shard_write *w) {
+    const struct chunks_params *p = &w->chunks->params;
+    if (w->chunks->stopped || clock_now_ms(p->clock) >= w->late_ms) {
+        return true;
+    }
+    for (uint32_t i = 0; i < w->count; i++) {
+        if (w->targets[i].state != COPY_STORED && !peers_reaches(p->peers, w->targets[i].node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void write_fire(struct timer *timer) {
     struct shard_write *w = CONTAINER(timer, struct shard_write, timer);
-    const struct chunks_params *p = &w->chunks->params;
-    bool failed = w->chunks->stopped || clock_now_ms(p->clock) >= w->late_ms;
     CHECK(w->magic == SHARD_WRITE_MAGIC && w->params.report);
-    for (uint32_t i = 0; i < w->count; i++) {
-        failed = failed || (w->targets[i].state != COPY_STORED && !peers_reaches(p->peers, w->targets[i].node));
-    }
-    if (failed) {
+    if (has_failed(w)) {
         write_end(w, SHARDS_FAILED);
     } else {
         send_idle(w);
