@@ -119,9 +119,9 @@ struct chunk_writer {
  * Takes over `stored`, which holds the header and the content. Fills in `ref` once the digest is known, and does not
  * use it after `ended`.
  */
-void chunk_write(struct chunk_writer *w, struct chunk_ref *ref, uint8_t *stored, size_t size);
+void chunk_write(struct chunk_writer *writer, struct chunk_ref *ref, uint8_t *stored, size_t size);
 /* No more chunks follow soon, so none is held back to be hashed with later ones. */
-void chunk_writer_flush(struct chunk_writer *w);
+void chunk_writer_flush(struct chunk_writer *writer);
 
 enum fetch_purpose {
     FETCH_READ,       /* A client waits, so a slow request is hedged with one to another node. */

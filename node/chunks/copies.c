@@ -29,9 +29,9 @@ void copies_plan(struct copies *c, const struct route *route) {
     }
 }
 
-static bool may_be_source(const struct chunks_params *p, const struct copy *copy) {
+static bool may_be_source(const struct chunks_params *params, const struct copy *copy) {
     const struct raft_config *config = &copy->copies->config;
-    return copy->node != groups_self(p->groups) && !copy->has_failed && peers_reaches(p->peers, copy->node) &&
+    return copy->node != groups_self(params->groups) && !copy->has_failed && peers_reaches(params->peers, copy->node) &&
            (config->count == 0 || raft_config_find_node(config, copy->node));
 }
 

@@ -41,9 +41,10 @@ static void marking_end(struct marking *m, int status) {
     marking_free(m);
 }
 
-static void mark_committed(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+static void mark_committed(void *ctx, int status, const struct raft_config *config,
+                           const struct command_result *result) {
     (void)config;
-    (void)r;
+    (void)result;
     marking_end(ctx, status);
 }
 

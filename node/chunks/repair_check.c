@@ -64,11 +64,12 @@ static int marks_run(struct txn *t, struct disk_op *op) {
 
 /* A full copy is always enough. A shard is enough only if the chunk is marked with its k, and it is the shard of this
  * replica's slot (CODING.md, R1). */
-static bool is_enough(const struct repair_item *it, const struct finding *f) {
-    if (f->holding != HOLDS_SHARD) {
-        return f->holding == HOLDS_COPY;
+static bool is_enough(const struct repair_item *it, const struct finding *finding) {
+    if (finding->holding != HOLDS_SHARD) {
+        return finding->holding == HOLDS_COPY;
     }
-    return f->shard.k == f->marked_k && f->shard.index == groups_slot(it->repair->chunks->params.groups, it->group);
+    return finding->shard.k == finding->marked_k &&
+           finding->shard.index == groups_slot(it->repair->chunks->params.groups, it->group);
 }
 
 uint64_t repair_bulk_received(const struct repair *r) {

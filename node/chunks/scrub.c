@@ -186,20 +186,20 @@ static void rest(struct scrub *s) {
 
 /* ---- reporting corruption ---------------------------------------------------------------------------------------- */
 
-static const char *shown(const struct scrub_find *f, char out[HEX_SIZE(SCRUB_SHORT_ID)]) {
-    hex_encode(f->key, MIN(f->key_size, SCRUB_SHORT_ID), out);
+static const char *shown(const struct scrub_find *find, char out[HEX_SIZE(SCRUB_SHORT_ID)]) {
+    hex_encode(find->key, MIN(find->key_size, SCRUB_SHORT_ID), out);
     return out;
 }
 
 /* Finds the group that the row belongs to. Returns false if this node has no replica of it. */
-static bool group_of_row(const struct scrub *s, enum scrub_stage stage, const struct scrub_find *f, uint32_t *ret) {
+static bool group_of_row(const struct scrub *s, enum scrub_stage stage, const struct scrub_find *find, uint32_t *ret) {
     const struct groups *g = s->chunks->params.groups;
     struct groups_info info;
     uint32_t group = GROUPS_ROOT;
-    if (stage == SCRUB_APPLIED && f->key_size == sizeof(group)) {
-        group = get_u32(f->key);
-    } else if (stage != SCRUB_ROOT && f->key_size >= sizeof(uint64_t)) {
-        group = groups_of(g, get_u64(f->key));
+    if (stage == SCRUB_APPLIED && find->key_size == sizeof(group)) {
+        group = get_u32(find->key);
+    } else if (stage != SCRUB_ROOT && find->key_size >= sizeof(uint64_t)) {
+        group = groups_of(g, get_u64(find->key));
     } else if (stage != SCRUB_ROOT) {
         return false;
     }
@@ -236,23 +236,23 @@ static void settle_standing(struct scrub *s) {
     }
 }
 
-static void report_row(struct scrub *s, enum scrub_stage stage, const struct scrub_find *f) {
+static void report_row(struct scrub *s, enum scrub_stage stage, const struct scrub_find *find) {
     char key[HEX_SIZE(SCRUB_SHORT_ID)];
     uint32_t group = 0;
-    shown(f, key);
+    shown(find, key);
     if (scrub_env(stage) == DISK_LOG) {
         report_standing(
             s, stage == SCRUB_LOCAL ? CORRUPTION_LOCAL : CORRUPTION_JOURNAL,
             "log: row %s... of table '%s' is corrupt; restart this node while the others are running, so that "
             "it can recover the missing data",
             key, scrub_table_name(stage));
-    } else if (f->status == ERR_CORRUPT) {
+    } else if (find->status == ERR_CORRUPT) {
         report_standing(
             s, CORRUPTION_STATE,
             "meta: row %s... of table '%s' has a valid checksum, but its content does not match its digest: "
             "the file was corrupted before it was stored; put it again",
             key, scrub_table_name(stage));
-    } else if (group_of_row(s, stage, f, &group)) {
+    } else if (group_of_row(s, stage, find, &group)) {
         groups_report_corruption(s->chunks->params.groups, group, "during a scrub");
     } else {
         log_event(s->chunks->params.log, LOG_CORRUPTION, NULL,
@@ -262,15 +262,15 @@ static void report_row(struct scrub *s, enum scrub_stage stage, const struct scr
 }
 
 /* Reports a find. Returns false if repair cannot track another chunk. */
-static bool report_find(struct scrub *s, const struct scrub_find *f) {
+static bool report_find(struct scrub *s, const struct scrub_find *find) {
     enum scrub_stage stage = s->page.from.stage;
     if (stage != SCRUB_CHUNKS) {
-        report_row(s, stage, f);
+        report_row(s, stage, find);
         return true;
     }
     struct digest d;
-    CHECK(f->key_size == sizeof(d));
-    memcpy(&d, f->key, sizeof(d));
+    CHECK(find->key_size == sizeof(d));
+    memcpy(&d, find->key, sizeof(d));
     return repair_report_corrupt(s->chunks, &d);
 }
 

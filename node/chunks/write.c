@@ -92,17 +92,17 @@ static void write_unref(struct chunk_write *c) {
  * cost in speed. Each of the former ends in write_finish, which decides again. Otherwise they wait briefly, because the
  * chunks of a batch also share their messages and syncs.
  */
-static void hash_unless_busy(struct chunk_writer *w) {
-    if (w->unhashed > 0 && (!w->streams || w->over)) {
-        hashing_flush(w->chunks->hashing);
-    } else if (w->unhashed > 0 && w->unhashed >= w->hashed) {
-        hashing_flush_within(w->chunks->hashing, WRITE_BATCH_MS);
+static void hash_unless_busy(struct chunk_writer *writer) {
+    if (writer->unhashed > 0 && (!writer->streams || writer->over)) {
+        hashing_flush(writer->chunks->hashing);
+    } else if (writer->unhashed > 0 && writer->unhashed >= writer->hashed) {
+        hashing_flush_within(writer->chunks->hashing, WRITE_BATCH_MS);
     }
 }
 
-void chunk_writer_flush(struct chunk_writer *w) {
-    w->streams = false;
-    hash_unless_busy(w);
+void chunk_writer_flush(struct chunk_writer *writer) {
+    writer->streams = false;
+    hash_unless_busy(writer);
 }
 
 static void write_finish(struct chunk_write *c, bool durable) {
@@ -593,28 +593,28 @@ static void hash_done(struct hash_job *job, int status) {
     write_unref(c);
 }
 
-void chunk_write(struct chunk_writer *w, struct chunk_ref *ref, uint8_t *stored, size_t size) {
+void chunk_write(struct chunk_writer *writer, struct chunk_ref *ref, uint8_t *stored, size_t size) {
     struct chunk_write *c = calloc(1, sizeof(*c));
     CHECK(c && size > CHUNK_HEADER_SIZE && size <= CHUNK_STORED_MAX);
     c->magic = WRITE_MAGIC;
-    c->chunks = w->chunks;
-    c->writer = w;
+    c->chunks = writer->chunks;
+    c->writer = writer;
     c->ref = ref;
-    c->version = w->reference.u.refs.version;
+    c->version = writer->reference.u.refs.version;
     c->bytes = blob_take(stored, size);
     c->size = size;
-    if (!w->begun) {
-        w->before = c->chunks->written_before;
+    if (!writer->begun) {
+        writer->before = c->chunks->written_before;
     }
-    w->begun = true;
-    c->claims = w->next_is_stored || (w->before && !w->always_sends);
+    writer->begun = true;
+    c->claims = writer->next_is_stored || (writer->before && !writer->always_sends);
     c->timer.fire = write_fire;
     c->refs = 1;
     TAILQ_INSERT_TAIL(&c->chunks->writes, c, link);
     c->hash = (struct hash_job){.bytes = stored, .size = size, .done = hash_done};
-    w->unhashed++;
+    writer->unhashed++;
     hashing_defer(c->chunks->hashing, &c->hash);
-    hash_unless_busy(w);
+    hash_unless_busy(writer);
 }
 
 void chunk_write_release(struct chunks *c) {

@@ -65,11 +65,12 @@ static void write_end(struct shard_write *w, enum shard_write_event event) {
     params.report(params.ctx, event);
 }
 
-static void mark_responded(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+static void mark_responded(void *ctx, int status, const struct raft_config *config,
+                           const struct command_result *result) {
     (void)ctx;
     (void)status;
     (void)config;
-    (void)r;
+    (void)result;
 }
 
 /* The put need not wait for the mark: without it, the replicas rebuild whole copies from these shards. */

@@ -17,10 +17,11 @@ int attributes_keep(struct kept_attributes *k, const struct attributes *from) {
     size_t size = copy.user_size + copy.system.summary_size + copy.system.details_size;
     uint8_t *bytes = NULL;
     if (size > 0) {
-        uint8_t *at = bytes = malloc(size);
+        bytes = malloc(size);
         if (!bytes) {
             return ERR_NOMEM;
         }
+        uint8_t *at = bytes;
         copy.user = append(&at, copy.user, copy.user_size);
         copy.system.summary = append(&at, copy.system.summary, copy.system.summary_size);
         copy.system.details = append(&at, copy.system.details, copy.system.details_size);

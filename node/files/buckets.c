@@ -13,6 +13,7 @@
 #include "node/base/container.h"
 #include "node/files/internal.h"
 #include "node/groups/health/coded.h"
+#include "crypto/minmax.h"
 
 #define BUCKETS_WINDOW 64 /* requests in flight */
 #define KEPT_ROWS 16000   /* buckets that a long listing gathers at once */
@@ -80,7 +81,10 @@ static int compare_names(const void *a, const void *b) {
 
 /* Returns whether the listing stays, for its later pages. */
 static bool report_rows(struct bucket_work *w) {
-    const uint32_t count = w->result.status ? 0 : w->count < w->page_limit ? w->count : w->page_limit;
+    uint32_t count = 0;
+    if (w->result.status == 0) {
+        count = MIN(w->count, w->page_limit);
+    }
     if (count > 0) {
         qsort(w->rows, w->count, sizeof(*w->rows), compare_names);
     }
@@ -110,7 +114,11 @@ static void report(struct bucket_work *w) {
 
 static void bucket_fire(struct timer *t) {
     struct bucket_work *w = CONTAINER(t, struct bucket_work, timer);
-    (w->is_reported ? bucket_free : report)(w);
+    if (w->is_reported) {
+        bucket_free(w);
+    } else {
+        report(w);
+    }
 }
 
 static void fail(struct bucket_work *w, int status, const char *remedy) {
@@ -125,6 +133,15 @@ static void fail_later(struct bucket_work *w, int status, const char *remedy) {
 }
 
 /* ---- responses --------------------------------------------------------------------------------------------------- */
+
+int bucket_row_of_response(int status, const uint8_t *response, size_t size, struct bucket_row *out) {
+    struct page_reader page;
+    if (status) {
+        return status;
+    }
+    TRY(page_open(response, size, &page));
+    return page_bucket_next(&page, out);
+}
 
 static uint32_t place_of(const struct bucket_work *w, const char *name) {
     uint32_t low = 0, high = w->count;
@@ -147,11 +164,17 @@ static struct files_bucket *row_of(struct bucket_work *w, const char *name) {
     if (at < w->count && strcmp(w->rows[w->order[at]].name, name) == 0) {
         return &w->rows[w->order[at]];
     }
-    w->more = w->more || w->count == w->limit;
+    if (w->count == w->limit) {
+        w->more = true;
+    }
     if (at == w->limit) {
         return NULL;
     }
-    const uint32_t index = w->count == w->limit ? w->order[--w->count] : w->count;
+    uint32_t index = w->count;
+    if (w->count == w->limit) { /* The highest name gives up its row. */
+        w->count--;
+        index = w->order[w->count];
+    }
     memmove(&w->order[at + 1], &w->order[at], (w->count - at) * sizeof(*w->order));
     w->order[at] = index;
     w->rows[index] = (struct files_bucket){.settings = BUCKET_SETTINGS_DEFAULT};
@@ -161,116 +184,134 @@ static struct files_bucket *row_of(struct bucket_work *w, const char *name) {
 }
 
 static void add_row(struct bucket_work *w, const struct bucket_row *row) {
-    struct files_bucket *b = w->all && strcmp(row->bucket, w->bucket.bucket) <= 0 ? NULL : row_of(w, row->bucket);
-    if (!b) {
+    if (w->all && strcmp(row->bucket, w->bucket.bucket) <= 0) {
         return;
     }
-    if (row->settings.changed_ms > b->settings.changed_ms) {
-        b->settings = row->settings;
+    struct files_bucket *bucket = row_of(w, row->bucket);
+    if (!bucket) {
+        return;
     }
-    if (row->storage.changed_ms > b->storage.changed_ms) {
-        b->storage = row->storage;
+    if (row->settings.changed_ms > bucket->settings.changed_ms) {
+        bucket->settings = row->settings;
     }
-    if (row->record.created_ms > b->record.created_ms) {
-        b->record = row->record;
+    if (row->storage.changed_ms > bucket->storage.changed_ms) {
+        bucket->storage = row->storage;
+    }
+    if (row->record.created_ms > bucket->record.created_ms) {
+        bucket->record = row->record;
     }
     if (row->record.created_ms != 0) {
-        b->recorded |= 1u << row->partition;
+        bucket->recorded |= 1u << row->partition;
     }
     if (memcmp(&row->kind, &(const struct bucket_kind){0}, sizeof(row->kind)) != 0) {
-        b->kind = row->kind;
+        bucket->kind = row->kind;
     }
     if (w->record_only) {
         return;
     }
-    b->count.retained += row->count.retained;
-    b->count.retained_bytes += row->count.retained_bytes;
-    b->count.names += row->count.names;
-    b->count.bytes += row->count.bytes;
-    b->count.old_versions += row->count.old_versions;
-    b->count.old_bytes += row->count.old_bytes;
+    bucket->count.retained += row->count.retained;
+    bucket->count.retained_bytes += row->count.retained_bytes;
+    bucket->count.names += row->count.names;
+    bucket->count.bytes += row->count.bytes;
+    bucket->count.old_versions += row->count.old_versions;
+    bucket->count.old_bytes += row->count.old_bytes;
 }
 
 static void query_next(struct bucket_work *w);
 
 /* Adds the rows of a page, and advances the query past the last one. */
-static int take_page(struct bucket_request *q, const uint8_t *result, size_t size, bool *ret_more) {
+static int take_page(struct bucket_request *request, const uint8_t *result, size_t size, bool *ret_more) {
     struct page_reader page;
     struct bucket_row row;
     int rc = page_open(result, size, &page);
-    *ret_more = rc == 0 && page.more && page.left > 0;
-    while (rc == 0 && (rc = page_bucket_next(&page, &row)) == 0) {
-        add_row(q->work, &row);
-        q->query.from_start = false;
-        q->query.name = (struct name){.bucket_size = row.bucket_size};
-        memcpy(q->query.name.bucket, row.bucket, row.bucket_size);
-        q->query.partition = row.partition;
+    if (rc == ERR_NOT_FOUND) {
+        *ret_more = false;
+        return 0;
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    if (rc) {
+        return rc;
+    }
+    *ret_more = page.more && page.left > 0;
+    while ((rc = page_bucket_next(&page, &row)) == 0) {
+        add_row(request->work, &row);
+        request->query.from_start = false;
+        request->query.name = (struct name){.bucket_size = row.bucket_size};
+        memcpy(request->query.name.bucket, row.bucket, row.bucket_size);
+        request->query.partition = row.partition;
+    }
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
+    }
+    return rc;
 }
 
 static void on_response(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
 
-static void put_request(struct bucket_request *q) {
-    groups_query(q->work->files->params.groups, q->group, &q->query, q->work->timeout_ms, on_response, q);
+static void put_request(struct bucket_request *request) {
+    groups_query(request->work->files->params.groups, request->group, &request->query, request->work->timeout_ms,
+                 on_response, request);
 }
 
 static void on_response(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct bucket_request *q = ctx;
-    struct bucket_work *w = q->work;
+    struct bucket_request *request = ctx;
+    struct bucket_work *w = request->work;
     bool more = false;
     (void)config;
-    int rc = status ? status : take_page(q, result, size, &more);
+    int rc = status;
+    if (rc == 0) {
+        rc = take_page(request, result, size, &more);
+    }
     if (rc) {
         fail(w, rc, NULL);
     } else if (more) {
-        put_request(q);
+        put_request(request);
         return;
     }
     CHECK(w->open > 0);
-    q->work = NULL;
+    request->work = NULL;
     w->open--;
     query_next(w);
 }
 
-static void set_done(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct bucket_request *q = ctx;
-    struct bucket_work *w = q->work;
+static void set_done(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+    struct bucket_request *request = ctx;
+    struct bucket_work *w = request->work;
     (void)config;
-    (void)r;
-    if (status) {
-        fail(w, status,
-             status == ERR_STALE ? "another client changed the bucket's settings at the same time; retry" : NULL);
+    (void)result;
+    if (status == ERR_STALE) {
+        fail(w, status, "another client changed the bucket's settings at the same time; retry");
+    } else if (status) {
+        fail(w, status, NULL);
     }
     CHECK(w->open > 0);
-    q->work = NULL;
+    request->work = NULL;
     w->open--;
     query_next(w);
 }
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-static void query_slot(struct bucket_work *w, uint32_t place, struct bucket_request *q) {
+static void query_slot(struct bucket_work *w, uint32_t place, struct bucket_request *request) {
     struct groups *g = w->files->params.groups;
     const struct name *n = &w->bucket;
-    q->work = w;
+    request->work = w;
     w->open++;
     if (w->all) {
-        q->group = place;
-        q->query = (struct query){.kind = QUERY_BUCKETS, .from_start = true};
-        put_request(q);
+        request->group = place;
+        request->query = (struct query){.kind = QUERY_BUCKETS, .from_start = true};
+        put_request(request);
         return;
     }
-    q->group = groups_of(g, name_partition_position(n->bucket, n->bucket_size, place));
+    request->group = groups_of(g, name_partition_position(n->bucket, n->bucket_size, place));
     if (!w->sets) {
-        q->query = (struct query){.kind = QUERY_BUCKET, .name = *n, .partition = place};
-        put_request(q);
+        request->query = (struct query){.kind = QUERY_BUCKET, .name = *n, .partition = place};
+        put_request(request);
         return;
     }
     const struct command c = {
         .kind = w->storage.changed_ms != 0 ? COMMAND_BUCKET_STORAGE : COMMAND_BUCKET_SET,
         .u.bucket = {.bucket = *n, .partition = place, .settings = w->settings, .storage = w->storage}};
-    groups_command(g, q->group, &c, w->timeout_ms, set_done, q);
+    groups_command(g, request->group, &c, w->timeout_ms, set_done, request);
 }
 
 static void query_next(struct bucket_work *w) {
@@ -291,9 +332,22 @@ static void query_next(struct bucket_work *w) {
     report(w);
 }
 
+static int parse_bucket(const char *bucket, size_t size, struct name *out) {
+    char text[NAME_BUCKET_MAX + 3];
+    if (size > NAME_BUCKET_MAX) {
+        return ERR_TOO_LARGE;
+    }
+    memcpy(text, bucket, size);
+    memcpy(text + size, "/x", 2);
+    TRY(name_parse(text, size + 2, out));
+    if (out->bucket_size != size) {
+        return ERR_INVALID;
+    }
+    return 0;
+}
+
 static struct bucket_work *work_new(struct files *f, const char *verb, const char *bucket, size_t size, bool all) {
     struct bucket_work *w = calloc(1, sizeof(*w));
-    char text[NAME_BUCKET_MAX + 3];
     CHECK(w);
     w->files = f;
     w->verb = verb;
@@ -301,13 +355,10 @@ static struct bucket_work *work_new(struct files *f, const char *verb, const cha
     w->timeout_ms = FILES_TIMEOUT_MS;
     w->timer.fire = bucket_fire;
     TAILQ_INSERT_TAIL(&f->buckets, w, link);
-    int rc = size <= NAME_BUCKET_MAX ? 0 : ERR_TOO_LARGE;
-    if (rc == 0 && (size > 0 || !all)) {
-        memcpy(text, bucket, size);
-        memcpy(text + size, "/x", 2);
-        rc = name_parse(text, size + 2, &w->bucket);
-        rc = rc == 0 && w->bucket.bucket_size != size ? ERR_INVALID : rc;
+    if (all && size == 0) {
+        return w;
     }
+    int rc = parse_bucket(bucket, size, &w->bucket);
     if (rc) {
         fail_later(w, rc,
                    "invalid bucket name: use 1 to 63 characters from [a-z0-9.-], starting with a letter or digit");
@@ -316,7 +367,7 @@ static struct bucket_work *work_new(struct files *f, const char *verb, const cha
 }
 
 static void work_begin(struct bucket_work *w) {
-    w->window = w->places < BUCKETS_WINDOW ? w->places : BUCKETS_WINDOW;
+    w->window = MIN(w->places, BUCKETS_WINDOW);
     w->requests = calloc(w->window, sizeof(*w->requests));
     if (!w->requests || (w->listed && (!w->rows || !w->order))) {
         fail_later(w, ERR_NOMEM, NULL);
@@ -327,7 +378,7 @@ static void work_begin(struct bucket_work *w) {
 
 static void list_init(struct bucket_work *w, uint32_t limit, files_buckets_cb *done, void *ctx) {
     w->limit = limit;
-    w->page_limit = limit < BUCKETS_PAGE_MAX ? limit : BUCKETS_PAGE_MAX;
+    w->page_limit = MIN(limit, BUCKETS_PAGE_MAX);
     w->listed = done;
     w->ctx = ctx;
     w->rows = calloc(limit, sizeof(*w->rows));
@@ -348,7 +399,7 @@ static bool list_kept(struct bucket_work *w, const struct bucket_work *kept, fil
     if (at == 0 || at == kept->count) {
         return false;
     }
-    const uint32_t count = kept->count - at < BUCKETS_PAGE_MAX ? kept->count - at : BUCKETS_PAGE_MAX;
+    const uint32_t count = MIN(kept->count - at, BUCKETS_PAGE_MAX);
     list_init(w, count, done, ctx);
     if (!w->rows) {
         fail_later(w, ERR_NOMEM, NULL);
@@ -363,13 +414,16 @@ static bool list_kept(struct bucket_work *w, const struct bucket_work *kept, fil
 
 void files_buckets(struct files *f, uint64_t connection, const char *after, size_t after_size, files_buckets_cb *done,
                    void *ctx) {
-    struct bucket_work *w = work_new(f, "bucket ls", after, after_size, true), *kept = f->kept_buckets;
+    struct bucket_work *w = work_new(f, "bucket ls", after, after_size, true);
+    struct bucket_work *kept = f->kept_buckets;
     const bool continues = after_size > 0 && w->result.status == 0;
     if (kept && kept->connection == connection && !continues) {
         kept->connection = 0; /* a new listing must see all that was done before it */
     }
-    if (kept && kept->is_reported && kept->connection == connection && list_kept(w, kept, done, ctx)) {
-        return;
+    if (kept && kept->is_reported && kept->connection == connection) {
+        if (list_kept(w, kept, done, ctx)) {
+            return;
+        }
     }
     if (continues && kept && kept->is_reported) {
         bucket_free(kept);
@@ -386,8 +440,11 @@ void files_buckets(struct files *f, uint64_t connection, const char *after, size
 void files_bucket_partition(struct files *f, const char *bucket, size_t size, unsigned partition,
                             files_buckets_cb *done, void *ctx) {
     struct bucket_work *w = work_new(f, "bucket stat", bucket, size, false);
-    w->next = partition < NAME_PARTITIONS ? partition : 0;
-    w->places = partition < NAME_PARTITIONS ? partition + 1 : NAME_PARTITIONS;
+    w->places = NAME_PARTITIONS;
+    if (partition < NAME_PARTITIONS) {
+        w->next = partition;
+        w->places = partition + 1;
+    }
     list_begin(w, 1, done, ctx);
 }
 
@@ -423,17 +480,20 @@ void files_bucket_set(struct files *f, const char *bucket, size_t size, const st
     struct bucket_work *w = work_new(f, "bucket set", bucket, size, false);
     w->settings = *settings;
     uint64_t now = clock_wall_ms(f->params.clock);
-    w->settings.changed_ms = settings->changed_ms == 0 || settings->changed_ms > now ? settings->changed_ms : now;
+    if (settings->changed_ms != 0) {
+        w->settings.changed_ms = MAX(settings->changed_ms, now);
+    }
     set_begin(w, done, ctx);
 }
 
-static void check_decoding(struct bucket_work *w, const struct files_bucket *b) {
+static void check_decoding(struct bucket_work *w, const struct files_bucket *bucket) {
     struct decoding_shortage shortage;
     char remedy[FILES_MESSAGE_MAX / 2];
-    if (b->storage.storage_class != STORAGE_CODED) {
+    if (bucket->storage.storage_class != STORAGE_CODED) {
         return;
     }
-    int rc = groups_check_bucket_decoding(w->files->params.groups, b->count.bytes + b->count.old_bytes, &shortage);
+    int rc =
+        groups_check_bucket_decoding(w->files->params.groups, bucket->count.bytes + bucket->count.old_bytes, &shortage);
     if (rc == ERR_NOMEM) {
         fail(w, rc, NULL);
     }
@@ -468,7 +528,7 @@ void files_bucket_set_storage(struct files *f, const char *bucket, size_t size, 
     struct bucket_work *w = work_new(f, "bucket set", bucket, size, false);
     uint64_t now = clock_wall_ms(f->params.clock);
     w->storage = *policy;
-    w->storage.changed_ms = policy->changed_ms > now ? policy->changed_ms : now + 1; /* never 0 */
+    w->storage.changed_ms = MAX(policy->changed_ms, now + 1); /* never 0 */
     if (policy->storage_class == STORAGE_CODED || w->result.status) {
         set_begin(w, done, ctx);
         return;
@@ -503,10 +563,14 @@ static void record_changed(void *ctx, int status, uint32_t which, const struct c
     struct bucket_work *w = ctx;
     bool existed = false;
     (void)which;
-    for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
-        existed = existed || results[shard].modified_ms != 0;
+    for (unsigned partition = 0; partition < NAME_PARTITIONS; partition++) {
+        if (results[partition].modified_ms != 0) {
+            existed = true;
+        }
     }
-    status = status == 0 && w->change.action == BUCKET_DELETE && !existed ? ERR_NO_BUCKET : status;
+    if (status == 0 && w->change.action == BUCKET_DELETE && !existed) {
+        status = ERR_NO_BUCKET;
+    }
     if (status) {
         fail(w, status, change_remedy(status));
     }
@@ -520,11 +584,16 @@ static void record_changed(void *ctx, int status, uint32_t which, const struct c
 
 static void commit_change(struct bucket_work *w) {
     struct command *commands = calloc(NAME_PARTITIONS, sizeof(*commands));
-    for (unsigned shard = 0; commands && shard < NAME_PARTITIONS; shard++) {
-        commands[shard] = (struct command){.kind = COMMAND_BUCKET_CHANGE,
-                                           .u.bucket = {.bucket = w->bucket, .partition = shard, .change = w->change}};
+    if (!commands) {
+        fail_later(w, ERR_NOMEM, NULL);
+        return;
     }
-    if (!commands || txns_commit(w->files->params.txns, commands, NAME_PARTITIONS, record_changed, w) != 0) {
+    for (unsigned partition = 0; partition < NAME_PARTITIONS; partition++) {
+        commands[partition] =
+            (struct command){.kind = COMMAND_BUCKET_CHANGE,
+                             .u.bucket = {.bucket = w->bucket, .partition = partition, .change = w->change}};
+    }
+    if (txns_commit(w->files->params.txns, commands, NAME_PARTITIONS, record_changed, w) != 0) {
         fail_later(w, ERR_NOMEM, NULL);
     }
     free(commands);
@@ -562,7 +631,7 @@ void files_bucket_change(struct files *f, const char *bucket, size_t size, const
     }
     if (w->change.record.created_ms == 0) {
         uint64_t now = clock_wall_ms(f->params.clock);
-        w->change.record.created_ms = now > 0 ? now : 1;
+        w->change.record.created_ms = MAX(now, 1);
     }
     if (change->action == BUCKET_UPDATE && change->adopt) {
         bucket_count(f, &w->bucket, w->timeout_ms, key_id_found, w);

@@ -28,6 +28,7 @@
 #include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
 #include "node/wire/pieces.h"
+#include "crypto/minmax.h"
 
 #define PARTS_AHEAD 16                       /* sources that one composition queries ahead */
 #define PARTS_REQUESTED_MAX 512              /* above this total, each queries one at a time */
@@ -62,8 +63,8 @@ struct composing {
     struct sequence_reader chunks;    /* reads the current source */
     struct sequence gathered;         /* chunks for the next put_chunks() call */
     bool referenced;                  /* some chunks have been referenced */
-    size_t few;                       /* size of the chunk being fetched, or 0 */
-    uint64_t few_start;               /* its offset in the source */
+    size_t fetch_size;                /* size of the chunk being fetched, or 0 */
+    uint64_t fetch_start;             /* its offset in the source */
     bool completes;                   /* it completes the upload in `completion` */
     struct upload_completion completion;
     size_t kept;        /* its share of files->parts_kept */
@@ -119,42 +120,42 @@ static void report(struct composing *c) {
 }
 
 /* take_pieces() has validated the name. */
-static struct name name_of(const struct composing *c, const struct composed_part *p) {
+static struct name name_of(const struct composing *c, const struct composed_part *part) {
     struct name name = c->to;
-    if (p->piece.part > 0) {
-        CHECK(name_set_upload(&name, c->completion.upload.bytes, p->piece.part) == 0);
+    if (part->piece.part > 0) {
+        CHECK(name_set_upload(&name, c->completion.upload.bytes, part->piece.part) == 0);
     } else {
-        CHECK(name_parse(p->piece.name.bytes, p->piece.name.size, &name) == 0);
+        CHECK(name_parse(part->piece.name.bytes, part->piece.name.size, &name) == 0);
     }
     return name;
 }
 
-static struct version requested_version(const struct composed_part *p) {
+static struct version requested_version(const struct composed_part *part) {
     struct version version;
-    memcpy(version.bytes, p->piece.version, sizeof(version.bytes));
+    memcpy(version.bytes, part->piece.version, sizeof(version.bytes));
     return version;
 }
 
-static bool has_version(const struct composed_part *p) {
-    return memcmp(p->piece.version, &(const struct version){0}, sizeof(p->piece.version)) != 0;
+static bool has_version(const struct composed_part *part) {
+    return memcmp(part->piece.version, &(const struct version){0}, sizeof(part->piece.version)) != 0;
 }
 
-static bool is_new_name(const struct composing *c, const struct name *n) {
-    return strcmp(n->bucket, c->to.bucket) == 0 && strcmp(n->key, c->to.key) == 0 && !name_is_upload(n) &&
+static bool is_new_name(const struct composing *c, const struct name *name) {
+    return strcmp(name->bucket, c->to.bucket) == 0 && strcmp(name->key, c->to.key) == 0 && !name_is_upload(name) &&
            !name_is_upload(&c->to);
 }
 
-static void fail(struct composing *c, const struct composed_part *p, int status, const char *remedy) {
+static void fail(struct composing *c, const struct composed_part *part, int status, const char *remedy) {
     struct files_result why;
-    const struct name name = name_of(c, p);
+    const struct name name = name_of(c, part);
     char text[NAME_TEXT_MAX + 1], no_part[FILES_MESSAGE_MAX / 2];
     const size_t size = name_text(&name, text);
-    if (status == ERR_NOT_FOUND && p->piece.part > 0) {
+    if (status == ERR_NOT_FOUND && part->piece.part > 0) {
         (void)snprintf(no_part, sizeof(no_part),
                        "the upload has ended, or its part %" PRIu32 " is missing or was replaced; list its parts",
-                       p->piece.part);
+                       part->piece.part);
         remedy = no_part;
-    } else if (status == ERR_NOT_FOUND && has_version(p)) {
+    } else if (status == ERR_NOT_FOUND && has_version(part)) {
         remedy = FILES_NO_VERSION;
     }
     if (remedy) {
@@ -173,7 +174,10 @@ static void count_taken(struct composing *c) {
 
 /* No client sends these bytes, so the intake does not limit them, and this count must. */
 static void count_kept(struct composing *c) {
-    size_t kept = c->put ? put_keeps(c->put) + c->few : 0;
+    size_t kept = 0;
+    if (c->put) {
+        kept = put_keeps(c->put) + c->fetch_size;
+    }
     c->files->parts_kept += kept - c->kept;
     c->kept = kept;
 }
@@ -188,7 +192,7 @@ static struct composing *first_reading(struct files *f) {
     return c;
 }
 
-static void go_on(struct composing *c);
+static void advance(struct composing *c);
 
 /* ---- the new file ------------------------------------------------------------------------------------------------ */
 
@@ -198,8 +202,10 @@ static void state_read(void *ctx, int status, const struct raft_config *config, 
     struct sequence chunks = {0};
     struct upload_state state;
     (void)config;
-    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
-    rc = rc ? rc : upload_state_of(&row, &state);
+    int rc = sequence_of_response(status, result, size, &chunks, &row);
+    if (rc == 0) {
+        rc = upload_state_of(&row, &state);
+    }
     if (rc == 0 && upload_is_completed_by(&state, &c->completion.pieces)) {
         c->result = (struct files_result){
             .version = state.version, .size = state.size, .modified_ms = state.modified_ms, .flags = state.flags};
@@ -248,15 +254,19 @@ static void composed(void *ctx, const struct files_result *result) {
     c->put = NULL;
     c->result = *result;
     count_kept(c);
-    struct composing *next = crowded ? first_reading(c->files) : NULL;
+    struct composing *next = NULL;
+    if (crowded) {
+        next = first_reading(c->files);
+    }
     if (next) {
-        go_on(next);
+        advance(next);
     }
     const int status = result->status;
+    const bool may_follow_completion =
+        status == ERR_NOT_FOUND || status == ERR_STALE || status == ERR_PRECONDITION || status == ERR_FULL;
     if (status == ERR_LAYOUT && c->state != COMPOSING_NAMING && c->request.fence.token == 0) {
         continue_in_tree(c);
-    } else if (c->completes && c->parts &&
-               (status == ERR_NOT_FOUND || status == ERR_STALE || status == ERR_PRECONDITION || status == ERR_FULL)) {
+    } else if (c->completes && c->parts && may_follow_completion) {
         find_first_result(c);
     } else {
         report(c);
@@ -266,18 +276,18 @@ static void composed(void *ctx, const struct files_result *result) {
 /* ---- parts ------------------------------------------------------------------------------------------------------- */
 
 /* A seal is bound to its name, so only a client with the key can copy or move its file. Returns false after failing. */
-static bool replace_seal(struct composing *c, const struct composed_part *p, struct name_row *row) {
+static bool replace_seal(struct composing *c, const struct composed_part *part, struct name_row *row) {
     const struct system_part *given = &c->attributes.are.system;
     struct system_part *system = &row->attributes.system;
     if (c->kind != FILES_COPY && c->kind != FILES_MOVE) {
         return true;
     }
     if (given->summary_size > 0 && memcmp(&row->version, &c->request.sealed, sizeof(row->version)) != 0) {
-        fail(c, p, ERR_STALE, PUT_RACED);
+        fail(c, part, ERR_STALE, PUT_RACED);
         return false;
     }
     if (seal_is_present(system->summary, system->summary_size, NULL) != (given->summary_size > 0)) {
-        fail(c, p, ERR_ENCRYPTED, NULL);
+        fail(c, part, ERR_ENCRYPTED, NULL);
         return false;
     }
     if (given->summary_size > 0) {
@@ -287,19 +297,19 @@ static bool replace_seal(struct composing *c, const struct composed_part *p, str
     return true;
 }
 
-static void take_row(struct composing *c, struct composed_part *p, const struct name_row *row,
+static void take_row(struct composing *c, struct composed_part *part, const struct name_row *row,
                      struct sequence *chunks) {
-    const struct name name = name_of(c, p);
+    const struct name name = name_of(c, part);
     const bool renames = c->kind == FILES_MOVE && strcmp(name.bucket, c->to.bucket) == 0;
-    p->version = row->version;
-    p->end = p->piece.length == PIECE_TO_END ? row->size : p->piece.offset + p->piece.length;
+    part->version = row->version;
+    part->end = part->piece.length == PIECE_TO_END ? row->size : part->piece.offset + part->piece.length;
     if (strcmp(name.bucket, c->to.bucket) != 0) {
         put_imports(c->put);
     }
     if (c->kind == FILES_MOVE) {
         put_moves(c->put, &name, &row->version);
     }
-    if (p->is_first_use || (renames && !(row->attributes.system.flags & SYSTEM_VERSIONED))) {
+    if (part->is_first_use || (renames && !(row->attributes.system.flags & SYSTEM_VERSIONED))) {
         put_frees(c->put, row->size);
     }
     if (renames) {
@@ -307,20 +317,20 @@ static void take_row(struct composing *c, struct composed_part *p, const struct 
         put_describe(c->put, &row->attributes);
     } else if (c->kind == FILES_COPY || c->kind == FILES_MOVE) {
         put_describe_private(c->put, &row->attributes);
-    } else if (is_new_name(c, &name) && !has_version(p)) {
+    } else if (is_new_name(c, &name) && !has_version(part)) {
         put_replace(c->put, &row->version); /* so that a concurrent append is not lost */
     }
     if (!row->is_inline) {
-        p->chunks = *chunks;
+        part->chunks = *chunks;
         *chunks = (struct sequence){0};
         return;
     }
-    const size_t size = (size_t)(p->end - p->piece.offset);
-    p->bytes = malloc(size + 1);
-    if (!p->bytes) {
-        fail(c, p, ERR_NOMEM, NULL);
+    const size_t size = (size_t)(part->end - part->piece.offset);
+    part->bytes = malloc(size + 1);
+    if (!part->bytes) {
+        fail(c, part, ERR_NOMEM, NULL);
     } else if (size > 0) {
-        memcpy(p->bytes, row->bytes + p->piece.offset, size);
+        memcpy(part->bytes, row->bytes + part->piece.offset, size);
     }
 }
 
@@ -328,57 +338,72 @@ static bool has_range(const struct piece *piece, uint64_t size) {
     return piece->offset <= size && (piece->length == PIECE_TO_END || piece->length <= size - piece->offset);
 }
 
-static void check_row(struct composing *c, const struct composed_part *p, int rc, const struct name_row *row) {
-    bool same = rc == 0 && memcmp(&row->version, &p->version, sizeof(p->version)) == 0;
+static void check_row(struct composing *c, const struct composed_part *part, int rc, const struct name_row *row) {
+    bool same = rc == 0 && memcmp(&row->version, &part->version, sizeof(part->version)) == 0;
     if (rc && rc != ERR_NOT_FOUND) {
-        fail(c, p, rc, NULL);
+        fail(c, part, rc, NULL);
     } else if (!same) {
-        fail(c, p, ERR_STALE, PUT_RACED);
+        fail(c, part, ERR_STALE, PUT_RACED);
     } else {
         count_taken(c);
     }
 }
 
+static void use_row(struct composing *c, struct composed_part *part, int status, struct name_row *row,
+                    struct sequence *chunks) {
+    if (c->state == COMPOSING_CHECKING) {
+        check_row(c, part, status, row);
+    } else if (status) {
+        fail(c, part, status, NULL);
+    } else if (!name_row_intact(row)) {
+        fail(c, part, ERR_CORRUPT, "the stored file is corrupt: it does not match its digest");
+    } else if (!has_range(&part->piece, row->size)) {
+        fail(c, part, ERR_INVALID, "the range ends past the end of the file");
+    } else if (compose_hides_encryption(&c->request, &row->attributes)) {
+        fail(c, part, ERR_DENIED, S3_RECORD_ENCRYPTED);
+    } else if (replace_seal(c, part, row)) {
+        take_row(c, part, row, chunks);
+    }
+}
+
 static void part_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct composed_part *p = ctx;
-    struct composing *c = p->composing;
+    struct composed_part *part = ctx;
+    struct composing *c = part->composing;
     struct name_row row;
     struct sequence chunks = {0};
     (void)config;
-    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
-    if (rc == 0 && has_version(p) && memcmp(row.version.bytes, p->piece.version, sizeof(p->piece.version)) != 0) {
+    int rc = sequence_of_response(status, result, size, &chunks, &row);
+    if (rc == 0 && has_version(part) &&
+        memcmp(row.version.bytes, part->piece.version, sizeof(part->piece.version)) != 0) {
         rc = ERR_NOT_FOUND; /* the upload part was replaced */
     }
-    if (c->put && c->state == COMPOSING_CHECKING) {
-        check_row(c, p, rc, &row);
-    } else if (c->put && rc) {
-        fail(c, p, rc, NULL);
-    } else if (c->put && !name_row_intact(&row)) {
-        fail(c, p, ERR_CORRUPT, "the stored file is corrupt: it does not match its digest");
-    } else if (c->put && !has_range(&p->piece, row.size)) {
-        fail(c, p, ERR_INVALID, "the range ends past the end of the file");
-    } else if (c->put && compose_hides_encryption(&c->request, &row.attributes)) {
-        fail(c, p, ERR_DENIED, S3_RECORD_ENCRYPTED);
-    } else if (c->put && replace_seal(c, p, &row)) {
-        take_row(c, p, &row, &chunks);
+    if (c->put) {
+        use_row(c, part, rc, &row, &chunks);
     }
     sequence_release(&chunks);
-    go_on(c);
+    advance(c);
     composing_unref(c);
+}
+
+static bool may_query(const struct composing *c) {
+    const uint32_t ahead_max = c->files->parts_requested < PARTS_REQUESTED_MAX ? PARTS_AHEAD : 1;
+    return c->requested < c->count && c->requested - c->taken < ahead_max;
 }
 
 static void query_ahead(struct composing *c) {
     struct groups *g = c->files->params.groups;
-    while (c->requested < c->count &&
-           c->requested - c->taken < (c->files->parts_requested < PARTS_REQUESTED_MAX ? PARTS_AHEAD : 1)) {
-        struct composed_part *p = &c->parts[c->requested++];
-        const struct name name = name_of(c, p);
-        const struct version version = p->piece.part > 0 ? (struct version){0} : requested_version(p);
+    while (may_query(c)) {
+        struct composed_part *part = &c->parts[c->requested++];
+        const struct name name = name_of(c, part);
+        struct version version = {0};
+        if (part->piece.part == 0) {
+            version = requested_version(part);
+        }
         struct query q = files_query_of(&name, &version);
         q.plain_only = c->request.plain_only;
         c->files->parts_requested++;
         c->refs++;
-        groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, part_read, p);
+        groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, part_read, part);
     }
 }
 
@@ -401,56 +426,68 @@ static bool reference_gathered(struct composing *c) {
 }
 
 /* Handles a failed read of the current source. After a transient error, the put's next progress check retries it. */
-static void missed(struct composing *c, int status) {
-    const struct composed_part *p = &c->parts[c->taken < c->count ? c->taken : c->count - 1];
+static void read_failed(struct composing *c, int status) {
+    const struct composed_part *part = &c->parts[MIN(c->taken, c->count - 1)];
     uint64_t now = clock_now_ms(c->files->params.clock);
-    c->missed_ms = c->missed_ms ? c->missed_ms : now;
+    if (c->missed_ms == 0) {
+        c->missed_ms = now;
+    }
     if (status == ERR_NOT_FOUND) {
-        fail(c, p, ERR_STALE, "a chunk of the file is missing; retry, and check 'shoal status' if this persists");
+        fail(c, part, ERR_STALE, "a chunk of the file is missing; retry, and check 'shoal status' if this persists");
     } else if (status == ERR_CORRUPT || now > c->missed_ms + FILES_TIMEOUT_MS) {
-        fail(c, p, status, NULL);
+        fail(c, part, status, NULL);
     }
 }
 
-static void few_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
+static void rewrite_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     struct composing *c = ctx;
-    size_t few = c->few;
-    int rc = status || size == few + CHUNK_HEADER_SIZE ? status : ERR_CORRUPT;
-    c->few = 0;
-    if (c->put && rc) {
-        missed(c, rc);
-    } else if (c->put) {
-        const uint64_t from = c->chunks.at, part_end = c->parts[c->taken].end;
-        const uint64_t end = c->few_start + few < part_end ? c->few_start + few : part_end;
+    size_t content_size = c->fetch_size;
+    c->fetch_size = 0;
+    if (!c->put) {
+        goto done;
+    }
+    if (status) {
+        read_failed(c, status);
+    } else if (size != content_size + CHUNK_HEADER_SIZE) {
+        read_failed(c, ERR_CORRUPT);
+    } else {
+        const uint64_t from = c->chunks.at;
+        const uint64_t part_end = c->parts[c->taken].end;
+        const uint64_t end = MIN(c->fetch_start + content_size, part_end);
         c->missed_ms = 0;
         sequence_seek(&c->chunks, end);
-        files_put_data(c->put, stored + CHUNK_HEADER_SIZE + (from - c->few_start), (size_t)(end - from));
-        go_on(c);
+        files_put_data(c->put, stored + CHUNK_HEADER_SIZE + (from - c->fetch_start), (size_t)(end - from));
+        advance(c);
     }
+done:
     free(stored);
     composing_unref(c);
 }
 
-static void decoded(void *ctx, int status, uint8_t *stored, size_t size) {
+static void chunk_decoded(void *ctx, int status, uint8_t *stored, size_t size) {
     struct composing *c = ctx;
-    c->few = 0;
-    if (c->put && !put_is_over(c->put) && status) {
-        missed(c, status);
-    } else if (c->put && !put_is_over(c->put)) {
-        c->missed_ms = 0;
-        put_rewrite(c->put, stored, size);
-        stored = NULL;
-        go_on(c);
+    c->fetch_size = 0;
+    if (!c->put || put_is_over(c->put)) {
+        goto done;
     }
+    if (status) {
+        read_failed(c, status);
+        goto done;
+    }
+    c->missed_ms = 0;
+    put_rewrite(c->put, stored, size);
+    stored = NULL;
+    advance(c);
+done:
     free(stored);
     composing_unref(c);
 }
 
 static void decode(struct composing *c, const struct chunk_ref *chunk) {
     if (may_keep_more(c)) {
-        c->few = (size_t)chunk->size;
+        c->fetch_size = (size_t)chunk->size;
         c->refs++;
-        (void)fetch_begin(c->files->params.chunks, &chunk->digest, FETCH_READ, decoded, c);
+        (void)fetch_begin(c->files->params.chunks, &chunk->digest, FETCH_READ, chunk_decoded, c);
     }
 }
 
@@ -459,31 +496,33 @@ static void decode(struct composing *c, const struct chunk_ref *chunk) {
  * between large ones is kept, because it would end up alone again.
  */
 static bool must_rewrite(const struct composing *c, const struct sequence_place *at) {
-    const struct composed_part *p = &c->parts[c->taken];
+    const struct composed_part *part = &c->parts[c->taken];
     const uint64_t end = at->start + at->chunk.size;
-    if (at->start < c->chunks.at || end > p->end) {
+    if (at->start < c->chunks.at || end > part->end) {
         return true;
     }
-    bool alone =
-        files_put_held(c->put) == 0 && at->next > INLINE_MAX && at->next <= CHUNK_PLAIN_MAX && end + at->next <= p->end;
-    bool is_copy = c->count == 1 && p->piece.offset == 0 && p->piece.length == PIECE_TO_END;
+    bool alone = files_put_held(c->put) == 0 && at->next > INLINE_MAX && at->next <= CHUNK_PLAIN_MAX &&
+                 end + at->next <= part->end;
+    bool is_copy = c->count == 1 && part->piece.offset == 0 && part->piece.length == PIECE_TO_END;
     return !is_copy && at->chunk.size <= INLINE_MAX && !alone;
 }
 
 /* Returns false if the composition must wait. */
 static bool take_chunk(struct composing *c, const struct sequence_place *at) {
-    bool few = must_rewrite(c, at);
-    if ((few || c->gathered.count == COMMAND_CHUNKS_MAX) && reference_gathered(c)) {
-        return true;
+    const bool rewrites = must_rewrite(c, at);
+    if (rewrites || c->gathered.count == COMMAND_CHUNKS_MAX) {
+        if (reference_gathered(c)) {
+            return true;
+        }
     }
-    if (few && !may_keep_more(c)) {
-        return false;
-    }
-    if (few) {
-        c->few = (size_t)at->chunk.size;
-        c->few_start = at->start;
+    if (rewrites) {
+        if (!may_keep_more(c)) {
+            return false;
+        }
+        c->fetch_size = (size_t)at->chunk.size;
+        c->fetch_start = at->start;
         c->refs++;
-        (void)fetch_begin(c->files->params.chunks, &at->chunk.digest, FETCH_READ, few_fetched, c);
+        (void)fetch_begin(c->files->params.chunks, &at->chunk.digest, FETCH_READ, rewrite_fetched, c);
         return false;
     }
     if (chunk_refs_grow(&c->gathered.chunks, c->gathered.count) != 0) {
@@ -497,83 +536,102 @@ static bool take_chunk(struct composing *c, const struct sequence_place *at) {
 }
 
 static void part_over(struct composing *c) {
-    struct composed_part *p = &c->parts[c->taken];
+    struct composed_part *part = &c->parts[c->taken];
     count_taken(c);
-    free(p->bytes);
-    p->bytes = NULL;
+    free(part->bytes);
+    part->bytes = NULL;
     sequence_reader_release(&c->chunks);
 }
 
 /* Processes some of the current source. Returns false if the composition must wait. */
 static bool take_part(struct composing *c) {
-    struct composed_part *p = &c->parts[c->taken];
+    struct composed_part *part = &c->parts[c->taken];
     struct sequence_place at;
-    if (p->bytes) {
+    if (part->bytes) {
         if (reference_gathered(c)) {
             return true;
         }
         if (!may_keep_more(c)) {
             return false;
         }
-        files_put_data(c->put, p->bytes, (size_t)(p->end - p->piece.offset));
+        files_put_data(c->put, part->bytes, (size_t)(part->end - part->piece.offset));
         part_over(c);
         return true;
     }
-    if (p->chunks.chunks) {
-        sequence_read(&c->chunks, &p->chunks);
-        sequence_seek(&c->chunks, p->piece.offset);
+    if (part->chunks.chunks) {
+        sequence_read(&c->chunks, &part->chunks);
+        sequence_seek(&c->chunks, part->piece.offset);
     }
     if (c->chunks.level_count == 0) {
         return false; /* its row has not arrived yet */
     }
-    if (c->chunks.at == p->end) {
+    if (c->chunks.at == part->end) {
         part_over(c);
         return true;
     }
     int rc = sequence_place(&c->chunks, &at);
-    if (rc && rc != ERR_BUSY) {
-        sequence_seek(&c->chunks, c->chunks.at);
-        missed(c, rc);
+    if (rc == ERR_BUSY) {
+        return false;
     }
-    return rc == 0 && take_chunk(c, &at);
+    if (rc) {
+        sequence_seek(&c->chunks, c->chunks.at);
+        read_failed(c, rc);
+        return false;
+    }
+    return take_chunk(c, &at);
 }
 
 /* Advances the state when all sources have been read, or have been checked. */
 static void end_state(struct composing *c) {
-    if (c->state == COMPOSING_READING && reference_gathered(c)) {
-        return;
+    CHECK(c->requested == c->count);
+    if (c->state == COMPOSING_READING) {
+        if (reference_gathered(c)) {
+            return;
+        }
+        if (c->referenced || c->count > 1) {
+            c->state = COMPOSING_CHECKING;
+            c->requested = c->taken = 0;
+            return;
+        }
     }
-    if (c->state == COMPOSING_READING && (c->referenced || c->count > 1)) {
-        c->state = COMPOSING_CHECKING;
-        c->requested = c->taken = 0;
-    } else {
-        c->state = COMPOSING_PUTTING;
-        files_put_end(c->put);
-    }
+    c->state = COMPOSING_PUTTING;
+    files_put_end(c->put);
 }
 
-static void go_on(struct composing *c) {
+/* Returns false if the composition must wait. */
+static bool take_step(struct composing *c) {
+    if (!c->put || !files_put_wants(c->put) || c->fetch_size > 0) {
+        return false;
+    }
+    query_ahead(c);
+    if (put_unconfirmed(c->put)) {
+        decode(c, put_unconfirmed(c->put));
+        return false;
+    }
+    if (c->taken == c->count) {
+        end_state(c);
+        return true;
+    }
+    if (c->state != COMPOSING_READING) {
+        return false;
+    }
+    return take_part(c);
+}
+
+static void advance(struct composing *c) {
     bool goes = c->state == COMPOSING_READING || c->state == COMPOSING_CHECKING;
-    while (goes && c->put && files_put_wants(c->put) && c->few == 0) {
-        query_ahead(c);
-        if (put_unconfirmed(c->put)) {
-            decode(c, put_unconfirmed(c->put));
-            goes = false;
-        } else if (c->taken == c->count) {
-            end_state(c);
-        } else {
-            goes = c->state == COMPOSING_READING && take_part(c);
-        }
+    while (goes) {
+        goes = take_step(c);
     }
     count_kept(c);
 }
 
 static void put_wants(void *ctx) {
-    go_on(ctx);
+    advance(ctx);
 }
 
 static void list_ready(struct sequence_reader *r) {
-    go_on(CONTAINER(r, struct composing, chunks));
+    advance(CONTAINER(r, struct composing, chunks));
 }
 
 /* ---- begin and end ----------------------------------------------------------------------------------------------- */
@@ -637,13 +695,16 @@ static bool next_piece(const struct composing *c, struct cbor_reader *r, struct 
         return false;
     }
     const char *at = (const char *)r->bytes + r->offset;
-    const char *newline = c->kind == FILES_COMPOSE ? memchr(at, '\n', r->size - r->offset) : NULL;
+    const char *newline = NULL;
+    if (c->kind == FILES_COMPOSE) {
+        newline = memchr(at, '\n', r->size - r->offset);
+    }
     *out = (struct piece){.name = {at, newline ? (size_t)(newline - at) : r->size - r->offset}, .length = PIECE_TO_END};
     r->offset += out->name.size + 1;
     return true;
 }
 
-static bool has_parts(struct composing *c) {
+static bool allocate_parts(struct composing *c) {
     struct files *f = c->files;
     struct cbor_reader r;
     struct piece piece;
@@ -657,8 +718,10 @@ static bool has_parts(struct composing *c) {
         put_fail(c->put, ERR_TOO_LARGE,
                  "too many parts: the limits are 10000 parts and 1 MiB of names; compose them in batches, then compose "
                  "the results");
-    } else if (c->count == 0 || r.error) {
-        put_fail(c->put, ERR_INVALID, r.error ? "the list of parts is malformed" : "no parts were given");
+    } else if (r.error) {
+        put_fail(c->put, ERR_INVALID, "the list of parts is malformed");
+    } else if (c->count == 0) {
+        put_fail(c->put, ERR_INVALID, "no parts were given");
     } else if (f->parts + c->names.size + c->count * sizeof(c->parts[0]) > PARTS_BYTES_MAX) {
         put_fail(c->put, ERR_BUSY, NULL);
     } else {
@@ -695,20 +758,28 @@ static bool take_pieces(struct composing *c) {
     struct cbor_reader r;
     uint32_t highest_part = 0;
     cbor_reader_init(&r, c->names.bytes, c->names.size);
-    for (struct composed_part *p = c->parts; p < c->parts + c->count; p++) {
-        p->composing = c;
-        CHECK(next_piece(c, &r, &p->piece));
-        if (!check_piece(c, &p->piece)) {
+    for (struct composed_part *part = c->parts; part < c->parts + c->count; part++) {
+        part->composing = c;
+        CHECK(next_piece(c, &r, &part->piece));
+        if (!check_piece(c, &part->piece)) {
             return false;
         }
-        p->is_first_use = p->piece.part > highest_part;
-        highest_part = p->is_first_use ? p->piece.part : highest_part;
+        part->is_first_use = part->piece.part > highest_part;
+        if (part->is_first_use) {
+            highest_part = part->piece.part;
+        }
     }
     return true;
 }
 
 void files_compose_end(struct composing *c) {
-    if (!c->put || put_is_over(c->put) || !has_parts(c) || !take_pieces(c)) {
+    if (!c->put || put_is_over(c->put)) {
+        return;
+    }
+    if (!allocate_parts(c)) {
+        return;
+    }
+    if (!take_pieces(c)) {
         return;
     }
     if (c->completes) {
@@ -716,7 +787,7 @@ void files_compose_end(struct composing *c) {
         put_completes(c->put, &c->completion);
     }
     c->state = COMPOSING_READING;
-    go_on(c);
+    advance(c);
 }
 
 void files_compose_abandon(struct composing *c) {

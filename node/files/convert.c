@@ -59,26 +59,31 @@ static void seen_clear(struct convert *v) {
 }
 
 /* All entries expire together, so the policy of a bucket is read at most twice in the time between two walks. */
-static struct seen_policy *seen_find(struct convert *v, const struct name *n) {
+static struct seen_policy *seen_find(struct convert *v, const struct name *name) {
     const struct files_params *p = &v->files->params;
     struct seen_policy *seen;
     if (clock_now_ms(p->clock) >= v->seen_until_ms) {
         seen_clear(v);
         v->seen_until_ms = clock_now_ms(p->clock) + p->tuning.convert_every_ms / 2;
     }
-    HASH_FIND(hh, v->seen, n->bucket, n->bucket_size, seen);
+    HASH_FIND(hh, v->seen, name->bucket, name->bucket_size, seen);
     return seen;
 }
 
-static void seen_note(struct convert *v, const struct name *n, const struct storage_policy *policy) {
-    struct seen_policy *seen = seen_find(v, n);
-    if (!seen && HASH_COUNT(v->seen) < CONVERT_BUCKETS_MAX && (seen = calloc(1, sizeof(*seen))) != NULL) {
-        memcpy(seen->bucket, n->bucket, n->bucket_size);
-        HASH_ADD(hh, v->seen, bucket, n->bucket_size, seen);
+static void seen_note(struct convert *v, const struct name *name, const struct storage_policy *policy) {
+    struct seen_policy *seen = seen_find(v, name);
+    if (!seen) {
+        if (HASH_COUNT(v->seen) >= CONVERT_BUCKETS_MAX) {
+            return;
+        }
+        seen = calloc(1, sizeof(*seen));
+        if (!seen) {
+            return;
+        }
+        memcpy(seen->bucket, name->bucket, name->bucket_size);
+        HASH_ADD(hh, v->seen, bucket, name->bucket_size, seen);
     }
-    if (seen) {
-        seen->policy = *policy;
-    }
+    seen->policy = *policy;
 }
 
 /* A code that is too wide for the placed replicas is decoded at once, because the group cannot shrink before that. One
@@ -87,8 +92,10 @@ static bool has_wrong_k(const struct conversion *c) {
     const struct files_params *p = &c->convert->files->params;
     const uint32_t *nodes = NULL;
     const uint8_t k = groups_placed_k(p->groups, c->group);
-    return c->ref.k != 0 && c->ref.k != k && groups_placed(p->groups, c->group, &nodes) > 0 &&
-           (c->ref.k > k || chunks_can_mark(p->chunks, c->group));
+    if (c->ref.k == 0 || c->ref.k == k || groups_placed(p->groups, c->group, &nodes) == 0) {
+        return false;
+    }
+    return c->ref.k > k || chunks_can_mark(p->chunks, c->group);
 }
 
 /* No operator's check precedes the loss of a node. If the decoding then filled the disks, the replacement would need
@@ -119,12 +126,12 @@ static bool is_walk_wanted(void *ctx, uint32_t group) {
     return has_notice(v) || groups_has_marks(v->files->params.groups, group);
 }
 
-static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     const struct convert *v = ctx;
     out->kind = QUERY_REFS;
     out->limit = chunks_page_rows(v->files->params.chunks, CHUNKS_PAGE_MAX);
-    out->after_digest = p->digest;
-    out->after_version = p->version;
+    out->after_digest = page->digest;
+    out->after_version = page->version;
 }
 
 static enum conversion_step first_step(struct conversion *c) {
@@ -136,26 +143,26 @@ static enum conversion_step first_step(struct conversion *c) {
         return CONVERSION_NONE;
     }
     const struct seen_policy *seen = seen_find(c->convert, &c->ref.name);
-    return seen && step_for(c, &seen->policy) == CONVERSION_NONE ? CONVERSION_NONE : CONVERSION_POLICY;
+    if (seen && step_for(c, &seen->policy) == CONVERSION_NONE) {
+        return CONVERSION_NONE;
+    }
+    return CONVERSION_POLICY;
 }
 
-static int read_row(void *ctx, struct leader_task_page *p) {
-    struct conversion c = {.convert = ctx, .group = p->group};
-    int rc = page_ref_next(&p->rows, &c.ref);
-    if (rc) {
-        return rc;
-    }
-    const uint64_t now_ms = groups_stamp_ms(c.convert->files->params.groups, p->group);
+static int read_row(void *ctx, struct leader_task_page *page) {
+    struct conversion c = {.convert = ctx, .group = page->group};
+    TRY(page_ref_next(&page->rows, &c.ref));
+    const uint64_t now_ms = groups_stamp_ms(c.convert->files->params.groups, page->group);
     c.convert->files->params.metrics->conversion_references++;
-    p->digest = c.ref.digest;
-    p->version = c.ref.version;
+    page->digest = c.ref.digest;
+    page->version = c.ref.version;
     c.age_ms = now_ms > c.ref.stamp_ms ? now_ms - c.ref.stamp_ms : 0;
     c.step = first_step(&c);
     if (c.step != CONVERSION_NONE) {
         struct conversion *item = malloc(sizeof(*item));
         CHECK(item);
         *item = c;
-        TAILQ_INSERT_TAIL(&p->items, &item->item, link);
+        TAILQ_INSERT_TAIL(&page->items, &item->item, link);
     }
     return 0;
 }
@@ -184,23 +191,23 @@ static void chunk_marked(void *ctx, int status) {
     leader_task_resume(&c->item);
 }
 
-static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
+static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
     struct files *f = ((struct convert *)ctx)->files;
-    struct conversion *c = (struct conversion *)i;
+    struct conversion *c = (struct conversion *)item;
     struct storage_policy policy;
     *group = c->group;
-    if (i->waiting > 0) {
+    if (item->waiting > 0) {
         return false;
     }
     if (c->step == CONVERSION_POLICY && policy_known(f, &c->ref.name, &policy)) {
         decide(c, &policy);
     }
     if (c->step == CONVERSION_POLICY) {
-        leader_task_wait(i);
+        leader_task_wait(item);
         policy_fetch(f, &c->ref.name, policy_read, c);
     } else if (c->step == CONVERSION_MARK) {
         c->step = CONVERSION_NONE;
-        leader_task_wait(i);
+        leader_task_wait(item);
         chunk_mark(f->params.chunks, &c->ref.digest, &c->ref.version, chunk_marked, c);
     } else if (c->step != CONVERSION_NONE) {
         const bool coded = c->step == CONVERSION_ALLOW;

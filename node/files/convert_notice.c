@@ -36,24 +36,21 @@ static bool is_notice_due(void *ctx, uint32_t group) {
            groups_has_feature(f->params.groups, FEATURE_CODED_CHUNKS);
 }
 
-static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     (void)ctx;
     out->kind = QUERY_BUCKETS;
-    out->name = p->name;
-    out->partition = (uint32_t)p->position;
+    out->name = page->name;
+    out->partition = (uint32_t)page->position;
 }
 
-static int read_row(void *ctx, struct leader_task_page *p) {
+static int read_row(void *ctx, struct leader_task_page *page) {
     struct files *f = ctx;
     struct bucket_row row;
-    int rc = page_bucket_next(&p->rows, &row);
-    if (rc) {
-        return rc;
-    }
-    p->name = (struct name){.bucket_size = row.bucket_size};
-    memcpy(p->name.bucket, row.bucket, row.bucket_size);
-    p->position = row.partition;
-    if (row.partition == 0 && row.storage.storage_class == STORAGE_CODED && is_notice_due(f, p->group)) {
+    TRY(page_bucket_next(&page->rows, &row));
+    page->name = (struct name){.bucket_size = row.bucket_size};
+    memcpy(page->name.bucket, row.bucket, row.bucket_size);
+    page->position = row.partition;
+    if (row.partition == 0 && row.storage.storage_class == STORAGE_CODED && is_notice_due(f, page->group)) {
         f->notice_due_ms = clock_now_ms(f->params.clock) + f->params.tuning.convert_every_ms / 2;
         convert_notice_send(f, OP_CODED_BUCKET);
     }

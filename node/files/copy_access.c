@@ -3,25 +3,36 @@
 #include "node/base/s3_record.h"
 #include "node/files/internal.h"
 
-void put_describe_private(struct files_put *p, const struct attributes *source) {
-    const struct system_part *s = &source->system;
-    struct attributes copy = *source;
-    struct buf b;
-    buf_init(&b, SYSTEM_SUMMARY_MAX + SYSTEM_DETAILS_MAX);
-    const bool has_summary = s->summary_size > 0 && s3_record_append_without_owner(s->summary, s->summary_size, &b);
-    const size_t summary_size = b.size;
-    if (has_summary && s3_record_append_without_acl(s->details, s->details_size, &b) && !b.error) {
-        copy.system.summary = b.bytes;
-        copy.system.summary_size = summary_size;
-        copy.system.details = b.bytes + summary_size;
-        copy.system.details_size = b.size - summary_size;
+/* Points `system` into `record`, unless it has no S3 record. */
+static void remove_access(struct system_part *system, struct buf *record) {
+    if (system->summary_size == 0) {
+        return;
     }
-    if (b.error) {
-        put_fail(p, b.error, NULL);
+    if (!s3_record_append_without_owner(system->summary, system->summary_size, record)) {
+        return;
+    }
+    const size_t summary_size = record->size;
+    const bool has_details = s3_record_append_without_acl(system->details, system->details_size, record);
+    if (!has_details || record->error) {
+        return;
+    }
+    system->summary = record->bytes;
+    system->summary_size = summary_size;
+    system->details = record->bytes + summary_size;
+    system->details_size = record->size - summary_size;
+}
+
+void put_describe_private(struct files_put *p, const struct attributes *source) {
+    struct attributes copy = *source;
+    struct buf record;
+    buf_init(&record, SYSTEM_SUMMARY_MAX + SYSTEM_DETAILS_MAX);
+    remove_access(&copy.system, &record);
+    if (record.error) {
+        put_fail(p, record.error, NULL);
     } else {
         put_describe(p, &copy);
     }
-    buf_release(&b);
+    buf_release(&record);
 }
 
 bool compose_hides_encryption(const struct files_compose_params *request, const struct attributes *source) {

@@ -45,8 +45,7 @@ const char *files_remedy(int status) {
                "that has the key, or run 'shoal bucket key import'";
     case ERR_DENIED:
         return "the bucket's server-side encryption refuses plain text here; set SHOAL_S3_SSE_KEYS_FILE to the key "
-               "file "
-               "and put the file, or write it through an S3 gateway that has the key";
+               "file and put the file, or write it through an S3 gateway that has the key";
     case ERR_BUSY:
         return "the node is overloaded; retry later";
     default:
@@ -57,10 +56,13 @@ const char *files_remedy(int status) {
 void files_fail(struct files_result *result, int status, const char *verb, const char *name, size_t name_size,
                 const char *remedy) {
     char shown[NAME_SHOWN_SIZE];
+    if (!remedy) {
+        remedy = files_remedy(status);
+    }
     name_show(name, name_size, shown);
     *result = (struct files_result){.status = status};
     (void)snprintf(result->message, sizeof(result->message), "%s%s%s: %s", verb, name_size > 0 ? " " : "", shown,
-                   remedy ? remedy : files_remedy(status));
+                   remedy);
 }
 
 /* For corrupt metadata, names the arc and the node, which the client cannot find out itself. */

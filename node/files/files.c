@@ -5,6 +5,15 @@
 #include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
 
+static int create_tasks(struct files *f) {
+    TRY(outbox_new(f));
+    TRY(old_versions_new(f));
+    TRY(upload_sweep_new(f));
+    TRY(settle_new(f));
+    TRY(convert_new(f));
+    return convert_notice_new(f);
+}
+
 int files_new(const struct files_params *params, struct files **ret_files) {
     struct files *f = calloc(1, sizeof(*f));
     if (!f) {
@@ -26,12 +35,7 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     TAILQ_INIT(&f->stored_sizes);
     TAILQ_INIT(&f->tree_gets);
     TAILQ_INIT(&f->tree_compositions);
-    int rc = outbox_new(f);
-    rc = rc ? rc : old_versions_new(f);
-    rc = rc ? rc : upload_sweep_new(f);
-    rc = rc ? rc : settle_new(f);
-    rc = rc ? rc : convert_new(f);
-    rc = rc ? rc : convert_notice_new(f);
+    int rc = create_tasks(f);
     if (rc) {
         files_free(f);
         return rc;
@@ -91,6 +95,18 @@ void files_leader(struct files *f, uint32_t group, bool leading) {
     }
 }
 
+void files_will_store(struct files *f, size_t size) {
+    f->storing += size;
+}
+
+void files_stored(struct files *f, size_t size) {
+    CHECK(size <= f->storing);
+    f->storing -= size;
+    if (size > 0 && f->spent && !f->stopped) {
+        f->spent(f->spent_ctx);
+    }
+}
+
 size_t files_storing(const struct files *f) {
     return f->storing;
 }
@@ -119,7 +135,9 @@ int files_verify_row(enum txn_table table, struct slice value) {
         return ERR_NOMEM;
     }
     int rc = name_row_decode(value.bytes, value.size, space, &row);
-    rc = rc == 0 && name_row_intact(&row) ? 0 : ERR_CORRUPT;
+    if (rc != 0 || !name_row_intact(&row)) {
+        rc = ERR_CORRUPT;
+    }
     free(space);
     return rc;
 }

@@ -373,8 +373,8 @@ void files_bucket_set_storage(struct files *f, const char *bucket, size_t size, 
 /* All of the operations above also serve buckets with the layout `fs`, whose blocks node/fs reads. The reader responds
  * like FS_READ, and returns false if memory runs out. */
 typedef void files_block_cb(void *ctx, int status, const struct fs_response *response);
-typedef bool files_block_reader(void *reader, const struct name *tree, const struct fs_request *q, files_block_cb *done,
-                                void *ctx);
+typedef bool files_block_reader(void *reader, const struct name *tree, const struct fs_request *request,
+                                files_block_cb *done, void *ctx);
 void files_set_block_reader(struct files *f, files_block_reader *read, void *reader);
 
 /* Hooks for the groups; see struct groups_hooks. */

@@ -20,6 +20,7 @@
 #include "node/files/sequence_internal.h"
 #include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
+#include "crypto/minmax.h"
 
 #define GET_MAGIC 0x47455421u
 #define TAKEN_SIZE_MIN (CHUNK_PLAIN_MAX / 2) /* a shorter chunk may fill only a small part of its buffer */
@@ -146,11 +147,11 @@ static void let_next(struct files *f) {
     }
 }
 
-static void slot_clear(struct files_get *g, struct chunk_slot *s) {
-    CHECK(s->state != SLOT_EMPTY && g->files->get_chunks > 0);
-    free(s->bytes);
-    s->bytes = NULL;
-    s->state = SLOT_EMPTY;
+static void slot_clear(struct files_get *g, struct chunk_slot *slot) {
+    CHECK(slot->state != SLOT_EMPTY && g->files->get_chunks > 0);
+    free(slot->bytes);
+    slot->bytes = NULL;
+    slot->state = SLOT_EMPTY;
     g->files->get_chunks--;
     let_next(g->files);
 }
@@ -159,14 +160,14 @@ static void slot_clear(struct files_get *g, struct chunk_slot *s) {
 static void drop_slots(struct files_get *g) {
     sequence_seek(&g->fetch_cursor, g->at);
     for (int i = 0; i < FILES_GET_WINDOW; i++) {
-        struct chunk_slot *s = &g->slots[i];
-        bool fetching = s->state == SLOT_FETCHING;
+        struct chunk_slot *slot = &g->slots[i];
+        bool fetching = slot->state == SLOT_FETCHING;
         if (fetching) {
-            fetch_cancel(s->fetch); /* its callback will not run */
-            s->fetch = NULL;
+            fetch_cancel(slot->fetch); /* its callback will not run */
+            slot->fetch = NULL;
         }
-        if (s->state != SLOT_EMPTY) {
-            slot_clear(g, s);
+        if (slot->state != SLOT_EMPTY) {
+            slot_clear(g, slot);
         }
         if (fetching) {
             get_unref(g);
@@ -254,14 +255,15 @@ static void get_over(struct files_get *g) {
 }
 
 static void get_fail(struct files_get *g, int status, const char *remedy) {
-    if (g->state != GET_OVER) {
-        if (remedy) {
-            files_fail(&g->result, status, "get", g->text, g->text_size, remedy);
-        } else {
-            files_fail_at(g->files, &g->name, &g->result, status, "get", g->text, g->text_size);
-        }
-        get_over(g);
+    if (g->state == GET_OVER) {
+        return;
     }
+    if (remedy) {
+        files_fail(&g->result, status, "get", g->text, g->text_size, remedy);
+    } else {
+        files_fail_at(g->files, &g->name, &g->result, status, "get", g->text, g->text_size);
+    }
+    get_over(g);
 }
 
 static void get_done(struct files_get *g) {
@@ -274,16 +276,19 @@ static void get_done(struct files_get *g) {
 /* ---- chunks ------------------------------------------------------------------------------------------------------ */
 
 static void slot_filled(void *ctx, int status, uint8_t *stored, size_t size) {
-    struct chunk_slot *s = ctx;
-    struct files_get *g = s->get;
-    CHECK(g->magic == GET_MAGIC && s->state == SLOT_FETCHING);
-    CHECK(g->state == GET_READING && s->at.start < g->fetch_cursor.at);
-    s->lost = status && fetch_reported_lost(s->fetch);
-    s->fetch = NULL;
-    s->bytes = stored;
-    s->status = status || size == (size_t)s->at.chunk.size + CHUNK_HEADER_SIZE ? status : ERR_CORRUPT;
-    g->verifies_all = g->verifies_all || s->status != status;
-    s->state = s->status ? SLOT_FAILED : SLOT_READY;
+    struct chunk_slot *slot = ctx;
+    struct files_get *g = slot->get;
+    CHECK(g->magic == GET_MAGIC && slot->state == SLOT_FETCHING);
+    CHECK(g->state == GET_READING && slot->at.start < g->fetch_cursor.at);
+    slot->lost = status && fetch_reported_lost(slot->fetch);
+    slot->fetch = NULL;
+    slot->bytes = stored;
+    slot->status = status;
+    if (status == 0 && size != (size_t)slot->at.chunk.size + CHUNK_HEADER_SIZE) {
+        slot->status = ERR_CORRUPT;
+        g->verifies_all = true;
+    }
+    slot->state = slot->status ? SLOT_FAILED : SLOT_READY;
     get_soon(g);
     get_unref(g);
 }
@@ -291,25 +296,26 @@ static void slot_filled(void *ctx, int status, uint8_t *stored, size_t size) {
 /* The slot with the next byte to deliver, or NULL. */
 static struct chunk_slot *next_slot(struct files_get *g) {
     for (int i = 0; i < FILES_GET_WINDOW; i++) {
-        struct chunk_slot *s = &g->slots[i];
-        if (s->state != SLOT_EMPTY && s->at.start <= g->at && g->at - s->at.start < s->at.chunk.size) {
-            return s;
+        struct chunk_slot *slot = &g->slots[i];
+        if (slot->state != SLOT_EMPTY && slot->at.start <= g->at && g->at - slot->at.start < slot->at.chunk.size) {
+            return slot;
         }
     }
     return NULL;
 }
 
-static void slot_fetch(struct files_get *g, struct chunk_slot *s, const struct sequence_place *at) {
+static void slot_fetch(struct files_get *g, struct chunk_slot *slot, const struct sequence_place *at) {
     struct chunks *chunks = g->files->params.chunks;
-    CHECK(g->state == GET_READING && s->state == SLOT_EMPTY);
-    s->get = g;
-    s->at = *at;
-    s->state = SLOT_FETCHING;
+    CHECK(g->state == GET_READING && slot->state == SLOT_EMPTY);
+    slot->get = g;
+    slot->at = *at;
+    slot->state = SLOT_FETCHING;
     g->files->get_chunks++;
     g->refs++;
-    s->unverified =
+    slot->unverified =
         g->params.unverified && !g->verifies_all && at->start >= g->at && at->chunk.size <= g->end - at->start;
-    s->fetch = fetch_begin(chunks, &s->at.chunk.digest, s->unverified ? FETCH_UNVERIFIED : FETCH_READ, slot_filled, s);
+    slot->fetch = fetch_begin(chunks, &slot->at.chunk.digest, slot->unverified ? FETCH_UNVERIFIED : FETCH_READ,
+                              slot_filled, slot);
     sequence_seek(&g->fetch_cursor, at->start + at->chunk.size);
 }
 
@@ -319,19 +325,29 @@ static void list_ready(struct sequence_reader *r) {
 
 /* Starts fetches for the free slots. Returns 0, or the error of a chunk list. */
 static int query_ahead(struct files_get *g) {
-    int rc = 0;
-    for (int i = 0; i < FILES_GET_WINDOW && rc == 0 && g->fetch_cursor.at < g->end; i++) {
+    for (int i = 0; i < FILES_GET_WINDOW && g->fetch_cursor.at < g->end; i++) {
         struct sequence_place next;
-        if (g->slots[i].state != SLOT_EMPTY || (rc = sequence_place(&g->fetch_cursor, &next)) != 0) {
+        if (g->slots[i].state != SLOT_EMPTY) {
             continue;
         }
-        bool needed = next.start <= g->at && !g->stalled;
-        if (!(needed ? place_take(g) : may_read_ahead(g))) {
+        int rc = sequence_place(&g->fetch_cursor, &next);
+        if (rc == ERR_BUSY) {
+            break;
+        }
+        if (rc) {
+            return rc;
+        }
+        const bool is_needed = next.start <= g->at && !g->stalled;
+        if (is_needed) {
+            if (!place_take(g)) {
+                break;
+            }
+        } else if (!may_read_ahead(g)) {
             break;
         }
         slot_fetch(g, &g->slots[i], &next);
     }
-    return rc == ERR_BUSY ? 0 : rc;
+    return 0;
 }
 
 /* Unless the chunk is lost, it is requested again, after a check that the version still exists. */
@@ -339,7 +355,9 @@ static void part_failed(struct files_get *g, int status, bool lost) {
     char remedy[FILES_MESSAGE_MAX / 2];
     uint64_t now = clock_now_ms(g->files->params.clock);
     if (lost || now > g->progress_ms + FILES_TIMEOUT_MS) {
-        status = status == ERR_NOT_FOUND ? ERR_CORRUPT : status;
+        if (status == ERR_NOT_FOUND) {
+            status = ERR_CORRUPT;
+        }
         (void)snprintf(remedy, sizeof(remedy), "at byte %" PRIu64 ": %s", g->at, files_remedy(status));
         get_fail(g, status, remedy);
     } else {
@@ -355,52 +373,55 @@ static void announce(struct files_get *g) {
 }
 
 /* Returns whether the reader has taken the slot's buffer. */
-static bool deliver_whole(struct files_get *g, struct chunk_slot *s) {
-    const size_t size = s->at.chunk.size;
-    if (!g->params.take || size > g->end - g->at || size < TAKEN_SIZE_MIN) {
+static bool deliver_whole(struct files_get *g, struct chunk_slot *slot) {
+    const size_t size = slot->at.chunk.size;
+    if (!g->params.take || g->at != slot->at.start || size > g->end - g->at || size < TAKEN_SIZE_MIN) {
         return false;
     }
-    uint8_t *bytes = s->bytes;
-    s->bytes = NULL;
+    uint8_t *bytes = slot->bytes;
+    slot->bytes = NULL;
     g->at += size;
     if (!g->params.take(g->params.ctx, bytes, bytes + CHUNK_HEADER_SIZE, size)) {
-        s->bytes = bytes;
+        slot->bytes = bytes;
         g->at -= size;
         return false;
     }
-    if (s->state != SLOT_EMPTY) {
-        slot_clear(g, s);
+    if (slot->state != SLOT_EMPTY) {
+        slot_clear(g, slot);
     }
     g->progress_ms = clock_now_ms(g->files->params.clock);
     return true;
 }
 
 /* Delivers only a part of a chunk that is copied, because the reader may pause after it. */
-static void deliver_part(struct files_get *g, struct chunk_slot *s) {
-    const uint64_t from = g->at - s->at.start;
+static void deliver_part(struct files_get *g, struct chunk_slot *slot) {
+    const uint64_t from = g->at - slot->at.start;
     announce(g);
-    if (g->state == GET_READING && from == 0 && s->unverified) {
-        g->params.unverified(g->params.ctx, &s->at.chunk);
+    if (g->state == GET_READING && from == 0 && slot->unverified) {
+        g->params.unverified(g->params.ctx, &slot->at.chunk);
     }
-    if (g->state != GET_READING || (from == 0 && deliver_whole(g, s))) {
-        return; /* the reader may have abandoned the get */
+    if (g->state != GET_READING) {
+        return; /* the reader has abandoned the get */
     }
-    uint64_t left = s->at.chunk.size - from;
-    uint64_t wanted = g->end - g->at < left ? g->end - g->at : left;
-    size_t size = wanted < FILES_DATA_MAX ? (size_t)wanted : FILES_DATA_MAX;
-    uint8_t *bytes = s->bytes;
+    if (deliver_whole(g, slot)) {
+        return;
+    }
+    uint64_t left = slot->at.chunk.size - from;
+    uint64_t wanted = MIN(g->end - g->at, left);
+    size_t size = (size_t)MIN(wanted, FILES_DATA_MAX);
+    uint8_t *bytes = slot->bytes;
     bool last = size == wanted;
-    s->bytes = NULL;
+    slot->bytes = NULL;
     g->at += size;
     if (last) {
-        slot_clear(g, s);
+        slot_clear(g, slot);
     }
     g->progress_ms = clock_now_ms(g->files->params.clock);
     g->params.data(g->params.ctx, bytes + CHUNK_HEADER_SIZE + from, size);
     if (last || g->state != GET_READING) {
         free(bytes);
     } else {
-        s->bytes = bytes;
+        slot->bytes = bytes;
     }
 }
 
@@ -408,7 +429,8 @@ static void get_name(struct files_get *g);
 
 /* A version that was removed before it could be pinned has a successor, or the name is gone. */
 static bool may_deliver(struct files_get *g) {
-    if (!g->headed && pin_state(&g->pin) == PIN_TOO_LATE && g->pins_missed++ < GET_PIN_TRIES) {
+    if (!g->headed && pin_state(&g->pin) == PIN_TOO_LATE && g->pins_missed < GET_PIN_TRIES) {
+        g->pins_missed++;
         g->recheck = true;
     }
     return !g->recheck && (g->headed || pin_state(&g->pin) != PIN_REQUESTED);
@@ -440,6 +462,26 @@ static void deliver_layout(struct files_get *g) {
     }
 }
 
+static void deliver_ready(struct files_get *g) {
+    while (g->state == GET_READING && !g->abandoned && !g->paused && g->at < g->end) {
+        if (!may_deliver(g)) {
+            return;
+        }
+        struct chunk_slot *slot = next_slot(g);
+        if (!slot || slot->state == SLOT_FETCHING) {
+            return;
+        }
+        if (slot->state == SLOT_READY) {
+            deliver_part(g, slot);
+            continue;
+        }
+        const int status = slot->status;
+        const bool lost = slot->lost;
+        slot_clear(g, slot);
+        part_failed(g, status, lost);
+    }
+}
+
 static void read_on(struct files_get *g) {
     if (g->looking) {
         return; /* the pending query of the name decides how to continue */
@@ -448,19 +490,7 @@ static void read_on(struct files_get *g) {
         deliver_layout(g);
         return;
     }
-    while (g->state == GET_READING && !g->abandoned && !g->paused && g->at < g->end && may_deliver(g)) {
-        struct chunk_slot *s = next_slot(g);
-        if (s && s->state == SLOT_READY) {
-            deliver_part(g, s);
-        } else if (s && s->state == SLOT_FAILED) {
-            const int status = s->status;
-            const bool lost = s->lost;
-            slot_clear(g, s);
-            part_failed(g, status, lost);
-        } else {
-            break;
-        }
-    }
+    deliver_ready(g);
     if (g->state != GET_READING || g->abandoned) {
         return;
     }
@@ -472,7 +502,10 @@ static void read_on(struct files_get *g) {
         return;
     }
     give_back(g);
-    int rc = g->recheck ? 0 : query_ahead(g);
+    int rc = 0;
+    if (!g->recheck) {
+        rc = query_ahead(g);
+    }
     if (rc && !next_slot(g)) {
         part_failed(g, rc, false);
     }
@@ -494,9 +527,9 @@ static int take_row(struct files_get *g, const struct name_row *row, struct sequ
     if (g->params.offset > row->size && !g->params.as_object) {
         return ERR_INVALID;
     }
-    g->at = g->params.offset < row->size ? g->params.offset : row->size;
+    g->at = MIN(g->params.offset, row->size);
     uint64_t left = row->size - g->at;
-    g->end = g->at + (g->params.length < left ? g->params.length : left);
+    g->end = g->at + MIN(g->params.length, left);
     sequence_read(&g->fetch_cursor, chunks);
     sequence_seek(&g->fetch_cursor, g->at);
     g->is_inline = row->is_inline;
@@ -546,9 +579,15 @@ static void rechecked(struct files_get *g, const struct name_row *row, int rc) {
     }
 }
 
-static const char *missing(const struct files_get *g, int status) {
-    bool versioned = files_query_of(&g->name, &g->params.version).kind == QUERY_VERSION;
-    return status == ERR_NOT_FOUND && versioned ? FILES_NO_VERSION : NULL;
+static const char *remedy_for(const struct files_get *g, int status) {
+    const bool versioned = files_query_of(&g->name, &g->params.version).kind == QUERY_VERSION;
+    if (status == ERR_INVALID) {
+        return "the offset is past the end of the file";
+    }
+    if (status == ERR_NOT_FOUND && versioned) {
+        return FILES_NO_VERSION;
+    }
+    return NULL;
 }
 
 static bool reader_verifies_row(const struct files_get *g, const struct name_row *row) {
@@ -576,39 +615,43 @@ static void continue_in_tree(struct files_get *g) {
     }
 }
 
-static void first_look(struct files_get *g, const struct name_row *row, int rc, struct sequence *chunks) {
+static void begin_with_row(struct files_get *g, const struct name_row *row, int rc, struct sequence *chunks) {
     drop_slots(g);
     pin_release(&g->pin);
     if (rc == ERR_LAYOUT) {
         continue_in_tree(g);
         return;
     }
-    if (rc == 0 && g->params.refuses_sse && bucket_file_of(&row->attributes.system, row->size).form == FORM_SSE) {
+    if (rc) {
+        get_fail(g, rc, remedy_for(g, rc));
+        return;
+    }
+    if (g->params.refuses_sse && bucket_file_of(&row->attributes.system, row->size).form == FORM_SSE) {
         get_fail(g, ERR_DENIED, FILES_NEEDS_SSE_CLIENT);
         return;
     }
-    if (rc == 0 && !reader_verifies_row(g, row) && !name_row_intact(row)) {
+    if (!reader_verifies_row(g, row) && !name_row_intact(row)) {
         get_fail(
             g, ERR_CORRUPT,
             "the stored file is corrupt: it does not match its digest; repair it with 'shoal restore BACKUP NAME'");
         return;
     }
-    rc = rc ? rc : take_row(g, row, chunks);
+    rc = take_row(g, row, chunks);
     if (rc) {
-        get_fail(g, rc, rc == ERR_INVALID ? "the offset is past the end of the file" : missing(g, rc));
-    } else {
-        begin_reading(g, row);
+        get_fail(g, rc, remedy_for(g, rc));
+        return;
     }
+    begin_reading(g, row);
 }
 
-static void named(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void name_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct files_get *g = ctx;
     struct name_row row;
     struct sequence chunks = {0};
     (void)config;
     CHECK(g->magic == GET_MAGIC && g->looking);
     g->looking = false;
-    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
+    int rc = sequence_of_response(status, result, size, &chunks, &row);
     if (g->state != GET_OVER) {
         bool replaced = rc == 0 && memcmp(&row.version, &g->head.version, sizeof(g->head.version)) != 0;
         bool second = g->recheck;
@@ -616,7 +659,7 @@ static void named(void *ctx, int status, const struct raft_config *config, const
         if (second && (g->headed || !replaced)) {
             rechecked(g, &row, rc);
         } else {
-            first_look(g, &row, rc, &chunks);
+            begin_with_row(g, &row, rc, &chunks);
         }
     }
     sequence_release(&chunks);
@@ -626,14 +669,19 @@ static void named(void *ctx, int status, const struct raft_config *config, const
 /* Once the head is delivered, the get stays with that version while it is kept or pinned, even if it is replaced. */
 static void get_name(struct files_get *g) {
     struct groups *groups = g->files->params.groups;
-    struct query q = g->params.as_object && !g->headed
-                         ? files_object_query(&g->name, &g->params.version)
-                         : files_query_of(&g->name, g->headed ? &g->head.version : &g->params.version);
+    struct query q;
+    if (g->headed) {
+        q = files_query_of(&g->name, &g->head.version);
+    } else if (g->params.as_object) {
+        q = files_object_query(&g->name, &g->params.version);
+    } else {
+        q = files_query_of(&g->name, &g->params.version);
+    }
     q.plain_only = g->params.plain_only;
     CHECK(!g->looking);
     g->looking = true;
     g->refs++;
-    groups_query(groups, groups_of(groups, name_position(&g->name)), &q, FILES_TIMEOUT_MS, named, g);
+    groups_query(groups, groups_of(groups, name_position(&g->name)), &q, FILES_TIMEOUT_MS, name_read, g);
 }
 
 /* ---- start and completion ---------------------------------------------------------------------------------------- */
@@ -667,11 +715,13 @@ struct files_get *files_get_begin(struct files *f, const struct files_get_params
     TAILQ_INSERT_TAIL(&f->gets, g, link);
     if (files_name(f, params->name, params->name_size, &g->name, &g->result, "get")) {
         get_over(g);
-    } else {
-        g->text_size = name_text(&g->name, g->text);
-        CHECK(params->upload.part == 0 || name_set_upload(&g->name, params->upload.id, params->upload.part) == 0);
-        get_name(g);
+        return g;
     }
+    g->text_size = name_text(&g->name, g->text);
+    if (params->upload.part > 0) {
+        CHECK(name_set_upload(&g->name, params->upload.id, params->upload.part) == 0);
+    }
+    get_name(g);
     return g;
 }
 
@@ -688,7 +738,9 @@ void files_get_pause(struct files_get *g) {
 
 void files_get_resume(struct files_get *g) {
     CHECK(g->magic == GET_MAGIC);
-    g->is_slow = g->paused ? clock_now_ms(g->files->params.clock) >= g->paused_ms + GET_STALL_MS : g->is_slow;
+    if (g->paused) {
+        g->is_slow = clock_now_ms(g->files->params.clock) >= g->paused_ms + GET_STALL_MS;
+    }
     g->paused = g->stalled = false;
     timer_stop(g->files->params.timers, &g->stall_timer);
     if (g->tree) {

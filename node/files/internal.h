@@ -44,38 +44,52 @@ TAILQ_HEAD(get_queue, files_get);
 struct files {
     struct files_params params;
     bool stopped;
+
+    /* Puts */
     TAILQ_HEAD(, files_put) puts;
     TAILQ_HEAD(, offered_put) offered_puts;
     TAILQ_HEAD(, files_offer) offers;
-    TAILQ_HEAD(, files_get) gets;
     size_t storing; /* see files_storing() */
     void (*spent)(void *ctx);
     void *spent_ctx;
+
+    /* get.c and pin.c */
+    TAILQ_HEAD(, files_get) gets;
     uint32_t get_chunks;           /* chunks in the windows of all gets */
     uint32_t get_turns;            /* slots reserved for gets that have left the queue */
     struct get_queue new_gets;     /* gets waiting for a slot for their first chunk */
     struct get_queue waiting_gets; /* for a later one */
     bool served_new_get;           /* the last turn went to one of `new_gets` */
+    struct pin *pins;              /* by version */
+
+    /* single_command.c, list.c and stored_size.c */
     TAILQ_HEAD(, small) single_commands;
     TAILQ_HEAD(, list) lists;
+    TAILQ_HEAD(, stored_size) stored_sizes;
+
+    /* compose.c */
     TAILQ_HEAD(, composing) compositions;
     size_t parts;             /* memory of all compositions for their source lists */
     size_t parts_kept;        /* content bytes that they buffer */
     uint32_t parts_requested; /* sources that they have queried but not processed yet */
+
+    /* Buckets, their quotas and their policies */
     TAILQ_HEAD(, bucket_work) buckets;
     struct bucket_work *kept_buckets;    /* the long listing among them, or NULL */
     struct record_repair *record_repair; /* while it runs */
     TAILQ_HEAD(, quota_query) quota_queries;
     struct known_quota quotas[QUOTA_SETS][QUOTA_WAYS]; /* set-associative cache, by bucket */
-    TAILQ_HEAD(, stored_size) stored_sizes;
     TAILQ_HEAD(, policy_query) policy_queries;
     struct cached_policy policies[POLICIES_CACHED];
+
+    /* Buckets with the layout fs */
     TAILQ_HEAD(, tree_get) tree_gets;
     TAILQ_HEAD(, tree_compose) tree_compositions;
     uint32_t tree_blocks; /* in the windows of all tree_gets */
     files_block_reader *read_block;
     void *block_reader;
-    struct pin *pins; /* by version */
+
+    /* Leader tasks */
     struct leader_task *outbox, *old_versions, *upload_sweep, *convert_notice;
     uint64_t notice_due_ms; /* see convert_notice.c */
     struct settle *settle;
@@ -132,8 +146,8 @@ void offered_puts_release(struct files *f); /* offered_put.c */
 uint32_t offer_version_tag(const struct access_rights *rights); /* offer.c; 0 for NULL */
 
 /*
- * put.c: appends chunks that are already stored, instead of data. Takes ownership of the array. files_put_wants()
- * becomes true again when the new version references all of them.
+ * put_stored.c: appends chunks that are already stored, instead of data. Takes ownership of the array.
+ * files_put_wants() becomes true again when the new version references all of them.
  */
 void put_chunks(struct files_put *p, struct chunk_ref *chunks, uint32_t count);
 /* Stored chunks come from another bucket, so they may be shards where this one needs full copies. Before the put ends,
@@ -163,6 +177,8 @@ void compose_release(struct files *f);
 /* buckets.c: counts the files and bytes in the bucket of a name */
 void bucket_count(struct files *f, const struct name *in, uint64_t timeout_ms, files_buckets_cb *done, void *ctx);
 void buckets_release(struct files *f);
+/* Decodes the response to QUERY_BUCKET, or returns its `status`. ERR_NOT_FOUND: the partition has no row. */
+int bucket_row_of_response(int status, const uint8_t *response, size_t size, struct bucket_row *out);
 void record_repair_release(struct files *f);
 
 /* copy_access.c: as put_describe, but an S3 object becomes a private one of the bucket's owner. */
@@ -173,22 +189,22 @@ bool compose_hides_encryption(const struct files_compose_params *request, const 
 /* quota.c: `full` is the reason why the file exceeds the bucket's quota, or NULL if it fits. */
 typedef void quota_cb(void *ctx, const char *full);
 /* Returns true if the cached quota admits the file, and then charges it. Otherwise call quota_fetch(). */
-bool quota_allows(struct files *f, const struct name *n, uint64_t size, bool renames);
-void quota_fetch(struct files *f, const struct name *n, uint64_t size, bool renames, quota_cb *done, void *ctx);
+bool quota_allows(struct files *f, const struct name *name, uint64_t size, bool renames);
+void quota_fetch(struct files *f, const struct name *name, uint64_t size, bool renames, quota_cb *done, void *ctx);
 /* quota_known.c: returns the cache entry for a name's bucket, and creates an empty one if there is none. */
-struct known_quota *quota_known(struct files *f, const struct name *n);
+struct known_quota *quota_known(struct files *f, const struct name *name);
 void quota_release(struct files *f);
 
 /* policy.c: the storage policy of a name's bucket */
-bool policy_known(struct files *f, const struct name *n, struct storage_policy *out); /* false: call policy_fetch */
-bool policy_is_of_fs(struct files *f, const struct name *n); /* the known one belongs to a bucket with that layout */
+bool policy_known(struct files *f, const struct name *name, struct storage_policy *out); /* false: call policy_fetch */
+bool policy_is_of_fs(struct files *f, const struct name *name); /* the known one belongs to a bucket with that layout */
 /* After a failure it gets the defaults. */
 typedef void policy_cb(void *ctx, int status, const struct storage_policy *policy, bool is_fs);
-void policy_fetch(struct files *f, const struct name *n, policy_cb *done, void *ctx);
+void policy_fetch(struct files *f, const struct name *name, policy_cb *done, void *ctx);
 /* Proposes a command once in the name's group; after files_check_allowed, unless that is for BUCKET_OP_EXIST. */
-void policy_command(struct files *f, const struct name *n, enum bucket_operation operation, struct command *c,
+void policy_command(struct files *f, const struct name *name, enum bucket_operation operation, struct command *command,
                     const struct idempotency_key *key, groups_command_cb *done, void *ctx);
-void policy_forget(struct files *f, const struct name *n);
+void policy_forget(struct files *f, const struct name *name);
 void policy_release(struct files *f);
 
 void stored_size_release(struct files *f);

@@ -9,6 +9,7 @@
 
 #include "node/base/container.h"
 #include "node/files/tree_internal.h"
+#include "crypto/minmax.h"
 
 #define SPREAD 8 /* entries beyond one and a half times a stream's share; hardly any stream needs more */
 #define PAGE_TEXT_MAX (512 * 1024) /* bytes of names and summaries that end a page */
@@ -80,44 +81,58 @@ static bool has_resume_rows(const struct list *l) {
     return l->query.kind == QUERY_ENTRIES || l->query.kind == QUERY_PARTS;
 }
 
-static int advance(struct list_stream *s) {
-    int rc = (has_resume_rows(s->list) ? page_entry_next : page_list_next)(&s->page, &s->head);
-    s->has_head = rc == 0 && s->head.kind != ENTRY_RESUME;
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+static int advance(struct list_stream *stream) {
+    int rc;
+    if (has_resume_rows(stream->list)) {
+        rc = page_entry_next(&stream->page, &stream->head);
+    } else {
+        rc = page_list_next(&stream->page, &stream->head);
+    }
+    stream->has_head = rc == 0 && stream->head.kind != ENTRY_RESUME;
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
+    }
+    return rc;
 }
 
-static bool is_dry(const struct list_stream *s) {
-    return !s->has_head && s->page.more;
+static bool is_dry(const struct list_stream *stream) {
+    return !stream->has_head && stream->page.more;
 }
 
-static void listed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
+static void page_received(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
 
 /* A stream's share is even at first. It is larger where most entries are folders that every partition has. */
-static uint32_t likely_entries(const struct list *l, const struct list_stream *s) {
-    const uint32_t left = l->limit - l->count, even = left / NAME_PARTITIONS;
-    const uint32_t seen = l->query.kind == QUERY_PARTS ? left : l->count > 0 ? left * s->taken / l->count : 0;
-    const uint32_t likely = (seen > even ? seen : even) * 3 / 2 + SPREAD;
-    return likely <= left ? likely : left + 1;
+static uint32_t likely_entries(const struct list *l, const struct list_stream *stream) {
+    CHECK(l->count < l->limit);
+    const uint32_t left = l->limit - l->count;
+    uint32_t share = left / NAME_PARTITIONS;
+    if (l->query.kind == QUERY_PARTS) {
+        share = left;
+    } else if (l->count > 0) {
+        share = MAX(share, left * stream->taken / l->count);
+    }
+    return MIN(share * 3 / 2 + SPREAD, left + 1);
 }
 
-static void query_stream(struct list *l, struct list_stream *s, struct query *q) {
+static void query_stream(struct list *l, struct list_stream *stream, struct query *query) {
     struct groups *g = l->files->params.groups;
-    q->partition = (unsigned)(s - l->streams);
-    q->limit = likely_entries(l, s);
-    s->list = l;
+    query->partition = (unsigned)(stream - l->streams);
+    query->limit = likely_entries(l, stream);
+    stream->list = l;
     l->open++;
-    groups_query(g, groups_of(g, name_partition_position(q->name.bucket, q->name.bucket_size, q->partition)), q,
-                 FILES_TIMEOUT_MS, listed, s);
+    groups_query(g,
+                 groups_of(g, name_partition_position(query->name.bucket, query->name.bucket_size, query->partition)),
+                 query, FILES_TIMEOUT_MS, page_received, stream);
 }
 
-static void continue_stream(struct list *l, struct list_stream *s) {
+static void continue_stream(struct list *l, struct list_stream *stream) {
     struct query q = l->query;
-    q.version = s->head.version;
-    q.name.part = s->head.part;
-    q.from = (struct key_bytes){s->head.key, s->head.key_size};
-    memcpy(q.after, s->head.key, s->head.key_size);
-    q.after_size = s->head.key_size;
-    query_stream(l, s, &q);
+    q.version = stream->head.version;
+    q.name.part = stream->head.part;
+    q.from = (struct key_bytes){stream->head.key, stream->head.key_size};
+    memcpy(q.after, stream->head.key, stream->head.key_size);
+    q.after_size = stream->head.key_size;
+    query_stream(l, stream, &q);
 }
 
 /* Queries the exhausted streams that have more rows. Returns true if the merge must wait for them. */
@@ -133,18 +148,19 @@ static bool continue_dry(struct list *l) {
 /* ---- the merge --------------------------------------------------------------------------------------------------- */
 
 static int compare(const struct list *l, const struct list_entry *a, const struct list_entry *b) {
-    return l->query.kind == QUERY_OLD_VERSIONS || l->query.kind == QUERY_VERSION_TIMES
-               ? name_old_version_order(a->key, a->key_size, b->key, b->key_size)
-               : name_key_order(a->key, a->key_size, b->key, b->key_size);
+    if (l->query.kind == QUERY_OLD_VERSIONS || l->query.kind == QUERY_VERSION_TIMES) {
+        return name_old_version_order(a->key, a->key_size, b->key, b->key_size);
+    }
+    return name_key_order(a->key, a->key_size, b->key, b->key_size);
 }
 
 /* NULL: all streams have ended. */
 static struct list_stream *smallest(struct list *l) {
     struct list_stream *found = NULL;
     for (int i = 0; i < NAME_PARTITIONS; i++) {
-        struct list_stream *s = &l->streams[i];
-        if (s->has_head && (!found || compare(l, &s->head, &found->head) < 0)) {
-            found = s;
+        struct list_stream *stream = &l->streams[i];
+        if (stream->has_head && (!found || compare(l, &stream->head, &found->head) < 0)) {
+            found = stream;
         }
     }
     return found;
@@ -177,46 +193,54 @@ static int add_entry(struct list *l, const struct list_entry *from) {
 
 /* A key lies in one stream, but a folder may be at the head of all of them. */
 static int take_entry(struct list *l, struct list_stream *first) {
-    int rc = add_entry(l, &first->head);
-    for (int i = 0; i < NAME_PARTITIONS && rc == 0 && first->head.kind == ENTRY_FOLDER; i++) {
-        struct list_stream *s = &l->streams[i];
-        if (s != first && s->has_head && compare(l, &s->head, &first->head) == 0) {
-            s->taken++;
-            rc = advance(s);
+    TRY(add_entry(l, &first->head));
+    if (first->head.kind == ENTRY_FOLDER) {
+        for (int i = 0; i < NAME_PARTITIONS; i++) {
+            struct list_stream *stream = &l->streams[i];
+            if (stream != first && stream->has_head && compare(l, &stream->head, &first->head) == 0) {
+                stream->taken++;
+                TRY(advance(stream));
+            }
         }
     }
     first->taken++;
-    return rc ? rc : advance(first);
+    return advance(first);
 }
 
 static void merge(struct list *l) {
-    int rc = 0;
-    while (!rc && l->count < l->limit && l->text_size < PAGE_TEXT_MAX) {
+    while (l->count < l->limit && l->text_size < PAGE_TEXT_MAX) {
         if (continue_dry(l)) {
             return;
         }
-        struct list_stream *s = smallest(l);
-        if (!s) {
+        struct list_stream *stream = smallest(l);
+        if (!stream) {
             break;
         }
-        rc = take_entry(l, s);
-    }
-    if (rc) {
-        fail(l, rc);
+        int rc = take_entry(l, stream);
+        if (rc) {
+            fail(l, rc);
+            break;
+        }
     }
     bool more = false;
     for (int i = 0; i < NAME_PARTITIONS; i++) {
-        more = more || l->streams[i].has_head || l->streams[i].page.more;
+        if (l->streams[i].has_head || l->streams[i].page.more) {
+            more = true;
+        }
     }
     list_report(l, more);
 }
 
 /* ---- a bucket with the layout fs --------------------------------------------------------------------------------- */
 
-static int add_objects(struct list *l, const struct fs_response *r) {
-    struct rows_reader rows = fs_rows(&fs_object_schema, r->data, r->number);
-    int rc = r->number <= l->limit ? 0 : ERR_PROTOCOL;
-    for (struct fs_object o; rc == 0 && (rc = rows_next(&rows, &o)) == 0;) {
+static int add_objects(struct list *l, const struct fs_response *response) {
+    struct rows_reader rows = fs_rows(&fs_object_schema, response->data, response->number);
+    struct fs_object o;
+    int rc;
+    if (response->number > l->limit) {
+        return ERR_PROTOCOL;
+    }
+    while ((rc = rows_next(&rows, &o)) == 0) {
         struct list_entry e = {.key_size = o.key.size,
                                .size = o.size,
                                .modified_ms = o.modified_ms,
@@ -226,9 +250,12 @@ static int add_objects(struct list *l, const struct fs_response *r) {
                                .kind = o.kind};
         memcpy(e.key, o.key.bytes, o.key.size);
         memcpy(e.version.bytes, &o.version, sizeof(e.version.bytes));
-        rc = add_entry(l, &e);
+        TRY(add_entry(l, &e));
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
+    }
+    return rc;
 }
 
 static void tree_listed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
@@ -236,7 +263,10 @@ static void tree_listed(void *ctx, int status, const struct raft_config *config,
     const struct tree_response r = tree_response_of(status, result, size);
     char path[NAME_SHOWN_SIZE], remedy[FILES_MESSAGE_MAX];
     (void)config;
-    int rc = r.status ? r.status : add_objects(l, &r.fs);
+    int rc = r.status;
+    if (rc == 0) {
+        rc = add_objects(l, &r.fs);
+    }
     if (r.fs.refusal == FS_INVALID) {
         name_show((const char *)r.fs.data.bytes, r.fs.data.size, path);
         (void)snprintf(
@@ -265,25 +295,28 @@ static void list_in_tree(struct list *l) {
 
 /* ---- responses --------------------------------------------------------------------------------------------------- */
 
-static int take_response(struct list_stream *s, const uint8_t *result, size_t size) {
-    free(s->response);
-    s->response = malloc(size ? size : 1);
-    if (!s->response) {
+static int take_response(struct list_stream *stream, const uint8_t *result, size_t size) {
+    free(stream->response);
+    stream->response = malloc(MAX(size, 1));
+    if (!stream->response) {
         return ERR_NOMEM;
     }
-    memcpy(s->response, result, size);
-    int rc = page_open(s->response, size, &s->page);
-    if (rc == 0 && s->page.more && s->page.left == 0) {
+    memcpy(stream->response, result, size);
+    TRY(page_open(stream->response, size, &stream->page));
+    if (stream->page.more && stream->page.left == 0) {
         return ERR_PROTOCOL; /* the stream would not advance */
     }
-    return rc ? rc : advance(s);
+    return advance(stream);
 }
 
-static void listed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct list_stream *s = ctx;
-    struct list *l = s->list;
+static void page_received(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct list_stream *stream = ctx;
+    struct list *l = stream->list;
     (void)config;
-    int rc = status ? status : take_response(s, result, size);
+    int rc = status;
+    if (rc == 0) {
+        rc = take_response(stream, result, size);
+    }
     if (rc) {
         fail(l, rc);
     }
@@ -333,9 +366,9 @@ static void refuse(struct list *l, int status, struct client_text prefix) {
     timer_start(l->files->params.timers, &l->timer, clock_now_ms(l->files->params.clock));
 }
 
-static void query_all(struct list *l, struct query *q) {
+static void query_all(struct list *l, struct query *query) {
     for (int i = 0; i < NAME_PARTITIONS; i++) {
-        query_stream(l, &l->streams[i], q);
+        query_stream(l, &l->streams[i], query);
     }
 }
 
@@ -345,11 +378,19 @@ void files_list(struct files *f, const struct files_list_params *params) {
     if (!l) {
         return;
     }
-    l->query.kind = !params->old_versions ? QUERY_LIST : params->with_times ? QUERY_VERSION_TIMES : QUERY_OLD_VERSIONS;
+    if (!params->old_versions) {
+        l->query.kind = QUERY_LIST;
+    } else if (params->with_times) {
+        l->query.kind = QUERY_VERSION_TIMES;
+    } else {
+        l->query.kind = QUERY_OLD_VERSIONS;
+    }
     l->query.plain_only = params->plain_only;
     l->refuses_tree = params->refuses_tree;
     int rc = name_parse_prefix(params->prefix.bytes, params->prefix.size, &l->query.name);
-    rc = rc || params->after.size == 0 ? rc : name_parse(params->after.bytes, params->after.size, &after);
+    if (rc == 0 && params->after.size != 0) {
+        rc = name_parse(params->after.bytes, params->after.size, &after);
+    }
     if (rc) {
         refuse(l, rc, params->prefix);
         return;
@@ -369,7 +410,9 @@ void files_list(struct files *f, const struct files_list_params *params) {
 static void list_parts(struct list *l, const struct files_entries_params *params) {
     struct name *name = &l->query.name;
     int rc = name_parse(params->prefix.bytes, params->prefix.size, name);
-    rc = rc ? rc : name_set_upload(name, params->after_version.bytes, params->after_part);
+    if (rc == 0) {
+        rc = name_set_upload(name, params->after_version.bytes, params->after_part);
+    }
     if (rc) {
         refuse(l, rc, params->prefix);
         return;
@@ -406,8 +449,8 @@ void files_entries(struct files *f, const struct files_entries_params *params) {
                                   .delimiter = {l->delimiter, params->delimiter.size},
                                   .folder_base = params->folder_base};
     struct query q = l->query;
-    if (params->scope != LISTING_FILES && memcmp(&params->after_version, &none, sizeof(none)) != 0 &&
-        key_filter_folder_size(filter, params->after.bytes, params->after.size) == 0) {
+    const bool has_version = params->scope != LISTING_FILES && memcmp(&params->after_version, &none, sizeof(none)) != 0;
+    if (has_version && key_filter_folder_size(filter, params->after.bytes, params->after.size) == 0) {
         key_bound_at(params->after, &bound);
         q.version = params->after_version;
     } else {

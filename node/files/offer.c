@@ -44,7 +44,11 @@ static void offer_finish(struct files_offer *o, const uint8_t *content, size_t s
 }
 
 static void chunk_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
-    offer_finish(ctx, status ? NULL : stored + CHUNK_HEADER_SIZE, status ? 0 : size - CHUNK_HEADER_SIZE);
+    if (status) {
+        offer_finish(ctx, NULL, 0);
+    } else {
+        offer_finish(ctx, stored + CHUNK_HEADER_SIZE, size - CHUNK_HEADER_SIZE);
+    }
     free(stored);
 }
 
@@ -60,19 +64,33 @@ uint32_t offer_version_tag(const struct access_rights *rights) {
 /* The tag only finds the row. Its name decides, because any version may begin with the same bytes. */
 static bool may_use(const struct access_rights *rights, const struct ref_row *row) {
     char text[NAME_TEXT_MAX + 1];
-    return !rights || (get_u32(row->version.bytes) == offer_version_tag(rights) &&
-                       access_covers(rights, text, name_text(&row->name, text)));
+    if (!rights) {
+        return true;
+    }
+    if (get_u32(row->version.bytes) != offer_version_tag(rights)) {
+        return false;
+    }
+    return access_covers(rights, text, name_text(&row->name, text));
+}
+
+static bool has_usable_reference(const struct files_offer_params *params, const uint8_t *result, size_t size) {
+    struct page_reader page;
+    struct ref_row row;
+    if (page_open(result, size, &page) != 0) {
+        return false;
+    }
+    if (page_ref_next(&page, &row) != 0) {
+        return false;
+    }
+    return digest_equal(&row.digest, &params->digest) && may_use(params->rights, &row);
 }
 
 static void reference_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                            size_t size) {
     struct files_offer *o = ctx;
     const struct files_offer_params *p = &o->params;
-    struct page_reader page;
-    struct ref_row row;
     (void)config;
-    if (status == 0 && p->done && page_open(result, size, &page) == 0 && page_ref_next(&page, &row) == 0 &&
-        digest_equal(&row.digest, &p->digest) && may_use(p->rights, &row)) {
+    if (status == 0 && p->done && has_usable_reference(p, result, size)) {
         o->fetch = fetch_begin(o->files->params.chunks, &p->digest, FETCH_READ, chunk_fetched, o);
     } else {
         offer_finish(o, NULL, 0);

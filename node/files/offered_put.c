@@ -4,6 +4,7 @@
 
 #include "node/files/put_internal.h"
 #include "node/wire/offer.h"
+#include "crypto/minmax.h"
 
 struct offered_put {
     struct files *files;
@@ -52,7 +53,7 @@ static void chunk_found(void *ctx, const uint8_t *content, size_t size) {
 /* Returns the number of bytes that it has used; 0: it must wait. */
 static size_t take_next(struct offered_put *o, const uint8_t *bytes, size_t size) {
     if (o->content_left > 0) {
-        size = size < o->content_left ? size : o->content_left;
+        size = MIN(size, o->content_left);
         o->content_left -= size;
         files_put_data(o->put, bytes, size);
         return size;
@@ -75,8 +76,12 @@ static size_t take_next(struct offered_put *o, const uint8_t *bytes, size_t size
 }
 
 static void advance(struct offered_put *o) {
-    for (size_t taken = 1; taken > 0 && !o->offer && o->used < o->body.size; o->used += taken) {
-        taken = take_next(o, o->body.bytes + o->used, o->body.size - o->used);
+    while (!o->offer && o->used < o->body.size) {
+        const size_t taken = take_next(o, o->body.bytes + o->used, o->body.size - o->used);
+        if (taken == 0) {
+            break;
+        }
+        o->used += taken;
     }
     if (o->used >= o->body.size - o->used) {
         buf_drop_front(&o->body, o->used);

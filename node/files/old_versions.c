@@ -20,40 +20,37 @@ struct expiry {
     bool given;
 };
 
-static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     const struct files *f = ctx;
     out->kind = QUERY_EXPIRED;
     out->limit = OLD_VERSIONS_PAGE;
-    out->before_ms = groups_stamp_ms(f->params.groups, p->group);
+    out->before_ms = groups_stamp_ms(f->params.groups, page->group);
     out->no_room = groups_free_space_low(f->params.groups);
-    out->name = p->name;
+    out->name = page->name;
 }
 
-static int read_row(void *ctx, struct leader_task_page *p) {
+static int read_row(void *ctx, struct leader_task_page *page) {
     struct old_version_row row;
     (void)ctx;
-    int rc = page_old_version_next(&p->rows, &row);
-    if (rc) {
-        return rc;
-    }
-    struct expiry *e = (struct expiry *)TAILQ_FIRST(&p->items);
+    TRY(page_old_version_next(&page->rows, &row));
+    struct expiry *e = (struct expiry *)TAILQ_FIRST(&page->items);
     if (row.over && !e) {
         e = calloc(1, sizeof(*e));
         CHECK(e);
         e->first = row.name;
-        TAILQ_INSERT_TAIL(&p->items, &e->item, link);
+        TAILQ_INSERT_TAIL(&page->items, &e->item, link);
     }
     if (row.over) {
         e->last = row.name;
     }
-    p->name = row.name;
+    page->name = row.name;
     return 0;
 }
 
-static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
+static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
     const struct files *f = ctx;
-    struct expiry *e = (struct expiry *)i;
-    *group = i->page->group;
+    struct expiry *e = (struct expiry *)item;
+    *group = item->page->group;
     if (e->given) {
         return false;
     }

@@ -14,41 +14,52 @@
 #define OUTBOX_GROUPS_MAX 8  /* groups in progress at once */
 #define OUTBOX_RETRY_MS 2000 /* after a failure */
 
+enum removal_step {
+    REMOVAL_WALKING,
+    REMOVAL_FETCHING, /* a chunk list; it then walks again */
+    REMOVAL_FINISHING /* outbox_done has been sent */
+};
+
 /* The release of one version. */
 struct removal {
     struct leader_task_item item; /* the first member */
     struct walk walk;
     struct name name;
     struct version version;
-    bool waits;     /* a chunk list is being fetched */
-    bool last_step; /* outbox_done has been sent */
+    enum removal_step step;
 };
 
-static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     (void)ctx;
     out->kind = QUERY_OUTBOX;
     out->limit = OUTBOX_PAGE_MAX;
-    out->position = p->position;
-    out->version = p->version;
+    out->position = page->position;
+    out->version = page->version;
 }
 
 static void list_ready(struct walk *w, int status) {
     struct removal *m = CONTAINER(w, struct removal, walk);
-    m->waits = false;
-    m->item.failed = m->item.failed || status != 0;
+    CHECK(m->step == REMOVAL_FETCHING);
+    m->step = REMOVAL_WALKING;
+    if (status != 0) {
+        m->item.failed = true;
+    }
     leader_task_resume(&m->item);
 }
 
-static void over(struct leader_task_item *i) {
-    walk_release(&((struct removal *)i)->walk);
+static void over(struct leader_task_item *item) {
+    walk_release(&((struct removal *)item)->walk);
 }
 
-static int read_row(void *ctx, struct leader_task_page *p) {
+static int read_row(void *ctx, struct leader_task_page *page) {
     const struct files *f = ctx;
     struct outbox_row row;
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
     struct removal *m = calloc(1, sizeof(*m));
-    int rc = space && m ? page_outbox_next(&p->rows, space, &row) : ERR_NOMEM;
+    int rc = ERR_NOMEM;
+    if (space && m) {
+        rc = page_outbox_next(&page->rows, space, &row);
+    }
     if (rc) {
         free(space);
         free(m);
@@ -56,23 +67,23 @@ static int read_row(void *ctx, struct leader_task_page *p) {
     }
     m->name = row.name;
     m->version = row.version;
-    m->item.failed = row.pinned_until_ms > groups_stamp_ms(f->params.groups, p->group);
+    m->item.failed = row.pinned_until_ms > groups_stamp_ms(f->params.groups, page->group);
     m->walk = (struct walk){.files = &f->params, .referenced = &m->version, .ready = list_ready};
     walk_begin(&m->walk, space, row.chunk_count);
-    TAILQ_INSERT_TAIL(&p->items, &m->item, link);
-    p->position = row.position;
-    p->version = row.version;
+    TAILQ_INSERT_TAIL(&page->items, &m->item, link);
+    page->position = row.position;
+    page->version = row.version;
     return 0;
 }
 
-static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
-    struct removal *m = (struct removal *)i;
+static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
+    struct removal *m = (struct removal *)item;
     struct walk_batch batch;
     (void)ctx;
-    if (m->waits || m->last_step) {
+    if (m->step != REMOVAL_WALKING) {
         return false;
     }
-    switch (walk_next(&m->walk, i->waiting > 0, &batch)) {
+    switch (walk_next(&m->walk, item->waiting > 0, &batch)) {
     case WALK_BATCH:
         for (uint32_t c = 0; c < batch.count; c++) {
             batch.chunks[c].size = 0;
@@ -84,15 +95,15 @@ static bool next_command(void *ctx, struct leader_task_item *i, struct command *
         *group = batch.group;
         return true;
     case WALK_LIST:
-        m->waits = true;
-        leader_task_wait(i);
+        m->step = REMOVAL_FETCHING;
+        leader_task_wait(item);
         return false;
     case WALK_PENDING:
         return false;
     case WALK_OVER:
         break;
     }
-    m->last_step = true;
+    m->step = REMOVAL_FINISHING;
     out->kind = COMMAND_OUTBOX_DONE;
     out->u.version.name = m->name;
     out->u.version.version = m->version;

@@ -38,24 +38,32 @@ static void send_pin(struct pin *p, uint64_t lasts_ms, uint64_t timeout_ms, slow
 }
 
 static void schedule(struct pin *p) {
-    if (!p->is_sending) {
-        timer_start(p->files->params.timers, &p->timer,
-                    LIST_EMPTY(&p->holders) ? p->unused_ms + PIN_LINGER_MS : p->renew_ms);
+    if (p->is_sending) {
+        return;
     }
+    uint64_t at_ms = p->renew_ms;
+    if (LIST_EMPTY(&p->holders)) {
+        at_ms = p->unused_ms + PIN_LINGER_MS;
+    }
+    timer_start(p->files->params.timers, &p->timer, at_ms);
 }
 
-static void pin_committed(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+static void pin_committed(void *ctx, int status, const struct raft_config *config,
+                          const struct command_result *result) {
     struct pin *p = ctx;
-    struct pin_holder *h;
+    struct pin_holder *holder;
     (void)config;
-    (void)r;
+    (void)result;
+    CHECK(p->is_sending);
     p->is_sending = false;
-    p->expires_ms = status == 0 ? p->sent_ms + PIN_LASTS_MS : p->expires_ms;
+    if (status == 0) {
+        p->expires_ms = p->sent_ms + PIN_LASTS_MS;
+    }
     p->state = status == ERR_NOT_FOUND ? PIN_TOO_LATE : PIN_UNSURE;
-    p->renew_ms =
-        clock_now_ms(p->files->params.clock) + (status && status != ERR_NOT_FOUND ? PIN_RETRY_MS : PIN_RENEW_MS);
-    LIST_FOREACH(h, &p->holders, link) {
-        h->changed(h);
+    const bool has_failed = status != 0 && status != ERR_NOT_FOUND;
+    p->renew_ms = clock_now_ms(p->files->params.clock) + (has_failed ? PIN_RETRY_MS : PIN_RENEW_MS);
+    LIST_FOREACH(holder, &p->holders, link) {
+        holder->changed(holder);
     }
     schedule(p);
 }
@@ -76,9 +84,9 @@ static void pin_fire(struct timer *t) {
     pin_free(p);
 }
 
-void pin_acquire(struct files *f, const struct name *name, const struct version *version, struct pin_holder *h) {
+void pin_acquire(struct files *f, const struct name *name, const struct version *version, struct pin_holder *holder) {
     struct pin *p;
-    CHECK(!h->pin);
+    CHECK(!holder->pin);
     if (!groups_has_feature(f->params.groups, FEATURE_PINS)) {
         return;
     }
@@ -95,27 +103,30 @@ void pin_acquire(struct files *f, const struct name *name, const struct version 
         HASH_ADD(hh, f->pins, version, sizeof(p->version), p);
         request(p, PIN_FIRST_TIMEOUT_MS);
     }
-    h->pin = p;
-    LIST_INSERT_HEAD(&p->holders, h, link);
+    holder->pin = p;
+    LIST_INSERT_HEAD(&p->holders, holder, link);
     schedule(p);
 }
 
-void pin_release(struct pin_holder *h) {
-    struct pin *p = h->pin;
+void pin_release(struct pin_holder *holder) {
+    struct pin *p = holder->pin;
     if (p) {
-        LIST_REMOVE(h, link);
-        h->pin = NULL;
+        LIST_REMOVE(holder, link);
+        holder->pin = NULL;
         p->unused_ms = clock_now_ms(p->files->params.clock);
         schedule(p);
     }
 }
 
-enum pin_state pin_state(const struct pin_holder *h) {
-    const struct pin *p = h->pin;
+enum pin_state pin_state(const struct pin_holder *holder) {
+    const struct pin *p = holder->pin;
     if (!p) {
         return PIN_UNSURE;
     }
-    return p->state == PIN_UNSURE && clock_now_ms(p->files->params.clock) < p->expires_ms ? PIN_HELD : p->state;
+    if (p->state == PIN_UNSURE && clock_now_ms(p->files->params.clock) < p->expires_ms) {
+        return PIN_HELD;
+    }
+    return p->state;
 }
 
 void pins_release(struct files *f) {

@@ -15,11 +15,11 @@ enum pin_state {
 struct pin_holder {
     struct pin *pin; /* NULL: none */
     LIST_ENTRY(pin_holder) link;
-    void (*changed)(struct pin_holder *h); /* must not acquire or release a pin */
+    void (*changed)(struct pin_holder *holder); /* must not acquire or release a pin */
 };
 
-void pin_acquire(struct files *f, const struct name *name, const struct version *version, struct pin_holder *h);
-void pin_release(struct pin_holder *h); /* also without a pin */
-enum pin_state pin_state(const struct pin_holder *h);
+void pin_acquire(struct files *f, const struct name *name, const struct version *version, struct pin_holder *holder);
+void pin_release(struct pin_holder *holder); /* also without a pin */
+enum pin_state pin_state(const struct pin_holder *holder);
 
 #endif

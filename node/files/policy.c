@@ -19,26 +19,26 @@ struct policy_query {
     void *ctx;
 };
 
-static struct cached_policy *entry_of(struct files *f, const struct name *n) {
-    return &f->policies[name_partition_position(n->bucket, n->bucket_size, 0) % POLICIES_CACHED];
+static struct cached_policy *entry_of(struct files *f, const struct name *name) {
+    return &f->policies[name_partition_position(name->bucket, name->bucket_size, 0) % POLICIES_CACHED];
 }
 
-bool policy_known(struct files *f, const struct name *n, struct storage_policy *out) {
-    const struct cached_policy *c = entry_of(f, n);
+bool policy_known(struct files *f, const struct name *name, struct storage_policy *out) {
+    const struct cached_policy *c = entry_of(f, name);
     if (!groups_has_feature(f->params.groups, FEATURE_CODED_CHUNKS)) {
         *out = (struct storage_policy){0};
         return true;
     }
-    if (strcmp(c->bucket, n->bucket) != 0 || clock_now_ms(f->params.clock) >= c->read_ms + POLICY_CACHED_MS) {
+    if (strcmp(c->bucket, name->bucket) != 0 || clock_now_ms(f->params.clock) >= c->read_ms + POLICY_CACHED_MS) {
         return false;
     }
     *out = c->policy;
     return true;
 }
 
-bool policy_is_of_fs(struct files *f, const struct name *n) {
-    const struct cached_policy *c = entry_of(f, n);
-    return c->kind.layout == LAYOUT_FS && strcmp(c->bucket, n->bucket) == 0;
+bool policy_is_of_fs(struct files *f, const struct name *name) {
+    const struct cached_policy *c = entry_of(f, name);
+    return c->kind.layout == LAYOUT_FS && strcmp(c->bucket, name->bucket) == 0;
 }
 
 bool files_knows_allowed(struct files *f, const struct name *name, enum bucket_operation operation) {
@@ -50,8 +50,8 @@ bool files_knows_allowed(struct files *f, const struct name *name, enum bucket_o
            clock_now_ms(f->params.clock) < c->read_ms + POLICY_CACHED_MS;
 }
 
-void policy_forget(struct files *f, const struct name *n) {
-    *entry_of(f, n) = (struct cached_policy){.read_ms = clock_now_ms(f->params.clock) + 1};
+void policy_forget(struct files *f, const struct name *name) {
+    *entry_of(f, name) = (struct cached_policy){.read_ms = clock_now_ms(f->params.clock) + 1};
 }
 
 /* A response does not replace the result of a later query, or undo a later policy_forget(). */
@@ -90,18 +90,20 @@ static void resume_in_order(const struct policy_query *answered, const struct bu
 
 static void policy_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct policy_query *q = ctx;
-    struct page_reader page;
     struct bucket_row row = {0};
     (void)config;
-    int rc = status ? status : page_open(result, size, &page);
-    rc = rc ? rc : page_bucket_next(&page, &row);
-    rc = rc == ERR_NOT_FOUND ? 0 : rc;
+    int rc = bucket_row_of_response(status, result, size, &row);
+    if (rc == ERR_NOT_FOUND) {
+        rc = 0;
+    }
     if (rc == 0) {
         remember(q, &row);
         resume_in_order(q, &row.kind);
         report_allowed(q, bucket_kind_refusal(&row.kind, q->operation));
-    } else { /* the change itself reports corruption, if it is affected */
-        report_allowed(q, rc == ERR_DAMAGED || rc == ERR_CORRUPT ? 0 : rc);
+    } else if (rc == ERR_DAMAGED || rc == ERR_CORRUPT) {
+        report_allowed(q, 0); /* the change itself reports corruption, if it is affected */
+    } else {
+        report_allowed(q, rc);
     }
     if (q->done) {
         q->done(q->ctx, rc, &row.storage, row.kind.layout == LAYOUT_FS);
@@ -110,19 +112,20 @@ static void policy_read(void *ctx, int status, const struct raft_config *config,
 }
 
 /* Every partition of a bucket has its policy. That of the name is read, because a put needs that group anyway. */
-static struct policy_query *query_begin(struct files *f, const struct name *n, uint64_t timeout_ms, void *ctx) {
+static struct policy_query *query_begin(struct files *f, const struct name *name, uint64_t timeout_ms, void *ctx) {
     struct groups *g = f->params.groups;
-    const struct query shard = {.kind = QUERY_BUCKET, .name = name_without_upload(n), .partition = name_partition(n)};
+    const struct query query = {
+        .kind = QUERY_BUCKET, .name = name_without_upload(name), .partition = name_partition(name)};
     struct policy_query *q = calloc(1, sizeof(*q));
     CHECK(q);
-    *q = (struct policy_query){.files = f, .name = *n, .sent_ms = clock_now_ms(f->params.clock), .ctx = ctx};
+    *q = (struct policy_query){.files = f, .name = *name, .sent_ms = clock_now_ms(f->params.clock), .ctx = ctx};
     TAILQ_INSERT_TAIL(&f->policy_queries, q, link);
-    groups_query(g, groups_of(g, name_position(n)), &shard, timeout_ms, policy_read, q);
+    groups_query(g, groups_of(g, name_position(name)), &query, timeout_ms, policy_read, q);
     return q;
 }
 
-void policy_fetch(struct files *f, const struct name *n, policy_cb *done, void *ctx) {
-    query_begin(f, n, POLICY_TIMEOUT_MS, ctx)->done = done;
+void policy_fetch(struct files *f, const struct name *name, policy_cb *done, void *ctx) {
+    query_begin(f, name, POLICY_TIMEOUT_MS, ctx)->done = done;
 }
 
 void files_check_allowed(struct files *f, const struct name *name, enum bucket_operation operation,
@@ -135,19 +138,21 @@ void files_check_allowed(struct files *f, const struct name *name, enum bucket_o
 void files_check_allowed_cancel(struct files *f, const void *ctx) {
     struct policy_query *q;
     TAILQ_FOREACH(q, &f->policy_queries, link) {
-        q->allowed = q->ctx == ctx ? NULL : q->allowed;
+        if (q->ctx == ctx) {
+            q->allowed = NULL;
+        }
     }
 }
 
 /* The call waits, and not its caller, so the change is applied even if the client has gone by then. */
-void policy_command(struct files *f, const struct name *n, enum bucket_operation operation, struct command *c,
+void policy_command(struct files *f, const struct name *name, enum bucket_operation operation, struct command *command,
                     const struct idempotency_key *key, groups_command_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
     struct group_call *call =
-        groups_command_once(g, groups_of(g, name_position(n)), c, key, FILES_TIMEOUT_MS, done, ctx);
-    if (!files_knows_allowed(f, n, operation)) {
+        groups_command_once(g, groups_of(g, name_position(name)), command, key, FILES_TIMEOUT_MS, done, ctx);
+    if (!files_knows_allowed(f, name, operation)) {
         groups_call_hold(call);
-        files_check_allowed(f, n, operation, groups_call_resume, call);
+        files_check_allowed(f, name, operation, groups_call_resume, call);
     }
 }
 

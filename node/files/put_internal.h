@@ -1,9 +1,11 @@
-/* The state of a put, which put.c and tree_put.c share. */
+/* The state of a put, which the files put*.c and tree_put.c share. */
 #ifndef SHOAL_FILES_PUT_H
 #define SHOAL_FILES_PUT_H
 
 #include "node/files/walk_internal.h"
 #include "node/wire/file_digest.h"
+
+#define PUT_MAGIC 0x50555421u
 
 /* A chunk, tracked until it and all chunks before it are durable. */
 struct put_chunk {
@@ -49,49 +51,88 @@ struct files_put {
     enum put_state state;
     bool abandoned, reported;
     enum put_lookup lookup;
-    enum put_policy policy; /* whether the writer has the bucket's storage policy */
-    uint32_t refs;          /* pending callbacks; freed at 0 once the result is reported */
-    struct buf fill;        /* the chunk being gathered, header included */
-    size_t last;            /* bytes of an inline file, counted in files->storing */
-    uint64_t size;
-    uint64_t before; /* bytes that were already stored (deduplicated) */
-    bool cut;        /* it has chunks, and is not inline */
+    uint32_t refs; /* pending callbacks; freed at 0 once the result is reported */
+    struct slow_version slow;
+    struct timer timer; /* checks progress; in state OVER, reports the result */
+    struct files_result result;
+
+    /* put_modes.c */
     bool in_place;   /* it renames within its bucket */
     bool replaces;   /* put_replace() set its condition, not the client */
     bool moves;      /* the command `from` removes the source in the same transaction */
+    bool imports;    /* some stored chunks come from another bucket */
+    bool stays_flat; /* it cannot continue in a bucket with the layout fs */
     struct command from;
     uint64_t freed; /* bytes of the bucket's quota that its commit frees */
     struct upload_completion completes;
+
+    /* put_content.c */
+    struct buf fill; /* the chunk being gathered, header included */
+    size_t last;     /* bytes of an inline file, counted in files->storing */
+    uint64_t size;
+    uint64_t before; /* bytes that were already stored (deduplicated) */
+    bool cut;        /* it has chunks, and is not inline */
     TAILQ_HEAD(, put_chunk) chunks;
     struct sequence_writer sequence;
     struct digest digest; /* of the content */
     struct chunk_writer writer;
-    uint32_t window;             /* maximum chunks in flight */
-    uint32_t active;             /* chunks that are not durable yet */
-    size_t storing;              /* their size in bytes */
+    uint32_t window; /* maximum chunks in flight */
+    uint32_t active; /* chunks that are not durable yet */
+    size_t storing;  /* their size in bytes */
+
+    /* put_stored.c */
     struct walk stored;          /* existing chunks that still need a reference */
     uint32_t referencing;        /* unanswered commands for those */
     struct put_batch *batches;   /* PUT_REFERENCES of them; NULL until the first is needed */
-    bool imports;                /* some stored chunks come from another bucket */
     struct sequence unconfirmed; /* stored chunks that may be shards, but need full copies */
-    struct slow_version slow;
-    struct timer timer; /* checks progress; in state OVER, reports the result */
-    struct files_result result;
-    bool stays_flat;       /* it cannot continue in a bucket with the layout fs */
-    struct tree_put *tree; /* it has continued there; the state is then OVER */
+
+    /* put_policy.c */
+    enum put_policy policy; /* whether the writer has the bucket's storage policy */
+    struct tree_put *tree;  /* it has continued in a bucket with the layout fs; the state is then OVER */
 };
 
-/* put_fill.c. Starts the empty `fill` with space for a header. A failure sets its error. */
-void put_begin_fill(struct files_put *p);
+/* ---- put.c ---- */
+void put_chunk_free(struct files_put *p, struct put_chunk *chunk);
+void put_unref(struct files_put *p);
+/* Moves to the next state, or to OVER. */
+void put_enter(struct files_put *p, enum put_state state);
+void put_progress(struct files_put *p);
+/* Reports the result in a later loop iteration, never from inside a call by the put's owner. */
+void put_over(struct files_put *p);
+void put_release_references(struct files_put *p);
+bool put_stores_one_chunk(const struct files_put *p);
 
-/* What tree_put.c needs from put.c. */
-struct put_calls {
-    void (*store)(struct files *f, const struct files_put_params *params, const uint8_t *bytes, size_t size);
-    void (*unref)(struct files_put *p);
-};
+/* ---- put_policy.c ---- */
+/* Passes the content so far to tree_put.c. No chunk has been written, so all of it is still here. */
+void put_continue_in_tree(struct files_put *p);
+/* Whether the writer has the storage policy. If not, the put requests it, and continues when it arrives. */
+bool put_has_policy(struct files_put *p);
 
-/* tree_put.c. When it is over, it sets the put's result and starts the put's timer. */
-struct tree_put *tree_put_new(struct files_put *p, struct put_calls calls);
+/* ---- put_content.c ---- */
+/* Takes ownership of `stored`. The writer's callbacks identify the chunk by the address of its `ref`. */
+struct put_chunk *put_write_chunk(struct files_put *p, uint8_t *stored, size_t size);
+void put_cut_chunk(struct files_put *p);
+/* Continues after some chunks have become durable. */
+void put_continue(struct files_put *p);
+void put_content_init(struct files_put *p);
+
+/* ---- put_stored.c ---- */
+void put_reference_stored(struct files_put *p);
+
+/* ---- put_name.c ---- */
+void put_quota_checked(void *ctx, const char *full);
+/* Takes the next steps after the end of the content, as far as the chunks are durable. */
+void put_advance(struct files_put *p);
+
+/* ---- put_early.c ---- */
+void put_check_early(struct files_put *p);
+
+/* ---- put_retry.c ---- */
+void put_look_up(struct files_put *p);
+
+/* ---- tree_put.c ---- */
+/* When it is over, it sets the put's result and starts the put's timer. */
+struct tree_put *tree_put_new(struct files_put *p);
 void tree_put_free(struct tree_put *t); /* Accepts NULL. */
 void tree_put_data(struct tree_put *t, const uint8_t *bytes, size_t size);
 void tree_put_end(struct tree_put *t);
@@ -102,7 +143,7 @@ bool tree_put_is_over(const struct tree_put *t);
 bool tree_put_wants(const struct tree_put *t);
 size_t tree_put_held(const struct tree_put *t);
 
-/* put_refusals.c */
+/* ---- put_refusals.c ---- */
 /* The operation that the bucket must allow before any of the content is stored or logged. */
 enum bucket_operation put_operation(const struct files_put *p);
 /* Whether its client has sealed the file for the bucket, which may have been replaced since. */

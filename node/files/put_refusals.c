@@ -6,7 +6,10 @@ enum bucket_operation put_operation(const struct files_put *p) {
         return BUCKET_OP_EXIST;
     }
     const bool is_empty = p->state != PUT_FILLING && p->size == 0;
-    return p->params.is_plain_text && !is_empty ? BUCKET_OP_PUT_PLAIN : BUCKET_OP_PLAIN_NAMES;
+    if (p->params.is_plain_text && !is_empty) {
+        return BUCKET_OP_PUT_PLAIN;
+    }
+    return BUCKET_OP_PLAIN_NAMES;
 }
 
 bool put_needs_key(const struct files_put *p) {
@@ -29,5 +32,8 @@ const char *put_remedy(const struct files_put *p, int status) {
     if (status == ERR_ENCRYPTED && put_needs_key(p)) {
         return FILES_OTHER_KEY;
     }
-    return status == ERR_INVALID && object_lock_is_set(&p->attributes.are.system.lock) ? FILES_NO_OBJECT_LOCK : NULL;
+    if (status == ERR_INVALID && object_lock_is_set(&p->attributes.are.system.lock)) {
+        return FILES_NO_OBJECT_LOCK;
+    }
+    return NULL;
 }

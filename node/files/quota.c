@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "node/files/sequence_internal.h"
+#include "crypto/minmax.h"
 
 #define QUOTA_LEARN_MS 10000  /* between checks whether a bucket has a quota */
 #define QUOTA_COUNT_MS 3000   /* lifetime of a cached count */
@@ -26,11 +27,11 @@ struct quota_query {
     void *ctx;
 };
 
-static struct quota_query *request_new(struct files *f, const struct name *n) {
+static struct quota_query *request_new(struct files *f, const struct name *name) {
     struct quota_query *q = calloc(1, sizeof(*q));
     CHECK(q);
     q->files = f;
-    q->name = *n;
+    q->name = *name;
     TAILQ_INSERT_TAIL(&f->quota_queries, q, link);
     return q;
 }
@@ -45,23 +46,21 @@ static void respond(struct quota_query *q, const char *full) {
     request_free(q);
 }
 
-static struct known_quota *remember(struct files *f, const struct name *n, bool bounded, uint64_t lasts_ms) {
-    struct known_quota *k = quota_known(f, n);
-    k->bounded = bounded;
-    k->until_ms = clock_now_ms(f->params.clock) + lasts_ms;
-    k->names = k->bytes = UINT64_MAX;
-    return k;
+static struct known_quota *remember(struct files *f, const struct name *name, bool bounded, uint64_t lasts_ms) {
+    struct known_quota *known = quota_known(f, name);
+    known->bounded = bounded;
+    known->until_ms = clock_now_ms(f->params.clock) + lasts_ms;
+    known->names = known->bytes = UINT64_MAX;
+    return known;
 }
 
 /* ---- discovering a quota ----------------------------------------------------------------------------------------- */
 
 static void quota_learned(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct quota_query *q = ctx;
-    struct page_reader page;
     struct bucket_row row = {0};
     (void)config;
-    int rc = status ? status : page_open(result, size, &page);
-    rc = rc ? rc : page_bucket_next(&page, &row);
+    int rc = bucket_row_of_response(status, result, size, &row);
     if (rc == 0 && (row.settings.names_max > 0 || row.settings.bytes_max > 0)) {
         (void)remember(q->files, &q->name, true, 0);
     }
@@ -69,40 +68,50 @@ static void quota_learned(void *ctx, int status, const struct raft_config *confi
 }
 
 /* Every partition of a bucket has its settings, so query that of the name. */
-static void learn(struct files *f, const struct name *n) {
+static void learn(struct files *f, const struct name *name) {
     struct groups *g = f->params.groups;
-    const struct query shard = {.kind = QUERY_BUCKET, .name = *n, .partition = name_partition(n)};
-    (void)remember(f, n, false, QUOTA_LEARN_MS);
-    groups_query(g, groups_of(g, name_position(n)), &shard, QUOTA_TIMEOUT_MS, quota_learned, request_new(f, n));
+    const struct query query = {.kind = QUERY_BUCKET, .name = *name, .partition = name_partition(name)};
+    (void)remember(f, name, false, QUOTA_LEARN_MS);
+    groups_query(g, groups_of(g, name_position(name)), &query, QUOTA_TIMEOUT_MS, quota_learned, request_new(f, name));
 }
 
 /* A part of an upload adds bytes, but no file. */
-static bool adds_file(const struct name *n) {
-    return n->part == 0;
+static bool adds_file(const struct name *name) {
+    return name->part == 0;
 }
 
-bool quota_allows(struct files *f, const struct name *n, uint64_t size, bool renames) {
-    const bool one_more = adds_file(n) && !renames;
-    struct known_quota *k = quota_known(f, n);
-    bool holds = clock_now_ms(f->params.clock) < k->until_ms;
-    if (!k->bounded) {
+bool quota_allows(struct files *f, const struct name *name, uint64_t size, bool renames) {
+    const bool one_more = adds_file(name) && !renames;
+    struct known_quota *known = quota_known(f, name);
+    bool holds = clock_now_ms(f->params.clock) < known->until_ms;
+    if (!known->bounded) {
         if (!holds) {
-            learn(f, n);
+            learn(f, name);
         }
         return true;
     }
-    if (!holds || (one_more && k->names == 0) || k->bytes < size) {
+    if (!holds || (one_more && known->names == 0) || known->bytes < size) {
         return false;
     }
-    k->names -= one_more && k->names != UINT64_MAX;
-    k->bytes -= k->bytes != UINT64_MAX ? size : 0;
+    if (one_more && known->names != UINT64_MAX) {
+        known->names--;
+    }
+    if (known->bytes != UINT64_MAX) {
+        known->bytes -= size;
+    }
     return true;
 }
 
 /* ---- counting a bucket ------------------------------------------------------------------------------------------- */
 
 static uint64_t left(uint64_t most, uint64_t held) {
-    return most == 0 ? UINT64_MAX : most > held ? most - held : 0;
+    if (most == 0) {
+        return UINT64_MAX;
+    }
+    if (most <= held) {
+        return 0;
+    }
+    return most - held;
 }
 
 static void refuse(struct quota_query *q, bool one_more) {
@@ -130,14 +139,16 @@ static void quota_replaced(void *ctx, int status, const struct raft_config *conf
     struct name_row row = {0};
     struct sequence chunks = {0};
     (void)config;
-    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
+    int rc = sequence_of_response(status, result, size, &chunks, &row);
     bool is_retained = adds_file(&q->name) && (q->bucket.record.versioning == VERSIONING_ENABLED ||
                                                (row.attributes.system.flags & SYSTEM_VERSIONED));
-    uint64_t old = rc || is_retained ? 0 : row.size;
+    uint64_t growth = q->size;
+    if (rc == 0 && !is_retained) {
+        growth -= MIN(row.size, growth);
+    }
     bool one_more = rc != 0 && adds_file(&q->name) && !q->renames;
     sequence_release(&chunks);
-    if ((rc && rc != ERR_NOT_FOUND) ||
-        bucket_within_quota(&q->bucket.settings, &q->bucket.count, one_more, q->size > old ? q->size - old : 0)) {
+    if ((rc && rc != ERR_NOT_FOUND) || bucket_within_quota(&q->bucket.settings, &q->bucket.count, one_more, growth)) {
         respond(q, NULL);
     } else {
         refuse(q, one_more);
@@ -158,25 +169,27 @@ static void quota_counted(void *ctx, const struct files_result *result, const st
     q->bucket = *buckets;
     q->bucket.count.bytes += buckets->count.retained_bytes;
     const struct bucket_settings *s = &buckets->settings;
-    struct known_quota *k = remember(f, &q->name, s->names_max > 0 || s->bytes_max > 0, QUOTA_COUNT_MS);
-    k->names = left(s->names_max, buckets->count.names);
-    k->bytes = left(s->bytes_max, q->bucket.count.bytes);
+    struct known_quota *known = remember(f, &q->name, s->names_max > 0 || s->bytes_max > 0, QUOTA_COUNT_MS);
+    known->names = left(s->names_max, buckets->count.names);
+    known->bytes = left(s->bytes_max, q->bucket.count.bytes);
     if (quota_allows(f, &q->name, q->size, q->renames)) {
         respond(q, NULL);
         return;
     }
-    const struct query name = {.kind = QUERY_NAME,
-                               .name = adds_file(&q->name) ? name_without_upload(&q->name) : q->name};
-    groups_query(g, groups_of(g, name_position(&q->name)), &name, QUOTA_TIMEOUT_MS, quota_replaced, q);
+    struct query query = {.kind = QUERY_NAME, .name = q->name};
+    if (adds_file(&q->name)) {
+        query.name = name_without_upload(&q->name);
+    }
+    groups_query(g, groups_of(g, name_position(&q->name)), &query, QUOTA_TIMEOUT_MS, quota_replaced, q);
 }
 
-void quota_fetch(struct files *f, const struct name *n, uint64_t size, bool renames, quota_cb *done, void *ctx) {
-    struct quota_query *q = request_new(f, n);
+void quota_fetch(struct files *f, const struct name *name, uint64_t size, bool renames, quota_cb *done, void *ctx) {
+    struct quota_query *q = request_new(f, name);
     q->size = size;
     q->renames = renames;
     q->done = done;
     q->ctx = ctx;
-    bucket_count(f, n, QUOTA_TIMEOUT_MS, quota_counted, q);
+    bucket_count(f, name, QUOTA_TIMEOUT_MS, quota_counted, q);
 }
 
 bool files_quota_allows(struct files *f, const struct name *name, uint64_t size) {

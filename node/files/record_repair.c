@@ -69,12 +69,15 @@ static void bucket_read(void *ctx, const struct files_result *result, const stru
         return;
     }
     struct command *commands = calloc(NAME_PARTITIONS, sizeof(*commands));
-    for (unsigned i = 0; commands && i < NAME_PARTITIONS; i++) {
+    if (!commands) {
+        bucket_done(repair, ERR_NOMEM);
+        return;
+    }
+    for (unsigned i = 0; i < NAME_PARTITIONS; i++) {
         commands[i] = (struct command){.kind = COMMAND_BUCKET_CHANGE,
                                        .u.bucket = {.bucket = tree, .partition = i, .change = change_for(bucket, i)}};
     }
-    if (!commands ||
-        txns_commit(repair->files->params.txns, commands, NAME_PARTITIONS, record_committed, repair) != 0) {
+    if (txns_commit(repair->files->params.txns, commands, NAME_PARTITIONS, record_committed, repair) != 0) {
         bucket_done(repair, ERR_NOMEM);
     }
     free(commands);

@@ -9,22 +9,24 @@ void sequence_release(struct sequence *s) {
     *s = (struct sequence){0};
 }
 
-int sequence_of_response(const uint8_t *response, size_t size, struct sequence *out, struct name_row *ret_row) {
+int sequence_of_response(int status, const uint8_t *response, size_t size, struct sequence *out,
+                         struct name_row *ret_row) {
     struct chunk_ref space[COMMAND_CHUNKS_MAX];
-    int rc = machine_name_response(response, size, space, ret_row);
-    *out = (struct sequence){.count = rc ? 0 : ret_row->chunk_count};
-    if (out->count > 0) {
-        out->chunks = malloc(out->count * sizeof(space[0]));
+    *out = (struct sequence){0};
+    if (status) {
+        return status;
+    }
+    TRY(machine_name_response(response, size, space, ret_row));
+    if (ret_row->chunk_count > 0) {
+        out->chunks = malloc(ret_row->chunk_count * sizeof(space[0]));
         if (!out->chunks) {
-            out->count = 0;
             return ERR_NOMEM;
         }
+        out->count = ret_row->chunk_count;
         memcpy(out->chunks, space, out->count * sizeof(space[0]));
     }
-    if (rc == 0) {
-        ret_row->chunks = out->chunks;
-    }
-    return rc;
+    ret_row->chunks = out->chunks;
+    return 0;
 }
 
 static int level_add(struct sequence_writer *w, uint32_t level, const struct chunk_ref *ref, uint32_t most);
@@ -56,19 +58,22 @@ static int write_list(struct sequence_writer *w, const struct sequence *s, struc
  */
 static int level_close(struct sequence_writer *w, uint32_t level) {
     struct sequence *s = &w->levels[level];
-    uint32_t count = s->count, most = count > 1 ? COMMAND_CHUNKS_MAX : w->list_max;
-    struct chunk_ref ref;
-    int rc = 0;
     if (makes_list(s)) {
-        rc = write_list(w, s, &ref);
+        struct chunk_ref ref;
+        int rc = write_list(w, s, &ref);
         s->count = 0;
-        return rc ? rc : level_add(w, level + 1, &ref, w->list_max);
+        if (rc) {
+            return rc;
+        }
+        return level_add(w, level + 1, &ref, w->list_max);
     }
+    const uint32_t count = s->count;
+    const uint32_t most = count > 1 ? COMMAND_CHUNKS_MAX : w->list_max;
     s->count = 0;
-    for (uint32_t i = 0; i < count && !rc; i++) {
-        rc = level_add(w, level + 1, &s->chunks[i], most);
+    for (uint32_t i = 0; i < count; i++) {
+        TRY(level_add(w, level + 1, &s->chunks[i], most));
     }
-    return rc;
+    return 0;
 }
 
 static int level_add(struct sequence_writer *w, uint32_t level, const struct chunk_ref *ref, uint32_t most) {
@@ -76,20 +81,26 @@ static int level_add(struct sequence_writer *w, uint32_t level, const struct chu
         return ERR_TOO_LARGE;
     }
     struct sequence *s = &w->levels[level];
-    w->level_count += level == w->level_count;
-    int rc = s->count >= most && makes_list(s) ? level_close(w, level) : 0;
-    rc = rc ? rc : s->count == COMMAND_CHUNKS_MAX ? ERR_TOO_LARGE : chunk_refs_grow(&s->chunks, s->count);
-    if (!rc) {
-        s->chunks[s->count++] = *ref;
+    CHECK(level <= w->level_count);
+    if (level == w->level_count) {
+        w->level_count++;
     }
-    return rc;
+    if (s->count >= most && makes_list(s)) {
+        TRY(level_close(w, level));
+    }
+    if (s->count == COMMAND_CHUNKS_MAX) {
+        return ERR_TOO_LARGE;
+    }
+    TRY(chunk_refs_grow(&s->chunks, s->count));
+    s->chunks[s->count++] = *ref;
+    return 0;
 }
 
 int sequence_add(struct sequence_writer *w, const struct chunk_ref *chunk) {
     w->composed |= w->is_short;
     w->is_short = chunk->size < CHUNK_PLAIN_MAX;
-    int rc = file_sections_add(&w->sections, chunk);
-    return rc ? rc : level_add(w, 0, chunk, w->list_max);
+    TRY(file_sections_add(&w->sections, chunk));
+    return level_add(w, 0, chunk, w->list_max);
 }
 
 const struct sequence *sequence_row(const struct sequence_writer *w) {
@@ -98,16 +109,17 @@ const struct sequence *sequence_row(const struct sequence_writer *w) {
 }
 
 int sequence_end(struct sequence_writer *w, struct digest *ret_digest) {
-    int rc = 0;
-    for (uint32_t level = 0; !rc && level + 1 < w->level_count; level++) {
-        rc = w->levels[level].count > 0 ? level_close(w, level) : 0;
+    for (uint32_t level = 0; level + 1 < w->level_count; level++) {
+        if (w->levels[level].count > 0) {
+            TRY(level_close(w, level));
+        }
     }
-    if (!rc && w->composed) {
+    if (w->composed) {
         file_digest_composed(sequence_row(w)->chunks, sequence_row(w)->count, ret_digest);
-    } else if (!rc) {
+    } else {
         file_sections_end(&w->sections, ret_digest);
     }
-    return rc;
+    return 0;
 }
 
 void sequence_writer_release(struct sequence_writer *w) {

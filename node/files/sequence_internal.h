@@ -15,8 +15,10 @@ struct sequence {
     uint32_t count;
 };
 void sequence_release(struct sequence *s);
-/* Decodes the response to QUERY_NAME into the row and its list. Release `out` even after an error. */
-int sequence_of_response(const uint8_t *response, size_t size, struct sequence *out, struct name_row *ret_row);
+/* Decodes the response to QUERY_NAME into the row and its list. Returns the query's `status` if that is an error.
+ * Release `out` even after an error. */
+int sequence_of_response(int status, const uint8_t *response, size_t size, struct sequence *out,
+                         struct name_row *ret_row);
 
 /* ---- writing: one chunk at a time, in order ---- */
 

@@ -57,9 +57,10 @@ static int level_read(struct sequence_reader *r, const uint8_t *stored, size_t s
     if (!below.chunks) {
         return ERR_NOMEM;
     }
-    int rc = r->level_count < CHUNK_LISTS_MAX
-                 ? chunk_list_decode(&above.chunk, stored, size, below.chunks, &below.count)
-                 : ERR_CORRUPT;
+    int rc = ERR_CORRUPT;
+    if (r->level_count < CHUNK_LISTS_MAX) {
+        rc = chunk_list_decode(&above.chunk, stored, size, below.chunks, &below.count);
+    }
     if (rc) {
         sequence_release(&below);
         return rc;
@@ -72,14 +73,21 @@ static int level_read(struct sequence_reader *r, const uint8_t *stored, size_t s
 static void list_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     struct sequence_reader *r = ctx;
     r->fetch = NULL;
-    r->status = status ? status : level_read(r, stored, size);
+    if (status) {
+        r->status = status;
+    } else {
+        r->status = level_read(r, stored, size);
+    }
     free(stored);
     r->ready(r);
 }
 
 int sequence_place(struct sequence_reader *r, struct sequence_place *out) {
-    if (r->fetch || r->status) {
-        return r->fetch ? ERR_BUSY : r->status;
+    if (r->fetch) {
+        return ERR_BUSY;
+    }
+    if (r->status) {
+        return r->status;
     }
     while (!level_find(r, out)) {
         if (r->level_count == 1) {

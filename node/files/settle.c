@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "node/files/internal.h"
+#include "crypto/minmax.h"
 
 #define SETTLE_GROUPS_MAX 4  /* at once */
 #define SETTLE_PAGE 64       /* references */
@@ -59,8 +60,13 @@ struct settle {
 /* The age at which a reference is settled. `lost` means that no node has its chunk. */
 static uint64_t settled_after_ms(const struct files *f, bool lost) {
     uint64_t after_ms = f->params.tuning.settle_ms;
-    uint64_t most_ms = lost ? SETTLE_LOST_MS : groups_free_space_low(f->params.groups) ? SLOW_KEPT_MS : after_ms;
-    return after_ms < most_ms ? after_ms : most_ms;
+    if (lost) {
+        return MIN(after_ms, SETTLE_LOST_MS);
+    }
+    if (groups_free_space_low(f->params.groups)) {
+        return MIN(after_ms, SLOW_KEPT_MS);
+    }
+    return after_ms;
 }
 
 void files_ignore_result(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
@@ -73,21 +79,22 @@ void files_ignore_result(void *ctx, int status, const struct raft_config *config
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
 static uint64_t stamp_before(const struct files *f, uint32_t group, bool lost) {
-    uint64_t now = groups_stamp_ms(f->params.groups, group), after_ms = settled_after_ms(f, lost);
+    uint64_t now = groups_stamp_ms(f->params.groups, group);
+    uint64_t after_ms = settled_after_ms(f, lost);
     return now > after_ms ? now - after_ms : 0;
 }
 
-static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     const struct settle *s = ctx;
     out->kind = QUERY_PENDING;
     out->limit = chunks_page_rows(s->files->params.chunks, SETTLE_PAGE);
-    out->before_ms = stamp_before(s->files, p->group, true);
-    out->after_digest = p->digest;
-    out->after_version = p->version;
+    out->before_ms = stamp_before(s->files, page->group, true);
+    out->after_digest = page->digest;
+    out->after_version = page->version;
 }
 
-static void add_reference(struct leader_task_page *p, const struct ref_row *row) {
-    struct verdict *v = (struct verdict *)TAILQ_FIRST(&p->items);
+static void add_reference(struct leader_task_page *page, const struct ref_row *row) {
+    struct verdict *v = (struct verdict *)TAILQ_FIRST(&page->items);
     while (v && memcmp(&v->version, &row->version, sizeof(row->version)) != 0) {
         v = (struct verdict *)TAILQ_NEXT(&v->item, link);
     }
@@ -96,25 +103,28 @@ static void add_reference(struct leader_task_page *p, const struct ref_row *row)
         CHECK(v);
         v->name = row->name;
         v->version = row->version;
-        TAILQ_INSERT_TAIL(&p->items, &v->item, link);
+        TAILQ_INSERT_TAIL(&page->items, &v->item, link);
     }
     CHECK(v->count < SETTLE_PAGE);
     v->chunks[v->count++] = (struct chunk_ref){.digest = row->digest};
 }
 
-static int read_row(void *ctx, struct leader_task_page *p) {
+static bool is_due(const struct files *f, uint32_t group, const struct ref_row *row) {
+    if (!row->pending || row->stamp_ms >= stamp_before(f, group, true)) {
+        return false;
+    }
+    return row->stamp_ms < stamp_before(f, group, false) || chunks_pull_stalled(f->params.chunks, &row->digest);
+}
+
+static int read_row(void *ctx, struct leader_task_page *page) {
     const struct files *f = ((const struct settle *)ctx)->files;
     struct ref_row row;
-    int rc = page_ref_next(&p->rows, &row);
-    if (rc) {
-        return rc;
+    TRY(page_ref_next(&page->rows, &row));
+    if (is_due(f, page->group, &row)) {
+        add_reference(page, &row);
     }
-    if (row.pending && row.stamp_ms < stamp_before(f, p->group, true) &&
-        (row.stamp_ms < stamp_before(f, p->group, false) || chunks_pull_stalled(f->params.chunks, &row.digest))) {
-        add_reference(p, &row);
-    }
-    p->digest = row.digest;
-    p->version = row.version;
+    page->digest = row.digest;
+    page->version = row.version;
     return 0;
 }
 
@@ -125,9 +135,9 @@ static struct kept_verdict *kept_of(struct settle *s, const struct version *v) {
     return &s->kept[get_u32(v->bytes) % VERDICTS_KEPT];
 }
 
-static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
+static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
     struct settle *s = ctx;
-    struct verdict *v = (struct verdict *)i;
+    struct verdict *v = (struct verdict *)item;
     const struct kept_verdict *k = kept_of(s, &v->version);
     uint64_t now = clock_now_ms(s->files->params.clock);
     if (v->state == VERDICT_OPEN && now < k->until_ms && memcmp(&k->version, &v->version, sizeof(k->version)) == 0) {
@@ -154,9 +164,9 @@ static bool next_command(void *ctx, struct leader_task_item *i, struct command *
     return true;
 }
 
-static void on_result(void *ctx, struct leader_task_item *i, const struct command_result *result) {
+static void on_result(void *ctx, struct leader_task_item *item, const struct command_result *result) {
     struct settle *s = ctx;
-    struct verdict *v = (struct verdict *)i;
+    struct verdict *v = (struct verdict *)item;
     if (v->state == VERDICT_REQUESTED) {
         v->state = VERDICT_KNOWN;
         v->live = result->live;
@@ -169,7 +179,7 @@ static void on_result(void *ctx, struct leader_task_item *i, const struct comman
 
 /* Uses the shortest period, because a leader may be short of space even if this node is not. */
 bool slow_version_due(const struct files *f, const struct slow_version *v) {
-    uint64_t settle_ms = f->params.tuning.settle_ms, least_ms = settle_ms < SLOW_KEPT_MS ? settle_ms : SLOW_KEPT_MS;
+    const uint64_t least_ms = MIN(f->params.tuning.settle_ms, SLOW_KEPT_MS);
     return clock_now_ms(f->params.clock) >= v->keepalive_ms + least_ms / SLOW_PART;
 }
 

@@ -6,6 +6,7 @@
 #include "node/files/sequence_internal.h"
 #include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
+#include "crypto/minmax.h"
 
 #define TOO_MANY_VERSIONS "the name has more than 256 old versions; remove some with 'shoal rm --version' first"
 _Static_assert(PURGE_VERSIONS_MAX == 256, "the message states the limit");
@@ -64,9 +65,10 @@ static struct small *small_new(struct files *f, const char *verb, const char *na
 static void small_fail(struct small *s, int status, struct files_result *result) {
     if (status == ERR_NOT_FOUND && s->missing) {
         files_fail(result, status, s->verb, s->text, s->text_size, s->missing);
-    } else if (status == ERR_INVALID || status == ERR_TOO_LARGE) {
-        files_fail(result, status, s->verb, s->text, s->text_size,
-                   status == ERR_INVALID ? FILES_NO_OBJECT_LOCK : TOO_MANY_VERSIONS);
+    } else if (status == ERR_INVALID) {
+        files_fail(result, status, s->verb, s->text, s->text_size, FILES_NO_OBJECT_LOCK);
+    } else if (status == ERR_TOO_LARGE) {
+        files_fail(result, status, s->verb, s->text, s->text_size, TOO_MANY_VERSIONS);
     } else {
         files_fail_at(s->files, &s->name, result, status, s->verb, s->text, s->text_size);
     }
@@ -74,7 +76,10 @@ static void small_fail(struct small *s, int status, struct files_result *result)
 
 static void name_upload(struct small *s, const uint8_t id[UPLOAD_ID_SIZE], uint32_t part) {
     s->missing = part > 0 ? "no such upload, or it has no such part" : FILES_NO_UPLOAD;
-    if (!s->result.status && name_set_upload(&s->name, id, part) != 0) {
+    if (s->result.status) {
+        return;
+    }
+    if (name_set_upload(&s->name, id, part) != 0) {
         small_fail(s, ERR_NOT_FOUND, &s->result);
         timer_start(s->files->params.timers, &s->timer, clock_now_ms(s->files->params.clock));
     }
@@ -92,19 +97,29 @@ static void tree_changed(void *ctx, int status, const struct raft_config *config
         change_in_tree(s);
         return;
     }
-    r.remedy = r.status == ERR_NOT_FOUND ? s->missing : r.remedy;
+    if (r.status == ERR_NOT_FOUND) {
+        r.remedy = s->missing;
+    }
     tree_report(&r, s->verb, &s->name, &s->result);
     s->done(s->ctx, &s->result);
     small_free(s);
 }
 
+static enum fs_path_action tree_action(enum files_change change) {
+    switch (change) {
+    case FILES_RESTORE:
+        return FS_PATH_RESTORE;
+    case FILES_UPDATE:
+        return FS_PATH_UPDATE;
+    default:
+        return FS_PATH_REMOVE;
+    }
+}
+
 static void change_in_tree(struct small *s) {
     const struct files_change_params *c = &s->change;
     const bool names_old = c->change == FILES_RESTORE || c->change == FILES_FORGET;
-    struct fs_path_request p = tree_request(c->change == FILES_RESTORE  ? FS_PATH_RESTORE
-                                            : c->change == FILES_UPDATE ? FS_PATH_UPDATE
-                                                                        : FS_PATH_REMOVE,
-                                            &s->name);
+    struct fs_path_request p = tree_request(tree_action(c->change), &s->name);
     p.version = tree_version(names_old ? &c->match : &c->version);
     p.condition = (uint8_t)(c->change == FILES_FORGET ? CONDITION_ANY : c->condition);
     p.match = tree_version(&c->match);
@@ -116,12 +131,13 @@ static void change_in_tree(struct small *s) {
     tree_change(s->files, &s->name, &p, &s->change.key, tree_changed, s);
 }
 
-static bool works_in_tree(const struct files_change_params *c) {
-    return c->fence.token == 0 && c->change != FILES_GUARD && c->change != FILES_ABORT &&
-           !(c->update.parts & (UPDATE_RETENTION | UPDATE_LEGAL_HOLD));
+static bool works_in_tree(const struct files_change_params *params) {
+    return params->fence.token == 0 && params->change != FILES_GUARD && params->change != FILES_ABORT &&
+           !(params->update.parts & (UPDATE_RETENTION | UPDATE_LEGAL_HOLD));
 }
 
-static void tree_stated(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void tree_object_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                             size_t size) {
     struct small *s = ctx;
     struct groups *g = s->files->params.groups;
     struct tree_response r = tree_response_of(status, result, size);
@@ -136,11 +152,15 @@ static void tree_stated(void *ctx, int status, const struct raft_config *config,
                               .arc = group - 1,
                               .route = *groups_route(g, group)};
     (void)config;
-    r.remedy = r.status == ERR_NOT_FOUND ? s->missing : r.remedy;
+    if (r.status == ERR_NOT_FOUND) {
+        r.remedy = s->missing;
+    }
     tree_report(&r, s->verb, &s->name, &stat.result);
     memcpy(stat.name, s->text, s->text_size + 1);
     stat.route.leader = groups_known_leader(g, group);
-    stat.chunk_replicas_min = s->as_object ? 0 : stat.route.count;
+    if (!s->as_object) {
+        stat.chunk_replicas_min = stat.route.count;
+    }
     s->stat_done(s->ctx, &stat);
     small_free(s);
 }
@@ -149,12 +169,13 @@ static void stat_in_tree(struct small *s) {
     struct fs_path_request p = tree_request(FS_PATH_STAT, &s->name);
     p.version = tree_version(&s->change.version);
     p.as_object = s->as_object;
-    tree_query(s->files, &s->name, &p, tree_stated, s);
+    tree_query(s->files, &s->name, &p, tree_object_read, s);
 }
 
 /* ---- one command ------------------------------------------------------------------------------------------------- */
 
-static void changed(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+static void change_applied(void *ctx, int status, const struct raft_config *config,
+                           const struct command_result *result) {
     struct small *s = ctx;
     (void)config;
     if (status == ERR_LAYOUT && works_in_tree(&s->change)) {
@@ -164,48 +185,53 @@ static void changed(void *ctx, int status, const struct raft_config *config, con
     if (status) {
         small_fail(s, status, &s->result);
     }
-    s->result.version = r->version;
-    s->result.modified_ms = s->as_object ? r->modified_ms : 0;
-    s->result.flags = r->flags;
+    s->result.version = result->version;
+    s->result.modified_ms = s->as_object ? result->modified_ms : 0;
+    s->result.flags = result->flags;
     s->done(s->ctx, &s->result);
     small_free(s);
 }
 
-static struct command command_of(const struct small *s, const struct files_change_params *p) {
-    struct command c = {.kind = p->change == FILES_RESTORE ? COMMAND_NAME_RESTORE : COMMAND_OLD_VERSION_DROP};
+static struct command command_of(const struct small *s, const struct files_change_params *params) {
+    struct command c = {.kind = params->change == FILES_RESTORE ? COMMAND_NAME_RESTORE : COMMAND_OLD_VERSION_DROP};
     const bool counts_returns = groups_has_feature(s->files->params.groups, FEATURE_RETURNS);
-    if (p->change == FILES_GUARD) {
+    if (params->change == FILES_GUARD) {
         c.kind = COMMAND_NAME_FENCE;
         c.u.fence.name = s->name;
-        c.u.fence.fence = p->fence;
-    } else if (p->change == FILES_ABORT) {
+        c.u.fence.fence = params->fence;
+    } else if (params->change == FILES_ABORT) {
         c.kind = COMMAND_UPLOAD_END;
         c.u.upload.name = s->name;
         c.u.upload.aborts = true;
-    } else if (p->change == FILES_UPDATE) {
+    } else if (params->change == FILES_UPDATE) {
         c.kind = COMMAND_NAME_UPDATE;
         c.u.update.name = s->name;
-        c.u.update.version = p->version;
-        c.u.update.as_object = p->as_object;
-        c.u.update.change = p->update;
-    } else if (p->change == FILES_REMOVE || p->change == FILES_REMOVE_NOW) {
+        c.u.update.version = params->version;
+        c.u.update.as_object = params->as_object;
+        c.u.update.change = params->update;
+    } else if (params->change == FILES_REMOVE || params->change == FILES_REMOVE_NOW) {
         c.kind = COMMAND_NAME_RM;
-        c.counts_return = counts_returns && memcmp(&p->version, &(const struct version){0}, sizeof(p->version)) != 0;
+        c.counts_return =
+            counts_returns && memcmp(&params->version, &(const struct version){0}, sizeof(params->version)) != 0;
         c.u.rm.name = s->name;
-        c.u.rm.condition = p->condition;
-        c.u.rm.match = p->match;
-        c.u.rm.fence = p->fence;
-        c.u.rm.as_object = p->as_object;
-        c.u.rm.version = p->version;
-        c.u.rm.bypass_governance = p->bypass_governance;
-        c.u.rm.removal = p->change == FILES_REMOVE_NOW                    ? REMOVAL_NOW
-                         : groups_free_space_low(s->files->params.groups) ? REMOVAL_LOW_SPACE
-                                                                          : REMOVAL_KEEPS;
+        c.u.rm.condition = params->condition;
+        c.u.rm.match = params->match;
+        c.u.rm.fence = params->fence;
+        c.u.rm.as_object = params->as_object;
+        c.u.rm.version = params->version;
+        c.u.rm.bypass_governance = params->bypass_governance;
+        if (params->change == FILES_REMOVE_NOW) {
+            c.u.rm.removal = REMOVAL_NOW;
+        } else if (groups_free_space_low(s->files->params.groups)) {
+            c.u.rm.removal = REMOVAL_LOW_SPACE;
+        } else {
+            c.u.rm.removal = REMOVAL_KEEPS;
+        }
     } else {
         c.counts_return = counts_returns;
         c.u.version.name = s->name;
-        c.u.version.version = p->match;
-        c.u.version.if_gone = p->condition == CONDITION_ABSENT;
+        c.u.version.version = params->match;
+        c.u.version.if_gone = params->condition == CONDITION_ABSENT;
     }
     return c;
 }
@@ -231,8 +257,8 @@ void files_change(struct files *f, const struct files_change_params *params) {
         return;
     }
     struct command c = command_of(s, params);
-    policy_command(f, &s->name, params->plain_only ? BUCKET_OP_PLAIN_NAMES : BUCKET_OP_EXIST, &c, &params->key, changed,
-                   s);
+    policy_command(f, &s->name, params->plain_only ? BUCKET_OP_PLAIN_NAMES : BUCKET_OP_EXIST, &c, &params->key,
+                   change_applied, s);
 }
 
 void files_small_put(struct files *f, const struct name *name, const uint8_t *bytes, size_t size, struct command *out) {
@@ -261,25 +287,32 @@ static void fill_stat(struct small *s, const struct name_row *row, const struct 
     out->composed = name_row_composed(row);
     out->attributes = row->attributes;
     uint32_t least = (uint32_t)((row->size + CHUNK_PLAIN_MAX - 1) / CHUNK_PLAIN_MAX);
-    out->chunks = row->is_inline ? 0 : chunks->count > least ? chunks->count : least;
+    if (!row->is_inline) {
+        out->chunks = MAX(chunks->count, least);
+    }
     out->is_inline = row->is_inline;
     out->arc = group - 1;
     out->route = *groups_route(g, group);
     out->route.leader = groups_known_leader(g, group);
-    out->chunk_replicas_min = s->as_object ? 0 : out->route.count;
-    for (uint32_t i = 0; i < chunks->count && !s->as_object; i++) {
+    if (s->as_object) {
+        return;
+    }
+    out->chunk_replicas_min = out->route.count;
+    for (uint32_t i = 0; i < chunks->count; i++) {
         uint8_t count = groups_route(g, chunks_group_of(s->files->params.chunks, &chunks->chunks[i].digest))->count;
-        out->chunk_replicas_min = i == 0 || count < out->chunk_replicas_min ? count : out->chunk_replicas_min;
+        if (i == 0 || count < out->chunk_replicas_min) {
+            out->chunk_replicas_min = count;
+        }
     }
 }
 
-static void stated(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void row_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct small *s = ctx;
     struct files_stat stat = {0};
     struct name_row row;
     struct sequence chunks = {0};
     (void)config;
-    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
+    int rc = sequence_of_response(status, result, size, &chunks, &row);
     if (rc == ERR_LAYOUT) {
         stat_in_tree(s);
         return;
@@ -316,10 +349,14 @@ void files_stat(struct files *f, const char *name, size_t name_size, const struc
         return;
     }
     struct query q = files_query_of(&s->name, version);
-    s->missing = q.kind == QUERY_VERSION ? FILES_NO_VERSION : NULL;
-    q.kind = as_object ? QUERY_OBJECT : q.kind;
+    if (q.kind == QUERY_VERSION) {
+        s->missing = FILES_NO_VERSION;
+    }
+    if (as_object) {
+        q.kind = QUERY_OBJECT;
+    }
     q.plain_only = plain_only;
-    groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, stated, s);
+    groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, row_read, s);
 }
 
 void files_stat_upload(struct files *f, const char *name, size_t name_size, const struct upload_ref *upload,
@@ -331,7 +368,7 @@ void files_stat_upload(struct files *f, const char *name, size_t name_size, cons
     name_upload(s, upload->id, upload->part);
     if (!s->result.status) {
         const struct query q = {.kind = QUERY_NAME, .name = s->name};
-        groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, stated, s);
+        groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, row_read, s);
     }
 }
 

@@ -46,27 +46,33 @@ static void fail(struct stored_size *s, int status, const char *remedy) {
 /* Returns 0 if the batch is full, and otherwise as sequence_place. */
 static int fill_batch(struct stored_size *s) {
     struct sequence_place place;
-    int rc = 0;
-    while (s->count < CHUNKS_SIZES_MAX && (rc = sequence_place(&s->reader, &place)) == 0) {
+    while (s->count < CHUNKS_SIZES_MAX) {
+        TRY(sequence_place(&s->reader, &place));
         s->batch[s->count++] = place.chunk;
         sequence_seek(&s->reader, place.start + place.chunk.size);
     }
-    return rc;
+    return 0;
 }
 
 static void add_chunks(struct stored_size *s) {
-    int rc;
-    while ((rc = fill_batch(s)) == 0 || (rc == ERR_NOT_FOUND && s->count > 0)) {
-        uint32_t count = s->count;
-        s->count = 0;
-        if (chunk_sizes_add(s->files->params.chunks, &s->sizes, s->batch, count)) {
+    for (;;) {
+        int rc = fill_batch(s);
+        if (rc == ERR_BUSY) {
+            return; /* list_ready continues */
+        }
+        if (rc != 0 && rc != ERR_NOT_FOUND) {
+            fail(s, rc, NULL);
             return;
         }
-    }
-    if (rc == ERR_NOT_FOUND) {
-        report(s);
-    } else if (rc != ERR_BUSY) {
-        fail(s, rc, NULL);
+        if (s->count == 0) {
+            report(s);
+            return;
+        }
+        const uint32_t count = s->count;
+        s->count = 0;
+        if (chunk_sizes_add(s->files->params.chunks, &s->sizes, s->batch, count)) {
+            return; /* batch_added continues */
+        }
     }
 }
 
@@ -85,23 +91,29 @@ static void version_found(void *ctx, int status, const struct raft_config *confi
     struct name_row row;
     struct sequence chunks = {0};
     (void)config;
-    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
-    if (rc == 0 && !row.is_inline) {
-        s->batch = calloc(CHUNKS_SIZES_MAX, sizeof(*s->batch));
-        rc = s->batch ? 0 : ERR_NOMEM;
+    int rc = sequence_of_response(status, result, size, &chunks, &row);
+    if (rc == ERR_NOT_FOUND && s->by_version) {
+        fail(s, rc, FILES_NO_VERSION);
+        goto done;
     }
-    if (rc != 0 || row.is_inline) {
-        sequence_release(&chunks);
+    if (rc) {
+        fail(s, rc, NULL);
+        goto done;
     }
-    if (rc != 0) {
-        fail(s, rc, rc == ERR_NOT_FOUND && s->by_version ? FILES_NO_VERSION : NULL);
-    } else if (row.is_inline) {
+    if (row.is_inline) {
         s->sizes.bytes = row.size * groups_placed(g, groups_of(g, name_position(&s->name)), &nodes);
         report(s);
-    } else {
-        sequence_read(&s->reader, &chunks);
-        add_chunks(s);
+        goto done;
     }
+    s->batch = calloc(CHUNKS_SIZES_MAX, sizeof(*s->batch));
+    if (!s->batch) {
+        fail(s, ERR_NOMEM, NULL);
+        goto done;
+    }
+    sequence_read(&s->reader, &chunks);
+    add_chunks(s);
+done:
+    sequence_release(&chunks);
 }
 
 void files_stored_size(struct files *f, const char *name, size_t name_size, const struct version *version,

@@ -10,6 +10,23 @@
 #define STREAMS_MAX 8 /* each buffers several blocks, so further ones wait */
 #define KEY_STEPS 16  /* separate the keys of the put from those that the flat attempt has used */
 
+/*
+ *   STARTING ──▶ WAITING ──a free stream──▶ STREAMING ──last piece──▶ COMMITTING
+ *    │   ▲ ▼
+ *    │  CHECKING the fence of a move's source
+ *    └──▶ RENAMING
+ *
+ * A composition that ends while it is WAITING returns to STARTING, so that it gets no stream.
+ */
+enum tree_compose_state {
+    TREE_STARTING,
+    TREE_CHECKING,
+    TREE_RENAMING,
+    TREE_WAITING,
+    TREE_STREAMING,
+    TREE_COMMITTING,
+};
+
 struct tree_compose {
     struct files *files;
     TAILQ_ENTRY(tree_compose) link;
@@ -20,12 +37,25 @@ struct tree_compose {
     void *ctx;
     struct files_put *put; /* NULL once it is over */
     struct files_get *get; /* of the current piece, or NULL */
-    bool is_checking, is_abandoned, is_waiting, is_streaming, is_committing;
+    enum tree_compose_state state;
+    bool is_abandoned;
     struct version read;        /* the version of the current piece */
     struct files_result result; /* a failure of a piece, or that of the put */
     uint32_t count, taken;
     struct piece pieces[];
 };
+
+static void enter(struct tree_compose *c, enum tree_compose_state state) {
+    static const unsigned allowed[] = {
+        [TREE_STARTING] = 1u << TREE_CHECKING | 1u << TREE_RENAMING | 1u << TREE_WAITING,
+        [TREE_CHECKING] = 1u << TREE_STARTING,
+        [TREE_WAITING] = 1u << TREE_STREAMING | 1u << TREE_STARTING,
+        [TREE_STREAMING] = 1u << TREE_COMMITTING,
+        [TREE_COMMITTING] = 0,
+    };
+    CHECK(allowed[c->state] & 1u << state);
+    c->state = state;
+}
 
 static void compose_free(struct tree_compose *c) {
     TAILQ_REMOVE(&c->files->tree_compositions, c, link);
@@ -36,7 +66,9 @@ static void start_streams(struct files *f);
 
 static void finish(struct tree_compose *c) {
     struct files *f = c->files;
-    c->is_waiting = false;
+    if (c->state == TREE_WAITING) {
+        enter(c, TREE_STARTING);
+    }
     if (c->get) {
         files_get_abandon(c->get);
     }
@@ -68,7 +100,7 @@ static void source_removed(void *ctx, const struct files_result *result) {
     }
 }
 
-static void stored(void *ctx, const struct files_result *result) {
+static void put_ended(void *ctx, const struct files_result *result) {
     struct tree_compose *c = ctx;
     const bool moves = c->request.kind == FILES_MOVE;
     char text[NAME_TEXT_MAX + 1];
@@ -81,7 +113,8 @@ static void stored(void *ctx, const struct files_result *result) {
                                          .ctx = c};
     c->put = NULL;
     c->result = *result;
-    if (result->status != 0 || !(moves || (upload_ref_is_set(&c->request.upload) && c->request.upload.part == 0))) {
+    const bool completes_upload = upload_ref_is_set(&c->request.upload) && c->request.upload.part == 0;
+    if (result->status != 0 || (!moves && !completes_upload)) {
         finish(c);
         return;
     }
@@ -105,20 +138,19 @@ static void read_piece(struct tree_compose *c);
 
 static void piece_begun(void *ctx, const struct files_head *head) {
     struct tree_compose *c = ctx;
-    const struct piece *p = &c->pieces[c->taken];
-    const bool has_version = memcmp(p->version, &(const struct version){0}, sizeof(p->version)) != 0;
-    const bool same_bucket = strcmp(c->from.bucket, c->to.bucket) == 0;
+    const struct piece *piece = &c->pieces[c->taken];
+    const bool has_version = memcmp(piece->version, &(const struct version){0}, sizeof(piece->version)) != 0;
+    const bool same_name = strcmp(c->from.bucket, c->to.bucket) == 0 && strcmp(c->from.key, c->to.key) == 0;
     c->read = head->version;
-    if (has_version && memcmp(p->version, head->version.bytes, sizeof(p->version)) != 0) {
+    if (has_version && memcmp(piece->version, head->version.bytes, sizeof(piece->version)) != 0) {
         fail(c, ERR_NOT_FOUND, "a part of the upload was replaced; list its parts");
-    } else if (p->length != PIECE_TO_END && p->length > head->size - p->offset) {
+    } else if (piece->length != PIECE_TO_END && piece->length > head->size - piece->offset) {
         fail(c, ERR_INVALID, "the range ends past the end of the file");
     } else if (compose_hides_encryption(&c->request, &head->attributes)) {
         fail(c, ERR_DENIED, S3_RECORD_ENCRYPTED);
     } else if (c->request.kind == FILES_COPY || c->request.kind == FILES_MOVE) {
         put_describe_private(c->put, &head->attributes);
-    } else if (!has_version && p->part == 0 && same_bucket && c->request.upload.part == 0 &&
-               strcmp(c->from.key, c->to.key) == 0) {
+    } else if (!has_version && piece->part == 0 && c->request.upload.part == 0 && same_name) {
         put_replace(c->put, &head->version); /* so that a concurrent append is not lost */
     }
 }
@@ -147,35 +179,37 @@ static void piece_read(void *ctx, const struct files_result *result) {
     } else if (++c->taken < c->count) {
         read_piece(c);
     } else {
-        c->is_committing = true;
+        enter(c, TREE_COMMITTING);
         files_put_end(c->put);
     }
 }
 
 /* The flat attempt has validated the names. */
-static void take_name(struct tree_compose *c, const struct piece *p) {
+static void take_name(struct tree_compose *c, const struct piece *piece) {
     c->from = c->to;
-    CHECK(p->part > 0 || name_parse(p->name.bytes, p->name.size, &c->from) == 0);
+    if (piece->part == 0) {
+        CHECK(name_parse(piece->name.bytes, piece->name.size, &c->from) == 0);
+    }
 }
 
 static void read_piece(struct tree_compose *c) {
-    const struct piece *p = &c->pieces[c->taken];
+    const struct piece *piece = &c->pieces[c->taken];
     char text[NAME_TEXT_MAX + 1];
-    take_name(c, p);
+    take_name(c, piece);
     struct files_get_params params = {.name = text,
                                       .name_size = name_text(&c->from, text),
-                                      .offset = p->offset,
-                                      .length = p->length,
+                                      .offset = piece->offset,
+                                      .length = piece->length,
                                       .plain_only = c->request.plain_only,
                                       .head = piece_begun,
                                       .data = piece_data,
                                       .done = piece_read,
                                       .ctx = c};
-    if (p->part > 0) {
+    if (piece->part > 0) {
         params.upload = c->request.upload;
-        params.upload.part = p->part;
+        params.upload.part = piece->part;
     } else {
-        memcpy(params.version.bytes, p->version, sizeof(p->version));
+        memcpy(params.version.bytes, piece->version, sizeof(piece->version));
     }
     c->get = files_get_begin(c->files, &params);
     if (!files_put_wants(c->put)) {
@@ -186,24 +220,24 @@ static void read_piece(struct tree_compose *c) {
 /* ---- the start ---- */
 
 static void begin_put(struct tree_compose *c) {
-    const struct files_compose_params *q = &c->request;
+    const struct files_compose_params *request = &c->request;
     char text[NAME_TEXT_MAX + 1];
     struct files_put_params params = {.verb = c->verb,
                                       .name = text,
                                       .name_size = name_text(&c->to, text),
-                                      .condition = q->condition,
-                                      .match = q->match,
+                                      .condition = request->condition,
+                                      .match = request->match,
                                       .size_hint = UINT64_MAX,
-                                      .attributes = q->attributes,
-                                      .as_object = q->as_object,
-                                      .hides_deduplication = q->hides_deduplication,
-                                      .plain_only = q->plain_only,
-                                      .key = q->key,
+                                      .attributes = request->attributes,
+                                      .as_object = request->as_object,
+                                      .hides_deduplication = request->hides_deduplication,
+                                      .plain_only = request->plain_only,
+                                      .key = request->key,
                                       .more = put_wants,
-                                      .done = stored,
+                                      .done = put_ended,
                                       .ctx = c};
-    if (q->upload.part > 0) {
-        params.upload = q->upload;
+    if (request->upload.part > 0) {
+        params.upload = request->upload;
     }
     for (int i = 0; i < KEY_STEPS; i++) {
         tree_key_advance(&params.key);
@@ -216,20 +250,21 @@ static void start_streams(struct files *f) {
     uint32_t streams = 0;
     for (struct tree_compose *c = TAILQ_FIRST(&f->tree_compositions); c && streams < STREAMS_MAX;
          c = TAILQ_NEXT(c, link)) {
-        if (c->is_waiting) {
-            c->is_waiting = false;
-            c->is_streaming = true;
+        if (c->state == TREE_WAITING) {
+            enter(c, TREE_STREAMING);
             begin_put(c);
             read_piece(c);
         }
-        streams += c->is_streaming;
+        if (c->state == TREE_STREAMING || c->state == TREE_COMMITTING) {
+            streams++;
+        }
     }
 }
 
 static void await_stream(struct tree_compose *c) {
     TAILQ_REMOVE(&c->files->tree_compositions, c, link);
     TAILQ_INSERT_TAIL(&c->files->tree_compositions, c, link);
-    c->is_waiting = true;
+    enter(c, TREE_WAITING);
     start_streams(c->files);
 }
 
@@ -238,7 +273,7 @@ static void fence_read(void *ctx, int status, const struct raft_config *config, 
     struct tree_compose *c = ctx;
     struct page_reader page;
     (void)config;
-    c->is_checking = false;
+    enter(c, TREE_STARTING);
     if (c->is_abandoned) {
         fail(c, ERR_CLOSED, NULL);
     } else if (status == 0 && page_open(result, size, &page) == 0 && page_has_fence_of(&page, &c->from)) {
@@ -253,16 +288,16 @@ static void check_fence(struct tree_compose *c) {
     struct groups *g = c->files->params.groups;
     uint8_t after[FENCE_ID_MAX];
     const struct query query = query_fence_of(&c->from, after);
-    c->is_checking = true;
+    enter(c, TREE_CHECKING);
     groups_query(g, groups_of(g, name_position(&c->from)), &query, FILES_TIMEOUT_MS, fence_read, c);
 }
 
 struct tree_compose *tree_compose_begin(struct files *f, const struct tree_compose_params *params) {
     struct tree_compose *c = calloc(1, sizeof(*c) + params->count * sizeof(c->pieces[0]));
-    const struct files_compose_params *q = params->request;
+    const struct files_compose_params *request = params->request;
     CHECK(c && params->count > 0);
     *c = (struct tree_compose){.files = f,
-                               .request = *q,
+                               .request = *request,
                                .verb = params->verb,
                                .to = name_without_upload(params->to),
                                .done = params->done,
@@ -271,7 +306,7 @@ struct tree_compose *tree_compose_begin(struct files *f, const struct tree_compo
     memcpy(c->pieces, params->pieces, params->count * sizeof(c->pieces[0]));
     TAILQ_INSERT_TAIL(&f->tree_compositions, c, link);
     take_name(c, &c->pieces[0]);
-    if (q->kind != FILES_MOVE) {
+    if (request->kind != FILES_MOVE) {
         await_stream(c);
         return c;
     }
@@ -281,15 +316,16 @@ struct tree_compose *tree_compose_begin(struct files *f, const struct tree_compo
     }
     struct fs_path_request move = tree_request(FS_PATH_MOVE, &c->from);
     move.to_key = (struct space_bytes){(const uint8_t *)c->to.key, c->to.key_size};
-    move.condition = (uint8_t)q->condition;
-    c->is_committing = true;
+    move.condition = (uint8_t)request->condition;
+    enter(c, TREE_RENAMING);
     tree_change(f, &c->to, &move, NULL, renamed, c);
     return c;
 }
 
 void tree_compose_abandon(struct tree_compose *c) {
     c->is_abandoned = true;
-    if (!c->is_checking && !c->is_committing) {
+    const bool awaits_response = c->state == TREE_CHECKING || c->state == TREE_RENAMING || c->state == TREE_COMMITTING;
+    if (!awaits_response) {
         fail(c, ERR_CLOSED, NULL);
     }
 }

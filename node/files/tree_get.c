@@ -5,6 +5,7 @@
 #include "node/base/container.h"
 #include "node/files/tree_internal.h"
 #include "node/wire/fs_patches.h"
+#include "crypto/minmax.h"
 
 #define WINDOW 4
 
@@ -33,13 +34,13 @@ struct tree_get {
     struct files_result result;
 };
 
-static void slot_clear(struct block_slot *s) {
-    if (s->is_used) {
-        CHECK(s->get->files->tree_blocks > 0);
-        s->get->files->tree_blocks--;
+static void slot_clear(struct block_slot *slot) {
+    if (slot->is_used) {
+        CHECK(slot->get->files->tree_blocks > 0);
+        slot->get->files->tree_blocks--;
     }
-    free(s->bytes);
-    *s = (struct block_slot){0};
+    free(slot->bytes);
+    *slot = (struct block_slot){0};
 }
 
 static void get_free(struct tree_get *g) {
@@ -74,28 +75,28 @@ static void get_soon(struct tree_get *g) {
     timer_start(g->files->params.timers, &g->timer, clock_now_ms(g->files->params.clock));
 }
 
-static void take_block(struct tree_get *g, struct block_slot *s, const struct fs_response *r) {
-    const uint32_t size = (uint32_t)(s->end - s->start);
-    if (r->refusal != FS_OK || r->inode.content != g->content) {
+static void take_block(struct tree_get *g, struct block_slot *slot, const struct fs_response *response) {
+    const uint32_t size = (uint32_t)(slot->end - slot->start);
+    if (response->refusal != FS_OK || response->inode.content != g->content) {
         fail(g, ERR_STALE, "the file was changed or removed while it was being read; retry");
         return;
     }
-    s->bytes = calloc(1, size);
-    if (!s->bytes) {
+    slot->bytes = calloc(1, size);
+    if (!slot->bytes) {
         fail(g, ERR_NOMEM, NULL);
         return;
     }
-    fs_patches_read(r->data, (uint32_t)(s->start % FS_BLOCK), size, s->bytes);
+    fs_patches_read(response->data, (uint32_t)(slot->start % FS_BLOCK), size, slot->bytes);
     get_soon(g);
 }
 
 static void block_read(void *ctx, int status, const struct fs_response *response) {
-    struct block_slot *s = ctx;
-    struct tree_get *g = s->get;
+    struct block_slot *slot = ctx;
+    struct tree_get *g = slot->get;
     if (status != 0) {
         fail(g, status, NULL);
     } else if (!g->is_over) {
-        take_block(g, s, response);
+        take_block(g, slot, response);
     }
     get_unref(g);
 }
@@ -111,14 +112,14 @@ static void read_ahead(struct tree_get *g) {
     uint64_t at = g->at;
     for (int i = 0; i < WINDOW && at < g->end && !g->is_over; i++) {
         const struct fs_request q = {.op = FS_READ, .inode = g->inode, .offset = at / FS_BLOCK};
-        const uint64_t end = (q.offset + 1) * FS_BLOCK < g->end ? (q.offset + 1) * FS_BLOCK : g->end;
-        struct block_slot *s = &g->slots[q.offset % WINDOW];
-        if (g->is_stalled && s->bytes && is_crowded(f)) {
-            slot_clear(s);
-        } else if (!g->is_paused && !s->is_used && (i == 0 || !is_crowded(f))) {
-            *s = (struct block_slot){.get = g, .is_used = true, .start = at, .end = end};
+        const uint64_t end = MIN((q.offset + 1) * FS_BLOCK, g->end);
+        struct block_slot *slot = &g->slots[q.offset % WINDOW];
+        if (g->is_stalled && slot->bytes && is_crowded(f)) {
+            slot_clear(slot);
+        } else if (!g->is_paused && !slot->is_used && (i == 0 || !is_crowded(f))) {
+            *slot = (struct block_slot){.get = g, .is_used = true, .start = at, .end = end};
             f->tree_blocks++;
-            if (f->read_block(f->block_reader, &tree, &q, block_read, s)) {
+            if (f->read_block(f->block_reader, &tree, &q, block_read, slot)) {
                 g->refs++;
             } else {
                 fail(g, ERR_NOMEM, NULL);
@@ -129,14 +130,17 @@ static void read_ahead(struct tree_get *g) {
 }
 
 static void deliver(struct tree_get *g) {
-    while (!g->is_over && !g->is_paused && g->at < g->end && g->slots[g->at / FS_BLOCK % WINDOW].bytes) {
-        struct block_slot *s = &g->slots[g->at / FS_BLOCK % WINDOW];
-        const uint8_t *bytes = s->bytes + (g->at - s->start);
-        const size_t size = s->end - g->at < FILES_DATA_MAX ? (size_t)(s->end - g->at) : FILES_DATA_MAX;
+    while (!g->is_over && !g->is_paused && g->at < g->end) {
+        struct block_slot *slot = &g->slots[g->at / FS_BLOCK % WINDOW];
+        if (!slot->bytes) {
+            return;
+        }
+        const uint8_t *bytes = slot->bytes + (g->at - slot->start);
+        const size_t size = (size_t)MIN(slot->end - g->at, FILES_DATA_MAX);
         g->at += size;
         g->params->data(g->params->ctx, bytes, size);
-        if (g->at == s->end) {
-            slot_clear(s);
+        if (g->at == slot->end) {
+            slot_clear(slot);
         }
     }
 }
@@ -158,18 +162,18 @@ static void get_fire(struct timer *t) {
     get_unref(g);
 }
 
-static void begin_reading(struct tree_get *g, const struct fs_object *o) {
+static void begin_reading(struct tree_get *g, const struct fs_object *object) {
     const struct files_get_params *p = g->params;
-    const struct files_head head = {.size = o->size,
-                                    .modified_ms = o->modified_ms,
+    const struct files_head head = {.size = object->size,
+                                    .modified_ms = object->modified_ms,
                                     .version = g->result.version,
-                                    .digest = o->digest,
-                                    .composed = o->is_composed,
-                                    .attributes = o->attributes};
-    g->inode = o->inode;
-    g->content = o->content;
-    g->at = p->offset < o->size ? p->offset : o->size;
-    g->end = g->at + (p->length < o->size - g->at ? p->length : o->size - g->at);
+                                    .digest = object->digest,
+                                    .composed = object->is_composed,
+                                    .attributes = object->attributes};
+    g->inode = object->inode;
+    g->content = object->content;
+    g->at = MIN(p->offset, object->size);
+    g->end = g->at + MIN(p->length, object->size - g->at);
     g->is_reading = true;
     get_soon(g);
     p->head(p->ctx, &head);
@@ -194,25 +198,28 @@ static void path_read(void *ctx, int status, const struct raft_config *config, c
     get_unref(g);
 }
 
-struct tree_get *tree_get_begin(struct files *f, const struct name *n, const struct files_get_params *params,
+struct tree_get *tree_get_begin(struct files *f, const struct name *name, const struct files_get_params *params,
                                 files_done_cb *done, void *ctx) {
     struct tree_get *g = calloc(1, sizeof(*g));
-    struct fs_path_request p = tree_request(FS_PATH_STAT, n);
+    struct fs_path_request p = tree_request(FS_PATH_STAT, name);
     CHECK(g && f->read_block);
-    *g = (struct tree_get){.files = f, .name = *n, .params = params, .done = done, .ctx = ctx, .refs = 1};
+    *g = (struct tree_get){.files = f, .name = *name, .params = params, .done = done, .ctx = ctx, .refs = 1};
     g->timer.fire = get_fire;
     g->kept_ms = clock_now_ms(f->params.clock);
     TAILQ_INSERT_TAIL(&f->tree_gets, g, link);
     p.version = tree_version(&params->version);
     p.as_object = params->as_object;
-    tree_query(f, n, &p, path_read, g);
+    tree_query(f, name, &p, path_read, g);
     return g;
 }
 
 void tree_get_pause(struct tree_get *g, bool paused) {
     g->is_paused = paused;
-    g->is_stalled = g->is_stalled && paused;
-    if (g->is_reading && !paused) {
+    if (paused) {
+        return;
+    }
+    g->is_stalled = false;
+    if (g->is_reading) {
         get_soon(g);
     }
 }

@@ -9,19 +9,21 @@
 #define TREE_KEEP_MS (FS_ORPHAN_MS / 3) /* between the FS_KEEPs of an inode that an operation uses */
 #define TREE_NO_FENCES "a bucket with the layout fs has no fences; lock the file through a mount instead"
 
-/* ---- tree_request.c: `n` is any name in the bucket ---- */
+/* ---- tree_request.c: `name` is any name in the bucket ---- */
 
-struct name tree_name(const struct name *n);
-struct fs_path_request tree_request(enum fs_path_action action, const struct name *n);
-struct fs_version tree_version(const struct version *v);
-void tree_query(struct files *f, const struct name *n, const struct fs_path_request *p, groups_cb *cb, void *ctx);
+struct name tree_name(const struct name *name);
+struct fs_path_request tree_request(enum fs_path_action action, const struct name *name);
+struct fs_version tree_version(const struct version *version);
+void tree_query(struct files *f, const struct name *name, const struct fs_path_request *request, groups_cb *cb,
+                void *ctx);
 /* A group keeps one result for a key, which may be the ERR_LAYOUT of the flat attempt. So this first moves *key to the
  * next of a series of sessions, which is the same for every retry. NULL: no key. */
-void tree_change(struct files *f, const struct name *n, const struct fs_path_request *p, struct idempotency_key *key,
-                 groups_command_cb *cb, void *ctx);
+void tree_change(struct files *f, const struct name *name, const struct fs_path_request *request,
+                 struct idempotency_key *key, groups_command_cb *cb, void *ctx);
 void tree_key_advance(struct idempotency_key *key);
-void tree_command(struct files *f, const struct name *n, struct fs_request q, groups_command_cb *cb, void *ctx);
-void tree_keep(struct files *f, const struct name *n, uint64_t inode); /* best effort */
+void tree_command(struct files *f, const struct name *name, struct fs_request request, groups_command_cb *cb,
+                  void *ctx);
+void tree_keep(struct files *f, const struct name *name, uint64_t inode); /* best effort */
 
 struct tree_response {
     int status;         /* also for a refusal */
@@ -30,14 +32,15 @@ struct tree_response {
     struct fs_object object; /* the first one, if there is any */
 };
 struct tree_response tree_response_of(int status, const uint8_t *bytes, size_t size);
-struct tree_response tree_result_of(int status, const struct command_result *r);
+struct tree_response tree_result_of(int status, const struct command_result *result);
 /* The version, size and date of the object, or the failure. */
-void tree_report(const struct tree_response *r, const char *verb, const struct name *n, struct files_result *out);
+void tree_report(const struct tree_response *response, const char *verb, const struct name *name,
+                 struct files_result *out);
 
 /* ---- tree_get.c: it calls `head` and `data` of the parameters, which must outlast it ---- */
 
 struct tree_get;
-struct tree_get *tree_get_begin(struct files *f, const struct name *n, const struct files_get_params *params,
+struct tree_get *tree_get_begin(struct files *f, const struct name *name, const struct files_get_params *params,
                                 files_done_cb *done, void *ctx);
 void tree_get_pause(struct tree_get *g, bool paused);
 void tree_get_stall(struct tree_get *g); /* its pause is long */

@@ -8,6 +8,7 @@
 #include "node/base/container.h"
 #include "node/files/put_internal.h"
 #include "node/files/tree_internal.h"
+#include "crypto/minmax.h"
 
 #define BLOCKS_MAX 12  /* that are not written yet, before the client must wait */
 #define EXTENTS_MAX 64 /* in one FS_WRITE */
@@ -21,7 +22,6 @@ struct tree_block {
 /* It lives as long as its put, to which each of its callbacks holds a reference. */
 struct tree_put {
     struct files_put *put;
-    struct put_calls calls;
     struct buf fill; /* the block being gathered */
     TAILQ_HEAD(, tree_block) blocks;
     uint32_t block_count;
@@ -36,10 +36,10 @@ struct tree_put {
 
 static void advance(struct tree_put *t);
 
-static void block_free(struct tree_put *t, struct tree_block *b) {
-    TAILQ_REMOVE(&t->blocks, b, link);
+static void block_free(struct tree_put *t, struct tree_block *block) {
+    TAILQ_REMOVE(&t->blocks, block, link);
     t->block_count--;
-    free(b);
+    free(block);
 }
 
 void tree_put_free(struct tree_put *t) {
@@ -55,13 +55,13 @@ void tree_put_free(struct tree_put *t) {
     free(t);
 }
 
-static void finish(struct tree_put *t, const struct tree_response *r) {
+static void finish(struct tree_put *t, const struct tree_response *response) {
     struct files_put *p = t->put;
     if (!t->is_over) {
         t->is_over = true;
         buf_release(&t->fill);
-        tree_report(r, p->params.verb, &p->name, &p->result);
-        p->result.before = r->status ? 0 : t->before;
+        tree_report(response, p->params.verb, &p->name, &p->result);
+        p->result.before = response->status ? 0 : t->before;
         timer_start(p->files->params.timers, &p->timer, clock_now_ms(p->files->params.clock));
     }
 }
@@ -73,46 +73,48 @@ void tree_put_fail(struct tree_put *t, int status, const char *remedy) {
 /* ---- blocks ---- */
 
 static void chunk_stored(void *ctx, const struct files_result *result) {
-    struct tree_block *b = ctx;
-    struct tree_put *t = b->put;
+    struct tree_block *block = ctx;
+    struct tree_put *t = block->put;
     if (result->status != 0) {
         tree_put_fail(t, result->status, NULL);
     } else {
-        b->extent.chunk.size = (uint32_t)result->size;
-        b->extent.chunk.digest = result->chunk;
-        b->extent.since_ms = result->modified_ms;
+        block->extent.chunk.size = (uint32_t)result->size;
+        block->extent.chunk.digest = result->chunk;
+        block->extent.since_ms = result->modified_ms;
         t->before += result->before;
     }
     advance(t);
-    t->calls.unref(t->put);
+    put_unref(t->put);
 }
 
 static void store_block(struct tree_put *t) {
     struct files_put *p = t->put;
     const struct name tree = tree_name(&p->name);
-    struct tree_block *b = calloc(1, sizeof(*b));
+    struct tree_block *block = calloc(1, sizeof(*block));
     char text[NAME_TEXT_MAX + 1];
     struct files_put_params params = {.verb = p->params.verb,
                                       .name = text,
                                       .name_size = name_text(&tree, text),
                                       .hides_deduplication = p->params.hides_deduplication,
                                       .done = chunk_stored,
-                                      .ctx = b};
-    CHECK(b);
-    *b = (struct tree_block){.put = t, .extent = {.index = t->next_index++, .revision = FS_ANY_REVISION}};
-    TAILQ_INSERT_TAIL(&t->blocks, b, link);
+                                      .ctx = block};
+    CHECK(block);
+    *block = (struct tree_block){.put = t, .extent = {.index = t->next_index++, .revision = FS_ANY_REVISION}};
+    TAILQ_INSERT_TAIL(&t->blocks, block, link);
     t->block_count++;
-    put_u64(b->extent.chunk.nonce, random_u64(p->files->params.random));
-    put_u64(b->extent.chunk.nonce + sizeof(uint64_t), random_u64(p->files->params.random));
-    fs_reference_id(&tree, &b->extent.chunk, params.chunk_version.bytes);
+    put_u64(block->extent.chunk.nonce, random_u64(p->files->params.random));
+    put_u64(block->extent.chunk.nonce + sizeof(uint64_t), random_u64(p->files->params.random));
+    fs_reference_id(&tree, &block->extent.chunk, params.chunk_version.bytes);
     p->refs++;
-    t->calls.store(p->files, &params, t->fill.bytes, t->fill.size);
+    struct files_put *chunk = files_put_begin(p->files, &params);
+    files_put_data(chunk, t->fill.bytes, t->fill.size);
+    files_put_end(chunk);
     buf_clear(&t->fill);
 }
 
 void tree_put_data(struct tree_put *t, const uint8_t *bytes, size_t size) {
     while (size > 0 && !t->is_over) {
-        const size_t take = size < FS_BLOCK - t->fill.size ? size : FS_BLOCK - t->fill.size;
+        const size_t take = MIN(size, FS_BLOCK - t->fill.size);
         buf_append(&t->fill, bytes, take);
         bytes += take;
         size -= take;
@@ -129,7 +131,8 @@ void tree_put_end(struct tree_put *t) {
     if (put_needs_key(t->put)) {
         tree_put_fail(t, ERR_ENCRYPTED, FILES_OTHER_KEY);
     }
-    if (!t->is_over && t->fill.size > (t->next_index > 0 ? 0 : INLINE_MAX)) {
+    const bool is_inline = t->next_index == 0 && t->fill.size <= INLINE_MAX;
+    if (!t->is_over && !is_inline && t->fill.size > 0) {
         store_block(t);
     }
     t->has_ended = true;
@@ -155,6 +158,7 @@ static void step_applied(void *ctx, int status, const struct raft_config *config
     struct files_put *p = t->put;
     const struct tree_response r = tree_result_of(status, result);
     (void)config;
+    CHECK(t->is_waiting);
     t->is_waiting = false;
     t->inode = r.fs.inode.number;
     if (r.status != 0) {
@@ -164,23 +168,25 @@ static void step_applied(void *ctx, int status, const struct raft_config *config
     if (tree_put_wants(t) && p->params.more) {
         p->params.more(p->params.ctx);
     }
-    t->calls.unref(p);
+    put_unref(p);
 }
 
-static void linked(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+static void file_linked(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
     struct tree_put *t = ctx;
     struct tree_response r = tree_result_of(status, result);
     (void)config;
+    CHECK(t->is_waiting);
     t->is_waiting = false;
     if (r.fs.refusal == FS_FOLD && !t->is_over && t->fill.size > 0) {
         file_digest_inline(t->fill.bytes, t->fill.size, &t->put->digest);
         store_block(t);
         advance(t);
+    } else if (r.status == ERR_PRECONDITION && t->put->replaces) {
+        tree_put_fail(t, ERR_STALE, PUT_RACED);
     } else {
-        const bool raced = r.status == ERR_PRECONDITION && t->put->replaces;
-        finish(t, raced ? &(const struct tree_response){.status = ERR_STALE, .remedy = PUT_RACED} : &r);
+        finish(t, &r);
     }
-    t->calls.unref(t->put);
+    put_unref(t->put);
 }
 
 static struct fs_path_request request_of(const struct files_put *p, enum fs_path_action action) {
@@ -205,7 +211,7 @@ static void link_file(struct tree_put *t) {
     } else {
         q.digest = p->digest; /* of a small file that needed a chunk */
     }
-    tree_change(p->files, &p->name, &q, &p->params.key, linked, t);
+    tree_change(p->files, &p->name, &q, &p->params.key, file_linked, t);
 }
 
 static bool has_durable_block(const struct tree_put *t) {
@@ -217,42 +223,49 @@ static int write_blocks(struct tree_put *t) {
     struct buf extents;
     int rc = 0;
     buf_init(&extents, FS_DATA_MAX);
-    for (int i = 0; rc == 0 && i < EXTENTS_MAX && has_durable_block(t); i++) {
-        struct tree_block *b = TAILQ_FIRST(&t->blocks);
-        schema_encode(&fs_extent_schema, &b->extent, &extents);
-        rc = file_sections_add(&t->sections, &(const struct chunk_ref){b->extent.chunk.digest, b->extent.chunk.size});
-        block_free(t, b);
+    for (int i = 0; i < EXTENTS_MAX && has_durable_block(t); i++) {
+        struct tree_block *block = TAILQ_FIRST(&t->blocks);
+        schema_encode(&fs_extent_schema, &block->extent, &extents);
+        rc = file_sections_add(&t->sections,
+                               &(const struct chunk_ref){block->extent.chunk.digest, block->extent.chunk.size});
+        block_free(t, block);
+        if (rc) {
+            goto done;
+        }
     }
-    rc = rc ? rc : extents.error;
-    if (rc == 0) {
-        const struct fs_request q = {.op = FS_WRITE, .inode = t->inode, .data = {extents.bytes, extents.size}};
-        tree_command(t->put->files, &t->put->name, q, step_applied, t);
+    rc = extents.error;
+    if (rc) {
+        goto done;
     }
+    const struct fs_request q = {.op = FS_WRITE, .inode = t->inode, .data = {extents.bytes, extents.size}};
+    tree_command(t->put->files, &t->put->name, q, step_applied, t);
+done:
     buf_release(&extents);
     return rc;
 }
 
 static void advance(struct tree_put *t) {
     struct files_put *p = t->put;
-    const bool begins = t->inode == 0 && t->block_count > 0, links = t->has_ended && t->block_count == 0;
-    int rc = 0;
-    if (t->is_over || t->is_waiting || !(begins || links || has_durable_block(t))) {
+    if (t->is_over || t->is_waiting) {
         return;
     }
-    if (begins) {
+    if (t->inode == 0 && t->block_count > 0) {
         const struct fs_path_request q = request_of(p, FS_PATH_BEGIN);
         t->kept_ms = clock_now_ms(p->files->params.clock);
         tree_change(p->files, &p->name, &q, NULL, step_applied, t);
-    } else if (links) {
+    } else if (t->has_ended && t->block_count == 0) {
         link_file(t);
+    } else if (has_durable_block(t)) {
+        int rc = write_blocks(t);
+        if (rc) {
+            tree_put_fail(t, rc, NULL);
+            return;
+        }
     } else {
-        rc = write_blocks(t);
+        return;
     }
-    t->is_waiting = rc == 0;
-    p->refs += t->is_waiting;
-    if (rc != 0) {
-        tree_put_fail(t, rc, NULL);
-    }
+    t->is_waiting = true;
+    p->refs++;
 }
 
 static void put_fire(struct timer *timer) {
@@ -269,11 +282,10 @@ static void put_fire(struct timer *timer) {
     }
 }
 
-struct tree_put *tree_put_new(struct files_put *p, struct put_calls calls) {
+struct tree_put *tree_put_new(struct files_put *p) {
     struct tree_put *t = calloc(1, sizeof(*t));
     CHECK(t);
     t->put = p;
-    t->calls = calls;
     t->timer.fire = put_fire;
     buf_init(&t->fill, FS_BLOCK);
     TAILQ_INIT(&t->blocks);

@@ -10,70 +10,75 @@ _Static_assert((int)FS_IF_ANY == CONDITION_ANY && (int)FS_IF_ABSENT == CONDITION
                "conditions are the same numbers for both layouts");
 _Static_assert(INLINE_MAX == FS_PATCH_BYTES, "a file without chunks has the digest of an inline file");
 
-struct name tree_name(const struct name *n) {
+struct name tree_name(const struct name *name) {
     struct name tree;
-    CHECK(fs_name_of(n->bucket, n->bucket_size, &tree) == 0);
+    CHECK(fs_name_of(name->bucket, name->bucket_size, &tree) == 0);
     return tree;
 }
 
-struct fs_path_request tree_request(enum fs_path_action action, const struct name *n) {
-    return (struct fs_path_request){.action = (uint8_t)action, .key = {(const uint8_t *)n->key, n->key_size}};
+struct fs_path_request tree_request(enum fs_path_action action, const struct name *name) {
+    return (struct fs_path_request){.action = (uint8_t)action, .key = {(const uint8_t *)name->key, name->key_size}};
 }
 
-struct fs_version tree_version(const struct version *v) {
+struct fs_version tree_version(const struct version *version) {
     struct fs_version out;
-    memcpy(&out, v->bytes, sizeof(out));
+    memcpy(&out, version->bytes, sizeof(out));
     return out;
 }
 
-static struct space_bytes encode(const struct fs_path_request *p, struct buf *out) {
+static struct space_bytes encode(const struct fs_path_request *request, struct buf *out) {
     buf_init(out, FS_DATA_MAX);
-    schema_encode(&fs_path_request_schema, p, out);
+    schema_encode(&fs_path_request_schema, request, out);
     CHECK(out->error == 0);
     return (struct space_bytes){out->bytes, out->size};
 }
 
-void tree_query(struct files *f, const struct name *n, const struct fs_path_request *p, groups_cb *cb, void *ctx) {
+void tree_query(struct files *f, const struct name *name, const struct fs_path_request *request, groups_cb *cb,
+                void *ctx) {
     struct groups *g = f->params.groups;
     struct buf data;
     const struct query q = {
-        .kind = QUERY_FS, .name = tree_name(n), .fs = {.op = FS_PATH_READ, .data = encode(p, &data)}};
+        .kind = QUERY_FS, .name = tree_name(name), .fs = {.op = FS_PATH_READ, .data = encode(request, &data)}};
     groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, cb, ctx);
     buf_release(&data);
 }
 
-static void send_once(struct files *f, const struct name *n, struct fs_request q, const struct idempotency_key *key,
-                      groups_command_cb *cb, void *ctx) {
+static void send_once(struct files *f, const struct name *name, struct fs_request request,
+                      const struct idempotency_key *key, groups_command_cb *cb, void *ctx) {
     struct groups *g = f->params.groups;
-    q.now_ns = (int64_t)clock_wall_ms(f->params.clock) * NS_PER_MS;
-    struct command c = {.kind = COMMAND_FS, .u.fs = {.name = tree_name(n), .request = q}};
+    request.now_ns = (int64_t)clock_wall_ms(f->params.clock) * NS_PER_MS;
+    struct command c = {.kind = COMMAND_FS, .u.fs = {.name = tree_name(name), .request = request}};
     c.u.fs.starts_history = groups_has_feature(g, FEATURE_FS_HISTORY);
     groups_command_once(g, groups_of(g, name_position(&c.u.fs.name)), &c,
                         key ? key : &(const struct idempotency_key){0}, FILES_TIMEOUT_MS, cb, ctx);
 }
 
-void tree_command(struct files *f, const struct name *n, struct fs_request q, groups_command_cb *cb, void *ctx) {
-    send_once(f, n, q, NULL, cb, ctx);
+void tree_command(struct files *f, const struct name *name, struct fs_request request, groups_command_cb *cb,
+                  void *ctx) {
+    send_once(f, name, request, NULL, cb, ctx);
 }
 
 void tree_key_advance(struct idempotency_key *key) {
-    key->session += key->key != 0 ? SESSION_STEP : 0;
+    if (key->key != 0) {
+        key->session += SESSION_STEP;
+    }
 }
 
-void tree_change(struct files *f, const struct name *n, const struct fs_path_request *p, struct idempotency_key *key,
-                 groups_command_cb *cb, void *ctx) {
+void tree_change(struct files *f, const struct name *name, const struct fs_path_request *request,
+                 struct idempotency_key *key, groups_command_cb *cb, void *ctx) {
     struct buf data;
     if (key) {
         tree_key_advance(key);
     }
-    send_once(f, n, (struct fs_request){.op = FS_PATH_CHANGE, .data = encode(p, &data)}, key, cb, ctx);
+    send_once(f, name, (struct fs_request){.op = FS_PATH_CHANGE, .data = encode(request, &data)}, key, cb, ctx);
     buf_release(&data);
 }
 
-void tree_keep(struct files *f, const struct name *n, uint64_t inode) {
+void tree_keep(struct files *f, const struct name *name, uint64_t inode) {
     uint8_t number[sizeof(inode)];
     put_u64(number, inode);
-    tree_command(f, n, (struct fs_request){.op = FS_KEEP, .data = {number, sizeof(number)}}, files_ignore_result, NULL);
+    tree_command(f, name, (struct fs_request){.op = FS_KEEP, .data = {number, sizeof(number)}}, files_ignore_result,
+                 NULL);
 }
 
 static const struct {
@@ -98,12 +103,18 @@ static const struct {
 
 struct tree_response tree_response_of(int status, const uint8_t *bytes, size_t size) {
     struct tree_response r = {0};
-    r.status = status ? status : schema_decode(&fs_response_schema, bytes, size, &r.fs);
+    if (status) {
+        return (struct tree_response){.status = status};
+    }
+    r.status = schema_decode(&fs_response_schema, bytes, size, &r.fs);
     if (r.status != 0) {
         return (struct tree_response){.status = r.status};
     }
     if (r.fs.refusal != FS_OK) {
-        r.status = refusals[r.fs.refusal].status ? refusals[r.fs.refusal].status : ERR_INVALID;
+        r.status = refusals[r.fs.refusal].status;
+        if (r.status == 0) {
+            r.status = ERR_INVALID;
+        }
         r.remedy = refusals[r.fs.refusal].remedy;
     } else if (r.fs.number > 0) {
         struct rows_reader rows = fs_rows(&fs_object_schema, r.fs.data, r.fs.number);
@@ -112,16 +123,17 @@ struct tree_response tree_response_of(int status, const uint8_t *bytes, size_t s
     return r;
 }
 
-struct tree_response tree_result_of(int status, const struct command_result *r) {
-    return tree_response_of(status, r->response.bytes, r->response.size);
+struct tree_response tree_result_of(int status, const struct command_result *result) {
+    return tree_response_of(status, result->response.bytes, result->response.size);
 }
 
-void tree_report(const struct tree_response *r, const char *verb, const struct name *n, struct files_result *out) {
+void tree_report(const struct tree_response *response, const char *verb, const struct name *name,
+                 struct files_result *out) {
     char text[NAME_TEXT_MAX + 1];
-    if (r->status != 0) {
-        files_fail(out, r->status, verb, text, name_text(n, text), r->remedy);
+    if (response->status != 0) {
+        files_fail(out, response->status, verb, text, name_text(name, text), response->remedy);
         return;
     }
-    *out = (struct files_result){.size = r->object.size, .modified_ms = r->object.modified_ms};
-    memcpy(out->version.bytes, &r->object.version, sizeof(out->version.bytes));
+    *out = (struct files_result){.size = response->object.size, .modified_ms = response->object.modified_ms};
+    memcpy(out->version.bytes, &response->object.version, sizeof(out->version.bytes));
 }

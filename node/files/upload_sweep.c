@@ -15,43 +15,40 @@ struct swept_upload {
     bool is_done;
 };
 
-static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     const struct files *f = ctx;
     out->kind = QUERY_UPLOADS_EXPIRED;
     out->limit = SWEEP_PAGE;
-    out->before_ms = groups_stamp_ms(f->params.groups, p->group);
-    out->name = p->name;
+    out->before_ms = groups_stamp_ms(f->params.groups, page->group);
+    out->name = page->name;
 }
 
-static int read_row(void *ctx, struct leader_task_page *p) {
+static int read_row(void *ctx, struct leader_task_page *page) {
     struct old_version_row row;
     (void)ctx;
-    int rc = page_old_version_next(&p->rows, &row);
-    if (rc) {
-        return rc;
-    }
+    TRY(page_old_version_next(&page->rows, &row));
     if (row.over) {
         struct swept_upload *u = calloc(1, sizeof(*u));
         CHECK(u);
         u->name = row.name;
-        TAILQ_INSERT_TAIL(&p->items, &u->item, link);
+        TAILQ_INSERT_TAIL(&page->items, &u->item, link);
     }
-    p->name = row.name;
+    page->name = row.name;
     return 0;
 }
 
-static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
-    const struct swept_upload *u = (struct swept_upload *)i;
+static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
+    const struct swept_upload *u = (struct swept_upload *)item;
     (void)ctx;
-    *group = i->page->group;
+    *group = item->page->group;
     out->kind = COMMAND_UPLOAD_END;
     out->u.upload.name = u->name;
-    return !u->is_done && i->waiting == 0;
+    return !u->is_done && item->waiting == 0;
 }
 
-static void on_result(void *ctx, struct leader_task_item *i, const struct command_result *result) {
+static void on_result(void *ctx, struct leader_task_item *item, const struct command_result *result) {
     (void)ctx;
-    ((struct swept_upload *)i)->is_done = !result->live;
+    ((struct swept_upload *)item)->is_done = !result->live;
 }
 
 int upload_sweep_new(struct files *f) {

@@ -29,23 +29,35 @@ void walk_release(struct walk *w) {
 
 /* ---- lists ------------------------------------------------------------------------------------------------------- */
 
+/* Takes over `space` if it succeeds. */
+static int enter_list(struct walk *w, const uint8_t *stored, size_t size, struct chunk_ref *space) {
+    const struct walk_level *above = lowest(w);
+    uint32_t count = 0;
+    if (!space) {
+        return ERR_NOMEM;
+    }
+    TRY(chunk_list_decode(&above->chunks[above->looked], stored, size, space, &count));
+    if (w->level_count >= CHUNK_LISTS_MAX) {
+        return ERR_CORRUPT;
+    }
+    add_level(w, space, count);
+    return 0;
+}
+
 static void list_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     struct walk *w = ctx;
-    const struct walk_level *above = lowest(w);
+    int rc = status;
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
-    uint32_t count = 0;
-    int rc = status || space ? status : ERR_NOMEM;
-    rc = rc ? rc : chunk_list_decode(&above->chunks[above->looked], stored, size, space, &count);
-    rc = rc || w->level_count < CHUNK_LISTS_MAX ? rc : ERR_CORRUPT;
-    free(stored);
     if (rc == 0) {
-        add_level(w, space, count);
-    } else {
+        rc = enter_list(w, stored, size, space);
+    }
+    free(stored);
+    if (rc) {
         free(space);
     }
     /* The chunks in a lost list keep their references, but the rest of the version must still be removed (I18). */
-    if (w->referenced &&
-        (rc == ERR_NOT_FOUND || (rc == ERR_CORRUPT && (status == 0 || fetch_reported_lost(w->fetch))))) {
+    const bool is_beyond_repair = rc == ERR_CORRUPT && (status == 0 || fetch_reported_lost(w->fetch));
+    if (w->referenced && (rc == ERR_NOT_FOUND || is_beyond_repair)) {
         lowest(w)->looked++;
         rc = 0;
     }
@@ -61,13 +73,19 @@ static void list_looked_for(void *ctx, int status, const struct raft_config *con
                             size_t size) {
     struct walk *w = ctx;
     (void)config;
-    int rc = status ? status : machine_status_response(result, size);
+    int rc = status;
+    if (rc == 0) {
+        rc = machine_status_response(result, size);
+    }
     if (rc == 0) {
         fetch_list(w);
         return;
     }
-    lowest(w)->looked += rc == ERR_NOT_FOUND;
-    w->ready(w, rc == ERR_NOT_FOUND ? 0 : rc);
+    if (rc == ERR_NOT_FOUND) {
+        lowest(w)->looked++;
+        rc = 0;
+    }
+    w->ready(w, rc);
 }
 
 /* Starts loading the next list of this level, and returns false if there is none left. */

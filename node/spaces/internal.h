@@ -40,7 +40,7 @@ void space_watches_release(struct spaces *s);
 /* leases.c */
 int leases_new(struct spaces *s); /* ERR_NOMEM */
 void leases_free(struct spaces *s);
-void leases_applied(struct spaces *s, uint32_t group, const struct machine_effect *e);
+void leases_applied(struct spaces *s, uint32_t group, const struct machine_effect *effect);
 void leases_leader(struct spaces *s, uint32_t group, bool leading);
 
 #endif

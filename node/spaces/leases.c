@@ -14,6 +14,7 @@
 
 #include "node/base/container.h"
 #include "node/spaces/internal.h"
+#include "crypto/minmax.h"
 
 #define LEASES_GRACE_MS 300 /* Grace period between a lease's deadline and its expiry. */
 #define LEASES_TRIES 20     /* Limit on grace periods, for a leader whose timers are always late. */
@@ -37,6 +38,13 @@ struct lease {
     enum lease_need need;
 };
 
+/* The progress of loading a group's leases after an election. */
+enum lease_load {
+    LOAD_LOCAL,        /* The local replica is checked for leases. */
+    LOAD_LINEARIZABLE, /* It has some, so they are read with a linearizable query. */
+    LOAD_DONE
+};
+
 /* A locally led group that has leases, or is being checked for them. */
 struct lease_group {
     uint32_t group;
@@ -49,9 +57,8 @@ struct lease_group {
     uint64_t term;
     /* The age of the last command was unknown at the election, so doubted leases get their full duration. */
     bool guesses;
-    bool reading, read;
-    bool some; /* The local replica has leases, so they are read with a linearizable query. */
-    bool proposing;
+    enum lease_load load;
+    bool reading, proposing; /* A query or a command is outstanding. */
     bool over;               /* No longer tracked. It is freed when no response is outstanding. */
     struct lease_name after; /* The last lease read. */
 };
@@ -184,13 +191,17 @@ static void group_over(struct lease_group *g) {
 }
 
 static void group_responded(struct lease_group *g) {
-    if (g->over && !g->proposing && !g->reading) {
-        group_free(g);
-    } else if (!g->over && g->read && !g->leases && !g->proposing) {
-        group_over(g); /* No leases are left. */
-    } else if (!g->over) {
-        propose_verdicts(g);
+    if (g->over) {
+        if (!g->proposing && !g->reading) {
+            group_free(g);
+        }
+        return;
     }
+    if (g->load == LOAD_DONE && !g->leases && !g->proposing) {
+        group_over(g); /* No leases are left. */
+        return;
+    }
+    propose_verdicts(g);
 }
 
 /* ---- proposing verdicts ------------------------------------------------------------------------------------------ */
@@ -201,21 +212,27 @@ static void verdicts_committed(void *ctx, int status, const struct raft_config *
     struct lease *l, *next;
     (void)config;
     (void)result;
+    CHECK(g->proposing);
     g->proposing = false;
-    for (l = TAILQ_FIRST(&g->holders); l && !g->over; l = next) {
+    if (g->over) {
+        group_responded(g);
+        return;
+    }
+    for (l = TAILQ_FIRST(&g->holders); l; l = next) {
         next = TAILQ_NEXT(l, link);
-        if (l->proposing) {
-            l->proposing = false;
-            if (status == 0 && l->need != LEASE_END) { /* An ended lease is freed when the command is applied. */
-                l->doubted = l->need == LEASE_DOUBT;
-                lease_needs(l, LEASE_NOTHING);
-            } else if (status) { /* Move it to the back, so that it cannot block the others. */
-                TAILQ_REMOVE(&g->holders, l, link);
-                TAILQ_INSERT_TAIL(&g->holders, l, link);
-            }
+        if (!l->proposing) {
+            continue;
+        }
+        l->proposing = false;
+        if (status) { /* Move it to the back, so that it cannot block the others. */
+            TAILQ_REMOVE(&g->holders, l, link);
+            TAILQ_INSERT_TAIL(&g->holders, l, link);
+        } else if (l->need != LEASE_END) { /* An ended lease is freed when the command is applied. */
+            l->doubted = l->need == LEASE_DOUBT;
+            lease_needs(l, LEASE_NOTHING);
         }
     }
-    if (status && !g->over) {
+    if (status) {
         timer_start(timers_of(g), &g->timer, now_of(g) + LEASES_RETRY_MS);
     } else {
         group_responded(g);
@@ -240,7 +257,9 @@ static void propose_verdicts(struct lease_group *g) {
     enum leases_verdict verdict = verdict_of(l);
     for (; l && count < LEASES_MAX; l = TAILQ_NEXT(l, link)) {
         if (verdict_of(l) == verdict) {
-            l->doubted = l->doubted || verdict == LEASES_DOUBTED; /* A command that times out may still commit. */
+            if (verdict == LEASES_DOUBTED) {
+                l->doubted = true; /* A command that times out may still commit. */
+            }
             l->proposing = true;
             names[count++] = l->name;
         }
@@ -257,51 +276,72 @@ static void propose_verdicts(struct lease_group *g) {
 
 /* ---- loading the leases after an election ------------------------------------------------------------------------ */
 
-static void take_up(struct lease_group *g, const struct lease_entry *e) {
+static void take_up(struct lease_group *g, const struct lease_entry *entry) {
     uint64_t stamp_ms = groups_stamp_ms(g->all->spaces->params.groups, g->group);
-    if (lease_find(g, &e->name)) {
+    if (lease_find(g, &entry->name)) {
         return; /* It was granted since the election. */
     }
-    struct lease *l = lease_add(g, &e->name, e->lasts_ms);
-    if (e->doubted_ms == 0) {
+    struct lease *l = lease_add(g, &entry->name, entry->lasts_ms);
+    if (entry->doubted_ms == 0) {
         lease_needs(l, LEASE_DOUBT);
         return;
     }
-    uint64_t passed_ms = stamp_ms > e->doubted_ms && !g->guesses ? stamp_ms - e->doubted_ms : 0;
+    uint64_t left_ms = entry->lasts_ms;
+    if (stamp_ms > entry->doubted_ms && !g->guesses) {
+        left_ms -= MIN(stamp_ms - entry->doubted_ms, left_ms);
+    }
     l->doubted = true;
-    lease_until(l, now_of(g) + (passed_ms < e->lasts_ms ? e->lasts_ms - passed_ms : 0));
+    lease_until(l, now_of(g) + left_ms);
 }
 
 /* Handles the local check for leases; most groups have none. If there are some, the leases are read linearizably,
  * because the local state may not include their latest verdicts yet. */
-static void have_looked(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void local_leases_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                              size_t size) {
     struct lease_group *g = ctx;
     struct page_reader page = {0};
     (void)config;
-    int rc = status ? status : page_open(result, size, &page);
+    int rc = status;
+    if (rc == 0) {
+        rc = page_open(result, size, &page);
+    }
+    CHECK(g->reading && g->load == LOAD_LOCAL);
     g->reading = false;
-    g->some = rc != 0 || page.left > 0;
-    g->read = !g->some;
-    if (g->some && !g->over) {
+    const bool may_have_leases = rc != 0 || page.left > 0;
+    g->load = may_have_leases ? LOAD_LINEARIZABLE : LOAD_DONE;
+    if (may_have_leases && !g->over) {
         timer_start(timers_of(g), &g->timer, now_of(g) + (rc ? LEASES_RETRY_MS : 0));
     } else {
         group_responded(g);
     }
 }
 
-static void have_leases(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+/* Returns ERR_NOT_FOUND at the end of the page. */
+static int take_page(struct lease_group *g, const uint8_t *result, size_t size, struct page_reader *page) {
+    TRY(page_open(result, size, page));
+    while (!g->over) {
+        struct lease_entry entry;
+        TRY(page_lease_next(page, &entry));
+        take_up(g, &entry);
+        g->after = entry.name;
+    }
+    return 0;
+}
+
+static void leases_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct lease_group *g = ctx;
     struct page_reader page = {0};
-    struct lease_entry e;
     (void)config;
+    CHECK(g->reading && g->load == LOAD_LINEARIZABLE);
     g->reading = false;
-    int rc = status ? status : page_open(result, size, &page);
-    while (rc == 0 && !g->over && (rc = page_lease_next(&page, &e)) == 0) {
-        take_up(g, &e);
-        g->after = e.name;
+    int rc = status;
+    if (rc == 0) {
+        rc = take_page(g, result, size, &page);
     }
-    g->read = rc == ERR_NOT_FOUND && !page.more;
-    if (!g->read && !g->over) {
+    if (rc == ERR_NOT_FOUND && !page.more) {
+        g->load = LOAD_DONE;
+    }
+    if (g->load != LOAD_DONE && !g->over) {
         timer_start(timers_of(g), &g->timer, now_of(g) + (rc == ERR_NOT_FOUND ? 0 : LEASES_RETRY_MS));
     } else {
         group_responded(g);
@@ -310,17 +350,17 @@ static void have_leases(void *ctx, int status, const struct raft_config *config,
 
 static void group_fire(struct timer *t) {
     struct lease_group *g = CONTAINER(t, struct lease_group, timer);
-    if (g->read) {
+    if (g->load == LOAD_DONE) {
         propose_verdicts(g);
     } else if (!g->reading) {
         struct groups *groups = g->all->spaces->params.groups;
         struct query q = {.kind = QUERY_LEASES, .from_start = g->after.lease == 0, .after_lease = g->after};
         g->reading = true;
-        if (g->some) {
-            groups_query(groups, g->group, &q, SPACES_TIMEOUT_MS, have_leases, g);
+        if (g->load == LOAD_LINEARIZABLE) {
+            groups_query(groups, g->group, &q, SPACES_TIMEOUT_MS, leases_read, g);
         } else {
             q.limit = 1;
-            groups_query_local(groups, g->group, &q, have_looked, g);
+            groups_query_local(groups, g->group, &q, local_leases_read, g);
         }
     }
 }
@@ -339,38 +379,48 @@ void leases_leader(struct spaces *s, uint32_t group, bool leading) {
     }
 }
 
-void leases_applied(struct spaces *s, uint32_t group, const struct machine_effect *e) {
-    struct lease_name name = {.space = e->digest, .lease = get_u64(e->version.bytes)};
-    uint64_t how = get_u64(e->version.bytes + sizeof(name.lease)), lasts_ms = how & ~EFFECT_DOUBTED;
+void leases_applied(struct spaces *s, uint32_t group, const struct machine_effect *effect) {
+    struct lease_name name = {.space = effect->digest, .lease = get_u64(effect->version.bytes)};
+    uint64_t how = get_u64(effect->version.bytes + sizeof(name.lease));
+    uint64_t lasts_ms = how & ~EFFECT_DOUBTED;
     struct lease_group *g = group_find(s->leases, group);
     struct groups_info info;
     groups_info(s->params.groups, group, &info);
     if (!g && info.leading && lasts_ms > 0) {
         g = group_add(s->leases, group);
-        g->read = true;
+        g->load = LOAD_DONE;
     }
-    struct lease *l = g ? lease_find(g, &name) : NULL;
-    if (l && lasts_ms == 0) {
-        lease_free(l);
-        group_responded(g);
+    if (!g) {
         return;
     }
-    if (g && !l && lasts_ms > 0) {
+    struct lease *l = lease_find(g, &name);
+    if (lasts_ms == 0) {
+        if (l) {
+            lease_free(l);
+            group_responded(g);
+        }
+        return;
+    }
+    if (!l) {
         l = lease_add(g, &name, lasts_ms);
     }
-    if (l) {
-        l->doubted = (how & EFFECT_DOUBTED) != 0;
-    }
+    l->doubted = (how & EFFECT_DOUBTED) != 0;
 }
 
 int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases) {
     struct lease_name names[LEASES_MAX];
     uint32_t count = 0;
     struct lease_group *g = group_find(s->leases, group);
-    int rc = leases_decode(leases, names, &count);
-    if (rc != 0 || !g || !g->read) {
-        return rc ? ERR_INVALID : g ? ERR_BUSY : 0;
+    if (leases_decode(leases, names, &count) != 0) {
+        return ERR_INVALID;
     }
+    if (!g) {
+        return 0;
+    }
+    if (g->load != LOAD_DONE) {
+        return ERR_BUSY;
+    }
+    int rc = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct lease *l = lease_find(g, &names[i]);
         if (!l) {

@@ -27,17 +27,34 @@ static void list_end(struct space_list *l, int status, bool more) {
 
 static void send_request(struct space_list *l);
 
+/* Returns 0 if the listing is full, and ERR_NOT_FOUND at the end of the page. */
+static int take_page(struct space_list *l, const uint8_t *result, size_t size, struct page_reader *page) {
+    if (!l->entries) {
+        return ERR_NOMEM;
+    }
+    TRY(page_open(result, size, page));
+    while (l->count < l->limit) {
+        TRY(page_space_next(page, &l->entries[l->count]));
+        l->count++;
+    }
+    return 0;
+}
+
 static void on_response(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct space_list *l = ctx;
     struct page_reader page = {0};
     (void)config;
-    int rc = status ? status : !l->entries ? ERR_NOMEM : page_open(result, size, &page);
-    while (rc == 0 && l->count < l->limit && (rc = page_space_next(&page, &l->entries[l->count])) == 0) {
-        l->count++;
+    if (status == 0) {
+        status = take_page(l, result, size, &page);
     }
-    bool full = rc == 0, last = l->group + 1 == groups_count(l->spaces->params.groups);
-    if ((rc != 0 && rc != ERR_NOT_FOUND) || full || (last && !page.more)) {
-        list_end(l, rc == ERR_NOT_FOUND ? 0 : rc, full);
+    if (status != ERR_NOT_FOUND) {
+        const bool is_full = status == 0;
+        list_end(l, status, is_full);
+        return;
+    }
+    const bool is_last_group = l->group + 1 == groups_count(l->spaces->params.groups);
+    if (is_last_group && !page.more) {
+        list_end(l, 0, false);
         return;
     }
     if (page.more && l->count > 0) {
@@ -66,9 +83,10 @@ void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, b
     CHECK(l && limit > 0);
     *l = (struct space_list){.spaces = s, .limit = limit, .current = current, .done = done, .ctx = ctx};
     l->entries = calloc(limit, sizeof(*l->entries)); /* a failure is reported with the first response */
-    l->group = after ? groups_of(s->params.groups, ring_position(after)) : GROUPS_ROOT + 1;
+    l->group = GROUPS_ROOT + 1;
     l->query = (struct query){.kind = QUERY_SPACES, .from_start = after == NULL, .limit = limit};
     if (after) {
+        l->group = groups_of(s->params.groups, ring_position(after));
         l->query.after_digest = *after;
     }
     TAILQ_INSERT_TAIL(&s->lists, l, link);

@@ -48,24 +48,40 @@ static void round_free(struct renewal_round *r) {
     free(r);
 }
 
+static void round_failed(const struct renewal_round *r, int status) {
+    if (r->count == 1) {
+        r->renewals[0].cb(r->renewals[0].ctx, status);
+        return;
+    }
+    for (uint32_t i = 0; i < r->count; i++) {
+        struct renewal_round *alone = round_new(r->spaces, r->group);
+        round_add(alone, &r->renewals[i]);
+        round_fire(&alone->timer);
+    }
+}
+
 /* The response lists the leases that exist, in the order of the request. */
 static void have_renewed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct renewal_round *r = ctx;
     struct lease_name left[LEASES_MAX];
     uint32_t count = 0, next = 0;
     (void)config;
-    int rc = status ? status : leases_decode((struct space_bytes){result, size}, left, &count);
+    int rc = status;
+    if (rc == 0) {
+        rc = leases_decode((struct space_bytes){result, size}, left, &count);
+    }
+    if (rc) {
+        round_failed(r, rc);
+        round_free(r);
+        return;
+    }
     for (uint32_t i = 0; i < r->count; i++) {
-        const struct renewal *x = &r->renewals[i];
-        bool alive = rc == 0 && next < count && memcmp(&left[next], &x->name, sizeof(x->name)) == 0;
-        next += alive;
-        if (rc != 0 && r->count > 1) {
-            struct renewal_round *alone = round_new(r->spaces, r->group);
-            round_add(alone, x);
-            round_fire(&alone->timer);
-        } else {
-            x->cb(x->ctx, rc ? rc : alive ? 0 : ERR_EXPIRED);
+        const struct renewal *renewal = &r->renewals[i];
+        const bool alive = next < count && memcmp(&left[next], &renewal->name, sizeof(renewal->name)) == 0;
+        if (alive) {
+            next++;
         }
+        renewal->cb(renewal->ctx, alive ? 0 : ERR_EXPIRED);
     }
     round_free(r);
 }

@@ -100,12 +100,17 @@ void space_calls_release(struct spaces *s) {
 }
 
 static void respond(struct space_call *c, int status, struct space_bytes encoded) {
-    struct space_response a = {0};
+    struct space_response response = {0};
     struct rows_reader rows = {0};
-    int rc = status ? status : space_response_decode(encoded, &a, &rows);
-    a.age_ms = c->age_ms;
-    if (c->cb) {
-        c->cb(c->ctx, rc ? rc : a.status, rc ? NULL : &a, &rows);
+    int rc = status;
+    if (rc == 0) {
+        rc = space_response_decode(encoded, &response, &rows);
+    }
+    response.age_ms = c->age_ms;
+    if (c->cb && rc) {
+        c->cb(c->ctx, rc, NULL, &rows);
+    } else if (c->cb) {
+        c->cb(c->ctx, response.status, &response, &rows);
     }
     call_free(c);
 }
@@ -137,16 +142,16 @@ size_t spaces_steps_held(const struct space_call *c) {
 
 /* Derives the client id from the request, so that a retry through any node has the same (client, seq). The id is even;
  * nodes use odd ones (groups_new). */
-static void number_once(uint64_t once, const struct digest *space, struct command *c) {
+static void number_once(uint64_t once, const struct digest *space, struct command *command) {
     uint8_t requested[sizeof(once)];
     struct digest d;
     put_u64(requested, once);
     const struct digest_part parts[] = {{space->bytes, sizeof(space->bytes)},
                                         {requested, sizeof(requested)},
-                                        {c->u.space.steps.bytes, c->u.space.steps.size}};
+                                        {command->u.space.steps.bytes, command->u.space.steps.size}};
     digest_of_parts(parts, 3, &d);
-    c->client = (get_u64(d.bytes) | 2) & ~UINT64_C(1);
-    c->seq = 1;
+    command->client = (get_u64(d.bytes) | 2) & ~UINT64_C(1);
+    command->seq = 1;
 }
 
 int spaces_end_steps(struct space_call *call) {
@@ -157,8 +162,12 @@ int spaces_end_steps(struct space_call *call) {
     struct command c = {
         .kind = COMMAND_SPACE_TXN,
         .u.space = {.name = {call->name, call->name_size}, .steps = {call->steps.bytes, call->steps.size}}};
-    if (call->steps.error || space_steps_decode(c.u.space.steps, steps, &count) != 0) {
-        int rc = call->steps.error == ERR_NOMEM ? ERR_NOMEM : ERR_INVALID;
+    int rc = call->steps.error;
+    if (rc == 0) {
+        rc = space_steps_decode(c.u.space.steps, steps, &count);
+    }
+    if (rc) {
+        rc = call->steps.error == ERR_NOMEM ? ERR_NOMEM : ERR_INVALID;
         call_free(call);
         return rc;
     }

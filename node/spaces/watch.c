@@ -11,6 +11,7 @@
 
 #include "node/base/container.h"
 #include "node/spaces/internal.h"
+#include "crypto/minmax.h"
 
 #define WATCH_FRESH_MS 5000    /* Interval between checks with the leader. */
 #define WATCH_ELSEWHERE_MS 250 /* The same interval without a local replica. */
@@ -58,35 +59,35 @@ struct space_watch {
     bool by_leader;   /* Its last query went to the leader. */
 };
 
-static void watched_free(struct watched *d) {
-    timer_stop(d->spaces->params.timers, &d->timer);
-    HASH_DEL(d->spaces->watched, d);
-    free(d);
+static void watched_free(struct watched *watched) {
+    timer_stop(watched->spaces->params.timers, &watched->timer);
+    HASH_DEL(watched->spaces->watched, watched);
+    free(watched);
 }
 
 /* Frees a space that has no watches left, unless a response is outstanding. */
-static void watched_over(struct watched *d) {
-    if (!d->querying && !d->feeding) {
-        watched_free(d);
+static void watched_over(struct watched *watched) {
+    if (!watched->querying && !watched->feeding) {
+        watched_free(watched);
     }
 }
 
 static void watch_free(struct space_watch *w) {
-    struct watched *d = w->of;
-    CHECK(d->count > 0 && d->spaces->watch_count >= d->count);
-    TAILQ_REMOVE(&d->watches, w, link);
-    d->count--;
-    d->spaces->watch_count--;
+    struct watched *watched = w->of;
+    CHECK(watched->count > 0 && watched->spaces->watch_count >= watched->count);
+    TAILQ_REMOVE(&watched->watches, w, link);
+    watched->count--;
+    watched->spaces->watch_count--;
     free(w);
-    if (TAILQ_EMPTY(&d->watches)) {
-        watched_over(d);
+    if (TAILQ_EMPTY(&watched->watches)) {
+        watched_over(watched);
     }
 }
 
 static void send_request(struct space_watch *w);
 
 /* Ends one busy period, and then frees the watch or starts its next query if needed. */
-static void go_on(struct space_watch *w) {
+static void end_busy(struct space_watch *w) {
     CHECK(w->busy > 0);
     w->busy--;
     if (w->ended && w->busy == 0) {
@@ -96,26 +97,33 @@ static void go_on(struct space_watch *w) {
     }
 }
 
-static uint64_t now_of(const struct watched *d) {
-    return clock_now_ms(d->spaces->params.clock);
+static uint64_t now_of(const struct watched *watched) {
+    return clock_now_ms(watched->spaces->params.clock);
 }
 
 /* Sends a response. It begins where the last one ended, even if the revisions in between had nothing for this watch. */
-static void send_response(struct space_watch *w, struct space_response a, struct rows_reader *rows) {
+static void send_response(struct space_watch *w, struct space_response response, struct rows_reader *rows) {
     struct rows_reader none = {.row = &space_row_schema};
-    a.incarnation = w->incarnation;
-    a.since = w->reported;
-    a.revision = w->reported = a.status ? w->reported : w->revision;
-    a.age_ms = w->current_ms == WATCH_NEVER ? SPACE_AGE_UNKNOWN : now_of(w->of) - w->current_ms;
+    response.incarnation = w->incarnation;
+    response.since = w->reported;
+    if (response.status == 0) {
+        w->reported = w->revision;
+    }
+    response.revision = w->reported;
+    if (w->current_ms == WATCH_NEVER) {
+        response.age_ms = SPACE_AGE_UNKNOWN;
+    } else {
+        response.age_ms = now_of(w->of) - w->current_ms;
+    }
     if (!w->ended) {
-        w->params.changed(w->params.ctx, a.status, &a, rows ? rows : &none);
+        w->params.changed(w->params.ctx, response.status, &response, rows ? rows : &none);
     }
 }
 
 /* ---- a watch's own queries --------------------------------------------------------------------------------------- */
 
-static void look_again(struct watched *d, uint64_t in_ms) {
-    timer_start(d->spaces->params.timers, &d->timer, now_of(d) + in_ms);
+static void look_again(struct watched *watched, uint64_t in_ms) {
+    timer_start(watched->spaces->params.timers, &watched->timer, now_of(watched) + in_ms);
 }
 
 static void begin_again(struct space_watch *w) {
@@ -125,10 +133,10 @@ static void begin_again(struct space_watch *w) {
 }
 
 /* All pages of a listing are read at one revision, so each key is sent once. */
-static void have_keys(struct space_watch *w, const struct space_response *a, struct rows_reader *rows) {
+static void have_keys(struct space_watch *w, const struct space_response *response, struct rows_reader *rows) {
     struct rows_reader walk = *rows;
     struct space_row row;
-    if (w->after_size > 0 && (a->status != 0 || a->incarnation != w->incarnation)) {
+    if (w->after_size > 0 && (response->status != 0 || response->incarnation != w->incarnation)) {
         begin_again(w);
         return;
     }
@@ -140,50 +148,59 @@ static void have_keys(struct space_watch *w, const struct space_response *a, str
         memcpy(w->after, row.key.bytes, row.key.size);
         w->after_size = row.key.size;
     }
-    w->state = a->more ? WATCH_LISTING : WATCH_FOLLOWING;
-    w->revision = a->revision;
-    w->incarnation = a->incarnation;
+    w->state = response->more ? WATCH_LISTING : WATCH_FOLLOWING;
+    w->revision = response->revision;
+    w->incarnation = response->incarnation;
     w->again = true;
-    send_response(w, (struct space_response){.held = true, .more = a->more},
+    send_response(w, (struct space_response){.held = true, .more = response->more},
                   rows); /* A missing space is listed as empty. */
 }
 
 /* Returns whether the space was recreated. If the watch knows no incarnation, its revision decides: a removal needs an
  * entry between that revision and the new space's first one. */
-static bool is_other_space(const struct space_watch *w, const struct space_response *a) {
+static bool is_other_space(const struct space_watch *w, const struct space_response *response) {
     if (w->incarnation != 0) {
-        return a->incarnation != w->incarnation;
+        return response->incarnation != w->incarnation;
     }
-    return w->revision > WATCH_ORIGIN && w->revision + 1 < a->incarnation;
+    return w->revision > WATCH_ORIGIN && w->revision + 1 < response->incarnation;
 }
 
-static void have_changes(struct space_watch *w, const struct space_response *a, struct rows_reader *rows) {
-    bool ahead = w->revision > WATCH_ORIGIN && w->revision > a->revision;
-    if (a->status == ERR_STALE || ahead || is_other_space(w, a)) {
+static void have_changes(struct space_watch *w, const struct space_response *response, struct rows_reader *rows) {
+    bool ahead = w->revision > WATCH_ORIGIN && w->revision > response->revision;
+    if (response->status == ERR_STALE || ahead || is_other_space(w, response)) {
         if (w->by_leader) {
             begin_again(w);
         }
         w->elsewhere = w->again = true;
         return;
     }
-    w->incarnation = a->incarnation;
-    w->revision = a->status == 0 ? a->revision : w->revision;
-    w->again = w->again || a->more;
-    w->current_ms = w->by_leader && !a->more ? w->requested_ms : w->current_ms;
-    if (w->of->revision == 0 && !a->more) {
-        w->of->revision = a->revision;
+    w->incarnation = response->incarnation;
+    if (response->status == 0) {
+        w->revision = response->revision;
+    }
+    if (response->more) {
+        w->again = true;
+    }
+    if (w->by_leader && !response->more) {
+        w->current_ms = w->requested_ms;
+    }
+    if (w->of->revision == 0 && !response->more) {
+        w->of->revision = response->revision;
     }
     if (rows->left > 0) {
-        send_response(w, *a, rows);
+        send_response(w, *response, rows);
     }
 }
 
 static void on_response(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct space_watch *w = ctx;
-    struct space_response a;
+    struct space_response response;
     struct rows_reader rows;
     (void)config;
-    int rc = status ? status : space_response_decode((struct space_bytes){result, size}, &a, &rows);
+    int rc = status;
+    if (rc == 0) {
+        rc = space_response_decode((struct space_bytes){result, size}, &response, &rows);
+    }
     if (w->held) { /* Held since the query began. The client has no space, so read the page again later. */
         w->elsewhere = w->by_leader;
         w->again = true;
@@ -191,11 +208,11 @@ static void on_response(void *ctx, int status, const struct raft_config *config,
         send_response(w, (struct space_response){.status = ERR_UNAVAILABLE}, NULL);
         look_again(w->of, WATCH_RETRY_MS); /* That check finds that the watch is behind, and resumes it. */
     } else if (w->state == WATCH_LISTING) {
-        have_keys(w, &a, &rows);
+        have_keys(w, &response, &rows);
     } else {
-        have_changes(w, &a, &rows);
+        have_changes(w, &response, &rows);
     }
-    go_on(w);
+    end_busy(w);
 }
 
 static void send_request(struct space_watch *w) {
@@ -264,68 +281,82 @@ static bool share(struct space_watch *w, const struct space_response *page, cons
     if (!idle || !same || behind || page->status == ERR_STALE) {
         return false;
     }
-    return page->revision <= w->revision || pick(w, page, *rows);
+    if (page->revision <= w->revision) {
+        return true;
+    }
+    return pick(w, page, *rows);
 }
 
 /* Builds the query for all unread changes. While the starting revision is unknown, it only fetches the current one. */
-static struct query next_page(const struct watched *d) {
+static struct query next_page(const struct watched *watched) {
     return (struct query){.kind = QUERY_CHANGES,
-                          .space = TAILQ_FIRST(&d->watches)->params.space,
+                          .space = TAILQ_FIRST(&watched->watches)->params.space,
                           .keys = {.span = SPACE_PREFIX},
-                          .revision = d->revision > 0 ? d->revision : INT64_MAX,
-                          .limit = d->spaces->params.tuning.page_rows};
+                          .revision = watched->revision > 0 ? watched->revision : INT64_MAX,
+                          .limit = watched->spaces->params.tuning.page_rows};
 }
 
-static void feed(struct watched *d);
+static void feed(struct watched *watched);
 
 static void have_page(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct watched *d = ctx;
-    struct space_response a = {0};
+    struct watched *watched = ctx;
+    struct space_response response = {0};
     struct rows_reader rows;
     struct space_watch *w, *next;
     (void)config;
-    CHECK(d->feeding);
-    int rc = status ? status : space_response_decode((struct space_bytes){result, size}, &a, &rows);
-    for (w = TAILQ_FIRST(&d->watches); w; w = next) {
+    CHECK(watched->feeding);
+    int rc = status;
+    if (rc == 0) {
+        rc = space_response_decode((struct space_bytes){result, size}, &response, &rows);
+    }
+    for (w = TAILQ_FIRST(&watched->watches); w; w = next) {
         next = TAILQ_NEXT(w, link);
         w->busy++;
-        if (rc != 0 || !share(w, &a, &rows)) {
+        bool is_served = false;
+        if (rc == 0) {
+            is_served = share(w, &response, &rows);
+        }
+        if (!is_served) {
             w->again = true;
         }
-        go_on(w);
+        end_busy(w);
     }
-    d->feeding = false;
-    d->revision = a.revision > d->revision ? a.revision : d->revision;
-    if (TAILQ_EMPTY(&d->watches)) {
-        watched_over(d);
-    } else if (d->has_more_changes || a.more) {
-        feed(d);
+    watched->feeding = false;
+    watched->revision = MAX(response.revision, watched->revision);
+    if (TAILQ_EMPTY(&watched->watches)) {
+        watched_over(watched);
+    } else if (watched->has_more_changes || response.more) {
+        feed(watched);
     }
 }
 
 /* Reads the local changes once for all watches of the space that are up to date. */
-static void feed(struct watched *d) {
-    struct spaces *s = d->spaces;
-    d->has_more_changes = true;
-    if (d->feeding || s->stopped) {
+static void feed(struct watched *watched) {
+    struct spaces *s = watched->spaces;
+    watched->has_more_changes = true;
+    if (watched->feeding || s->stopped) {
         return;
     }
-    const struct query q = next_page(d);
-    d->has_more_changes = false;
-    d->feeding = true;
-    groups_query_local(s->params.groups, d->group, &q, have_page, d);
+    const struct query q = next_page(watched);
+    watched->has_more_changes = false;
+    watched->feeding = true;
+    groups_query_local(s->params.groups, watched->group, &q, have_page, watched);
 }
 
 void space_changed(struct spaces *s, const struct digest *space) {
-    struct watched *d;
-    HASH_FIND(hh, s->watched, space, sizeof(*space), d);
-    if (d && !TAILQ_EMPTY(&d->watches)) {
-        feed(d);
+    struct watched *watched;
+    HASH_FIND(hh, s->watched, space, sizeof(*space), watched);
+    if (watched && !TAILQ_EMPTY(&watched->watches)) {
+        feed(watched);
     }
 }
 
 static void confirm(struct space_watch *w, const struct space_response *page, const struct rows_reader *rows) {
-    if ((w->current_ms == WATCH_NEVER && w->revision > page->revision) || !share(w, page, rows)) {
+    if (w->current_ms == WATCH_NEVER && w->revision > page->revision) {
+        w->elsewhere = w->again = true;
+        return;
+    }
+    if (!share(w, page, rows)) {
         w->elsewhere = w->again = true;
     } else if (!page->more) {
         w->current_ms = w->of->requested_ms;
@@ -334,66 +365,80 @@ static void confirm(struct space_watch *w, const struct space_response *page, co
 
 static void have_leaders_page(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                               size_t size) {
-    struct watched *d = ctx;
-    struct space_response a = {0};
+    struct watched *watched = ctx;
+    struct space_response response = {0};
     struct rows_reader rows;
     struct space_watch *w, *next;
     (void)config;
-    CHECK(d->querying);
-    int rc = status ? status : space_response_decode((struct space_bytes){result, size}, &a, &rows);
-    bool reports = rc != 0 || now_of(d) >= d->report_ms;
-    d->report_ms = rc ? 0 : reports ? now_of(d) + WATCH_FRESH_MS : d->report_ms;
-    for (w = TAILQ_FIRST(&d->watches); w; w = next) {
+    CHECK(watched->querying);
+    int rc = status;
+    if (rc == 0) {
+        rc = space_response_decode((struct space_bytes){result, size}, &response, &rows);
+    }
+    bool reports = rc != 0 || now_of(watched) >= watched->report_ms;
+    if (rc) {
+        watched->report_ms = 0;
+    } else if (reports) {
+        watched->report_ms = now_of(watched) + WATCH_FRESH_MS;
+    }
+    for (w = TAILQ_FIRST(&watched->watches); w; w = next) {
         next = TAILQ_NEXT(w, link);
         w->busy++;
         if (rc == 0) {
-            confirm(w, &a, &rows);
+            confirm(w, &response, &rows);
         }
-        w->owes_report = reports ? w->held && rc == 0 : w->owes_report;
+        if (reports) {
+            w->owes_report = w->held && rc == 0;
+        }
         if (reports && !w->held && (rc != 0 || w->state == WATCH_FOLLOWING)) {
             send_response(w, (struct space_response){.status = rc ? ERR_UNAVAILABLE : 0}, NULL);
         }
-        go_on(w);
+        end_busy(w);
     }
-    d->querying = false;
-    d->revision = a.revision > d->revision ? a.revision : d->revision;
-    uint64_t pause_ms = spaces_here(d->spaces, d->group) ? WATCH_FRESH_MS : WATCH_ELSEWHERE_MS;
-    if (TAILQ_EMPTY(&d->watches)) {
-        watched_over(d);
+    watched->querying = false;
+    watched->revision = MAX(response.revision, watched->revision);
+    if (TAILQ_EMPTY(&watched->watches)) {
+        watched_over(watched);
+    } else if (rc) {
+        look_again(watched, WATCH_RETRY_MS);
+    } else if (response.more) {
+        look_again(watched, 0);
+    } else if (spaces_here(watched->spaces, watched->group)) {
+        look_again(watched, WATCH_FRESH_MS);
     } else {
-        look_again(d, rc ? WATCH_RETRY_MS : a.more ? 0 : pause_ms);
+        look_again(watched, WATCH_ELSEWHERE_MS);
     }
 }
 
 static void watched_fire(struct timer *t) {
-    struct watched *d = CONTAINER(t, struct watched, timer);
-    if (TAILQ_EMPTY(&d->watches) || d->querying || d->spaces->stopped) {
+    struct watched *watched = CONTAINER(t, struct watched, timer);
+    if (TAILQ_EMPTY(&watched->watches) || watched->querying || watched->spaces->stopped) {
         return;
     }
-    const struct query q = next_page(d);
-    d->querying = true;
-    d->requested_ms = now_of(d);
-    groups_query(d->spaces->params.groups, d->group, &q, WATCH_RESPONSE_MS, have_leaders_page, d);
+    const struct query q = next_page(watched);
+    watched->querying = true;
+    watched->requested_ms = now_of(watched);
+    groups_query(watched->spaces->params.groups, watched->group, &q, WATCH_RESPONSE_MS, have_leaders_page, watched);
 }
 
 /* ---- public functions -------------------------------------------------------------------------------------------- */
 
 static struct watched *watched_of(struct spaces *s, struct space_text space) {
     struct digest id;
-    struct watched *d;
+    struct watched *watched;
     uint32_t group = spaces_group(s, space, &id);
-    HASH_FIND(hh, s->watched, &id, sizeof(id), d);
-    if (!d) {
-        d = calloc(1, sizeof(*d));
-        CHECK(d);
-        *d = (struct watched){.id = id, .spaces = s, .group = group, .timer.fire = watched_fire};
-        TAILQ_INIT(&d->watches);
-        HASH_ADD(hh, s->watched, id, sizeof(d->id), d);
+    HASH_FIND(hh, s->watched, &id, sizeof(id), watched);
+    if (!watched) {
+        watched = calloc(1, sizeof(*watched));
+        CHECK(watched);
+        *watched = (struct watched){.id = id, .spaces = s, .group = group, .timer.fire = watched_fire};
+        TAILQ_INIT(&watched->watches);
+        HASH_ADD(hh, s->watched, id, sizeof(watched->id), watched);
     }
-    if (d->count == 0) { /* Restart the timer, which may have stopped while the space had no watches. */
-        look_again(d, WATCH_ELSEWHERE_MS);
+    if (watched->count == 0) { /* Restart the timer, which may have stopped while the space had no watches. */
+        look_again(watched, WATCH_ELSEWHERE_MS);
     }
-    return d;
+    return watched;
 }
 
 static struct space_text keep(char *out, struct space_text text) {
@@ -433,7 +478,7 @@ void spaces_watch_hold(struct space_watch *w, bool held) {
         w->owes_report = false;
         send_response(w, (struct space_response){0}, NULL);
     }
-    go_on(w);
+    end_busy(w);
 }
 
 void spaces_watch_end(struct space_watch *w) {
@@ -445,21 +490,21 @@ void spaces_watch_end(struct space_watch *w) {
 }
 
 uint32_t spaces_watchers(const struct spaces *s, const struct digest *space) {
-    struct watched *d;
+    struct watched *watched;
     if (!space) {
         return s->watch_count;
     }
-    HASH_FIND(hh, s->watched, space, sizeof(*space), d);
-    return d ? d->count : 0;
+    HASH_FIND(hh, s->watched, space, sizeof(*space), watched);
+    return watched ? watched->count : 0;
 }
 
 void space_watches_release(struct spaces *s) {
-    struct watched *d, *next;
-    HASH_ITER(hh, s->watched, d, next) {
-        d->querying = true; /* Keeps watch_free from freeing `d` with the last watch. */
-        while (!TAILQ_EMPTY(&d->watches)) {
-            watch_free(TAILQ_FIRST(&d->watches));
+    struct watched *watched, *next;
+    HASH_ITER(hh, s->watched, watched, next) {
+        watched->querying = true; /* Keeps watch_free from freeing `d` with the last watch. */
+        while (!TAILQ_EMPTY(&watched->watches)) {
+            watch_free(TAILQ_FIRST(&watched->watches));
         }
-        watched_free(d);
+        watched_free(watched);
     }
 }
