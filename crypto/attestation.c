@@ -86,5 +86,8 @@ int attestation_decode(const char *text, size_t size, struct attestation *out) {
     out->expires_ms = get_number(body + AT_EXPIRES, sizeof(out->expires_ms));
     memcpy(out->signature, body + AT_SIGNATURE, sizeof(out->signature));
     attestation_encode(out, again);
-    return memcmp(again, text, size) == 0 ? 0 : ERR_INVALID;
+    if (memcmp(again, text, size) != 0) {
+        return ERR_INVALID;
+    }
+    return 0;
 }

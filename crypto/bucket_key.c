@@ -95,8 +95,11 @@ static char normalize(char c) {
     if (c >= 'A' && c <= 'Z') {
         c = (char)(c - 'A' + 'a');
     }
-    if (c == 'o' || c == 'i' || c == 'l') {
-        return c == 'o' ? '0' : '1';
+    if (c == 'o') {
+        return '0';
+    }
+    if (c == 'i' || c == 'l') {
+        return '1';
     }
     if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')) {
         return c;
@@ -140,15 +143,21 @@ void bucket_key_format_file(const struct bucket_key *key, char out[BUCKET_KEY_FI
     sodium_memzero(derived, sizeof(derived));
 }
 
-bool bucket_key_parse_file(const char *text, size_t size, struct bucket_key *out) {
+static bool parse_derived(const char *text, size_t size, struct bucket_key *out) {
     const size_t label_size = strlen(DERIVED_LABEL), digits = 2 * sizeof(out->rclone);
+    const char *label = memmem(text, size, DERIVED_LABEL, label_size);
+    if (!label || (size_t)(text + size - label) < label_size + digits) {
+        return false;
+    }
+    uint8_t *derived = (uint8_t *)&out->rclone;
+    return sodium_hex2bin(derived, sizeof(out->rclone), label + label_size, digits, NULL, NULL, NULL) == 0;
+}
+
+bool bucket_key_parse_file(const char *text, size_t size, struct bucket_key *out) {
     if (!bucket_key_parse_recovery(text, size, out->secret)) {
         return false;
     }
-    const char *label = memmem(text, size, DERIVED_LABEL, label_size);
-    if (!label || (size_t)(text + size - label) < label_size + digits ||
-        sodium_hex2bin((uint8_t *)&out->rclone, sizeof(out->rclone), label + label_size, digits, NULL, NULL, NULL) !=
-            0) {
+    if (!parse_derived(text, size, out)) {
         memset(out->id, 0, sizeof(out->id));
         return true;
     }

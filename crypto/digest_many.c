@@ -3,6 +3,7 @@
 
 #include "crypto/check.h"
 #include "crypto/digest_kernel_internal.h"
+#include "crypto/minmax.h"
 
 /* The parameter block's first word: digest length, no key, fanout 1, depth 1 (RFC 7693 §2.5). */
 #define PARAMETERS (0x01010000 | DIGEST_SIZE)
@@ -29,9 +30,13 @@ static void digest_alone(const struct digest_input *in, struct digest *out) {
 static size_t lane_feed(struct digest_lanes *l, size_t lane, const struct digest_input *in, size_t done,
                         uint8_t spare[DIGEST_BLOCK_SIZE]) {
     size_t left = input_size(in) - done;
-    size_t size = left < DIGEST_BLOCK_SIZE ? left : DIGEST_BLOCK_SIZE;
-    size_t head_size = done == 0 ? in->head_size : 0;
-    size_t at = done == 0 ? 0 : done - in->head_size;
+    size_t size = MIN(left, DIGEST_BLOCK_SIZE);
+    size_t head_size = 0, at = 0;
+    if (done == 0) {
+        head_size = in->head_size;
+    } else {
+        at = done - in->head_size;
+    }
     l->offset[lane] = done + size;
     l->last[lane] = left == size ? UINT64_MAX : 0;
     if (left > size && head_size == 0) {
@@ -65,21 +70,24 @@ void digest_in_lanes(const struct digest_kernel *k, const struct digest_input *i
     for (size_t lane = 0; lane < count; lane++) {
         active[lane] = true;
         for (size_t i = 0; i < DIGEST_STATE_WORDS; i++) {
-            l.state[i][lane] = digest_iv[i] ^ (i == 0 ? PARAMETERS : 0);
+            l.state[i][lane] = digest_iv[i];
         }
+        l.state[0][lane] ^= PARAMETERS;
     }
     for (size_t done = 0, remaining = count; remaining > 0;) {
         size_t blocks = SIZE_MAX, busy = 0;
         for (size_t lane = 0; lane < count; lane++) {
             if (active[lane]) {
                 size_t ready = lane_feed(&l, lane, &inputs[lane], done, spare[lane]);
-                blocks = ready < blocks ? ready : blocks;
+                blocks = MIN(ready, blocks);
                 busy = lane;
             }
         }
         /* An idle lane needs memory that it may read. Its result is ignored. */
         for (size_t lane = 0; lane < k->lanes; lane++) {
-            l.blocks[lane] = l.blocks[active[lane] ? lane : busy];
+            if (!active[lane]) {
+                l.blocks[lane] = l.blocks[busy];
+            }
         }
         k->compress(&l, blocks);
         done += blocks * DIGEST_BLOCK_SIZE;
@@ -100,12 +108,14 @@ static size_t digest_group(const struct digest_kernel *k, const struct digest_in
     while (k->compress && k->narrower->compress && count <= k->narrower->lanes) {
         k = k->narrower;
     }
-    count = count < k->lanes ? count : k->lanes;
+    count = MIN(count, k->lanes);
     struct digest_input group[DIGEST_LANES_MAX];
     size_t others = 0, largest = input_size(&inputs[order[0]]);
     for (size_t i = 0; i < count; i++) {
         group[i] = inputs[order[i]];
-        others += i > 0 ? input_size(&group[i]) : 0;
+        if (i > 0) {
+            others += input_size(&group[i]);
+        }
     }
     /* A kernel runs until its largest input is done. In that time, libsodium hashes up to twice as many bytes. */
     if (!k->compress || others < DIGEST_BLOCK_SIZE || others < largest - largest / 4) {
@@ -143,7 +153,7 @@ void digest_many_with(const struct digest_kernel *k, const struct digest_input *
                       struct digest *out) {
     CHECK((inputs && out) || count == 0);
     for (size_t at = 0; at < count; at += WINDOW_MAX) {
-        digest_window(k, inputs + at, count - at < WINDOW_MAX ? count - at : WINDOW_MAX, out + at);
+        digest_window(k, inputs + at, MIN(count - at, WINDOW_MAX), out + at);
     }
 }
 
@@ -190,7 +200,11 @@ static const struct digest_kernel *chosen_kernel(void) {
 }
 
 void digest_many(const struct digest_input *inputs, size_t count, struct digest *out) {
-    digest_many_with(count > 1 ? chosen_kernel() : &digest_kernel_libsodium, inputs, count, out);
+    const struct digest_kernel *kernel = &digest_kernel_libsodium;
+    if (count > 1) {
+        kernel = chosen_kernel();
+    }
+    digest_many_with(kernel, inputs, count, out);
 }
 
 const char *digest_kernel_name(void) {

@@ -18,7 +18,10 @@ _Static_assert(IDENTITY_FORMAT == 2, "FILE_HEAD contains the format number");
 _Static_assert(FILE_SIZE < IDENTITY_FILE_MAX, "the key file fits its buffer");
 
 int crypto_init(void) {
-    return sodium_init() < 0 ? ERR_IO : 0;
+    if (sodium_init() < 0) {
+        return ERR_IO;
+    }
+    return 0;
 }
 
 int identity_from_seed(const uint8_t seed[IDENTITY_SEED_SIZE], struct identity *out) {
@@ -26,8 +29,10 @@ int identity_from_seed(const uint8_t seed[IDENTITY_SEED_SIZE], struct identity *
     uint8_t secret_key[crypto_sign_SECRETKEYBYTES];
     int rc = ERR_INVALID;
     memcpy(id.seed, seed, IDENTITY_SEED_SIZE);
-    if (crypto_sign_seed_keypair(id.public_key, secret_key, seed) != 0 ||
-        crypto_sign_ed25519_sk_to_curve25519(id.dh_secret, secret_key) != 0) {
+    if (crypto_sign_seed_keypair(id.public_key, secret_key, seed) != 0) {
+        goto done;
+    }
+    if (crypto_sign_ed25519_sk_to_curve25519(id.dh_secret, secret_key) != 0) {
         goto done;
     }
     rc = identity_dh_public(id.public_key, id.dh_public);
@@ -95,7 +100,10 @@ unsigned identity_format(const char *text, size_t size) {
     for (; at < size && at < start + FORMAT_DIGITS_MAX && text[at] >= '0' && text[at] <= '9'; at++) {
         format = format * 10 + (unsigned)(text[at] - '0');
     }
-    return at < size && text[at] == ' ' ? format : 0;
+    if (at >= size || text[at] != ' ') {
+        return 0;
+    }
+    return format;
 }
 
 /* 32 bytes in hexadecimal. */
@@ -112,7 +120,10 @@ int identity_decode(const char *text, size_t size, struct identity *out) {
     _Static_assert(IDENTITY_SEED_SIZE == 32 && IDENTITY_PUBLIC_SIZE == 32, "read_hex reads both");
     CHECK(text || size == 0);
     if (!has_prefix(text, size, FILE_HEAD)) {
-        return has_prefix(text, size, FILE_PREFIX) ? ERR_VERSION : ERR_INVALID;
+        if (has_prefix(text, size, FILE_PREFIX)) {
+            return ERR_VERSION;
+        }
+        return ERR_INVALID;
     }
     if (size != FILE_SIZE || text[FILE_ID - 1] != ' ' || text[size - 1] != '\n') {
         return ERR_INVALID;
@@ -120,14 +131,23 @@ int identity_decode(const char *text, size_t size, struct identity *out) {
     struct identity id = {0};
     uint8_t seed[IDENTITY_SEED_SIZE], sent[IDENTITY_PUBLIC_SIZE];
     int rc = read_hex(text + FILE_SEED, seed);
-    rc = rc ? rc : read_hex(text + FILE_ID, sent);
-    rc = rc ? rc : identity_from_seed(seed, &id);
-    if (rc == 0 && memcmp(id.public_key, sent, sizeof(sent)) != 0) {
+    if (rc != 0) {
+        goto done;
+    }
+    rc = read_hex(text + FILE_ID, sent);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = identity_from_seed(seed, &id);
+    if (rc != 0) {
+        goto done;
+    }
+    if (memcmp(id.public_key, sent, sizeof(sent)) != 0) {
         rc = ERR_CORRUPT;
+        goto done;
     }
-    if (rc == 0) {
-        *out = id;
-    }
+    *out = id;
+done:
     sodium_memzero(seed, sizeof(seed));
     sodium_memzero(&id, sizeof(id));
     return rc;

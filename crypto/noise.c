@@ -109,11 +109,15 @@ static int mix_token(struct noise *n, enum token token) {
     CHECK(token >= TOKEN_EE && token <= TOKEN_SS);
     bool initiator_static = token == TOKEN_SE || token == TOKEN_SS;
     bool responder_static = token == TOKEN_ES || token == TOKEN_SS;
-    bool own_static = n->initiator ? initiator_static : responder_static;
-    bool remote_static = n->initiator ? responder_static : initiator_static;
+    bool own_static = initiator_static, remote_static = responder_static;
+    if (!n->initiator) {
+        own_static = responder_static;
+        remote_static = initiator_static;
+    }
     CHECK(!remote_static || n->has_remote);
-    return mix_dh(n, own_static ? n->static_secret : n->ephemeral_secret,
-                  remote_static ? n->remote_static : n->remote_ephemeral);
+    const uint8_t *secret = own_static ? n->static_secret : n->ephemeral_secret;
+    const uint8_t *public_key = remote_static ? n->remote_static : n->remote_ephemeral;
+    return mix_dh(n, secret, public_key);
 }
 
 static size_t seal_overhead(const struct noise *n) {
@@ -137,10 +141,7 @@ static size_t seal_and_hash(struct noise *n, const uint8_t *plain, size_t size, 
 static int open_and_hash(struct noise *n, const uint8_t *sealed, size_t size, uint8_t *out) {
     CHECK(size >= seal_overhead(n));
     if (n->has_key) {
-        int rc = noise_aead_open(&n->cipher, (struct noise_ad){n->hash, sizeof(n->hash)}, sealed, size, out);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(noise_aead_open(&n->cipher, (struct noise_ad){n->hash, sizeof(n->hash)}, sealed, size, out));
         n->cipher.nonce++;
     } else if (size > 0) {
         memcpy(out, sealed, size);
@@ -213,18 +214,18 @@ bool noise_my_turn(const struct noise *n) {
 /* Returns the size of the next message without its payload. Everything after a DH token is encrypted and has a tag. */
 static size_t message_overhead(const struct noise *n) {
     const uint8_t *tokens = n->pattern->tokens[n->next];
-    bool sealed = n->has_key;
+    size_t tag_size = seal_overhead(n);
     size_t size = 0;
     for (unsigned i = 0; i < TOKENS_MAX && tokens[i] != TOKEN_END; i++) {
         if (tokens[i] == TOKEN_E) {
             size += KEY_SIZE;
         } else if (tokens[i] == TOKEN_S) {
-            size += KEY_SIZE + (sealed ? NOISE_TAG_SIZE : 0);
+            size += KEY_SIZE + tag_size;
         } else {
-            sealed = true;
+            tag_size = NOISE_TAG_SIZE;
         }
     }
-    return size + (sealed ? NOISE_TAG_SIZE : 0);
+    return size + tag_size;
 }
 
 static int write_message(struct noise *n, const uint8_t *payload, size_t payload_size, uint8_t *out) {
@@ -266,7 +267,6 @@ int noise_write(struct noise *n, const void *payload, size_t payload_size, uint8
 static int read_message(struct noise *n, const uint8_t *in, const uint8_t *end, uint8_t *payload) {
     const uint8_t *tokens = n->pattern->tokens[n->next];
     for (unsigned i = 0; i < TOKENS_MAX && tokens[i] != TOKEN_END; i++) {
-        int rc = 0;
         if (tokens[i] == TOKEN_E) {
             memcpy(n->remote_ephemeral, in, KEY_SIZE);
             mix_hash(n, in, KEY_SIZE);
@@ -274,14 +274,11 @@ static int read_message(struct noise *n, const uint8_t *in, const uint8_t *end, 
         } else if (tokens[i] == TOKEN_S) {
             CHECK(!n->has_remote);
             size_t size = KEY_SIZE + seal_overhead(n);
-            rc = open_and_hash(n, in, size, n->remote_static);
-            n->has_remote = rc == 0;
+            TRY(open_and_hash(n, in, size, n->remote_static));
+            n->has_remote = true;
             in += size;
         } else {
-            rc = mix_token(n, tokens[i]);
-        }
-        if (rc != 0) {
-            return rc;
+            TRY(mix_token(n, tokens[i]));
         }
     }
     CHECK(in <= end);
@@ -304,7 +301,9 @@ int noise_read(struct noise *n, const uint8_t *message, size_t size, uint8_t pay
         *ret_payload_size = size - overhead;
     }
 done:
-    n->failed = n->failed || rc != 0;
+    if (rc != 0) {
+        n->failed = true;
+    }
     return rc;
 }
 

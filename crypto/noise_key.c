@@ -24,11 +24,9 @@ void noise_seal(struct noise_key *k, const uint8_t *plain, size_t size, uint8_t 
 
 int noise_open(struct noise_key *k, const uint8_t *sealed, size_t size, uint8_t *out) {
     CHECK(k->nonce < NOISE_NONCE_REKEY);
-    int rc = noise_aead_open(k, no_ad, sealed, size, out);
-    if (rc == 0) {
-        k->nonce++;
-    }
-    return rc;
+    TRY(noise_aead_open(k, no_ad, sealed, size, out));
+    k->nonce++;
+    return 0;
 }
 
 void noise_rekey(struct noise_key *k) {

@@ -63,16 +63,20 @@ static const char *read_word(const char *word, const char *end, struct s3_master
     if (starts_with(word, S3_KEY_WORD)) {
         return read_key(word + strlen(S3_KEY_WORD), end, keys);
     }
-    return starts_with(word, S3_USE_WORD) && read_name(word + strlen(S3_USE_WORD), used) == end
-               ? NULL
-               : "expected a key from 'shoal sse-key add', or " S3_USE_WORD "NAME";
+    if (starts_with(word, S3_USE_WORD) && read_name(word + strlen(S3_USE_WORD), used) == end) {
+        return NULL;
+    }
+    return "expected a key from 'shoal sse-key add', or " S3_USE_WORD "NAME";
 }
 
 /* A file whose lines were joined with commas would lose all keys after its first comment. */
 static const char *check_comment(const char *comment, const char *end) {
     for (const char *at = comment; at < end; at++) {
-        const char *word = *at == ',' ? at + 1 + strspn(at + 1, " \t") : NULL;
-        if (word && (starts_with(word, S3_KEY_WORD) || starts_with(word, S3_USE_WORD))) {
+        if (*at != ',') {
+            continue;
+        }
+        const char *word = at + 1 + strspn(at + 1, " \t");
+        if (starts_with(word, S3_KEY_WORD) || starts_with(word, S3_USE_WORD)) {
             return "a comment hides the keys after it; remove the comment";
         }
     }
@@ -84,13 +88,19 @@ bool s3_master_keys_parse(const char *text, struct s3_master_keys *out, char err
     char used[S3_MASTER_NAME_MAX + 1] = "";
     const char *fault = NULL;
     unsigned line = 1;
-    text += starts_with(text, BYTE_ORDER_MARK) ? strlen(BYTE_ORDER_MARK) : 0; /* of a file that became a variable */
+    if (starts_with(text, BYTE_ORDER_MARK)) {
+        text += strlen(BYTE_ORDER_MARK); /* of a file that became a variable */
+    }
     for (const char *at = text, *end; *at && !fault; at = end) {
-        end = at + strcspn(at, *at == '#' ? "\n" : SEPARATORS);
-        if (end == at) {
-            line += *end++ == '\n';
+        if (*at == '#') {
+            end = at + strcspn(at, "\n");
+            fault = check_comment(at, end);
+        } else if (strchr(SEPARATORS, *at)) {
+            end = at + 1;
+            line += *at == '\n';
         } else {
-            fault = *at == '#' ? check_comment(at, end) : read_word(at, end, &keys, used);
+            end = at + strcspn(at, SEPARATORS);
+            fault = read_word(at, end, &keys, used);
         }
     }
     const struct s3_master_key *current = s3_master_key_find(&keys, used[0] ? used : keys.at[0].name);

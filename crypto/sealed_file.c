@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 static const uint8_t content_magic[] = {'R', 'C', 'L', 'O', 'N', 'E', 0, 0};
 
@@ -49,9 +50,10 @@ uint64_t sealed_stored_size(uint64_t plain_size) {
 }
 
 uint64_t sealed_plain_size(uint64_t stored_size) {
-    const uint64_t size = stored_size > SEALED_HEADER_SIZE ? stored_size - SEALED_HEADER_SIZE : 0;
+    const uint64_t size = stored_size - MIN(stored_size, SEALED_HEADER_SIZE);
     const uint64_t last = size % SEALED_BLOCK_STORED;
-    return size / SEALED_BLOCK_STORED * SEALED_BLOCK_PLAIN + (last > SEALED_TAG_SIZE ? last - SEALED_TAG_SIZE : 0);
+    const uint64_t last_plain = last - MIN(last, SEALED_TAG_SIZE);
+    return size / SEALED_BLOCK_STORED * SEALED_BLOCK_PLAIN + last_plain;
 }
 
 void sealed_header(const struct seal *seal, uint8_t out[SEALED_HEADER_SIZE]) {
@@ -88,8 +90,10 @@ void sealed_metadata_encrypt(const struct bucket_key *key, const uint8_t nonce[S
 }
 
 bool sealed_metadata_decrypt(const struct bucket_key *key, const uint8_t *stored, size_t size, uint8_t *out) {
-    return size >= SEALED_METADATA_OVERHEAD &&
-           crypto_aead_xchacha20poly1305_ietf_decrypt(out, NULL, NULL, stored + SEALED_NONCE_SIZE,
+    if (size < SEALED_METADATA_OVERHEAD) {
+        return false;
+    }
+    return crypto_aead_xchacha20poly1305_ietf_decrypt(out, NULL, NULL, stored + SEALED_NONCE_SIZE,
                                                       size - SEALED_NONCE_SIZE, NULL, 0, stored, key->metadata) == 0;
 }
 
@@ -119,8 +123,10 @@ bool seal_open(const struct bucket_key *key, const uint8_t *bytes, size_t size, 
         return false;
     }
     memcpy(&box, bytes, sizeof(box));
-    if (memcmp(box.key_id, key->id, sizeof(box.key_id)) != 0 ||
-        crypto_aead_xchacha20poly1305_ietf_decrypt((uint8_t *)&r, NULL, NULL, box.record, sizeof(box.record),
+    if (memcmp(box.key_id, key->id, sizeof(box.key_id)) != 0) {
+        return false;
+    }
+    if (crypto_aead_xchacha20poly1305_ietf_decrypt((uint8_t *)&r, NULL, NULL, box.record, sizeof(box.record),
                                                    (const uint8_t *)name, strlen(name), box.nonce, key->seal) != 0) {
         return false;
     }

@@ -9,6 +9,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define LENGTH_SIZE 2
 #define OFFER_SIZE 1
@@ -74,7 +75,10 @@ static int make_in(struct session *s, size_t size) {
     }
     size_t capacity = IN_SMALL; /* keep it small: the whole buffer is wiped after each read */
     while (capacity < size) {
-        capacity = 2 * capacity < SESSION_RECORD_MAX ? 2 * capacity : IN_LARGE;
+        capacity *= 2;
+        if (capacity >= SESSION_RECORD_MAX) {
+            capacity = IN_LARGE;
+        }
     }
     uint8_t *in = malloc(capacity);
     if (!in) {
@@ -131,10 +135,7 @@ static int new_candidates(struct session *s, const struct session_params *params
             .static_public = params->self->dh_public,
             .ephemeral_secret = params->ephemeral_secret,
         };
-        int rc = noise_new(&noise, &s->candidates[i]);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(noise_new(&noise, &s->candidates[i]));
     }
     return 0;
 }
@@ -201,11 +202,9 @@ static int reserve_record(struct session *s, size_t size, session_reserve *reser
 
 static int emit(struct session *s, const uint8_t *record, size_t size, session_reserve *reserve, void *ctx) {
     uint8_t *at;
-    int rc = reserve_record(s, size, reserve, ctx, &at);
-    if (rc == 0) {
-        memcpy(at, record, size);
-    }
-    return rc;
+    TRY(reserve_record(s, size, reserve, ctx, &at));
+    memcpy(at, record, size);
+    return 0;
 }
 
 /*
@@ -217,7 +216,9 @@ static int write_offer(struct session *s, session_reserve *reserve, void *ctx) {
     uint8_t message[HANDSHAKE_RECORD_MAX];
     size_t size = 0;
     for (unsigned i = 0; i < NOISE_CIPHERS; i++) {
-        offer |= (uint8_t)(s->candidates[i] ? 1U << i : 0);
+        if (s->candidates[i]) {
+            offer |= (uint8_t)(1U << i);
+        }
     }
     for (unsigned i = 0; i < NOISE_CIPHERS; i++) {
         if (s->candidates[i]) {
@@ -232,14 +233,17 @@ static int write_handshake(struct session *s, session_reserve *reserve, void *ct
     uint8_t message[HANDSHAKE_RECORD_MAX];
     size_t prefix = s->initiator ? 0 : CHOICE_SIZE, size;
     message[0] = (uint8_t)s->cipher;
-    int rc = noise_write(s->noise, s->hello, s->hello_size, message + prefix, sizeof(message) - prefix, &size);
-    return rc != 0 ? rc : emit(s, message, prefix + size, reserve, ctx);
+    TRY(noise_write(s->noise, s->hello, s->hello_size, message + prefix, sizeof(message) - prefix, &size));
+    return emit(s, message, prefix + size, reserve, ctx);
 }
 
 int session_start(struct session *s, session_reserve *reserve, void *ctx) {
     CHECK(!s->started && s->state == SESSION_HANDSHAKE);
     s->started = true;
-    return s->initiator ? fail_on(s, write_offer(s, reserve, ctx)) : 0;
+    if (s->initiator) {
+        return fail_on(s, write_offer(s, reserve, ctx));
+    }
+    return 0;
 }
 
 /* Continues with this cipher's candidate alone. Returns ERR_PROTOCOL if there is none. */
@@ -264,31 +268,27 @@ static int read_offer(struct session *s, struct input message) {
             continue;
         }
         size_t size;
-        int rc = noise_read(s->candidates[i], message.bytes, message.size, payload, &size);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(noise_read(s->candidates[i], message.bytes, message.size, payload, &size));
         if (size != OFFER_SIZE) {
             return ERR_PROTOCOL;
         }
-        taken = (payload[0] >> i & 1) != 0 ? i : taken;
+        if ((payload[0] >> i & 1) != 0) {
+            taken = i;
+        }
     }
     return take_cipher(s, taken);
 }
 
 static int response_offer(struct session *s, struct input message, const struct session_callbacks *cb) {
-    int rc = read_offer(s, message);
-    return rc != 0 ? rc : write_handshake(s, cb->reserve, cb->ctx);
+    TRY(read_offer(s, message));
+    return write_handshake(s, cb->reserve, cb->ctx);
 }
 
 /* Reads message 2 or 3, which carries the peer's encrypted hello. */
 static int read_handshake(struct session *s, struct input message) {
     uint8_t payload[NOISE_PAYLOAD_MAX];
     size_t size;
-    int rc = noise_read(s->noise, message.bytes, message.size, payload, &size);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(noise_read(s->noise, message.bytes, message.size, payload, &size));
     if (size > SESSION_HELLO_MAX) {
         return ERR_PROTOCOL;
     }
@@ -308,27 +308,29 @@ static void finish_handshake(struct session *s) {
 
 /* The initiator reads message 2 and writes message 3; the responder reads message 3. The session is then open. */
 static int receive_last(struct session *s, struct input message, const struct session_callbacks *cb) {
-    int rc = 0;
     if (s->initiator) {
         CHECK(message.size >= CHOICE_SIZE);
-        rc = take_cipher(s, message.bytes[0]);
+        TRY(take_cipher(s, message.bytes[0]));
         message.bytes += CHOICE_SIZE;
         message.size -= CHOICE_SIZE;
     }
-    rc = rc != 0 ? rc : read_handshake(s, message);
-    if (rc == 0 && s->initiator) {
-        rc = write_handshake(s, cb->reserve, cb->ctx);
-    }
-    if (rc != 0) {
-        return rc;
+    TRY(read_handshake(s, message));
+    if (s->initiator) {
+        TRY(write_handshake(s, cb->reserve, cb->ctx));
     }
     finish_handshake(s);
-    return cb->opened ? cb->opened(cb->ctx) : 0;
+    if (!cb->opened) {
+        return 0;
+    }
+    return cb->opened(cb->ctx);
 }
 
 static int receive_handshake(struct session *s, struct input message, const struct session_callbacks *cb) {
     bool first = !s->initiator && !s->noise;
-    return first ? response_offer(s, message, cb) : receive_last(s, message, cb);
+    if (first) {
+        return response_offer(s, message, cb);
+    }
+    return receive_last(s, message, cb);
 }
 
 /* The nonce counts the records, so both sides rekey at the same one. */
@@ -340,17 +342,16 @@ static void rekey_when_due(struct noise_key *key) {
 }
 
 static int receive_sealed(struct session *s, struct input record, const struct session_callbacks *cb) {
-    uint8_t *plain = cb->place ? cb->place(cb->ctx, record.size - NOISE_TAG_SIZE) : NULL;
-    int rc = plain ? 0 : make_in(s, LENGTH_SIZE + record.size);
-    if (rc != 0) {
-        return rc;
+    uint8_t *plain = NULL;
+    if (cb->place) {
+        plain = cb->place(cb->ctx, record.size - NOISE_TAG_SIZE);
     }
     CHECK(s->in_used == 0);
-    plain = plain ? plain : s->in + LENGTH_SIZE; /* a record that arrived in pieces is decrypted in place */
-    rc = noise_open(&s->receive_key, record.bytes, record.size, plain);
-    if (rc != 0) {
-        return rc;
+    if (!plain) {
+        TRY(make_in(s, LENGTH_SIZE + record.size));
+        plain = s->in + LENGTH_SIZE; /* a record that arrived in pieces is decrypted in place */
     }
+    TRY(noise_open(&s->receive_key, record.bytes, record.size, plain));
     rekey_when_due(&s->receive_key);
     return cb->plain(cb->ctx, plain, record.size - NOISE_TAG_SIZE);
 }
@@ -359,7 +360,10 @@ static int receive_sealed(struct session *s, struct input record, const struct s
  * An oversized record is rejected by its length alone. A sender never encrypts empty plaintext, so that is invalid too.
  */
 static bool size_acceptable(const struct session *s, size_t size) {
-    return s->state == SESSION_HANDSHAKE ? size > 0 && size <= HANDSHAKE_RECORD_MAX : size > NOISE_TAG_SIZE;
+    if (s->state == SESSION_HANDSHAKE) {
+        return size > 0 && size <= HANDSHAKE_RECORD_MAX;
+    }
+    return size > NOISE_TAG_SIZE;
 }
 
 static size_t record_size(const uint8_t *prefix) {
@@ -367,12 +371,9 @@ static size_t record_size(const uint8_t *prefix) {
 }
 
 static int take(struct session *s, struct input *input, size_t until) {
-    int rc = make_in(s, until);
-    if (rc != 0) {
-        return rc;
-    }
-    size_t wanted = until > s->in_used ? until - s->in_used : 0;
-    size_t taken = wanted < input->size ? wanted : input->size;
+    TRY(make_in(s, until));
+    size_t wanted = until - MIN(s->in_used, until);
+    size_t taken = MIN(wanted, input->size);
     if (taken > 0) {
         memcpy(s->in + s->in_used, input->bytes, taken);
         s->in_used += taken;
@@ -400,36 +401,34 @@ static int next_record(struct session *s, struct input *input, struct input *ret
             return 0;
         }
     }
-    int rc = take(s, input, LENGTH_SIZE);
-    if (rc != 0 || s->in_used < LENGTH_SIZE) {
-        return rc;
+    TRY(take(s, input, LENGTH_SIZE));
+    if (s->in_used < LENGTH_SIZE) {
+        return 0;
     }
     size_t size = record_size(s->in);
     if (!size_acceptable(s, size)) {
         return ERR_PROTOCOL;
     }
-    rc = take(s, input, LENGTH_SIZE + size);
-    if (rc == 0 && s->in_used == LENGTH_SIZE + size) {
+    TRY(take(s, input, LENGTH_SIZE + size));
+    if (s->in_used == LENGTH_SIZE + size) {
         *ret_record = (struct input){s->in + LENGTH_SIZE, size};
         s->in_used = 0;
     }
-    return rc;
+    return 0;
 }
 
 static int receive_records(struct session *s, struct input input, const struct session_callbacks *cb) {
     while (input.size > 0) {
         struct input record;
-        int rc = next_record(s, &input, &record);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(next_record(s, &input, &record));
         if (!record.bytes) {
             CHECK(input.size == 0);
             break;
         }
-        rc = s->state == SESSION_HANDSHAKE ? receive_handshake(s, record, cb) : receive_sealed(s, record, cb);
-        if (rc != 0) {
-            return rc;
+        if (s->state == SESSION_HANDSHAKE) {
+            TRY(receive_handshake(s, record, cb));
+        } else {
+            TRY(receive_sealed(s, record, cb));
         }
         if (s->state == SESSION_DEAD) {
             return ERR_CLOSED; /* a send from a callback has failed */
@@ -457,11 +456,14 @@ int session_receive(struct session *s, const uint8_t *bytes, size_t size, const 
 int session_send(struct session *s, const uint8_t *plain, size_t size, session_reserve *reserve, void *ctx) {
     CHECK(plain || size == 0);
     CHECK(!s->sending);
+    if (s->state == SESSION_DEAD) {
+        return ERR_CLOSED;
+    }
     if (s->state != SESSION_OPEN) {
-        return s->state == SESSION_DEAD ? ERR_CLOSED : ERR_PRECONDITION;
+        return ERR_PRECONDITION;
     }
     while (size > 0) {
-        size_t piece = size < SESSION_PLAIN_MAX ? size : SESSION_PLAIN_MAX;
+        size_t piece = MIN(size, SESSION_PLAIN_MAX);
         uint8_t *record;
         int rc = reserve_record(s, piece + NOISE_TAG_SIZE, reserve, ctx, &record);
         if (rc != 0) {

@@ -7,6 +7,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define NAME "shoal"
 #define NAME_SIZE (sizeof(NAME) - 1)
@@ -158,7 +159,10 @@ static int body_decode(const uint8_t *body, size_t size, struct ticket *t) {
             return ERR_INVALID;
         }
     }
-    return !r.failed && r.left == 0 && hosts_valid(t) ? 0 : ERR_INVALID;
+    if (r.failed || r.left != 0 || !hosts_valid(t)) {
+        return ERR_INVALID;
+    }
+    return 0;
 }
 
 static bool is_space(char c) {
@@ -174,7 +178,10 @@ static int head_decode(const char *text, size_t size) {
     if (version == NODE_DIGIT || version == CLIENT_DIGIT) {
         return 0;
     }
-    return version >= '0' && version <= '9' ? ERR_VERSION : ERR_INVALID;
+    if (version >= '0' && version <= '9') {
+        return ERR_VERSION;
+    }
+    return ERR_INVALID;
 }
 
 int ticket_decode(const char *text, size_t size, struct ticket *out) {
@@ -195,9 +202,9 @@ int ticket_decode(const char *text, size_t size, struct ticket *out) {
     struct ticket t;
     size_t body_size = 0;
     rc = ERR_INVALID;
-    if (sodium_base642bin(body, sizeof(body), text + HEAD_SIZE, size - HEAD_SIZE, NULL, &body_size, NULL, BASE64) !=
-            0 ||
-        body_size < CHECKSUM_SIZE) {
+    const int failed =
+        sodium_base642bin(body, sizeof(body), text + HEAD_SIZE, size - HEAD_SIZE, NULL, &body_size, NULL, BASE64);
+    if (failed || body_size < CHECKSUM_SIZE) {
         goto done;
     }
     checksum(body, body_size - CHECKSUM_SIZE, sum);
@@ -242,12 +249,18 @@ size_t ticket_measure(const char *text, size_t size) {
         return 0;
     }
     uint8_t body[TICKET_TEXT_MAX / 4 * 3];
-    size_t digits = (size < TICKET_TEXT_MAX ? size : TICKET_TEXT_MAX) - HEAD_SIZE, body_size = 0;
+    size_t digits = MIN(size, TICKET_TEXT_MAX) - HEAD_SIZE, body_size = 0;
     digits -= digits % 4; /* only whole groups of base64 always decode */
     int rc = sodium_base642bin(body, sizeof(body), text + HEAD_SIZE, digits, NULL, &body_size, NULL, BASE64);
-    size_t needed = rc == 0 ? body_measure(body, body_size) : 0;
+    size_t needed = 0;
+    if (rc == 0) {
+        needed = body_measure(body, body_size);
+    }
     sodium_memzero(body, sizeof(body));
-    return needed == 0 ? 0 : HEAD_SIZE + sodium_base64_encoded_len(needed, BASE64) - 1;
+    if (needed == 0) {
+        return 0;
+    }
+    return HEAD_SIZE + sodium_base64_encoded_len(needed, BASE64) - 1;
 }
 
 void ticket_release(struct ticket *t) {

@@ -69,7 +69,7 @@ static void print_file_text(const struct import_report *r, const struct import_t
 static void note_bucket(struct import_report *r, const struct old_swarm *swarm, const char *name) {
     struct incomplete_bucket *bucket;
     HASH_FIND_STR(r->incomplete, name, bucket);
-    if (!bucket && strcmp(name, r->last_bucket) != 0 && old_swarm_incomplete_shards(swarm, name) > 0) {
+    if (!bucket && strcmp(name, r->last_bucket) != 0 && old_swarm_incomplete_partitions(swarm, name) > 0) {
         bucket = calloc(1, sizeof(*bucket));
         CHECK(bucket);
         snprintf(bucket->name, sizeof(bucket->name), "%s", name);
@@ -138,7 +138,7 @@ static bool explain_arcs(const struct import_report *r, const struct old_swarm *
     }
     for (const struct incomplete_bucket *bucket = r->incomplete; bucket; bucket = bucket->hh.next) {
         cli_error("import: bucket %s has %u of its %d shards in these arcs", bucket->name,
-                  old_swarm_incomplete_shards(swarm, bucket->name), OLD_SHARDS);
+                  old_swarm_incomplete_partitions(swarm, bucket->name), OLD_PARTITIONS);
     }
     for (size_t i = 0; i < info->absent_count && (!complete || r->counts[IMPORT_FAILED] > 0); i++) {
         cli_error("import: the directory of node %" PRIu32 " (%s) was not given: add it and run the import again",

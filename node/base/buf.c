@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define BUF_CAPACITY_MIN 256 /* most messages fit, so they are allocated once */
 #define BUF_SPARE 64         /* after a large append, so that the fields behind it do not move it */
@@ -29,10 +30,10 @@ static void buf_reserve(struct buf *b, size_t needed) {
     CHECK(needed <= b->limit);
     size_t capacity = b->capacity > b->limit / 2 ? b->limit : b->capacity * 2;
     if (capacity < BUF_CAPACITY_MIN) {
-        capacity = BUF_CAPACITY_MIN < b->limit ? BUF_CAPACITY_MIN : b->limit;
+        capacity = MIN(BUF_CAPACITY_MIN, b->limit);
     }
     if (capacity < needed) {
-        capacity = b->limit - needed > BUF_SPARE ? needed + BUF_SPARE : b->limit;
+        capacity = needed + MIN(b->limit - needed, BUF_SPARE);
     }
     uint8_t *bytes = realloc(b->bytes, capacity);
     if (!bytes) {

@@ -3,11 +3,15 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define JUMP_FIELDS 3
 
 uint64_t clock_jump_size_ms(struct clock_jump jump) {
-    return jump.to_ms > jump.from_ms ? jump.to_ms - jump.from_ms : jump.from_ms - jump.to_ms;
+    if (jump.to_ms > jump.from_ms) {
+        return jump.to_ms - jump.from_ms;
+    }
+    return jump.from_ms - jump.to_ms;
 }
 
 static void forget_one(struct clock_jumps *jumps) {
@@ -22,7 +26,7 @@ static void forget_one(struct clock_jumps *jumps) {
 }
 
 static uint64_t bounded(uint64_t date_ms) {
-    return date_ms < CLOCK_DATE_MAX_MS ? date_ms : CLOCK_DATE_MAX_MS;
+    return MIN(date_ms, CLOCK_DATE_MAX_MS);
 }
 
 void clock_jumps_add(struct clock_jumps *jumps, struct clock_jump jump) {
@@ -53,7 +57,10 @@ static int64_t unmeasured_ms(const struct clock_jumps *jumps, uint64_t since_ms,
         sum_ms += (int64_t)jump->to_ms - (int64_t)jump->from_ms;
         period_end_ms = jump->from_ms;
     }
-    return since_ms <= period_end_ms + CLOCK_JITTER_MS ? sum_ms : if_skipped_ms;
+    if (since_ms <= period_end_ms + CLOCK_JITTER_MS) {
+        return sum_ms;
+    }
+    return if_skipped_ms;
 }
 
 uint64_t clock_jumps_measured_ms(const struct clock_jumps *jumps, uint64_t since_ms, uint64_t now_ms) {
@@ -62,7 +69,10 @@ uint64_t clock_jumps_measured_ms(const struct clock_jumps *jumps, uint64_t since
     if (gap_ms <= 0) {
         return now_ms;
     }
-    return (uint64_t)gap_ms < now_ms ? now_ms - (uint64_t)gap_ms : 0;
+    if ((uint64_t)gap_ms >= now_ms) {
+        return 0;
+    }
+    return now_ms - (uint64_t)gap_ms;
 }
 
 void clock_jumps_put(struct buf *b, const struct clock_jumps *jumps) {

@@ -220,7 +220,10 @@ static uint64_t get_argument(struct cbor_reader *r, enum item_kind wanted, uint6
 
 uint64_t cbor_get_uint(struct cbor_reader *r, uint64_t max) {
     uint64_t v;
-    return get_tiny(r, MAJOR_UINT, max, &v) ? v : get_argument(r, ITEM_UINT, max);
+    if (get_tiny(r, MAJOR_UINT, max, &v)) {
+        return v;
+    }
+    return get_argument(r, ITEM_UINT, max);
 }
 
 int64_t cbor_get_int(struct cbor_reader *r) {
@@ -230,7 +233,10 @@ int64_t cbor_get_int(struct cbor_reader *r) {
     if (r->error) {
         return 0;
     }
-    return negative ? -1 - (int64_t)argument : (int64_t)argument;
+    if (negative) {
+        return -1 - (int64_t)argument;
+    }
+    return (int64_t)argument;
 }
 
 static const uint8_t *get_string(struct cbor_reader *r, enum item_kind wanted, size_t max, size_t *ret_size) {
@@ -238,8 +244,12 @@ static const uint8_t *get_string(struct cbor_reader *r, enum item_kind wanted, s
     if (item.argument > max) {
         r->error = ERR_PROTOCOL;
     }
-    *ret_size = r->error ? 0 : (size_t)item.argument;
-    return r->error ? NULL : item.bytes;
+    if (r->error) {
+        *ret_size = 0;
+        return NULL;
+    }
+    *ret_size = (size_t)item.argument;
+    return item.bytes;
 }
 
 const uint8_t *cbor_get_bytes(struct cbor_reader *r, size_t max, size_t *ret_size) {
@@ -264,16 +274,22 @@ static size_t utf8_sequence(const uint8_t *p, size_t left) {
     if (lead < 0x80) {
         return 1;
     }
-    size_t length = lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
+    size_t length = 2;
+    if (lead >= 0xf0) {
+        length = 4;
+    } else if (lead >= 0xe0) {
+        length = 3;
+    }
     if (lead < 0xc2 || lead > 0xf4 || length > left) {
         return 0;
     }
-    uint8_t low = lead == 0xe0 ? 0xa0 : lead == 0xf0 ? 0x90 : 0x80;
-    uint8_t high = lead == 0xed ? 0x9f : lead == 0xf4 ? 0x8f : 0xbf;
-    if (p[1] < low || p[1] > high) {
+    const bool is_overlong = (lead == 0xe0 && p[1] < 0xa0) || (lead == 0xf0 && p[1] < 0x90);
+    const bool is_surrogate = lead == 0xed && p[1] > 0x9f;
+    const bool is_too_high = lead == 0xf4 && p[1] > 0x8f;
+    if (is_overlong || is_surrogate || is_too_high) {
         return 0;
     }
-    for (size_t i = 2; i < length; i++) {
+    for (size_t i = 1; i < length; i++) {
         if ((p[i] & 0xc0) != 0x80) {
             return 0;
         }
@@ -284,7 +300,10 @@ static size_t utf8_sequence(const uint8_t *p, size_t left) {
 bool cbor_is_text(const uint8_t *p, size_t size) {
     size_t at = 0;
     while (at < size) {
-        size_t length = p[at] == 0 ? 0 : utf8_sequence(p + at, size - at);
+        if (p[at] == 0) {
+            return false;
+        }
+        size_t length = utf8_sequence(p + at, size - at);
         if (length == 0) {
             return false;
         }
@@ -310,7 +329,10 @@ bool cbor_get_bool(struct cbor_reader *r) {
 
 uint64_t cbor_get_array(struct cbor_reader *r, uint64_t max) {
     uint64_t count;
-    return get_tiny(r, MAJOR_ARRAY, max, &count) ? count : get_argument(r, ITEM_ARRAY, max);
+    if (get_tiny(r, MAJOR_ARRAY, max, &count)) {
+        return count;
+    }
+    return get_argument(r, ITEM_ARRAY, max);
 }
 
 /* The major type is the top three bits, RFC 8949 §3.1. */

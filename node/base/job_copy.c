@@ -39,10 +39,16 @@ static enum job_copy_kind kind_of_key(struct name_rest *r) {
         return JOB_COPY_NONE;
     }
     if (skip_text(r, "from/")) {
-        return skip_hex(r, DIGEST_DIGITS) && skip_text(r, "/") ? JOB_COPY_INPUT : JOB_COPY_NONE;
+        if (skip_hex(r, DIGEST_DIGITS) && skip_text(r, "/")) {
+            return JOB_COPY_INPUT;
+        }
+        return JOB_COPY_NONE;
     }
     if (skip_text(r, "in/")) {
-        return skip_hex(r, DIGEST_DIGITS) ? JOB_COPY_INPUT_0_4 : JOB_COPY_NONE;
+        if (skip_hex(r, DIGEST_DIGITS)) {
+            return JOB_COPY_INPUT_0_4;
+        }
+        return JOB_COPY_NONE;
     }
     if (skip_text(r, "task/") && skip_folders(r, 1) && skip_hex(r, TOKEN_DIGITS) && skip_text(r, "/out/")) {
         return JOB_COPY_OUTPUT;
@@ -55,7 +61,10 @@ struct job_copy job_copy_of(const char *name, size_t size) {
         return (struct job_copy){0};
     }
     struct name_rest r = {name, name + size};
-    const enum job_copy_kind kind = skip_text(&r, JOB_COPY_BUCKET "/") ? kind_of_key(&r) : JOB_COPY_NONE;
+    enum job_copy_kind kind = JOB_COPY_NONE;
+    if (skip_text(&r, JOB_COPY_BUCKET "/")) {
+        kind = kind_of_key(&r);
+    }
     return (struct job_copy){kind, r.at, (size_t)(r.end - r.at)};
 }
 

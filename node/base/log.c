@@ -31,18 +31,22 @@ void log_init(struct log *l, log_write_cb *write, log_now_cb *now_ms, void *ctx)
     *l = (struct log){.write = write, .now_ms = now_ms, .ctx = ctx};
 }
 
-static void write_event(struct log *l, const struct log_event *e) {
+static void write_event(struct log *l, const struct log_event *event) {
     struct log_entry *entry = &l->history[++l->written % LOG_HISTORY];
-    *entry = (struct log_entry){.serial = l->written, .at_ms = l->now_ms(l->ctx), .kind = e->kind, .level = e->level};
-    (void)snprintf(entry->message, sizeof(entry->message), "%s", e->message);
-    l->write(l->ctx, e);
+    *entry = (struct log_entry){
+        .serial = l->written, .at_ms = l->now_ms(l->ctx), .kind = event->kind, .level = event->level};
+    (void)snprintf(entry->message, sizeof(entry->message), "%s", event->message);
+    l->write(l->ctx, event);
 }
 
 const struct log_entry *log_entry_after(const struct log *l, uint64_t serial) {
     if (!l || serial >= l->written) {
         return NULL;
     }
-    return &l->history[((l->written - serial > LOG_HISTORY ? l->written : serial) + 1) % LOG_HISTORY];
+    if (l->written - serial > LOG_HISTORY) {
+        serial = l->written - LOG_HISTORY; /* The entries up to this one were overwritten. */
+    }
+    return &l->history[(serial + 1) % LOG_HISTORY];
 }
 
 static void log_suppressed(struct log *l, enum log_kind kind) {

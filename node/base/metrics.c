@@ -1,5 +1,7 @@
 #include "node/base/metrics.h"
 
+#include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/base/prometheus.h"
 
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
@@ -38,7 +40,10 @@ static const char *operation_name(const struct metrics *m, unsigned value) {
 
 static const char *result_name(const struct metrics *m, unsigned value) {
     (void)m;
-    return value == 0 ? "ok" : err_name(-(int)value);
+    if (value != 0) {
+        return err_name(-(int)value);
+    }
+    return "ok";
 }
 
 static const char *lane_name(const struct metrics *m, unsigned value) {
@@ -87,6 +92,13 @@ static void write_durations(struct prometheus *p, const char *const *by, const s
     prometheus_histogram(p, by, bounds_us, DURATIONS_BUCKETS - 1, d->buckets, d->sum_us);
 }
 
+static const char *label_text(const struct metrics *m, const struct label *label, unsigned value) {
+    if (!label->key) {
+        return "";
+    }
+    return label->name(m, value);
+}
+
 static void write_row(struct prometheus *p, const struct metrics *m, const struct metric *row) {
     static const char *const types[] = {"counter", "gauge", "histogram"};
     const struct label *first = &labels[row->first], *second = &labels[row->second];
@@ -95,8 +107,8 @@ static void write_row(struct prometheus *p, const struct metrics *m, const struc
     prometheus_family(p, row->name, types[row->type], row->help);
     for (unsigned i = 0; i < count && !p->out->error; i++) {
         const void *value = (const char *)m + row->at + row->size / count * i;
-        const char *const by[] = {first->key, first->key ? first->name(m, i / second->values) : "", second->key,
-                                  second->key ? second->name(m, i % second->values) : "", NULL};
+        const char *const by[] = {first->key, label_text(m, first, i / second->values), second->key,
+                                  label_text(m, second, i % second->values), NULL};
         if (!by[1] || !by[3]) {
             continue;
         }
@@ -120,11 +132,16 @@ void metrics_add(struct metrics *sum, const struct metrics *m) {
         uint64_t *to = (uint64_t *)(void *)((char *)sum + rows[i].at);
         const uint64_t *from = (const uint64_t *)(const void *)((const char *)m + rows[i].at);
         for (size_t j = 0; j < rows[i].size / sizeof(*to); j++) {
-            bool higher = from[j] > to[j];
-            to[j] = rows[i].type != METRIC_GAUGE ? to[j] + from[j] : higher ? from[j] : to[j];
+            if (rows[i].type == METRIC_GAUGE) {
+                to[j] = MAX(to[j], from[j]);
+            } else {
+                to[j] += from[j];
+            }
         }
     }
     for (unsigned i = 0; i < METRIC_OPERATIONS; i++) {
-        sum->operation_names[i] = m->operation_names[i] ? m->operation_names[i] : sum->operation_names[i];
+        if (m->operation_names[i]) {
+            sum->operation_names[i] = m->operation_names[i];
+        }
     }
 }

@@ -13,7 +13,10 @@ static uint8_t escaped_byte(const uint8_t *text) {
         return 0;
     }
     uint8_t byte = (uint8_t)((text[1] & 0x03) << 6 | (text[2] & 0x3f));
-    return byte < ' ' || byte >= 0x7f ? byte : 0;
+    if (byte >= ' ' && byte < 0x7f) {
+        return 0;
+    }
+    return byte;
 }
 
 /* Returns the size of the first character if it can be stored as it is, or else 0. */
@@ -21,25 +24,40 @@ static size_t plain_size(const uint8_t *text) {
     if (text[0] < 0x80) {
         return text[0] >= ' ' && text[0] != 0x7f;
     }
-    size_t size = text[0] >= 0xf0 ? 4 : text[0] >= 0xe0 ? 3 : 2;
+    size_t size = 2;
+    if (text[0] >= 0xf0) {
+        size = 4;
+    } else if (text[0] >= 0xe0) {
+        size = 3;
+    }
     if (strnlen((const char *)text, size) < size || !cbor_is_text(text, size)) {
         return 0;
     }
     bool is_c1_control = text[0] == 0xc2 && text[1] < 0xa0;
-    return is_c1_control || escaped_byte(text) != 0 ? 0 : size;
+    if (is_c1_control || escaped_byte(text) != 0) {
+        return 0;
+    }
+    return size;
 }
 
 bool name_escape(const char *path, char *out, size_t out_size) {
     size_t used = 0;
     for (const uint8_t *at = (const uint8_t *)path; *at != '\0';) {
         const uint8_t escape[ESCAPE_SIZE] = {0xee, (uint8_t)(0xbc | *at >> 6), (uint8_t)(0x80 | (*at & 0x3f))};
-        size_t plain = plain_size(at), size = plain > 0 ? plain : ESCAPE_SIZE;
+        const uint8_t *stored = at;
+        size_t size = plain_size(at);
+        if (size > 0) {
+            at += size;
+        } else {
+            stored = escape;
+            size = ESCAPE_SIZE;
+            at++;
+        }
         if (used + size >= out_size) {
             return false;
         }
-        memcpy(out + used, plain > 0 ? at : escape, size);
+        memcpy(out + used, stored, size);
         used += size;
-        at += plain > 0 ? plain : 1;
     }
     if (used >= out_size) {
         return false;
@@ -63,8 +81,12 @@ void name_unescape(char *name) {
     uint8_t *out = (uint8_t *)name;
     for (const uint8_t *at = out; *at != '\0';) {
         uint8_t byte = escaped_byte(at);
-        *out++ = byte != 0 ? byte : *at;
-        at += byte != 0 ? ESCAPE_SIZE : 1;
+        if (byte != 0) {
+            *out++ = byte;
+            at += ESCAPE_SIZE;
+        } else {
+            *out++ = *at++;
+        }
     }
     *out = '\0';
 }
@@ -80,7 +102,11 @@ bool name_has_escapes(const char *name) {
 
 bool name_is_plain(const char *name) {
     for (size_t size; *name != '\0'; name += size) {
-        size = escaped_byte((const uint8_t *)name) != 0 ? ESCAPE_SIZE : plain_size((const uint8_t *)name);
+        if (escaped_byte((const uint8_t *)name) != 0) {
+            size = ESCAPE_SIZE;
+        } else {
+            size = plain_size((const uint8_t *)name);
+        }
         if (size == 0) {
             return false;
         }

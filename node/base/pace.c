@@ -1,6 +1,7 @@
 #include "node/base/pace.h"
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define PACE_RATE_MAX ((uint64_t)4 << 30) /* maximum bytes per second, more than any disk */
 #define PACE_WINDOW_MS 250                /* minimum length of a measurement window */
@@ -37,11 +38,12 @@ static void judge(struct pace *p, uint64_t took_us, uint64_t lasted_ms) {
     if (!repairs || p->baseline_us == 0) {
         p->rate = PACE_RATE_MIN; /* new repair work starts slowly */
     } else if (took_us > p->baseline_us * 3 / 2 + PACE_SLACK_US) {
-        p->rate = (spent_rate < p->rate ? spent_rate : p->rate) / 2;
+        p->rate = MIN(spent_rate, p->rate) / 2;
     } else if (took_us < p->baseline_us * 5 / 4 + PACE_SLACK_US) {
         p->rate += p->rate * lasted_ms / PACE_DOUBLES_MS;
     }
-    p->rate = p->rate < PACE_RATE_MIN ? PACE_RATE_MIN : p->rate > PACE_RATE_MAX ? PACE_RATE_MAX : p->rate;
+    p->rate = MAX(p->rate, PACE_RATE_MIN);
+    p->rate = MIN(p->rate, PACE_RATE_MAX);
     learn(p, took_us, repairs);
 }
 
@@ -81,26 +83,32 @@ void pace_proposed(struct pace *p, uint64_t now_ms, uint64_t took_us) {
 static void earn(struct pace *p, uint64_t now_ms) {
     CHECK(now_ms >= p->earned_ms);
     uint64_t ms = now_ms - p->earned_ms;
-    int64_t earned = (int64_t)(p->rate * (ms < PACE_WINDOW_MAX_MS ? ms : PACE_WINDOW_MAX_MS) / 1000);
+    int64_t earned = (int64_t)(p->rate * MIN(ms, PACE_WINDOW_MAX_MS) / 1000);
     int64_t most = (int64_t)(p->rate * PACE_SAVED_MS / 1000);
     if (earned == 0) {
         return;
     }
     for (int work = 0; work < PACE_WORKS; work++) {
-        p->debts[work] = p->debts[work] - earned > -most ? p->debts[work] - earned : -most;
+        p->debts[work] = MAX(p->debts[work] - earned, -most);
     }
     p->earned_ms = now_ms;
 }
 
 uint64_t pace_wait_ms(struct pace *p, uint64_t now_ms, enum pace_work work) {
-    const uint64_t limit_ms = work == PACE_MOVES ? 0 : throttle_wait_ms(&p->limit, now_ms);
+    uint64_t limit_ms = 0;
+    if (work != PACE_MOVES) {
+        limit_ms = throttle_wait_ms(&p->limit, now_ms);
+    }
     look(p, now_ms);
     if (p->rate == 0 || limit_ms > 0) {
         return limit_ms;
     }
     earn(p, now_ms);
-    uint64_t ms = p->debts[work] > 0 ? (uint64_t)p->debts[work] * 1000 / p->rate + 1 : 0;
-    return ms < PACE_WAIT_MAX_MS ? ms : PACE_WAIT_MAX_MS;
+    uint64_t ms = 0;
+    if (p->debts[work] > 0) {
+        ms = (uint64_t)p->debts[work] * 1000 / p->rate + 1;
+    }
+    return MIN(ms, PACE_WAIT_MAX_MS);
 }
 
 void pace_spend(struct pace *p, uint64_t now_ms, enum pace_work work, uint64_t bytes) {
@@ -113,6 +121,6 @@ void pace_spend(struct pace *p, uint64_t now_ms, enum pace_work work, uint64_t b
 
 void pace_refund(struct pace *p, enum pace_work work, uint64_t bytes) {
     throttle_refund(&p->limit, bytes);
-    p->spent -= bytes < p->spent ? bytes : p->spent;
+    p->spent -= MIN(bytes, p->spent);
     p->debts[work] -= (int64_t)bytes;
 }

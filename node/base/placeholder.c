@@ -5,7 +5,8 @@
 /* The size of the placeholder with which the text starts, or 0. */
 static size_t size_at(const char *text, bool is_template) {
     static const char *const all[] = {"{}", "{.}", "{/}", "{//}", "{/.}"};
-    for (size_t i = 0; i < (is_template ? sizeof(all) / sizeof(all[0]) : 1); i++) {
+    const size_t count = is_template ? sizeof(all) / sizeof(all[0]) : 1;
+    for (size_t i = 0; i < count; i++) {
         if (strncmp(text, all[i], strlen(all[i])) == 0) {
             return strlen(all[i]);
         }
@@ -15,8 +16,14 @@ static size_t size_at(const char *text, bool is_template) {
 
 /* The same for one in further braces, without those. */
 static size_t quoted_size_at(const char *text, bool is_template) {
-    const size_t size = is_template && text[0] == '{' ? size_at(text + 1, true) : 0;
-    return size > 0 && text[size + 1] == '}' ? size : 0;
+    if (!is_template || text[0] != '{') {
+        return 0;
+    }
+    const size_t size = size_at(text + 1, true);
+    if (size == 0 || text[size + 1] != '}') {
+        return 0;
+    }
+    return size;
 }
 
 const char *placeholder_find(const char *pattern, bool is_template, size_t *ret_size) {
@@ -44,16 +51,24 @@ static void append_directory(const char *item, struct buf *out) {
     while (size > 1 && item[size - 1] == '/') {
         size--;
     }
-    buf_append(out, size > 0 ? item : ".", size > 0 ? size : 1);
+    if (size > 0) {
+        buf_append(out, item, size);
+    } else {
+        buf_append(out, ".", 1);
+    }
 }
 
 static void append_part(const char *placeholder, size_t size, const char *item, struct buf *out) {
-    const char *slash = strrchr(item, '/'), *last = slash ? slash + 1 : item, *dot = strrchr(last, '.');
+    const char *slash = strrchr(item, '/');
+    const char *last = slash ? slash + 1 : item;
+    const char *dot = strrchr(last, '.');
     const char *start = placeholder[1] == '/' ? last : item;
     if (strncmp(placeholder, "{//}", size) == 0) {
         append_directory(item, out);
+    } else if (dot && placeholder[size - 2] == '.') {
+        buf_append(out, start, (size_t)(dot - start));
     } else {
-        buf_append(out, start, dot && placeholder[size - 2] == '.' ? (size_t)(dot - start) : strlen(start));
+        buf_append(out, start, strlen(start));
     }
 }
 

@@ -24,7 +24,12 @@ static void __attribute__((format(printf, 2, 3))) append(struct prometheus *p, c
 static void append_label(struct prometheus *p, char before, const char *name, const char *value) {
     append(p, "%c%s=\"", before, name);
     for (; value && *value; value++) {
-        const char c = (char)(*value == '\n' ? 'n' : p->lower_case ? tolower((unsigned char)*value) : *value);
+        char c = *value;
+        if (c == '\n') {
+            c = 'n';
+        } else if (p->lower_case) {
+            c = (char)tolower((unsigned char)c);
+        }
         if (*value == '\n' || c == '"' || c == '\\') {
             buf_append(p->out, "\\", 1);
         }
@@ -71,8 +76,11 @@ void prometheus_histogram(struct prometheus *p, const char *const *labels, const
     uint64_t count = 0;
     for (size_t i = 0; i <= bound_count; i++) {
         count += counts[i];
-        append_series(p, "_bucket", labels,
-                      i < bound_count ? format_seconds(bounds_us[i], p->short_bounds, seconds) : "+Inf");
+        const char *bound = "+Inf";
+        if (i < bound_count) {
+            bound = format_seconds(bounds_us[i], p->short_bounds, seconds);
+        }
+        append_series(p, "_bucket", labels, bound);
         append(p, "%" PRIu64 "\n", count);
     }
     append_series(p, "_sum", labels, NULL);

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/codec.h"
 
 void s3_part_cursor_start(struct s3_part_cursor *c, struct s3_layout layout, size_t checksum_size) {
@@ -41,13 +43,21 @@ bool s3_part_cursor_next(struct s3_part_cursor *c) {
         c->index = 1;
         return true;
     }
-    if ((c->run_left == 0 && !begin_run(c)) || c->part.size > o->size - c->offset) {
+    bool has_run = c->run_left > 0;
+    if (!has_run) {
+        has_run = begin_run(c);
+    }
+    if (!has_run || c->part.size > o->size - c->offset) {
         c->index = o->part_count;
         return false;
     }
     c->run_left--;
     c->part.number++;
-    c->part.checksum = c->checksums ? c->checksums + c->index * c->checksum_size : NULL;
+    if (c->checksums) {
+        c->part.checksum = c->checksums + c->index * c->checksum_size;
+    } else {
+        c->part.checksum = NULL;
+    }
     c->index++;
     return true;
 }
@@ -58,10 +68,7 @@ int s3_etag_check_init(struct s3_etag_check *e, struct s3_layout layout) {
     *e = (struct s3_etag_check){0};
     s3_part_cursor_start(&e->parts, layout, 0);
     e->has_part = s3_part_cursor_next(&e->parts);
-    const int rc = sse_md5_new(&e->of_part);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(sse_md5_new(&e->of_part));
     return sse_md5_new(&e->of_parts);
 }
 
@@ -77,7 +84,7 @@ static void end_complete_parts(struct s3_etag_check *e) {
 void s3_etag_check_add(struct s3_etag_check *e, const uint8_t *bytes, size_t size) {
     while (size > 0 && e->has_part) {
         const uint64_t rest = e->parts.part.size - e->position;
-        const size_t taken = size < rest ? size : (size_t)rest;
+        const size_t taken = (size_t)MIN(size, rest);
         sse_md5_add(e->of_part, bytes, taken);
         e->position += taken;
         bytes += taken;

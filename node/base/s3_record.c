@@ -58,7 +58,10 @@ static int decode(const struct schema *s, const uint8_t *bytes, size_t size, voi
         return ERR_VERSION;
     }
     schema_get(s, &r, out);
-    return r.error || items < 1 + schema_items(s) ? ERR_CORRUPT : 0;
+    if (r.error || items < 1 + schema_items(s)) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
 /* Copies a record, and empties the string whose member is at `offset`. `scratch` is a struct of the schema's type. */
@@ -111,8 +114,13 @@ bool s3_record_is_encrypted(const uint8_t *summary, size_t size) {
 bool sse_object_decode(struct s3_record_bytes summary, struct s3_record_bytes details, struct sse_object *out) {
     struct s3_record_summary s;
     struct s3_record_details d;
-    if (summary.size == 0 || details.size == 0 || s3_record_summary_decode(summary.bytes, summary.size, &s) != 0 ||
-        s3_record_details_decode(details.bytes, details.size, &d) != 0) {
+    if (summary.size == 0 || details.size == 0) {
+        return false;
+    }
+    if (s3_record_summary_decode(summary.bytes, summary.size, &s) != 0) {
+        return false;
+    }
+    if (s3_record_details_decode(details.bytes, details.size, &d) != 0) {
         return false;
     }
     if (!s.encrypted || s.md5.size != sizeof(out->md5) || s.part_count > S3_PARTS_MAX || d.encryption.size == 0 ||

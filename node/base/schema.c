@@ -43,31 +43,33 @@ static void store(void *member, size_t size, uint64_t v) {
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
 
-static void put_numbers(const struct field *f, const uint32_t *numbers, uint64_t count, struct buf *out) {
-    CHECK(count <= f->size / sizeof(*numbers));
+static void put_numbers(const struct field *field, const uint32_t *numbers, uint64_t count, struct buf *out) {
+    CHECK(count <= field->size / sizeof(*numbers));
     cbor_put_array(out, count);
     for (uint64_t i = 0; i < count; i++) {
         cbor_put_uint(out, numbers[i]);
     }
 }
 
-static void put_lent(const struct field *f, const void *bytes, uint64_t count, struct buf *out) {
+static void put_lent(const struct field *field, const void *bytes, uint64_t count, struct buf *out) {
     CHECK(bytes || count == 0);
-    if (count > f->max) {
-        out->error = out->error ? out->error : ERR_TOO_LARGE;
-    } else if (f->type == FIELD_TEXT) {
+    if (count > field->max) {
+        if (!out->error) {
+            out->error = ERR_TOO_LARGE;
+        }
+    } else if (field->type == FIELD_TEXT) {
         cbor_put_text(out, bytes, count);
     } else {
         cbor_put_bytes(out, bytes, count);
     }
 }
 
-static void put_field(const struct field *f, const void *value, struct buf *out) {
-    const void *member = (const uint8_t *)value + f->at, *count = (const uint8_t *)value + f->count_at;
-    switch (f->type) {
+static void put_field(const struct field *field, const void *value, struct buf *out) {
+    const void *member = (const uint8_t *)value + field->at, *count = (const uint8_t *)value + field->count_at;
+    switch (field->type) {
     case FIELD_UINT: {
-        uint64_t v = load(member, f->size);
-        CHECK(v >= f->min && v <= f->max);
+        uint64_t v = load(member, field->size);
+        CHECK(v >= field->min && v <= field->max);
         cbor_put_uint(out, v);
         return;
     }
@@ -78,44 +80,44 @@ static void put_field(const struct field *f, const void *value, struct buf *out)
         cbor_put_bool(out, *(const bool *)member);
         return;
     case FIELD_FIXED:
-        cbor_put_bytes(out, member, f->size);
+        cbor_put_bytes(out, member, field->size);
         return;
     case FIELD_BYTES:
     case FIELD_TEXT:
-        put_lent(f, *(const void *const *)member, load(count, f->count_size), out);
+        put_lent(field, *(const void *const *)member, load(count, field->count_size), out);
         return;
     case FIELD_STRING:
         cbor_put_text(out, member, strlen(member));
         return;
     case FIELD_NUMBERS:
-        put_numbers(f, member, load(count, f->count_size), out);
+        put_numbers(field, member, load(count, field->count_size), out);
         return;
     case FIELD_PART:
-        schema_put(f->schema, member, out);
+        schema_put(field->schema, member, out);
         return;
     case FIELD_STRUCT:
-        schema_encode(f->schema, member, out);
+        schema_encode(field->schema, member, out);
         return;
     case FIELD_OWN:
-        f->codec->put(member, out);
+        field->codec->put(member, out);
     }
 }
 
-static bool field_is_blank(const struct field *f, const void *value) {
-    const uint8_t *member = (const uint8_t *)value + f->at;
-    switch (f->type) {
+static bool field_is_blank(const struct field *field, const void *value) {
+    const uint8_t *member = (const uint8_t *)value + field->at;
+    switch (field->type) {
     case FIELD_BYTES:
     case FIELD_TEXT:
     case FIELD_NUMBERS:
-        return load((const uint8_t *)value + f->count_at, f->count_size) == 0;
+        return load((const uint8_t *)value + field->count_at, field->count_size) == 0;
     case FIELD_STRING:
         return *member == 0;
     case FIELD_PART:
     case FIELD_STRUCT:
-        return schema_is_blank(f->schema, member);
+        return schema_is_blank(field->schema, member);
     default:
-        CHECK(f->type != FIELD_OWN);
-        return *member == 0 && memcmp(member, member + 1, f->size - 1u) == 0;
+        CHECK(field->type != FIELD_OWN);
+        return *member == 0 && memcmp(member, member + 1, field->size - 1u) == 0;
     }
 }
 
@@ -166,32 +168,32 @@ void schema_put_rows(const struct schema *s, const void *rows, uint32_t count, s
 
 /* ---- reading ---------------------------------------------------------------------------------------------------- */
 
-static void get_string(const struct field *f, struct cbor_reader *r, char *out) {
+static void get_string(const struct field *field, struct cbor_reader *r, char *out) {
     size_t size = 0;
-    const char *text = cbor_get_text(r, f->size - 1u, &size);
-    memset(out, 0, f->size);
+    const char *text = cbor_get_text(r, field->size - 1u, &size);
+    memset(out, 0, field->size);
     if (size > 0) {
         memcpy(out, text, size);
     }
 }
 
-static uint64_t get_numbers(const struct field *f, struct cbor_reader *r, uint32_t *out) {
-    uint64_t count = cbor_get_array(r, f->size / sizeof(*out));
-    memset(out, 0, f->size);
+static uint64_t get_numbers(const struct field *field, struct cbor_reader *r, uint32_t *out) {
+    uint64_t count = cbor_get_array(r, field->size / sizeof(*out));
+    memset(out, 0, field->size);
     for (uint64_t i = 0; i < count; i++) {
         out[i] = (uint32_t)cbor_get_uint(r, UINT32_MAX);
     }
     return count;
 }
 
-static void get_field(const struct field *f, struct cbor_reader *r, void *value) {
-    void *member = (uint8_t *)value + f->at, *count = (uint8_t *)value + f->count_at;
+static void get_field(const struct field *field, struct cbor_reader *r, void *value) {
+    void *member = (uint8_t *)value + field->at, *count = (uint8_t *)value + field->count_at;
     size_t size = 0;
-    switch (f->type) {
+    switch (field->type) {
     case FIELD_UINT: {
-        uint64_t v = cbor_get_uint(r, f->max);
-        cbor_require(r, v >= f->min);
-        store(member, f->size, v);
+        uint64_t v = cbor_get_uint(r, field->max);
+        cbor_require(r, v >= field->min);
+        store(member, field->size, v);
         return;
     }
     case FIELD_INT:
@@ -201,30 +203,30 @@ static void get_field(const struct field *f, struct cbor_reader *r, void *value)
         *(bool *)member = cbor_get_bool(r);
         return;
     case FIELD_FIXED:
-        cbor_get_fixed(r, member, f->size);
+        cbor_get_fixed(r, member, field->size);
         return;
     case FIELD_BYTES:
-        *(const void **)member = cbor_get_bytes(r, f->max, &size);
-        store(count, f->count_size, size);
+        *(const void **)member = cbor_get_bytes(r, field->max, &size);
+        store(count, field->count_size, size);
         return;
     case FIELD_TEXT:
-        *(const void **)member = cbor_get_text(r, f->max, &size);
-        store(count, f->count_size, size);
+        *(const void **)member = cbor_get_text(r, field->max, &size);
+        store(count, field->count_size, size);
         return;
     case FIELD_STRING:
-        get_string(f, r, member);
+        get_string(field, r, member);
         return;
     case FIELD_NUMBERS:
-        store(count, f->count_size, get_numbers(f, r, member));
+        store(count, field->count_size, get_numbers(field, r, member));
         return;
     case FIELD_PART:
-        schema_get(f->schema, r, member);
+        schema_get(field->schema, r, member);
         return;
     case FIELD_STRUCT:
-        schema_get_array(f->schema, r, member);
+        schema_get_array(field->schema, r, member);
         return;
     case FIELD_OWN:
-        f->codec->get(r, member);
+        field->codec->get(r, member);
     }
 }
 
@@ -274,7 +276,10 @@ int rows_next(struct rows_reader *rows, void *out) {
     uint8_t row[ROW_SIZE_MAX] __attribute__((aligned(sizeof(uint64_t))));
     CHECK(rows->offset <= rows->size && rows->row->size <= sizeof(row));
     if (rows->left == 0) {
-        return rows->offset == rows->size ? ERR_NOT_FOUND : ERR_PROTOCOL;
+        if (rows->offset == rows->size) {
+            return ERR_NOT_FOUND;
+        }
+        return ERR_PROTOCOL;
     }
     memset(row, 0, rows->row->size);
     cbor_reader_init(&r, rows->bytes + rows->offset, rows->size - rows->offset);
@@ -303,12 +308,19 @@ int schema_decode_list(const struct schema *s, const uint8_t *bytes, size_t size
     cbor_reader_init(&r, bytes, size);
     uint32_t count = (uint32_t)cbor_get_array(&r, most);
     struct rows_reader rows = {s, bytes, size, r.offset, count};
-    int rc = r.error;
-    for (uint32_t i = 0; i < count && rc == 0; i++) {
-        rc = rows_next(&rows, (uint8_t *)out + (size_t)i * s->size);
-    }
     *ret_count = count;
-    return rc == 0 && rows.offset == rows.size ? 0 : ERR_PROTOCOL;
+    if (r.error) {
+        return ERR_PROTOCOL;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (rows_next(&rows, (uint8_t *)out + (size_t)i * s->size) != 0) {
+            return ERR_PROTOCOL;
+        }
+    }
+    if (rows.offset != rows.size) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 /* ---- item count -------------------------------------------------------------------------------------------------- */
@@ -317,7 +329,13 @@ unsigned schema_items(const struct schema *s) {
     unsigned items = s->rows != NULL;
     for (unsigned i = 0; i < s->count; i++) {
         const struct field *f = &s->fields[i];
-        items += f->type == FIELD_PART ? schema_items(f->schema) : f->type == FIELD_OWN ? f->codec->items : 1;
+        if (f->type == FIELD_PART) {
+            items += schema_items(f->schema);
+        } else if (f->type == FIELD_OWN) {
+            items += f->codec->items;
+        } else {
+            items += 1;
+        }
     }
     return items;
 }

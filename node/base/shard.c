@@ -16,7 +16,10 @@
 #define DECODES_MAX 128 /* in one shard_rebuild; seven shards have 35 subsets of four */
 
 unsigned shard_k(unsigned n) {
-    return n >= SHARD_N_MIN && n <= SHARD_N_MAX ? n / 2 + 1 : 0;
+    if (n < SHARD_N_MIN || n > SHARD_N_MAX) {
+        return 0;
+    }
+    return n / 2 + 1;
 }
 
 static size_t payload_size(unsigned k, size_t chunk_size) {
@@ -57,8 +60,11 @@ static uint64_t checksum(const struct digest *digest, const uint8_t *bytes, size
 }
 
 int shard_check(const struct digest *digest, const uint8_t *bytes, size_t size, struct shard_info *out) {
-    int rc = shard_parse(bytes, size, out);
-    return rc ? rc : shard_checksum(bytes) == checksum(digest, bytes, size) ? 0 : ERR_CORRUPT;
+    TRY(shard_parse(bytes, size, out));
+    if (shard_checksum(bytes) != checksum(digest, bytes, size)) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
 uint64_t shard_checksum(const uint8_t bytes[SHARD_HEADER_SIZE]) {
@@ -71,7 +77,11 @@ uint64_t shard_checksum(const uint8_t bytes[SHARD_HEADER_SIZE]) {
 static void generator_row(unsigned k, unsigned index, uint8_t *out) {
     CHECK(index < SHARD_INDEXES);
     for (unsigned j = 0; j < k; j++) {
-        out[j] = index < k ? index == j : gf_inv((uint8_t)(index ^ j));
+        if (index < k) {
+            out[j] = index == j;
+        } else {
+            out[j] = gf_inv((uint8_t)(index ^ j));
+        }
     }
 }
 
@@ -89,7 +99,10 @@ static void combine(unsigned k, uint8_t *row, const uint8_t *const *sources, siz
 static size_t part_size(unsigned k, size_t chunk_size, unsigned index) {
     size_t payload = payload_size(k, chunk_size);
     CHECK(index < k && (k - 1) * payload < chunk_size);
-    return index + 1 < k ? payload : chunk_size - index * payload;
+    if (index + 1 < k) {
+        return payload;
+    }
+    return chunk_size - index * payload;
 }
 
 static void cut_parity(const uint8_t *chunk, size_t chunk_size, unsigned k, unsigned index, uint8_t *out) {
@@ -104,7 +117,11 @@ static void cut_parity(const uint8_t *chunk, size_t chunk_size, unsigned k, unsi
     combine(k, row, parts, unpadded, out);
     if (unpadded < payload) {
         for (unsigned j = 0; j < k; j++) {
-            parts[j] = j + 1 < k ? parts[j] + unpadded : padding;
+            if (j + 1 < k) {
+                parts[j] = parts[j] + unpadded;
+            } else {
+                parts[j] = padding;
+            }
         }
         combine(k, row, parts, payload - unpadded, out + unpadded);
     }
@@ -198,7 +215,10 @@ int shard_rebuild(const struct digest *digest, const struct shard *shards, unsig
             return 0;
         }
     }
-    return decodes > 0 ? ERR_CORRUPT : ERR_NOT_FOUND;
+    if (decodes > 0) {
+        return ERR_CORRUPT;
+    }
+    return ERR_NOT_FOUND;
 }
 
 bool shard_matches(const struct digest *digest, const uint8_t *chunk, size_t chunk_size, struct shard shard,

@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 static bool contains(const struct shard_set *set, const uint8_t *bytes, size_t size) {
     for (uint32_t i = 0; i < set->count; i++) {
@@ -16,9 +17,12 @@ static bool contains(const struct shard_set *set, const uint8_t *bytes, size_t s
 }
 
 int shard_set_add(struct shard_set *set, uint32_t from, struct blob *shard) {
-    int rc =
-        set->count < SHARD_SET_MAX ? shard_parse(shard->bytes, shard->size, &set->at[set->count].info) : ERR_TOO_LARGE;
-    if (rc || contains(set, shard->bytes, shard->size)) {
+    if (set->count >= SHARD_SET_MAX) {
+        blob_unref(shard);
+        return ERR_TOO_LARGE;
+    }
+    int rc = shard_parse(shard->bytes, shard->size, &set->at[set->count].info);
+    if (rc != 0 || contains(set, shard->bytes, shard->size)) {
         blob_unref(shard);
         return rc;
     }
@@ -41,7 +45,10 @@ void shard_set_release(struct shard_set *set) {
 }
 
 unsigned shard_set_missing(const struct shard_set *set) {
-    unsigned fewest = set->count > 0 ? SHARD_K_MAX : 1;
+    if (set->count == 0) {
+        return 1;
+    }
+    unsigned fewest = SHARD_K_MAX;
     for (uint32_t i = 0; i < set->count; i++) {
         const struct shard_info *kind = &set->at[i].info;
         bool seen[SHARD_INDEXES] = {false};
@@ -53,8 +60,10 @@ unsigned shard_set_missing(const struct shard_set *set) {
                 distinct++;
             }
         }
-        unsigned missing = distinct < kind->k ? kind->k - distinct : 0;
-        fewest = missing < fewest ? missing : fewest;
+        if (distinct >= kind->k) {
+            return 0;
+        }
+        fewest = MIN(kind->k - distinct, fewest);
     }
     return fewest;
 }
@@ -86,7 +95,9 @@ uint32_t shard_set_corrupt(const struct shard_set *set, const struct digest *dig
     for (uint32_t i = 0; i < set->count; i++) {
         const struct shard shard = shard_at(set, i);
         struct shard_info info;
-        mask |= shard_check(digest, shard.bytes, shard.size, &info) == 0 ? 0 : 1u << i;
+        if (shard_check(digest, shard.bytes, shard.size, &info) != 0) {
+            mask |= 1u << i;
+        }
     }
     return mask;
 }
@@ -99,7 +110,9 @@ int shard_set_wrong(const struct shard_set *set, const struct digest *digest, co
     }
     *ret_mask = 0;
     for (uint32_t i = 0; i < set->count; i++) {
-        *ret_mask |= shard_matches(digest, chunk, size, shard_at(set, i), scratch) ? 0 : 1u << i;
+        if (!shard_matches(digest, chunk, size, shard_at(set, i), scratch)) {
+            *ret_mask |= 1u << i;
+        }
     }
     free(scratch);
     return 0;

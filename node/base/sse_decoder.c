@@ -3,13 +3,10 @@
 #include <string.h>
 
 #include "crypto/check.h"
-
-static uint64_t lesser(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
+#include "crypto/minmax.h"
 
 size_t sse_decoder_buffer_size(uint64_t object_size) {
-    return lesser(object_size, S3_SEGMENT_SIZE) + S3_SEGMENT_OVERHEAD;
+    return MIN(object_size, S3_SEGMENT_SIZE) + S3_SEGMENT_OVERHEAD;
 }
 
 /* Moves the cursor to the part with this byte. Returns the offset in the file of the segment with it. */
@@ -34,7 +31,7 @@ void sse_decoder_seek(struct sse_decoder *d, struct s3_layout layout, uint64_t *
 
 /* Returns true when the buffer has a whole segment of this stored size. */
 static bool fill_segment(struct sse_decoder *d, size_t size) {
-    const size_t taken = lesser(d->input_size, size - d->filled);
+    const size_t taken = MIN(d->input_size, size - d->filled);
     if (taken > 0) {
         memcpy(d->segment + d->filled, d->input, taken);
         d->filled += taken;
@@ -59,7 +56,7 @@ const char *sse_decoder_next(struct sse_decoder *d, const uint8_t **ret_bytes, s
     const struct s3_segment segment = {.part = part->number,
                                        .index = d->position / S3_SEGMENT_SIZE,
                                        .is_last = rest <= S3_SEGMENT_SIZE,
-                                       .size = lesser(rest, S3_SEGMENT_SIZE)};
+                                       .size = MIN(rest, S3_SEGMENT_SIZE)};
     if (!fill_segment(d, segment.size + S3_SEGMENT_OVERHEAD)) {
         return NULL;
     }
@@ -67,7 +64,7 @@ const char *sse_decoder_next(struct sse_decoder *d, const uint8_t **ret_bytes, s
         return "its encrypted content fails authentication";
     }
     *ret_bytes = d->segment + S3_SEGMENT_NONCE_SIZE + skipped;
-    *ret_size = lesser(segment.size - skipped, d->left);
+    *ret_size = MIN(segment.size - skipped, d->left);
     d->filled = 0;
     d->position += *ret_size;
     d->left -= *ret_size;

@@ -9,7 +9,9 @@ void time_span_format(int64_t ms, char out[TIME_SPAN_SIZE]) {
         const char *name;
     } units[] = {{24 * 3600 * 1000, "days"}, {3600 * 1000, "h"}, {60 * 1000, "min"}, {1000, "s"}};
     size_t i = 0;
-    ms = ms < 0 ? -ms : ms;
+    if (ms < 0) {
+        ms = -ms;
+    }
     while (i + 1 < sizeof(units) / sizeof(units[0]) && ms < 2 * units[i].ms) {
         i++;
     }

@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define TIMERS_CAPACITY_MIN 64
 
@@ -84,7 +85,7 @@ void timer_start(struct timers *ts, struct timer *t, uint64_t at_ms) {
      * A time in the past is raised to that of the last run, so that the timer sorts after all that are already due.
      * timers_run() can then stop at the first timer that was started during the run.
      */
-    t->at_ms = at_ms > ts->ran_ms ? at_ms : ts->ran_ms;
+    t->at_ms = MAX(at_ms, ts->ran_ms);
     t->order = ts->next_order++;
     if (t->slot == 0) {
         heap_append(ts, t);
@@ -113,7 +114,10 @@ void timer_stop(struct timers *ts, struct timer *t) {
 }
 
 uint64_t timers_next(const struct timers *ts) {
-    return ts->count > 0 ? ts->heap[0]->at_ms : UINT64_MAX;
+    if (ts->count > 0) {
+        return ts->heap[0]->at_ms;
+    }
+    return UINT64_MAX;
 }
 
 void timers_run(struct timers *ts, uint64_t now_ms) {

@@ -35,6 +35,29 @@ static int __attribute__((format(printf, 3, 4))) datadir_fail(struct datadir *d,
     return status;
 }
 
+/* Reports errno for an entry of the directory. */
+static int datadir_fail_io(struct datadir *d, const char *name) {
+    return datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+}
+
+/* Returns the error for the errno of a failed open. */
+static int open_error(void) {
+    return errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
+}
+
+/* Returns NULL and sets errno on failure. */
+static DIR *open_listing(int parent, const char *name, int flags) {
+    int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | flags);
+    if (fd < 0) {
+        return NULL;
+    }
+    DIR *list = fdopendir(fd);
+    if (!list) {
+        sys_close(fd);
+    }
+    return list;
+}
+
 static bool is_own_lock(const struct datadir *d) {
     struct stat st;
     return fstatat(d->fd, LOCK_NAME, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode) && st.st_size < PID_TEXT_MAX;
@@ -65,13 +88,26 @@ void datadir_find_parts(const struct datadir *d, struct parts *out) {
     }
 }
 
+/* Creates the empty `file`, whose path begins with the subdirectory `store`. Sets errno on failure. */
+static bool create_marker(const struct datadir *d, const char *store, const char *file) {
+    if (!sys_make_directory(d->fd, store, 0700)) {
+        return false;
+    }
+    int fd = openat(d->fd, file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return false;
+    }
+    if (close(fd) != 0) {
+        return false;
+    }
+    return fsync(d->fd) == 0;
+}
+
 int datadir_mark_store_lost(struct datadir *d, enum disk_env env) {
     char file[ENTRY_MAX];
     const char *name = parts_env_name(env);
     snprintf(file, sizeof(file), "%s/" STORE_LOST_NAME, name);
-    bool made = sys_make_directory(d->fd, name, 0700);
-    int fd = made ? openat(d->fd, file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
-    if (fd < 0 || close(fd) != 0 || fsync(d->fd) != 0) {
+    if (!create_marker(d, name, file)) {
         return datadir_fail(d, ERR_IO, "cannot create %s/%s: %s", d->path, file, strerror(errno));
     }
     return 0;
@@ -101,12 +137,9 @@ static int datadir_refuse_foreign(struct datadir *d) {
     if (is_of_a_node(d)) {
         return 0;
     }
-    int fd = openat(d->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *list = fd >= 0 ? fdopendir(fd) : NULL;
+    DIR *list = open_listing(d->fd, ".", 0);
     if (!list) {
-        int rc = datadir_fail(d, ERR_IO, "%s: %s", d->path, strerror(errno));
-        sys_close(fd);
-        return rc;
+        return datadir_fail(d, ERR_IO, "%s: %s", d->path, strerror(errno));
     }
     const struct dirent *entry = readdir(list);
     while (entry && !counts_as_content(entry->d_name)) {
@@ -135,14 +168,17 @@ static int datadir_check_owner(struct datadir *d, const struct stat *st) {
 }
 
 static bool is_part(const char *name) {
-    bool found = strcmp(name, LOCK_NAME) == 0;
     for (int key = PARTS_KEY_NONE + 1; key < PARTS_KEYS; key++) {
-        found = found || strcmp(name, parts_key_name((enum parts_key)key)) == 0;
+        if (strcmp(name, parts_key_name((enum parts_key)key)) == 0) {
+            return true;
+        }
     }
     for (int env = 0; env < DISK_ENVS; env++) {
-        found = found || strcmp(name, parts_env_name((enum disk_env)env)) == 0;
+        if (strcmp(name, parts_env_name((enum disk_env)env)) == 0) {
+            return true;
+        }
     }
-    return found;
+    return strcmp(name, LOCK_NAME) == 0;
 }
 
 /* The mode of the node's key file, or 0 if it has none. */
@@ -173,14 +209,14 @@ static void make_private(int parent, const char *name, const struct stat *st) {
  * a part that belongs to one of them may have been planted, and is refused. Root may own mount points and links.
  */
 static int protect_entries(struct datadir *d, const char *path, int depth, bool is_shared) {
-    int fd = openat(d->fd, depth == 0 ? "." : path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = 0;
-    DIR *list = fd >= 0 ? fdopendir(fd) : NULL;
+    DIR *list = open_listing(d->fd, depth == 0 ? "." : path, 0);
     if (!list) {
-        sys_close(fd);
         return 0; /* opening the store reports the cause */
     }
     const bool has_key = key_mode(d) != 0;
-    for (const struct dirent *e; rc == 0 && (e = readdir(list)) != NULL;) {
+    const int fd = dirfd(list);
+    int rc = 0;
+    for (const struct dirent *e = readdir(list); e; e = readdir(list)) {
         char below[(STORE_DEPTH + 1) * (NAME_MAX + 1) + 1];
         struct stat st;
         if (!counts_as_content(e->d_name) || fstatat(fd, e->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
@@ -201,6 +237,9 @@ static int protect_entries(struct datadir *d, const char *path, int depth, bool 
             (void)snprintf(below, sizeof(below), "%s%s/", path, e->d_name);
             rc = protect_entries(d, below, depth + 1, is_shared);
         }
+        if (rc != 0) {
+            break;
+        }
     }
     closedir(list);
     return rc;
@@ -214,13 +253,20 @@ static int protect_entries(struct datadir *d, const char *path, int depth, bool 
 static int datadir_protect(struct datadir *d, const struct stat *dir) {
     const bool is_shared = dir->st_uid != geteuid() || (dir->st_mode & OTHERS_WRITE);
     const mode_t key = key_mode(d);
-    int rc = is_shared || (key & OTHERS_ACCESS) ? protect_entries(d, "", 0, is_shared) : 0;
-    d->key_was_readable = key & (dir->st_mode & S_ISGID ? S_IROTH : S_IRGRP | S_IROTH);
-    if (rc == 0 && (dir->st_mode & OTHERS_WRITE) && !(dir->st_mode & S_ISVTX)) {
-        const bool closed = dir->st_uid == geteuid() && fchmod(d->fd, dir->st_mode & ALLPERMS & ~OTHERS_WRITE) == 0;
-        d->is_world_writable = !closed && (dir->st_mode & S_IWOTH);
+    const mode_t readers = dir->st_mode & S_ISGID ? S_IROTH : S_IRGRP | S_IROTH;
+    d->key_was_readable = key & readers;
+    if (is_shared || (key & OTHERS_ACCESS)) {
+        TRY(protect_entries(d, "", 0, is_shared));
     }
-    return rc;
+    if (!(dir->st_mode & OTHERS_WRITE) || (dir->st_mode & S_ISVTX)) {
+        return 0;
+    }
+    bool closed = false;
+    if (dir->st_uid == geteuid()) {
+        closed = fchmod(d->fd, dir->st_mode & ALLPERMS & ~OTHERS_WRITE) == 0;
+    }
+    d->is_world_writable = !closed && (dir->st_mode & S_IWOTH);
+    return 0;
 }
 
 /* Without this check, the store would look new, and its creation would fail with a bare I/O error. */
@@ -241,19 +287,24 @@ static int datadir_lock(struct datadir *d) {
     char text[PID_TEXT_MAX] = "";
     d->lock_fd = openat(d->fd, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (d->lock_fd < 0) {
-        return datadir_fail(d, ERR_IO, "%s/" LOCK_NAME ": %s", d->path, strerror(errno));
+        return datadir_fail_io(d, LOCK_NAME);
     }
     if (flock(d->lock_fd, LOCK_EX | LOCK_NB) != 0) {
         ssize_t got = pread(d->lock_fd, text, sizeof(text) - 1, 0);
-        text[got > 0 ? strspn(text, "0123456789") : 0] = '\0';
+        if (got > 0) {
+            text[strspn(text, "0123456789")] = '\0';
+        }
         return datadir_fail(d, ERR_IN_USE,
                             "a node is already running in %s (process %s): stop it first, or use "
                             "another directory with -d",
                             d->path, text[0] != '\0' ? text : "unknown");
     }
     int size = snprintf(text, sizeof(text), "%ld\n", (long)getpid());
-    if (ftruncate(d->lock_fd, 0) != 0 || pwrite(d->lock_fd, text, (size_t)size, 0) != size) {
-        return datadir_fail(d, ERR_IO, "%s/" LOCK_NAME ": %s", d->path, strerror(errno));
+    if (ftruncate(d->lock_fd, 0) != 0) {
+        return datadir_fail_io(d, LOCK_NAME);
+    }
+    if (pwrite(d->lock_fd, text, (size_t)size, 0) != size) {
+        return datadir_fail_io(d, LOCK_NAME);
     }
     return 0;
 }
@@ -262,14 +313,21 @@ static int datadir_lock(struct datadir *d) {
  * created any of them a moment ago, so all are synced. Those that are unreadable or read-only cannot be. */
 static bool make_durably(const char *path) {
     char above[PATH_MAX];
-    if (!sys_make_parents(path, 0755) || !sys_make_directory(AT_FDCWD, path, 0700) || !realpath(path, above)) {
+    if (!sys_make_parents(path, 0755)) {
         return false;
     }
-    for (char *slash; (slash = strrchr(above, '/')); *slash = '\0') {
-        if (!sys_sync_parent(AT_FDCWD, above) && errno != EACCES && errno != EPERM && errno != EINVAL &&
-            errno != EROFS) {
+    if (!sys_make_directory(AT_FDCWD, path, 0700)) {
+        return false;
+    }
+    if (!realpath(path, above)) {
+        return false;
+    }
+    for (char *slash = strrchr(above, '/'); slash; slash = strrchr(above, '/')) {
+        const bool synced = sys_sync_parent(AT_FDCWD, above);
+        if (!synced && errno != EACCES && errno != EPERM && errno != EINVAL && errno != EROFS) {
             return false;
         }
+        *slash = '\0';
     }
     return true;
 }
@@ -284,8 +342,8 @@ int datadir_open(struct datadir *d, const char *path, bool make) {
                             "the path of the data directory is empty or too long: give another one with -d");
     }
     memcpy(d->path, path, size + 1);
-    if (compatibility_check_library(d->error, sizeof(d->error)) != 0 ||
-        compatibility_of_directory(path, d->error, sizeof(d->error)) != COMPATIBILITY_CURRENT) {
+    TRY(compatibility_check_library(d->error, sizeof(d->error)));
+    if (compatibility_of_directory(path, d->error, sizeof(d->error)) != COMPATIBILITY_CURRENT) {
         return ERR_VERSION;
     }
     if (make && !make_durably(path)) {
@@ -294,16 +352,16 @@ int datadir_open(struct datadir *d, const char *path, bool make) {
     d->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     struct stat st;
     if (d->fd < 0 || fstat(d->fd, &st) != 0) {
-        return datadir_fail(d, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
+        return datadir_fail(d, open_error(), "%s: %s", path, strerror(errno));
     }
-    int rc = datadir_check_owner(d, &st);
-    rc = rc ? rc : datadir_refuse_foreign(d);
-    if (rc != 0 || !(make || is_of_a_node(d))) {
-        return rc;
+    TRY(datadir_check_owner(d, &st));
+    TRY(datadir_refuse_foreign(d));
+    if (!make && !is_of_a_node(d)) {
+        return 0;
     }
-    rc = datadir_protect(d, &st);
-    rc = rc ? rc : datadir_lock(d);
-    return rc ? rc : datadir_check_links(d);
+    TRY(datadir_protect(d, &st));
+    TRY(datadir_lock(d));
+    return datadir_check_links(d);
 }
 
 void datadir_close(struct datadir *d) {
@@ -316,7 +374,7 @@ void datadir_close(struct datadir *d) {
 static int identity_file_check(struct datadir *d, const char *name, int fd) {
     struct stat st;
     if (fstat(fd, &st) != 0) {
-        return datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+        return datadir_fail_io(d, name);
     }
     if (st.st_mode & OTHERS_ACCESS) {
         return datadir_fail(d, ERR_REFUSED,
@@ -344,16 +402,19 @@ int datadir_load_identity(struct datadir *d, enum parts_key key, struct identity
     CHECK(d->fd >= 0 && name);
     int fd = openat(d->fd, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        return datadir_fail(d, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+        return datadir_fail(d, open_error(), "%s/%s: %s", d->path, name, strerror(errno));
     }
     int rc = identity_file_check(d, name, fd);
-    int error = rc == 0 ? text_read(fd, (size_t)4 * IDENTITY_FILE_MAX, TEXT_LINES, &text) : 0;
+    if (rc != 0) {
+        goto done;
+    }
+    int error = text_read(fd, (size_t)4 * IDENTITY_FILE_MAX, TEXT_LINES, &text);
     if (error != 0 && error != EILSEQ && error != EFBIG) {
         rc = datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(error));
+        goto done;
     }
-    if (rc == 0) {
-        rc = identity_read(d, name, text.bytes, text.size, out);
-    }
+    rc = identity_read(d, name, text.bytes, text.size, out);
+done:
     text_release(&text);
     close(fd);
     return rc;
@@ -366,19 +427,24 @@ static bool write_file(const struct datadir *d, const char *name, const char *te
 
 int datadir_write(struct datadir *d, const char *name, const char *text, size_t size) {
     CHECK(d->fd >= 0);
-    return write_file(d, name, text, size) ? 0 : datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+    if (!write_file(d, name, text, size)) {
+        return datadir_fail_io(d, name);
+    }
+    return 0;
 }
 
 int datadir_read(struct datadir *d, const char *name, char *out, size_t size) {
     CHECK(d->fd >= 0 && size > 0);
     const ssize_t got = sys_read_file(d->fd, name, O_NOFOLLOW, out, size);
-    out[got >= 0 && (size_t)got < size ? got : 0] = '\0';
     if (got < 0) {
-        return datadir_fail(d, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+        out[0] = '\0';
+        return datadir_fail(d, open_error(), "%s/%s: %s", d->path, name, strerror(errno));
     }
     if ((size_t)got == size) {
+        out[0] = '\0';
         return datadir_fail(d, ERR_TOO_LARGE, "%s/%s is too large to be valid: remove it", d->path, name);
     }
+    out[got] = '\0';
     return 0;
 }
 
@@ -394,17 +460,24 @@ int datadir_create_identity(struct datadir *d, enum parts_key key, uint8_t seed[
     }
     size_t size = identity_encode(out, text);
     if (!write_file(d, name, text, size)) {
-        rc = datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+        rc = datadir_fail_io(d, name);
         identity_release(out);
     }
     explicit_bzero(text, sizeof(text));
     return rc;
 }
 
+static bool rename_durably(int dir, const char *from, const char *to) {
+    if (renameat(dir, from, dir, to) != 0) {
+        return false;
+    }
+    return fsync(dir) == 0;
+}
+
 int datadir_finish(struct datadir *d, enum parts_key key) {
     const char *name = parts_key_name(key), *final = parts_key_name(PARTS_KEY_WHOLE);
     CHECK(d->fd >= 0 && name && key != PARTS_KEY_WHOLE);
-    if (renameat(d->fd, name, d->fd, final) != 0 || fsync(d->fd) != 0) {
+    if (!rename_durably(d->fd, name, final)) {
         return datadir_fail(d, ERR_IO, "cannot rename %s/%s to %s: %s", d->path, name, final, strerror(errno));
     }
     return 0;
@@ -415,29 +488,46 @@ int datadir_finish(struct datadir *d, enum parts_key key) {
  * point cannot be removed, and is only emptied.
  */
 static int remove_directory(int parent, const char *name, int depth) {
-    int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
-    DIR *list = fd >= 0 ? fdopendir(fd) : NULL;
+    DIR *list = open_listing(parent, name, O_NOFOLLOW);
     if (!list) {
-        int rc = errno;
-        sys_close(fd);
-        errno = rc;
-        return rc == ENOENT ? 0 : -1;
+        return errno == ENOENT ? 0 : -1;
     }
     int failed = 0;
     for (const struct dirent *entry = readdir(list); entry; entry = readdir(list)) {
         bool self = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
-        if (self || unlinkat(dirfd(list), entry->d_name, 0) == 0) {
+        if (self) {
             continue;
         }
-        if (errno != EISDIR || depth == 0 || remove_directory(dirfd(list), entry->d_name, depth - 1) != 0) {
+        if (unlinkat(dirfd(list), entry->d_name, 0) == 0) {
+            continue;
+        }
+        if (errno != EISDIR || depth == 0) {
+            failed = -1;
+            continue;
+        }
+        if (remove_directory(dirfd(list), entry->d_name, depth - 1) != 0) {
             failed = -1;
         }
     }
     closedir(list);
-    if (failed == 0 && unlinkat(parent, name, AT_REMOVEDIR) != 0 && errno != EBUSY) {
-        failed = -1;
+    if (failed != 0) {
+        return failed;
     }
-    return failed;
+    if (unlinkat(parent, name, AT_REMOVEDIR) != 0 && errno != EBUSY) {
+        return -1;
+    }
+    return 0;
+}
+
+/* Removes a file durably, once all earlier changes of the directory are durable. */
+static bool unlink_last(int dir, const char *name) {
+    if (fsync(dir) != 0) {
+        return false;
+    }
+    if (unlinkat(dir, name, 0) != 0 && errno != ENOENT) {
+        return false;
+    }
+    return fsync(dir) == 0;
 }
 
 int datadir_clear(struct datadir *d) {
@@ -450,7 +540,7 @@ int datadir_clear(struct datadir *d) {
         }
     }
     /* Remove the key last, because it marks whatever remains as an unfinished founding. */
-    if (fsync(d->fd) != 0 || (unlinkat(d->fd, key, 0) != 0 && errno != ENOENT) || fsync(d->fd) != 0) {
+    if (!unlink_last(d->fd, key)) {
         return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s", d->path, key, strerror(errno));
     }
     return 0;

@@ -10,6 +10,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/service/local.h"
 #include "node/service/remote.h"
 #include "node/peers/peers.h"
@@ -36,7 +37,13 @@
 
 static uint32_t between(uint32_t value, uint32_t least, uint32_t most) {
     CHECK(least <= most);
-    return value < least ? least : value > most ? most : value;
+    if (value < least) {
+        return least;
+    }
+    if (value > most) {
+        return most;
+    }
+    return value;
 }
 
 static uint32_t needed(const struct descriptors *d) {
@@ -49,7 +56,7 @@ int descriptors_share(uint64_t limit, uint32_t inherited, struct descriptors *ou
         return ERR_NO_FILES;
     }
     uint64_t left = limit - inherited - OWN;
-    out->conns = left < NET_CONNS_MAX ? (uint32_t)left : NET_CONNS_MAX;
+    out->conns = (uint32_t)MIN(left, NET_CONNS_MAX);
     out->clients = between(CLIENTS_LEAST + (out->conns - CONNS_LEAST) / CLIENTS_SHARE, CLIENTS_LEAST, LOCAL_CONNS_MAX);
     out->remote = between((out->conns - CONNS_LEAST) / REMOTE_SHARE, 1, REMOTE_CONNS_MAX);
     out->strangers = between(out->conns / UNAUTHENTICATED_SHARE, UNAUTHENTICATED_LEAST, PEERS_UNAUTHENTICATED_MAX);
@@ -77,7 +84,7 @@ int descriptors_take(struct descriptors *out) {
         return descriptors_share(0, 0, out);
     }
     if (limit.rlim_cur < WANTED) {
-        limit.rlim_cur = limit.rlim_max < WANTED ? limit.rlim_max : WANTED;
+        limit.rlim_cur = MIN(limit.rlim_max, WANTED);
         (void)setrlimit(RLIMIT_NOFILE, &limit);
         (void)getrlimit(RLIMIT_NOFILE, &limit);
     }

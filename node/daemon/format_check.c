@@ -8,6 +8,7 @@
 
 #include "crypto/errors.h"
 #include "crypto/identity.h"
+#include "crypto/minmax.h"
 #include "node/runtime/parts.h"
 #include "node/store/format.h"
 #include "node/system/system.h"
@@ -36,7 +37,10 @@ static void add_finding(struct format_findings *all, struct format_finding findi
 static unsigned key_file_format(const char *path) {
     char text[IDENTITY_FILE_MAX];
     ssize_t got = sys_read_file(AT_FDCWD, path, O_NONBLOCK, text, sizeof(text));
-    unsigned format = got > 0 ? identity_format(text, (size_t)got) : 0;
+    unsigned format = 0;
+    if (got > 0) {
+        format = identity_format(text, (size_t)got);
+    }
     explicit_bzero(text, sizeof(text));
     return format;
 }
@@ -55,14 +59,22 @@ static void find_formats(const char *dir, struct format_findings *out) {
             store_formats_read(path, &f);
         }
         unsigned newest = env == DISK_CHUNKS ? STORE_FORMAT_FORMS : STORE_FORMAT;
-        unsigned current = f.store < STORE_FORMAT ? STORE_FORMAT : f.store < newest ? f.store : newest;
+        unsigned current = STORE_FORMAT;
+        if (f.store >= STORE_FORMAT) {
+            current = MIN(f.store, newest);
+        }
         add_finding(out, (struct format_finding){name, "store", f.store, current, IMPORT_STORE_FORMAT});
         add_finding(out, (struct format_finding){name, "journal", f.journal, JOURNAL_FORMAT, IMPORT_JOURNAL_FORMAT});
-        out->foreign_lmdb = f.foreign_lmdb ? name : out->foreign_lmdb;
+        if (f.foreign_lmdb) {
+            out->foreign_lmdb = name;
+        }
     }
     for (int key = PARTS_KEY_NONE + 1; key < PARTS_KEYS; key++) {
         const char *name = parts_key_name((enum parts_key)key);
-        unsigned found = join_path(dir, name, path) ? key_file_format(path) : 0;
+        unsigned found = 0;
+        if (join_path(dir, name, path)) {
+            found = key_file_format(path);
+        }
         add_finding(out, (struct format_finding){name, "key file", found, IDENTITY_FORMAT, IMPORT_KEY_FORMAT});
     }
 }
@@ -80,7 +92,9 @@ enum compatibility compatibility_of_directory(const char *dir, char *message, si
                      dir, f->part, f->kind, f->found, f->current);
             return COMPATIBILITY_UNSUPPORTED;
         }
-        older = !older && f->found < f->current ? f : older;
+        if (!older && f->found < f->current) {
+            older = f;
+        }
         importable = importable && f->found == f->importable;
     }
     if (all.foreign_lmdb) {

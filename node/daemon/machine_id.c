@@ -19,7 +19,10 @@ static bool read_id(const char *path, uint8_t id[MACHINE_ID_SIZE]) {
     }
     bool has_line = fgets(line, sizeof(line), file) != NULL;
     (void)fclose(file);
-    line[has_line ? strcspn(line, " \r\n") : 0] = '\0';
+    if (!has_line) {
+        return false;
+    }
+    line[strcspn(line, " \r\n")] = '\0';
     return hex_decode(line, MACHINE_ID_SIZE, id) == 0 && memcmp(id, zeros, sizeof(zeros)) != 0;
 }
 

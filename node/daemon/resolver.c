@@ -10,7 +10,9 @@
 void resolver_shorten_timeout(void) {
     char options[OPTIONS_MAX];
     const char *given = getenv("RES_OPTIONS");
-    given = given ? given : "";
+    if (!given) {
+        given = "";
+    }
     int size = snprintf(options, sizeof(options), "timeout:1 attempts:5 %s", given);
     if (!strstr(given, "timeout:") && size > 0 && (size_t)size < sizeof(options)) {
         (void)setenv("RES_OPTIONS", options, 1);

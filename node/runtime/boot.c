@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/runtime/enrol_internal.h"
 #include "node/store/store_report.h"
 
@@ -22,20 +24,20 @@ static const char *listen_reason(int rc) {
 }
 
 /* node/peers accepts no connection before it knows a swarm. */
-static void accept_peer(void *ctx, struct net_conn *c) {
+static void accept_peer(void *ctx, struct net_conn *conn) {
     struct node *n = ctx;
     if (n->enrol && (n->state == NODE_LOADING || n->state == NODE_ENROLLING)) {
-        enrol_links_accept(enrol_links_of(n->enrol), c);
+        enrol_links_accept(enrol_links_of(n->enrol), conn);
     } else {
-        peers_accepted(n->peers, c);
+        peers_accepted(n->peers, conn);
     }
 }
 
 /* Until the node serves, the connection gets no owner and is closed. */
-static void accept_client(void *ctx, struct net_conn *c) {
+static void accept_client(void *ctx, struct net_conn *conn) {
     struct node *n = ctx;
     if (n->local_server) {
-        local_server_accepted(n->local_server, c);
+        local_server_accepted(n->local_server, conn);
     }
 }
 
@@ -58,7 +60,7 @@ static int open_listeners(struct node *n, const struct member *self) {
     }
     n->listening = true;
     int rc = net_listen(n->params.net, NET_PEER, n->listen, accept_peer, n, bound, sizeof(bound));
-    if (rc) {
+    if (rc != 0) {
         report_failed(&n->report, rc, "cannot listen on %s: %s; choose another address with --listen", n->listen,
                       listen_reason(rc));
         return rc;
@@ -67,7 +69,7 @@ static int open_listeners(struct node *n, const struct member *self) {
         find_address(n, bound, self);
     }
     rc = net_listen(n->params.net, NET_LOCAL, n->local, accept_client, n, NULL, 0);
-    if (rc) {
+    if (rc != 0) {
         report_failed(&n->report, rc, "cannot listen on %s: %s", n->local, err_text(rc));
     }
     return rc;
@@ -94,13 +96,7 @@ void boot_check_ready(void *node) {
     n->params.ready(n->params.ctx, &info);
 }
 
-static void on_started(void *ctx, int status) {
-    struct node *n = ctx;
-    if (status) {
-        report_failed(&n->report, status, "cannot load the groups: %s", err_text(status));
-        return;
-    }
-    rescue_start_done(n);
+static int create_servers(struct node *n) {
     const struct service_params params = {.clock = n->params.clock,
                                           .timers = &n->timers,
                                           .disk = n->params.disk,
@@ -120,15 +116,25 @@ static void on_started(void *ctx, int status) {
                                           .peers = n->peers,
                                           .identity = &n->identity,
                                           .started_ms = clock_wall_ms(n->params.clock)};
-    int rc = service_new(&params, &n->service);
-    rc = rc ? rc : local_server_new(n->service, n->params.clock, n->params.clients_max, &n->local_server);
+    TRY(service_new(&params, &n->service));
+    TRY(local_server_new(n->service, n->params.clock, n->params.clients_max, &n->local_server));
     const struct remote_params remote = {.service = n->service,
                                          .random = n->params.random,
                                          .identity = &n->identity,
                                          .aesgcm = n->params.aesgcm,
                                          .conns_max = n->params.remote_max};
-    rc = rc ? rc : remote_server_new(&remote, &n->remote_server);
-    if (rc) {
+    return remote_server_new(&remote, &n->remote_server);
+}
+
+static void on_started(void *ctx, int status) {
+    struct node *n = ctx;
+    if (status != 0) {
+        report_failed(&n->report, status, "cannot load the groups: %s", err_text(status));
+        return;
+    }
+    rescue_start_done(n);
+    int rc = create_servers(n);
+    if (rc != 0) {
         report_failed(&n->report, rc, "cannot serve clients: %s", err_text(rc));
         return;
     }
@@ -170,12 +176,14 @@ static bool replicas_match(struct node *n) {
 void boot_start(void *node) {
     struct node *n = node;
     ticket_release(&n->ticket); /* wipe it: it may still admit other nodes, and is no longer needed */
-    if (!option_matches(n, "arcs", n->params.arcs, 1u << n->swarm.settings.bits, "the number cannot be changed") ||
-        !replicas_match(n)) {
+    if (!option_matches(n, "arcs", n->params.arcs, 1u << n->swarm.settings.bits, "the number cannot be changed")) {
+        return;
+    }
+    if (!replicas_match(n)) {
         return;
     }
     int rc = roster_start(n->roster, &n->swarm, &n->own);
-    if (rc) {
+    if (rc != 0) {
         report_failed(&n->report, rc, "cannot place the groups: %s", err_text(rc));
         return;
     }
@@ -209,10 +217,12 @@ struct boot_load {
  * anything.
  */
 static void boot_whole(struct node *n) {
-    int rc = n->params.begin == NODE_JOIN && n->params.joined ? n->params.joined(n->params.ctx) : 0;
-    if (rc) {
-        report_failed(&n->report, rc, "cannot rename the key file to 'identity': %s", err_text(rc));
-        return;
+    if (n->params.begin == NODE_JOIN && n->params.joined) {
+        int rc = n->params.joined(n->params.ctx);
+        if (rc != 0) {
+            report_failed(&n->report, rc, "cannot rename the key file to 'identity': %s", err_text(rc));
+            return;
+        }
     }
     roster_begin(n->roster);
 }
@@ -227,15 +237,15 @@ void boot_admitted(void *node, const struct swarm_row *swarm) {
  * Checks that the parts belong together. Only the member table can show that a key which matches the stores is not that
  * of the member whose number they record.
  */
-static bool boot_fits(struct node *n, const struct boot_load *l) {
+static bool boot_fits(struct node *n, const struct boot_load *load) {
     char why[PARTS_WHY_MAX];
-    const struct member *self = members_find(roster_members(n->roster), l->row.self);
-    enum parts_fit fit = parts_belong(l->parts, n->identity.public_key, why);
+    const struct member *self = members_find(roster_members(n->roster), load->row.self);
+    enum parts_fit fit = parts_belong(load->parts, n->identity.public_key, why);
     if (fit != PARTS_MISFIT && self && memcmp(self->id, n->identity.public_key, sizeof(self->id)) != 0) {
         (void)snprintf(why, sizeof(why),
                        "the file 'identity' is not the key of member %u, which this directory belongs to; restore the "
                        "original key file",
-                       (unsigned)l->row.self);
+                       (unsigned)load->row.self);
         fit = PARTS_MISFIT;
     }
     if (fit == PARTS_MISFIT) {
@@ -243,144 +253,188 @@ static bool boot_fits(struct node *n, const struct boot_load *l) {
         return false;
     }
     if (fit == PARTS_FIT_CHUNKLESS) {
+        const char *cause = "was missing and has been recreated";
+        if (load->parts[DISK_CHUNKS].found) {
+            cause = "is from another copy of this directory";
+        }
         log_event(n->params.log, LOG_DISK, NULL,
                   "chunks/ %s; this node fetches its chunks from other nodes, and its arcs count as under-replicated "
                   "until then",
-                  l->parts[DISK_CHUNKS].found ? "is from another copy of this directory"
-                                              : "was missing and has been recreated");
+                  cause);
         chunks_distrust(n->chunks);
         n->chunks_unverified = true;
     }
     return true;
 }
 
-/*
- * Chooses between joining and starting, from the disk's content and params.begin. An empty disk alone starts nothing.
- */
-static void boot_decided(struct node *n, const struct boot_load *l) {
-    const struct swarm_row *row = l->found ? &l->row : NULL;
-    const struct member *self = row ? members_find(roster_members(n->roster), row->self) : NULL;
-    if (!row && n->params.begin == NODE_START) {
+/* Joins or enrols, if params.begin allows it. An empty disk alone starts nothing. */
+static void boot_empty(struct node *n) {
+    if (n->params.begin == NODE_START) {
         report_failed(&n->report, ERR_NOT_FOUND,
                       "the data directory holds no node; found a swarm with 'shoal init', or join one with --join");
-    } else if (row && n->params.join && memcmp(n->ticket.swarm, row->settings.swarm, SWARM_ID_SIZE) != 0) {
+        return;
+    }
+    if (open_listeners(n, NULL) != 0) {
+        return;
+    }
+    if (n->params.join) {
+        join_begin(n, &n->report);
+    } else {
+        enrol_begin(n->enrol);
+    }
+}
+
+/* `self` is this node's row of the member table, or NULL if the table lacks it. */
+static void boot_member(struct node *n, const struct boot_load *load, const struct member *self) {
+    if (n->params.join && memcmp(n->ticket.swarm, load->row.settings.swarm, SWARM_ID_SIZE) != 0) {
         report_failed(&n->report, ERR_EXISTS,
                       "this directory and the ticket belong to different swarms; start without the ticket, or join "
                       "with an empty directory");
-    } else if ((row && !boot_fits(n, l)) || open_listeners(n, self)) {
         return;
-    } else if (!row && n->params.join) {
-        join_begin(n, &n->report);
-    } else if (!row) {
-        enrol_begin(n->enrol, boot_load);
-    } else {
-        n->swarm = *row;
-        if (n->params.join) {
-            roster_offer_ticket(n->roster, &n->ticket);
-        }
-        generation_advance(n, &l->parts[DISK_LOG], boot_whole);
     }
+    if (!boot_fits(n, load)) {
+        return;
+    }
+    if (open_listeners(n, self) != 0) {
+        return;
+    }
+    n->swarm = load->row;
+    if (n->params.join) {
+        roster_offer_ticket(n->roster, &n->ticket);
+    }
+    generation_advance(n, &load->parts[DISK_LOG], boot_whole);
 }
 
 /*
  * If corruption has destroyed an environment's part row, take it from `reference` instead of treating the environment
  * as foreign. The remaining rows are this node's, and the missing ones are fetched (node/swarm/incarnations.c).
  */
-static void vouch_for_corrupt(struct boot_load *l, enum disk_env env, enum disk_env reference) {
-    const struct store_report *r = disk_report(l->node->params.disk, env);
-    const struct part_row *other = &l->parts[reference];
+static void vouch_for_corrupt(struct boot_load *load, enum disk_env env, enum disk_env reference) {
+    const struct store_report *r = disk_report(load->node->params.disk, env);
+    const struct part_row *other = &load->parts[reference];
     bool lossy = r->copied || r->emptied || r->range_count > 0 || r->more || r->last_record > 0;
-    if (!l->parts[env].found && other->found && lossy) {
-        l->parts[env] = *other;
-        l->parts[env].turn = 0;
+    if (!load->parts[env].found && other->found && lossy) {
+        load->parts[env] = *other;
+        load->parts[env].turn = 0;
     }
 }
 
 /* No other node could rebuild a state that is lost entirely, and a start would make the original unfit to restore. */
-static bool state_irreplaceable(const struct boot_load *l) {
-    const struct members *table = roster_members(l->node->roster);
+static bool state_irreplaceable(const struct boot_load *load) {
+    const struct members *table = roster_members(load->node->roster);
     size_t remaining = 0;
     for (size_t i = 0; i < members_count(table); i++) {
         remaining += members_at(table, i)->state != MEMBER_GONE;
     }
-    return l->state_empty && l->found &&
-           (remaining == 1 || members_replicas(table, l->row.settings.replicas).count == 1);
+    return load->state_empty && load->found &&
+           (remaining == 1 || members_replicas(table, load->row.settings.replicas).count == 1);
 }
 
-static void load_finish(struct boot_load *l) {
-    struct node *n = l->node;
+static void load_finish(struct boot_load *load) {
+    struct node *n = load->node;
     const struct store_report *log = disk_report(n->params.disk, DISK_LOG);
-    if (!state_irreplaceable(l)) {
-        vouch_for_corrupt(l, DISK_META, DISK_LOG);
+    if (!state_irreplaceable(load)) {
+        vouch_for_corrupt(load, DISK_META, DISK_LOG);
     }
-    vouch_for_corrupt(l, DISK_LOG, DISK_META);
+    vouch_for_corrupt(load, DISK_LOG, DISK_META);
     if (log->last_record > 0) {
-        parts_without_log(l->parts);
+        parts_without_log(load->parts);
     }
     roster_loaded(n->roster);
-    const struct member *self = l->found ? members_find(roster_members(n->roster), l->row.self) : NULL;
+    const struct member *self = NULL;
+    if (load->found) {
+        self = members_find(roster_members(n->roster), load->row.self);
+    }
     if (self && self->state == MEMBER_GONE) {
         report_left(&n->report);
-    } else if (!l->found && log->last_record > 0) {
+    } else if (!load->found && log->last_record > 0) {
         report_failed(&n->report, ERR_DAMAGED,
                       "%s; this node's membership record is lost too. Join again with an empty directory and a new "
                       "ticket, then run 'shoal remove' on the old member",
                       log->text);
+    } else if (load->found) {
+        boot_member(n, load, self);
     } else {
-        boot_decided(n, l);
+        boot_empty(n);
     }
-    free(l);
+    free(load);
 }
 
-static int load_state(struct txn *t, struct boot_load *l) {
+static int load_state(struct txn *txn, struct boot_load *load) {
     struct slice key, value;
-    l->state_empty = true;
-    for (enum txn_table table = 0; table < TABLE_COUNT && l->state_empty; table++) {
-        l->state_empty = txn_seek(t, table, (struct slice){0}, &key, &value) == ERR_NOT_FOUND;
+    load->state_empty = true;
+    for (enum txn_table table = 0; table < TABLE_COUNT && load->state_empty; table++) {
+        load->state_empty = txn_seek(txn, table, (struct slice){0}, &key, &value) == ERR_NOT_FOUND;
     }
-    return roster_load_spare(t, l->node->roster);
+    return roster_load_spare(txn, load->node->roster);
 }
 
-static int load_run(struct txn *t, struct disk_op *op) {
-    struct boot_load *l = (struct boot_load *)op;
-    int rc = part_row_get(t, &l->parts[l->env]);
-    if (!rc && !l->found && (l->env == DISK_LOG || l->lost)) {
-        rc = swarm_row_get(t, &l->row);
-        rc = rc == 0 && l->row.settings.protocol > l->node->params.tuning.members.protocol_newest ? ERR_VERSION : rc;
-        l->found = rc == 0;
-        l->lost = l->lost || rc == ERR_DAMAGED;
-        rc = rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
+/* An absent or corrupt row is no error, and leaves l->found false. */
+static int load_swarm_row(struct txn *txn, struct boot_load *load) {
+    int rc = swarm_row_get(txn, &load->row);
+    if (rc == ERR_DAMAGED) {
+        load->lost = true;
+        return 0;
     }
-    if (!rc && l->env == DISK_LOG && l->node->enrol) {
-        rc = enrol_load(t, l->node->enrol);
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
     }
-    if (!rc && l->env == DISK_META) {
-        return load_state(t, l);
-    }
-    if (rc || l->env != DISK_LOG || (!l->found && !l->lost)) {
+    if (rc != 0) {
         return rc;
     }
-    rc = rescue_row_get(t, &l->node->rescued);
-    if (l->node->rescued.found) {
-        roster_trust_table(l->node->roster);
+    if (load->row.settings.protocol > load->node->params.tuning.members.protocol_newest) {
+        return ERR_VERSION;
     }
-    return rc ? rc : roster_load(t, l->node->roster);
+    load->found = true;
+    return 0;
+}
+
+static int load_log(struct txn *txn, struct boot_load *load) {
+    if (load->node->enrol) {
+        TRY(enrol_load(txn, load->node->enrol));
+    }
+    if (!load->found && !load->lost) {
+        return 0;
+    }
+    TRY(rescue_row_get(txn, &load->node->rescued));
+    if (load->node->rescued.found) {
+        roster_trust_table(load->node->roster);
+    }
+    return roster_load(txn, load->node->roster);
+}
+
+static int load_run(struct txn *txn, struct disk_op *op) {
+    struct boot_load *l = (struct boot_load *)op;
+    TRY(part_row_get(txn, &l->parts[l->env]));
+    if (!l->found && (l->env == DISK_LOG || l->lost)) {
+        TRY(load_swarm_row(txn, l));
+    }
+    if (l->env == DISK_LOG) {
+        return load_log(txn, l);
+    }
+    if (l->env == DISK_META) {
+        return load_state(txn, l);
+    }
+    return 0;
 }
 
 static void load_done(struct disk_op *op, int status) {
     struct boot_load *l = (struct boot_load *)op;
     struct node *n = l->node;
-    if (n->state == NODE_STOPPED || status) {
+    if (n->state == NODE_STOPPED || status != 0) {
         if (status == ERR_VERSION && l->row.settings.protocol != 0) {
             report_failed(&n->report, status,
                           "this directory is intact, but its swarm was upgraded to protocol version %" PRIu32
                           " and this program supports only up to %" PRIu32 "; install the swarm's release",
                           l->row.settings.protocol, n->params.tuning.members.protocol_newest);
-        } else if (status) {
+        } else if (status != 0) {
             report_failed(&n->report, status, "cannot read %s/: %s", parts_env_name(l->env), err_text(status));
         }
         free(l);
-    } else if (++l->env < DISK_ENVS) {
+        return;
+    }
+    l->env++;
+    if (l->env < DISK_ENVS) {
         l->op = (struct disk_op){.run = load_run, .done = load_done};
         disk_read(n->params.disk, l->env, &l->op);
     } else {

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/runtime/internal.h"
 
@@ -31,38 +33,49 @@ static void on_disk_failed(void *ctx, int status) {
     founding_end(ctx, status);
 }
 
-static int step_run(struct txn *t, struct disk_op *op) {
+static int step_run(struct txn *txn, struct disk_op *op) {
     struct founding *f = CONTAINER(op, struct founding, op);
     struct swarm_row row;
     if (f->step == LOOKING) {
-        f->holds_something = swarm_row_get(t, &row) != ERR_NOT_FOUND;
+        f->holds_something = swarm_row_get(txn, &row) != ERR_NOT_FOUND;
         return 0;
     }
-    int rc = part_row_put(t, &f->part);
-    if (rc || f->step == CHUNKS) {
-        return rc;
+    TRY(part_row_put(txn, &f->part));
+    if (f->step == CHUNKS) {
+        return 0;
     }
     if (f->step == STATE) {
-        return groups_create_state(t, f->row.settings.bits, f->row.self);
+        return groups_create_state(txn, f->row.settings.bits, f->row.self);
     }
-    rc = swarm_row_put(t, &f->row);
-    rc = rc ? rc : upgrade_row_put(t, &(struct upgrade_row){.active = protocol_from_field(f->row.settings.protocol)});
-    return rc ? rc : groups_create_logs(t, f->row.settings.bits, f->row.self);
+    TRY(swarm_row_put(txn, &f->row));
+    TRY(upgrade_row_put(txn, &(struct upgrade_row){.active = protocol_from_field(f->row.settings.protocol)}));
+    return groups_create_logs(txn, f->row.settings.bits, f->row.self);
 }
 
 static void step_done(struct disk_op *op, int status) {
     static const enum disk_env envs[] = {[STATE] = DISK_META, [CHUNKS] = DISK_CHUNKS, [LOGS] = DISK_LOG};
     struct founding *f = CONTAINER(op, struct founding, op);
     CHECK(status == 0 || f->step == LOOKING);
-    if (status || f->holds_something || ++f->step == FOUNDED) {
-        founding_end(f, status ? status : f->holds_something ? ERR_EXISTS : 0);
-    } else if (!f->stopped) {
-        if (f->step == STATE) {
-            random_fill(f->params.random, f->row.settings.swarm, sizeof(f->row.settings.swarm));
-        }
-        f->op = (struct disk_op){.run = step_run, .done = step_done};
-        disk_write(f->params.disk, envs[f->step], &f->op);
+    if (status == 0 && f->holds_something) {
+        status = ERR_EXISTS;
     }
+    if (status != 0) {
+        founding_end(f, status);
+        return;
+    }
+    f->step++;
+    if (f->step == FOUNDED) {
+        founding_end(f, 0);
+        return;
+    }
+    if (f->stopped) {
+        return;
+    }
+    if (f->step == STATE) {
+        random_fill(f->params.random, f->row.settings.swarm, sizeof(f->row.settings.swarm));
+    }
+    f->op = (struct disk_op){.run = step_run, .done = step_done};
+    disk_write(f->params.disk, envs[f->step], &f->op);
 }
 
 int bootstrap_new(const struct bootstrap_params *params, struct founding **ret_founding) {

@@ -69,13 +69,18 @@ static void note_hung(struct node *n, enum disk_env env) {
                          parts_env_name(env));
         }
         *looks = 0;
-    } else if (++*looks == DISKS_HUNG_LOOKS) {
+        return;
+    }
+    (*looks)++;
+    if (*looks == DISKS_HUNG_LOOKS) {
+        const char *effect = "this node acknowledges nothing, and the other nodes continue without it";
+        if (env == DISK_CHUNKS) {
+            effect = "this node reads chunks from other nodes and accepts none";
+        }
         log_event(n->params.log, LOG_DISK, NULL,
                   "the disk under %s/ hangs: no I/O has completed for %" PRIu64
                   " s; until it recovers, %s. Check the system log, and replace the disk if it is failing",
-                  parts_env_name(env), waits_ms / 1000,
-                  env == DISK_CHUNKS ? "this node reads chunks from other nodes and accepts none"
-                                     : "this node acknowledges nothing, and the other nodes continue without it");
+                  parts_env_name(env), waits_ms / 1000, effect);
     }
 }
 
@@ -110,7 +115,10 @@ static void note_slow(struct node *n) {
                          "the disk is completing writes again, and this node has resumed replication");
         }
         *looks = 0;
-    } else if (++*looks == DISKS_HUNG_LOOKS) {
+        return;
+    }
+    (*looks)++;
+    if (*looks == DISKS_HUNG_LOOKS) {
         log_event(n->params.log, LOG_SLOW, NULL,
                   "the disk is slow: a write has been pending for over a second; this node stays passive until it "
                   "completes, and other nodes take over leadership");

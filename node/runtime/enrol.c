@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
 #include "dht/ring.h"
 #include "node/base/container.h"
 #include "node/runtime/bootstrap.h"
@@ -24,7 +25,6 @@ struct enrol {
     struct enrol_config config; /* with sorted peers, and without the secret */
     struct digest plan;
     struct enrol_links links;
-    void (*founded)(struct node *n);
     struct {
         bool exists;
         uint8_t with[32]; /* the id of a founder, or of the swarm that this node has begun to join */
@@ -50,14 +50,17 @@ static bool is_own(const struct enrol *e, uint32_t peer) {
 /* ---- the agreement ----------------------------------------------------------------------------------------------- */
 
 /* A corrupt row counts as an agreement with an unknown node. */
-int enrol_load(struct txn *t, struct enrol *e) {
+int enrol_load(struct txn *txn, struct enrol *e) {
     struct slice value;
-    int rc = txn_get(t, TABLE_LOCAL, AGREEMENT_KEY, &value);
+    int rc = txn_get(txn, TABLE_LOCAL, AGREEMENT_KEY, &value);
     e->agreement.exists = rc != ERR_NOT_FOUND;
     if (rc == 0 && value.size == sizeof(e->agreement.with)) {
         memcpy(e->agreement.with, value.bytes, value.size);
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
+    if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED) {
+        return 0;
+    }
+    return rc;
 }
 
 static bool has_agreed_with(const struct enrol *e, const uint8_t id[32]) {
@@ -68,9 +71,9 @@ static bool may_agree_with(const struct enrol *e, const uint8_t founder[32]) {
     return !e->agreement.exists || has_agreed_with(e, founder);
 }
 
-static int agreement_run(struct txn *t, struct disk_op *op) {
+static int agreement_run(struct txn *txn, struct disk_op *op) {
     const struct enrol *e = CONTAINER(op, struct enrol, agreement.op);
-    return txn_put(t, TABLE_LOCAL, AGREEMENT_KEY, (struct slice){e->agreement.with, sizeof(e->agreement.with)});
+    return txn_put(txn, TABLE_LOCAL, AGREEMENT_KEY, (struct slice){e->agreement.with, sizeof(e->agreement.with)});
 }
 
 static void agreement_durable(struct disk_op *op, int status) {
@@ -119,7 +122,7 @@ static const char *objection(const struct enrol *e, const struct enrol_request *
     return NULL;
 }
 
-static void serve(struct enrol_link *l) {
+void enrol_serve(struct enrol_link *l) {
     struct enrol *e = CONTAINER(l->links, struct enrol, links);
     const char *why = objection(e, &l->request);
     if (l->request.step == ENROL_IDENTIFY) {
@@ -218,28 +221,31 @@ static void take_ticket(struct enrol *e, const char *text) {
 static void swarm_founded(void *ctx, int status, const uint8_t swarm[FOUND_SWARM_SIZE]) {
     struct enrol *e = ctx;
     (void)swarm;
-    if (status) {
+    if (status != 0) {
         report_failed(&e->node->report, status, "cannot found the swarm: %s", err_text(status));
         return;
     }
     log_event(e->node->params.log, LOG_NODE, NULL, "founded a swarm, with the agreement of all listed nodes");
-    e->founded(e->node);
+    boot_load(e->node);
 }
 
 static void found(struct enrol *e) {
     struct node *n = e->node;
+    unsigned bits = RING_BITS_DEFAULT;
+    if (n->params.arcs != 0) {
+        bits = (unsigned)__builtin_ctz(n->params.arcs);
+    }
     const struct bootstrap_params params = {.disk = n->params.disk,
                                             .handles_disk_failure = true,
                                             .random = n->params.random,
                                             .identity = &n->identity,
-                                            .bits = n->params.arcs ? (unsigned)__builtin_ctz(n->params.arcs)
-                                                                   : RING_BITS_DEFAULT,
+                                            .bits = bits,
                                             .replicas = n->params.replicas ? n->params.replicas : ENROL_REPLICAS,
                                             .done = swarm_founded,
                                             .ctx = e};
     n->state = NODE_LOADING;
     int rc = bootstrap_new(&params, &e->founding);
-    if (rc) {
+    if (rc != 0) {
         swarm_founded(e, rc, NULL);
     }
 }
@@ -248,9 +254,10 @@ static void found(struct enrol *e) {
 
 static void peer_responded(void *ctx, int status, const struct enrol_response *response) {
     struct enrol *e = ctx;
-    if (status) {
-        peer_failed(e, status == ERR_AUTH ? "it has a different swarm secret or none, or is starting"
-                                          : "it is unreachable, or its name does not resolve");
+    if (status == ERR_AUTH) {
+        peer_failed(e, "it has a different swarm secret or none, or is starting");
+    } else if (status != 0) {
+        peer_failed(e, "it is unreachable, or its name does not resolve");
     } else if (response->outcome == ENROL_TICKET) {
         take_ticket(e, response->text);
     } else if (response->outcome == ENROL_AGREED) {
@@ -270,13 +277,13 @@ static void send_request(struct enrol *e) {
         memcpy(request.from, n->own.addr, sizeof(request.from));
     }
     int rc = enrol_call(&e->links, &request, peer_responded, e);
-    if (rc) {
+    if (rc != 0) {
         peer_responded(e, rc, NULL);
     }
 }
 
-static void round_fire(struct timer *t) {
-    struct enrol *e = CONTAINER(t, struct enrol, round.next);
+static void round_fire(struct timer *timer) {
+    struct enrol *e = CONTAINER(timer, struct enrol, round.next);
     if (e->round.peer < e->config.peer_count && is_own(e, e->round.peer)) {
         peer_agreed(e);
     } else if (e->round.peer < e->config.peer_count) {
@@ -300,7 +307,10 @@ static const char *why_only_joins(const struct enrol *e) {
     if (e->config.expect != e->config.peer_count) {
         return "--expect is missing, or is not the number of --peers";
     }
-    return is_own(e, 0) && !may_found(e) ? "it has begun to join one before" : NULL;
+    if (!is_own(e, 0) || may_found(e)) {
+        return NULL;
+    }
+    return "it has begun to join one before";
 }
 
 static void log_intent(const struct enrol *e) {
@@ -316,9 +326,8 @@ static void log_intent(const struct enrol *e) {
     }
 }
 
-void enrol_begin(struct enrol *e, void (*founded)(struct node *n)) {
+void enrol_begin(struct enrol *e) {
     e->node->state = NODE_ENROLLING;
-    e->founded = founded;
     log_intent(e);
     round_begin(e, may_found(e) ? ENROL_PROPOSE : ENROL_SEEK, 0);
 }
@@ -341,14 +350,14 @@ static int compare_addresses(const void *a, const void *b) {
     return strcmp(a, b);
 }
 
-static void digest_plan(const struct enrol_config *c, struct digest *out) {
+static void digest_plan(const struct enrol_config *config, struct digest *out) {
     uint8_t expect[4];
     struct digest_part parts[1 + ENROL_PEERS_MAX] = {{expect, sizeof(expect)}};
-    put_u32(expect, c->expect);
-    for (uint32_t i = 0; i < c->peer_count; i++) {
-        parts[1 + i] = (struct digest_part){c->peers[i], strlen(c->peers[i])};
+    put_u32(expect, config->expect);
+    for (uint32_t i = 0; i < config->peer_count; i++) {
+        parts[1 + i] = (struct digest_part){config->peers[i], strlen(config->peers[i])};
     }
-    digest_of_parts(parts, 1 + c->peer_count, out);
+    digest_of_parts(parts, 1 + config->peer_count, out);
 }
 
 int enrol_new(struct node *n, const struct enrol_config *config, struct enrol **ret_enrol) {
@@ -363,8 +372,8 @@ int enrol_new(struct node *n, const struct enrol_config *config, struct enrol **
     explicit_bzero(e->config.secret, sizeof(e->config.secret));
     qsort(e->config.peers, e->config.peer_count, sizeof(e->config.peers[0]), compare_addresses);
     digest_plan(&e->config, &e->plan);
-    int rc = enrol_links_init(&e->links, n, config->secret, serve);
-    if (rc) {
+    int rc = enrol_links_init(&e->links, n, config->secret);
+    if (rc != 0) {
         enrol_free(e);
         return rc;
     }

@@ -14,8 +14,12 @@
 
 static void ticket_created(void *ctx, int status, const char *ticket) {
     char why[CLIENT_MESSAGE_MAX];
+    if (status == 0) {
+        enrol_respond(ctx, ENROL_TICKET, ticket);
+        return;
+    }
     (void)snprintf(why, sizeof(why), "it cannot create a ticket: %s", err_text(status));
-    enrol_respond(ctx, status ? ENROL_WAIT : ENROL_TICKET, status ? why : ticket);
+    enrol_respond(ctx, ENROL_WAIT, why);
 }
 
 static void address_vacated(void *ctx, int status, const char *message) {
@@ -23,7 +27,7 @@ static void address_vacated(void *ctx, int status, const char *message) {
     const struct node *n = l->links->node;
     const uint8_t no_client[ACCESS_KEY_SIZE] = {0};
     const struct invitation invitation = {.lasts_ms = ENROL_TICKET_MS, .uses = 1, .creator = no_client};
-    if (status || n->state != NODE_RUNNING) {
+    if (status != 0 || n->state != NODE_RUNNING) {
         enrol_respond(l, ENROL_WAIT, message);
     } else {
         roster_invite(n->roster, &invitation, ticket_created, l);
@@ -38,8 +42,11 @@ static void address_identified(void *ctx, int status, const struct enrol_respons
         roster_vacate(l->links->node->roster, l->request.from, l->request.id, address_vacated, l);
         return;
     }
-    (void)snprintf(why, sizeof(why), "it %s this node's address %s",
-                   status == 0 || status == ERR_AUTH ? "finds another node at" : "cannot connect to", l->request.from);
+    if (status == 0 || status == ERR_AUTH) {
+        (void)snprintf(why, sizeof(why), "it finds another node at this node's address %s", l->request.from);
+    } else {
+        (void)snprintf(why, sizeof(why), "it cannot connect to this node's address %s", l->request.from);
+    }
     enrol_respond(l, ENROL_WAIT, why);
 }
 
@@ -51,7 +58,7 @@ void enrol_admit(struct enrol_link *l) {
     }
     memcpy(identify.to, l->request.from, sizeof(identify.to));
     int rc = enrol_call(l->links, &identify, address_identified, l);
-    if (rc) {
+    if (rc != 0) {
         address_identified(l, rc, NULL);
     }
 }

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/runtime/enrol_internal.h"
 
@@ -22,8 +24,8 @@ static void link_close(struct enrol_link *l, int status) {
     }
 }
 
-static void link_timed_out(struct timer *t) {
-    link_close(CONTAINER(t, struct enrol_link, timeout), ERR_TIMEOUT);
+static void link_timed_out(struct timer *timer) {
+    link_close(CONTAINER(timer, struct enrol_link, timeout), ERR_TIMEOUT);
 }
 
 static void link_set_timeout(struct enrol_link *l, uint64_t timeout_ms) {
@@ -65,14 +67,20 @@ static int session_begin(struct enrol_link *l) {
     random_fill(np->random, params.ephemeral_secret, sizeof(params.ephemeral_secret));
     int rc = session_new(&params, &l->session);
     explicit_bzero(params.ephemeral_secret, sizeof(params.ephemeral_secret));
-    return rc ? rc : session_start(l->session, first_reserve, l);
+    if (rc != 0) {
+        return rc;
+    }
+    return session_start(l->session, first_reserve, l);
 }
 
 static int link_send(struct enrol_link *l, const struct schema *schema, const void *message) {
     struct buf b;
     buf_init(&b, ENROL_MESSAGE_MAX);
     schema_encode(schema, message, &b);
-    int rc = b.error ? b.error : session_send(l->session, b.bytes, b.size, link_reserve, l);
+    int rc = b.error;
+    if (rc == 0) {
+        rc = session_send(l->session, b.bytes, b.size, link_reserve, l);
+    }
     buf_release(&b);
     return rc;
 }
@@ -85,7 +93,10 @@ static int link_opened(void *ctx) {
     }
     l->opened = true;
     link_set_timeout(l, ENROL_RESPONSE_MS);
-    return l->done ? link_send(l, &enrol_request_schema, &l->request) : 0;
+    if (!l->done) {
+        return 0;
+    }
+    return link_send(l, &enrol_request_schema, &l->request);
 }
 
 static int link_message(void *ctx, const uint8_t *bytes, size_t size) {
@@ -97,64 +108,81 @@ static int link_message(void *ctx, const uint8_t *bytes, size_t size) {
         link_close(l, schema_decode(&enrol_response_schema, bytes, size, &l->response));
         return 0;
     }
-    int rc = schema_decode(&enrol_request_schema, bytes, size, &l->request);
-    if (!rc) {
-        l->serving = true;
-        l->links->serve(l);
-    }
-    return rc;
+    TRY(schema_decode(&enrol_request_schema, bytes, size, &l->request));
+    l->serving = true;
+    enrol_serve(l);
+    return 0;
 }
 
 static bool knock_valid(const struct enrol_links *links, const uint8_t first[ENROL_FIRST_SIZE]) {
     return knock_verify(links->knock_key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first);
 }
 
+static int send_first(struct enrol_link *l, struct net_conn *conn) {
+    if (is_stopped(l)) {
+        return ERR_ABORTED;
+    }
+    TRY(session_begin(l));
+    knock_make(l->links->knock_key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first);
+    return net_send(conn, l->first, sizeof(l->first));
+}
+
+/* An accepted link gets its session only after a complete and valid knock. */
+static int take_bytes(struct enrol_link *l, const uint8_t *bytes, size_t size) {
+    const struct session_callbacks cb = {
+        .reserve = link_reserve, .plain = link_message, .opened = link_opened, .ctx = l};
+    if (l->session) {
+        return session_receive(l->session, bytes, size, &cb);
+    }
+    if (size > sizeof(l->first) - l->first_size) {
+        return ERR_PROTOCOL;
+    }
+    memcpy(l->first + l->first_size, bytes, size);
+    l->first_size += size;
+    if (l->first_size < sizeof(l->first)) {
+        return 0;
+    }
+    if (!knock_valid(l->links, l->first)) {
+        return ERR_AUTH;
+    }
+    TRY(session_begin(l));
+    return session_receive(l->session, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, &cb);
+}
+
 /* ---- events of the net port -------------------------------------------------------------------------------------- */
 
-static void link_connected(void *owner, struct net_conn *c) {
+static void link_connected(void *owner, struct net_conn *conn) {
     struct enrol_link *l = owner;
-    int rc = is_stopped(l) ? ERR_ABORTED : session_begin(l);
-    if (!rc) {
-        knock_make(l->links->knock_key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first);
-        rc = net_send(c, l->first, sizeof(l->first));
-    }
-    if (rc) {
+    int rc = send_first(l, conn);
+    if (rc != 0) {
         link_close(l, rc);
     }
 }
 
-static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes, size_t size) {
+static void link_received(void *owner, struct net_conn *conn, const uint8_t *bytes, size_t size) {
     struct enrol_link *l = owner;
-    const struct session_callbacks cb = {
-        .reserve = link_reserve, .plain = link_message, .opened = link_opened, .ctx = l};
-    int rc = 0;
-    (void)c;
+    (void)conn;
     if (is_stopped(l) || l->closing) {
         return;
     }
-    if (l->session) {
-        rc = session_receive(l->session, bytes, size, &cb);
-    } else if (size > sizeof(l->first) - l->first_size) {
-        rc = ERR_PROTOCOL;
-    } else {
-        memcpy(l->first + l->first_size, bytes, size);
-        l->first_size += size;
-        if (l->first_size == sizeof(l->first)) {
-            rc = knock_valid(l->links, l->first) ? session_begin(l) : ERR_AUTH;
-            rc = rc ? rc : session_receive(l->session, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, &cb);
-        }
-    }
-    if (rc) {
+    int rc = take_bytes(l, bytes, size);
+    if (rc != 0) {
         link_close(l, rc);
     }
 }
 
-static void link_closed(void *owner, struct net_conn *c, int status) {
+static void link_closed(void *owner, struct net_conn *conn, int status) {
     struct enrol_link *l = owner;
-    (void)c;
+    (void)conn;
     l->conn = NULL;
     if (!l->closing) {
-        l->status = l->session && !l->opened ? ERR_AUTH : status ? status : ERR_CLOSED;
+        if (l->session && !l->opened) {
+            l->status = ERR_AUTH;
+        } else if (status != 0) {
+            l->status = status;
+        } else {
+            l->status = ERR_CLOSED;
+        }
     }
     if (l->done && !is_stopped(l)) {
         l->done(l->ctx, l->status, l->status ? NULL : &l->response);
@@ -164,44 +192,42 @@ static void link_closed(void *owner, struct net_conn *c, int status) {
     }
 }
 
-static struct enrol_link *link_new(struct enrol_links *links, struct net_conn *c, enrol_response_cb *done) {
+static struct enrol_link *link_new(struct enrol_links *links, struct net_conn *conn, enrol_response_cb *done) {
     static const struct net_handler handler = {
         .connected = link_connected, .received = link_received, .closed = link_closed};
     struct enrol_link *l = calloc(1, sizeof(*l));
     CHECK(l); /* each accepted link dials at most one other, so ENROL_ACCEPTED_MAX bounds them all */
-    *l = (struct enrol_link){.links = links, .conn = c, .timeout.fire = link_timed_out, .done = done};
+    *l = (struct enrol_link){.links = links, .conn = conn, .timeout.fire = link_timed_out, .done = done};
     links->accepted += done == NULL;
     LIST_INSERT_HEAD(&links->all, l, link);
-    net_set_owner(c, &handler, l);
+    net_set_owner(conn, &handler, l);
     link_set_timeout(l, PEERS_HANDSHAKE_MS);
     return l;
 }
 
 /* ---- the interface ----------------------------------------------------------------------------------------------- */
 
-void enrol_links_accept(struct enrol_links *links, struct net_conn *c) {
+void enrol_links_accept(struct enrol_links *links, struct net_conn *conn) {
     if (links->accepted < ENROL_ACCEPTED_MAX) {
-        (void)link_new(links, c, NULL);
+        (void)link_new(links, conn, NULL);
     }
 }
 
-bool enrol_links_take(struct enrol_links *links, struct net_conn *c, const uint8_t first[ENROL_FIRST_SIZE]) {
+bool enrol_links_take(struct enrol_links *links, struct net_conn *conn, const uint8_t first[ENROL_FIRST_SIZE]) {
     if (links->accepted >= ENROL_ACCEPTED_MAX || !knock_valid(links, first)) {
         return false;
     }
-    link_received(link_new(links, c, NULL), c, first, ENROL_FIRST_SIZE);
+    link_received(link_new(links, conn, NULL), conn, first, ENROL_FIRST_SIZE);
     return true;
 }
 
 int enrol_call(struct enrol_links *links, const struct enrol_request *request, enrol_response_cb *done, void *ctx) {
     struct net_conn *c;
-    int rc = net_connect(links->node->params.net, request->to, &c);
-    if (!rc) {
-        struct enrol_link *l = link_new(links, c, done);
-        l->request = *request;
-        l->ctx = ctx;
-    }
-    return rc;
+    TRY(net_connect(links->node->params.net, request->to, &c));
+    struct enrol_link *l = link_new(links, c, done);
+    l->request = *request;
+    l->ctx = ctx;
+    return 0;
 }
 
 void enrol_respond(struct enrol_link *l, enum enrol_outcome outcome, const char *text) {
@@ -217,10 +243,9 @@ void enrol_respond(struct enrol_link *l, enum enrol_outcome outcome, const char 
     }
 }
 
-int enrol_links_init(struct enrol_links *links, struct node *n, const uint8_t secret[ENROL_SECRET_SIZE],
-                     void (*serve)(struct enrol_link *l)) {
+int enrol_links_init(struct enrol_links *links, struct node *n, const uint8_t secret[ENROL_SECRET_SIZE]) {
     struct digest seed;
-    *links = (struct enrol_links){.node = n, .serve = serve};
+    *links = (struct enrol_links){.node = n};
     LIST_INIT(&links->all);
     digest_keyed(secret, ENROL_PROTOCOL, sizeof(ENROL_PROTOCOL) - 1, &seed);
     int rc = identity_from_seed(seed.bytes, &links->shared);

@@ -11,6 +11,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "dht/ring.h"
 #include "node/base/container.h"
 #include "node/base/shard_set.h"
@@ -95,7 +96,7 @@ static void op_done(struct disk_op *op, int status) {
     }
 }
 
-static struct disk_op *prepare(struct file_audit *a, int (*run)(struct txn *t, struct disk_op *op),
+static struct disk_op *prepare(struct file_audit *a, int (*run)(struct txn *txn, struct disk_op *op),
                                void (*next)(struct file_audit *a, int status)) {
     a->op = (struct disk_op){.run = run, .done = op_done};
     a->next = next;
@@ -130,37 +131,42 @@ static void clear_batch(struct file_audit *a) {
     a->batch_bytes = 0;
 }
 
-static int write_chunk(struct txn *t, const struct audit_change *c) {
+static int write_chunk(struct txn *txn, const struct audit_change *change) {
     size_t size;
-    uint8_t *frame = c->was_compressed ? chunk_compress(c->stored, c->size, &size) : NULL;
-    int rc = frame ? chunk_add(t, &c->ref.digest, CHUNK_ZSTD, frame, size)
-                   : chunk_put(t, &c->ref.digest, c->stored, c->size);
+    uint8_t *frame = NULL;
+    if (change->was_compressed) {
+        frame = chunk_compress(change->stored, change->size, &size);
+    }
+    if (!frame) {
+        return chunk_put(txn, &change->ref.digest, change->stored, change->size);
+    }
+    int rc = chunk_add(txn, &change->ref.digest, CHUNK_ZSTD, frame, size);
     free(frame);
     return rc;
 }
 
-static int write_chunks(struct txn *t, struct disk_op *op) {
+static int write_chunks(struct txn *txn, struct disk_op *op) {
     const struct file_audit *a = audit_of(op);
-    int rc = 0;
-    for (const struct audit_change *c = a->batch; rc == 0 && c < a->batch + a->batch_count; c++) {
-        rc = c->stored ? write_chunk(t, c) : 0;
-    }
-    return rc;
-}
-
-static int write_rows(struct txn *t, struct disk_op *op) {
-    const struct file_audit *a = audit_of(op);
-    int rc = 0;
-    for (const struct audit_change *c = a->batch; rc == 0 && c < a->batch + a->batch_count; c++) {
-        if (c->kind == CHANGE_PUT_REF) {
-            rc = salvage_put_ref(t, &c->ref, (uint32_t)(c->size - CHUNK_HEADER_SIZE));
-        } else if (c->kind == CHANGE_DELETE_REF) {
-            rc = salvage_delete_ref(t, &c->ref);
-        } else if (c->kind == CHANGE_UNREADABLE) {
-            rc = unreadable_put(t, &c->ref.name, &c->ref.version);
+    for (const struct audit_change *c = a->batch; c < a->batch + a->batch_count; c++) {
+        if (c->stored) {
+            TRY(write_chunk(txn, c));
         }
     }
-    return rc;
+    return 0;
+}
+
+static int write_rows(struct txn *txn, struct disk_op *op) {
+    const struct file_audit *a = audit_of(op);
+    for (const struct audit_change *c = a->batch; c < a->batch + a->batch_count; c++) {
+        if (c->kind == CHANGE_PUT_REF) {
+            TRY(salvage_put_ref(txn, &c->ref, (uint32_t)(c->size - CHUNK_HEADER_SIZE)));
+        } else if (c->kind == CHANGE_DELETE_REF) {
+            TRY(salvage_delete_ref(txn, &c->ref));
+        } else if (c->kind == CHANGE_UNREADABLE) {
+            TRY(unreadable_put(txn, &c->ref.name, &c->ref.version));
+        }
+    }
+    return 0;
 }
 
 static void rows_durable(struct file_audit *a, int status) {
@@ -192,23 +198,28 @@ static void flush(struct file_audit *a) {
 
 /* ---- one chunk --------------------------------------------------------------------------------------------------- */
 
-static int read_chunk(struct txn *t, struct disk_op *op) {
+static int read_chunk(struct txn *txn, struct disk_op *op) {
     struct file_audit *a = audit_of(op);
     enum chunk_form form;
     a->size = 0;
-    int rc = chunk_form_of(t, &a->ref.digest, &form);
-    a->is_shard = rc == 0 && form == CHUNK_SHARD;
-    a->is_compressed = rc == 0 && form == CHUNK_ZSTD;
-    if (rc != 0 || !a->needs_bytes) {
-        return a->is_shard ? held_shard_info(t, &a->ref.digest, &a->own_shard) : rc;
+    a->is_shard = false;
+    a->is_compressed = false;
+    TRY(chunk_form_of(txn, &a->ref.digest, &form));
+    a->is_shard = form == CHUNK_SHARD;
+    a->is_compressed = form == CHUNK_ZSTD;
+    if (!a->needs_bytes && a->is_shard) {
+        return held_shard_info(txn, &a->ref.digest, &a->own_shard);
     }
-    rc = held_read(t, &a->ref.digest, a->stored, &form, &a->size);
-    return rc != 0 ? rc : held_check(&a->ref.digest, form, a->stored, a->size);
+    if (!a->needs_bytes) {
+        return 0;
+    }
+    TRY(held_read(txn, &a->ref.digest, a->stored, &form, &a->size));
+    return held_check(&a->ref.digest, form, a->stored, a->size);
 }
 
-static int rebuild_chunk(struct txn *t, struct disk_op *op) {
+static int rebuild_chunk(struct txn *txn, struct disk_op *op) {
     struct file_audit *a = audit_of(op);
-    (void)t;
+    (void)txn;
     a->is_shard = false;
     return shard_set_rebuild(&a->shards, &a->ref.digest, a->stored, &a->size);
 }
@@ -223,15 +234,19 @@ static int collect_shard(struct file_audit *a) {
     if (!bytes) {
         return ERR_NOMEM;
     }
-    int rc = shard_set_add(&a->shards, a->disks_tried, blob_take(memcpy(bytes, a->stored, a->size), a->size));
+    memcpy(bytes, a->stored, a->size);
+    int rc = shard_set_add(&a->shards, a->disks_tried, blob_take(bytes, a->size));
     unsigned missing = shard_set_missing(&a->shards);
-    a->shards_missing = missing > 0 ? missing : 1; /* if the rebuild fails */
-    return rc == 0 && missing == 0 ? 0 : ERR_NOT_FOUND;
+    a->shards_missing = MAX(missing, 1); /* if the rebuild fails */
+    if (rc != 0 || missing != 0) {
+        return ERR_NOT_FOUND;
+    }
+    return 0;
 }
 
 static void count_shortage(struct file_audit *a) {
     a->shortage.chunks += a->shards_missing > 0;
-    a->shortage.missing = a->shards_missing > a->shortage.missing ? a->shards_missing : a->shortage.missing;
+    a->shortage.missing = MAX(a->shards_missing, a->shortage.missing);
 }
 
 static void file_chunk_found(struct file_audit *a, bool is_elsewhere) {
@@ -254,9 +269,12 @@ static void look_on_next_disk(struct file_audit *a);
 
 /* A copy that cannot be read counts as missing, and another disk may have the chunk. */
 static void chunk_was_read(struct file_audit *a, int status) {
-    if (status == 0 && a->is_shard && (status = collect_shard(a)) == 0) {
-        disk_work(a->params.disk, prepare(a, rebuild_chunk, chunk_was_read));
-        return;
+    if (status == 0 && a->is_shard) {
+        status = collect_shard(a);
+        if (status == 0) {
+            disk_work(a->params.disk, prepare(a, rebuild_chunk, chunk_was_read));
+            return;
+        }
     }
     if (status == ERR_NOMEM || status == ERR_ABORTED) {
         finish(a, status);
@@ -274,8 +292,10 @@ static void chunk_was_read(struct file_audit *a, int status) {
         if (a->is_shard) {
             add_change(a, CHANGE_DELETE_REF, false);
         }
+    } else if (a->in_refs && status == 0) {
+        add_change(a, CHANGE_KEEP_CHUNK, a->disks_tried > 1);
     } else if (a->in_refs) {
-        add_change(a, status == 0 ? CHANGE_KEEP_CHUNK : CHANGE_DELETE_REF, status == 0 && a->disks_tried > 1);
+        add_change(a, CHANGE_DELETE_REF, false);
     } else if (status == 0 && (is_merged(a) || !is_arc_lost(a, ring_position(&a->ref.digest)))) {
         file_chunk_found(a, a->disks_tried > 1);
     } else {
@@ -286,7 +306,10 @@ static void chunk_was_read(struct file_audit *a, int status) {
 }
 
 static void look_on_next_disk(struct file_audit *a) {
-    struct disk *disk = a->disks_tried == 0 ? a->params.disk : a->params.sources[a->disks_tried - 1];
+    struct disk *disk = a->params.disk;
+    if (a->disks_tried > 0) {
+        disk = a->params.sources[a->disks_tried - 1];
+    }
     a->disks_tried++;
     disk_read(disk, DISK_CHUNKS, prepare(a, read_chunk, chunk_was_read));
 }
@@ -295,7 +318,9 @@ static void look_for_chunk(struct file_audit *a, bool is_list) {
     a->needs_bytes = is_list || is_merged(a);
     a->disks_tried = a->shards_missing = 0;
     shard_set_release(&a->shards);
-    a->stored = a->stored ? a->stored : malloc(CHUNK_STORED_MAX);
+    if (!a->stored) {
+        a->stored = malloc(CHUNK_STORED_MAX);
+    }
     if (a->stored) {
         look_on_next_disk(a);
     } else {
@@ -306,28 +331,28 @@ static void look_for_chunk(struct file_audit *a, bool is_list) {
 /* ---- files and references ---------------------------------------------------------------------------------------- */
 
 /* A node's own disk may still have rows of a replica that was removed from it. */
-static int scan_files(struct txn *t, struct disk_op *op) {
+static int scan_files(struct txn *txn, struct disk_op *op) {
     struct file_audit *a = audit_of(op);
-    int rc = 0;
     a->has_row = false;
-    for (uint32_t i = 0; i < SCAN_ROWS && !a->has_row && (rc = salvage_next_file(t, &a->cursor, &a->file)) == 0; i++) {
+    for (uint32_t i = 0; i < SCAN_ROWS && !a->has_row; i++) {
+        TRY(salvage_next_file(txn, &a->cursor, &a->file));
         if (!is_arc_lost(a, name_position(&a->file.name))) {
             a->has_row = a->file.chunk_count > 0;
             a->readable += !a->has_row && a->file.is_current;
         }
     }
-    return rc;
+    return 0;
 }
 
-static int scan_refs(struct txn *t, struct disk_op *op) {
+static int scan_refs(struct txn *txn, struct disk_op *op) {
     struct file_audit *a = audit_of(op);
-    int rc = 0;
     a->has_row = false;
-    for (uint32_t i = 0; i < SCAN_ROWS && !a->has_row && (rc = salvage_next_ref(t, &a->cursor, &a->ref)) == 0; i++) {
+    for (uint32_t i = 0; i < SCAN_ROWS && !a->has_row; i++) {
+        TRY(salvage_next_ref(txn, &a->cursor, &a->ref));
         a->has_row = is_arc_lost(a, name_position(&a->ref.name)) || (is_merged(a) && a->ref.is_pending) ||
                      a->params.mode == AUDIT_RECORD;
     }
-    return rc;
+    return 0;
 }
 
 static void begin_file(struct file_audit *a) {
@@ -349,8 +374,10 @@ static void end_file(struct file_audit *a) {
         a->params.events.lost(a->params.events.ctx, FILE_VERSION_UNREADABLE, &label->name);
     } else if (!a->file.is_block || strcmp(label->name.key, a->last_broken.key) != 0 ||
                strcmp(label->name.bucket, a->last_broken.bucket) != 0) {
-        a->broken_inodes += a->file.is_block;
-        a->last_broken = a->file.is_block ? label->name : a->last_broken;
+        if (a->file.is_block) {
+            a->broken_inodes++;
+            a->last_broken = label->name;
+        }
         a->params.events.lost(a->params.events.ctx, FILE_UNREADABLE, &label->name);
         a->ref = (struct salvage_ref){.version = label->version, .name = label->name};
         add_change(a, CHANGE_UNREADABLE, false);
@@ -370,30 +397,41 @@ static void audit_ref(struct file_audit *a) {
     }
 }
 
-static int remove_marks(struct txn *t, struct disk_op *op) {
+static int remove_marks(struct txn *txn, struct disk_op *op) {
     const struct file_audit *a = audit_of(op);
-    int rc = 0;
-    for (uint32_t i = 0; rc == 0 && i < 1u << a->params.bits; i++) {
+    for (uint32_t i = 0; i < 1u << a->params.bits; i++) {
         struct machine_arc arc = {0};
         ring_arc_range(i, a->params.bits, &arc.first, &arc.last);
-        rc = salvage_remove_marks(t, &arc);
+        TRY(salvage_remove_marks(txn, &arc));
     }
-    return rc;
+    return 0;
 }
 
-static void row_read(struct file_audit *a, int status) {
-    if ((status != 0 && status != ERR_NOT_FOUND) || !a->params.events.progress(a->params.events.ctx, 0)) {
-        finish(a, status != 0 && status != ERR_NOT_FOUND ? status : ERR_ABORTED);
-    } else if (status == ERR_NOT_FOUND && a->batch_count > 0) {
+static void scan_ended(struct file_audit *a) {
+    if (a->batch_count > 0) {
         flush(a); /* The scan is repeated, and ends again. */
-    } else if (status == ERR_NOT_FOUND && a->in_refs && a->params.mode == AUDIT_RECORD) {
-        disk_write(a->params.disk, DISK_META, prepare(a, remove_marks, finish));
-    } else if (status == ERR_NOT_FOUND && a->in_refs) {
-        finish(a, 0);
-    } else if (status == ERR_NOT_FOUND) {
+    } else if (!a->in_refs) {
         a->in_refs = true;
         a->cursor = (struct salvage_cursor){0};
         advance(a);
+    } else if (a->params.mode == AUDIT_RECORD) {
+        disk_write(a->params.disk, DISK_META, prepare(a, remove_marks, finish));
+    } else {
+        finish(a, 0);
+    }
+}
+
+static void row_read(struct file_audit *a, int status) {
+    if (status != 0 && status != ERR_NOT_FOUND) {
+        finish(a, status);
+        return;
+    }
+    if (!a->params.events.progress(a->params.events.ctx, 0)) {
+        finish(a, ERR_ABORTED);
+        return;
+    }
+    if (status == ERR_NOT_FOUND) {
+        scan_ended(a);
     } else if (!a->has_row) {
         advance(a);
     } else if (!a->in_refs) {
@@ -452,7 +490,10 @@ void file_audit_free(struct file_audit *a) {
 }
 
 uint64_t file_audit_readable(const struct file_audit *a) {
-    return a->readable > a->broken_inodes ? a->readable - a->broken_inodes : 0;
+    if (a->readable <= a->broken_inodes) {
+        return 0;
+    }
+    return a->readable - a->broken_inodes;
 }
 
 struct shard_shortage file_audit_shortage(const struct file_audit *a) {

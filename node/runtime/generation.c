@@ -15,6 +15,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/runtime/internal.h"
 
 struct part_op {
@@ -33,15 +36,15 @@ struct parts_turn {
     struct part_op ops[DISK_ENVS];
 };
 
-uint64_t generation_draw(struct random *r) {
-    uint64_t drawn = random_u64(r);
-    return drawn ? drawn : 1;
+uint64_t generation_draw(struct random *random) {
+    uint64_t drawn = random_u64(random);
+    return MAX(drawn, 1);
 }
 
-static int part_run(struct txn *t, struct disk_op *op) {
+static int part_run(struct txn *txn, struct disk_op *op) {
     const struct part_op *p = (struct part_op *)op;
-    int rc = part_row_put(t, &p->row);
-    return rc ? rc : swarm_row_put(t, &p->swarm);
+    TRY(part_row_put(txn, &p->row));
+    return swarm_row_put(txn, &p->swarm);
 }
 
 static void part_write(struct parts_turn *turn, enum disk_env env, uint64_t generation, uint64_t other,

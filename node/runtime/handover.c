@@ -1,29 +1,34 @@
 /* Transfers the node's leaderships before a shutdown. */
 #include "node/base/container.h"
+#include "crypto/check.h"
 #include "node/runtime/internal.h"
 
 #define HANDOVER_MS 200 /* short, because the operator is waiting */
 #define HANDOVER_LOOK_MS 5
 
-static void leaving_fire(struct timer *t) {
-    struct node *n = CONTAINER(t, struct node, leaving);
+static void leaving_fire(struct timer *timer) {
+    struct node *n = CONTAINER(timer, struct node, handover.timer);
     uint64_t now = clock_now_ms(n->params.clock);
-    if (n->state == NODE_RUNNING && now < n->leave_ms && groups_hand_over(n->groups) > 0) {
-        timer_start(&n->timers, &n->leaving, now + HANDOVER_LOOK_MS);
+    bool is_waiting = false;
+    if (n->state == NODE_RUNNING && now < n->handover.deadline_ms) {
+        is_waiting = groups_hand_over(n->groups) > 0;
+    }
+    if (is_waiting) {
+        timer_start(&n->timers, &n->handover.timer, now + HANDOVER_LOOK_MS);
     } else {
-        n->may_end(n->may_end_ctx);
+        n->handover.may_end(n->handover.ctx);
     }
 }
 
 void node_hand_over(struct node *n, void (*may_end)(void *ctx), void *ctx) {
     uint64_t now = clock_now_ms(n->params.clock);
-    CHECK(may_end && !n->may_end);
-    n->may_end = may_end;
-    n->may_end_ctx = ctx;
-    n->leave_ms = now + HANDOVER_MS;
-    timer_start(&n->timers, &n->leaving, now);
+    CHECK(may_end && !n->handover.may_end);
+    n->handover.may_end = may_end;
+    n->handover.ctx = ctx;
+    n->handover.deadline_ms = now + HANDOVER_MS;
+    timer_start(&n->timers, &n->handover.timer, now);
 }
 
 void handover_init(struct node *n) {
-    n->leaving.fire = leaving_fire;
+    n->handover.timer.fire = leaving_fire;
 }

@@ -61,10 +61,12 @@ struct node {
         bool low, outgrown;
     } disks; /* results of the last disk check */
     struct timer look;
-    struct timer leaving; /* polls whether leadership has been handed over */
-    uint64_t leave_ms;    /* deadline of the handover */
-    void (*may_end)(void *ctx);
-    void *may_end_ctx;
+    struct {
+        struct timer timer; /* polls whether leadership has been handed over */
+        uint64_t deadline_ms;
+        void (*may_end)(void *ctx);
+        void *ctx;
+    } handover;
     struct monitor monitor;
     struct timers timers;
     struct corruption_counts corruption; /* corruption found and repaired on this node */
@@ -94,11 +96,11 @@ static inline void join_begin(struct node *n, struct report *report) {
 }
 
 /* local_rows.c */
-int part_row_put(struct txn *t, const struct part_row *row);
-int rescue_row_put(struct txn *t, const struct rescue_row *row);
+int part_row_put(struct txn *txn, const struct part_row *row);
+int rescue_row_put(struct txn *txn, const struct rescue_row *row);
 /* An absent row is no error, and leaves out->found false. ERR_DAMAGED, ERR_CORRUPT, ERR_VERSION. */
-int rescue_row_get(struct txn *t, struct rescue_row *out);
-int rescue_row_del(struct txn *t);
+int rescue_row_get(struct txn *txn, struct rescue_row *out);
+int rescue_row_del(struct txn *txn);
 
 /* rescue.c: further details of a stopped node, for merge.c */
 struct groups_row;
@@ -112,7 +114,7 @@ void rescue_start_begin(struct node *n); /* call before groups_start() */
 void rescue_start_done(struct node *n);  /* call when groups_start() has completed */
 
 /* generation.c: every start gives the environments a new generation number. */
-uint64_t generation_draw(struct random *r);
+uint64_t generation_draw(struct random *random);
 /*
  * Writes the first generation of a node that has just joined. The log is written last, which makes the directory a
  * member's. Then calls `then`.

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/groups/storage/stopped.h"
 #include "node/machine/salvage.h"
@@ -59,7 +61,7 @@ static void op_done(struct disk_op *op, int status) {
     }
 }
 
-static struct disk_op *prepare(struct merge *m, int (*run)(struct txn *t, struct disk_op *op),
+static struct disk_op *prepare(struct merge *m, int (*run)(struct txn *txn, struct disk_op *op),
                                void (*next)(struct merge *m)) {
     m->op = (struct disk_op){.run = run, .done = op_done};
     m->next = next;
@@ -92,10 +94,17 @@ static bool is_suspect(const struct merge *m, uint32_t source, uint32_t group) {
 static uint32_t choose_source(const struct merge *m, uint32_t group) {
     uint32_t best = NO_SOURCE;
     for (uint32_t i = 0; i < m->params.source_count; i++) {
-        if (has_copy(m, i, group)) {
-            int order = best == NO_SOURCE ? 1 : compare_logs(m, i, best, group);
-            bool is_sounder = order == 0 && is_suspect(m, best, group) && !is_suspect(m, i, group);
-            best = order > 0 || is_sounder ? i : best;
+        if (!has_copy(m, i, group)) {
+            continue;
+        }
+        if (best == NO_SOURCE) {
+            best = i;
+            continue;
+        }
+        int order = compare_logs(m, i, best, group);
+        bool is_sounder = order == 0 && is_suspect(m, best, group) && !is_suspect(m, i, group);
+        if (order > 0 || is_sounder) {
+            best = i;
         }
     }
     return best;
@@ -148,7 +157,9 @@ static int take_source(struct merge *m, uint32_t source) {
     if (settings->protocol > m->swarm.settings.protocol) {
         m->swarm.settings.protocol = settings->protocol;
     }
-    m->next_node = rescue_last_node(node) < m->next_node ? m->next_node : rescue_last_node(node) + 1;
+    if (rescue_last_node(node) >= m->next_node) {
+        m->next_node = rescue_last_node(node) + 1;
+    }
     rescue_swarm(node, &m->report.sources[source].swarm);
     rescue_loss(node, &loss);
     m->report.sources[source].newest_ms = loss.newest_ms;
@@ -160,14 +171,22 @@ static int read_next_source(struct merge *m);
 
 static void source_read(void *ctx, int status) {
     struct merge *m = ctx;
-    int rc = status != 0 ? status : take_source(m, m->nodes_read);
-    if (rc == 0 && ++m->nodes_read < m->params.source_count) {
-        rc = read_next_source(m);
-        if (rc == 0) {
-            return;
-        }
+    if (status == 0) {
+        status = take_source(m, m->nodes_read);
     }
-    finish_step(m, rc != 0 ? rc : plan(m));
+    if (status != 0) {
+        finish_step(m, status);
+        return;
+    }
+    m->nodes_read++;
+    if (m->nodes_read >= m->params.source_count) {
+        finish_step(m, plan(m));
+        return;
+    }
+    int rc = read_next_source(m);
+    if (rc != 0) {
+        finish_step(m, rc);
+    }
 }
 
 static int read_next_source(struct merge *m) {
@@ -189,39 +208,42 @@ static struct machine_arc arc_of(const struct merge *m) {
 
 /* NULL: no source has the group. */
 static const struct groups_row *chosen_row(const struct merge *m, uint32_t group) {
-    return m->chosen[group] == NO_SOURCE ? NULL : rescue_group(m->nodes[m->chosen[group]], group);
+    if (m->chosen[group] == NO_SOURCE) {
+        return NULL;
+    }
+    return rescue_group(m->nodes[m->chosen[group]], group);
 }
 
-static int export_piece(struct txn *t, struct disk_op *op) {
+static int export_piece(struct txn *txn, struct disk_op *op) {
     struct merge *m = merge_of(op);
     const struct machine_arc arc = arc_of(m);
     buf_clear(&m->piece);
-    int rc = machine_export(t, &arc, &m->cursor, MACHINE_PIECE_MAX, &m->piece);
+    int rc = machine_export(txn, &arc, &m->cursor, MACHINE_PIECE_MAX, &m->piece);
     if (rc == ERR_DAMAGED) {
         m->has_skipped = true;
-        rc = machine_export_skip(t, &arc, &m->cursor);
+        rc = machine_export_skip(txn, &arc, &m->cursor);
     }
     return rc;
 }
 
-static int import_piece(struct txn *t, struct disk_op *op) {
+static int import_piece(struct txn *txn, struct disk_op *op) {
     struct merge *m = merge_of(op);
     const struct machine_arc arc = arc_of(m);
-    int rc = machine_stage(t, m->group, &arc, m->piece.bytes, m->piece.size);
-    if (rc != 0 || !m->cursor.done) {
-        return rc;
+    TRY(machine_stage(txn, m->group, &arc, m->piece.bytes, m->piece.size));
+    if (!m->cursor.done) {
+        return 0;
     }
-    rc = machine_install(t, m->group, &arc);
-    rc = rc ? rc : salvage_index_retained(t, &arc);
-    rc = rc ? rc : groups_replay(t, &arc, chosen_row(m, m->group));
-    rc = rc ? rc : salvage_doubt_refs(t, &arc);
-    rc = rc ? rc : salvage_remove_marks(t, &arc);
-    rc = rc ? rc : salvage_abort_uploads(t, &arc);
-    return rc ? rc : salvage_raise_number(t, &arc, &m->next_node);
+    TRY(machine_install(txn, m->group, &arc));
+    TRY(salvage_index_retained(txn, &arc));
+    TRY(groups_replay(txn, &arc, chosen_row(m, m->group)));
+    TRY(salvage_doubt_refs(txn, &arc));
+    TRY(salvage_remove_marks(txn, &arc));
+    TRY(salvage_abort_uploads(txn, &arc));
+    return salvage_raise_number(txn, &arc, &m->next_node);
 }
 
-static int clear_stage(struct txn *t, struct disk_op *op) {
-    return machine_stage_clear(t, merge_of(op)->group);
+static int clear_stage(struct txn *txn, struct disk_op *op) {
+    return machine_stage_clear(txn, merge_of(op)->group);
 }
 
 static void begin_group(struct merge *m);
@@ -243,14 +265,19 @@ static void piece_stored(struct merge *m) {
 }
 
 static void piece_read(struct merge *m) {
-    uint32_t other = m->has_skipped ? next_equal_source(m, m->group) : NO_SOURCE;
+    uint32_t other = NO_SOURCE;
+    if (m->has_skipped) {
+        other = next_equal_source(m, m->group);
+    }
     m->report.failed_source = m->params.source_count;
     if (other == NO_SOURCE) {
         disk_write(m->target, DISK_META, prepare(m, import_piece, piece_stored));
         return;
     }
-    m->report.sources[m->chosen[m->group]].arcs_used -= m->group != GROUPS_ROOT;
-    m->report.sources[other].arcs_used += m->group != GROUPS_ROOT;
+    if (m->group != GROUPS_ROOT) {
+        m->report.sources[m->chosen[m->group]].arcs_used--;
+        m->report.sources[other].arcs_used++;
+    }
     m->chosen[m->group] = other;
     disk_write(m->target, DISK_META, prepare(m, clear_stage, begin_group));
 }
@@ -320,29 +347,29 @@ void merge_build(struct merge *m, struct disk *target, bool is_preview) {
 
 /* ---- committing -------------------------------------------------------------------------------------------------- */
 
-static int commit_chunks(struct txn *t, struct disk_op *op) {
-    return part_row_put(t, &merge_of(op)->part);
+static int commit_chunks(struct txn *txn, struct disk_op *op) {
+    return part_row_put(txn, &merge_of(op)->part);
 }
 
-static int commit_state(struct txn *t, struct disk_op *op) {
+static int commit_state(struct txn *txn, struct disk_op *op) {
     const struct merge *m = merge_of(op);
-    int rc = part_row_put(t, &m->part);
-    for (uint32_t group = 0; rc == 0 && group <= m->report.arcs; group++) {
-        rc = groups_adopt_state(t, group, m->self.node, chosen_row(m, group));
+    TRY(part_row_put(txn, &m->part));
+    for (uint32_t group = 0; group <= m->report.arcs; group++) {
+        TRY(groups_adopt_state(txn, group, m->self.node, chosen_row(m, group)));
     }
-    return rc;
+    return 0;
 }
 
-static int commit_log(struct txn *t, struct disk_op *op) {
+static int commit_log(struct txn *txn, struct disk_op *op) {
     const struct merge *m = merge_of(op);
-    int rc = part_row_put(t, &m->part);
-    for (uint32_t group = 0; rc == 0 && group <= m->report.arcs; group++) {
-        rc = groups_adopt_log(t, group, m->self.node, chosen_row(m, group));
+    TRY(part_row_put(txn, &m->part));
+    for (uint32_t group = 0; group <= m->report.arcs; group++) {
+        TRY(groups_adopt_log(txn, group, m->self.node, chosen_row(m, group)));
     }
-    rc = rc ? rc : upgrade_row_put(t, &(struct upgrade_row){.active = protocol_from_field(m->swarm.settings.protocol)});
-    rc = rc ? rc : stored_put_first(t, &m->self);
-    rc = rc ? rc : rescue_row_put(t, &m->rescued);
-    return rc ? rc : swarm_row_put(t, &m->swarm);
+    TRY(upgrade_row_put(txn, &(struct upgrade_row){.active = protocol_from_field(m->swarm.settings.protocol)}));
+    TRY(stored_put_first(txn, &m->self));
+    TRY(rescue_row_put(txn, &m->rescued));
+    return swarm_row_put(txn, &m->swarm);
 }
 
 static void log_durable(struct merge *m) {
@@ -362,7 +389,9 @@ static void describe_self(struct merge *m, const struct identity *identity) {
     const struct members *table = rescue_members(m->nodes[0]);
     for (uint32_t i = 1; i < m->params.source_count; i++) {
         const struct members *other = rescue_members(m->nodes[i]);
-        table = members_epoch(other) > members_epoch(table) ? other : table;
+        if (members_epoch(other) > members_epoch(table)) {
+            table = other;
+        }
     }
     m->self = (struct member){.node = m->next_node,
                               .state = MEMBER_UP,

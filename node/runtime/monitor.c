@@ -10,6 +10,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/peers/clocks.h"
 
 #define COPIES_TEXT_MAX 256
@@ -104,6 +105,16 @@ void monitor_reachable(struct monitor *m, uint32_t node, uint64_t now_ms) {
     monitor_forget(m, node);
 }
 
+static const char *unreachable_remark(const struct unreachable_member *member) {
+    if (member->excused) {
+        return " (in maintenance)";
+    }
+    if (member->closed) {
+        return " (it closed its connections; its process may have exited)";
+    }
+    return "";
+}
+
 static void check_unreachable(struct monitor *m, uint64_t now_ms) {
     struct unreachable_member *s, *next;
     char copies[COPIES_TEXT_MAX];
@@ -114,27 +125,23 @@ static void check_unreachable(struct monitor *m, uint64_t now_ms) {
             m->changed = true;
             log_event_as(m->log, LOG_REACHABILITY, s->excused ? LOG_INFO : LOG_WARNING,
                          LOG_FIELDS({"node", s->node}, {"arcs_lacking", arcs}), "node %" PRIu32 " is unreachable%s%s",
-                         s->node,
-                         s->excused  ? " (in maintenance)"
-                         : s->closed ? " (it closed its connections; its process may have exited)"
-                                     : "",
-                         copies);
+                         s->node, unreachable_remark(s), copies);
         }
     }
 }
 
 /* If all other members are unreachable, they probably share one cause, so log one line instead of one for each. */
-static void check_isolation(struct monitor *m, const struct monitor_view *v) {
+static void check_isolation(struct monitor *m, const struct monitor_view *view) {
     struct unreachable_member *s, *next;
-    if (v->others < 2 || v->heard > 0 || v->leaves || m->company_ms == 0) {
-        m->company_ms = v->now_ms;
+    if (view->others < 2 || view->heard > 0 || view->leaves || m->company_ms == 0) {
+        m->company_ms = view->now_ms;
         m->alone = false;
-    } else if (!m->alone && v->now_ms >= m->company_ms + MONITOR_ALONE_MS) {
+    } else if (!m->alone && view->now_ms >= m->company_ms + MONITOR_ALONE_MS) {
         m->alone = m->changed = true;
-        log_event(m->log, LOG_REACHABILITY, LOG_FIELDS({"others", v->others}),
+        log_event(m->log, LOG_REACHABILITY, LOG_FIELDS({"others", view->others}),
                   "all %" PRIu32 " other nodes are unreachable; check that they are running and that this machine's "
                   "network works. They may continue without this node",
-                  v->others);
+                  view->others);
         HASH_ITER(hh, m->unreachable, s, next) {
             s->logged = true;
         }
@@ -142,24 +149,24 @@ static void check_isolation(struct monitor *m, const struct monitor_view *v) {
 }
 
 /* While a quorum is lost, recount at every check, because a configuration change can restore it too. */
-static void look_for_quorums(struct monitor *m, const struct monitor_view *v) {
+static void look_for_quorums(struct monitor *m, const struct monitor_view *view) {
     struct monitor_copies copies = {0};
     char span[TIME_SPAN_SIZE];
-    if (v->leaves || (!m->changed && m->unled_ms == 0)) {
+    if (view->leaves || (!m->changed && m->unled_ms == 0)) {
         return;
     }
     m->changed = false;
     m->count_copies(m->ctx, &copies);
     bool unled = copies.unled > 0 || copies.root_unled;
     if (unled && m->unled_ms == 0) {
-        m->unled_ms = v->now_ms;
+        m->unled_ms = view->now_ms;
         log_event(m->log, LOG_QUORUM, LOG_FIELDS({"arcs", copies.unled}, {"root", copies.root_unled}),
                   "%" PRIu32 " arcs%s have no quorum reachable from this node; their data cannot be read or written "
                   "here until more of their nodes return",
                   copies.unled, copies.root_unled ? " and the member table" : "");
     } else if (!unled && m->unled_ms != 0) {
-        time_span_format((int64_t)(v->now_ms - m->unled_ms), span);
-        log_event_as(m->log, LOG_QUORUM, LOG_INFO, LOG_FIELDS({"lasted_ms", v->now_ms - m->unled_ms}),
+        time_span_format((int64_t)(view->now_ms - m->unled_ms), span);
+        log_event_as(m->log, LOG_QUORUM, LOG_INFO, LOG_FIELDS({"lasted_ms", view->now_ms - m->unled_ms}),
                      "quorum is restored everywhere after %s", span);
         m->unled_ms = 0;
     }
@@ -171,12 +178,14 @@ static void look_for_quorums(struct monitor *m, const struct monitor_view *v) {
  * Logs the start of a repair only when the first chunk arrives, because until then none may turn out to be missing. The
  * repair has finished when none is missing and none has arrived since the last check.
  */
-static void look_at_repair(struct monitor *m, const struct monitor_view *v) {
-    bool whole = !v->missing && v->chunks == m->repair.seen;
-    m->repair.seen = v->chunks;
-    m->repair.since_ms = m->repair.since_ms ? m->repair.since_ms : v->now_ms;
-    uint64_t chunks = v->chunks - m->repair.chunks, bytes = v->chunks_bytes - m->repair.bytes;
-    uint64_t ms = v->now_ms - m->repair.since_ms;
+static void look_at_repair(struct monitor *m, const struct monitor_view *view) {
+    bool whole = !view->missing && view->chunks == m->repair.seen;
+    m->repair.seen = view->chunks;
+    if (!m->repair.since_ms) {
+        m->repair.since_ms = view->now_ms;
+    }
+    uint64_t chunks = view->chunks - m->repair.chunks, bytes = view->chunks_bytes - m->repair.bytes;
+    uint64_t ms = view->now_ms - m->repair.since_ms;
     const struct log_field *fields = LOG_FIELDS({"chunks", chunks}, {"bytes", bytes}, {"took_ms", ms});
     char span[TIME_SPAN_SIZE];
     time_span_format((int64_t)ms, span);
@@ -184,35 +193,37 @@ static void look_at_repair(struct monitor *m, const struct monitor_view *v) {
         log_event(m->log, LOG_REPAIR, fields,
                   "finished: this node has all its chunks; fetched %" PRIu64 " chunks, %" PRIu64 " MiB in %s", chunks,
                   bytes >> 20, span);
-    } else if (chunks > 0 && v->missing && m->repair.logged_ms == 0) {
+    } else if (chunks > 0 && view->missing && m->repair.logged_ms == 0) {
         log_event(m->log, LOG_REPAIR, fields, "started: fetching missing chunks from other nodes");
-        m->repair.logged_ms = v->now_ms;
-    } else if (chunks > 0 && v->now_ms >= m->repair.logged_ms + MONITOR_PAUSE_MS) {
+        m->repair.logged_ms = view->now_ms;
+    } else if (chunks > 0 && view->now_ms >= m->repair.logged_ms + MONITOR_PAUSE_MS) {
         log_event(m->log, LOG_REPAIR, fields, "in progress: fetched %" PRIu64 " chunks, %" PRIu64 " MiB in %s", chunks,
                   bytes >> 20, span);
-        m->repair.logged_ms = v->now_ms;
+        m->repair.logged_ms = view->now_ms;
     }
     if (whole) {
-        m->repair.since_ms = v->now_ms;
+        m->repair.since_ms = view->now_ms;
         m->repair.logged_ms = 0;
-        m->repair.chunks = v->chunks;
-        m->repair.bytes = v->chunks_bytes;
+        m->repair.chunks = view->chunks;
+        m->repair.bytes = view->chunks_bytes;
     }
 }
 
 /* ---- summaries --------------------------------------------------------------------------------------------------- */
 
 /* Whether a summary is due. A change of the totals schedules one. */
-static bool is_due(struct monitor_tally *t, uint64_t now_ms, uint64_t in, uint64_t out) {
-    if (t->due_ms == 0 && (in != t->in || out != t->out)) {
-        uint64_t soon = now_ms + MONITOR_GATHER_MS, later = t->logged_ms + MONITOR_PAUSE_MS;
-        t->due_ms = t->logged_ms == 0 || soon > later ? soon : later;
+static bool is_due(struct monitor_tally *tally, uint64_t now_ms, uint64_t in, uint64_t out) {
+    if (tally->due_ms == 0 && (in != tally->in || out != tally->out)) {
+        tally->due_ms = now_ms + MONITOR_GATHER_MS;
+        if (tally->logged_ms != 0) {
+            tally->due_ms = MAX(tally->due_ms, tally->logged_ms + MONITOR_PAUSE_MS);
+        }
     }
-    return t->due_ms != 0 && now_ms >= t->due_ms;
+    return tally->due_ms != 0 && now_ms >= tally->due_ms;
 }
 
-static void tally_logged(struct monitor_tally *t, uint64_t now_ms, uint64_t in, uint64_t out) {
-    *t = (struct monitor_tally){.in = in, .out = out, .logged_ms = now_ms};
+static void tally_logged(struct monitor_tally *tally, uint64_t now_ms, uint64_t in, uint64_t out) {
+    *tally = (struct monitor_tally){.in = in, .out = out, .logged_ms = now_ms};
 }
 
 void monitor_leader(struct monitor *m, bool leading) {
@@ -232,41 +243,43 @@ static void look_at_leaders(struct monitor *m, uint64_t now_ms) {
     }
 }
 
-static void look_at_snapshots(struct monitor *m, const struct monitor_view *v) {
-    if (is_due(&m->snapshots, v->now_ms, v->taken, v->given)) {
-        uint64_t taken = v->taken - m->snapshots.in, given = v->given - m->snapshots.out;
+static void look_at_snapshots(struct monitor *m, const struct monitor_view *view) {
+    if (is_due(&m->snapshots, view->now_ms, view->taken, view->given)) {
+        uint64_t taken = view->taken - m->snapshots.in, given = view->given - m->snapshots.out;
         log_event(m->log, LOG_SNAPSHOT, LOG_FIELDS({"taken", taken}, {"given", given}),
                   "this node received %" PRIu64 " snapshots and sent %" PRIu64, taken, given);
-        tally_logged(&m->snapshots, v->now_ms, v->taken, v->given);
+        tally_logged(&m->snapshots, view->now_ms, view->taken, view->given);
     }
 }
 
-static void look_at_failures(struct monitor *m, const struct monitor_view *v) {
+static void look_at_failures(struct monitor *m, const struct monitor_view *view) {
     uint64_t all = 0, most = 0;
     int why = 0;
     for (int i = 0; i < METRIC_RESULTS; i++) {
-        uint64_t more = v->failed[i] - m->failed[i];
+        uint64_t more = view->failed[i] - m->failed[i];
         all += more;
-        why = more > most ? -i : why;
-        most = more > most ? more : most;
+        if (more > most) {
+            why = -i;
+            most = more;
+        }
     }
-    if (is_due(&m->failures, v->now_ms, m->failures.in + all, 0)) {
+    if (is_due(&m->failures, view->now_ms, m->failures.in + all, 0)) {
         log_event(m->log, LOG_USERS, LOG_FIELDS({"failed", all}),
                   "%" PRIu64 " client requests failed at this node, %" PRIu64 " of them with: %s", all, most,
                   err_text(why));
-        tally_logged(&m->failures, v->now_ms, m->failures.in + all, 0);
-        memcpy(m->failed, v->failed, sizeof(m->failed));
+        tally_logged(&m->failures, view->now_ms, m->failures.in + all, 0);
+        memcpy(m->failed, view->failed, sizeof(m->failed));
     }
 }
 
-void monitor_check(struct monitor *m, const struct monitor_view *v) {
-    check_isolation(m, v);
-    check_unreachable(m, v->now_ms);
-    look_for_quorums(m, v);
-    look_at_repair(m, v);
-    look_at_leaders(m, v->now_ms);
-    look_at_snapshots(m, v);
-    look_at_failures(m, v);
+void monitor_check(struct monitor *m, const struct monitor_view *view) {
+    check_isolation(m, view);
+    check_unreachable(m, view->now_ms);
+    look_for_quorums(m, view);
+    look_at_repair(m, view);
+    look_at_leaders(m, view->now_ms);
+    look_at_snapshots(m, view);
+    look_at_failures(m, view);
 }
 
 void monitor_release(struct monitor *m) {

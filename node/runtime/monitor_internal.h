@@ -72,6 +72,6 @@ void monitor_set_maintenance(struct monitor *m, uint32_t node, bool excused);
 void monitor_reachable(struct monitor *m, uint32_t node, uint64_t now_ms);
 void monitor_forget(struct monitor *m, uint32_t node); /* the member was removed */
 void monitor_leader(struct monitor *m, bool leading);  /* this node gained or lost a leadership */
-void monitor_check(struct monitor *m, const struct monitor_view *v);
+void monitor_check(struct monitor *m, const struct monitor_view *view);
 
 #endif

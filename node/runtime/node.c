@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/groups/storage/full_stores.h"
 #include "node/runtime/enrol_internal.h"
 #include "node/store/disk_budget.h"
@@ -52,8 +54,8 @@ void node_tuning_default(struct node_tuning *out) {
 
 #define LEASE_PERCENT 80 /* of vote_embargo_ms, the time for which a follower refuses to vote */
 
-void node_tuning_lease(struct node_tuning *t) {
-    t->groups.timing.lease_ms = t->groups.timing.vote_embargo_ms * LEASE_PERCENT / 100;
+void node_tuning_lease(struct node_tuning *tuning) {
+    tuning->groups.timing.lease_ms = tuning->groups.timing.vote_embargo_ms * LEASE_PERCENT / 100;
 }
 
 /* ---- the ports' events ------------------------------------------------------------------------------------------ */
@@ -136,11 +138,19 @@ static void on_request(void *ctx, struct peers_call *call, enum peer_op op, cons
     }
     if (op == OP_TELEMETRY) {
         service_serve_telemetry(service_node(n->service), call, body, size);
-    } else if (op == OP_POLICY_CHANGED || op == OP_CODED_BUCKET) {
-        files_serve_notice(n->files, call, op);
-    } else if (!roster_request(n->roster, call, op, body, size) && !chunks_request(n->chunks, call, op, body, size)) {
-        groups_request(n->groups, call, op, body, size);
+        return;
     }
+    if (op == OP_POLICY_CHANGED || op == OP_CODED_BUCKET) {
+        files_serve_notice(n->files, call, op);
+        return;
+    }
+    if (roster_request(n->roster, call, op, body, size)) {
+        return;
+    }
+    if (chunks_request(n->chunks, call, op, body, size)) {
+        return;
+    }
+    groups_request(n->groups, call, op, body, size);
 }
 
 static void on_opened(void *ctx, uint32_t node) {
@@ -201,10 +211,15 @@ static void on_removal_notice(void *ctx, uint32_t from, uint64_t epoch, const st
     roster_removal_notice(n->roster, from, epoch, row);
 }
 
-static bool on_other_knock(void *ctx, struct net_conn *c, const uint8_t *first) {
+static bool on_other_knock(void *ctx, struct net_conn *conn, const uint8_t *first) {
     struct node *n = ctx;
-    return (n->remote_server && remote_server_take(n->remote_server, c, first)) ||
-           (n->enrol && enrol_links_take(enrol_links_of(n->enrol), c, first));
+    if (n->remote_server && remote_server_take(n->remote_server, conn, first)) {
+        return true;
+    }
+    if (!n->enrol) {
+        return false;
+    }
+    return enrol_links_take(enrol_links_of(n->enrol), conn, first);
 }
 
 static int on_prove_table(void *ctx, const uint8_t *body, size_t size, struct buf *out) {
@@ -331,11 +346,14 @@ static void on_failed(void *ctx, int status, const char *reason) {
 /* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 static int copy_text(char *out, size_t capacity, const char *text) {
-    size_t size = text ? strlen(text) : 0;
+    if (!text) {
+        text = "";
+    }
+    size_t size = strlen(text);
     if (size >= capacity) {
         return ERR_TOO_LARGE;
     }
-    memcpy(out, text ? text : "", size + 1);
+    memcpy(out, text, size + 1);
     return 0;
 }
 
@@ -355,23 +373,26 @@ static int copy_params(struct node *n, const struct node_params *params) {
     } else if (params->begin == NODE_JOIN && !params->enrol) {
         return ERR_INVALID;
     }
-    int rc = copy_text(n->listen, sizeof(n->listen), params->listen);
-    rc = rc ? rc : copy_text(n->own.addr, sizeof(n->own.addr), params->advertise);
-    rc = rc ? rc : copy_text(n->own.zone, sizeof(n->own.zone), params->zone);
-    rc = rc ? rc : copy_text(n->host, sizeof(n->host), params->host);
+    TRY(copy_text(n->listen, sizeof(n->listen), params->listen));
+    TRY(copy_text(n->own.addr, sizeof(n->own.addr), params->advertise));
+    TRY(copy_text(n->own.zone, sizeof(n->own.zone), params->zone));
+    TRY(copy_text(n->host, sizeof(n->host), params->host));
     bool named = params->name && params->name[0] != '\0';
-    rc = rc ? rc : copy_text(n->own.name, sizeof(n->own.name), named ? params->name : "node");
-    for (uint32_t i = 0; !rc && i < params->seed_count; i++) {
-        rc = i < PEERS_ADDRS ? copy_text(n->seeds[i], sizeof(n->seeds[i]), params->seeds[i]) : ERR_INVALID;
+    TRY(copy_text(n->own.name, sizeof(n->own.name), named ? params->name : "node"));
+    for (uint32_t i = 0; i < params->seed_count; i++) {
+        if (i >= PEERS_ADDRS) {
+            return ERR_INVALID;
+        }
+        TRY(copy_text(n->seeds[i], sizeof(n->seeds[i]), params->seeds[i]));
     }
-    return rc ? rc : copy_text(n->local, sizeof(n->local), params->local);
+    return copy_text(n->local, sizeof(n->local), params->local);
 }
 
 /* A small node keeps short logs. */
-static void fit_logs(struct groups_tuning *t, uint64_t capacity) {
+static void fit_logs(struct groups_tuning *tuning, uint64_t capacity) {
     uint32_t logs = (uint32_t)disk_budget_logs(capacity);
-    t->logs_bytes_max = t->logs_bytes_max < logs ? t->logs_bytes_max : logs;
-    t->log_bytes_max = t->log_bytes_max < logs ? t->log_bytes_max : logs;
+    tuning->logs_bytes_max = MIN(tuning->logs_bytes_max, logs);
+    tuning->log_bytes_max = MIN(tuning->log_bytes_max, logs);
 }
 
 static int make_peers(struct node *n) {
@@ -440,7 +461,7 @@ static int make_roster(struct node *n) {
 
 static int make_parts(struct node *n) {
     const struct node_params *np = &n->params;
-    int rc = make_peers(n);
+    TRY(make_peers(n));
     struct groups_params gp = {.clock = np->clock,
                                .random = np->random,
                                .timers = &n->timers,
@@ -464,7 +485,7 @@ static int make_parts(struct node *n) {
                                          .retired = on_retired,
                                          .ctx = n}};
     fit_logs(&gp.tuning, np->capacity);
-    rc = rc ? rc : groups_new(&gp, &n->groups);
+    TRY(groups_new(&gp, &n->groups));
     struct chunks_params cp = {.clock = np->clock,
                                .random = np->random,
                                .timers = &n->timers,
@@ -476,10 +497,10 @@ static int make_parts(struct node *n) {
                                .metrics = &n->metrics,
                                .tuning = np->tuning.chunks,
                                .hooks = {.busy = on_busy, .judge = files_verify_row, .ctx = n}};
-    rc = rc ? rc : chunks_new(&cp, &n->chunks);
+    TRY(chunks_new(&cp, &n->chunks));
     const struct txns_params tp = {
         .clock = np->clock, .random = np->random, .timers = &n->timers, .groups = n->groups, .metrics = &n->metrics};
-    rc = rc ? rc : txns_new(&tp, &n->txns);
+    TRY(txns_new(&tp, &n->txns));
     struct files_params fp = {.clock = np->clock,
                               .random = np->random,
                               .timers = &n->timers,
@@ -489,12 +510,16 @@ static int make_parts(struct node *n) {
                               .txns = n->txns,
                               .metrics = &n->metrics,
                               .tuning = np->tuning.files};
-    rc = rc ? rc : files_new(&fp, &n->files);
+    TRY(files_new(&fp, &n->files));
     struct spaces_params sp = {
         .tuning = np->tuning.spaces, .clock = np->clock, .timers = &n->timers, .groups = n->groups, .txns = n->txns};
-    rc = rc ? rc : spaces_new(&sp, &n->spaces);
-    rc = rc ? rc : fs_new(&fp, n->files, n->spaces, &n->fs);
-    return rc ? rc : make_roster(n);
+    TRY(spaces_new(&sp, &n->spaces));
+    TRY(fs_new(&fp, n->files, n->spaces, &n->fs));
+    TRY(make_roster(n));
+    if (np->enrol) {
+        TRY(enrol_new(n, np->enrol, &n->enrol));
+    }
+    return 0;
 }
 
 static void listen_to_ports(struct node *n) {
@@ -512,11 +537,10 @@ int node_new(const struct node_params *params, struct node **ret_node) {
     int rc = copy_params(n, params);
     periodic_check_init(n);
     handover_init(n);
-    rc = rc ? rc : make_parts(n);
-    if (!rc && params->enrol) {
-        rc = enrol_new(n, params->enrol, &n->enrol);
+    if (rc == 0) {
+        rc = make_parts(n);
     }
-    if (rc) {
+    if (rc != 0) {
         node_free(n);
         return rc;
     }

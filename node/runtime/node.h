@@ -23,7 +23,7 @@ void node_tuning_default(struct node_tuning *out);
  * Enables lease reads: a leader serves reads locally while a quorum has recently acknowledged it. The lease is 20 %
  * shorter than the time for which followers refuse to vote, so the rates of the clocks must differ by less than that.
  */
-void node_tuning_lease(struct node_tuning *t);
+void node_tuning_lease(struct node_tuning *tuning);
 
 struct node_ready {
     uint32_t node;

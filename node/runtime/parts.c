@@ -26,7 +26,10 @@ static enum parts_verdict judge_keyless(const struct parts *seen, enum parts_aim
     if (seen->env[DISK_LOG] || seen->env[DISK_META] || seen->env[DISK_CHUNKS]) {
         return PARTS_NO_KEY;
     }
-    return aim == PARTS_START ? PARTS_NOTHING : PARTS_MAKE;
+    if (aim == PARTS_START) {
+        return PARTS_NOTHING;
+    }
+    return PARTS_MAKE;
 }
 
 static enum parts_verdict judge_joining(const struct parts *seen, enum parts_aim aim) {
@@ -36,14 +39,20 @@ static enum parts_verdict judge_joining(const struct parts *seen, enum parts_aim
     if (aim == PARTS_FOUND) {
         return PARTS_TAKEN;
     }
-    return seen->env[DISK_LOG] && seen->env[DISK_META] && seen->env[DISK_CHUNKS] ? PARTS_OPEN : PARTS_REMAKE;
+    if (seen->env[DISK_LOG] && seen->env[DISK_META] && seen->env[DISK_CHUNKS]) {
+        return PARTS_OPEN;
+    }
+    return PARTS_REMAKE;
 }
 
 static enum parts_verdict judge_whole(const struct parts *seen, enum parts_aim aim) {
     if (aim == PARTS_FOUND) {
         return PARTS_TAKEN;
     }
-    return seen->env[DISK_LOG] && seen->env[DISK_META] ? PARTS_OPEN : PARTS_INCOMPLETE;
+    if (seen->env[DISK_LOG] && seen->env[DISK_META]) {
+        return PARTS_OPEN;
+    }
+    return PARTS_INCOMPLETE;
 }
 
 bool parts_rebuildable(const struct parts *seen) {
@@ -56,7 +65,10 @@ enum parts_verdict parts_judge(const struct parts *seen, enum parts_aim aim) {
     case PARTS_KEY_NONE:
         return judge_keyless(seen, aim);
     case PARTS_KEY_FOUNDING:
-        return aim == PARTS_START ? PARTS_UNFOUNDED : PARTS_REMAKE;
+        if (aim == PARTS_START) {
+            return PARTS_UNFOUNDED;
+        }
+        return PARTS_REMAKE;
     case PARTS_KEY_JOINING:
         return judge_joining(seen, aim);
     default:
@@ -100,8 +112,10 @@ static enum parts_fit judge_owner(const struct part_row rows[DISK_ENVS], const u
                       "%s); restore the matching key file",
                       ours, theirs);
     }
+    const char *foreign = log_ours ? "meta/" : "log/";
+    const char *matching = log_ours ? "log/" : "meta/";
     return misfit(why, "%s belongs to node %s, but 'identity' and %s belong to node %s; restore the matching %s",
-                  log_ours ? "meta/" : "log/", theirs, log_ours ? "log/" : "meta/", ours, log_ours ? "meta/" : "log/");
+                  foreign, theirs, matching, ours, foreign);
 }
 
 static bool goes_with_log(const struct part_row *log, uint64_t generation) {
@@ -115,8 +129,8 @@ static enum parts_fit judge_generation(const struct part_row rows[DISK_ENVS], ch
     }
     bool log_known = chunks->found && goes_with_log(log, chunks->generation);
     bool meta_known = chunks->found && chunks->generation == meta->generation;
-    const char *foreign = log_known ? "meta/" : meta_known ? "log/" : NULL;
-    if (foreign) {
+    if (log_known || meta_known) {
+        const char *foreign = log_known ? "meta/" : "log/";
         return misfit(why,
                       "%s is from another copy of this directory; restore the matching one, or all parts of one copy. "
                       "Otherwise move it away and run 'shoal node --rebuild'",
@@ -156,14 +170,18 @@ enum parts_fit parts_belong(const struct part_row rows[DISK_ENVS], const uint8_t
             why, "%s/ holds no node data; restore the original, or join again with an empty directory and a new ticket",
             log->found ? "meta" : "log");
     }
-    enum parts_fit fit = judge_owner(rows, id, why);
-    fit = fit == PARTS_FIT ? judge_generation(rows, why) : fit;
-    if (fit == PARTS_MISFIT) {
-        return fit;
+    if (judge_owner(rows, id, why) == PARTS_MISFIT) {
+        return PARTS_MISFIT;
+    }
+    if (judge_generation(rows, why) == PARTS_MISFIT) {
+        return PARTS_MISFIT;
     }
     if (chunks->found && !same_id(chunks->id, id)) {
         return misfit(why, "chunks/ belongs to another node; restore the original, or remove it so that this node "
                            "fetches its chunks from other nodes");
     }
-    return chunks->found && goes_with_log(log, chunks->generation) ? PARTS_FIT : PARTS_FIT_CHUNKLESS;
+    if (chunks->found && goes_with_log(log, chunks->generation)) {
+        return PARTS_FIT;
+    }
+    return PARTS_FIT_CHUNKLESS;
 }

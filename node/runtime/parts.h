@@ -78,7 +78,7 @@ struct part_row {
  * Reads an environment's row. An absent or corrupt row leaves out->found false. Errors: ERR_CORRUPT (malformed),
  * ERR_VERSION.
  */
-int part_row_get(struct txn *t, struct part_row *out);
+int part_row_get(struct txn *txn, struct part_row *out);
 
 #define PARTS_WHY_MAX 384
 

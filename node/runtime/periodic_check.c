@@ -27,8 +27,11 @@ static void count_copies(void *ctx, struct monitor_copies *out) {
 
 static void look_for_address(struct node *n) {
     char addr[MEMBER_ADDR_SIZE] = {0};
-    bool known = n->watched && net_address(n->params.net, peers_reached(n->peers), addr, sizeof(addr)) == 0;
-    if (!known || strcmp(addr, n->own.addr) == 0) {
+    if (!n->watched) {
+        return;
+    }
+    int rc = net_address(n->params.net, peers_reached(n->peers), addr, sizeof(addr));
+    if (rc != 0 || strcmp(addr, n->own.addr) == 0) {
         return;
     }
     log_event(n->params.log, LOG_NODE, NULL, "this machine's address changed to %s (was %s)", addr, n->own.addr);
@@ -61,8 +64,8 @@ static void count_failures(const struct node *n, uint64_t out[METRIC_RESULTS]) {
     }
 }
 
-static void look_fire(struct timer *t) {
-    struct node *n = CONTAINER(t, struct node, look);
+static void look_fire(struct timer *timer) {
+    struct node *n = CONTAINER(timer, struct node, look);
     struct monitor_view view = {.now_ms = clock_now_ms(n->params.clock),
                                 .missing = chunks_are_missing(n->chunks, GROUPS_ROOT),
                                 .chunks = n->metrics.chunks_repaired,
@@ -88,7 +91,10 @@ void periodic_check_unreachable(struct node *n, uint32_t node, uint64_t since_ms
 void periodic_check_members(struct node *n) {
     const struct members *table = roster_members(n->roster);
     uint64_t now = clock_now_ms(n->params.clock);
-    for (size_t i = 0; n->state == NODE_RUNNING && i < members_count(table); i++) {
+    if (n->state != NODE_RUNNING) {
+        return;
+    }
+    for (size_t i = 0; i < members_count(table); i++) {
         const struct member *row = members_at(table, i);
         bool awaited = row->state == MEMBER_UP || row->state == MEMBER_DRAINING;
         if (row->state == MEMBER_GONE) {
@@ -105,8 +111,8 @@ void periodic_check_init(struct node *n) {
 }
 
 /* A start writes too, and can wait for free space before the node runs. */
-static void booting_fire(struct timer *t) {
-    struct node *n = CONTAINER(t, struct node, look);
+static void booting_fire(struct timer *timer) {
+    struct node *n = CONTAINER(timer, struct node, look);
     disks_note_wait(n);
     periodic_check_while_booting(n);
 }

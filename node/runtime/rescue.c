@@ -3,6 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "dht/ring.h"
 #include "node/base/container.h"
 #include "node/groups/storage/stopped.h"
@@ -62,36 +65,48 @@ static void free_groups(struct rescue *r) {
     free(r->groups);
 }
 
+static int keep_groups(struct rescue *r, const struct groups_row *rows, uint32_t count) {
+    r->groups = malloc(count * sizeof(*rows));
+    if (!r->groups) {
+        return ERR_NOMEM;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        TRY(keep_group(r, &rows[i]));
+    }
+    return 0;
+}
+
 static void groups_known(void *ctx, int status, const struct groups_row *rows, uint32_t count) {
     struct rescue *r = ctx;
-    if (!status) {
-        r->groups = malloc(count * sizeof(*rows));
-        status = r->groups ? 0 : ERR_NOMEM;
-    }
-    for (uint32_t i = 0; !status && i < count; i++) {
-        status = keep_group(r, &rows[i]);
+    if (status == 0) {
+        status = keep_groups(r, rows, count);
     }
     report(r, status);
 }
 
-static int read_run(struct txn *t, struct disk_op *op) {
+static int read_run(struct txn *txn, struct disk_op *op) {
     struct rescue *r = CONTAINER(op, struct rescue, op);
-    int rc = swarm_row_get(t, &r->row);
-    return rc ? rc : stored_load(t, r->stored);
+    TRY(swarm_row_get(txn, &r->row));
+    return stored_load(txn, r->stored);
 }
 
 static void read_done(struct disk_op *op, int status) {
     struct rescue *r = CONTAINER(op, struct rescue, op);
-    int rc = status || r->stopped ? status : groups_survey(r->params.disk, r->row.settings.bits, groups_known, r);
-    if (rc) {
-        report(r, rc);
+    if (status == 0 && !r->stopped) {
+        status = groups_survey(r->params.disk, r->row.settings.bits, groups_known, r);
+    }
+    if (status != 0) {
+        report(r, status);
     }
 }
 
 int rescue_new(const struct rescue_params *params, struct rescue **ret_rescue) {
     CHECK(params->done && params->disk);
     struct rescue *r = calloc(1, sizeof(*r));
-    if (!r || stored_new(params->disk, &r->stored)) {
+    if (!r) {
+        return ERR_NOMEM;
+    }
+    if (stored_new(params->disk, &r->stored) != 0) {
         free(r);
         return ERR_NOMEM;
     }
@@ -157,8 +172,8 @@ int rescue_set_address(struct rescue *r, uint32_t node, const char *addr) {
     return 0;
 }
 
-static int write_run(struct txn *t, struct disk_op *op) {
-    return stored_put_places(t, CONTAINER(op, struct rescue, op)->stored);
+static int write_run(struct txn *txn, struct disk_op *op) {
+    return stored_put_places(txn, CONTAINER(op, struct rescue, op)->stored);
 }
 
 static void write_done(struct disk_op *op, int status) {
@@ -180,11 +195,14 @@ bool rescue_has_arc(const struct rescue *r, uint32_t arc) {
 uint32_t rescue_last_node(const struct rescue *r) {
     const struct members *members = rescue_members(r);
     size_t count = members_count(members);
-    uint32_t last = count > 0 ? members_at(members, count - 1)->node : r->row.self;
+    uint32_t last = r->row.self;
+    if (count > 0) {
+        last = members_at(members, count - 1)->node;
+    }
     for (uint32_t group = 0; group <= 1u << r->row.settings.bits; group++) {
         const struct raft_config *c = &r->groups[group].config;
         for (uint32_t i = 0; i < c->count; i++) {
-            last = c->replicas[i].node > last ? c->replicas[i].node : last;
+            last = MAX(c->replicas[i].node, last);
         }
     }
     return last;
@@ -208,38 +226,48 @@ void rescue_loss(const struct rescue *r, struct rescue_loss *out) {
         }
         out->stateless += g->stateless;
         out->installing += g->installing;
-        out->newest_ms = g->wall_ms > out->newest_ms ? g->wall_ms : out->newest_ms;
-        out->arc_lasts[0] = out->arc_lasts[0] == 0 || g->last < out->arc_lasts[0] ? g->last : out->arc_lasts[0];
-        out->arc_lasts[1] = g->last > out->arc_lasts[1] ? g->last : out->arc_lasts[1];
+        out->newest_ms = MAX(g->wall_ms, out->newest_ms);
+        if (out->arc_lasts[0] == 0 || g->last < out->arc_lasts[0]) {
+            out->arc_lasts[0] = g->last;
+        }
+        out->arc_lasts[1] = MAX(g->last, out->arc_lasts[1]);
     }
 }
 
 /* This transaction commits the rescue. Before it the node is unchanged, and after it the next start does the rest. */
-static int alone_run(struct txn *t, struct disk_op *op) {
+static int alone_run(struct txn *txn, struct disk_op *op) {
     const struct rescue *r = CONTAINER(op, struct rescue, op);
-    int rc = swarm_row_put(t, &r->row);
-    rc = rc ? rc : stored_put_only(t, r->stored, r->row.self);
-    rc = rc ? rc : groups_replace_logs(t, r->row.settings.bits, r->row.self, r->groups);
-    return rc ? rc : rescue_row_put(t, &r->alone);
+    TRY(swarm_row_put(txn, &r->row));
+    TRY(stored_put_only(txn, r->stored, r->row.self));
+    TRY(groups_replace_logs(txn, r->row.settings.bits, r->row.self, r->groups));
+    return rescue_row_put(txn, &r->alone);
 }
 
 /* The next member number becomes the new era, and a restored swarm may have an era above its member numbers. */
-static int pass_eras(struct txn *t, struct rescue *r) {
+static int pass_eras(struct txn *txn, struct rescue *r) {
     uint32_t era = 0;
     int rc = 0;
-    for (uint32_t i = 0; (rc == 0 || rc == ERR_DAMAGED) && i < 1u << r->row.settings.bits; i++) {
+    for (uint32_t i = 0; i < 1u << r->row.settings.bits; i++) {
         struct machine_arc arc = {0};
         ring_arc_range(i, r->row.settings.bits, &arc.first, &arc.last);
-        rc = salvage_raise_number(t, &arc, &era);
+        rc = salvage_raise_number(txn, &arc, &era);
+        if (rc != 0 && rc != ERR_DAMAGED) {
+            break;
+        }
     }
-    r->alone.next_node = era < r->alone.next_node || era > MEMBERS_MAX ? r->alone.next_node : era + 1;
-    return rc == ERR_DAMAGED ? 0 : rc;
+    if (era >= r->alone.next_node && era <= MEMBERS_MAX) {
+        r->alone.next_node = era + 1;
+    }
+    if (rc == ERR_DAMAGED) {
+        return 0;
+    }
+    return rc;
 }
 
-static int empty_run(struct txn *t, struct disk_op *op) {
+static int empty_run(struct txn *txn, struct disk_op *op) {
     struct rescue *r = CONTAINER(op, struct rescue, op);
-    int rc = groups_replace_state(t, r->row.settings.bits, r->row.self, r->groups);
-    return rc ? rc : pass_eras(t, r);
+    TRY(groups_replace_state(txn, r->row.settings.bits, r->row.self, r->groups));
+    return pass_eras(txn, r);
 }
 
 /*
@@ -248,7 +276,7 @@ static int empty_run(struct txn *t, struct disk_op *op) {
  */
 static void emptied(struct disk_op *op, int status) {
     struct rescue *r = CONTAINER(op, struct rescue, op);
-    if (status || r->stopped) {
+    if (status != 0 || r->stopped) {
         report(r, status);
         return;
     }

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "crypto/check.h"
 #include "node/runtime/internal.h"
 
 #define SWARM_SHOWN 6 /* bytes of a swarm id to show in the log */
@@ -24,10 +25,13 @@ void rescue_start_begin(struct node *n) {
     groups_force_single_node(n->groups, &c);
 }
 
-static int forget_run(struct txn *t, struct disk_op *op) {
+static int forget_run(struct txn *txn, struct disk_op *op) {
     (void)op;
-    int rc = rescue_row_del(t);
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    int rc = rescue_row_del(txn);
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
+    }
+    return rc;
 }
 
 static void forget_done(struct disk_op *op, int status) {

@@ -16,6 +16,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/swarm/nat_internal.h"
 
@@ -41,18 +44,22 @@ static void refused(const struct roster *r, int status) {
         log_event(r->params.log, LOG_JOIN_REFUSED, NULL, "refused a join request: %s", join_remedy(status));
         return;
     }
+    const char *cause = err_text(status);
+    if (status == ERR_EXISTS) {
+        cause = "another node already has the requested name";
+    }
     log_event(r->params.log, LOG_JOIN_REFUSED, NULL,
-              "refused a join request: %s; 'shoal invite --list' shows the valid tickets",
-              status == ERR_EXISTS ? "another node already has the requested name" : err_text(status));
+              "refused a join request: %s; 'shoal invite --list' shows the valid tickets", cause);
 }
 
-static void admission_free(struct waiter *w) {
-    LIST_REMOVE(w, link);
-    free(w);
+static void admission_free(struct waiter *waiter) {
+    LIST_REMOVE(waiter, link);
+    free(waiter);
 }
 
-static void admission_finish(struct admission *a, int status, const struct buf *body) {
-    peers_reply(a->call, status, body ? body->bytes : NULL, body ? body->size : 0);
+static void admission_fail(struct admission *a, int status) {
+    CHECK(status != 0);
+    peers_reply(a->call, status, NULL, 0);
     admission_free(&a->waiter);
 }
 
@@ -64,24 +71,35 @@ static void admission_table(void *ctx, int status, const struct raft_config *con
     struct members *table = NULL;
     struct buf rows, body;
     (void)config;
+    if (status == 0) {
+        status = table_take_root(result, size, &table);
+    }
+    if (status != 0) {
+        admission_fail(a, status);
+        return;
+    }
+
     buf_init(&rows, PEER_BODY_MAX);
     buf_init(&body, PEER_BODY_MAX);
-    int rc = status ? status : table_take_root(result, size, &table);
-    if (!rc) {
-        upgrade_read_root(r, result, size);
-        members_delta_encode(table, r->swarm.settings.bits, r->swarm.settings.replicas, 0, &rows);
-        struct join_reply reply = {.node = a->result.node,
-                                   .bits = r->swarm.settings.bits,
-                                   .replicas = r->swarm.settings.replicas,
-                                   .epoch = members_epoch(table),
-                                   .members = rows.bytes,
-                                   .members_size = rows.size,
-                                   .protocol_active = protocol_to_field(r->upgrade.own.active)};
-        join_reply_encode(&reply, &body);
-        rc = rows.error ? rows.error : body.error;
-        gossip_from_root(r, table);
+    upgrade_read_root(r, result, size);
+    members_delta_encode(table, r->swarm.settings.bits, r->swarm.settings.replicas, 0, &rows);
+    struct join_reply reply = {.node = a->result.node,
+                               .bits = r->swarm.settings.bits,
+                               .replicas = r->swarm.settings.replicas,
+                               .epoch = members_epoch(table),
+                               .members = rows.bytes,
+                               .members_size = rows.size,
+                               .protocol_active = protocol_to_field(r->upgrade.own.active)};
+    join_reply_encode(&reply, &body);
+    gossip_from_root(r, table);
+    if (rows.error) {
+        admission_fail(a, rows.error);
+    } else if (body.error) {
+        admission_fail(a, body.error);
+    } else {
+        peers_reply(a->call, 0, body.bytes, body.size);
+        admission_free(&a->waiter);
     }
-    admission_finish(a, rc, rc ? NULL : &body);
     buf_release(&rows);
     buf_release(&body);
 }
@@ -99,9 +117,9 @@ static void admission_response(void *ctx, int status, const struct raft_config *
         /* The refusal proves that the swarm was upgraded meanwhile, so the command may carry the version. */
         a->command.u.join.protocol_newest = a->joiner_newest;
         groups_command(a->roster->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_response, a);
-    } else if (status) {
+    } else if (status != 0) {
         refused(a->roster, status);
-        admission_finish(a, status, NULL);
+        admission_fail(a, status);
     } else {
         char id[HEX_SIZE(TICKET_ID_SIZE)];
         hex_encode(a->command.u.join.ticket, TICKET_ID_SIZE, id);
@@ -118,11 +136,11 @@ static void admission_met(struct peers_probe *probe, int status) {
         groups_command(r->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_response, a);
         return;
     }
-    if (status) {
+    if (status != 0) {
         log_event(r->params.log, LOG_JOIN_REFUSED, NULL,
                   "refused a join request: the new node is unreachable at its advertised address %s", probe->addr);
     }
-    admission_finish(a, status ? status : ERR_UNAVAILABLE, NULL);
+    admission_fail(a, status != 0 ? status : ERR_UNAVAILABLE);
 }
 
 static void admission_reach(struct admission *a) {
@@ -136,39 +154,69 @@ static void admission_reach(struct admission *a) {
         log_event(r->params.log, LOG_JOIN_REFUSED, NULL,
                   "refused a join request: the new node is behind NAT, and only one member may be until the swarm is "
                   "upgraded; see 'shoal upgrade'");
-        admission_finish(a, ERR_NOT_THERE, NULL);
+        admission_fail(a, ERR_NOT_THERE);
     }
+}
+
+/* Checks the joiner against the response to QUERY_TICKET. */
+static int check_ticket(const struct admission *a, const uint8_t *result, size_t size) {
+    struct page_reader page;
+    struct ticket_row row;
+    TRY(page_open(result, size, &page));
+    TRY(page_ticket_next(&page, &row));
+    if (row.value.for_client || memcmp(row.id, a->command.u.join.ticket, sizeof(row.id)) != 0) {
+        return ERR_AUTH;
+    }
+    if (!ticket_proves(row.value.key, a->command.u.join.handshake, a->command.u.join.proof)) {
+        return ERR_AUTH;
+    }
+    if (a->joiner_newest < a->roster->upgrade.requiring) {
+        return ERR_VERSION;
+    }
+    return 0;
 }
 
 static void admission_ticket(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                              size_t size) {
     struct admission *a = ctx;
-    struct page_reader page;
-    struct ticket_row row;
     (void)config;
-    int rc = status ? status : page_open(result, size, &page);
-    rc = rc ? rc : page_ticket_next(&page, &row);
-    bool proved = rc == 0 && !row.value.for_client && memcmp(row.id, a->command.u.join.ticket, sizeof(row.id)) == 0 &&
-                  ticket_proves(row.value.key, a->command.u.join.handshake, a->command.u.join.proof);
-    if (proved && a->joiner_newest >= a->roster->upgrade.requiring) {
-        admission_reach(a);
+    if (status == 0) {
+        status = check_ticket(a, result, size);
+    }
+    if (status == ERR_NOT_FOUND) {
+        status = ERR_AUTH;
+    }
+    if (status != 0) {
+        refused(a->roster, status);
+        admission_fail(a, status);
         return;
     }
-    rc = proved ? ERR_VERSION : rc == 0 || rc == ERR_NOT_FOUND ? ERR_AUTH : rc;
-    refused(a->roster, rc);
-    admission_finish(a, rc, NULL);
+    admission_reach(a);
+}
+
+static int read_request(const struct roster *r, const struct peers_call *call, const uint8_t *body, size_t size,
+                        struct join_request *out) {
+    TRY(join_request_decode(body, size, out));
+    if (out->protocol_newest != 0 && r->upgrade.own.newest == PROTOCOL_BASE) {
+        return ERR_PROTOCOL;
+    }
+    if (memcmp(out->row.id, call->joiner_id, sizeof(out->row.id)) != 0) {
+        return ERR_AUTH;
+    }
+    return identity_dh_public(call->joiner_id, out->row.dh);
 }
 
 void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size) {
     struct join_request req;
     struct query q = {.kind = QUERY_TICKET};
-    int rc = join_request_decode(body, size, &req);
-    rc = rc == 0 && req.protocol_newest != 0 && r->upgrade.own.newest == PROTOCOL_BASE ? ERR_PROTOCOL : rc;
-    rc = rc ? rc : memcmp(req.row.id, call->joiner_id, sizeof(req.row.id)) != 0 ? ERR_AUTH : 0;
-    rc = rc ? rc : identity_dh_public(call->joiner_id, req.row.dh);
-    struct admission *a = rc ? NULL : calloc(1, sizeof(*a));
+    int rc = read_request(r, call, body, size, &req);
+    if (rc != 0) {
+        peers_reply(call, rc, NULL, 0);
+        return;
+    }
+    struct admission *a = calloc(1, sizeof(*a));
     if (!a) {
-        peers_reply(call, rc ? rc : ERR_NOMEM, NULL, 0);
+        peers_reply(call, ERR_NOMEM, NULL, 0);
         return;
     }
     a->roster = r;
@@ -180,7 +228,7 @@ void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body,
     memcpy(a->command.u.join.handshake, call->handshake, sizeof(a->command.u.join.handshake));
     memcpy(a->command.u.join.proof, req.proof, sizeof(req.proof));
     a->command.u.join.row = req.row;
-    a->joiner_newest = req.protocol_newest > PROTOCOL_BASE ? req.protocol_newest : PROTOCOL_BASE;
+    a->joiner_newest = MAX(req.protocol_newest, PROTOCOL_BASE);
     if (groups_has_feature(r->params.groups, FEATURE_VERSION_CHECKS)) {
         a->command.u.join.protocol_newest = protocol_to_field(a->joiner_newest);
     }

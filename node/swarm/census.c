@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/swarm/internal.h"
 
@@ -63,16 +65,16 @@ static void count_unled(struct census_round *c) {
     }
 }
 
-static void round_free(struct waiter *w) {
-    struct census_round *c = (struct census_round *)w;
+static void round_free(struct waiter *waiter) {
+    struct census_round *c = (struct census_round *)waiter;
     timer_stop(c->roster->params.timers, &c->timer);
-    LIST_REMOVE(w, link);
+    LIST_REMOVE(waiter, link);
     free(c->led);
     free(c);
 }
 
-static void round_fire(struct timer *t) {
-    struct census_round *c = CONTAINER(t, struct census_round, timer);
+static void round_fire(struct timer *timer) {
+    struct census_round *c = CONTAINER(timer, struct census_round, timer);
     count_unled(c);
     c->done(c->ctx, &c->sum);
     round_free(&c->waiter);
@@ -87,7 +89,7 @@ static void take_response(struct census_round *c, uint32_t from, const struct ce
     for (size_t i = 0; i < response->led_size; i++) {
         c->led[i] |= response->led[i];
     }
-    sum->epoch = response->epoch < sum->epoch ? response->epoch : sum->epoch;
+    sum->epoch = MIN(response->epoch, sum->epoch);
     sum->heard = sum->heard || (response->heard && from != c->about.node);
     sum->named += response->named;
     sum->stuck += response->stuck;
@@ -160,7 +162,9 @@ void census_stop_remedy(const struct roster *r, struct member_domain about, char
             members++;
             bool is_down = !members_in_domain(r->members, about, m->node) && m->node != r->swarm.self &&
                            !peers_alive(r->params.peers, m->node);
-            unreachable = is_down && (unreachable == 0 || m->state != MEMBER_OUT) ? m->node : unreachable;
+            if (is_down && (unreachable == 0 || m->state != MEMBER_OUT)) {
+                unreachable = m->node;
+            }
         }
     }
     if (members < TOLERANT_REPLICAS) {
@@ -187,10 +191,11 @@ void census_stop_remedy(const struct roster *r, struct member_domain about, char
  * notice that, so this node itself counts each group that it may share with `about` as halting.
  */
 static uint32_t count_unreachable_shared(struct roster *r, struct member_domain about) {
-    const bool is_unreachable =
-        !members_in_domain(r->members, about, r->swarm.self) && incarnations_await_rebuild(r->incarnations);
+    if (members_in_domain(r->members, about, r->swarm.self) || !incarnations_await_rebuild(r->incarnations)) {
+        return 0;
+    }
     uint32_t count = 0;
-    for (uint32_t group = 0; is_unreachable && group < groups_count(r->params.groups); group++) {
+    for (uint32_t group = 0; group < groups_count(r->params.groups); group++) {
         count += may_hold(r, group, (struct member_domain){.node = r->swarm.self}) && may_hold(r, group, about);
     }
     return count;
@@ -201,16 +206,17 @@ void census_serve(struct roster *r, struct peers_call *call, const uint8_t *body
     struct census census;
     struct buf space, out;
     int rc = census_request_decode(body, size, &request);
+    if (rc != 0) {
+        peers_reply(call, rc, NULL, 0);
+        return;
+    }
     buf_init(&space, PEER_BODY_MAX);
     buf_init(&out, PEER_BODY_MAX);
-    if (!rc) {
-        const struct member_domain about = {request.node, (enum domain_kind)request.domain};
-        groups_census(r->params.groups, about, &space, &census);
-        census.halting += count_unreachable_shared(r, about);
-        census_encode(&census, &out);
-        rc = space.error ? space.error : out.error;
-    }
-    peers_reply(call, rc, out.bytes, rc ? 0 : out.size);
+    const struct member_domain about = {request.node, (enum domain_kind)request.domain};
+    groups_census(r->params.groups, about, &space, &census);
+    census.halting += count_unreachable_shared(r, about);
+    census_encode(&census, &out);
+    roster_reply(call, space.error ? space.error : out.error, &out);
     buf_release(&space);
     buf_release(&out);
 }

@@ -13,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/swarm/nat_internal.h"
 
@@ -59,7 +61,10 @@ static const enum member_state goals[CLIENT_ACTIONS] = {
     [CLIENT_MAY_DRAIN] = MEMBER_DRAINING, [CLIENT_SET] = MEMBER_UP /* it stays a member */};
 
 static const char *verb_of(const struct change *c) {
-    return c->action == CLIENT_SET && c->settings.which == SETTING_AWAY ? "maintain" : verbs[c->action];
+    if (c->action == CLIENT_SET && c->settings.which == SETTING_AWAY) {
+        return "maintain";
+    }
+    return verbs[c->action];
 }
 
 static struct member_domain domain_of(const struct change *c) {
@@ -67,19 +72,21 @@ static struct member_domain domain_of(const struct change *c) {
 }
 
 static void name_subject(struct change *c) {
-    const char *name = c->domain == DOMAIN_HOST ? c->row.host : c->row.zone;
-    if (c->domain == DOMAIN_NODE || name[0] == '\0') {
-        (void)snprintf(c->subject, sizeof(c->subject), "%snode %" PRIu32,
-                       c->domain == DOMAIN_ZONE ? "the zone of " : "", c->target);
+    if (c->domain == DOMAIN_HOST && c->row.host[0] != '\0') {
+        (void)snprintf(c->subject, sizeof(c->subject), "host %s", c->row.host);
+    } else if (c->domain == DOMAIN_ZONE && c->row.zone[0] != '\0') {
+        (void)snprintf(c->subject, sizeof(c->subject), "zone %s", c->row.zone);
+    } else if (c->domain == DOMAIN_ZONE) {
+        (void)snprintf(c->subject, sizeof(c->subject), "the zone of node %" PRIu32, c->target);
     } else {
-        (void)snprintf(c->subject, sizeof(c->subject), "%s %s", c->domain == DOMAIN_HOST ? "host" : "zone", name);
+        (void)snprintf(c->subject, sizeof(c->subject), "node %" PRIu32, c->target);
     }
 }
 
-static void change_free(struct waiter *w) {
-    struct change *c = (struct change *)w;
+static void change_free(struct waiter *waiter) {
+    struct change *c = (struct change *)waiter;
     timer_stop(c->roster->params.timers, &c->timer);
-    LIST_REMOVE(w, link);
+    LIST_REMOVE(waiter, link);
     free(c);
 }
 
@@ -98,7 +105,7 @@ static void reply(struct change *c, int status, const char *line) {
 static void __attribute__((format(printf, 3, 4))) finish(struct change *c, int status, const char *format, ...) {
     char line[CLIENT_MESSAGE_MAX] = "", reason[CLIENT_MESSAGE_MAX - 64];
     va_list args;
-    if (status) {
+    if (status != 0) {
         va_start(args, format);
         (void)vsnprintf(reason, sizeof(reason), format, args);
         va_end(args);
@@ -109,11 +116,13 @@ static void __attribute__((format(printf, 3, 4))) finish(struct change *c, int s
 }
 
 static void finish_plain(struct change *c, int status) {
-    bool quorum = status == ERR_UNAVAILABLE || status == ERR_TIMEOUT;
-    finish(c, status, "%s",
-           quorum ? "no quorum of the root group responded before the timeout; check with 'shoal status' that enough "
-                    "nodes are running"
-                  : err_text(status));
+    if (status == ERR_UNAVAILABLE || status == ERR_TIMEOUT) {
+        finish(c, status,
+               "no quorum of the root group responded before the timeout; check with 'shoal status' that enough nodes "
+               "are running");
+    } else {
+        finish(c, status, "%s", err_text(status));
+    }
 }
 
 /* ---- preconditions ----------------------------------------------------------------------------------------------- */
@@ -161,7 +170,7 @@ static void refuse_alive(struct change *c) {
 /* Finishes the change if the data would not fit on the nodes other than `leaving`. */
 static bool data_fits(struct change *c, uint32_t leaving, uint32_t replicas, struct forecast *out) {
     int rc = forecast_space(c->roster, leaving, replicas, out);
-    if (rc) {
+    if (rc != 0) {
         finish_plain(c, rc);
         return false;
     }
@@ -188,9 +197,9 @@ static bool data_fits(struct change *c, uint32_t leaving, uint32_t replicas, str
 static bool may_step(struct change *c) {
     enum member_state to = goals[c->action];
     uint32_t node = c->row.node;
-    if (!member_transition_allowed(c->row.state, to) ||
-        (c->action == CLIENT_DRAIN_STOP && c->row.state == MEMBER_OUT) ||
-        (c->action == CLIENT_DRAIN_STOP && c->row.state == MEMBER_JOINING)) {
+    const bool cancels_no_drain =
+        c->action == CLIENT_DRAIN_STOP && (c->row.state == MEMBER_OUT || c->row.state == MEMBER_JOINING);
+    if (!member_transition_allowed(c->row.state, to) || cancels_no_drain) {
         refuse_step(c);
         return false;
     }
@@ -224,7 +233,7 @@ static void proposed(void *ctx, int status, const struct raft_config *config, co
         finish(c, ERR_REFUSED, "no other node is up to keep the data; start or add a node first");
     } else if (status == ERR_EXISTS) {
         finish(c, status, "another node is already named %s; choose a different name", c->settings.name);
-    } else if (status) {
+    } else if (status != 0) {
         finish_plain(c, status);
     } else {
         c->decided = true;
@@ -260,18 +269,23 @@ static const char *group_names(const struct census_sum *sum, char *out, size_t s
     out[0] = '\0';
     for (uint32_t i = 0; i < sum->listed && at < size; i++) {
         const char *comma = i ? ", " : "";
-        int got = sum->groups[i] == GROUPS_ROOT
-                      ? snprintf(out + at, size - at, "%sthe member table", comma)
-                      : snprintf(out + at, size - at, "%sarc %" PRIu32, comma, sum->groups[i] - 1);
-        at += got > 0 ? (size_t)got : 0;
+        int got;
+        if (sum->groups[i] == GROUPS_ROOT) {
+            got = snprintf(out + at, size - at, "%sthe member table", comma);
+        } else {
+            got = snprintf(out + at, size - at, "%sarc %" PRIu32, comma, sum->groups[i] - 1);
+        }
+        if (got > 0) {
+            at += (size_t)got;
+        }
     }
     return out;
 }
 
 static void counted(void *ctx, const struct census_sum *sum);
 
-static void count_fire(struct timer *t) {
-    struct change *c = CONTAINER(t, struct change, timer);
+static void count_fire(struct timer *timer) {
+    struct change *c = CONTAINER(timer, struct change, timer);
     if (c->roster->state == ROSTER_RUNNING) {
         c->censuses++;
         census_take(c->roster, domain_of(c), counted, c);
@@ -285,10 +299,12 @@ static void count_later(struct change *c) {
 
 /* The other replicas have a quorum, but some of them lack their shards. */
 static void refuse_unreadable(struct change *c, uint32_t arcs) {
+    const char *remedy = "start the node so that the others can repair, or use --force if it is lost";
+    if (c->action == CLIENT_MAY_STOP) {
+        remedy = "wait until 'shoal status' reports ok";
+    }
     finish(c, ERR_REFUSED, "without %s, %" PRIu32 " %s would have too few shards or copies to read every file; %s",
-           c->subject, arcs, arcs == 1 ? "arc" : "arcs",
-           c->action == CLIENT_MAY_STOP ? "wait until 'shoal status' reports ok"
-                                        : "start the node so that the others can repair, or use --force if it is lost");
+           c->subject, arcs, arcs == 1 ? "arc" : "arcs", remedy);
 }
 
 static void counted(void *ctx, const struct census_sum *sum) {
@@ -326,7 +342,7 @@ static void counted(void *ctx, const struct census_sum *sum) {
         finish(c, ERR_REFUSED,
                "without %s, %" PRIu32
                " arcs would be unavailable while other replicas catch up; wait until 'shoal status' reports ok",
-               c->subject, halting < arcs ? halting : arcs);
+               c->subject, MIN(halting, arcs));
         return;
     }
     char remedy[CLIENT_MESSAGE_MAX / 2] = "start the nodes that are down, or use --force if they are lost";
@@ -337,10 +353,10 @@ static void counted(void *ctx, const struct census_sum *sum) {
            group_names(sum, names, sizeof(names)), sum->stranded > sum->listed ? " and others" : "", remedy);
 }
 
-static uint32_t count_serving(const struct members *m) {
+static uint32_t count_serving(const struct members *table) {
     uint32_t count = 0;
-    for (size_t i = 0; i < members_count(m); i++) {
-        count += member_serves(members_at(m, i));
+    for (size_t i = 0; i < members_count(table); i++) {
+        count += member_serves(members_at(table, i));
     }
     return count;
 }
@@ -351,10 +367,14 @@ static bool may_set_replicas(struct change *c, uint32_t before, struct forecast 
     uint32_t count = c->replicas.count, serving = count_serving(c->roster->members);
     if (count <= before) {
         int rc = forecast_space(c->roster, 0, count, out);
-        if (rc) {
+        if (rc != 0) {
             finish_plain(c, rc);
+            return false;
         }
-        return rc == 0 && (count == before || !out->decodes || data_fits(c, 0, count, out));
+        if (count == before || !out->decodes) {
+            return true;
+        }
+        return data_fits(c, 0, count, out);
     }
     if (count > serving) {
         finish(c, ERR_REFUSED,
@@ -397,7 +417,10 @@ static void decide_replicas(struct change *c) {
 /* Finishes the change if it would take away the only relay. */
 static bool refuse_only_relay(struct change *c) {
     bool takes_away = c->action == CLIENT_MAY_STOP || goals[c->action] == MEMBER_DRAINING;
-    uint32_t dependants = takes_away ? nat_dependants(c->roster, domain_of(c)) : 0;
+    if (!takes_away) {
+        return false;
+    }
+    uint32_t dependants = nat_dependants(c->roster, domain_of(c));
     if (dependants > 0) {
         finish(c, ERR_REFUSED,
                "%s is the only relay, and %" PRIu32 " nodes behind NAT cannot reach each other without "
@@ -438,8 +461,8 @@ static void decide(struct change *c) {
     }
 }
 
-static void read_fire(struct timer *t) {
-    struct change *c = CONTAINER(t, struct change, timer);
+static void read_fire(struct timer *timer) {
+    struct change *c = CONTAINER(timer, struct change, timer);
     if (c->roster->state == ROSTER_RUNNING) {
         read_table(c);
     }
@@ -452,13 +475,15 @@ static void table_read(void *ctx, int status, const struct raft_config *config, 
     struct members *table = NULL;
     uint64_t epoch = 0;
     (void)config;
-    int rc = status ? status : table_take_root(result, size, &table);
-    if (!rc) {
+    if (status == 0) {
+        status = table_take_root(result, size, &table);
+    }
+    if (status == 0) {
         epoch = members_epoch(table);
         gossip_from_root(r, table);
     }
-    if (rc && !c->decided) {
-        finish_plain(c, rc);
+    if (status != 0 && !c->decided) {
+        finish_plain(c, status);
     } else if (members_epoch(r->members) < epoch && c->waits < CHANGE_WAITS_MAX) {
         c->waits++;
         c->timer.fire = read_fire;
@@ -476,8 +501,8 @@ static void read_table(struct change *c) {
 }
 
 /* The other members no longer respond to this node, so the change would wait until the process ends. */
-static void node_left(struct waiter *w) {
-    struct change *c = (struct change *)w;
+static void node_left(struct waiter *waiter) {
+    struct change *c = (struct change *)waiter;
     if (c->decided || (c->action == CLIENT_DRAIN && c->target == c->roster->swarm.self)) {
         reply(c, 0, "");
     }
@@ -497,23 +522,28 @@ static struct change *change_new(struct roster *r, enum client_action action, ui
     return c;
 }
 
-void roster_change(struct roster *r, const struct client_message *m, roster_changed_cb *done, void *ctx) {
-    CHECK(m->kind == CLIENT_MEMBER);
-    const enum client_action action = (enum client_action)m->u.member.action;
-    const bool dry_run = action == CLIENT_MAY_DISMISS;
-    const enum domain_kind domain = action == CLIENT_MAY_STOP_HOST   ? DOMAIN_HOST
-                                    : action == CLIENT_MAY_STOP_ZONE ? DOMAIN_ZONE
-                                                                     : DOMAIN_NODE;
-    struct change *c = change_new(r,
-                                  dry_run                 ? CLIENT_DISMISS
-                                  : domain != DOMAIN_NODE ? CLIENT_MAY_STOP
-                                                          : action,
-                                  m->u.member.node, ctx);
+void roster_change(struct roster *r, const struct client_message *message, roster_changed_cb *done, void *ctx) {
+    CHECK(message->kind == CLIENT_MEMBER);
+    enum client_action action = (enum client_action)message->u.member.action;
+    enum domain_kind domain = DOMAIN_NODE;
+    bool dry_run = false;
+    if (action == CLIENT_MAY_DISMISS) {
+        action = CLIENT_DISMISS;
+        dry_run = true;
+    } else if (action == CLIENT_MAY_STOP_HOST) {
+        action = CLIENT_MAY_STOP;
+        domain = DOMAIN_HOST;
+    } else if (action == CLIENT_MAY_STOP_ZONE) {
+        action = CLIENT_MAY_STOP;
+        domain = DOMAIN_ZONE;
+    }
+
+    struct change *c = change_new(r, action, message->u.member.node, ctx);
     c->domain = domain;
     c->dry_run = dry_run;
-    c->force = m->u.member.force;
-    c->settings = m->u.member.settings;
-    c->revokes = c->action == CLIENT_DISMISS && !m->u.member.keep_tickets;
+    c->force = message->u.member.force;
+    c->settings = message->u.member.settings;
+    c->revokes = c->action == CLIENT_DISMISS && !message->u.member.keep_tickets;
     c->done = done;
     read_table(c);
 }

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/swarm/internal.h"
 
 struct records_call {
@@ -15,9 +17,9 @@ struct records_call {
     void *ctx;
 };
 
-static void call_free(struct waiter *w) {
-    LIST_REMOVE(w, link);
-    free(w);
+static void call_free(struct waiter *waiter) {
+    LIST_REMOVE(waiter, link);
+    free(waiter);
 }
 
 static struct records_call *call_new(struct roster *r, void *ctx) {
@@ -39,27 +41,33 @@ static void call_finish(struct records_call *c, int status) {
 
 static int decode_page(const uint8_t *result, size_t size, struct client_records *out) {
     struct page_reader page;
-    int rc = page_open(result, size, &page);
-    if (rc != 0 || page_number_next(&page, &out->revision) != 0 || page.left > ACCESS_PAGE_MAX) {
-        return rc ? rc : ERR_PROTOCOL;
+    TRY(page_open(result, size, &page));
+    if (page_number_next(&page, &out->revision) != 0 || page.left > ACCESS_PAGE_MAX) {
+        return ERR_PROTOCOL;
     }
     out->more = page.more;
     out->records = calloc(page.left + 1, sizeof(*out->records));
     if (!out->records) {
         return ERR_NOMEM;
     }
+    int rc;
     while ((rc = page_access_next(&page, &out->records[out->count])) == 0) {
         out->count++;
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
+    }
+    return rc;
 }
 
 static void records_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct records_call *c = ctx;
     struct client_records page = {0};
     (void)config;
-    int rc = status ? status : decode_page(result, size, &page);
-    c->read(c->ctx, rc, &page);
+    if (status == 0) {
+        status = decode_page(result, size, &page);
+    }
+    c->read(c->ctx, status, &page);
     free(page.records);
     call_free(&c->waiter);
 }
@@ -101,20 +109,30 @@ static void command_applied(void *ctx, int status, const struct raft_config *con
     call_finish(ctx, status);
 }
 
+static int check_login_ticket(const struct records_call *c, const uint8_t *result, size_t size) {
+    struct page_reader page;
+    struct ticket_row row;
+    TRY(page_open(result, size, &page));
+    TRY(page_ticket_next(&page, &row));
+    if (!ticket_admits_client(&row.value, &c->command.u.login)) {
+        return ERR_AUTH;
+    }
+    return 0;
+}
+
 /* A forged login costs one read and no log entry. The command repeats the check. */
 static void login_ticket_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                               size_t size) {
     struct records_call *c = ctx;
-    struct page_reader page;
-    struct ticket_row row;
     (void)config;
-    int rc = status ? status : page_open(result, size, &page);
-    rc = rc ? rc : page_ticket_next(&page, &row);
-    if (rc == ERR_NOT_FOUND || (rc == 0 && !ticket_admits_client(&row.value, &c->command.u.login))) {
-        rc = ERR_AUTH;
+    if (status == 0) {
+        status = check_login_ticket(c, result, size);
     }
-    if (rc != 0) {
-        call_finish(c, rc);
+    if (status == ERR_NOT_FOUND) {
+        status = ERR_AUTH;
+    }
+    if (status != 0) {
+        call_finish(c, status);
     } else {
         groups_command(c->roster->params.groups, GROUPS_ROOT, &c->command, ROSTER_ROOT_MS, command_applied, c);
     }
@@ -196,7 +214,10 @@ static void add_node(const uint8_t id[IDENTITY_PUBLIC_SIZE], const char *addr, s
 /* Reachable members come first. In a large swarm, the random start spreads the clients over all members. */
 uint32_t roster_access_nodes(struct roster *r, struct access_node out[ACCESS_NODES_MAX]) {
     size_t members = members_count(r->members);
-    size_t first = members > ACCESS_NODES_MAX ? random_u64(r->params.random) % members : 0;
+    size_t first = 0;
+    if (members > ACCESS_NODES_MAX) {
+        first = random_u64(r->params.random) % members;
+    }
     uint32_t count = 0;
     add_node(r->own.id, r->own.addr, out, &count);
     for (size_t i = 0; members > 0 && i < 2 * members && count < ACCESS_NODES_MAX; i++) {

@@ -10,6 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/swarm/internal.h"
 
@@ -75,9 +78,9 @@ static struct signatures *signatures_of(struct endorsements *e, uint32_t subject
     return &e->subjects[subject];
 }
 
-static bool needs_signer(const struct signatures *s, uint32_t signer) {
+static bool needs_signer(const struct signatures *signatures, uint32_t signer) {
     _Static_assert(PROOF_SIGNERS == 2, "an incomplete set has at most one record");
-    return s->count == 0 || (s->count == 1 && record_signer(s->records[0]) != signer);
+    return signatures->count == 0 || (signatures->count == 1 && record_signer(signatures->records[0]) != signer);
 }
 
 static void sign(struct endorsements *e, uint32_t subject, const uint8_t value[32]) {
@@ -97,13 +100,22 @@ static int add_record(struct endorsements *e, const uint8_t *record) {
     const struct roster *r = e->roster;
     uint32_t subject = record_subject(record);
     const struct member *signer = members_find(r->members, record_signer(record));
-    const struct member *row = subject != 0 ? members_find(r->members, subject) : NULL;
-    bool fits = signer && (subject == 0 ? signer->state != MEMBER_GONE : row && signer->node < subject);
-    struct signatures *s = fits ? signatures_of(e, subject) : NULL;
-    if (!s || !needs_signer(s, signer->node)) {
+    const uint8_t *value = e->digest.bytes;
+    if (!signer || (subject == 0 && signer->state == MEMBER_GONE)) {
         return 0;
     }
-    if (!endorsement_valid(r, record, signer->id, row ? row->id : e->digest.bytes)) {
+    if (subject != 0) {
+        const struct member *row = members_find(r->members, subject);
+        if (!row || signer->node >= subject) {
+            return 0;
+        }
+        value = row->id;
+    }
+    struct signatures *s = signatures_of(e, subject);
+    if (!needs_signer(s, signer->node)) {
+        return 0;
+    }
+    if (!endorsement_valid(r, record, signer->id, value)) {
         return ERR_AUTH;
     }
     memcpy(s->records[s->count++], record, PROOF_SIGNATURE_SIZE);
@@ -113,7 +125,10 @@ static int add_record(struct endorsements *e, const uint8_t *record) {
 
 static uint32_t last_member(const struct roster *r) {
     size_t count = members_count(r->members);
-    return count > 0 ? members_at(r->members, count - 1)->node : 0;
+    if (count == 0) {
+        return 0;
+    }
+    return members_at(r->members, count - 1)->node;
 }
 
 /* Member numbers index the signatures, and a table from a faulty peer may have any. */
@@ -161,21 +176,24 @@ static void row_key(uint8_t key[ROW_KEY_SIZE], uint32_t subject) {
 }
 
 /* Corrupt rows are skipped, because peers have the same signatures. */
-int endorsements_load(struct txn *t, struct endorsements *e) {
+int endorsements_load(struct txn *txn, struct endorsements *e) {
     uint8_t key[ROW_KEY_SIZE];
     struct slice k = {0}, v;
     row_key(key, 0);
-    int rc = txn_seek(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
-    while ((!rc || rc == ERR_DAMAGED) && k.size == sizeof(key) && k.bytes[0] == 'v') {
+    int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+    while ((rc == 0 || rc == ERR_DAMAGED) && k.size == sizeof(key) && k.bytes[0] == 'v') {
         memcpy(key, k.bytes, sizeof(key));
-        if (!rc && get_u32(key + 1) <= MEMBERS_MAX && v.size <= sizeof(e->subjects->records)) {
+        if (rc == 0 && get_u32(key + 1) <= MEMBERS_MAX && v.size <= sizeof(e->subjects->records)) {
             struct signatures *s = signatures_of(e, get_u32(key + 1));
             s->count = (uint32_t)(v.size / PROOF_SIGNATURE_SIZE);
             memcpy(s->records, v.bytes, v.size);
         }
-        rc = txn_next(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+        rc = txn_next(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
+    if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED) {
+        return 0;
+    }
+    return rc;
 }
 
 struct signatures_save {
@@ -184,17 +202,16 @@ struct signatures_save {
     struct signatures rows[];
 };
 
-static int save_run(struct txn *t, struct disk_op *op) {
+static int save_run(struct txn *txn, struct disk_op *op) {
     const struct signatures_save *s = (struct signatures_save *)op;
     uint8_t key[ROW_KEY_SIZE];
-    int rc = 0;
-    for (size_t i = 0; !rc && i < s->count; i++) {
+    for (size_t i = 0; i < s->count; i++) {
         const struct slice value = {(const uint8_t *)s->rows[i].records,
                                     (size_t)s->rows[i].count * PROOF_SIGNATURE_SIZE};
         row_key(key, record_subject(value.bytes));
-        rc = txn_put(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, value);
+        TRY(txn_put(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, value));
     }
-    return rc;
+    return 0;
 }
 
 static void save_done(struct disk_op *op, int status) {
@@ -235,14 +252,14 @@ int roster_prove_table(struct roster *r, const uint8_t *body, size_t size, struc
     const uint32_t page = PROOF_SIGNATURES_MAX / PROOF_SIGNERS - 1;
     struct proof_request request;
     struct buf table, records;
-    int rc = may_sign(r) ? proof_request_decode(body, size, &request) : ERR_BUSY;
-    if (rc) {
-        return rc;
+    if (!may_sign(r)) {
+        return ERR_BUSY;
     }
+    TRY(proof_request_decode(body, size, &request));
     sign_table(r->endorsements);
-    uint32_t last = last_member(r), after = request.after < last ? request.after : last;
-    struct table_proof proof = {.epoch = members_epoch(r->members),
-                                .through = last - after > page ? after + page : last};
+    const uint32_t last = last_member(r);
+    const uint32_t after = MIN(request.after, last);
+    struct table_proof proof = {.epoch = members_epoch(r->members), .through = after + MIN(last - after, page)};
     buf_init(&records, PEER_BODY_MAX);
     for (uint32_t subject = after + 1; subject <= proof.through; subject++) {
         append_records(r->endorsements, subject, &records);
@@ -257,7 +274,12 @@ int roster_prove_table(struct roster *r, const uint8_t *body, size_t size, struc
         proof.table_size = table.size;
     }
     table_proof_encode(&proof, out);
-    rc = records.error ? records.error : table.error ? table.error : out->error;
+    int rc = out->error;
+    if (records.error) {
+        rc = records.error;
+    } else if (table.error) {
+        rc = table.error;
+    }
     buf_release(&table);
     buf_release(&records);
     return rc;
@@ -267,7 +289,7 @@ void endorsements_serve(struct roster *r, struct peers_call *call, const uint8_t
     struct buf out;
     buf_init(&out, PEER_BODY_MAX);
     int rc = roster_prove_table(r, body, size, &out);
-    peers_reply(call, rc, out.bytes, rc ? 0 : out.size);
+    roster_reply(call, rc, &out);
     buf_release(&out);
 }
 
@@ -279,14 +301,19 @@ static void fetch_after(struct endorsements *e, uint64_t pause_ms) {
 }
 
 void endorsements_take(struct endorsements *e, const struct table_proof *proof) {
-    int rc = 0;
     if (!may_sign(e->roster)) {
         return;
     }
     sign_table(e);
-    for (size_t at = 0; !rc && at < proof->signatures_size; at += PROOF_SIGNATURE_SIZE) {
+    for (size_t at = 0; at < proof->signatures_size; at += PROOF_SIGNATURE_SIZE) {
         const uint8_t *record = proof->signatures + at;
-        rc = record_subject(record) != 0 || proof->epoch == e->epoch ? add_record(e, record) : 0;
+        const bool signs_other_table = record_subject(record) == 0 && proof->epoch != e->epoch;
+        if (signs_other_table) {
+            continue;
+        }
+        if (add_record(e, record) != 0) {
+            break;
+        }
     }
     if (save(e)) {
         e->pause_ms = FETCH_PAUSE_MIN_MS;
@@ -296,17 +323,19 @@ void endorsements_take(struct endorsements *e, const struct table_proof *proof) 
 static void proof_fetched(void *ctx, int status, const uint8_t *body, size_t size) {
     struct endorsements *e = ctx;
     struct table_proof proof;
+    CHECK(e->fetching);
     e->fetching = false;
     if (!may_sign(e->roster)) {
         return;
     }
     if (status == 0 && table_proof_decode(body, size, &proof) == 0) {
-        uint32_t through = proof.through < last_member(e->roster) ? proof.through : last_member(e->roster);
-        e->fetched = through > e->fetched ? through : e->fetched;
+        const uint32_t last = last_member(e->roster);
+        const uint32_t through = MIN(proof.through, last);
+        e->fetched = MAX(through, e->fetched);
         endorsements_take(e, &proof);
     }
     fetch_after(e, e->pause_ms);
-    e->pause_ms = 2 * e->pause_ms < FETCH_PAUSE_MAX_MS ? 2 * e->pause_ms : FETCH_PAUSE_MAX_MS;
+    e->pause_ms = MIN(2 * e->pause_ms, FETCH_PAUSE_MAX_MS);
 }
 
 static bool is_reachable_peer(const struct roster *r, const struct member *row) {
@@ -345,8 +374,8 @@ static uint32_t next_peer(struct endorsements *e) {
     return 0;
 }
 
-static void fetch_fire(struct timer *t) {
-    struct endorsements *e = CONTAINER(t, struct endorsements, timer);
+static void fetch_fire(struct timer *timer) {
+    struct endorsements *e = CONTAINER(timer, struct endorsements, timer);
     struct roster *r = e->roster;
     struct buf body;
     if (e->fetching || r->state == ROSTER_STOPPED) {
@@ -359,14 +388,20 @@ static void fetch_fire(struct timer *t) {
     sign_table(e);
     uint32_t last = last_member(r), incomplete = first_incomplete(e);
     bool wanted = e->fetched < last || incomplete != 0 || signatures_of(e, 0)->count < PROOF_SIGNERS;
-    uint32_t peer = wanted ? next_peer(e) : 0;
-    if (peer == 0) {
-        fetch_after(e, wanted ? PEERS_PING_MS : FETCH_IDLE_MS);
+    if (!wanted) {
+        fetch_after(e, FETCH_IDLE_MS);
         return;
     }
-    uint32_t after = last > FETCH_RECENT ? last - FETCH_RECENT : 0;
-    after = incomplete != 0 && incomplete <= after ? incomplete - 1 : after;
-    after = e->fetched < after ? e->fetched : after;
+    uint32_t peer = next_peer(e);
+    if (peer == 0) {
+        fetch_after(e, PEERS_PING_MS);
+        return;
+    }
+    uint32_t after = last - MIN(last, FETCH_RECENT);
+    if (incomplete != 0 && incomplete <= after) {
+        after = incomplete - 1;
+    }
+    after = MIN(e->fetched, after);
     buf_init(&body, FRAME_UNAUTHENTICATED_MAX);
     proof_request_encode(&(const struct proof_request){.epoch = UINT64_MAX /* no table */, .after = after}, &body);
     e->fetching = true;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/groups/health/coded.h"
 #include "node/swarm/internal.h"
 
@@ -13,26 +14,37 @@ struct node_load {
 };
 
 static uint64_t times(uint64_t bytes, uint64_t count) {
-    return count > 0 && bytes > UINT64_MAX / count ? UINT64_MAX : bytes * count;
+    if (count > 0 && bytes > UINT64_MAX / count) {
+        return UINT64_MAX;
+    }
+    return bytes * count;
+}
+
+/* The loads are indexed by node. Index 0 collects invalid numbers. */
+static uint32_t load_index(uint32_t node) {
+    return node <= MEMBERS_MAX ? node : 0;
 }
 
 static void count_before(const struct roster *r, struct node_load *loads) {
     for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(r->params.groups); group++) {
         const struct route *route = groups_route(r->params.groups, group);
         const uint32_t *nodes = route->nodes;
-        unsigned count = route->count > 0 ? route->count : groups_placed(r->params.groups, group, &nodes);
+        unsigned count = route->count;
+        if (count == 0) {
+            count = groups_placed(r->params.groups, group, &nodes);
+        }
         for (unsigned k = 0; k < count; k++) {
-            loads[nodes[k] <= MEMBERS_MAX ? nodes[k] : 0].before++;
+            loads[load_index(nodes[k])].before++;
         }
     }
 }
 
-static void count_after(const struct roster *r, const struct placement *p, struct node_load *loads) {
+static void count_after(const struct roster *r, const struct placement *placement, struct node_load *loads) {
     for (uint32_t arc = 0; arc < UINT32_C(1) << r->swarm.settings.bits; arc++) {
         const uint32_t *nodes = NULL;
-        unsigned count = placement_of(p, arc, &nodes);
+        unsigned count = placement_of(placement, arc, &nodes);
         for (unsigned k = 0; k < count; k++) {
-            loads[nodes[k] <= MEMBERS_MAX ? nodes[k] : 0].after++;
+            loads[load_index(nodes[k])].after++;
         }
     }
 }
@@ -41,12 +53,20 @@ static void count_after(const struct roster *r, const struct placement *p, struc
 static uint64_t replica_bytes(const struct roster *r, const struct node_load *loads) {
     uint64_t used = 0, replicas = 0;
     for (uint32_t node = 1; node <= MEMBERS_MAX; node++) {
-        const struct peer_ping *ping = loads[node].before > 0 ? peers_last_ping(r->params.peers, node) : NULL;
-        if (ping || (node == r->swarm.self && loads[node].before > 0)) {
-            uint64_t bytes = node == r->swarm.self ? disk_used_bytes(r->params.disk) : ping->used;
-            used += bytes < UINT64_MAX - used ? bytes : UINT64_MAX - used;
-            replicas += loads[node].before;
+        if (loads[node].before == 0) {
+            continue;
         }
+        const struct peer_ping *ping = peers_last_ping(r->params.peers, node);
+        uint64_t bytes;
+        if (node == r->swarm.self) {
+            bytes = disk_used_bytes(r->params.disk);
+        } else if (ping) {
+            bytes = ping->used;
+        } else {
+            continue;
+        }
+        used += MIN(bytes, UINT64_MAX - used);
+        replicas += loads[node].before;
     }
     return replicas > 0 ? used / replicas : 0;
 }
@@ -63,15 +83,16 @@ static bool is_full(const struct roster *r, uint32_t node) {
 static void compare(const struct roster *r, const struct node_load *loads, const struct coded_forecast *coded,
                     struct forecast *out) {
     uint64_t bytes = replica_bytes(r, loads), before = 0, after = 0;
-    uint64_t uncoded = bytes - (coded->bytes_now < bytes ? coded->bytes_now : bytes);
+    uint64_t uncoded = bytes - MIN(coded->bytes_now, bytes);
     out->decodes = coded->bytes_peak > coded->bytes_now;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
-        const struct node_load *load = &loads[row->node <= MEMBERS_MAX ? row->node : 0];
+        const struct node_load *load = &loads[load_index(row->node)];
         uint64_t needed = times(uncoded + coded->bytes_peak, load->after);
         before += load->before;
         after += load->after;
-        if (load->after <= (out->decodes ? 0 : load->before)) {
+        const bool grows = load->after > load->before || (out->decodes && load->after > 0);
+        if (!grows) {
             continue;
         }
         if (needed > row->capacity - row->capacity / FORECAST_SPARE_PARTS && out->too_small == 0) {
@@ -90,16 +111,25 @@ static int place_changed(const struct roster *r, uint32_t leaving, uint32_t repl
                          struct placement **ret_placement) {
     struct members *table = NULL;
     int rc = members_new(&table);
-    for (size_t i = 0; !rc && i < members_count(r->members); i++) {
+    if (rc != 0) {
+        goto done;
+    }
+    for (size_t i = 0; i < members_count(r->members); i++) {
         struct member row = *members_at(r->members, i);
         const struct fact *host = facts_find(hosts, FACT_UNPUBLISHED_HOST, row.node);
         if (host) {
             memcpy(row.host, host->text, sizeof(row.host)); /* members_apply() checks the terminator */
         }
-        row.state = row.node == leaving ? MEMBER_DRAINING : row.state;
+        if (row.node == leaving) {
+            row.state = MEMBER_DRAINING;
+        }
         rc = members_apply(table, &row, members_epoch(r->members));
+        if (rc != 0) {
+            goto done;
+        }
     }
-    rc = rc ? rc : placement_new(table, r->swarm.settings.bits, replicas, ret_placement);
+    rc = placement_new(table, r->swarm.settings.bits, replicas, ret_placement);
+done:
     members_free(table);
     return rc;
 }
@@ -107,17 +137,22 @@ static int place_changed(const struct roster *r, uint32_t leaving, uint32_t repl
 static int forecast(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *hosts,
                     struct forecast *out) {
     struct placement *placement = NULL;
-    struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads)); /* by node; 0 collects invalid numbers */
-    int rc = loads ? place_changed(r, leaving, replicas, hosts, &placement) : ERR_NOMEM;
-    if (!rc) {
-        const uint32_t *nodes = NULL;
-        struct coded_forecast coded;
-        groups_coded_forecast(r->params.groups, placement_of(placement, 0, &nodes), &coded);
-        *out = (struct forecast){.host_limit = placement_host_limit(placement)};
-        count_before(r, loads);
-        count_after(r, placement, loads);
-        compare(r, loads, &coded, out);
+    struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads));
+    if (!loads) {
+        return ERR_NOMEM;
     }
+    int rc = place_changed(r, leaving, replicas, hosts, &placement);
+    if (rc != 0) {
+        goto done;
+    }
+    const uint32_t *nodes = NULL;
+    struct coded_forecast coded;
+    groups_coded_forecast(r->params.groups, placement_of(placement, 0, &nodes), &coded);
+    *out = (struct forecast){.host_limit = placement_host_limit(placement)};
+    count_before(r, loads);
+    count_after(r, placement, loads);
+    compare(r, loads, &coded, out);
+done:
     placement_free(placement);
     free(loads);
     return rc;
@@ -140,12 +175,18 @@ static uint64_t arc_growth(const struct facts *facts, const struct fact *own, co
             sharing += loads[f->node].after;
         }
     }
-    return sharing > 0 && own->other / sharing < bytes ? own->other / sharing : bytes;
+    if (sharing > 0 && own->other / sharing < bytes) {
+        return own->other / sharing;
+    }
+    return bytes;
 }
 
 void forecast_add_files_fit(const struct roster *r, struct facts *facts) {
     struct fact fit = {.kind = FACT_FILES_FIT};
-    struct node_load *loads = r->placement ? calloc(MEMBERS_MAX + 1, sizeof(*loads)) : NULL;
+    if (!r->placement) {
+        return;
+    }
+    struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads));
     if (!loads) {
         return;
     }
@@ -186,10 +227,13 @@ static bool has_several_zones(const struct roster *r) {
     const char *first = NULL;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
-        if (member_serves(row) && first && strcmp(first, row->zone) != 0) {
+        if (!member_serves(row)) {
+            continue;
+        }
+        if (first && strcmp(first, row->zone) != 0) {
             return true;
         }
-        first = member_serves(row) ? row->zone : first;
+        first = row->zone;
     }
     return false;
 }
@@ -205,7 +249,10 @@ static bool lists_zone(const struct facts *facts, const char *zone) {
 
 /* Nodes without a zone, and a swarm in a single one, make no claim to survive its loss. */
 void forecast_add_zone_loss(const struct roster *r, struct facts *out) {
-    const uint32_t arcs = r->placement && has_several_zones(r) ? UINT32_C(1) << r->swarm.settings.bits : 0;
+    if (!r->placement || !has_several_zones(r)) {
+        return;
+    }
+    const uint32_t arcs = UINT32_C(1) << r->swarm.settings.bits;
     for (uint32_t first = 0; first < arcs && out->dropped == 0; first++) {
         const uint32_t *nodes = NULL;
         for (unsigned k = placement_of(r->placement, first, &nodes); k-- > 0;) {

@@ -19,6 +19,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/swarm/internal.h"
 
 #define REPORTS_NEEDED 2
@@ -37,7 +39,9 @@ static void pull_from(struct roster *r, uint32_t from) {
         if (r->gossip.pulls[i].from == from) {
             return;
         }
-        pull = r->gossip.pulls[i].from == 0 ? &r->gossip.pulls[i] : pull;
+        if (r->gossip.pulls[i].from == 0) {
+            pull = &r->gossip.pulls[i];
+        }
     }
     if (!pull) {
         return;
@@ -63,7 +67,10 @@ static uint32_t other_members(const struct roster *r) {
 static bool votes_in_root(const struct roster *r) {
     struct groups_info info;
     groups_info(r->params.groups, GROUPS_ROOT, &info);
-    const struct raft_replica *row = info.here ? raft_config_find(&info.committed, info.replica) : NULL;
+    if (!info.here) {
+        return false;
+    }
+    const struct raft_replica *row = raft_config_find(&info.committed, info.replica);
     return row && (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0;
 }
 
@@ -76,7 +83,10 @@ uint32_t gossip_reports_needed(const struct roster *r) {
     if (others >= REPORTS_NEEDED) {
         return REPORTS_NEEDED;
     }
-    return r->state == ROSTER_RUNNING && votes_in_root(r) ? UINT32_MAX : 1;
+    if (r->state == ROSTER_RUNNING && votes_in_root(r)) {
+        return UINT32_MAX;
+    }
+    return 1;
 }
 
 /* If the placement puts the root group on this one node, no other node can confirm its report. */
@@ -87,13 +97,13 @@ static bool alone_with_root(const struct roster *r, uint32_t node) {
 
 /* ---- a root group with a single voter ---------------------------------------------------------------------------- */
 
-static bool is_alone_in(const struct raft_config *c, uint32_t node) {
+static bool is_alone_in(const struct raft_config *config, uint32_t node) {
     uint32_t voters = 0;
     bool votes = false;
-    for (uint32_t i = 0; i < c->count; i++) {
-        bool voter = (c->replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0;
+    for (uint32_t i = 0; i < config->count; i++) {
+        bool voter = (config->replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0;
         voters += voter;
-        votes = votes || (voter && c->replicas[i].node == node);
+        votes = votes || (voter && config->replicas[i].node == node);
     }
     return votes && voters == 1;
 }
@@ -109,8 +119,12 @@ static void sole_response(void *ctx, int status, const uint8_t *body, size_t siz
     struct sole_root *s = &r->gossip.sole;
     struct replica_response response;
     bool valid = status == 0 && replica_response_decode(body, size, &response) == 0;
-    bool fits = requested->node == s->node ? valid && is_alone_in(&response.config, s->node)
-                                           : status == ERR_MOVED || (valid && response.config.count == 0);
+    bool fits;
+    if (requested->node == s->node) {
+        fits = valid && is_alone_in(&response.config, s->node);
+    } else {
+        fits = status == ERR_MOVED || (valid && response.config.count == 0);
+    }
     s->alone = s->alone && fits;
     CHECK(s->waiting > 0);
     if (--s->waiting == 0 && sole_known(r, s->node) && r->state != ROSTER_STOPPED) {
@@ -175,23 +189,25 @@ static int digest_of_news(const struct roster *r, const struct members *table, s
 }
 
 /* Records a report, and returns the number of distinct nodes that have made the same one, including its sender. */
-static uint32_t count_reports(struct table_reports *w, const struct table_report *reported) {
-    uint32_t count = 1, slot = w->next % TABLE_REPORTS;
+static uint32_t count_reports(struct table_reports *reports, const struct table_report *reported) {
+    uint32_t count = 1, slot = reports->next % TABLE_REPORTS;
     for (uint32_t i = 0; i < TABLE_REPORTS; i++) {
-        const struct table_report *other = &w->gossip[i];
+        const struct table_report *other = &reports->gossip[i];
         bool same = other->node != 0 && other->since == reported->since && other->epoch == reported->epoch &&
                     digest_equal(&other->news, &reported->news);
         count += same && other->node != reported->node;
-        slot = other->node == reported->node ? i : slot;
+        if (other->node == reported->node) {
+            slot = i;
+        }
     }
-    w->next += slot == w->next % TABLE_REPORTS;
-    w->gossip[slot] = *reported;
+    reports->next += slot == reports->next % TABLE_REPORTS;
+    reports->gossip[slot] = *reported;
     return count;
 }
 
-static bool has_reported(const struct table_reports *w, uint32_t node, uint64_t since, uint64_t epoch) {
+static bool has_reported(const struct table_reports *reports, uint32_t node, uint64_t since, uint64_t epoch) {
     for (uint32_t i = 0; i < TABLE_REPORTS; i++) {
-        if (w->gossip[i].node == node && w->gossip[i].since == since && w->gossip[i].epoch >= epoch) {
+        if (reports->gossip[i].node == node && reports->gossip[i].since == since && reports->gossip[i].epoch >= epoch) {
             return true;
         }
     }
@@ -213,7 +229,9 @@ static void request_second_report(struct roster *r, uint64_t epoch) {
             pull_from(r, nodes[i]);
             return;
         }
-        refused = peers_can_serve_committed(r->params.peers, nodes[i]) ? nodes[i] : refused;
+        if (peers_can_serve_committed(r->params.peers, nodes[i])) {
+            refused = nodes[i];
+        }
     }
     if (refused != 0) {
         pull_from(r, refused);
@@ -226,12 +244,15 @@ static int take_report(struct roster *r, uint32_t from, struct members *table) {
         return table_adopt(r, table);
     }
     int rc = digest_of_news(r, table, &reported.news);
-    if (rc || reported.epoch > GOSSIP_EPOCH_MAX) {
-        members_free(table);
-        return rc ? rc : ERR_INVALID;
+    if (rc == 0 && reported.epoch > GOSSIP_EPOCH_MAX) {
+        rc = ERR_INVALID;
     }
-    if (count_reports(&r->gossip.table, &reported) >= gossip_reports_needed(r) || alone_with_root(r, from) ||
-        sole_known(r, from)) {
+    if (rc != 0) {
+        members_free(table);
+        return rc;
+    }
+    const uint32_t reports = count_reports(&r->gossip.table, &reported);
+    if (reports >= gossip_reports_needed(r) || alone_with_root(r, from) || sole_known(r, from)) {
         return table_adopt(r, table);
     }
     const struct member *self = members_find(table, r->swarm.self);
@@ -265,23 +286,30 @@ void gossip_from_root(struct roster *r, struct members *table) {
     request_second_report(r, epoch);
 }
 
+/* Returns ERR_NOT_FOUND after the last row. */
+static int apply_delta(struct rows_reader *rows, uint64_t epoch, struct members *table) {
+    for (;;) {
+        struct member row;
+        TRY(rows_next(rows, &row));
+        TRY(members_apply(table, &row, epoch));
+    }
+}
+
 int gossip_decode_table(const struct roster *r, const uint8_t *bytes, size_t size, struct members **ret_table) {
     struct members_delta delta;
     struct rows_reader rows;
     struct members *table = NULL;
-    struct member row;
-    int rc = members_delta_open(bytes, size, &delta, &rows);
     *ret_table = NULL;
-    if (rc || delta.epoch <= members_epoch(r->members)) {
-        return rc;
+    TRY(members_delta_open(bytes, size, &delta, &rows));
+    if (delta.epoch <= members_epoch(r->members)) {
+        return 0;
     }
-    rc = members_new(&table);
-    while (!rc) {
-        rc = rows_next(&rows, &row);
-        rc = rc ? rc : members_apply(table, &row, delta.epoch);
+    TRY(members_new(&table));
+    int rc = apply_delta(&rows, delta.epoch, table);
+    if (rc == ERR_NOT_FOUND) {
+        rc = table_add_missing(table, r->members, delta.epoch);
     }
-    rc = rc == ERR_NOT_FOUND ? table_add_missing(table, r->members, delta.epoch) : rc;
-    if (rc) {
+    if (rc != 0) {
         members_free(table);
         return rc;
     }
@@ -291,8 +319,11 @@ int gossip_decode_table(const struct roster *r, const uint8_t *bytes, size_t siz
 
 int gossip_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size) {
     struct members *table;
-    int rc = gossip_decode_table(r, bytes, size, &table);
-    return rc || !table ? rc : take_report(r, from, table);
+    TRY(gossip_decode_table(r, bytes, size, &table));
+    if (!table) {
+        return 0;
+    }
+    return take_report(r, from, table);
 }
 
 static void pulled(void *ctx, int status, const uint8_t *body, size_t size) {
@@ -300,7 +331,7 @@ static void pulled(void *ctx, int status, const uint8_t *body, size_t size) {
     struct roster *r = pull->roster;
     uint32_t from = pull->from;
     pull->from = 0;
-    if (!status && r->state != ROSTER_STOPPED) {
+    if (status == 0 && r->state != ROSTER_STOPPED) {
         (void)gossip_take_delta(r, from, body, size); /* a bad delta is dropped; the next ping triggers a retry */
     }
 }
@@ -341,15 +372,23 @@ static bool removal_confirmed(struct roster *r, uint32_t from, uint64_t changed)
 void roster_removal_notice(struct roster *r, uint32_t from, uint64_t epoch, const struct member *row) {
     struct members *table = NULL;
     uint64_t since = members_epoch(r->members);
-    if (r->state < ROSTER_STARTING || r->state == ROSTER_STOPPED || r->gone || row->changed <= since ||
-        !removal_confirmed(r, from, row->changed) || members_new(&table)) {
+    if (r->state < ROSTER_STARTING || r->state == ROSTER_STOPPED || r->gone || row->changed <= since) {
         return;
     }
-    int rc = members_apply(table, row, epoch);
-    rc = rc ? rc : table_add_missing(table, r->members, epoch);
-    if (!rc) {
-        table_save(r, table, since);
-        table_leave(r);
+    if (!removal_confirmed(r, from, row->changed)) {
+        return;
     }
+    if (members_new(&table) != 0) {
+        return;
+    }
+    if (members_apply(table, row, epoch) != 0) {
+        goto done;
+    }
+    if (table_add_missing(table, r->members, epoch) != 0) {
+        goto done;
+    }
+    table_save(r, table, since);
+    table_leave(r);
+done:
     members_free(table);
 }

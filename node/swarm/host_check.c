@@ -26,9 +26,12 @@ static bool all_responded(const struct roster *r, const struct facts *facts) {
 static void hosts_gathered(void *ctx, struct facts *facts) {
     struct roster *r = ctx;
     struct forecast forecast;
+    CHECK(r->host_check.polling);
     r->host_check.polling = false;
-    if (r->state != ROSTER_RUNNING || !host_check_pending(r) || !all_responded(r, facts) ||
-        forecast_hosts(r, facts, &forecast) != 0) {
+    if (r->state != ROSTER_RUNNING || !host_check_pending(r) || !all_responded(r, facts)) {
+        return;
+    }
+    if (forecast_hosts(r, facts, &forecast) != 0) {
         return;
     }
     uint32_t node = forecast.too_small != 0 ? forecast.too_small : forecast.full;
@@ -47,10 +50,13 @@ static void hosts_gathered(void *ctx, struct facts *facts) {
 void host_check_run(struct roster *r) {
     uint64_t now_ms = clock_now_ms(r->params.clock);
     bool has_host = r->params.host && r->params.host[0] != '\0';
-    if (has_host && !r->host_check.polling && now_ms >= r->host_check.next_ms && host_check_pending(r) &&
-        !peers_view_is_partial(r->params.peers)) { /* a node of the root group can poll without dialling */
-        r->host_check.polling = true;
-        r->host_check.next_ms = now_ms + CHECK_PAUSE_MS + CHECK_PAUSE_PER_MEMBER_MS * members_count(r->members);
-        roster_facts(r, hosts_gathered, r);
+    if (!has_host || r->host_check.polling || now_ms < r->host_check.next_ms || !host_check_pending(r)) {
+        return;
     }
+    if (peers_view_is_partial(r->params.peers)) {
+        return; /* a node of the root group can poll without dialling */
+    }
+    r->host_check.polling = true;
+    r->host_check.next_ms = now_ms + CHECK_PAUSE_MS + CHECK_PAUSE_PER_MEMBER_MS * members_count(r->members);
+    roster_facts(r, hosts_gathered, r);
 }

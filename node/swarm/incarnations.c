@@ -26,6 +26,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/swarm/internal.h"
 #include "node/store/store_report.h"
@@ -56,6 +59,18 @@
 #define WAITS_SIZE 200
 #define INCARNATIONS_AWAITED_LISTED 8
 
+/*
+ * The recovery from lost writes:
+ *
+ *   NONE ──▶ WAITING ──▶ RETIRING ──▶ NONE
+ *     └─────────────────────▲
+ */
+enum rebuild_state {
+    REBUILD_NONE,
+    REBUILD_WAITING, /* the replicas must be retired once the other nodes can do without them */
+    REBUILD_RETIRING /* the tombstones and the clean incarnation are being written */
+};
+
 struct incarnations {
     struct roster *roster;
     struct incarnation_claim claim;
@@ -64,12 +79,13 @@ struct incarnations {
     uint64_t highest, most;       /* the highest incarnation number and journal counter reported for this node */
     struct incarnation_row *rows; /* as loaded, until they are handed to node/peers */
     size_t row_count, row_capacity;
-    bool started, retiring, wanted; /* wanted: the replicas must be retired once the other nodes can do without them */
-    uint64_t wanted_ms;             /* time spent with `wanted` set, excluding pauses of this process */
-    bool implausible;               /* an implausible report has been logged */
-    uint32_t clone_reporter;        /* the node that reports a clone of this node, or 0 */
-    uint64_t doubted_ms;            /* time since its first report, excluding pauses of this process */
-    uint64_t doubt_ms;              /* time of the latest such report from any node */
+    bool started;
+    enum rebuild_state rebuild;
+    uint64_t waited_ms;      /* time spent in REBUILD_WAITING, excluding pauses of this process */
+    bool implausible;        /* an implausible report has been logged */
+    uint32_t clone_reporter; /* the node that reports a clone of this node, or 0 */
+    uint64_t doubted_ms;     /* time since its first report, excluding pauses of this process */
+    uint64_t doubt_ms;       /* time of the latest such report from any node */
     struct peer_incarnation why;
     struct timer save, complain;
 };
@@ -77,13 +93,23 @@ struct incarnations {
 static const struct slice HOME_KEY = {.bytes = (const uint8_t *)"home", .size = 4};
 static const struct slice INCARNATION_KEY = {.bytes = (const uint8_t *)"life", .size = 4};
 
+static void rebuild_move(struct incarnations *l, enum rebuild_state to) {
+    static const unsigned allowed[] = {
+        [REBUILD_NONE] = 1u << REBUILD_WAITING | 1u << REBUILD_RETIRING,
+        [REBUILD_WAITING] = 1u << REBUILD_WAITING | 1u << REBUILD_RETIRING,
+        [REBUILD_RETIRING] = 1u << REBUILD_NONE,
+    };
+    CHECK(allowed[l->rebuild] & (1u << to));
+    l->rebuild = to;
+}
+
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
-int incarnation_put(struct txn *t, const struct incarnation *incarnation) {
+int incarnation_put(struct txn *txn, const struct incarnation *incarnation) {
     uint8_t value[OWN_ROW_SIZE];
     put_u64(value, incarnation->number);
     put_u64(value + 8, incarnation->nonce);
-    return txn_put(t, TABLE_LOCAL, INCARNATION_KEY, (struct slice){value, sizeof(value)});
+    return txn_put(txn, TABLE_LOCAL, INCARNATION_KEY, (struct slice){value, sizeof(value)});
 }
 
 /* A corrupt row counts as missing. The disk has reported the corruption, so the node retires its replicas anyway. */
@@ -92,14 +118,17 @@ static bool is_absent(int status) {
 }
 
 /* Leaves `out` unchanged if the row is missing. */
-static int get_fixed(struct txn *t, struct slice key, uint8_t *out, size_t size, bool *ret_found) {
+static int get_fixed(struct txn *txn, struct slice key, uint8_t *out, size_t size, bool *ret_found) {
     struct slice value;
-    int rc = txn_get(t, TABLE_LOCAL, key, &value);
+    int rc = txn_get(txn, TABLE_LOCAL, key, &value);
     if (ret_found) {
         *ret_found = rc == 0;
     }
-    if (rc) {
-        return is_absent(rc) ? 0 : rc;
+    if (is_absent(rc)) {
+        return 0;
+    }
+    if (rc != 0) {
+        return rc;
     }
     if (value.size != size) {
         return ERR_CORRUPT;
@@ -108,19 +137,19 @@ static int get_fixed(struct txn *t, struct slice key, uint8_t *out, size_t size,
     return 0;
 }
 
-int incarnation_get(struct txn *t, struct incarnation *out) {
+int incarnation_get(struct txn *txn, struct incarnation *out) {
     uint8_t value[OWN_ROW_SIZE] = {0};
-    int rc = get_fixed(t, INCARNATION_KEY, value, sizeof(value), NULL);
+    int rc = get_fixed(txn, INCARNATION_KEY, value, sizeof(value), NULL);
     *out = (struct incarnation){.number = get_u64(value), .nonce = get_u64(value + 8)};
     return rc;
 }
 
-int home_put(struct txn *t, const uint8_t home[DISK_FINGERPRINT_SIZE]) {
-    return txn_put(t, TABLE_LOCAL, HOME_KEY, (struct slice){home, DISK_FINGERPRINT_SIZE});
+int home_put(struct txn *txn, const uint8_t home[DISK_FINGERPRINT_SIZE]) {
+    return txn_put(txn, TABLE_LOCAL, HOME_KEY, (struct slice){home, DISK_FINGERPRINT_SIZE});
 }
 
-int home_get(struct txn *t, uint8_t out[DISK_FINGERPRINT_SIZE], bool *ret_found) {
-    return get_fixed(t, HOME_KEY, out, DISK_FINGERPRINT_SIZE, ret_found);
+int home_get(struct txn *txn, uint8_t out[DISK_FINGERPRINT_SIZE], bool *ret_found) {
+    return get_fixed(txn, HOME_KEY, out, DISK_FINGERPRINT_SIZE, ret_found);
 }
 
 static void incarnation_row_key(uint8_t key[INCARNATION_KEY_SIZE], uint32_t node) {
@@ -128,13 +157,13 @@ static void incarnation_row_key(uint8_t key[INCARNATION_KEY_SIZE], uint32_t node
     put_u32(key + 1, node);
 }
 
-int incarnation_row_put(struct txn *t, const struct incarnation_row *row) {
+int incarnation_row_put(struct txn *txn, const struct incarnation_row *row) {
     uint8_t key[INCARNATION_KEY_SIZE], value[INCARNATION_ROW_SIZE];
     incarnation_row_key(key, row->node);
     put_u64(value, row->mark.life.number);
     put_u64(value + 8, row->mark.life.nonce);
     put_u64(value + 16, row->mark.record);
-    return txn_put(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, (struct slice){value, sizeof(value)});
+    return txn_put(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, (struct slice){value, sizeof(value)});
 }
 
 int incarnation_row_decode(struct slice key, struct slice value, struct incarnation_row *out) {
@@ -156,31 +185,31 @@ static void add_row(struct incarnations *l, const struct incarnation_row *row) {
     l->rows[l->row_count++] = *row;
 }
 
-int incarnations_load(struct txn *t, struct incarnations *l) {
+int incarnations_load(struct txn *txn, struct incarnations *l) {
     uint8_t key[INCARNATION_KEY_SIZE];
     struct slice k = {0}, v;
-    int rc = incarnation_get(t, &l->claim.from.life);
-    rc = rc ? rc : groups_record_get(t, &l->claim.from.record);
-    rc = rc ? rc : home_get(t, l->home, &l->has_home);
-    if (rc) {
-        return rc;
-    }
+    TRY(incarnation_get(txn, &l->claim.from.life));
+    TRY(groups_record_get(txn, &l->claim.from.record));
+    TRY(home_get(txn, l->home, &l->has_home));
     incarnation_row_key(key, 0);
-    rc = txn_seek(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
-    while ((!rc || rc == ERR_DAMAGED) && k.size > 0 && k.bytes[0] == 'l') {
+    int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+    while ((rc == 0 || rc == ERR_DAMAGED) && k.size > 0 && k.bytes[0] == 'l') {
         uint8_t at[TXN_KEY_MAX];
         size_t size = k.size;
         memcpy(at, k.bytes, size);
-        if (size == INCARNATION_KEY_SIZE && !rc) {
+        if (size == INCARNATION_KEY_SIZE && rc == 0) {
             struct incarnation_row row;
             if (incarnation_row_decode(k, v, &row) || l->row_count == MEMBERS_MAX) {
                 return ERR_CORRUPT;
             }
             add_row(l, &row);
         }
-        rc = txn_next(t, TABLE_LOCAL, (struct slice){at, size}, &k, &v);
+        rc = txn_next(txn, TABLE_LOCAL, (struct slice){at, size}, &k, &v);
     }
-    return is_absent(rc) ? 0 : rc; /* a corrupt row of another kind is left to its own reader */
+    if (!is_absent(rc)) {
+        return rc;
+    }
+    return 0; /* a corrupt row of another kind is left to its own reader */
 }
 
 /* ---- starting an incarnation ------------------------------------------------------------------------------------- */
@@ -195,11 +224,13 @@ struct begin_op {
     void (*begun)(struct incarnations *l);
 };
 
-static int begin_run(struct txn *t, struct disk_op *op) {
+static int begin_run(struct txn *txn, struct disk_op *op) {
     const struct begin_op *b = (struct begin_op *)op;
-    int rc = b->homes ? home_put(t, b->home) : 0;
-    rc = rc ? rc : groups_record_put(t, b->record);
-    return rc ? rc : incarnation_put(t, &b->life);
+    if (b->homes) {
+        TRY(home_put(txn, b->home));
+    }
+    TRY(groups_record_put(txn, b->record));
+    return incarnation_put(txn, &b->life);
 }
 
 static void begin_done(struct disk_op *op, int status) {
@@ -265,13 +296,12 @@ struct incarnations_save {
     struct incarnation_row rows[];
 };
 
-static int save_run(struct txn *t, struct disk_op *op) {
+static int save_run(struct txn *txn, struct disk_op *op) {
     struct incarnations_save *s = (struct incarnations_save *)op;
-    int rc = 0;
-    for (size_t i = 0; !rc && i < s->count; i++) {
-        rc = incarnation_row_put(t, &s->rows[i]);
+    for (size_t i = 0; i < s->count; i++) {
+        TRY(incarnation_row_put(txn, &s->rows[i]));
     }
-    return rc;
+    return 0;
 }
 
 static void save_done(struct disk_op *op, int status) {
@@ -308,19 +338,19 @@ static void retire(struct incarnations *l);
 
 static void clear_clone_report(struct incarnations *l) {
     l->clone_reporter = 0;
-    groups_set_passive(l->roster->params.groups, l->wanted);
+    groups_set_passive(l->roster->params.groups, l->rebuild == REBUILD_WAITING);
 }
 
 /* The periodic tick. It also expires a report of a clone, because the reporter may have failed and never retract it. */
-static void save_fire(struct timer *t) {
-    struct incarnations *l = CONTAINER(t, struct incarnations, save);
+static void save_fire(struct timer *timer) {
+    struct incarnations *l = CONTAINER(timer, struct incarnations, save);
     uint64_t now = clock_now_ms(l->roster->params.clock);
-    if (l->clone_reporter != 0 && !l->retiring && now >= l->doubt_ms + CLONE_REPORT_EXPIRY_MS) {
+    if (l->clone_reporter != 0 && l->rebuild != REBUILD_RETIRING && now >= l->doubt_ms + CLONE_REPORT_EXPIRY_MS) {
         clear_clone_report(l);
     }
     l->doubted_ms += INCARNATIONS_SAVE_MS;
-    if (l->wanted) {
-        l->wanted_ms += INCARNATIONS_SAVE_MS;
+    if (l->rebuild == REBUILD_WAITING) {
+        l->waited_ms += INCARNATIONS_SAVE_MS;
         retire(l);
     }
     save(l);
@@ -333,9 +363,9 @@ void roster_peer_restarted(struct roster *r) {
 
 /* ---- the home directory ------------------------------------------------------------------------------------------ */
 
-static int home_run(struct txn *t, struct disk_op *op) {
+static int home_run(struct txn *txn, struct disk_op *op) {
     const struct begin_op *b = (struct begin_op *)op;
-    return home_put(t, b->home);
+    return home_put(txn, b->home);
 }
 
 static void home_done(struct disk_op *op, int status) {
@@ -375,7 +405,7 @@ static void settle_home(struct incarnations *l) {
 
 int roster_vouch(struct roster *r) {
     struct incarnations *l = r->incarnations;
-    if (l->wanted) {
+    if (l->rebuild == REBUILD_WAITING) {
         return ERR_STALE;
     }
     if (l->clone_reporter != 0) {
@@ -392,18 +422,20 @@ int roster_vouch(struct roster *r) {
 }
 
 bool incarnations_await_rebuild(const struct incarnations *l) {
-    return l->wanted;
+    return l->rebuild == REBUILD_WAITING;
 }
 
 void incarnations_add_facts(const struct roster *r, struct facts *out) {
     const struct incarnations *l = r->incarnations;
     uint32_t all, alone, idle = groups_count_passive(r->params.groups, &all, &alone), listed = 0;
-    if (l->wanted) {
+    if (l->rebuild == REBUILD_WAITING) {
         facts_add(out, &(struct fact){.kind = FACT_LOST_WRITES, .node = r->swarm.self});
         return;
     }
-    bool waits = (l->claim.flags & INCARNATION_COPY) && !l->homing && idle > 0;
-    for (size_t i = 0; waits && i < members_count(r->members) && listed < INCARNATIONS_AWAITED_LISTED; i++) {
+    if (!(l->claim.flags & INCARNATION_COPY) || l->homing || idle == 0) {
+        return;
+    }
+    for (size_t i = 0; i < members_count(r->members) && listed < INCARNATIONS_AWAITED_LISTED; i++) {
         const struct member *m = members_at(r->members, i);
         if (m->state != MEMBER_GONE && m->state != MEMBER_JOINING && !peers_confirmed(r->params.peers, m->node)) {
             facts_add(out,
@@ -411,7 +443,10 @@ void incarnations_add_facts(const struct roster *r, struct facts *out) {
             listed++;
         }
     }
-    uint32_t blocked = listed > 0 ? groups_blocked(r->params.groups) : 0;
+    if (listed == 0) {
+        return;
+    }
+    uint32_t blocked = groups_blocked(r->params.groups);
     if (blocked > 0) {
         facts_add(out, &(struct fact){.kind = FACT_NO_QUORUM, .node = r->swarm.self, .value = blocked});
     }
@@ -421,7 +456,7 @@ void incarnations_add_facts(const struct roster *r, struct facts *out) {
 
 void roster_confirmed(struct roster *r, uint32_t node) {
     struct incarnations *l = r->incarnations;
-    if (l->clone_reporter == node && !l->retiring) {
+    if (l->clone_reporter == node && l->rebuild != REBUILD_RETIRING) {
         clear_clone_report(l); /* the supposed clone was a connection of the previous incarnation */
     }
     groups_incarnation_confirmed(l->roster->params.groups);
@@ -429,8 +464,7 @@ void roster_confirmed(struct roster *r, uint32_t node) {
 }
 
 static void retired(struct incarnations *l) {
-    CHECK(l->retiring);
-    l->retiring = false;
+    rebuild_move(l, REBUILD_NONE);
     disk_settle(l->roster->params.disk, DISK_LOG);
     disk_settle(l->roster->params.disk, DISK_META);
     l->clone_reporter = 0;
@@ -475,9 +509,14 @@ static void announce_lost_writes(struct incarnations *l) {
 static bool must_wait(struct incarnations *l) {
     const struct roster *r = l->roster;
     uint64_t out_after_ms = r->params.tuning.out_after_ms;
-    uint64_t epoch = r->table_corrupt ? r->table_epoch : members_epoch(r->members);
-    return !groups_dispensable(r->params.groups, epoch, l->wanted_ms > CLONE_TIMEOUT_MS,
-                               out_after_ms > 0 && l->wanted_ms > out_after_ms);
+    uint64_t epoch;
+    if (r->table_corrupt) {
+        epoch = r->table_epoch;
+    } else {
+        epoch = members_epoch(r->members);
+    }
+    return !groups_dispensable(r->params.groups, epoch, l->waited_ms > CLONE_TIMEOUT_MS,
+                               out_after_ms > 0 && l->waited_ms > out_after_ms);
 }
 
 /*
@@ -487,15 +526,15 @@ static bool must_wait(struct incarnations *l) {
 static void retire(struct incarnations *l) {
     struct roster *r = l->roster;
     uint32_t kept;
-    if (l->retiring) {
+    if (l->rebuild == REBUILD_RETIRING) {
         return;
     }
-    l->wanted = !l->started || must_wait(l);
-    if (l->wanted) {
+    if (!l->started || must_wait(l)) {
+        rebuild_move(l, REBUILD_WAITING);
         return;
     }
-    l->wanted_ms = 0;
-    l->retiring = true;
+    l->waited_ms = 0;
+    rebuild_move(l, REBUILD_RETIRING);
     uint32_t count = groups_retire(r->params.groups, &kept);
     if (journal_lost(r)) {
         log_event(r->params.log, LOG_IDENTITY, NULL,
@@ -512,7 +551,7 @@ static void retire(struct incarnations *l) {
         log_event_as(r->params.log, LOG_IDENTITY, LOG_ERROR, LOG_FIELDS({"arcs", kept}),
                      "%" PRIu32 " arcs have no other replica: their missing data is lost", kept);
     }
-    l->most = l->claim.from.record > l->most ? l->claim.from.record : l->most;
+    l->most = MAX(l->claim.from.record, l->most);
     l->claim.from = (struct incarnation_mark){.life = l->why.heard.life, .record = l->most + JOURNAL_COUNTER_STEP};
     groups_record_raise(r->params.groups, l->claim.from.record);
     l->claim.flags = (l->claim.flags | INCARNATION_CLEAN) & ~(unsigned)INCARNATION_LOST_WRITES;
@@ -520,12 +559,13 @@ static void retire(struct incarnations *l) {
 }
 
 static bool reaches_no_peer(const struct roster *r) {
-    bool reaches = false;
     for (size_t i = 0; i < members_count(r->members); i++) {
         uint32_t node = members_at(r->members, i)->node;
-        reaches = reaches || (node != r->swarm.self && peers_alive(r->params.peers, node));
+        if (node != r->swarm.self && peers_alive(r->params.peers, node)) {
+            return false;
+        }
     }
-    return !reaches;
+    return true;
 }
 
 /*
@@ -541,7 +581,10 @@ static bool reaches_no_peer(const struct roster *r) {
 static bool gives_way(const struct incarnations *l) {
     uint32_t all, alone, idle = groups_count_passive(l->roster->params.groups, &all, &alone);
     bool unreachable = alone == 0 && reaches_no_peer(l->roster);
-    return l->why.verdict != INCARNATION_DUPLICATE_IS_COPY || unreachable || (idle == all && !l->wanted);
+    if (l->why.verdict != INCARNATION_DUPLICATE_IS_COPY) {
+        return true;
+    }
+    return unreachable || (idle == all && l->rebuild != REBUILD_WAITING);
 }
 
 /* Returns true if the reported incarnation or counter is beyond what any node can reach. */
@@ -567,15 +610,17 @@ void roster_refused(struct roster *r, uint32_t node, const struct peer_incarnati
     if (is_implausible(l, node, &why->heard)) {
         return;
     }
-    l->highest = why->heard.life.number > l->highest ? why->heard.life.number : l->highest;
-    l->highest = l->claim.life.number > l->highest ? l->claim.life.number : l->highest;
-    l->most = why->heard.record > l->most ? why->heard.record : l->most;
-    if (l->retiring) {
+    l->highest = MAX(why->heard.life.number, l->highest);
+    l->highest = MAX(l->claim.life.number, l->highest);
+    l->most = MAX(why->heard.record, l->most);
+    if (l->rebuild == REBUILD_RETIRING) {
         return;
     }
     l->why = *why;
     if (why->verdict == INCARNATION_BEHIND) {
-        l->clone_reporter = l->clone_reporter == node ? 0 : l->clone_reporter; /* it no longer reports a clone */
+        if (l->clone_reporter == node) {
+            l->clone_reporter = 0; /* it no longer reports a clone */
+        }
         groups_set_passive(r->params.groups, true);
         announce_lost_writes(l);
         retire(l);
@@ -600,14 +645,14 @@ void roster_refused(struct roster *r, uint32_t node, const struct peer_incarnati
                       ", and this is incarnation %" PRIu64
                       ". One data directory is a copy of the other; keep the running node and remove this directory%s",
                       node, why->heard.life.number, l->claim.life.number,
-                      l->wanted ? " once 'shoal status' reports all arcs healthy" : "");
+                      l->rebuild == REBUILD_WAITING ? " once 'shoal status' reports all arcs healthy" : "");
     }
 }
 
 /* ---- logging the wait -------------------------------------------------------------------------------------------- */
 
-static void complain_fire(struct timer *t) {
-    struct incarnations *l = CONTAINER(t, struct incarnations, complain);
+static void complain_fire(struct timer *timer) {
+    struct incarnations *l = CONTAINER(timer, struct incarnations, complain);
     struct roster *r = l->roster;
     uint32_t all, alone, idle = groups_count_passive(r->params.groups, &all, &alone);
     char waits[WAITS_SIZE] = "";
@@ -618,7 +663,7 @@ static void complain_fire(struct timer *t) {
             used += (size_t)snprintf(waits + used, sizeof(waits) - used, "%s%" PRIu32, used ? ", " : "", m->node);
         }
     }
-    if (l->wanted) {
+    if (l->rebuild == REBUILD_WAITING) {
         log_event(r->params.log, LOG_IDENTITY, NULL,
                   "this node has lost acknowledged writes, and some arcs have no leader without it because other "
                   "replicas are down or have lost writes too; it keeps its data and stays passive until those arcs "
@@ -657,21 +702,21 @@ static bool knows_others(const struct incarnations *l) {
 }
 
 void incarnations_table(struct incarnations *l) {
-    if (l->wanted && l->started) {
+    if (l->rebuild == REBUILD_WAITING && l->started) {
         retire(l);
     }
 }
 
 void incarnations_started(struct incarnations *l) {
     l->started = true;
-    if ((journal_lost(l->roster) || state_lost(l->roster)) && !l->wanted) {
+    if ((journal_lost(l->roster) || state_lost(l->roster)) && l->rebuild != REBUILD_WAITING) {
         groups_set_passive(l->roster->params.groups, true);
         l->why.heard = l->claim.from;
         announce_lost_writes(l);
-        l->highest = l->claim.life.number > l->highest ? l->claim.life.number : l->highest;
-        l->wanted = true;
+        l->highest = MAX(l->claim.life.number, l->highest);
+        rebuild_move(l, REBUILD_WAITING);
     }
-    if (l->wanted && knows_others(l)) {
+    if (l->rebuild == REBUILD_WAITING && knows_others(l)) {
         retire(l);
     }
     settle_home(l);

@@ -1,4 +1,4 @@
-/* State and functions shared by the files of node/swarm. A file calls only the files listed before it. */
+/* State and functions shared by the files of node/swarm. */
 #ifndef SHOAL_SWARM_INTERNAL_H
 #define SHOAL_SWARM_INTERNAL_H
 
@@ -104,7 +104,6 @@ struct upgrade {
     uint64_t supported_ms; /* since when all members support a version above the active one; 0: they do not */
     struct version_poll last;
     struct timer timer;
-    void (*polled)(struct roster *r); /* after each attempt to poll */
     LIST_HEAD(, upgrade_request) requests;
 };
 
@@ -120,7 +119,6 @@ struct roster {
     bool table_trusted;     /* see roster_trust_table */
     uint32_t table_corrupt; /* missing or corrupt rows of the local copy, which must be fetched again */
     uint64_t table_epoch;   /* the epoch of the copy on disk */
-    void (*adopted)(struct roster *r);
     struct table_gossip gossip;
     struct endorsements *endorsements;
     struct rejoin rejoin;
@@ -142,10 +140,12 @@ struct roster {
         bool detect_nat;  /* the operator has chosen no address, so an unreachable one is no error */
         bool behind_nat;  /* no host could dial this node, which now joins without an address */
     } joining;
-    struct place_row *places; /* the peers' addresses from disk, until they are handed to node/peers */
-    size_t place_count, place_capacity;
-    struct timer save_places;
-    bool saving_places;
+    struct {
+        struct place_row *rows; /* the peers' addresses from disk, until they are handed to node/peers */
+        size_t count, capacity;
+        struct timer timer; /* starts the next write */
+        bool saving;
+    } addresses;
     struct {
         uint64_t reached_epoch; /* of the latest change that all arcs have reached */
         bool seen_changing;
@@ -170,8 +170,13 @@ static inline struct replica_setting table_replicas(const struct roster *r) {
     return members_replicas(r->members, r->swarm.settings.replicas);
 }
 
+/* roster.c */
+void roster_table_adopted(struct roster *r); /* passes a new member table on to the modules */
+/* Responds with the body, or without it if the status is an error. */
+void roster_reply(struct peers_call *call, int status, const struct buf *body);
+
 /* local_rows.c. A missing or corrupt row reads as the base version without a hold. */
-int upgrade_row_get(struct txn *t, struct upgrade_row *out);
+int upgrade_row_get(struct txn *txn, struct upgrade_row *out);
 
 /* version_poll.c: requests the versions of all members. `done` is called once, later, and takes over poll->members. */
 typedef void version_poll_cb(struct roster *r, const struct version_poll *poll);
@@ -188,7 +193,7 @@ bool version_poll_blockers(const struct version_poll *poll, uint32_t version, ch
 
 /* upgrade.c: this node's part in raising the active protocol version */
 void upgrade_init(struct roster *r);
-int upgrade_load(struct txn *t, struct roster *r);
+int upgrade_load(struct txn *txn, struct roster *r);
 void upgrade_start(struct roster *r); /* r->swarm is known */
 void upgrade_poll_soon(struct roster *r);
 /* The root group has committed this version. */
@@ -200,24 +205,24 @@ void upgrade_require(struct roster *r, uint32_t version); /* ends this node's op
 bool upgrade_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
 
 /* upgrade_request.c: the actions of `shoal upgrade` */
-void upgrade_requests_advance(struct roster *r); /* after each poll */
+void upgrade_requests_advance(struct roster *r); /* after each attempt to poll */
 void upgrade_requests_free(struct roster *r);
 
 /* table_disk.c: the table on disk */
-int table_load(struct txn *t, struct roster *r);
-int table_put_rows(struct txn *t, uint64_t epoch, const struct member *rows, size_t count);
+int table_load(struct txn *txn, struct roster *r);
+int table_put_rows(struct txn *txn, uint64_t epoch, const struct member *rows, size_t count);
 void table_save_spare(struct roster *r); /* rewrites the spare copy in the state's store */
 void table_save(struct roster *r, const struct members *table, uint64_t since);
 /* Replaces `table` on disk by a table with the single row `only`. */
-int table_replace(struct txn *t, const struct members *table, const struct member *only, uint64_t epoch);
+int table_replace(struct txn *txn, const struct members *table, const struct member *only, uint64_t epoch);
 
 /* peer_addresses.c: the peers' addresses on disk */
-int peer_addresses_load(struct txn *t, struct roster *r); /* runs on the journal's reader thread */
+int peer_addresses_load(struct txn *txn, struct roster *r); /* runs on the journal's reader thread */
 void peer_addresses_hand_over(struct roster *r); /* to node/peers, between peers_set_swarm and peers_set_members */
 /* Returns a node's loaded addresses, until they are handed over. NULL if only the table's address is known. */
 const struct address_list *peer_addresses_loaded(const struct roster *r, uint32_t node);
 void peer_addresses_set(struct roster *r, uint32_t node, const char *addr); /* makes addr the first loaded address */
-int peer_addresses_put(struct txn *t, const struct roster *r);              /* writes all loaded addresses */
+int peer_addresses_put(struct txn *txn, const struct roster *r);            /* writes all loaded addresses */
 
 /* table.c: the table in memory */
 int table_adopt(struct roster *r, struct members *table); /* takes ownership; frees the table unless it is newer */
@@ -247,7 +252,7 @@ bool endorsement_valid(const struct roster *r, const uint8_t *record, const uint
                        const uint8_t value[32]);
 int endorsements_new(struct roster *r, struct endorsements **ret_endorsements);
 void endorsements_free(struct endorsements *e);
-int endorsements_load(struct txn *t, struct endorsements *e);
+int endorsements_load(struct txn *txn, struct endorsements *e);
 void endorsements_table(struct endorsements *e); /* at the start, and for a new table */
 void endorsements_take(struct endorsements *e,
                        const struct table_proof *proof); /* keeps the valid ones that it needs */
@@ -269,10 +274,10 @@ void gossip_from_root(struct roster *r, struct members *table);
 
 /* ticket_walk.c: the addresses and keys to try with a ticket. A walk starts as zeros. */
 /* NULL after the last address. */
-const char *ticket_walk_address(const struct roster *r, const struct ticket *t, const struct ticket_walk *w);
-const uint8_t *ticket_walk_key(const struct ticket *t, const struct ticket_walk *w);
+const char *ticket_walk_address(const struct roster *r, const struct ticket *ticket, const struct ticket_walk *walk);
+const uint8_t *ticket_walk_key(const struct ticket *ticket, const struct ticket_walk *walk);
 /* Moves on after an attempt has failed with `status`. Returns whether the walk has left the address. */
-bool ticket_walk_advance(const struct ticket *t, struct ticket_walk *w, int status);
+bool ticket_walk_advance(const struct ticket *ticket, struct ticket_walk *walk, int status);
 
 /* forecast.c: the disk space that another placement would need */
 struct forecast {
@@ -346,19 +351,19 @@ struct incarnation_row {
     uint32_t node;
     struct incarnation_mark mark;
 };
-int incarnation_put(struct txn *t, const struct incarnation *incarnation);
-int incarnation_get(struct txn *t, struct incarnation *out); /* zero if the row is missing or corrupt */
-int home_put(struct txn *t, const uint8_t home[DISK_FINGERPRINT_SIZE]);
-int home_get(struct txn *t, uint8_t out[DISK_FINGERPRINT_SIZE], bool *ret_found);
-int incarnation_row_put(struct txn *t, const struct incarnation_row *row);
+int incarnation_put(struct txn *txn, const struct incarnation *incarnation);
+int incarnation_get(struct txn *txn, struct incarnation *out); /* zero if the row is missing or corrupt */
+int home_put(struct txn *txn, const uint8_t home[DISK_FINGERPRINT_SIZE]);
+int home_get(struct txn *txn, uint8_t out[DISK_FINGERPRINT_SIZE], bool *ret_found);
+int incarnation_row_put(struct txn *txn, const struct incarnation_row *row);
 int incarnation_row_decode(struct slice key, struct slice value, struct incarnation_row *out);
 int incarnations_new(struct roster *r, struct incarnations **ret_incarnations);
 void incarnations_free(struct incarnations *l);
 bool incarnations_await_rebuild(
     const struct incarnations *l); /* this node has lost writes, and its replicas are passive */
 void incarnations_add_facts(const struct roster *r, struct facts *out);
-int incarnations_load(struct txn *t, struct incarnations *l); /* runs on the journal's reader thread */
-void incarnations_started(struct incarnations *l);            /* the groups are loaded */
-void incarnations_table(struct incarnations *l);              /* a newer member table was adopted */
+int incarnations_load(struct txn *txn, struct incarnations *l); /* runs on the journal's reader thread */
+void incarnations_started(struct incarnations *l);              /* the groups are loaded */
+void incarnations_table(struct incarnations *l);                /* a newer member table was adopted */
 
 #endif

@@ -2,6 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/swarm/internal.h"
 
 #define INVITE_USES_MAX 10000
@@ -17,9 +19,9 @@ struct ticket_call {
     void *ctx;
 };
 
-static void call_free(struct waiter *w) {
-    struct ticket_call *c = (struct ticket_call *)w;
-    LIST_REMOVE(w, link);
+static void call_free(struct waiter *waiter) {
+    struct ticket_call *c = (struct ticket_call *)waiter;
+    LIST_REMOVE(waiter, link);
     ticket_release(&c->ticket);
     free(c);
 }
@@ -51,40 +53,47 @@ static void ticket_made(void *ctx, int status, const struct raft_config *config,
      * The id is random and still private, so ERR_EXISTS means that an earlier attempt succeeded and its response was
      * lost.
      */
-    int rc = status && status != ERR_EXISTS ? status : ticket_encode(&c->ticket, text, sizeof(text));
-    if (!rc) {
-        report(c, "created");
+    if (status == 0 || status == ERR_EXISTS) {
+        status = ticket_encode(&c->ticket, text, sizeof(text));
     }
-    c->made(c->ctx, rc, rc ? "" : text);
+    if (status == 0) {
+        report(c, "created");
+        c->made(c->ctx, 0, text);
+    } else {
+        c->made(c->ctx, status, "");
+    }
     explicit_bzero(text, sizeof(text));
     call_free(&c->waiter);
 }
 
-static void add_host(struct ticket *t, const uint8_t id[32], const char *addr) {
-    if (t->host_count < TICKET_HOSTS_MAX && strcmp(addr, MEMBER_ADDR_NONE) != 0) {
-        struct ticket_host *host = &t->hosts[t->host_count++];
+static void add_host(struct ticket *ticket, const uint8_t id[32], const char *addr) {
+    if (ticket->host_count < TICKET_HOSTS_MAX && strcmp(addr, MEMBER_ADDR_NONE) != 0) {
+        struct ticket_host *host = &ticket->hosts[ticket->host_count++];
         memcpy(host->id, id, sizeof(host->id));
         memcpy(host->addr, addr, strlen(addr) + 1);
     }
 }
 
 /* Lists this node and other reachable members. The random start spreads different tickets over different members. */
-static void add_hosts(struct roster *r, struct ticket *t) {
+static void add_hosts(struct roster *r, struct ticket *ticket) {
     size_t count = members_count(r->members);
-    size_t first = count > 0 ? random_u64(r->params.random) % count : 0;
+    size_t first = 0;
+    if (count > 0) {
+        first = random_u64(r->params.random) % count;
+    }
     const struct member *own = members_find(r->members, r->swarm.self);
     if (!own || !member_behind_nat(own)) {
-        add_host(t, r->own.id, r->own.addr);
+        add_host(ticket, r->own.id, r->own.addr);
     }
     for (size_t i = 0; i < count; i++) {
         const struct member *m = members_at(r->members, (first + i) % count);
         if (m->node != r->swarm.self && m->state == MEMBER_UP && peers_alive(r->params.peers, m->node)) {
-            add_host(t, m->id, m->addr);
+            add_host(ticket, m->id, m->addr);
         }
     }
 }
 
-void roster_invite(struct roster *r, const struct invitation *i, roster_invited_cb *done, void *done_ctx) {
+void roster_invite(struct roster *r, const struct invitation *invitation, roster_invited_cb *done, void *done_ctx) {
     struct command command = {.kind = COMMAND_TICKET_ADD};
     struct ticket_call *c = call_new(r, done_ctx);
     struct ticket *t = &c->ticket;
@@ -102,12 +111,12 @@ void roster_invite(struct roster *r, const struct invitation *i, roster_invited_
     memcpy(command.u.ticket.id, t->id, sizeof(command.u.ticket.id));
     ticket_key(t->secret, command.u.ticket.key);
     command.u.ticket.by = r->swarm.self;
-    command.u.ticket.lasts_ms = i->lasts_ms < INVITE_LASTS_MAX_MS ? i->lasts_ms : INVITE_LASTS_MAX_MS;
-    command.u.ticket.uses = i->uses < INVITE_USES_MAX ? i->uses : INVITE_USES_MAX;
-    memcpy(command.u.ticket.creator, i->creator, sizeof(command.u.ticket.creator));
-    if (i->grant) {
+    command.u.ticket.lasts_ms = MIN(invitation->lasts_ms, INVITE_LASTS_MAX_MS);
+    command.u.ticket.uses = MIN(invitation->uses, INVITE_USES_MAX);
+    memcpy(command.u.ticket.creator, invitation->creator, sizeof(command.u.ticket.creator));
+    if (invitation->grant) {
         t->for_client = command.u.ticket.for_client = true;
-        command.u.ticket.grant = *i->grant;
+        command.u.ticket.grant = *invitation->grant;
     }
     /* by the agreed time; the root group decides on expiry */
     t->expires_ms = peers_wall_ms(r->params.peers, &sure) + command.u.ticket.lasts_ms;
@@ -134,10 +143,13 @@ static int read_tickets(struct roster *r, struct page_reader *page, struct clien
         memcpy(out->id, row.id, sizeof(out->id));
         out->for_client = row.value.for_client;
         out->grant = row.value.grant;
-        out->expires_ms = row.value.made_ms + (row.value.lasts_ms < left ? row.value.lasts_ms : left);
+        out->expires_ms = row.value.made_ms + MIN(row.value.lasts_ms, left);
         out->over = out->uses == 0 || out->expires_ms <= now;
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
+    }
+    return rc;
 }
 
 static void tickets_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
@@ -146,18 +158,29 @@ static void tickets_read(void *ctx, int status, const struct raft_config *config
     struct client_ticket *rows = calloc(CLIENT_LIST_MAX, sizeof(*rows));
     uint32_t count = 0;
     (void)config;
-    int rc = status ? status : rows ? page_open(result, size, &page) : ERR_NOMEM;
-    rc = rc ? rc : read_tickets(c->roster, &page, rows, &count);
-    c->listed(c->ctx, rc, rows, rc ? 0 : count, page.more);
+    if (status != 0) {
+        goto done;
+    }
+    if (!rows) {
+        status = ERR_NOMEM;
+        goto done;
+    }
+    status = page_open(result, size, &page);
+    if (status != 0) {
+        goto done;
+    }
+    status = read_tickets(c->roster, &page, rows, &count);
+done:
+    c->listed(c->ctx, status, rows, status == 0 ? count : 0, page.more);
     free(rows);
     call_free(&c->waiter);
 }
 
-void roster_tickets(struct roster *r, const struct client_message *m, roster_tickets_cb *done, void *done_ctx) {
-    struct query q = {.kind = QUERY_TICKETS, .limit = CLIENT_LIST_MAX, .from_start = m->u.tickets.from_start};
+void roster_tickets(struct roster *r, const struct client_message *message, roster_tickets_cb *done, void *done_ctx) {
+    struct query q = {.kind = QUERY_TICKETS, .limit = CLIENT_LIST_MAX, .from_start = message->u.tickets.from_start};
     struct ticket_call *c = call_new(r, done_ctx);
     c->listed = done;
-    memcpy(q.ticket, m->u.tickets.id, sizeof(q.ticket));
+    memcpy(q.ticket, message->u.tickets.id, sizeof(q.ticket));
     groups_query(r->params.groups, GROUPS_ROOT, &q, ROSTER_ROOT_MS, tickets_read, c);
 }
 
@@ -166,7 +189,7 @@ static void ticket_revoked(void *ctx, int status, const struct raft_config *conf
     struct ticket_call *c = ctx;
     (void)config;
     (void)result;
-    if (!status) {
+    if (status == 0) {
         report(c, "revoked");
     }
     c->revoked(c->ctx, status,

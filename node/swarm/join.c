@@ -15,7 +15,11 @@ static void prove(void *ctx, const uint8_t handshake[32], struct join_request *o
         memset(out->row.addr, 0, sizeof(out->row.addr));
         memcpy(out->row.addr, MEMBER_ADDR_NONE, sizeof(MEMBER_ADDR_NONE));
     }
-    out->protocol_newest = r->joining.base_format ? 0 : protocol_to_field(r->upgrade.own.newest);
+    if (r->joining.base_format) {
+        out->protocol_newest = 0;
+    } else {
+        out->protocol_newest = protocol_to_field(r->upgrade.own.newest);
+    }
 }
 
 _Static_assert(MEMBERS_MAX == 16384, "the text for ERR_FULL names the limit");
@@ -135,9 +139,13 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
         return;
     }
     const char *address = ticket_walk_address(r, r->joining.ticket, &r->joining.walk);
-    int rc = status ? status : join_reply_decode(body, size, &reply);
+    int rc = status;
+    if (rc == 0) {
+        rc = join_reply_decode(body, size, &reply);
+    }
     if (may_differ(rc)) {
-        if (r->joining.status == 0 || (!is_away(rc) && (r->joining.walk.proved || is_away(r->joining.status)))) {
+        const bool explains_more = !is_away(rc) && (r->joining.walk.proved || is_away(r->joining.status));
+        if (r->joining.status == 0 || explains_more) {
             r->joining.status = rc;
             r->joining.status_address = address;
         }
@@ -150,7 +158,9 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
     } else {
         r->joining.status_address = address;
     }
-    rc = rc ? rc : take_reply(r, &reply);
+    if (rc == 0) {
+        rc = take_reply(r, &reply);
+    }
     if (rc == ERR_EXPIRED) {
         join_expired(r);
         return;
@@ -159,7 +169,7 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
         join_unreachable(r);
         return;
     }
-    if (rc) {
+    if (rc != 0) {
         report_failed(r->joining.report, rc, "cannot join through %s: %s", r->joining.status_address, join_remedy(rc));
         return;
     }

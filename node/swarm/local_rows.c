@@ -1,6 +1,8 @@
 /* The rows of LOCAL that identify this node's swarm and its protocol version. */
 #include "node/swarm/internal.h"
 
+#include "crypto/errors.h"
+
 #define SWARM_ROW_MAX 256
 /* The swarm row is an array of five in every release, and begins with this number or with the protocol version that the
  * directory requires. That makes every older program, including 361ed56, refuse the directory. */
@@ -9,7 +11,14 @@
 static const struct slice SWARM_KEY = {.bytes = (const uint8_t *)"swarm", .size = 5};
 static const struct slice UPGRADE_KEY = {.bytes = (const uint8_t *)"upgrade", .size = 7};
 
-int swarm_row_put(struct txn *t, const struct swarm_row *row) {
+int local_row_put(struct txn *txn, struct slice key, const struct buf *value) {
+    if (value->error) {
+        return value->error;
+    }
+    return txn_put(txn, TABLE_LOCAL, key, (struct slice){value->bytes, value->size});
+}
+
+int swarm_row_put(struct txn *txn, const struct swarm_row *row) {
     struct buf b;
     buf_init(&b, SWARM_ROW_MAX);
     cbor_put_array(&b, 5);
@@ -18,18 +27,15 @@ int swarm_row_put(struct txn *t, const struct swarm_row *row) {
     cbor_put_uint(&b, row->settings.bits);
     cbor_put_uint(&b, row->settings.replicas);
     cbor_put_uint(&b, row->self);
-    int rc = b.error ? b.error : txn_put(t, TABLE_LOCAL, SWARM_KEY, (struct slice){b.bytes, b.size});
+    int rc = local_row_put(txn, SWARM_KEY, &b);
     buf_release(&b);
     return rc;
 }
 
-int swarm_row_get(struct txn *t, struct swarm_row *out) {
+int swarm_row_get(struct txn *txn, struct swarm_row *out) {
     struct slice value;
     struct cbor_reader r;
-    int rc = txn_get(t, TABLE_LOCAL, SWARM_KEY, &value);
-    if (rc) {
-        return rc;
-    }
+    TRY(txn_get(txn, TABLE_LOCAL, SWARM_KEY, &value));
     cbor_reader_init(&r, value.bytes, value.size);
     cbor_expect_array(&r, 5);
     uint32_t format = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
@@ -44,7 +50,10 @@ int swarm_row_get(struct txn *t, struct swarm_row *out) {
     out->settings.bits = (uint32_t)cbor_get_uint(&r, RING_BITS_MAX);
     out->settings.replicas = (uint32_t)cbor_get_uint(&r, PLACEMENT_REPLICAS_MAX);
     out->self = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
-    return cbor_finish(&r) || out->self == 0 || out->settings.replicas == 0 ? ERR_CORRUPT : 0;
+    if (cbor_finish(&r) || out->self == 0 || out->settings.replicas == 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
 static const struct field upgrade_fields[] = {F_RANGE(struct upgrade_row, active, PROTOCOL_BASE, UINT32_MAX),
@@ -52,21 +61,27 @@ static const struct field upgrade_fields[] = {F_RANGE(struct upgrade_row, active
                                               F_BOOL(struct upgrade_row, held)};
 static const struct schema upgrade_schema = {SCHEMA(struct upgrade_row, upgrade_fields)};
 
-int upgrade_row_put(struct txn *t, const struct upgrade_row *row) {
+int upgrade_row_put(struct txn *txn, const struct upgrade_row *row) {
     struct buf b;
     buf_init(&b, SWARM_ROW_MAX);
     schema_encode(&upgrade_schema, row, &b);
-    int rc = b.error ? b.error : txn_put(t, TABLE_LOCAL, UPGRADE_KEY, (struct slice){b.bytes, b.size});
+    int rc = local_row_put(txn, UPGRADE_KEY, &b);
     buf_release(&b);
     return rc;
 }
 
-int upgrade_row_get(struct txn *t, struct upgrade_row *out) {
+int upgrade_row_get(struct txn *txn, struct upgrade_row *out) {
     struct slice value;
-    int rc = txn_get(t, TABLE_LOCAL, UPGRADE_KEY, &value);
+    int rc = txn_get(txn, TABLE_LOCAL, UPGRADE_KEY, &value);
     if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED) {
         *out = (struct upgrade_row){.active = PROTOCOL_BASE}; /* the other members restore it */
         return 0;
     }
-    return rc ? rc : schema_decode(&upgrade_schema, value.bytes, value.size, out) ? ERR_CORRUPT : 0;
+    if (rc != 0) {
+        return rc;
+    }
+    if (schema_decode(&upgrade_schema, value.bytes, value.size, out)) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }

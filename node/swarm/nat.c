@@ -19,7 +19,10 @@ uint32_t nat_conflict(const struct roster *r, const uint8_t id[32]) {
 }
 
 bool nat_check_own(struct roster *r) {
-    uint32_t other = member_behind_nat(&r->own) ? nat_conflict(r, r->own.id) : 0;
+    if (!member_behind_nat(&r->own)) {
+        return true;
+    }
+    uint32_t other = nat_conflict(r, r->own.id);
     if (other != 0) {
         report_failed(r->params.report, ERR_REFUSED,
                       "cannot use --advertise none: node %" PRIu32 " is behind NAT already, and only one member may be "

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/swarm/internal.h"
 
@@ -37,44 +39,47 @@ static void place_key(uint8_t key[PLACE_KEY_SIZE], uint32_t node) {
 /* ---- loading ----------------------------------------------------------------------------------------------------- */
 
 static void add_place(struct roster *r, const struct place_row *row) {
-    if (r->place_count == r->place_capacity) {
-        r->place_capacity = r->place_capacity ? 2 * r->place_capacity : 16;
-        r->places = realloc(r->places, r->place_capacity * sizeof(*r->places));
-        CHECK(r->places); /* bounded by MEMBERS_MAX */
+    if (r->addresses.count == r->addresses.capacity) {
+        r->addresses.capacity = r->addresses.capacity ? 2 * r->addresses.capacity : 16;
+        r->addresses.rows = realloc(r->addresses.rows, r->addresses.capacity * sizeof(*r->addresses.rows));
+        CHECK(r->addresses.rows); /* bounded by MEMBERS_MAX */
     }
-    r->places[r->place_count++] = *row;
+    r->addresses.rows[r->addresses.count++] = *row;
 }
 
 /* Unreadable rows are skipped, because the addresses are not needed while the member table is correct. */
-int peer_addresses_load(struct txn *t, struct roster *r) {
+int peer_addresses_load(struct txn *txn, struct roster *r) {
     uint8_t key[PLACE_KEY_SIZE];
     struct slice k = {0}, v;
     place_key(key, 0);
-    int rc = txn_seek(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
-    while ((!rc || rc == ERR_DAMAGED) && k.size == sizeof(key) && k.bytes[0] == 'a') {
+    int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+    while ((rc == 0 || rc == ERR_DAMAGED) && k.size == sizeof(key) && k.bytes[0] == 'a') {
         struct place_row row = {0};
         memcpy(key, k.bytes, sizeof(key));
-        if (!rc && r->place_count < MEMBERS_MAX && schema_decode(&place_schema, v.bytes, v.size, &row) == 0) {
+        if (rc == 0 && r->addresses.count < MEMBERS_MAX && schema_decode(&place_schema, v.bytes, v.size, &row) == 0) {
             add_place(r, &row);
         }
-        rc = txn_next(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+        rc = txn_next(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
+    if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED) {
+        return 0;
+    }
+    return rc;
 }
 
 void peer_addresses_hand_over(struct roster *r) {
-    for (size_t i = 0; i < r->place_count; i++) {
-        peers_set_addresses(r->params.peers, r->places[i].node, &r->places[i].is);
+    for (size_t i = 0; i < r->addresses.count; i++) {
+        peers_set_addresses(r->params.peers, r->addresses.rows[i].node, &r->addresses.rows[i].is);
     }
-    free(r->places);
-    r->places = NULL;
-    r->place_count = r->place_capacity = 0;
+    free(r->addresses.rows);
+    r->addresses.rows = NULL;
+    r->addresses.count = r->addresses.capacity = 0;
 }
 
 static struct place_row *loaded(const struct roster *r, uint32_t node) {
-    for (size_t i = 0; i < r->place_count; i++) {
-        if (r->places[i].node == node) {
-            return &r->places[i];
+    for (size_t i = 0; i < r->addresses.count; i++) {
+        if (r->addresses.rows[i].node == node) {
+            return &r->addresses.rows[i];
         }
     }
     return NULL;
@@ -94,24 +99,22 @@ void peer_addresses_set(struct roster *r, uint32_t node, const char *addr) {
 
 /* ---- storing ----------------------------------------------------------------------------------------------------- */
 
-static int put_row(struct txn *t, const struct place_row *row) {
+static int put_row(struct txn *txn, const struct place_row *row) {
     uint8_t key[PLACE_KEY_SIZE];
     struct buf b;
     buf_init(&b, PLACE_ROW_MAX);
     schema_encode(&place_schema, row, &b);
     place_key(key, row->node);
-    int rc =
-        b.error ? b.error : txn_put(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, (struct slice){b.bytes, b.size});
+    int rc = local_row_put(txn, (struct slice){key, sizeof(key)}, &b);
     buf_release(&b);
     return rc;
 }
 
-int peer_addresses_put(struct txn *t, const struct roster *r) {
-    int rc = 0;
-    for (size_t i = 0; !rc && i < r->place_count; i++) {
-        rc = put_row(t, &r->places[i]);
+int peer_addresses_put(struct txn *txn, const struct roster *r) {
+    for (size_t i = 0; i < r->addresses.count; i++) {
+        TRY(put_row(txn, &r->addresses.rows[i]));
     }
-    return rc;
+    return 0;
 }
 
 struct places_save {
@@ -121,30 +124,30 @@ struct places_save {
     struct place_row rows[PLACES_SAVED_MAX];
 };
 
-static int save_run(struct txn *t, struct disk_op *op) {
+static int save_run(struct txn *txn, struct disk_op *op) {
     const struct places_save *s = (struct places_save *)op;
-    int rc = 0;
-    for (size_t i = 0; !rc && i < s->count; i++) {
-        rc = put_row(t, &s->rows[i]);
+    for (size_t i = 0; i < s->count; i++) {
+        TRY(put_row(txn, &s->rows[i]));
     }
-    return rc;
+    return 0;
 }
 
 static void save_done(struct disk_op *op, int status) {
     struct roster *r = ((struct places_save *)op)->roster;
     CHECK(status == 0);
     free(op);
-    r->saving_places = false;
+    CHECK(r->addresses.saving);
+    r->addresses.saving = false;
     roster_addresses_changed(r); /* more may have changed meanwhile */
 }
 
-static void save_fire(struct timer *t) {
-    struct roster *r = CONTAINER(t, struct roster, save_places);
+static void save_fire(struct timer *timer) {
+    struct roster *r = CONTAINER(timer, struct roster, addresses.timer);
     struct place_row row = {.format = 1};
-    CHECK(!r->saving_places);
+    CHECK(!r->addresses.saving);
     struct places_save *s = calloc(1, sizeof(*s));
     if (!s) {
-        timer_start(r->params.timers, t, clock_now_ms(r->params.clock) + SAVE_RETRY_MS);
+        timer_start(r->params.timers, timer, clock_now_ms(r->params.clock) + SAVE_RETRY_MS);
         return;
     }
     if (!peers_take_addresses(r->params.peers, &row.node, &row.is)) {
@@ -154,7 +157,7 @@ static void save_fire(struct timer *t) {
     s->op.run = save_run;
     s->op.done = save_done;
     s->roster = r;
-    r->saving_places = true;
+    r->addresses.saving = true;
     do {
         s->rows[s->count++] = row;
     } while (s->count < PLACES_SAVED_MAX && peers_take_addresses(r->params.peers, &row.node, &row.is));
@@ -166,8 +169,8 @@ static void save_fire(struct timer *t) {
  * its peers. At most one write is in progress, however often peers announce moves.
  */
 void roster_addresses_changed(struct roster *r) {
-    if (!r->saving_places && r->state != ROSTER_STOPPED) {
-        r->save_places.fire = save_fire;
-        timer_start(r->params.timers, &r->save_places, clock_now_ms(r->params.clock));
+    if (!r->addresses.saving && r->state != ROSTER_STOPPED) {
+        r->addresses.timer.fire = save_fire;
+        timer_start(r->params.timers, &r->addresses.timer, clock_now_ms(r->params.clock));
     }
 }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/swarm/internal.h"
 
@@ -35,7 +36,10 @@ static const struct member *trusted_signer(const struct verification *v, uint32_
     if (known) {
         return known->state != MEMBER_GONE ? known : NULL;
     }
-    return node <= MEMBERS_MAX && v->endorsed[node] ? members_find(v->table, node) : NULL;
+    if (node > MEMBERS_MAX || !v->endorsed[node]) {
+        return NULL;
+    }
+    return members_find(v->table, node);
 }
 
 /* ERR_AUTH: the signature is forged. A record that proves nothing is skipped. */
@@ -65,24 +69,30 @@ static bool proves(const struct roster *r, const struct table_proof *proof, cons
     /* As for reports, one signer is enough if the local table is intact and lists only one other member. */
     bool one_suffices = r->table_corrupt == 0 && gossip_reports_needed(r) == 1;
     struct verification v = {.roster = r, .table = table, .needed = one_suffices ? 1 : PROOF_SIGNERS};
-    int rc = 0;
+    bool proved = false;
     v.endorsed = calloc(MEMBERS_MAX + 1, sizeof(*v.endorsed));
     if (!v.endorsed) {
         return false;
     }
     digest_of(proof->table, proof->table_size, &v.digest);
-    for (size_t at = 0; !rc && at < proof->signatures_size; at += PROOF_SIGNATURE_SIZE) {
-        rc = verify_record(&v, proof->signatures + at);
+    for (size_t at = 0; at < proof->signatures_size; at += PROOF_SIGNATURE_SIZE) {
+        if (verify_record(&v, proof->signatures + at) != 0) {
+            goto done;
+        }
     }
-    bool proved = rc == 0 && v.endorsed[0];
+    proved = v.endorsed[0];
+done:
     free(v.endorsed);
     return proved;
 }
 
 void roster_table_proof(struct roster *r, const struct table_proof *proof) {
     struct members *table = NULL;
-    if (r->state != ROSTER_RUNNING || r->gone || gossip_decode_table(r, proof->table, proof->table_size, &table) ||
-        !table) {
+    if (r->state != ROSTER_RUNNING || r->gone) {
+        return;
+    }
+    int rc = gossip_decode_table(r, proof->table, proof->table_size, &table);
+    if (rc != 0 || !table) {
         return;
     }
     if (!proves(r, proof, table)) {
@@ -101,6 +111,7 @@ void roster_table_proof(struct roster *r, const struct table_proof *proof) {
 static void proof_received(void *ctx, int status, const uint8_t *body, size_t size) {
     struct roster *r = ctx;
     struct table_proof proof;
+    CHECK(r->rejoin.requesting);
     r->rejoin.requesting = false;
     if (status == 0 && table_proof_decode(body, size, &proof) == 0) {
         roster_table_proof(r, &proof);
@@ -113,7 +124,10 @@ static void request_proof(struct roster *r) {
     size_t count = members_count(table);
     for (size_t i = 0; i < count && !r->rejoin.requesting; i++) {
         uint32_t node = members_at(table, r->rejoin.turn++ % count)->node;
-        const struct peer_ping *ping = node != r->swarm.self ? peers_last_ping(r->params.peers, node) : NULL;
+        if (node == r->swarm.self) {
+            continue;
+        }
+        const struct peer_ping *ping = peers_last_ping(r->params.peers, node);
         if (ping && ping->epoch > members_epoch(table)) {
             const struct proof_request request = {members_epoch(table), members_at(table, count - 1)->node};
             struct buf body;
@@ -144,17 +158,23 @@ static void prove_ticket(void *ctx, const uint8_t handshake[32], struct join_req
         memset(out->row.addr, 0, sizeof(out->row.addr));
         memcpy(out->row.addr, MEMBER_ADDR_NONE, sizeof(MEMBER_ADDR_NONE));
     }
-    out->protocol_newest = r->rejoin.base_format ? 0 : protocol_to_field(r->upgrade.own.newest);
+    if (r->rejoin.base_format) {
+        out->protocol_newest = 0;
+    } else {
+        out->protocol_newest = protocol_to_field(r->upgrade.own.newest);
+    }
 }
 
 static int adopt_reply(struct roster *r, const uint8_t *body, size_t size) {
     struct join_reply reply;
     struct members *table = NULL;
-    int rc = join_reply_decode(body, size, &reply);
-    rc = rc ? rc : reply.node != r->swarm.self ? ERR_AUTH : 0;
-    rc = rc ? rc : gossip_decode_table(r, reply.members, reply.members_size, &table);
-    if (rc || !table) {
-        return rc;
+    TRY(join_reply_decode(body, size, &reply));
+    if (reply.node != r->swarm.self) {
+        return ERR_AUTH;
+    }
+    TRY(gossip_decode_table(r, reply.members, reply.members_size, &table));
+    if (!table) {
+        return 0;
     }
     log_event_as(r->params.log, LOG_TABLE, LOG_INFO, LOG_FIELDS({"epoch", members_epoch(table)}),
                  "received the member table of epoch %" PRIu64 " through the ticket (local epoch %" PRIu64
@@ -172,18 +192,31 @@ static void ticket_responded(void *ctx, int status, const uint8_t *body, size_t 
     }
     j->base_format = status == ERR_PROTOCOL && !j->base_format;
     /* A host probes the address in the request, but leaves the row of a known member unchanged. */
-    j->omits_address = status == ERR_NOT_THERE ? !j->omits_address : j->omits_address;
+    if (status == ERR_NOT_THERE) {
+        j->omits_address = !j->omits_address;
+    }
     const char *address = ticket_walk_address(r, &j->ticket, &j->walk);
     const unsigned bit = 1u << j->walk.address;
-    int rc = status ? status : adopt_reply(r, body, size);
+    int rc = status;
+    if (rc == 0) {
+        rc = adopt_reply(r, body, size);
+    }
     if (rc == 0) {
         drop_ticket(r);
-    } else if (rc == ERR_REFUSED) {
+        return;
+    }
+    if (rc == ERR_REFUSED) {
         log_event(r->params.log, LOG_REMOVED, NULL,
                   "the member at %s, which the ticket names, reports that this node was removed from the swarm",
                   address);
         table_leave(r);
-    } else if (!j->base_format && ticket_walk_advance(&j->ticket, &j->walk, rc) && !(j->failures_logged & bit)) {
+        return;
+    }
+    if (j->base_format) {
+        return; /* The same host is retried without the version. */
+    }
+    const bool address_failed = ticket_walk_advance(&j->ticket, &j->walk, rc);
+    if (address_failed && !(j->failures_logged & bit)) {
         j->failures_logged |= bit;
         log_event(r->params.log, LOG_TABLE, NULL, "cannot fetch the member table from %s with the ticket: %s", address,
                   join_remedy(rc));
@@ -224,15 +257,24 @@ static bool table_lost(const struct roster *r) {
     return r->table_corrupt > 0 && members_count(r->members) == 1;
 }
 
+/* Returns NULL if a ticket would not help. */
+static const char *stranded_cause(const struct roster *r, bool outdated) {
+    if (table_lost(r)) {
+        return "this node has lost its member table";
+    }
+    if (outdated) {
+        return "a member reports a newer member table, but no second member confirms it";
+    }
+    if (peers_unlisted(r->params.peers)) {
+        return "most known members are unreachable, and unknown nodes claim to be members but cannot prove it";
+    }
+    return NULL;
+}
+
 static void advise(struct roster *r, bool outdated) {
     struct rejoin *j = &r->rejoin;
     uint64_t now = clock_now_ms(r->params.clock);
-    const char *cause = table_lost(r) ? "this node has lost its member table"
-                        : outdated    ? "a member reports a newer member table, but no second member confirms it"
-                        : peers_unlisted(r->params.peers)
-                            ? "most known members are unreachable, and unknown nodes claim to be members but cannot "
-                              "prove it"
-                            : NULL;
+    const char *cause = stranded_cause(r, outdated);
     if (cause && now >= j->advise_ms && j->ticket.host_count == 0) {
         j->advise_ms = now + REJOIN_LOG_AGAIN_MS;
         log_event(r->params.log, LOG_TABLE, NULL,
@@ -242,8 +284,8 @@ static void advise(struct roster *r, bool outdated) {
     }
 }
 
-static void check_fire(struct timer *t) {
-    struct roster *r = CONTAINER(t, struct roster, rejoin.timer);
+static void check_fire(struct timer *timer) {
+    struct roster *r = CONTAINER(timer, struct roster, rejoin.timer);
     struct rejoin *j = &r->rejoin;
     if (r->state != ROSTER_RUNNING || r->gone) {
         return;

@@ -18,7 +18,10 @@ static uint32_t count_changing(const struct roster *r, uint32_t *ret_unknown) {
 
 void replica_count_add_facts(const struct roster *r, struct facts *out) {
     uint32_t unknown;
-    uint32_t changing = table_replicas(r).epoch > r->replica_count.reached_epoch ? count_changing(r, &unknown) : 0;
+    if (table_replicas(r).epoch <= r->replica_count.reached_epoch) {
+        return;
+    }
+    uint32_t changing = count_changing(r, &unknown);
     if (changing > 0) {
         facts_add(out, &(struct fact){.kind = FACT_REPLICAS_CHANGING, .value = changing});
     }

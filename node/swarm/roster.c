@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/store/store_report.h"
 #include "node/swarm/nat_internal.h"
@@ -27,7 +29,9 @@ static void announce_response(void *ctx, int status, const struct raft_config *c
     (void)result;
     CHECK(r->announcing);
     r->announcing = false;
-    r->introduced = r->introduced || status == 0;
+    if (status == 0) {
+        r->introduced = true;
+    }
     if (r->state == ROSTER_RUNNING) {
         announce_again(r);
     }
@@ -44,10 +48,13 @@ static void change_response(void *ctx, int status, const struct raft_config *con
 }
 
 /* Proposes this node's row until the table matches it. The founder of a swarm proposes the initial table instead. */
-static void announce_fire(struct timer *t) {
-    struct roster *r = CONTAINER(t, struct roster, announce);
+static void announce_fire(struct timer *timer) {
+    struct roster *r = CONTAINER(timer, struct roster, announce);
     struct command c = {.kind = COMMAND_MEMBER_SET, .u.member = settings_wanted(r)};
-    if (r->state != ROSTER_RUNNING || r->gone || r->announcing || !nat_check_own(r)) {
+    if (r->state != ROSTER_RUNNING || r->gone || r->announcing) {
+        return;
+    }
+    if (!nat_check_own(r)) {
         return;
     }
     if (settings_change_due(r, &c)) {
@@ -79,7 +86,7 @@ static void poll_if_upgrading(struct roster *r) {
     }
 }
 
-static void adopted(struct roster *r) {
+void roster_table_adopted(struct roster *r) {
     if (r->state == ROSTER_RUNNING) {
         poll_if_upgrading(r);
         settings_take(r);
@@ -90,6 +97,10 @@ static void adopted(struct roster *r) {
         announce_fire(&r->announce); /* the new table may have marked this node out */
     }
     r->params.changed(r->params.ctx);
+}
+
+void roster_reply(struct peers_call *call, int status, const struct buf *body) {
+    peers_reply(call, status, body->bytes, status == 0 ? body->size : 0);
 }
 
 bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
@@ -114,12 +125,12 @@ void roster_trust_table(struct roster *r) {
     r->table_trusted = true;
 }
 
-int roster_load(struct txn *t, struct roster *r) {
-    int rc = incarnations_load(t, r->incarnations);
-    rc = rc ? rc : upgrade_load(t, r);
-    rc = rc ? rc : peer_addresses_load(t, r);
-    rc = rc ? rc : endorsements_load(t, r->endorsements);
-    return rc ? rc : table_load(t, r);
+int roster_load(struct txn *txn, struct roster *r) {
+    TRY(incarnations_load(txn, r->incarnations));
+    TRY(upgrade_load(txn, r));
+    TRY(peer_addresses_load(txn, r));
+    TRY(endorsements_load(txn, r->endorsements));
+    return table_load(txn, r);
 }
 
 void roster_loaded(struct roster *r) {
@@ -132,7 +143,6 @@ void roster_loaded(struct roster *r) {
 }
 
 int roster_start(struct roster *r, const struct swarm_row *swarm, const struct member *own) {
-    int rc = 0;
     r->swarm = *swarm;
     r->own = *own;
     r->own.node = swarm->self;
@@ -140,12 +150,9 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
     r->placement = NULL;
     if (r->table_corrupt > 0 && !members_find(r->members, swarm->self)) {
         /* A placement needs at least one member. */
-        rc = members_apply(r->members, &r->own, members_epoch(r->members));
+        TRY(members_apply(r->members, &r->own, members_epoch(r->members)));
     }
-    rc = rc ? rc : placement_new(r->members, swarm->settings.bits, table_replicas(r).count, &r->placement);
-    if (rc) {
-        return rc;
-    }
+    TRY(placement_new(r->members, swarm->settings.bits, table_replicas(r).count, &r->placement));
     r->state = ROSTER_STARTING;
     upgrade_start(r);
     if (!nat_check_own(r)) {
@@ -170,7 +177,10 @@ void roster_readdress(struct roster *r, const char *addr) {
 }
 
 void roster_follow_disk(struct roster *r) {
-    if (r->state == ROSTER_RUNNING && settings_follow_disk(r)) {
+    if (r->state != ROSTER_RUNNING) {
+        return;
+    }
+    if (settings_follow_disk(r)) {
         announce_fire(&r->announce);
     }
 }
@@ -190,22 +200,24 @@ void roster_run(struct roster *r) {
     poll_if_upgrading(r);
 }
 
+static int create_parts(struct roster *r) {
+    TRY(members_new(&r->members));
+    TRY(incarnations_new(r, &r->incarnations));
+    TRY(endorsements_new(r, &r->endorsements));
+    return upkeep_new(r, &r->upkeep);
+}
+
 int roster_new(const struct roster_params *params, struct roster **ret_roster) {
     struct roster *r = calloc(1, sizeof(*r));
     if (!r) {
         return ERR_NOMEM;
     }
     r->params = *params;
-    r->adopted = adopted;
     r->announce.fire = announce_fire;
     LIST_INIT(&r->waiters);
     upgrade_init(r);
-    r->upgrade.polled = upgrade_requests_advance;
-    int rc = members_new(&r->members);
-    rc = rc ? rc : incarnations_new(r, &r->incarnations);
-    rc = rc ? rc : endorsements_new(r, &r->endorsements);
-    rc = rc ? rc : upkeep_new(r, &r->upkeep);
-    if (rc) {
+    int rc = create_parts(r);
+    if (rc != 0) {
         roster_free(r);
         return rc;
     }
@@ -233,7 +245,7 @@ void roster_free(struct roster *r) {
     ticket_release(&r->rejoin.ticket);
     placement_free(r->placement);
     members_free(r->members);
-    free(r->places);
+    free(r->addresses.rows);
     free(r);
 }
 

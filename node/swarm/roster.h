@@ -12,14 +12,17 @@
 
 struct roster;
 
+/* Writes an encoded row of LOCAL, or returns the error of its encoding. */
+int local_row_put(struct txn *txn, struct slice key, const struct buf *value);
+
 /* Identifies the swarm, and this node within it. */
 struct swarm_row {
     struct swarm_settings settings; /* protocol: the version that this directory requires */
     uint32_t self;
 };
-int swarm_row_put(struct txn *t, const struct swarm_row *row);
+int swarm_row_put(struct txn *txn, const struct swarm_row *row);
 /* ERR_NOT_FOUND, ERR_DAMAGED, ERR_CORRUPT; ERR_VERSION, with the unsupported version in out->settings.protocol. */
-int swarm_row_get(struct txn *t, struct swarm_row *out);
+int swarm_row_get(struct txn *txn, struct swarm_row *out);
 
 /* The durable part of struct node_versions, apart from `required`. Release 361ed56 ignores this row. */
 struct upgrade_row {
@@ -27,7 +30,7 @@ struct upgrade_row {
     uint64_t hold_serial;
     bool held;
 };
-int upgrade_row_put(struct txn *t, const struct upgrade_row *row);
+int upgrade_row_put(struct txn *txn, const struct upgrade_row *row);
 
 struct members_tuning {
     uint64_t join_after_ms; /* a member that has not come up this long after its admission is removed; 0: never */
@@ -72,11 +75,11 @@ void roster_stop(struct roster *r);                                             
 void roster_free(struct roster *r);                                             /* accepts NULL */
 
 /* Loads the roster from the journal's store, in the caller's transaction. Nothing else may use `r` meanwhile. */
-int roster_load(struct txn *t, struct roster *r);
+int roster_load(struct txn *txn, struct roster *r);
 /* Call before roster_load if the stored member table was written after any records that the journal has lost. */
 void roster_trust_table(struct roster *r);
 /* If that table is incomplete, adds the rows of its second copy, in a transaction of the state's environment. */
-int roster_load_spare(struct txn *t, struct roster *r);
+int roster_load_spare(struct txn *txn, struct roster *r);
 void roster_loaded(struct roster *r); /* call afterwards, on the loop thread */
 /*
  * Requests admission from the ticket's hosts. The ticket must stay valid until `admitted`. The swarm fills in the
@@ -157,14 +160,14 @@ struct invitation {
 /* If no reachable member has an address to dial, `done` gets ERR_NOT_THERE before this function returns. */
 void roster_invite(struct roster *r, const struct invitation *invitation, roster_invited_cb *done, void *ctx);
 /* roster_tickets serves a CLIENT_TICKETS, and roster_revoke revokes one ticket. */
-void roster_tickets(struct roster *r, const struct client_message *m, roster_tickets_cb *done, void *ctx);
+void roster_tickets(struct roster *r, const struct client_message *message, roster_tickets_cb *done, void *ctx);
 void roster_revoke(struct roster *r, const uint8_t id[TICKET_ID_SIZE], roster_changed_cb *done, void *ctx);
 /* Carries out a CLIENT_UPGRADE. The rows are valid during the callback; message is as for roster_changed_cb. */
 typedef void roster_upgrade_cb(void *ctx, int status, const char *message, const struct client_member_versions *rows,
                                uint32_t count);
 void roster_upgrade(struct roster *r, enum client_upgrade_action action, roster_upgrade_cb *done, void *ctx);
 /* Carries out a CLIENT_MEMBER. */
-void roster_change(struct roster *r, const struct client_message *m, roster_changed_cb *done, void *ctx);
+void roster_change(struct roster *r, const struct client_message *message, roster_changed_cb *done, void *ctx);
 /* Removes the member at this address, if there is one other than `successor`. Never forces the removal. */
 void roster_vacate(struct roster *r, const char addr[MEMBER_ADDR_SIZE], const uint8_t successor[32],
                    roster_changed_cb *done, void *ctx);

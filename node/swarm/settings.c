@@ -21,7 +21,10 @@ struct member settings_wanted(const struct roster *r) {
     const struct member *row = members_find(r->members, r->swarm.self);
     struct member want = r->own;
     bool publishes = groups_has_feature(r->params.groups, FEATURE_HOSTS);
-    const char *host = publishes && host_check_passed(r) ? r->params.host : row ? row->host : NULL;
+    const char *host = row ? row->host : NULL;
+    if (publishes && host_check_passed(r)) {
+        host = r->params.host;
+    }
     if (host) {
         memcpy(want.host, host, strnlen(host, sizeof(want.host) - 1));
     }

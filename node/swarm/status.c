@@ -2,6 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/swarm/internal.h"
 
 void roster_describe(const struct roster *r, struct peer_ping *out) {
@@ -11,15 +13,23 @@ void roster_describe(const struct roster *r, struct peer_ping *out) {
     out->epoch = members_epoch(r->members);
     out->used = disk_used_bytes(r->params.disk);
     out->disk = groups_disk_state(r->params.groups);
-    out->level =
-        groups_has_feature(r->params.groups, FEATURE_DISK_LEVELS) ? disk_level(r->params.disk, 0) : DISK_LEVEL_NORMAL;
+    if (groups_has_feature(r->params.groups, FEATURE_DISK_LEVELS)) {
+        out->level = disk_level(r->params.disk, 0);
+    } else {
+        out->level = DISK_LEVEL_NORMAL;
+    }
     out->damage_found = corruption.found;
     out->damage_mended = corruption.mended;
     out->scrub = (struct scrubbed){.ended_ms = s.ended_ms,
-                                   .rows = s.running ? s.rows : s.last_rows,
-                                   .chunks = s.running ? s.chunks : s.last_chunks,
+                                   .rows = s.last_rows,
+                                   .chunks = s.last_chunks,
                                    .found = s.found,
-                                   .permille = s.running ? s.done_permille : SCRUBBED_WHOLE};
+                                   .permille = SCRUBBED_WHOLE};
+    if (s.running) {
+        out->scrub.rows = s.rows;
+        out->scrub.chunks = s.chunks;
+        out->scrub.permille = s.done_permille;
+    }
 }
 
 /* `ping` is the member's latest ping, or NULL if it is unreachable. */
@@ -55,13 +65,17 @@ static void fill_row(const struct roster *r, size_t place, const struct peer_pin
  */
 static void fill_arcs(const struct roster *r, uint32_t led, uint32_t under, struct client_message *out) {
     uint32_t total = groups_count(r->params.groups) - 1;
-    led = led < total ? led : total;
-    under = under < led ? under : led;
+    led = MIN(led, total);
+    under = MIN(under, led);
     out->u.status_reply.arcs_total = total;
     out->u.status_reply.arcs_healthy = led - under;
     out->u.status_reply.arcs_under = under;
     out->u.status_reply.arcs_leaderless = total - led;
-    out->u.status_reply.leaderless_ms = led < total ? upkeep_leaderless_ms(r->upkeep) : 0;
+    if (led < total) {
+        out->u.status_reply.leaderless_ms = upkeep_leaderless_ms(r->upkeep);
+    } else {
+        out->u.status_reply.leaderless_ms = 0;
+    }
 }
 
 void roster_status_set_local(const struct roster *r, struct client_message *out) {
@@ -81,6 +95,14 @@ static void fill_head(const struct roster *r, struct client_message *out) {
                                                       .copies_count = (uint8_t)(replicas + 1)}};
     memcpy(out->u.status_reply.swarm, r->swarm.settings.swarm, sizeof(out->u.status_reply.swarm));
     roster_status_set_local(r, out);
+}
+
+/* Returns NULL if the member is unreachable. */
+static const struct peer_ping *last_ping(const struct roster *r, uint32_t node, const struct peer_ping *own) {
+    if (node == r->swarm.self) {
+        return own;
+    }
+    return peers_last_ping(r->params.peers, node);
 }
 
 static bool is_readable(const struct peer_ping *ping) {
@@ -103,9 +125,9 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
     groups_health(r->params.groups, &own.led, &own.healthy, &own.under);
     for (size_t i = 0; i < members_count(r->members); i++) {
         uint32_t node = members_at(r->members, i)->node;
-        const struct peer_ping *ping = node == r->swarm.self ? &own : peers_last_ping(r->params.peers, node);
-        led += ping ? ping->led : 0;
+        const struct peer_ping *ping = last_ping(r, node, &own);
         if (ping) {
+            led += ping->led;
             under += ping->epoch < r->placed_epoch ? ping->led : ping->under;
         }
         if (node <= MEMBERS_MAX) {
@@ -121,7 +143,9 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
     groups_count_copies(r->params.groups, nodes, MEMBERS_MAX + 1, out->u.status_reply.copies,
                         out->u.status_reply.replicas);
     for (uint32_t i = 0; i < count; i++) {
-        rows[i].replicas = rows[i].node <= MEMBERS_MAX ? nodes[rows[i].node].replicas : 0;
+        if (rows[i].node <= MEMBERS_MAX) {
+            rows[i].replicas = nodes[rows[i].node].replicas;
+        }
     }
     free(nodes);
     *ret_count = count;
@@ -133,7 +157,8 @@ int roster_arcs(struct roster *r, uint32_t first, struct arc_view out[TELEMETRY_
     if (r->state != ROSTER_RUNNING) {
         return ERR_UNAVAILABLE;
     }
-    const uint32_t total = groups_count(r->params.groups) - 1, left = first < total ? total - first : 0;
+    const uint32_t total = groups_count(r->params.groups) - 1;
+    const uint32_t left = total - MIN(first, total);
     const struct peer_ping own = {.disk = groups_disk_state(r->params.groups)};
     struct groups_node *nodes = calloc(MEMBERS_MAX + 1, sizeof(*nodes));
     if (!nodes) {
@@ -142,11 +167,11 @@ int roster_arcs(struct roster *r, uint32_t first, struct arc_view out[TELEMETRY_
     for (size_t i = 0; i < members_count(r->members); i++) {
         const uint32_t node = members_at(r->members, i)->node;
         if (node <= MEMBERS_MAX) {
-            nodes[node].readable = is_readable(node == r->swarm.self ? &own : peers_last_ping(r->params.peers, node));
+            nodes[node].readable = is_readable(last_ping(r, node, &own));
         }
     }
     *ret_more = left > TELEMETRY_ARCS_MAX;
-    *ret_count = *ret_more ? TELEMETRY_ARCS_MAX : left;
+    *ret_count = MIN(left, TELEMETRY_ARCS_MAX);
     for (uint32_t i = 0; i < *ret_count; i++) {
         groups_view_arc(r->params.groups, first + i, nodes, MEMBERS_MAX + 1, &out[i]);
     }
@@ -158,22 +183,27 @@ uint32_t roster_self(const struct roster *r) {
     return r->swarm.self;
 }
 
-static void fill_peer_row(const struct member *m, const struct peers_connection *way, struct client_peer *row) {
+static void fill_peer_row(const struct member *member, const struct peers_connection *way, struct client_peer *row) {
     static const uint8_t paths[] = {[PATH_DIRECT] = CLIENT_PATH_DIRECT,
                                     [PATH_CALLBACK] = CLIENT_PATH_CALLBACK,
                                     [PATH_RELAYED] = CLIENT_PATH_RELAYED};
-    *row = (struct client_peer){.node = m->node,
-                                .way = way->open       ? CLIENT_CONNECTED
-                                       : way->dialling ? CLIENT_DIALLED
-                                       : way->apart    ? CLIENT_APART
-                                                       : CLIENT_AWAY,
-                                .path = way->open ? paths[way->path] : CLIENT_PATH_NONE,
-                                .relay = way->open ? way->relay : 0,
+    *row = (struct client_peer){.node = member->node,
+                                .way = CLIENT_AWAY,
+                                .path = CLIENT_PATH_NONE,
                                 .heard = way->heard,
                                 .silent_ms = way->silent_ms};
-    memcpy(row->name, m->name, sizeof(row->name));
+    if (way->open) {
+        row->way = CLIENT_CONNECTED;
+        row->path = paths[way->path];
+        row->relay = way->relay;
+    } else if (way->dialling) {
+        row->way = CLIENT_DIALLED;
+    } else if (way->apart) {
+        row->way = CLIENT_APART;
+    }
+    memcpy(row->name, member->name, sizeof(row->name));
     memcpy(row->tried, way->tried, strlen(way->tried));
-    memcpy(row->listed, m->addr, strlen(m->addr));
+    memcpy(row->listed, member->addr, strlen(member->addr));
     memcpy(row->said, way->is->announced.addr, strlen(way->is->announced.addr));
     _Static_assert(sizeof(row->known) == sizeof(way->is->addrs), "all that are known");
     memcpy(row->known, way->is->addrs, sizeof(row->known));

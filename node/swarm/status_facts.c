@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/health/coded.h"
 #include "node/groups/requests/dates.h"
@@ -66,8 +68,10 @@ static void add_hosts(const struct roster *r, struct facts *out) {
 
 /* A member whose pings arrive, but which accepts no session, is running and refuses this node. */
 static void add_refusing_peers(const struct roster *r, struct facts *out) {
-    bool is_refused = facts_find(out, FACT_LOST_WRITES, r->swarm.self) != NULL;
-    for (size_t i = 0; is_refused && i < members_count(r->members); i++) {
+    if (!facts_find(out, FACT_LOST_WRITES, r->swarm.self)) {
+        return;
+    }
+    for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *m = members_at(r->members, i);
         struct peers_connection way;
         if (m->state != MEMBER_GONE && peers_connection_to(r->params.peers, m->node, &way) && way.heard && !way.open) {
@@ -150,8 +154,8 @@ void status_facts_serve(struct roster *r, struct peers_call *call, const uint8_t
     (void)size;
     buf_init(&out, PEER_BODY_MAX);
     add_own(r, &own);
-    schema_encode_list(&fact_schema, own.items, own.count < FACTS_PEER_MAX ? own.count : FACTS_PEER_MAX, &out);
-    peers_reply(call, out.error, out.bytes, out.error ? 0 : out.size);
+    schema_encode_list(&fact_schema, own.items, MIN(own.count, FACTS_PEER_MAX), &out);
+    roster_reply(call, out.error, &out);
     buf_release(&out);
     facts_release(&own);
 }
@@ -174,16 +178,16 @@ struct facts_poll {
     struct facts_request requests[]; /* one for each member */
 };
 
-static void poll_free(struct waiter *w) {
-    struct facts_poll *p = (struct facts_poll *)w;
+static void poll_free(struct waiter *waiter) {
+    struct facts_poll *p = (struct facts_poll *)waiter;
     timer_stop(p->roster->params.timers, &p->timer);
-    LIST_REMOVE(w, link);
+    LIST_REMOVE(waiter, link);
     facts_release(&p->facts);
     free(p);
 }
 
-static void poll_complete(struct timer *t) {
-    struct facts_poll *p = CONTAINER(t, struct facts_poll, timer);
+static void poll_complete(struct timer *timer) {
+    struct facts_poll *p = CONTAINER(timer, struct facts_poll, timer);
     forecast_add_files_fit(p->roster, &p->facts);
     add_hosts(p->roster, &p->facts); /* last, so that they displace no warning */
     facts_note_omissions(&p->facts, status_rows_omitted(p->roster));
@@ -213,11 +217,12 @@ static void poll_response(void *ctx, int status, const uint8_t *body, size_t siz
     poll_advance(p);
 }
 
-static bool is_polled(const struct roster *r, const struct member *m) {
+static bool is_polled(const struct roster *r, const struct member *member) {
     struct peers_connection way;
-    bool may_dial = groups_has_feature(r->params.groups, FEATURE_NEIGHBOURS) && peers_alive(r->params.peers, m->node);
-    return m->state != MEMBER_GONE && m->node != r->swarm.self && peers_connection_to(r->params.peers, m->node, &way) &&
-           (may_dial || (way.open && way.heard));
+    bool may_dial =
+        groups_has_feature(r->params.groups, FEATURE_NEIGHBOURS) && peers_alive(r->params.peers, member->node);
+    return member->state != MEMBER_GONE && member->node != r->swarm.self &&
+           peers_connection_to(r->params.peers, member->node, &way) && (may_dial || (way.open && way.heard));
 }
 
 void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx) {

@@ -6,6 +6,8 @@
 
 #include <stdlib.h>
 
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/swarm/internal.h"
 
 #define STORED_EPOCH_STEP (1u << 20) /* above the changes that the swarm may have committed without this node */
@@ -14,13 +16,16 @@ struct stored {
     struct roster roster; /* only its table and addresses are used */
 };
 
-int stored_new(struct disk *d, struct stored **ret_stored) {
+int stored_new(struct disk *disk, struct stored **ret_stored) {
     struct stored *s = calloc(1, sizeof(*s));
-    if (!s || members_new(&s->roster.members)) {
+    if (!s) {
+        return ERR_NOMEM;
+    }
+    if (members_new(&s->roster.members) != 0) {
         free(s);
         return ERR_NOMEM;
     }
-    s->roster.params.disk = d;
+    s->roster.params.disk = disk;
     *ret_stored = s;
     return 0;
 }
@@ -28,14 +33,14 @@ int stored_new(struct disk *d, struct stored **ret_stored) {
 void stored_free(struct stored *s) {
     if (s) {
         members_free(s->roster.members);
-        free(s->roster.places);
+        free(s->roster.addresses.rows);
         free(s);
     }
 }
 
-int stored_load(struct txn *t, struct stored *s) {
-    int rc = peer_addresses_load(t, &s->roster);
-    return rc ? rc : table_load(t, &s->roster);
+int stored_load(struct txn *txn, struct stored *s) {
+    TRY(peer_addresses_load(txn, &s->roster));
+    return table_load(txn, &s->roster);
 }
 
 const struct members *stored_members(const struct stored *s) {
@@ -50,11 +55,11 @@ void stored_set_place(struct stored *s, uint32_t node, const char *addr) {
     peer_addresses_set(&s->roster, node, addr);
 }
 
-int stored_put_places(struct txn *t, const struct stored *s) {
-    return peer_addresses_put(t, &s->roster);
+int stored_put_places(struct txn *txn, const struct stored *s) {
+    return peer_addresses_put(txn, &s->roster);
 }
 
-int stored_put_only(struct txn *t, const struct stored *s, uint32_t node) {
+int stored_put_only(struct txn *txn, const struct stored *s, uint32_t node) {
     const struct members *table = s->roster.members;
     const struct member *self = members_find(table, node);
     if (!self || self->state == MEMBER_GONE) {
@@ -62,15 +67,15 @@ int stored_put_only(struct txn *t, const struct stored *s, uint32_t node) {
     }
     struct member row = *self;
     uint64_t epoch = members_epoch(table);
-    epoch = epoch > s->roster.table_epoch ? epoch : s->roster.table_epoch; /* a corrupt table loads with epoch 0 */
+    epoch = MAX(epoch, s->roster.table_epoch); /* a corrupt table loads with epoch 0 */
     row.state = MEMBER_UP;
     row.replicas = members_replicas(table, 0); /* the count may be stored in a row that is dropped */
     row.changed = epoch + STORED_EPOCH_STEP;
-    return table_replace(t, table, &row, row.changed);
+    return table_replace(txn, table, &row, row.changed);
 }
 
-int stored_put_first(struct txn *t, const struct member *self) {
+int stored_put_first(struct txn *txn, const struct member *self) {
     struct member row = *self;
     row.changed += STORED_EPOCH_STEP;
-    return table_put_rows(t, row.changed, &row, 1);
+    return table_put_rows(txn, row.changed, &row, 1);
 }

@@ -9,11 +9,11 @@
 
 struct stored;
 
-int stored_new(struct disk *d, struct stored **ret_stored); /* ERR_NOMEM */
-void stored_free(struct stored *s);                         /* accepts NULL */
+int stored_new(struct disk *disk, struct stored **ret_stored); /* ERR_NOMEM */
+void stored_free(struct stored *s);                            /* accepts NULL */
 
 /* Loads both in a transaction of DISK_LOG. Nothing else may use `s` meanwhile. */
-int stored_load(struct txn *t, struct stored *s);
+int stored_load(struct txn *txn, struct stored *s);
 const struct members *stored_members(const struct stored *s);
 /* Returns a member's stored addresses, or NULL if only the table's address is known. */
 const struct address_list *stored_place(const struct stored *s, uint32_t node);
@@ -21,14 +21,14 @@ const struct address_list *stored_place(const struct stored *s, uint32_t node);
  * Makes addr the first address at which the member is tried after the next start. stored_put_places writes the change.
  */
 void stored_set_place(struct stored *s, uint32_t node, const char *addr);
-int stored_put_places(struct txn *t, const struct stored *s);
+int stored_put_places(struct txn *txn, const struct stored *s);
 
 /*
  * Writes a table whose only member is `node`, in state UP. Its epoch is above any that this node can have missed.
  * Returns ERR_NOT_FOUND if the node is not a member or was removed.
  */
-int stored_put_only(struct txn *t, const struct stored *s, uint32_t node);
+int stored_put_only(struct txn *txn, const struct stored *s, uint32_t node);
 /* Writes the first table to an empty disk: this row alone, with an epoch far above self->changed. */
-int stored_put_first(struct txn *t, const struct member *self);
+int stored_put_first(struct txn *txn, const struct member *self);
 
 #endif

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/swarm/internal.h"
 
@@ -14,8 +15,8 @@
 
 /* ---- leaving ---------------------------------------------------------------------------------------------------- */
 
-static void leave_fire(struct timer *t) {
-    report_left(CONTAINER(t, struct roster, leave)->params.report);
+static void leave_fire(struct timer *timer) {
+    report_left(CONTAINER(timer, struct roster, leave)->params.report);
 }
 
 /*
@@ -23,15 +24,16 @@ static void leave_fire(struct timer *t) {
  * written: peers report the removal again at the next start.
  */
 void table_leave(struct roster *r) {
-    if (!r->gone) {
-        r->gone = true;
-        r->leave.fire = leave_fire;
-        timer_start(r->params.timers, &r->leave, clock_now_ms(r->params.clock) + TABLE_LEAVE_MS);
-        struct waiter *w;
-        LIST_FOREACH(w, &r->waiters, link) {
-            if (w->node_left) {
-                w->node_left(w);
-            }
+    if (r->gone) {
+        return;
+    }
+    r->gone = true;
+    r->leave.fire = leave_fire;
+    timer_start(r->params.timers, &r->leave, clock_now_ms(r->params.clock) + TABLE_LEAVE_MS);
+    struct waiter *w;
+    LIST_FOREACH(w, &r->waiters, link) {
+        if (w->node_left) {
+            w->node_left(w);
         }
     }
 }
@@ -39,20 +41,30 @@ void table_leave(struct roster *r) {
 /* ---- logging changes --------------------------------------------------------------------------------------------- */
 
 static const char *transition_text(enum member_state from, enum member_state to) {
+    if (from == to) {
+        return NULL;
+    }
     switch (to) {
     case MEMBER_UP:
-        return from == MEMBER_OUT        ? "is back and receives its share of the data again"
-               : from == MEMBER_DRAINING ? "stays: its drain was cancelled"
-                                         : "has joined";
+        if (from == MEMBER_OUT) {
+            return "is back and receives its share of the data again";
+        }
+        if (from == MEMBER_DRAINING) {
+            return "stays: its drain was cancelled";
+        }
+        return "has joined";
     case MEMBER_DRAINING:
         return "is draining: its data moves to other nodes";
     case MEMBER_OUT:
         return "is out: it was unreachable for too long, and other nodes take over its data";
     case MEMBER_GONE:
-        return from == MEMBER_DRAINING ? "is gone: other nodes have taken over its data"
-               : from == MEMBER_JOINING
-                   ? "is gone: it did not finish joining, and can join again with a new ticket and an empty directory"
-                   : "is gone: it was removed";
+        if (from == MEMBER_DRAINING) {
+            return "is gone: other nodes have taken over its data";
+        }
+        if (from == MEMBER_JOINING) {
+            return "is gone: it did not finish joining, and can join again with a new ticket and an empty directory";
+        }
+        return "is gone: it was removed";
     default:
         return NULL;
     }
@@ -75,7 +87,7 @@ static void log_maintenance(const struct roster *r, const struct member *was, co
 
 static void log_change(const struct roster *r, const struct member *was, const struct member *row) {
     enum member_state from = was ? was->state : MEMBER_JOINING;
-    const char *became = from == row->state ? NULL : transition_text(from, row->state);
+    const char *became = transition_text(from, row->state);
     bool moved = was && from != MEMBER_JOINING && row->state != MEMBER_GONE && strcmp(was->addr, row->addr) != 0;
     if (became) {
         log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"node", row->node}, {"epoch", row->changed}),
@@ -93,15 +105,21 @@ static void log_change(const struct roster *r, const struct member *was, const s
 /* Nothing is logged for the first table, in which every row is new. */
 static void log_changes(const struct roster *r, const struct members *old) {
     uint64_t since = members_epoch(old);
+    if (since == 0) {
+        return;
+    }
     uint32_t replicas = table_replicas(r).count, before = members_replicas(old, r->swarm.settings.replicas).count;
-    if (since > 0 && replicas != before) {
+    if (replicas != before) {
         log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"replicas", replicas}),
                   "the replica count changes from %" PRIu32 " to %" PRIu32, before, replicas);
     }
-    for (size_t i = 0; since > 0 && i < members_count(r->members); i++) {
+    for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
-        const struct member *was = row->changed > since ? members_find(old, row->node) : row;
-        if (was != row && (was || row->state != MEMBER_GONE)) {
+        if (row->changed <= since) {
+            continue;
+        }
+        const struct member *was = members_find(old, row->node);
+        if (was || row->state != MEMBER_GONE) {
             log_change(r, was, row);
         }
     }
@@ -119,7 +137,7 @@ int table_adopt(struct roster *r, struct members *table) {
     }
     uint32_t replicas = members_replicas(table, r->swarm.settings.replicas).count;
     int rc = placement_new(table, r->swarm.settings.bits, replicas, &placed);
-    if (rc) {
+    if (rc != 0) {
         members_free(table);
         return rc;
     }
@@ -145,7 +163,7 @@ int table_adopt(struct roster *r, struct members *table) {
         table_leave(r);
         return 0;
     }
-    r->adopted(r);
+    roster_table_adopted(r);
     return 0;
 }
 
@@ -153,10 +171,7 @@ int table_add_missing(struct members *table, const struct members *old, uint64_t
     for (size_t i = 0; i < members_count(old); i++) {
         const struct member *row = members_at(old, i);
         if (!members_find(table, row->node)) {
-            int rc = members_apply(table, row, epoch);
-            if (rc) {
-                return rc;
-            }
+            TRY(members_apply(table, row, epoch));
         }
     }
     return 0;
@@ -164,23 +179,25 @@ int table_add_missing(struct members *table, const struct members *old, uint64_t
 
 /* ---- the root group's table -------------------------------------------------------------------------------------- */
 
+/* Returns ERR_NOT_FOUND after the last row. */
+static int apply_page(struct page_reader *page, uint64_t epoch, struct members *table) {
+    for (;;) {
+        struct member row;
+        TRY(page_member_next(page, &row));
+        TRY(members_apply(table, &row, epoch));
+    }
+}
+
 /* Decodes the response to a QUERY_ROOT. Returns ERR_NOT_FOUND if the root group has no table yet. */
 int table_take_root(const uint8_t *response, size_t size, struct members **ret_members) {
     struct page_reader page;
     struct swarm_settings settings;
     struct members *table = NULL;
-    struct member row;
     uint64_t epoch;
-    int rc = page_open(response, size, &page);
-    rc = rc ? rc : page_root_settings(&page, &settings, &epoch);
-    rc = rc ? rc : members_new(&table);
-    if (rc) {
-        return rc;
-    }
-    while (!rc) {
-        rc = page_member_next(&page, &row);
-        rc = rc ? rc : members_apply(table, &row, epoch);
-    }
+    TRY(page_open(response, size, &page));
+    TRY(page_root_settings(&page, &settings, &epoch));
+    TRY(members_new(&table));
+    int rc = apply_page(&page, epoch, table);
     if (rc != ERR_NOT_FOUND) {
         members_free(table);
         return rc;
@@ -193,17 +210,21 @@ static void root_read(void *ctx, int status, const struct raft_config *config, c
     struct roster *r = ctx;
     struct members *table;
     (void)config;
+    CHECK(r->root_reading);
     r->root_reading = false;
     if (r->state == ROSTER_STOPPED) {
         return;
     }
-    if (!status && table_take_root(result, size, &table) == 0) {
+    if (status == 0 && table_take_root(result, size, &table) == 0) {
         upgrade_read_root(r, result, size);
         /*
          * The root replica may be older than a corrupt local table. That table has no valid epoch, but may list members
          * that joined later, so keep those.
          */
-        if (r->table_corrupt && table_add_missing(table, r->members, members_epoch(table))) {
+        if (r->table_corrupt > 0) {
+            status = table_add_missing(table, r->members, members_epoch(table));
+        }
+        if (status != 0) {
             members_free(table);
         } else {
             (void)table_adopt(r, table);
@@ -235,11 +256,12 @@ void table_serve(struct roster *r, struct peers_call *call, const uint8_t *body,
     struct members_request request;
     struct buf out;
     int rc = members_request_decode(body, size, &request);
-    buf_init(&out, PEER_BODY_MAX);
-    if (!rc) {
-        members_delta_encode(r->members, r->swarm.settings.bits, r->swarm.settings.replicas, request.since_epoch, &out);
-        rc = out.error;
+    if (rc != 0) {
+        peers_reply(call, rc, NULL, 0);
+        return;
     }
-    peers_reply(call, rc, out.bytes, rc ? 0 : out.size);
+    buf_init(&out, PEER_BODY_MAX);
+    members_delta_encode(r->members, r->swarm.settings.bits, r->swarm.settings.replicas, request.since_epoch, &out);
+    roster_reply(call, out.error, &out);
     buf_release(&out);
 }

@@ -5,6 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/store/store_report.h"
 #include "node/swarm/internal.h"
 
@@ -18,34 +21,51 @@ static void table_key(uint8_t key[TABLE_KEY_SIZE], uint32_t node) {
 
 static const struct slice EPOCH_KEY = {.bytes = (const uint8_t *)"epoch", .size = 5};
 
+/* Whether a seek or a step has reached a member's row, which may be corrupt. */
+static bool at_member_row(int rc, const struct slice *key) {
+    return (rc == 0 || rc == ERR_DAMAGED) && key->size == TABLE_KEY_SIZE && key->bytes[0] == 'm';
+}
+
+static int load_row(struct slice value, struct members *into, uint64_t epoch, uint64_t *ret_newest) {
+    struct member row;
+    if (member_row_decode(value.bytes, value.size, &row) != 0) {
+        return ERR_CORRUPT;
+    }
+    *ret_newest = MAX(row.changed, *ret_newest);
+    if (epoch == 0) {
+        row.changed = 0;
+    }
+    int rc = members_apply(into, &row, epoch);
+    if (rc != 0 && rc != ERR_NOMEM) {
+        return ERR_CORRUPT;
+    }
+    return rc;
+}
+
 /*
  * Loads the intact rows and counts the corrupt ones in *ret_corrupt. Raises *ret_newest to the latest epoch of a
  * change.
  */
-static int load_rows(struct txn *t, struct members *into, uint64_t epoch, uint32_t *ret_corrupt, uint64_t *ret_newest) {
+static int load_rows(struct txn *txn, struct members *into, uint64_t epoch, uint32_t *ret_corrupt,
+                     uint64_t *ret_newest) {
     uint8_t key[TABLE_KEY_SIZE];
     struct slice k, v;
     table_key(key, 0);
-    int rc = txn_seek(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
-    while ((!rc || rc == ERR_DAMAGED) && k.size == sizeof(key) && k.bytes[0] == 'm') {
-        struct member row;
+    int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+    while (at_member_row(rc, &k)) {
         memcpy(key, k.bytes, sizeof(key));
-        if (rc) {
+        if (rc != 0) {
             (*ret_corrupt)++;
-        } else if (member_row_decode(v.bytes, v.size, &row)) {
-            return ERR_CORRUPT;
         } else {
-            *ret_newest = row.changed > *ret_newest ? row.changed : *ret_newest;
-            row.changed = epoch > 0 ? row.changed : 0;
-            rc = members_apply(into, &row, epoch);
-            if (rc) {
-                return rc == ERR_NOMEM ? rc : ERR_CORRUPT;
-            }
+            TRY(load_row(v, into, epoch, ret_newest));
         }
-        rc = txn_next(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+        rc = txn_next(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
     }
     /* a corrupt row of another kind is left to its own reader */
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
+    if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED) {
+        return 0;
+    }
+    return rc;
 }
 
 /*
@@ -53,86 +73,101 @@ static int load_rows(struct txn *t, struct members *into, uint64_t epoch, uint32
  * is fetched again. The same applies if the journal has lost records: only changed rows are written, so an outdated row
  * may remain beside the newest epoch.
  */
-int table_load(struct txn *t, struct roster *r) {
+int table_load(struct txn *txn, struct roster *r) {
     struct members *again;
     struct slice v;
     uint32_t corrupt = 0;
     bool lost = !r->table_trusted && disk_report(r->params.disk, DISK_LOG)->last_record > 0;
-    int rc = txn_get(t, TABLE_LOCAL, EPOCH_KEY, &v);
-    if (!rc && v.size != 8) {
+    int rc = txn_get(txn, TABLE_LOCAL, EPOCH_KEY, &v);
+    if (rc == 0 && v.size != 8) {
         return ERR_CORRUPT;
     }
-    r->table_epoch = rc ? 0 : get_u64(v.bytes);
+    if (rc != 0) {
+        r->table_epoch = 0;
+    } else {
+        r->table_epoch = get_u64(v.bytes);
+    }
     if (lost || rc == ERR_DAMAGED) {
         r->table_corrupt = 1;
-        return load_rows(t, r->members, 0, &r->table_corrupt, &r->table_epoch);
+        return load_rows(txn, r->members, 0, &r->table_corrupt, &r->table_epoch);
     }
-    if (rc) {
-        return rc == ERR_NOT_FOUND ? 0 : rc;
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
     }
-    rc = load_rows(t, r->members, r->table_epoch, &r->table_corrupt, &r->table_epoch);
-    if (rc || r->table_corrupt == 0) {
+    if (rc != 0) {
         return rc;
     }
-    rc = members_new(&again);
-    if (rc) {
-        return rc;
+    TRY(load_rows(txn, r->members, r->table_epoch, &r->table_corrupt, &r->table_epoch));
+    if (r->table_corrupt == 0) {
+        return 0;
     }
+    TRY(members_new(&again));
     members_free(r->members);
     r->members = again;
-    return load_rows(t, again, 0, &corrupt, &r->table_epoch);
+    return load_rows(txn, again, 0, &corrupt, &r->table_epoch);
 }
 
 /*
  * Completes a corrupt table from the spare copy. A spare that is older than the journal's copy only adds missing rows.
  * Rows that members_apply rejects are skipped. The table keeps epoch 0, so all of it is still fetched again.
  */
-int roster_load_spare(struct txn *t, struct roster *r) {
+int roster_load_spare(struct txn *txn, struct roster *r) {
     struct members *spare = NULL;
     uint32_t corrupt = 0;
     uint64_t newest = 0;
     if (r->table_corrupt == 0) {
         return 0;
     }
-    int rc = members_new(&spare);
-    rc = rc ? rc : load_rows(t, spare, 0, &corrupt, &newest);
-    for (size_t i = 0; !rc && i < members_count(spare); i++) {
+    TRY(members_new(&spare));
+    int rc = load_rows(txn, spare, 0, &corrupt, &newest);
+    if (rc != 0) {
+        goto done;
+    }
+    for (size_t i = 0; i < members_count(spare); i++) {
         const struct member *row = members_at(spare, i);
         if (newest >= r->table_epoch || !members_find(r->members, row->node)) {
             (void)members_apply(r->members, row, 0);
         }
     }
-    r->table_epoch = newest > r->table_epoch ? newest : r->table_epoch;
+done:
+    r->table_epoch = MAX(newest, r->table_epoch);
     members_free(spare);
-    return rc == ERR_CORRUPT ? 0 : rc;
+    if (rc == ERR_CORRUPT) {
+        return 0;
+    }
+    return rc;
 }
 
-int table_put_rows(struct txn *t, uint64_t epoch, const struct member *rows, size_t count) {
+int table_put_rows(struct txn *txn, uint64_t epoch, const struct member *rows, size_t count) {
     uint8_t value[8], key[TABLE_KEY_SIZE];
     struct buf b;
     put_u64(value, epoch);
-    int rc = txn_put(t, TABLE_LOCAL, EPOCH_KEY, (struct slice){value, sizeof(value)});
+    TRY(txn_put(txn, TABLE_LOCAL, EPOCH_KEY, (struct slice){value, sizeof(value)}));
+    int rc = 0;
     buf_init(&b, MEMBER_ROW_MAX);
-    for (size_t i = 0; !rc && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         buf_clear(&b);
         member_row_encode(&rows[i], &b);
         table_key(key, rows[i].node);
-        rc = b.error ? b.error
-                     : txn_put(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, (struct slice){b.bytes, b.size});
+        rc = local_row_put(txn, (struct slice){key, sizeof(key)}, &b);
+        if (rc != 0) {
+            break;
+        }
     }
     buf_release(&b);
     return rc;
 }
 
-int table_replace(struct txn *t, const struct members *table, const struct member *only, uint64_t epoch) {
+int table_replace(struct txn *txn, const struct members *table, const struct member *only, uint64_t epoch) {
     uint8_t key[TABLE_KEY_SIZE];
-    int rc = 0;
-    for (size_t i = 0; !rc && i < members_count(table); i++) {
+    for (size_t i = 0; i < members_count(table); i++) {
         table_key(key, members_at(table, i)->node);
-        rc = txn_del(t, TABLE_LOCAL, (struct slice){key, sizeof(key)});
-        rc = rc == ERR_NOT_FOUND ? 0 : rc;
+        int rc = txn_del(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)});
+        if (rc != 0 && rc != ERR_NOT_FOUND) {
+            return rc;
+        }
     }
-    return rc ? rc : table_put_rows(t, epoch, only, 1);
+    return table_put_rows(txn, epoch, only, 1);
 }
 
 struct table_save {
@@ -143,23 +178,30 @@ struct table_save {
     struct member rows[];
 };
 
-static int delete_rows(struct txn *t) {
+static int delete_rows(struct txn *txn) {
     uint8_t key[TABLE_KEY_SIZE];
     struct slice k = {0}, v;
     table_key(key, 0);
-    int rc = txn_seek(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
-    while ((!rc || rc == ERR_DAMAGED) && k.size == sizeof(key) && k.bytes[0] == 'm') {
+    int rc = txn_seek(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+    while (at_member_row(rc, &k)) {
         memcpy(key, k.bytes, sizeof(key));
-        rc = txn_del(t, TABLE_LOCAL, (struct slice){key, sizeof(key)});
-        rc = rc ? rc : txn_next(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+        rc = txn_del(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)});
+        if (rc == 0) {
+            rc = txn_next(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+        }
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
+    if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED) {
+        return 0;
+    }
+    return rc;
 }
 
-static int save_run(struct txn *t, struct disk_op *op) {
+static int save_run(struct txn *txn, struct disk_op *op) {
     const struct table_save *s = (struct table_save *)op;
-    int rc = s->replaces ? delete_rows(t) : 0;
-    return rc ? rc : table_put_rows(t, s->epoch, s->rows, s->count);
+    if (s->replaces) {
+        TRY(delete_rows(txn));
+    }
+    return table_put_rows(txn, s->epoch, s->rows, s->count);
 }
 
 static void save_done(struct disk_op *op, int status) {

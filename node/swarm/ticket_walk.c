@@ -5,26 +5,34 @@
 #include "node/swarm/internal.h"
 
 /* A seed without a port is a domain. */
-const char *ticket_walk_address(const struct roster *r, const struct ticket *t, const struct ticket_walk *w) {
-    if (w->address < t->host_count) {
-        return t->hosts[w->address].addr;
+const char *ticket_walk_address(const struct roster *r, const struct ticket *ticket, const struct ticket_walk *walk) {
+    if (walk->address < ticket->host_count) {
+        return ticket->hosts[walk->address].addr;
     }
-    for (uint32_t i = 0, at = t->host_count; i < PEERS_ADDRS; i++) {
-        if (strchr(r->params.seeds[i], ':') && at++ == w->address) {
+    uint32_t at = ticket->host_count;
+    for (uint32_t i = 0; i < PEERS_ADDRS; i++) {
+        if (!strchr(r->params.seeds[i], ':')) {
+            continue;
+        }
+        if (at == walk->address) {
             return r->params.seeds[i];
         }
+        at++;
     }
     return NULL;
 }
 
-const uint8_t *ticket_walk_key(const struct ticket *t, const struct ticket_walk *w) {
-    return t->hosts[(w->address + w->keys_tried) % t->host_count].id;
+const uint8_t *ticket_walk_key(const struct ticket *ticket, const struct ticket_walk *walk) {
+    return ticket->hosts[(walk->address + walk->keys_tried) % ticket->host_count].id;
 }
 
-bool ticket_walk_advance(const struct ticket *t, struct ticket_walk *w, int status) {
-    if (status == ERR_AUTH && !w->proved && ++w->keys_tried < t->host_count) {
-        return false;
+bool ticket_walk_advance(const struct ticket *ticket, struct ticket_walk *walk, int status) {
+    if (status == ERR_AUTH && !walk->proved) {
+        walk->keys_tried++;
+        if (walk->keys_tried < ticket->host_count) {
+            return false;
+        }
     }
-    *w = (struct ticket_walk){.address = w->address + 1};
+    *walk = (struct ticket_walk){.address = walk->address + 1};
     return true;
 }

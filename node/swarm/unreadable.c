@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
 #include "node/base/container.h"
 #include "node/machine/salvage.h"
 #include "node/swarm/internal.h"
@@ -46,25 +47,26 @@ struct unreadable {
 
 /* ---- rows -------------------------------------------------------------------------------------------------------- */
 
-int unreadable_put(struct txn *t, const struct name *name, const struct version *version) {
+int unreadable_put(struct txn *txn, const struct name *name, const struct version *version) {
     uint8_t key[KEY_SIZE];
     char text[NAME_TEXT_MAX + 1];
     size_t size = name_text(name, text);
     memcpy(key, PREFIX_KEY.bytes, PREFIX_SIZE);
     memcpy(key + PREFIX_SIZE, version->bytes, VERSION_SIZE);
-    return txn_put(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, (struct slice){(const uint8_t *)text, size});
+    return txn_put(txn, TABLE_LOCAL, (struct slice){key, sizeof(key)}, (struct slice){(const uint8_t *)text, size});
 }
 
-int unreadable_clear(struct txn *t) {
+int unreadable_clear(struct txn *txn) {
     size_t deleted;
-    return txn_del_range(t, TABLE_LOCAL, PREFIX_KEY, PREFIX_KEY, SIZE_MAX, &deleted);
+    return txn_del_range(txn, TABLE_LOCAL, PREFIX_KEY, PREFIX_KEY, SIZE_MAX, &deleted);
 }
 
 /* Reads the next intact row after file->key, or the first one. False: there is none. */
-static bool next_row(struct txn *t, bool is_first, struct unreadable_file *file) {
+static bool next_row(struct txn *txn, bool is_first, struct unreadable_file *file) {
     struct slice key = {0}, value = {0};
-    for (;; is_first = false) {
-        int rc = txn_next(t, TABLE_LOCAL, is_first ? PREFIX_KEY : (struct slice){file->key, KEY_SIZE}, &key, &value);
+    const struct slice file_key = {file->key, KEY_SIZE};
+    for (struct slice after = is_first ? PREFIX_KEY : file_key;; after = file_key) {
+        int rc = txn_next(txn, TABLE_LOCAL, after, &key, &value);
         if ((rc != 0 && rc != ERR_DAMAGED) || key.size != KEY_SIZE || memcmp(key.bytes, PREFIX, PREFIX_SIZE) != 0) {
             return false;
         }
@@ -76,37 +78,48 @@ static bool next_row(struct txn *t, bool is_first, struct unreadable_file *file)
 }
 
 /* Only the first scan walks all rows, to count them. */
-static void scan_names(struct txn *t, struct unreadable_scan *s) {
+static void scan_names(struct txn *txn, struct unreadable_scan *scan) {
     struct unreadable_file file;
     char text[NAME_TEXT_MAX + 1], shown[NAME_SHOWN_SIZE];
-    s->name_count = 0;
-    for (bool is_first = true; (!s->is_counted || s->name_count < NAMES_REPORTED) && next_row(t, is_first, &file);
-         is_first = false) {
-        s->count += !s->is_counted;
-        if (s->name_count < NAMES_REPORTED) {
+    scan->name_count = 0;
+    for (bool is_first = true; !scan->is_counted || scan->name_count < NAMES_REPORTED; is_first = false) {
+        if (!next_row(txn, is_first, &file)) {
+            break;
+        }
+        if (!scan->is_counted) {
+            scan->count++;
+        }
+        if (scan->name_count < NAMES_REPORTED) {
             name_show(text, name_text(&file.name, text), shown);
-            fact_set_text(&s->names[s->name_count++], shown);
+            fact_set_text(&scan->names[scan->name_count++], shown);
         }
     }
-    s->is_counted = true;
+    scan->is_counted = true;
 }
 
-static int scan_run(struct txn *t, struct disk_op *op) {
+static int scan_run(struct txn *txn, struct disk_op *op) {
     struct unreadable_scan *s = CONTAINER(op, struct unreadable, op)->scan;
     struct unreadable_file file = s->page[PAGE_ROWS - 1];
     bool is_first = s->page_count < PAGE_ROWS;
     for (uint32_t i = 0; i < s->page_count; i++) {
-        int rc = s->page[i].is_resolved ? txn_del(t, TABLE_LOCAL, (struct slice){s->page[i].key, KEY_SIZE}) : 0;
+        if (!s->page[i].is_resolved) {
+            continue;
+        }
+        int rc = txn_del(txn, TABLE_LOCAL, (struct slice){s->page[i].key, KEY_SIZE});
         if (rc != 0 && rc != ERR_NOT_FOUND) {
             return rc;
         }
-        s->count -= s->page[i].is_resolved && s->count > 0;
+        if (s->count > 0) {
+            s->count--;
+        }
     }
-    for (s->page_count = 0; s->page_count < PAGE_ROWS && next_row(t, is_first, &file); is_first = false) {
+    s->page_count = 0;
+    while (s->page_count < PAGE_ROWS && next_row(txn, is_first, &file)) {
+        is_first = false;
         file.is_resolved = false;
         s->page[s->page_count++] = file;
     }
-    scan_names(t, s);
+    scan_names(txn, s);
     return 0;
 }
 
@@ -146,7 +159,10 @@ static void name_read(void *ctx, int status, const struct raft_config *config, c
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
     struct name_row row;
     (void)config;
-    int rc = status != 0 || !space ? ERR_UNAVAILABLE : machine_name_response(result, size, space, &row);
+    int rc = ERR_UNAVAILABLE;
+    if (status == 0 && space) {
+        rc = machine_name_response(result, size, space, &row);
+    }
     file->is_resolved =
         rc == ERR_NOT_FOUND || (rc == 0 && memcmp(row.version.bytes, file->key + PREFIX_SIZE, VERSION_SIZE) != 0);
     free(space);
@@ -174,7 +190,9 @@ static void page_loaded(struct disk_op *op, int status) {
         const struct salvage_label label = label_of(&s->page[i]);
         struct query query;
         const bool is_block = salvage_label_query(&label, &query);
-        query = is_block ? query : (struct query){.kind = QUERY_NAME, .name = label.name};
+        if (!is_block) {
+            query = (struct query){.kind = QUERY_NAME, .name = label.name};
+        }
         s->page[i].owner = u;
         groups_query(groups, groups_of(groups, name_position(&query.name)), &query, QUERY_TIMEOUT_MS,
                      is_block ? block_read : name_read, &s->page[i]);
@@ -182,15 +200,21 @@ static void page_loaded(struct disk_op *op, int status) {
     schedule(u);
 }
 
-static void load_page(struct timer *t) {
-    struct unreadable *u = CONTAINER(t, struct unreadable, timer);
-    u->scan = u->scan ? u->scan : calloc(1, sizeof(*u->scan));
+static void load_page(struct timer *timer) {
+    struct unreadable *u = CONTAINER(timer, struct unreadable, timer);
+    if (!u->scan) {
+        u->scan = calloc(1, sizeof(*u->scan));
+    }
     if (!u->scan) {
         schedule(u);
         return;
     }
     u->op = (struct disk_op){.run = scan_run, .done = page_loaded};
-    (u->resolved > 0 ? disk_write : disk_read)(u->roster->params.disk, DISK_META, &u->op);
+    if (u->resolved > 0) {
+        disk_write(u->roster->params.disk, DISK_META, &u->op);
+    } else {
+        disk_read(u->roster->params.disk, DISK_META, &u->op);
+    }
 }
 
 void unreadable_start(struct roster *r) {

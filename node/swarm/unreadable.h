@@ -7,7 +7,7 @@
 
 #include "node/machine/machine.h"
 
-int unreadable_put(struct txn *t, const struct name *name, const struct version *version);
-int unreadable_clear(struct txn *t);
+int unreadable_put(struct txn *txn, const struct name *name, const struct version *version);
+int unreadable_clear(struct txn *txn);
 
 #endif

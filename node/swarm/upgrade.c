@@ -6,6 +6,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/swarm/internal.h"
 
@@ -45,10 +48,10 @@ struct upgrade_save {
     struct upgrade_row row;
 };
 
-static int save_run(struct txn *t, struct disk_op *op) {
+static int save_run(struct txn *txn, struct disk_op *op) {
     const struct upgrade_save *s = CONTAINER(op, struct upgrade_save, op);
-    int rc = swarm_row_put(t, &s->swarm);
-    return rc ? rc : upgrade_row_put(t, &s->row);
+    TRY(swarm_row_put(txn, &s->swarm));
+    return upgrade_row_put(txn, &s->row);
 }
 
 /* The next poll carries the change to the other members. */
@@ -58,7 +61,7 @@ static void save_announce(struct disk_op *op, int status) {
     uint32_t required = protocol_from_field(s->swarm.settings.protocol);
     CHECK(status == 0 && r->upgrade.saving > 0);
     r->upgrade.saving--;
-    r->upgrade.own.required = required > r->upgrade.own.required ? required : r->upgrade.own.required;
+    r->upgrade.own.required = MAX(required, r->upgrade.own.required);
     free(s);
     /* A node that joined at its newest version has no news for the others. */
     if (r->joining.active < r->upgrade.own.newest || !LIST_EMPTY(&r->upgrade.requests)) {
@@ -66,8 +69,8 @@ static void save_announce(struct disk_op *op, int status) {
     }
 }
 
-static int save_copy_run(struct txn *t, struct disk_op *op) {
-    return swarm_row_put(t, &CONTAINER(op, struct upgrade_save, op)->swarm);
+static int save_copy_run(struct txn *txn, struct disk_op *op) {
+    return swarm_row_put(txn, &CONTAINER(op, struct upgrade_save, op)->swarm);
 }
 
 /* A program that finds the journal corrupt reads the swarm row from the state, so that copy must refuse it too. */
@@ -118,7 +121,7 @@ void upgrade_activate(struct roster *r, uint32_t version) {
     log_event_as(r->params.log, LOG_UPGRADE, LOG_INFO, LOG_FIELDS({"protocol", version}),
                  "the swarm runs protocol version %" PRIu32, version);
     u->own.active = version;
-    u->requiring = version > u->requiring ? version : u->requiring;
+    u->requiring = MAX(version, u->requiring);
     peers_set_protocol(r->params.peers, version);
     save(r);
     if (r->state == ROSTER_RUNNING) { /* this node's row may have a new field, such as its host */
@@ -130,7 +133,10 @@ void upgrade_read_root(struct roster *r, const uint8_t *response, size_t size) {
     struct page_reader page;
     struct swarm_settings settings;
     uint64_t epoch;
-    if (page_open(response, size, &page) == 0 && page_root_settings(&page, &settings, &epoch) == 0) {
+    if (page_open(response, size, &page) != 0) {
+        return;
+    }
+    if (page_root_settings(&page, &settings, &epoch) == 0) {
         upgrade_activate(r, protocol_from_field(settings.protocol));
     }
 }
@@ -144,10 +150,11 @@ static void merge_hold(struct roster *r, uint64_t serial, bool held) {
     if (serial < own->hold_serial || (serial == own->hold_serial && (own->held || !held))) {
         return;
     }
-    if (held != own->held) {
-        log_event_as(r->params.log, LOG_UPGRADE, LOG_INFO, NULL, "%s",
-                     held ? "upgrades are on hold until 'shoal upgrade finalize' or 'shoal upgrade resume'"
-                          : "upgrades are no longer on hold");
+    if (held && !own->held) {
+        log_event_as(r->params.log, LOG_UPGRADE, LOG_INFO, NULL,
+                     "upgrades are on hold until 'shoal upgrade finalize' or 'shoal upgrade resume'");
+    } else if (!held && own->held) {
+        log_event_as(r->params.log, LOG_UPGRADE, LOG_INFO, NULL, "upgrades are no longer on hold");
     }
     own->hold_serial = serial;
     own->held = held;
@@ -158,8 +165,12 @@ static void merge_hold(struct roster *r, uint64_t serial, bool held) {
  * one too. A resume does not, so it never ends a hold that is newer than the one it has seen. */
 void upgrade_set_hold(struct roster *r, bool held) {
     bool sure;
-    uint64_t next = r->upgrade.own.hold_serial + 1, wall_ms = peers_wall_ms(r->params.peers, &sure);
-    merge_hold(r, held && wall_ms > next ? wall_ms : next, held);
+    const uint64_t wall_ms = peers_wall_ms(r->params.peers, &sure);
+    uint64_t serial = r->upgrade.own.hold_serial + 1;
+    if (held) {
+        serial = MAX(serial, wall_ms);
+    }
+    merge_hold(r, serial, held);
 }
 
 /* A serial that cannot be exceeded would make the hold permanent. */
@@ -175,6 +186,7 @@ static void root_read_activate(void *ctx, int status, const struct raft_config *
                                size_t size) {
     struct roster *r = ctx;
     (void)config;
+    CHECK(r->upgrade.reading_root);
     r->upgrade.reading_root = false;
     if (status == 0) {
         upgrade_read_root(r, result, size);
@@ -195,27 +207,30 @@ static void proposed_read_root(void *ctx, int status, const struct raft_config *
     struct roster *r = ctx;
     (void)config;
     (void)result;
+    CHECK(r->upgrade.proposing);
     r->upgrade.proposing = false;
     if (status == 0) {
         read_root(r);
     }
 }
 
-static void advance(struct roster *r, const struct version_summary *s) {
+static void advance(struct roster *r, const struct version_summary *summary) {
     struct upgrade *u = &r->upgrade;
     uint64_t now_ms = clock_now_ms(r->params.clock);
-    if (!s->complete || s->newest_min <= u->own.active) {
+    if (!summary->complete || summary->newest_min <= u->own.active) {
         u->supported_ms = 0;
         return;
     }
-    u->supported_ms = u->supported_ms ? u->supported_ms : now_ms;
-    bool begun = s->required_max >= s->newest_min;
-    if (!u->own.held && (begun || now_ms >= u->supported_ms + r->params.tuning.finalize_after_ms)) {
-        upgrade_require(r, s->newest_min);
+    if (!u->supported_ms) {
+        u->supported_ms = now_ms;
     }
-    if (s->required_min > u->own.active && !u->proposing) {
+    bool begun = summary->required_max >= summary->newest_min;
+    if (!u->own.held && (begun || now_ms >= u->supported_ms + r->params.tuning.finalize_after_ms)) {
+        upgrade_require(r, summary->newest_min);
+    }
+    if (summary->required_min > u->own.active && !u->proposing) {
         const struct command c = {.kind = COMMAND_ROOT_UPGRADE,
-                                  .u.upgrade = {.protocol = s->required_min, .epoch = u->last.epoch}};
+                                  .u.upgrade = {.protocol = summary->required_min, .epoch = u->last.epoch}};
         u->proposing = true;
         groups_command(r->params.groups, GROUPS_ROOT, &c, ROSTER_ROOT_MS, proposed_read_root, r);
     }
@@ -228,7 +243,7 @@ static void poll_again_later(struct roster *r) {
     if (u->own.active < u->own.newest) {
         poll_within(r, period_ms + (blocked ? u->backoff_ms : 0));
         u->backoff_ms = 2 * u->backoff_ms + POLL_PERIOD_MS;
-        u->backoff_ms = u->backoff_ms < POLL_BLOCKED_MAX_MS ? u->backoff_ms : POLL_BLOCKED_MAX_MS;
+        u->backoff_ms = MIN(u->backoff_ms, POLL_BLOCKED_MAX_MS);
     }
 }
 
@@ -237,6 +252,7 @@ static void poll_advance(struct roster *r, const struct version_poll *poll) {
     const struct version_summary s = version_poll_summarize(poll);
     free(u->last.members);
     u->last = *poll;
+    CHECK(u->polling);
     u->polling = false;
     for (uint32_t i = 0; i < poll->count; i++) {
         take_hold(r, &poll->members[i].versions);
@@ -250,21 +266,21 @@ static void poll_advance(struct roster *r, const struct version_poll *poll) {
     }
     advance(r, &s);
     check_invariant(u);
-    u->polled(r);
+    upgrade_requests_advance(r);
     if (u->poll_again) {
         upgrade_poll_soon(r);
     }
     poll_again_later(r);
 }
 
-static void poll_fire(struct timer *t) {
-    struct roster *r = CONTAINER(t, struct roster, upgrade.timer);
+static void poll_fire(struct timer *timer) {
+    struct roster *r = CONTAINER(timer, struct roster, upgrade.timer);
     struct upgrade *u = &r->upgrade;
     if (r->state != ROSTER_RUNNING || u->polling) {
         return;
     }
     if (!table_has_us(r)) {
-        u->polled(r);
+        upgrade_requests_advance(r);
         poll_again_later(r);
         return;
     }
@@ -288,8 +304,10 @@ bool upgrade_serve(struct roster *r, struct peers_call *call, const uint8_t *bod
     struct group_request request;
     struct node_versions peer;
     struct buf out;
-    if (own->newest == PROTOCOL_BASE || group_request_decode(body, size, &request) != 0 ||
-        request.group != PEER_GROUP_VERSIONS) {
+    if (own->newest == PROTOCOL_BASE) {
+        return false;
+    }
+    if (group_request_decode(body, size, &request) != 0 || request.group != PEER_GROUP_VERSIONS) {
         return false;
     }
     if (node_versions_decode(request.bytes, request.size, &peer) == 0) {
@@ -300,7 +318,7 @@ bool upgrade_serve(struct roster *r, struct peers_call *call, const uint8_t *bod
     }
     buf_init(&out, PEER_BODY_MAX);
     node_versions_encode(own, &out);
-    peers_reply(call, out.error, out.bytes, out.error ? 0 : out.size);
+    roster_reply(call, out.error, &out);
     buf_release(&out);
     return true;
 }
@@ -320,21 +338,19 @@ void upgrade_init(struct roster *r) {
     LIST_INIT(&r->upgrade.requests);
 }
 
-int upgrade_load(struct txn *t, struct roster *r) {
+int upgrade_load(struct txn *txn, struct roster *r) {
     struct upgrade_row row;
-    int rc = upgrade_row_get(t, &row);
-    if (rc == 0) {
-        r->upgrade.own.active = row.active;
-        r->upgrade.own.hold_serial = row.hold_serial;
-        r->upgrade.own.held = row.held;
-    }
-    return rc;
+    TRY(upgrade_row_get(txn, &row));
+    r->upgrade.own.active = row.active;
+    r->upgrade.own.hold_serial = row.hold_serial;
+    r->upgrade.own.held = row.held;
+    return 0;
 }
 
 void upgrade_start(struct roster *r) {
     struct upgrade *u = &r->upgrade;
     u->own.required = u->requiring = protocol_from_field(r->swarm.settings.protocol);
-    u->own.active = u->own.active < u->requiring ? u->own.active : u->requiring; /* the journal may have lost a row */
+    u->own.active = MIN(u->own.active, u->requiring); /* the journal may have lost a row */
     peers_set_protocol(r->params.peers, u->own.active);
     upgrade_activate(r, r->joining.active);
     u->hold_at_start = r->params.tuning.hold_upgrade && u->own.active < u->own.newest;

@@ -5,6 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/swarm/internal.h"
 
 #define REQUEST_TIMEOUT_MS 30000
@@ -24,16 +27,16 @@ struct upgrade_request {
     void *ctx;
 };
 
-static void respond(struct roster *r, struct upgrade_request *q, int status, const char *message) {
-    LIST_REMOVE(q, link);
-    q->done(q->ctx, status, message, r->upgrade.last.members, r->upgrade.last.count);
-    free(q);
+static void respond(struct roster *r, struct upgrade_request *request, int status, const char *message) {
+    LIST_REMOVE(request, link);
+    request->done(request->ctx, status, message, r->upgrade.last.members, r->upgrade.last.count);
+    free(request);
 }
 
-static int finalize(struct roster *r, struct upgrade_request *q, char why[CLIENT_MESSAGE_MAX]) {
+static int finalize(struct roster *r, struct upgrade_request *request, char why[CLIENT_MESSAGE_MAX]) {
     struct upgrade *u = &r->upgrade;
     const struct version_summary s = version_poll_summarize(&u->last);
-    uint32_t target = s.newest_max > u->own.newest ? s.newest_max : u->own.newest;
+    uint32_t target = MAX(s.newest_max, u->own.newest);
     char remedy[REMEDY_SIZE];
     if (target > u->own.active && version_poll_blockers(&u->last, target, remedy, sizeof(remedy))) {
         (void)snprintf(why, CLIENT_MESSAGE_MAX,
@@ -44,55 +47,55 @@ static int finalize(struct roster *r, struct upgrade_request *q, char why[CLIENT
     u->hold_at_start = false;
     upgrade_set_hold(r, false);
     upgrade_require(r, target);
-    q->awaited = target;
+    request->awaited = target;
     return 0;
 }
 
-static bool is_late_hold(const struct upgrade *u, const struct upgrade_request *q) {
-    return q->action == CLIENT_UPGRADE_HOLD &&
+static bool is_late_hold(const struct upgrade *u, const struct upgrade_request *request) {
+    return request->action == CLIENT_UPGRADE_HOLD &&
            (u->requiring > u->own.active || version_poll_summarize(&u->last).required_max > u->own.active);
 }
 
-static int act(struct roster *r, struct upgrade_request *q, char why[CLIENT_MESSAGE_MAX]) {
+static int act(struct roster *r, struct upgrade_request *request, char why[CLIENT_MESSAGE_MAX]) {
     struct upgrade *u = &r->upgrade;
-    if (q->action == CLIENT_UPGRADE_FINALIZE) {
-        return finalize(r, q, why);
+    if (request->action == CLIENT_UPGRADE_FINALIZE) {
+        return finalize(r, request, why);
     }
-    if (is_late_hold(u, q)) {
+    if (is_late_hold(u, request)) {
         (void)snprintf(why, CLIENT_MESSAGE_MAX, "%s", LATE_HOLD);
         return ERR_PRECONDITION;
     }
     u->hold_at_start = false;
-    upgrade_set_hold(r, q->action == CLIENT_UPGRADE_HOLD);
+    upgrade_set_hold(r, request->action == CLIENT_UPGRADE_HOLD);
     return 0;
 }
 
 /* A finalization is complete when no reachable member still has the features off. */
-static bool has_taken_effect(const struct upgrade *u, const struct upgrade_request *q) {
+static bool has_taken_effect(const struct upgrade *u, const struct upgrade_request *request) {
     for (uint32_t i = 0; i < u->last.count; i++) {
-        if (u->last.members[i].reachable && u->last.members[i].versions.active < q->awaited) {
+        if (u->last.members[i].reachable && u->last.members[i].versions.active < request->awaited) {
             return false;
         }
     }
-    return u->saving == 0 && u->own.active >= q->awaited;
+    return u->saving == 0 && u->own.active >= request->awaited;
 }
 
-static void request_advance(struct roster *r, struct upgrade_request *q) {
+static void request_advance(struct roster *r, struct upgrade_request *request) {
     const struct upgrade *u = &r->upgrade;
     char why[CLIENT_MESSAGE_MAX];
-    if (q->acted && is_late_hold(u, q)) {
-        respond(r, q, ERR_PRECONDITION, LATE_HOLD);
-    } else if (q->action == CLIENT_UPGRADE_SHOW || (q->acted && has_taken_effect(u, q))) {
-        respond(r, q, 0, "");
-    } else if (!q->acted) {
-        int rc = act(r, q, why);
-        q->acted = true;
-        q->after_poll = u->polls_begun;
-        if (rc) {
-            respond(r, q, rc, why);
+    if (request->acted && is_late_hold(u, request)) {
+        respond(r, request, ERR_PRECONDITION, LATE_HOLD);
+    } else if (request->action == CLIENT_UPGRADE_SHOW || (request->acted && has_taken_effect(u, request))) {
+        respond(r, request, 0, "");
+    } else if (!request->acted) {
+        int rc = act(r, request, why);
+        request->acted = true;
+        request->after_poll = u->polls_begun;
+        if (rc != 0) {
+            respond(r, request, rc, why);
         }
-    } else if (clock_now_ms(r->params.clock) >= q->deadline_ms) {
-        respond(r, q, ERR_UNSURE,
+    } else if (clock_now_ms(r->params.clock) >= request->deadline_ms) {
+        respond(r, request, ERR_UNSURE,
                 "the change has not taken effect yet and continues in the background; check 'shoal upgrade' and "
                 "'shoal status'");
     }

@@ -17,6 +17,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/leader_task.h"
 #include "node/swarm/internal.h"
@@ -60,13 +62,19 @@ struct care {
 /* ---- tracking reachability --------------------------------------------------------------------------------------- */
 
 /* Records the number of arcs that the member leads, and returns its recent maximum. */
-static uint32_t note_led(const struct roster *r, struct member_contact *h) {
-    const struct peer_ping *ping = peers_last_ping(r->params.peers, h->node);
-    memmove(&h->led[1], &h->led[0], sizeof(h->led) - sizeof(h->led[0]));
-    h->led[0] = h->node == r->swarm.self ? groups_leading(r->params.groups) : ping ? ping->led : 0;
+static uint32_t note_led(const struct roster *r, struct member_contact *contact) {
+    const struct peer_ping *ping = peers_last_ping(r->params.peers, contact->node);
+    memmove(&contact->led[1], &contact->led[0], sizeof(contact->led) - sizeof(contact->led[0]));
+    if (contact->node == r->swarm.self) {
+        contact->led[0] = groups_leading(r->params.groups);
+    } else if (ping) {
+        contact->led[0] = ping->led;
+    } else {
+        contact->led[0] = 0;
+    }
     uint32_t most = 0;
     for (size_t i = 0; i < UPKEEP_LED_LOOKS; i++) {
-        most = h->led[i] > most ? h->led[i] : most;
+        most = MAX(contact->led[i], most);
     }
     return most;
 }
@@ -135,8 +143,8 @@ static struct member_contact *contact_of(struct upkeep *u, uint32_t node) {
 }
 
 /* Returns the start of the member's grace period. */
-static uint64_t missed_ms(const struct member_contact *h) {
-    return h->ms > h->excused_ms ? h->ms : h->excused_ms;
+static uint64_t missed_ms(const struct member_contact *contact) {
+    return MAX(contact->ms, contact->excused_ms);
 }
 
 struct command upkeep_step(const struct member *row, enum member_state to) {
@@ -151,8 +159,8 @@ struct command upkeep_step(const struct member *row, enum member_state to) {
  * configuration includes the member. Its data is then complete elsewhere, because a joint configuration is left only at
  * that point.
  */
-static bool drained(struct care *c, const struct census_sum *sum) {
-    return sum->named == 0 && sum->unled == 0 && sum->epoch >= c->command.u.state.seen;
+static bool drained(struct care *care, const struct census_sum *sum) {
+    return sum->named == 0 && sum->unled == 0 && sum->epoch >= care->command.u.state.seen;
 }
 
 static bool look_at_draining(struct upkeep *u, size_t place, struct care *out) {
@@ -170,10 +178,10 @@ static bool look_at_out(struct upkeep *u, size_t place, struct care *out) {
 }
 
 /* A member that any other node reaches counts as reachable, because it may still serve that node. */
-static bool unreachable(struct care *c, const struct census_sum *sum) {
-    struct member_contact *h = contact_of(c->upkeep, c->about);
+static bool unreachable(struct care *care, const struct census_sum *sum) {
+    struct member_contact *h = contact_of(care->upkeep, care->about);
     if (sum->heard && h) {
-        h->ms = clock_now_ms(c->upkeep->roster->params.clock);
+        h->ms = clock_now_ms(care->upkeep->roster->params.clock);
     }
     return !sum->heard;
 }
@@ -182,9 +190,9 @@ static bool unreachable(struct care *c, const struct census_sum *sum) {
  * Notes when all movable data has left a member that is out, and proposes nothing. Groups that wait for another dead
  * member are excluded: they cannot recover until that one is marked out too.
  */
-static bool moved_away(struct care *c, const struct census_sum *sum) {
-    struct member_contact *h = contact_of(c->upkeep, c->about);
-    if (h && sum->named == sum->stuck && sum->epoch >= c->command.u.state.seen) {
+static bool moved_away(struct care *care, const struct census_sum *sum) {
+    struct member_contact *h = contact_of(care->upkeep, care->about);
+    if (h && sum->named == sum->stuck && sum->epoch >= care->command.u.state.seen) {
         h->moved_away = sum->epoch;
     }
     return false;
@@ -252,13 +260,18 @@ static bool look_at_up(struct upkeep *u, size_t place, struct care *out) {
     if (absent->away_until_ms > 0) {
         return look_at_away(u, absent, out);
     }
-    if (grace == 0 || now < missed_ms(&u->contacts[place]) + grace || !majority_stays(r) ||
-        now < next_out_ms(u, absent)) {
+    if (grace == 0 || now < missed_ms(&u->contacts[place]) + grace) {
         return false;
     }
-    const struct member *before = unhealed(u, absent), *row = before ? before : absent;
-    *out = (struct care){
-        .about = row->node, .judge = before ? moved_away : unreachable, .command = upkeep_step(row, MEMBER_OUT)};
+    if (!majority_stays(r) || now < next_out_ms(u, absent)) {
+        return false;
+    }
+    const struct member *before = unhealed(u, absent);
+    if (before) {
+        *out = (struct care){.about = before->node, .judge = moved_away, .command = upkeep_step(before, MEMBER_OUT)};
+    } else {
+        *out = (struct care){.about = absent->node, .judge = unreachable, .command = upkeep_step(absent, MEMBER_OUT)};
+    }
     return true;
 }
 
@@ -287,7 +300,7 @@ void upkeep_downtime(const struct upkeep *u, size_t place, uint64_t *ret_unreach
     }
     uint64_t out_ms = missed_ms(&u->contacts[place]) + grace + upkeep_away_ms(u, place),
              next_ms = next_out_ms(u, members_at(r->members, place));
-    out_ms = out_ms > next_ms ? out_ms : next_ms;
+    out_ms = MAX(out_ms, next_ms);
     *ret_unreachable_ms = now - u->contacts[place].ms;
     if (grace && members_at(r->members, place)->state == MEMBER_UP && majority_stays(r)) {
         *ret_out_ms = out_ms > now ? out_ms - now : 0;
@@ -332,7 +345,7 @@ static bool look_at_joining(struct upkeep *u, size_t place, struct care *out) {
 
 /* ---- the leader task --------------------------------------------------------------------------------------------- */
 
-static int read_row(void *ctx, struct leader_task_page *p) {
+static int read_row(void *ctx, struct leader_task_page *page) {
     static bool (*const looks[])(struct upkeep *, size_t, struct care *) = {[MEMBER_JOINING] = look_at_joining,
                                                                             [MEMBER_UP] = look_at_up,
                                                                             [MEMBER_DRAINING] = look_at_draining,
@@ -340,24 +353,25 @@ static int read_row(void *ctx, struct leader_task_page *p) {
                                                                             [MEMBER_GONE] = NULL};
     struct upkeep *u = ctx;
     struct care found;
-    if (p->position >= u->count) {
+    if (page->position >= u->count) {
         return ERR_NOT_FOUND;
     }
-    size_t place = p->position++;
+    size_t place = page->position++;
     enum member_state state = members_at(u->roster->members, place)->state;
     if (looks[state] && looks[state](u, place, &found)) {
         struct care *c = malloc(sizeof(*c));
         CHECK(c);
         *c = found;
         c->upkeep = u;
-        TAILQ_INSERT_TAIL(&p->items, &c->item, link);
+        TAILQ_INSERT_TAIL(&page->items, &c->item, link);
     }
     return 0;
 }
 
 static void census_taken(void *ctx, const struct census_sum *sum) {
     struct care *c = ctx;
-    c->state = c->judge(c, sum) ? CARE_DECIDED : CARE_OVER;
+    const bool approved = c->judge(c, sum);
+    c->state = approved ? CARE_DECIDED : CARE_OVER;
     leader_task_resume(&c->item);
 }
 
@@ -365,12 +379,12 @@ static void census_taken(void *ctx, const struct census_sum *sum) {
  * A refused command needs no handling: the table has changed, or too few members would remain, and the next pass
  * retries.
  */
-static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
+static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
     const struct upkeep *u = ctx;
-    struct care *c = (struct care *)i;
+    struct care *c = (struct care *)item;
     bool decided = c->state == CARE_DECIDED;
     if (c->state == CARE_POLLING) {
-        leader_task_wait(i);
+        leader_task_wait(item);
         census_take(u->roster, (struct member_domain){.node = c->about}, census_taken, c);
     }
     c->state = CARE_OVER;
@@ -381,8 +395,8 @@ static bool next_command(void *ctx, struct leader_task_item *i, struct command *
 
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
-static void upkeep_fire(struct timer *t) {
-    struct upkeep *u = CONTAINER(t, struct upkeep, timer);
+static void upkeep_fire(struct timer *timer) {
+    struct upkeep *u = CONTAINER(timer, struct upkeep, timer);
     struct roster *r = u->roster;
     if (r->state != ROSTER_RUNNING || r->gone) {
         return;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
 #include "node/swarm/internal.h"
 
 struct vacating {
@@ -16,9 +17,9 @@ struct vacating {
     void *ctx;
 };
 
-static void vacating_free(struct waiter *w) {
-    LIST_REMOVE(w, link);
-    free(w);
+static void vacating_free(struct waiter *waiter) {
+    LIST_REMOVE(waiter, link);
+    free(waiter);
 }
 
 static void finish(struct vacating *v, int status, const char *message) {
@@ -29,7 +30,7 @@ static void finish(struct vacating *v, int status, const char *message) {
 static void removed(void *ctx, int status, const char *message) {
     struct vacating *v = ctx;
     char line[CLIENT_MESSAGE_MAX] = "";
-    if (status) {
+    if (status != 0) {
         (void)snprintf(line, sizeof(line), "it cannot replace node %" PRIu32 " yet (%s)", v->node, message);
     } else {
         log_event(v->roster->params.log, LOG_MEMBER, LOG_FIELDS({"node", v->node}),
@@ -55,17 +56,25 @@ static void table_read(void *ctx, int status, const struct raft_config *config, 
     struct vacating *v = ctx;
     struct members *table = NULL;
     (void)config;
-    int rc = status ? status : table_take_root(result, size, &table);
-    if (rc || v->roster->state != ROSTER_RUNNING) {
-        finish(v, rc ? rc : ERR_ABORTED,
-               "its swarm has no quorum; start the other members, or see 'shoal help rescue' if they are lost");
-    } else if ((v->node = predecessor(v, table)) == 0) {
-        finish(v, 0, "");
-    } else {
-        const struct client_message m = {.kind = CLIENT_MEMBER,
-                                         .u.member = {.action = CLIENT_DISMISS, .node = v->node}};
-        roster_change(v->roster, &m, removed, v);
+    if (status == 0) {
+        status = table_take_root(result, size, &table);
     }
+    if (status == 0 && v->roster->state != ROSTER_RUNNING) {
+        status = ERR_ABORTED;
+    }
+    if (status != 0) {
+        finish(v, status,
+               "its swarm has no quorum; start the other members, or see 'shoal help rescue' if they are lost");
+        goto done;
+    }
+    v->node = predecessor(v, table);
+    if (v->node == 0) {
+        finish(v, 0, "");
+        goto done;
+    }
+    const struct client_message m = {.kind = CLIENT_MEMBER, .u.member = {.action = CLIENT_DISMISS, .node = v->node}};
+    roster_change(v->roster, &m, removed, v);
+done:
     members_free(table);
 }
 

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/swarm/internal.h"
 
 #define POLL_TIMEOUT_MS 3000
@@ -24,23 +26,23 @@ struct running_poll {
     struct poll_request requests[];
 };
 
-static void poll_free(struct waiter *w) {
-    struct running_poll *p = (struct running_poll *)w;
-    LIST_REMOVE(w, link);
+static void poll_free(struct waiter *waiter) {
+    struct running_poll *p = (struct running_poll *)waiter;
+    LIST_REMOVE(waiter, link);
     free(p->poll.members);
     free(p);
 }
 
-static void take_response(struct client_member_versions *m, int status, const uint8_t *body, size_t size) {
+static void take_response(struct client_member_versions *member, int status, const uint8_t *body, size_t size) {
     if (status == ERR_INVALID) { /* see PEER_GROUP_VERSIONS */
-        m->reachable = true;
-        m->versions = (struct node_versions){.oldest = PROTOCOL_BASE,
-                                             .newest = PROTOCOL_BASE,
-                                             .required = PROTOCOL_BASE,
-                                             .active = PROTOCOL_BASE,
-                                             .release = "0.1.0"};
+        member->reachable = true;
+        member->versions = (struct node_versions){.oldest = PROTOCOL_BASE,
+                                                  .newest = PROTOCOL_BASE,
+                                                  .required = PROTOCOL_BASE,
+                                                  .active = PROTOCOL_BASE,
+                                                  .release = "0.1.0"};
     } else {
-        m->reachable = status == 0 && node_versions_decode(body, size, &m->versions) == 0;
+        member->reachable = status == 0 && node_versions_decode(body, size, &member->versions) == 0;
     }
 }
 
@@ -100,11 +102,11 @@ struct version_summary version_poll_summarize(const struct version_poll *poll) {
             s.complete = false;
             continue;
         }
-        s.newest_min = v->newest < s.newest_min ? v->newest : s.newest_min;
-        s.newest_max = v->newest > s.newest_max ? v->newest : s.newest_max;
-        s.required_min = v->required < s.required_min ? v->required : s.required_min;
-        s.required_max = v->required > s.required_max ? v->required : s.required_max;
-        s.active_max = v->active > s.active_max ? v->active : s.active_max;
+        s.newest_min = MIN(v->newest, s.newest_min);
+        s.newest_max = MAX(v->newest, s.newest_max);
+        s.required_min = MIN(v->required, s.required_min);
+        s.required_max = MAX(v->required, s.required_max);
+        s.active_max = MAX(v->active, s.active_max);
     }
     return s;
 }
@@ -116,7 +118,11 @@ static uint32_t name_blockers(const struct version_poll *poll, uint32_t version,
     uint32_t count = 0;
     for (uint32_t i = 0; i < poll->count; i++) {
         const struct client_member_versions *m = &poll->members[i];
-        if (m->reachable == reachable && m->versions.newest < version && count++ < BLOCKERS_NAMED_MAX) {
+        if (m->reachable != reachable || m->versions.newest >= version) {
+            continue;
+        }
+        count++;
+        if (count <= BLOCKERS_NAMED_MAX) {
             size_t used = strlen(list);
             (void)snprintf(list + used, sizeof(list) - used, "%s %" PRIu32, count > 1 ? "," : "", m->node);
         }

@@ -43,7 +43,9 @@ bool sys_write_all(int fd, const void *bytes, size_t size) {
         if (count < 0 && errno != EINTR) {
             return false;
         }
-        at += count > 0 ? (size_t)count : 0;
+        if (count > 0) {
+            at += (size_t)count;
+        }
     }
     return true;
 }
@@ -55,14 +57,19 @@ ssize_t sys_read_all(int fd, void *out, size_t size) {
         if (count < 0 && errno != EINTR) {
             return -1;
         }
-        at += count > 0 ? (size_t)count : 0;
+        if (count > 0) {
+            at += (size_t)count;
+        }
     }
     return (ssize_t)at;
 }
 
 ssize_t sys_read_file(int dir, const char *path, int flags, void *out, size_t size) {
     const int fd = openat(dir, path, O_RDONLY | O_CLOEXEC | flags);
-    const ssize_t count = fd >= 0 ? sys_read_all(fd, out, size) : -1;
+    if (fd < 0) {
+        return -1;
+    }
+    const ssize_t count = sys_read_all(fd, out, size);
     sys_close(fd);
     return count;
 }
@@ -88,17 +95,28 @@ static bool copy_path(const char *path, char out[PATH_MAX]) {
 
 bool sys_make_parents(const char *path, mode_t mode) {
     char parent[PATH_MAX];
-    bool made = copy_path(path, parent);
-    for (char *slash = parent; made && *slash != '\0' && (slash = strchr(slash + 1, '/')); *slash = '/') {
-        *slash = '\0';
-        made = sys_make_directory(AT_FDCWD, parent, mode);
+    if (!copy_path(path, parent)) {
+        return false;
     }
-    return made;
+    if (parent[0] == '\0') {
+        return true;
+    }
+    for (char *slash = strchr(parent + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        if (!sys_make_directory(AT_FDCWD, parent, mode)) {
+            return false;
+        }
+        *slash = '/';
+    }
+    return true;
 }
 
 bool sys_sync_directory(int dir, const char *path) {
     const int fd = openat(dir, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool synced = fd >= 0 && fsync(fd) == 0;
+    if (fd < 0) {
+        return false;
+    }
+    const bool synced = fsync(fd) == 0;
     sys_close(fd);
     return synced;
 }
@@ -108,7 +126,10 @@ bool sys_sync_parent(int dir, const char *path) {
     if (dir != AT_FDCWD && !strchr(path, '/')) {
         return fsync(dir) == 0;
     }
-    return copy_path(path, copy) && sys_sync_directory(dir, dirname(copy));
+    if (!copy_path(path, copy)) {
+        return false;
+    }
+    return sys_sync_directory(dir, dirname(copy));
 }
 
 static void discard(int dir, const char *path) {
@@ -117,15 +138,26 @@ static void discard(int dir, const char *path) {
     errno = error;
 }
 
+static bool fill_file(int fd, const struct sys_file *file) {
+    if (file->exact_mode && fchmod(fd, file->mode) != 0) {
+        return false;
+    }
+    if (!sys_write_all(fd, file->bytes, file->size)) {
+        return false;
+    }
+    if (file->no_sync) {
+        return true;
+    }
+    return fsync(fd) == 0;
+}
+
 bool sys_create_file(int dir, const char *path, const struct sys_file *file) {
     discard(dir, path);
     const int fd = openat(dir, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, file->mode);
     if (fd < 0) {
         return false;
     }
-    const bool written = (!file->exact_mode || fchmod(fd, file->mode) == 0) &&
-                         sys_write_all(fd, file->bytes, file->size) && (file->no_sync || fsync(fd) == 0);
-    if (!written) {
+    if (!fill_file(fd, file)) {
         sys_close(fd);
     } else if (close(fd) == 0) { /* Network file systems report failed writes here. */
         return true;
@@ -142,5 +174,8 @@ bool sys_replace_file(int dir, const char *temporary, const char *path, const st
         discard(dir, temporary);
         return false;
     }
-    return file->no_sync || sys_sync_parent(dir, path);
+    if (file->no_sync) {
+        return true;
+    }
+    return sys_sync_parent(dir, path);
 }

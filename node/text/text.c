@@ -25,7 +25,10 @@ void text_release(struct text *t) {
 }
 
 const char *text_strerror(int error) {
-    return error == EILSEQ ? "it is not UTF-8 or UTF-16 text; save it as UTF-8" : strerror(error);
+    if (error != EILSEQ) {
+        return strerror(error);
+    }
+    return "it is not UTF-8 or UTF-16 text; save it as UTF-8";
 }
 
 /* ---- encodings --------------------------------------------------------------------------------------------------- */
@@ -42,7 +45,12 @@ int text_convert(const char *encoding, const void *bytes, size_t size, struct te
     } from = {.given = bytes};
     size_t capacity = GROWTH_MAX * size, left = capacity;
     char *to = out->bytes = calloc(1, capacity + 1);
-    int error = !to ? ENOMEM : iconv(converter, &from.next, &size, &to, &left) == (size_t)-1 ? EILSEQ : 0;
+    int error = 0;
+    if (!to) {
+        error = ENOMEM;
+    } else if (iconv(converter, &from.next, &size, &to, &left) == (size_t)-1) {
+        error = EILSEQ;
+    }
     out->size = capacity - left;
     iconv_close(converter);
     if (error != 0) {
@@ -61,22 +69,28 @@ static const struct wide_encoding {
                       {"UTF-16BE", {'\xfe', '\xff'}, 2, 1}};
 
 /* Returns the character in a code unit, or 0 if it is above U+00FF. */
-static char narrow(const struct wide_encoding *e, const char *unit) {
-    for (size_t i = 0; i < e->unit_size; i++) {
-        if (i != e->low_byte && unit[i] != '\0') {
+static char narrow(const struct wide_encoding *encoding, const char *unit) {
+    for (size_t i = 0; i < encoding->unit_size; i++) {
+        if (i != encoding->low_byte && unit[i] != '\0') {
             return '\0';
         }
     }
-    return unit[e->low_byte];
+    return unit[encoding->low_byte];
 }
 
 /* Without a mark, only a line end distinguishes wide text from a list of short names that end with NUL. */
-static bool is_encoded_as(const struct wide_encoding *e, const char *bytes, size_t size) {
-    if (size < e->unit_size || memcmp(bytes, e->mark, e->unit_size) == 0) {
-        return size >= e->unit_size;
+static bool is_encoded_as(const struct wide_encoding *encoding, const char *bytes, size_t size) {
+    if (size < encoding->unit_size) {
+        return false;
     }
-    for (size_t at = 0; narrow(e, bytes) != '\0' && at + e->unit_size <= size; at += e->unit_size) {
-        if (narrow(e, bytes + at) == '\n' || narrow(e, bytes + at) == '\r') {
+    if (memcmp(bytes, encoding->mark, encoding->unit_size) == 0) {
+        return true;
+    }
+    if (narrow(encoding, bytes) == '\0') {
+        return false;
+    }
+    for (size_t at = 0; at + encoding->unit_size <= size; at += encoding->unit_size) {
+        if (narrow(encoding, bytes + at) == '\n' || narrow(encoding, bytes + at) == '\r') {
             return true;
         }
     }
@@ -89,15 +103,21 @@ static int to_utf8(const char *bytes, size_t size, struct text *out) {
         if (is_encoded_as(e, bytes, size)) {
             /* An 8-bit line that "echo >>" has appended would decode as other characters. */
             bool is_mixed = bytes[size - 1] == '\n' && narrow(e, bytes + size - e->unit_size) != '\n';
-            return is_mixed ? EILSEQ : text_convert(e->name, bytes, size, out);
+            if (is_mixed) {
+                return EILSEQ;
+            }
+            return text_convert(e->name, bytes, size, out);
         }
     }
     out->bytes = calloc(1, size + 1);
-    if (out->bytes && size > 0) {
+    if (!out->bytes) {
+        return ENOMEM;
+    }
+    if (size > 0) {
         memcpy(out->bytes, bytes, size);
         out->size = size;
     }
-    return out->bytes ? 0 : ENOMEM;
+    return 0;
 }
 
 /* ---- lines ------------------------------------------------------------------------------------------------------- */
@@ -114,18 +134,25 @@ static void unify_lines(struct text *t) {
     for (const char *from = t->bytes; *from != '\0';) {
         size_t returns = strspn(from, "\r");
         if (returns > 0) {
-            size_t lines = from[returns] == '\n' ? 0 : returns;
-            to = (char *)memset(to, '\n', lines) + lines;
+            if (from[returns] != '\n') {
+                memset(to, '\n', returns);
+                to += returns;
+            }
             from += returns;
         } else if ((to == t->bytes || to[-1] == '\n') && strncmp(from, BOM, BOM_SIZE) == 0) {
             from += BOM_SIZE;
         } else {
-            size_t size = *from == '[' && from[1] == '\r' && from[2] == ']' ? 3 : 1;
-            to = (char *)memmove(to, from, size) + size;
+            const bool is_quoted_return = *from == '[' && from[1] == '\r' && from[2] == ']';
+            const size_t size = is_quoted_return ? 3 : 1;
+            memmove(to, from, size);
+            to += size;
             from += size;
         }
     }
-    shorten(t, (size_t)(to - t->bytes) - (to > t->bytes && to[-1] == CTRL_Z));
+    if (to > t->bytes && to[-1] == CTRL_Z) {
+        to--;
+    }
+    shorten(t, (size_t)(to - t->bytes));
 }
 
 int text_decode(const void *bytes, size_t size, enum text_form form, struct text *out) {
@@ -179,7 +206,9 @@ void text_trim_lines(struct text *t) {
     for (char *line = t->bytes, *line_end; line < t->bytes + t->size; line = line_end + 1) {
         line_end = strchrnul(line, '\n');
         if (text_skip_blanks(line) < line_end) {
-            start = start ? start : line;
+            if (!start) {
+                start = line;
+            }
             end = line_end;
         }
     }
@@ -202,7 +231,14 @@ int text_read(int fd, size_t size_max, enum text_form form, struct text *out) {
     }
     const ssize_t size = sys_read_all(fd, raw.bytes, size_max + 1);
     raw.size = size >= 0 ? (size_t)size : size_max + 1; /* A failed read may have filled any part. */
-    const int error = size < 0 ? errno : raw.size > size_max ? EFBIG : text_decode(raw.bytes, raw.size, form, out);
+    int error;
+    if (size < 0) {
+        error = errno;
+    } else if (raw.size > size_max) {
+        error = EFBIG;
+    } else {
+        error = text_decode(raw.bytes, raw.size, form, out);
+    }
     text_release(&raw);
     return error;
 }

@@ -56,6 +56,12 @@ static uint64_t cpu_ns(void) {
 
 bool address_space_is_ample(uint64_t wanted) {
     const uint64_t began_ns = cpu_ns();
-    const bool is_cheap = can_map(TRIAL_BYTES) && cpu_ns() - began_ns < TRIAL_NS;
-    return is_cheap && wanted < UINT64_MAX / 4 && can_map(2 * wanted + OTHERS);
+    if (!can_map(TRIAL_BYTES)) {
+        return false;
+    }
+    const bool is_cheap = cpu_ns() - began_ns < TRIAL_NS;
+    if (!is_cheap || wanted >= UINT64_MAX / 4) {
+        return false;
+    }
+    return can_map(2 * wanted + OTHERS);
 }

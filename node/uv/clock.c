@@ -7,6 +7,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/uv/uv_ports_internal.h"
 
 #define CLOCK_MAGIC 0x636c6f63u
@@ -132,7 +133,7 @@ uint64_t clock_now_ms(const struct clock *c) {
 uint64_t clock_exact_us(const struct clock *c) {
     CHECK(c->magic == CLOCK_MAGIC);
     uint64_t now = boot_us(), turn = clock_now_ms(c) * 1000;
-    return now > turn ? now : turn;
+    return MAX(now, turn);
 }
 
 uint64_t clock_wall_ms(const struct clock *c) {

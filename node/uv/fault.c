@@ -16,6 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "crypto/minmax.h"
 #include "node/store/store.h"
 
 #define LINE_MAX_BYTES 4352 /* a path and the fields before it */
@@ -33,8 +34,12 @@ struct map_line {
 static const char *hex(const char *p, uint64_t *out) {
     *out = 0;
     for (;; p++) {
-        int digit = *p >= '0' && *p <= '9' ? *p - '0' : *p >= 'a' && *p <= 'f' ? *p - 'a' + 10 : -1;
-        if (digit < 0) {
+        int digit;
+        if (*p >= '0' && *p <= '9') {
+            digit = *p - '0';
+        } else if (*p >= 'a' && *p <= 'f') {
+            digit = *p - 'a' + 10;
+        } else {
             return p;
         }
         *out = *out << 4 | (uint64_t)digit;
@@ -42,9 +47,9 @@ static const char *hex(const char *p, uint64_t *out) {
 }
 
 /* Parses a line such as "55d0c0-55d0c8 r--s 00001000 08:01 1234 /path". Returns false if the address is outside it. */
-static bool holds(const struct map_line *l, uint64_t address, const char **ret_path, uint64_t *ret_offset) {
+static bool holds(const struct map_line *line, uint64_t address, const char **ret_path, uint64_t *ret_offset) {
     uint64_t first, end, offset;
-    const char *p = hex(l->bytes, &first);
+    const char *p = hex(line->bytes, &first);
     if (*p != '-') {
         return false;
     }
@@ -72,23 +77,23 @@ static bool holds(const struct map_line *l, uint64_t address, const char **ret_p
 }
 
 /* Finds the mapping that contains the address. Speed does not matter, because this runs once. */
-static bool find(int fd, uint64_t address, struct map_line *l, const char **ret_path, uint64_t *ret_offset) {
+static bool find(int fd, uint64_t address, struct map_line *line, const char **ret_path, uint64_t *ret_offset) {
     char bytes[READ_BYTES];
     ssize_t n;
-    l->size = 0;
+    line->size = 0;
     while ((n = read(fd, bytes, sizeof(bytes))) > 0) {
         for (ssize_t i = 0; i < n; i++) {
             if (bytes[i] != '\n') {
-                if (l->size < sizeof(l->bytes) - 1) {
-                    l->bytes[l->size++] = bytes[i];
+                if (line->size < sizeof(line->bytes) - 1) {
+                    line->bytes[line->size++] = bytes[i];
                 }
                 continue;
             }
-            l->bytes[l->size] = '\0';
-            if (holds(l, address, ret_path, ret_offset)) {
+            line->bytes[line->size] = '\0';
+            if (holds(line, address, ret_path, ret_offset)) {
                 return true;
             }
-            l->size = 0;
+            line->size = 0;
         }
     }
     return false;
@@ -103,14 +108,14 @@ struct fault_message {
     size_t size;
 };
 
-static void add(struct fault_message *w, const char *text) {
-    size_t size = strlen(text), free_space = sizeof(w->bytes) - w->size;
-    size = size < free_space ? size : free_space;
-    memcpy(w->bytes + w->size, text, size);
-    w->size += size;
+static void add(struct fault_message *message, const char *text) {
+    size_t size = strlen(text), free_space = sizeof(message->bytes) - message->size;
+    size = MIN(size, free_space);
+    memcpy(message->bytes + message->size, text, size);
+    message->size += size;
 }
 
-static void add_number(struct fault_message *w, uint64_t number) {
+static void add_number(struct fault_message *message, uint64_t number) {
     char digits[DIGITS_MAX + 1];
     size_t at = DIGITS_MAX;
     digits[at] = '\0';
@@ -118,7 +123,7 @@ static void add_number(struct fault_message *w, uint64_t number) {
         digits[--at] = (char)('0' + number % 10);
         number /= 10;
     } while (number > 0);
-    add(w, digits + at);
+    add(message, digits + at);
 }
 
 /* Has the effect of store_suspect(), if the file is a store's. It may also be the program or a library. */
@@ -166,5 +171,8 @@ static void on_fault(int number, siginfo_t *info, void *context) {
  */
 bool uv_fault_watch(void) {
     struct sigaction action = {.sa_sigaction = on_fault, .sa_flags = SA_SIGINFO};
-    return sigemptyset(&action.sa_mask) == 0 && sigaction(SIGBUS, &action, NULL) == 0;
+    if (sigemptyset(&action.sa_mask) != 0) {
+        return false;
+    }
+    return sigaction(SIGBUS, &action, NULL) == 0;
 }

@@ -21,7 +21,10 @@ struct uv_memory {
 /* Minor page faults count the pages that the process has newly touched. */
 static uint64_t faults(void) {
     uv_rusage_t usage;
-    return uv_getrusage(&usage) == 0 ? usage.ru_minflt : 0;
+    if (uv_getrusage(&usage) != 0) {
+        return 0;
+    }
+    return usage.ru_minflt;
 }
 
 static void memory_look(uv_timer_t *timer) {

@@ -20,19 +20,33 @@ static bool conn_made_progress(struct net_conn *c) {
     return less;
 }
 
+/* A closing connection gets a limited number of further periods, as long as it makes progress. */
+static void conn_on_close_deadline(struct net_conn *c) {
+    if (!conn_made_progress(c)) {
+        conn_destroy(c, 0);
+        return;
+    }
+    c->close_periods++;
+    if (c->close_periods < NET_CLOSE_PERIODS) {
+        conn_set_deadline(c, &c->net->closings, NET_CLOSE_MS);
+    } else {
+        conn_destroy(c, 0);
+    }
+}
+
 static void conn_on_deadline(struct net_conn *c) {
     if (c->state == CONN_OPEN) {
         conn_flush(c);
     } else if (c->state == CONN_CONNECTING) {
         conn_attempt_failed(c, UV_ETIMEDOUT);
-    } else if (c->state == CONN_FLUSHING && conn_made_progress(c) && ++c->close_periods < NET_CLOSE_PERIODS) {
-        conn_set_deadline(c, &c->net->closings, NET_CLOSE_MS);
+    } else if (c->state == CONN_FLUSHING) {
+        conn_on_close_deadline(c);
     } else {
         conn_destroy(c, c->state == CONN_RESOLVING ? ERR_UNREACHABLE : 0);
     }
 }
 
-static void net_on_timer(uv_timer_t *timer) {
+void net_on_timer(uv_timer_t *timer) {
     struct net *n = timer->data;
     CHECK(n->magic == NET_MAGIC);
     uint64_t now = uv_now(n->loop);
@@ -97,7 +111,6 @@ int net_new(uv_loop_t *loop, struct net **ret_net) {
     }
     n->magic = NET_MAGIC;
     n->loop = loop;
-    n->expired = net_on_timer;
     net_limit(n, NET_CONNS_MAX, NET_CONNS_MAX);
     TAILQ_INIT(&n->conns);
     TAILQ_INIT(&n->turn);

@@ -76,13 +76,19 @@ static int host_parse(const char *text, size_t size, struct net_addr *out) {
     int port = out->port_number;
     out->numeric = true;
     if (bracketed) {
-        return uv_ip6_addr(out->host, port, &out->in6) == 0 ? 0 : ERR_INVALID;
+        if (uv_ip6_addr(out->host, port, &out->in6) != 0) {
+            return ERR_INVALID;
+        }
+        return 0;
     }
     if (uv_ip4_addr(out->host, port, &out->in) == 0) {
         return 0;
     }
     out->numeric = false;
-    return name_valid(out->host) ? 0 : ERR_INVALID;
+    if (!name_valid(out->host)) {
+        return ERR_INVALID;
+    }
+    return 0;
 }
 
 int net_addr_parse(const char *text, struct net_addr *out) {
@@ -92,14 +98,10 @@ int net_addr_parse(const char *text, struct net_addr *out) {
         return ERR_INVALID;
     }
     struct net_addr addr = {.numeric = false};
-    int rc = port_parse(colon + 1, &addr);
-    if (rc == 0) {
-        rc = host_parse(text, (size_t)(colon - text), &addr);
-    }
-    if (rc == 0) {
-        *out = addr;
-    }
-    return rc;
+    TRY(port_parse(colon + 1, &addr));
+    TRY(host_parse(text, (size_t)(colon - text), &addr));
+    *out = addr;
+    return 0;
 }
 
 bool net_domain_valid(const char *text) {

@@ -9,6 +9,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/uv/net_internal.h"
 
 #define KEEPALIVE_S 1
@@ -76,8 +77,12 @@ void conn_set_state(struct net_conn *c, enum conn_state to) {
 
 int conn_init_handle(struct net_conn *c) {
     CHECK(c->kind == NET_PEER || c->kind == NET_LOCAL);
-    int uv_error = c->kind == NET_PEER ? uv_tcp_init(c->net->loop, &c->handle.tcp)
-                                       : uv_pipe_init(c->net->loop, &c->handle.pipe, 0);
+    int uv_error;
+    if (c->kind == NET_PEER) {
+        uv_error = uv_tcp_init(c->net->loop, &c->handle.tcp);
+    } else {
+        uv_error = uv_pipe_init(c->net->loop, &c->handle.pipe, 0);
+    }
     if (uv_error != 0) {
         return net_error(uv_error);
     }
@@ -111,15 +116,15 @@ int conn_new(struct net *n, enum net_kind kind, enum conn_state state, struct ne
 }
 
 /* Nearly every turn of a busy loop needs a few large segments, and the last ones are still in the processor's cache. */
-static void segment_free(struct net *n, struct net_segment *s) {
-    if (s->bytes == s->own && s->capacity == SEGMENT_LARGE && n->spare_count < NET_SPARE_SEGMENTS) {
-        n->spare[n->spare_count++] = s;
+static void segment_free(struct net *n, struct net_segment *segment) {
+    if (segment->bytes == segment->own && segment->capacity == SEGMENT_LARGE && n->spare_count < NET_SPARE_SEGMENTS) {
+        n->spare[n->spare_count++] = segment;
         return;
     }
-    if (s->bytes != s->own) {
-        free(s->bytes);
+    if (segment->bytes != segment->own) {
+        free(segment->bytes);
     }
-    free(s);
+    free(segment);
 }
 
 void conn_free(struct net_conn *c) {
@@ -175,7 +180,11 @@ void conn_destroy(struct net_conn *c, int status) {
 /* After net_close(), errors are not reported and the status is 0. */
 static void conn_fail(struct net_conn *c, int uv_error) {
     CHECK(c->state == CONN_OPEN || c->state == CONN_FLUSHING || c->state == CONN_LINGERING);
-    conn_destroy(c, c->state == CONN_OPEN ? net_error(uv_error) : 0);
+    if (c->state == CONN_OPEN) {
+        conn_destroy(c, net_error(uv_error));
+    } else {
+        conn_destroy(c, 0);
+    }
 }
 
 /* --- deadlines -------------------------------------------------------------------------------------------------- */
@@ -188,7 +197,9 @@ void net_arm(struct net *n) {
                                        TAILQ_FIRST(&n->throttled)};
     const struct net_listener *l;
     for (size_t i = 0; i < sizeof(firsts) / sizeof(firsts[0]); i++) {
-        at = firsts[i] && firsts[i]->deadline_ms < at ? firsts[i]->deadline_ms : at;
+        if (firsts[i] && firsts[i]->deadline_ms < at) {
+            at = firsts[i]->deadline_ms;
+        }
     }
     SLIST_FOREACH(l, &n->listeners, link) {
         if (l->starved && now + NET_ACCEPT_RETRY_MS < at) {
@@ -198,7 +209,7 @@ void net_arm(struct net *n) {
     if (at == UINT64_MAX) {
         CHECK(uv_timer_stop(&n->timer) == 0);
     } else {
-        CHECK(uv_timer_start(&n->timer, n->expired, at > now ? at - now : 0, 0) == 0);
+        CHECK(uv_timer_start(&n->timer, net_on_timer, at > now ? at - now : 0, 0) == 0);
     }
 }
 
@@ -254,8 +265,12 @@ static void conn_update_reading(struct net_conn *c) {
         return;
     }
     c->reading = want;
-    int uv_error =
-        want ? uv_read_start(&c->handle.stream, conn_on_alloc, conn_on_read) : uv_read_stop(&c->handle.stream);
+    int uv_error;
+    if (want) {
+        uv_error = uv_read_start(&c->handle.stream, conn_on_alloc, conn_on_read);
+    } else {
+        uv_error = uv_read_stop(&c->handle.stream);
+    }
     if (uv_error != 0) {
         conn_fail(c, uv_error);
     }
@@ -279,7 +294,7 @@ void net_resume(struct net_conn *c) {
 
 void net_set_read_limit(struct net_conn *c, size_t most) {
     CHECK(c->magic == CONN_MAGIC && most > 0);
-    c->read_most = most < NET_READ_MAX ? most : NET_READ_MAX;
+    c->read_most = MIN(most, NET_READ_MAX);
 }
 
 /* --- sending ---------------------------------------------------------------------------------------------------- */
@@ -290,7 +305,7 @@ static void conn_out_drop(struct net_conn *c, size_t size) {
     while (size > 0) {
         struct net_segment *s = STAILQ_FIRST(&c->out);
         CHECK(s);
-        size_t take = s->end - s->start < size ? s->end - s->start : size;
+        size_t take = MIN(s->end - s->start, size);
         s->start += take;
         size -= take;
         if (s->start < s->end) {
@@ -308,7 +323,7 @@ static unsigned conn_out_gather(const struct net_conn *c, size_t most, uv_buf_t 
     struct net_segment *s;
     STAILQ_FOREACH(s, &c->out, link) {
         size_t free_space = most - size;
-        size_t take = s->end - s->start < free_space ? s->end - s->start : free_space;
+        size_t take = MIN(s->end - s->start, free_space);
         if (count == SEND_IOVS || take == 0) {
             break;
         }
@@ -375,7 +390,7 @@ static void conn_write(struct net_conn *c, size_t most) {
 /* Returns the bytes that the connection may send now, and charges them. After 0 it waits for its deadline. */
 static size_t conn_take_allowance(struct net_conn *c) {
     struct throttle *t = &c->net->throttle;
-    size_t size = c->unsent < SEND_MAX ? c->unsent : SEND_MAX;
+    size_t size = MIN(c->unsent, SEND_MAX);
     if (t->rate == 0 || c->kind != NET_PEER || c->state != CONN_OPEN) {
         return size;
     }
@@ -386,11 +401,15 @@ static size_t conn_take_allowance(struct net_conn *c) {
         return 0;
     }
     c->has_waited = false;
-    const uint64_t debt_left_ms = wait_ms < URGENT_DEBT_MAX_MS ? URGENT_DEBT_MAX_MS - wait_ms : 0;
-    const uint64_t most = c->bulk ? throttle_step(t) : t->rate / 1000 * debt_left_ms;
-    const size_t charged = size < most ? size : (size_t)most;
-    throttle_charge(t, now_ms, charged);
-    return c->bulk ? charged : size;
+    if (c->bulk) {
+        const uint64_t step = throttle_step(t);
+        size = (size_t)MIN(size, step);
+        throttle_charge(t, now_ms, size);
+    } else {
+        const uint64_t debt_left_ms = URGENT_DEBT_MAX_MS - MIN(wait_ms, URGENT_DEBT_MAX_MS);
+        throttle_charge(t, now_ms, MIN(size, t->rate / 1000 * debt_left_ms));
+    }
+    return size;
 }
 
 void net_set_bulk(struct net_conn *c) {
@@ -417,7 +436,7 @@ void conn_flush(struct net_conn *c) {
             conn_out_drop(c, (size_t)sent);
         }
         if (sent < 0 || (size_t)sent < size) {
-            conn_write(c, most - (sent > 0 ? (size_t)sent : 0));
+            conn_write(c, most - (size_t)MAX(sent, 0));
             return;
         }
     }
@@ -435,9 +454,16 @@ static void conn_enter_turn(struct net_conn *c) {
 }
 
 static struct net_segment *segment_new(struct net *n, size_t size) {
-    size_t capacity = size <= SEGMENT_SMALL ? SEGMENT_SMALL : size <= SEGMENT_LARGE ? SEGMENT_LARGE : size;
-    struct net_segment *s =
-        capacity == SEGMENT_LARGE && n->spare_count > 0 ? n->spare[--n->spare_count] : malloc(sizeof(*s) + capacity);
+    size_t capacity = SEGMENT_SMALL;
+    if (size > SEGMENT_SMALL) {
+        capacity = MAX(size, SEGMENT_LARGE);
+    }
+    struct net_segment *s;
+    if (capacity == SEGMENT_LARGE && n->spare_count > 0) {
+        s = n->spare[--n->spare_count];
+    } else {
+        s = malloc(sizeof(*s) + capacity);
+    }
     if (!s) {
         return NULL;
     }
@@ -455,10 +481,10 @@ static void conn_appended(struct net_conn *c, size_t size) {
     }
 }
 
-static void segment_append(struct net_segment *s, const uint8_t *bytes, size_t size) {
-    CHECK(size <= s->capacity - s->end);
-    memcpy(s->bytes + s->end, bytes, size);
-    s->end += size;
+static void segment_append(struct net_segment *segment, const uint8_t *bytes, size_t size) {
+    CHECK(size <= segment->capacity - segment->end);
+    memcpy(segment->bytes + segment->end, bytes, size);
+    segment->end += size;
 }
 
 int net_send(struct net_conn *c, const uint8_t *bytes, size_t size) {
@@ -472,7 +498,7 @@ int net_send(struct net_conn *c, const uint8_t *bytes, size_t size) {
     }
     struct net_segment *tail = STAILQ_LAST(&c->out, net_segment, link);
     size_t free_space = tail ? tail->capacity - tail->end : 0;
-    size_t first = size < free_space ? size : free_space;
+    size_t first = MIN(size, free_space);
     if (size > first) {
         struct net_segment *s = segment_new(c->net, size - first);
         if (!s) {
@@ -491,11 +517,15 @@ int net_send(struct net_conn *c, const uint8_t *bytes, size_t size) {
 int net_send_owned(struct net_conn *c, uint8_t *buffer, const uint8_t *bytes, size_t size) {
     CHECK(c->magic == CONN_MAGIC);
     CHECK(bytes >= buffer && size > 0);
+    if (c->state >= CONN_FLUSHING) {
+        free(buffer);
+        return ERR_CLOSED;
+    }
     /* The spare byte keeps `own` from having the address of another allocation. */
-    struct net_segment *s = c->state < CONN_FLUSHING ? malloc(sizeof(*s) + 1) : NULL;
+    struct net_segment *s = malloc(sizeof(*s) + 1);
     if (!s) {
         free(buffer);
-        return c->state < CONN_FLUSHING ? ERR_NOMEM : ERR_CLOSED;
+        return ERR_NOMEM;
     }
     s->bytes = buffer;
     s->start = (size_t)(bytes - buffer);

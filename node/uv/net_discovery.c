@@ -15,33 +15,37 @@
 #define INTERFACE_SIZE (INET6_ADDRSTRLEN + 1 + UV_IF_NAMESIZE)
 
 /* Formats an interface's address as libuv's multicast functions expect it. */
-static void name_interface(const uv_interface_address_t *i, char out[INTERFACE_SIZE]) {
+static void name_interface(const uv_interface_address_t *interface, char out[INTERFACE_SIZE]) {
     char ip[INET6_ADDRSTRLEN] = "";
-    if (i->address.address4.sin_family == AF_INET) {
-        CHECK(uv_ip4_name(&i->address.address4, ip, sizeof(ip)) == 0);
+    if (interface->address.address4.sin_family == AF_INET) {
+        CHECK(uv_ip4_name(&interface->address.address4, ip, sizeof(ip)) == 0);
         (void)snprintf(out, INTERFACE_SIZE, "%s", ip);
     } else {
-        CHECK(uv_ip6_name(&i->address.address6, ip, sizeof(ip)) == 0);
-        (void)snprintf(out, INTERFACE_SIZE, "%s%%%s", ip, i->name);
+        CHECK(uv_ip6_name(&interface->address.address6, ip, sizeof(ip)) == 0);
+        (void)snprintf(out, INTERFACE_SIZE, "%s%%%s", ip, interface->name);
     }
 }
 
 /* Whether to use this address. Skips loopback, and all but the first of an interface's consecutive IPv6 addresses. */
-static bool counts(const uv_interface_address_t *i, const uv_interface_address_t *before) {
-    bool v6 = i->address.address4.sin_family == AF_INET6;
-    bool again = v6 && before && before->address.address4.sin_family == AF_INET6 && strcmp(i->name, before->name) == 0;
-    return !i->is_internal && !again;
+static bool counts(const uv_interface_address_t *interface, const uv_interface_address_t *before) {
+    bool v6 = interface->address.address4.sin_family == AF_INET6;
+    bool again =
+        v6 && before && before->address.address4.sin_family == AF_INET6 && strcmp(interface->name, before->name) == 0;
+    return !interface->is_internal && !again;
 }
 
-static bool has_address(const uv_interface_address_t *i, const struct net_addr *addr) {
-    if (i->address.address4.sin_family != addr->sa.sa_family) {
+static bool has_address(const uv_interface_address_t *interface, const struct net_addr *addr) {
+    if (interface->address.address4.sin_family != addr->sa.sa_family) {
         return false;
     }
-    return addr->sa.sa_family == AF_INET ? i->address.address4.sin_addr.s_addr == addr->in.sin_addr.s_addr
-                                         : IN6_ARE_ADDR_EQUAL(&i->address.address6.sin6_addr, &addr->in6.sin6_addr);
+    if (addr->sa.sa_family == AF_INET) {
+        return interface->address.address4.sin_addr.s_addr == addr->in.sin_addr.s_addr;
+    }
+    return IN6_ARE_ADDR_EQUAL(&interface->address.address6.sin6_addr, &addr->in6.sin6_addr);
 }
 
-static void on_every_interface(struct net *n, void (*act)(struct net_discovery *a, bool v6, const char *interface)) {
+static void on_every_interface(struct net *n,
+                               void (*act)(struct net_discovery *discovery, bool v6, const char *interface)) {
     uv_interface_address_t *all;
     char name[INTERFACE_SIZE];
     int count;
@@ -50,8 +54,12 @@ static void on_every_interface(struct net *n, void (*act)(struct net_discovery *
     }
     for (int i = 0; i < count; i++) {
         bool v6 = all[i].address.address4.sin_family == AF_INET6;
-        bool used = net_addr_is_wildcard(&n->discovery.listen) ? counts(&all[i], i > 0 ? &all[i - 1] : NULL)
-                                                               : has_address(&all[i], &n->discovery.listen);
+        bool used;
+        if (net_addr_is_wildcard(&n->discovery.listen)) {
+            used = counts(&all[i], i > 0 ? &all[i - 1] : NULL);
+        } else {
+            used = has_address(&all[i], &n->discovery.listen);
+        }
         if (used && n->discovery.open[v6]) {
             name_interface(&all[i], name);
             act(&n->discovery, v6, name);
@@ -60,8 +68,8 @@ static void on_every_interface(struct net *n, void (*act)(struct net_discovery *
     uv_free_interface_addresses(all, count);
 }
 
-static void join(struct net_discovery *a, bool v6, const char *interface) {
-    (void)uv_udp_set_membership(&a->sockets[v6], v6 ? GROUP_V6 : GROUP_V4, interface, UV_JOIN_GROUP);
+static void join(struct net_discovery *discovery, bool v6, const char *interface) {
+    (void)uv_udp_set_membership(&discovery->sockets[v6], v6 ? GROUP_V6 : GROUP_V4, interface, UV_JOIN_GROUP);
 }
 
 static void discovery_on_timer(uv_timer_t *timer) {
@@ -91,24 +99,31 @@ static unsigned interface_index(const struct net_addr *addr) {
         return 0;
     }
     for (int i = 0; i < count && index == 0; i++) {
-        index = !all[i].is_internal && has_address(&all[i], addr) ? if_nametoindex(all[i].name) : 0;
+        if (!all[i].is_internal && has_address(&all[i], addr)) {
+            index = if_nametoindex(all[i].name);
+        }
     }
     uv_free_interface_addresses(all, count);
     return index;
 }
 
+static void group_address(bool v6, struct net_addr *out) {
+    const char *text = v6 ? "[" GROUP_V6 "]:" PORT : GROUP_V4 ":" PORT;
+    CHECK(net_addr_parse(text, out) == 0);
+}
+
 /* A socket that is bound to the group receives no unicast datagrams. False: this family is not used. */
-static bool choose_address(const struct net_discovery *a, bool v6, struct net_addr *out) {
-    bool listens_v6 = a->listen.sa.sa_family == AF_INET6;
-    if (a->disabled || !a->listen.numeric) {
+static bool choose_address(const struct net_discovery *discovery, bool v6, struct net_addr *out) {
+    bool listens_v6 = discovery->listen.sa.sa_family == AF_INET6;
+    if (discovery->disabled || !discovery->listen.numeric) {
         return false;
     }
-    if (net_addr_is_wildcard(&a->listen)) {
+    if (net_addr_is_wildcard(&discovery->listen)) {
         CHECK(net_addr_parse(v6 ? "[::]:" PORT : "0.0.0.0:" PORT, out) == 0);
         return listens_v6 || !v6;
     }
-    unsigned index = interface_index(&a->listen);
-    CHECK(net_addr_parse(v6 ? "[" GROUP_V6 "]:" PORT : GROUP_V4 ":" PORT, out) == 0);
+    unsigned index = interface_index(&discovery->listen);
+    group_address(v6, out);
     if (v6) {
         out->in6.sin6_scope_id = index;
     }
@@ -123,11 +138,18 @@ static void open_socket(struct net *n, bool v6) {
     const int off = 0;
     CHECK(uv_udp_init(n->loop, socket) == 0);
     socket->data = n;
-    a->open[v6] = choose_address(a, v6, &addr) &&
-                  uv_udp_bind(socket, &addr.sa, UV_UDP_REUSEADDR | (v6 ? UV_UDP_IPV6ONLY : 0)) == 0 &&
-                  uv_udp_recv_start(socket, discovery_on_alloc, discovery_on_datagram) == 0;
+    if (!choose_address(a, v6, &addr)) {
+        return;
+    }
+    if (uv_udp_bind(socket, &addr.sa, UV_UDP_REUSEADDR | (v6 ? UV_UDP_IPV6ONLY : 0)) != 0) {
+        return;
+    }
+    if (uv_udp_recv_start(socket, discovery_on_alloc, discovery_on_datagram) != 0) {
+        return;
+    }
+    a->open[v6] = true;
     /* Otherwise the socket also receives from interfaces on which only other programs have joined the group. */
-    if (a->open[v6] && !v6 && uv_fileno((uv_handle_t *)socket, &fd) == 0) {
+    if (!v6 && uv_fileno((uv_handle_t *)socket, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_IP, IP_MULTICAST_ALL, &off, sizeof(off));
     }
 }
@@ -162,12 +184,12 @@ void net_discovery_listen(struct net *n, net_discovery_cb *on_datagram, void *ct
     }
 }
 
-static void report(struct net_discovery *a, bool v6, const char *interface) {
+static void report(struct net_discovery *discovery, bool v6, const char *interface) {
     struct net_addr to;
-    uv_buf_t bytes = uv_buf_init((char *)a->sent, (unsigned)a->sent_size);
-    CHECK(net_addr_parse(v6 ? "[" GROUP_V6 "]:" PORT : GROUP_V4 ":" PORT, &to) == 0);
-    if (uv_udp_set_multicast_interface(&a->sockets[v6], interface) == 0) {
-        (void)uv_udp_try_send(&a->sockets[v6], &bytes, 1, &to.sa);
+    uv_buf_t bytes = uv_buf_init((char *)discovery->sent, (unsigned)discovery->sent_size);
+    group_address(v6, &to);
+    if (uv_udp_set_multicast_interface(&discovery->sockets[v6], interface) == 0) {
+        (void)uv_udp_try_send(&discovery->sockets[v6], &bytes, 1, &to.sa);
     }
 }
 

@@ -145,7 +145,6 @@ struct net {
     uv_prepare_t prepare; /* sends the queued bytes just before the loop polls */
     uv_idle_t idle;       /* keeps the loop from blocking if sending has queued more bytes */
     uv_timer_t timer;     /* the earliest deadline */
-    uv_timer_cb expired;  /* the timer's callback */
     struct conn_queue conns;
     struct conn_queue turn;
     struct conn_queue attempts; /* this and `closings` each use one timeout, so they are sorted by deadline */
@@ -167,7 +166,8 @@ struct net {
     uint32_t spare_count;
 };
 
-/* Each file calls only those listed before it. net.c calls all of them. */
+/* net.c */
+void net_on_timer(uv_timer_t *timer); /* handles the deadlines that have passed */
 
 /* net_self.c: guesses this machine's reachable address and stores it in n->self. ERR_NOT_FOUND, ERR_IO. */
 int net_guess_self(struct net *n, bool stay, bool v6, uint16_t port);

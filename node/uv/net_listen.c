@@ -10,6 +10,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/uv/net_internal.h"
 
 static void conn_name_peer(struct net_conn *c) {
@@ -30,14 +31,18 @@ uint32_t net_peer_uid(const struct net_conn *c) {
     socklen_t size = sizeof(peer);
     uv_os_fd_t fd;
     CHECK(c->kind == NET_LOCAL);
-    bool known = uv_fileno((const uv_handle_t *)&c->handle, &fd) == 0 &&
-                 getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0;
-    return known ? peer.uid : UINT32_MAX;
+    if (uv_fileno((const uv_handle_t *)&c->handle, &fd) != 0) {
+        return UINT32_MAX;
+    }
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) {
+        return UINT32_MAX;
+    }
+    return peer.uid;
 }
 
 static bool net_is_full(const struct net *n, enum net_kind kind) {
     uint32_t half = n->locals_max / 2;
-    uint32_t reserve = half < NET_LOCAL_RESERVE ? half : NET_LOCAL_RESERVE;
+    uint32_t reserve = MIN(half, NET_LOCAL_RESERVE);
     if (kind == NET_LOCAL) {
         return n->local_count > n->locals_max || n->conn_count >= n->conns_max;
     }
@@ -54,7 +59,10 @@ void listener_accept(struct net_listener *l) {
     struct net *n = l->net;
     bool full = net_is_full(n, l->kind);
     struct net_conn *c;
-    l->starved = (full && l->kind == NET_LOCAL) || conn_new(n, l->kind, CONN_OPEN, &c) != 0;
+    l->starved = full && l->kind == NET_LOCAL;
+    if (!l->starved) {
+        l->starved = conn_new(n, l->kind, CONN_OPEN, &c) != 0;
+    }
     if (l->starved) {
         net_arm(n);
         return;
@@ -113,13 +121,8 @@ static int bind_tcp(struct net_listener *l, const struct net_addr *addr) {
 
 static int listen_tcp(struct net_listener *l, const char *text) {
     struct net_addr addr;
-    int rc = net_addr_parse(text, &addr);
-    if (rc == 0) {
-        rc = listen_addr(l->net, &addr);
-    }
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(net_addr_parse(text, &addr));
+    TRY(listen_addr(l->net, &addr));
     int uv_error = bind_tcp(l, &addr);
     if (uv_error == 0) {
         uv_error = uv_listen(&l->handle.stream, NET_BACKLOG, listener_on_connection);
@@ -130,7 +133,10 @@ static int listen_tcp(struct net_listener *l, const char *text) {
     if (uv_error == UV_EACCES) {
         return ERR_REFUSED;
     }
-    return uv_error == 0 ? 0 : net_error(uv_error);
+    if (uv_error != 0) {
+        return net_error(uv_error);
+    }
+    return 0;
 }
 
 /* --- Unix sockets ----------------------------------------------------------------------------------------------- */
@@ -157,7 +163,10 @@ static bool local_set_access(const struct net *n, const char *path) {
     if (!n->local_shared) {
         return chmod(path, S_IRUSR | S_IWUSR) == 0;
     }
-    return chown(path, (uid_t)-1, n->local_group) == 0 && chmod(path, S_IRUSR | S_IWUSR | S_IRGRP | S_IWGRP) == 0;
+    if (chown(path, (uid_t)-1, n->local_group) != 0) {
+        return false;
+    }
+    return chmod(path, S_IRUSR | S_IWUSR | S_IRGRP | S_IWGRP) == 0;
 }
 
 /*
@@ -170,16 +179,23 @@ static int listen_local(struct net_listener *l, const char *path) {
         return ERR_INVALID;
     }
     int uv_error = uv_pipe_bind(&l->handle.pipe, path);
-    if (uv_error == UV_EADDRINUSE && local_is_stale(path) && unlink(path) == 0) {
+    if (uv_error == UV_EADDRINUSE && local_is_stale(path)) {
+        if (unlink(path) != 0) {
+            return ERR_IN_USE;
+        }
         uv_error = uv_pipe_bind(&l->handle.pipe, path);
     }
-    if (uv_error == 0 && !local_set_access(l->net, path)) {
+    if (uv_error != 0) {
+        return net_error(uv_error);
+    }
+    if (!local_set_access(l->net, path)) {
         return ERR_IO;
     }
-    if (uv_error == 0) {
-        uv_error = uv_listen(&l->handle.stream, NET_BACKLOG, listener_on_connection);
+    uv_error = uv_listen(&l->handle.stream, NET_BACKLOG, listener_on_connection);
+    if (uv_error != 0) {
+        return net_error(uv_error);
     }
-    return uv_error == 0 ? 0 : net_error(uv_error);
+    return 0;
 }
 
 /* --- the port --------------------------------------------------------------------------------------------------- */
@@ -232,7 +248,12 @@ int net_listen(struct net *n, enum net_kind kind, const char *addr, net_accept_c
     }
     l->accept = accept;
     l->accept_ctx = ctx;
-    int rc = kind == NET_PEER ? listen_tcp(l, addr) : listen_local(l, addr);
+    int rc;
+    if (kind == NET_PEER) {
+        rc = listen_tcp(l, addr);
+    } else {
+        rc = listen_local(l, addr);
+    }
     if (rc != 0) {
         uv_close(&l->handle.base, listener_on_closed);
         return rc;
@@ -248,7 +269,7 @@ int net_listen(struct net *n, enum net_kind kind, const char *addr, net_accept_c
 int net_address(struct net *n, bool stay, char *ret_addr, size_t size) {
     struct net_listener *l;
     struct net_addr bound = {0};
-    int bound_size = sizeof(bound.in6), rc = 0;
+    int bound_size = sizeof(bound.in6);
     SLIST_FOREACH(l, &n->listeners, link) {
         if (l->kind == NET_PEER) {
             break;
@@ -261,15 +282,13 @@ int net_address(struct net *n, bool stay, char *ret_addr, size_t size) {
     bool v6 = bound.sa.sa_family == AF_INET6;
     bound.numeric = true;
     if (net_addr_is_wildcard(&bound)) {
-        rc = net_guess_self(n, stay, v6, ntohs(v6 ? bound.in6.sin6_port : bound.in.sin_port));
+        TRY(net_guess_self(n, stay, v6, ntohs(v6 ? bound.in6.sin6_port : bound.in.sin_port)));
     } else {
         net_addr_format(&bound.sa, n->self);
     }
-    if (!rc && strlen(n->self) >= size) {
+    if (strlen(n->self) >= size) {
         return ERR_TOO_LARGE;
     }
-    if (!rc) {
-        memcpy(ret_addr, n->self, strlen(n->self) + 1);
-    }
-    return rc;
+    memcpy(ret_addr, n->self, strlen(n->self) + 1);
+    return 0;
 }

@@ -12,20 +12,23 @@
 
 enum { RANK_NONE, RANK_LOOPBACK, RANK_V6, RANK_V4, RANK_ROUTE, RANK_SAME };
 
-static int address_rank(const struct ifaddrs *i, bool v6_too) {
-    if (!i->ifa_addr || !(i->ifa_flags & IFF_UP)) {
+static int address_rank(const struct ifaddrs *interface, bool v6_too) {
+    if (!interface->ifa_addr || !(interface->ifa_flags & IFF_UP)) {
         return RANK_NONE;
     }
-    bool loopback = (i->ifa_flags & IFF_LOOPBACK) != 0;
-    if (i->ifa_addr->sa_family == AF_INET) {
+    bool loopback = (interface->ifa_flags & IFF_LOOPBACK) != 0;
+    if (interface->ifa_addr->sa_family == AF_INET) {
         return loopback ? RANK_LOOPBACK : RANK_V4;
     }
-    if (i->ifa_addr->sa_family != AF_INET6 || !v6_too || loopback) {
+    if (interface->ifa_addr->sa_family != AF_INET6 || !v6_too || loopback) {
         return RANK_NONE;
     }
     struct sockaddr_in6 in6;
-    memcpy(&in6, i->ifa_addr, sizeof(in6));
-    return IN6_IS_ADDR_LINKLOCAL(&in6.sin6_addr) ? RANK_NONE : RANK_V6;
+    memcpy(&in6, interface->ifa_addr, sizeof(in6));
+    if (IN6_IS_ADDR_LINKLOCAL(&in6.sin6_addr)) {
+        return RANK_NONE;
+    }
+    return RANK_V6;
 }
 
 static void format(const struct sockaddr *sa, uint16_t port, char out[NET_ADDR_SIZE]) {
@@ -48,14 +51,20 @@ static bool leaves_from(const char *far, uint16_t port, char out[NET_ADDR_SIZE])
     CHECK(net_addr_parse(far, &to) == 0 && to.numeric);
     bool v6 = to.sa.sa_family == AF_INET6;
     int fd = socket(to.sa.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    bool found = fd >= 0 && connect(fd, &to.sa, v6 ? sizeof(to.in6) : sizeof(to.in)) == 0 &&
-                 getsockname(fd, (struct sockaddr *)&own, &size) == 0;
-    if (found) {
-        format((const struct sockaddr *)&own, port, out);
+    bool found = false;
+    if (fd < 0) {
+        return false;
     }
-    if (fd >= 0) {
-        (void)close(fd);
+    if (connect(fd, &to.sa, v6 ? sizeof(to.in6) : sizeof(to.in)) != 0) {
+        goto done;
     }
+    if (getsockname(fd, (struct sockaddr *)&own, &size) != 0) {
+        goto done;
+    }
+    format((const struct sockaddr *)&own, port, out);
+    found = true;
+done:
+    (void)close(fd);
     return found;
 }
 
@@ -65,8 +74,10 @@ static bool leaves_from(const char *far, uint16_t port, char out[NET_ADDR_SIZE])
  * (RFC 5737, RFC 3849).
  */
 static void find_way_out(bool v6, uint16_t port, char out[NET_ADDR_SIZE]) {
-    if (!leaves_from("192.0.2.1:9", port, out) && !(v6 && leaves_from("[2001:db8::1]:9", port, out))) {
-        out[0] = '\0';
+    out[0] = '\0';
+    const bool found = leaves_from("192.0.2.1:9", port, out);
+    if (!found && v6) {
+        (void)leaves_from("[2001:db8::1]:9", port, out);
     }
 }
 
@@ -87,8 +98,12 @@ int net_guess_self(struct net *n, bool stay, bool v6, uint16_t port) {
             continue;
         }
         format(i->ifa_addr, port, text);
-        rank = strcmp(text, way_out) == 0 ? RANK_ROUTE : rank;
-        rank = stay && rank > RANK_LOOPBACK && strcmp(text, n->self) == 0 ? RANK_SAME : rank;
+        if (strcmp(text, way_out) == 0) {
+            rank = RANK_ROUTE;
+        }
+        if (stay && rank > RANK_LOOPBACK && strcmp(text, n->self) == 0) {
+            rank = RANK_SAME;
+        }
         if (rank > best_rank) {
             memcpy(best, text, sizeof(best));
             best_rank = rank;

@@ -48,7 +48,11 @@ static void response_received(void *ctx, int status, int timeouts, unsigned char
     struct net_addr addr;
     (void)timeouts;
     l->finished = true;
-    l->status = status == ARES_SUCCESS ? ares_parse_srv_reply(bytes, size, &records) : status;
+    if (status == ARES_SUCCESS) {
+        l->status = ares_parse_srv_reply(bytes, size, &records);
+    } else {
+        l->status = status;
+    }
     for (const struct ares_srv_reply *r = records; r && l->count < FOUND_MAX; r = r->next) {
         (void)snprintf(l->addrs[l->count], NET_ADDR_SIZE, "%s:%u", r->host, r->port);
         l->count += net_addr_parse(l->addrs[l->count], &addr) == 0 && addr.port_number != 0;
@@ -62,15 +66,22 @@ static void poll_sockets(ares_channel channel) {
     unsigned bits = (unsigned)ares_getsock(channel, sockets, ARES_GETSOCK_MAXNUM);
     nfds_t count = 0;
     for (unsigned i = 0; i < ARES_GETSOCK_MAXNUM; i++) {
-        int events = (bits >> i & 1 ? POLLIN : 0) | (bits >> (ARES_GETSOCK_MAXNUM + i) & 1 ? POLLOUT : 0);
+        int events = 0;
+        if (bits >> i & 1) {
+            events |= POLLIN;
+        }
+        if (bits >> (ARES_GETSOCK_MAXNUM + i) & 1) {
+            events |= POLLOUT;
+        }
         if (events != 0) {
             fds[count++] = (struct pollfd){.fd = sockets[i], .events = (short)events};
         }
     }
     (void)poll(fds, count, POLL_MS);
     for (nfds_t i = 0; i < count; i++) {
-        ares_process_fd(channel, fds[i].revents & ~POLLOUT ? fds[i].fd : ARES_SOCKET_BAD,
-                        fds[i].revents & POLLOUT ? fds[i].fd : ARES_SOCKET_BAD);
+        const ares_socket_t readable = fds[i].revents & ~POLLOUT ? fds[i].fd : ARES_SOCKET_BAD;
+        const ares_socket_t writable = fds[i].revents & POLLOUT ? fds[i].fd : ARES_SOCKET_BAD;
+        ares_process_fd(channel, readable, writable);
     }
     ares_process_fd(channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
 }
@@ -137,8 +148,11 @@ void net_find(struct net *n, const char *domain, net_found_cb *found, net_not_fo
     l->not_found = not_found;
     l->ctx = ctx;
     int size = snprintf(l->name, sizeof(l->name), SERVICE "%s", domain);
-    if (size < 0 || (size_t)size >= sizeof(l->name) ||
-        uv_queue_work(n->loop, &l->work, lookup_run, lookup_finished) != 0) {
+    if (size < 0 || (size_t)size >= sizeof(l->name)) {
+        free(l);
+        return;
+    }
+    if (uv_queue_work(n->loop, &l->work, lookup_run, lookup_finished) != 0) {
         free(l);
         return;
     }

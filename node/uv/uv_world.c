@@ -64,14 +64,10 @@ int uv_world_on_signal(struct uv_world *w, void (*stop)(void *ctx), void (*hangu
 }
 
 static int world_open_ports(struct uv_world *w) {
-    int rc = clock_new(w->loop, &w->clock);
-    if (rc == 0) {
-        rc = net_new(w->loop, &w->net);
-    }
-    if (rc == 0) {
-        rc = random_new(&w->random);
-    }
-    return rc ? rc : memory_watch(w->loop, &w->memory);
+    TRY(clock_new(w->loop, &w->clock));
+    TRY(net_new(w->loop, &w->net));
+    TRY(random_new(&w->random));
+    return memory_watch(w->loop, &w->memory);
 }
 
 /* libuv makes only small allocations, and aborts silently if some of them fail. These wrappers abort with a message. */
@@ -97,7 +93,10 @@ int uv_world_init(struct uv_world *w) {
     memset(w, 0, sizeof(*w));
     CHECK(uv_replace_allocator(uv_alloc, uv_alloc_again, uv_alloc_zeroed, free) == 0);
     struct sigaction ignore = {.sa_handler = SIG_IGN};
-    if (sigaction(SIGPIPE, &ignore, NULL) != 0 || !uv_fault_watch()) {
+    if (sigaction(SIGPIPE, &ignore, NULL) != 0) {
+        return ERR_IO;
+    }
+    if (!uv_fault_watch()) {
         return ERR_IO;
     }
     w->loop = calloc(1, sizeof(*w->loop));
@@ -108,9 +107,13 @@ int uv_world_init(struct uv_world *w) {
     if (uv_error != 0) {
         free(w->loop);
         w->loop = NULL;
-        return uv_error == UV_ENOMEM                            ? ERR_NOMEM
-               : uv_error == UV_EMFILE || uv_error == UV_ENFILE ? ERR_NO_FILES
-                                                                : ERR_IO;
+        if (uv_error == UV_ENOMEM) {
+            return ERR_NOMEM;
+        }
+        if (uv_error == UV_EMFILE || uv_error == UV_ENFILE) {
+            return ERR_NO_FILES;
+        }
+        return ERR_IO;
     }
     int rc = world_open_ports(w);
     if (rc != 0) {

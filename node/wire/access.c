@@ -52,9 +52,16 @@ int access_read_hello(const struct session *session, struct access_hello *out) {
     uint8_t dh[32];
     size_t size;
     const uint8_t *bytes = session_remote_hello(session, &size);
-    bool proved = schema_decode(&access_hello_schema, bytes, size, out) == 0 && identity_dh_public(out->key, dh) == 0 &&
-                  memcmp(dh, session_remote_key(session), sizeof(dh)) == 0;
-    return proved ? 0 : ERR_AUTH;
+    if (schema_decode(&access_hello_schema, bytes, size, out) != 0) {
+        return ERR_AUTH;
+    }
+    if (identity_dh_public(out->key, dh) != 0) {
+        return ERR_AUTH;
+    }
+    if (memcmp(dh, session_remote_key(session), sizeof(dh)) != 0) {
+        return ERR_AUTH;
+    }
+    return 0;
 }
 
 const char *access_class_name(enum access_class access) {
@@ -73,7 +80,10 @@ bool access_name_valid(const char *name) {
 }
 
 uint64_t access_expires_ms(const struct access_record *record) {
-    return record->grant.lifetime_ms == 0 ? 0 : record->created_ms + record->grant.lifetime_ms;
+    if (record->grant.lifetime_ms == 0) {
+        return 0;
+    }
+    return record->created_ms + record->grant.lifetime_ms;
 }
 
 /* ---- prefixes --------------------------------------------------------------------------------------------------- */
@@ -102,7 +112,10 @@ static bool is_write_line(const char *line) {
 
 bool access_next_prefix(const struct access_rights *rights, struct access_prefix *at) {
     const char *start = at->bytes ? at->bytes + at->size + 1 : rights->prefixes;
-    const char *end = is_write_line(start) ? NULL : strchr(start, '\n');
+    if (is_write_line(start)) {
+        return false;
+    }
+    const char *end = strchr(start, '\n');
     if (end) {
         *at = (struct access_prefix){start, (size_t)(end - start)};
     }
@@ -141,7 +154,10 @@ static bool find_prefix(const struct access_rights *rights, const char *name, si
     bool qualified = has_bucket(name, size);
     for (*out = (struct access_prefix){0}; access_next_prefix(rights, out);) {
         struct access_prefix prefix = *out;
-        if ((qualified || strip_default_bucket(&prefix)) && begins_with(name, size, prefix.bytes, prefix.size)) {
+        if (!qualified && !strip_default_bucket(&prefix)) {
+            continue;
+        }
+        if (begins_with(name, size, prefix.bytes, prefix.size)) {
             return true;
         }
     }
@@ -167,8 +183,10 @@ bool access_covers(const struct access_rights *rights, const char *name, size_t 
 }
 
 bool access_prefix_within(struct access_prefix prefix, const char *listed, size_t size) {
-    return (has_bucket(listed, size) || strip_default_bucket(&prefix)) &&
-           begins_with(prefix.bytes, prefix.size, listed, size);
+    if (!has_bucket(listed, size) && !strip_default_bucket(&prefix)) {
+        return false;
+    }
+    return begins_with(prefix.bytes, prefix.size, listed, size);
 }
 
 /* Applies the rules of node/wire/name.h to the terminated beginning of a name. */
@@ -184,26 +202,35 @@ static bool prefix_valid(const char *prefix, size_t size) {
            cbor_is_text((const uint8_t *)prefix, size);
 }
 
-static bool append_line(struct access_rights *rights, struct access_prefix line) {
+static int append_line(struct access_rights *rights, struct access_prefix line) {
     size_t used = strlen(rights->prefixes);
     if (used + line.size + 2 > sizeof(rights->prefixes)) {
-        return false;
+        return ERR_TOO_LARGE;
     }
     memcpy(rights->prefixes + used, line.bytes, line.size);
     memcpy(rights->prefixes + used + line.size, "\n", 2);
-    return true;
+    return 0;
 }
 
 void access_strip_scheme(const char *typed, char out[ACCESS_TYPED_SIZE]) {
-    const char *name = strncmp(typed, S3_SCHEME, strlen(S3_SCHEME)) == 0 ? typed + strlen(S3_SCHEME) : typed;
-    (void)snprintf(out, ACCESS_TYPED_SIZE, "%s%s", name, name != typed && !strchr(name, '/') ? "/" : "");
+    const char *end = "";
+    if (strncmp(typed, S3_SCHEME, strlen(S3_SCHEME)) == 0) {
+        typed += strlen(S3_SCHEME);
+        if (!strchr(typed, '/')) {
+            end = "/";
+        }
+    }
+    (void)snprintf(out, ACCESS_TYPED_SIZE, "%s%s", typed, end);
 }
 
 int access_add_prefix(struct access_rights *rights, const char *prefix, size_t size) {
     char text[ACCESS_PREFIX_MAX + 1];
     size_t start = has_bucket(prefix, size) ? 0 : DEFAULT_BUCKET_SIZE;
-    if (size == 0 || start + size > ACCESS_PREFIX_MAX) {
-        return size == 0 ? ERR_INVALID : ERR_TOO_LARGE;
+    if (size == 0) {
+        return ERR_INVALID;
+    }
+    if (start + size > ACCESS_PREFIX_MAX) {
+        return ERR_TOO_LARGE;
     }
     memcpy(text, DEFAULT_BUCKET, start);
     memcpy(text + start, prefix, size);
@@ -216,16 +243,18 @@ int access_add_prefix(struct access_rights *rights, const char *prefix, size_t s
         return 0;
     }
     struct access_rights merged = {.access = rights->access};
-    bool placed = false, fits = true;
-    for (struct access_prefix at = {0}; fits && access_next_prefix(rights, &at);) {
+    bool placed = false;
+    for (struct access_prefix at = {0}; access_next_prefix(rights, &at);) {
         if (!placed && strncmp(added.bytes, at.bytes, at.size) < 0) {
             placed = true;
-            fits = append_line(&merged, added);
+            TRY(append_line(&merged, added));
         }
-        fits = fits && (begins_with(at.bytes, at.size, added.bytes, added.size) || append_line(&merged, at));
+        if (!begins_with(at.bytes, at.size, added.bytes, added.size)) {
+            TRY(append_line(&merged, at));
+        }
     }
-    if (!fits || (!placed && !append_line(&merged, added))) {
-        return ERR_TOO_LARGE;
+    if (!placed) {
+        TRY(append_line(&merged, added));
     }
     *rights = merged;
     return 0;
@@ -235,7 +264,13 @@ int access_add_prefix(struct access_rights *rights, const char *prefix, size_t s
 
 static const char *first_write_line(const struct access_rights *rights) {
     const char *later = strstr(rights->prefixes, "\n" ACCESS_WRITE_MARK);
-    return is_write_line(rights->prefixes) ? rights->prefixes : later ? later + 1 : NULL;
+    if (is_write_line(rights->prefixes)) {
+        return rights->prefixes;
+    }
+    if (!later) {
+        return NULL;
+    }
+    return later + 1;
 }
 
 bool access_has_write_prefixes(const struct access_rights *rights) {
@@ -245,9 +280,14 @@ bool access_has_write_prefixes(const struct access_rights *rights) {
 void access_for_changes(const struct access_rights *rights, struct access_rights *out) {
     struct access_rights writer = {.access = ACCESS_WRITE};
     const char *line = first_write_line(rights);
-    for (const char *end; line && is_write_line(line) && (end = strchr(line, '\n')) != NULL; line = end + 1) {
-        CHECK(append_line(&writer,
-                          (struct access_prefix){line + WRITE_MARK_SIZE, (size_t)(end - line) - WRITE_MARK_SIZE}));
+    while (line && is_write_line(line)) {
+        const char *end = strchr(line, '\n');
+        if (!end) {
+            break;
+        }
+        const struct access_prefix prefix = {line + WRITE_MARK_SIZE, (size_t)(end - line) - WRITE_MARK_SIZE};
+        CHECK(append_line(&writer, prefix) == 0);
+        line = end + 1;
     }
     *out = access_has_prefixes(&writer) ? writer : *rights;
 }
@@ -256,9 +296,7 @@ int access_set_write_prefixes(struct access_rights *rights, const struct access_
     for (struct access_prefix at = {0}; access_next_prefix(writer, &at);) {
         char line[WRITE_MARK_SIZE + ACCESS_PREFIXES_SIZE];
         (void)snprintf(line, sizeof(line), ACCESS_WRITE_MARK "%.*s", (int)at.size, at.bytes);
-        if (!append_line(rights, (struct access_prefix){line, strlen(line)})) {
-            return ERR_TOO_LARGE;
-        }
+        TRY(append_line(rights, (struct access_prefix){line, strlen(line)}));
     }
     return 0;
 }
@@ -266,8 +304,10 @@ int access_set_write_prefixes(struct access_rights *rights, const struct access_
 /* Adds the prefixes of `from` to `out`. Each must be valid, and lie within the names of `within`. */
 static bool rebuild(const struct access_rights *from, const struct access_rights *within, struct access_rights *out) {
     for (struct access_prefix at = {0}; access_next_prefix(from, &at);) {
-        if (access_add_prefix(out, at.bytes, at.size) != 0 ||
-            (access_has_prefixes(within) && !find_prefix(within, at.bytes, at.size, &(struct access_prefix){0}))) {
+        if (access_add_prefix(out, at.bytes, at.size) != 0) {
+            return false;
+        }
+        if (access_has_prefixes(within) && !find_prefix(within, at.bytes, at.size, &(struct access_prefix){0})) {
             return false;
         }
     }
@@ -276,14 +316,25 @@ static bool rebuild(const struct access_rights *from, const struct access_rights
 
 bool access_rights_valid(const struct access_rights *rights) {
     struct access_rights rebuilt = {0}, writer, rebuilt_writer = {0};
-    bool valid = rebuild(rights, rights, &rebuilt);
+    if (!rebuild(rights, rights, &rebuilt)) {
+        return false;
+    }
     if (access_has_write_prefixes(rights)) {
         access_for_changes(rights, &writer);
-        valid = valid && rights->access == ACCESS_READ && writer.access == ACCESS_WRITE &&
-                rebuild(&writer, rights, &rebuilt_writer) && access_set_write_prefixes(&rebuilt, &rebuilt_writer) == 0;
+        if (rights->access != ACCESS_READ || writer.access != ACCESS_WRITE) {
+            return false;
+        }
+        if (!rebuild(&writer, rights, &rebuilt_writer)) {
+            return false;
+        }
+        if (access_set_write_prefixes(&rebuilt, &rebuilt_writer) != 0) {
+            return false;
+        }
     }
-    return valid && strcmp(rebuilt.prefixes, rights->prefixes) == 0 &&
-           (rights->access != ACCESS_ADMIN || rights->prefixes[0] == '\0');
+    if (rights->access == ACCESS_ADMIN && rights->prefixes[0] != '\0') {
+        return false;
+    }
+    return strcmp(rebuilt.prefixes, rights->prefixes) == 0;
 }
 
 void access_txn_ids_prefix(const struct access_rights *rights, char out[ACCESS_TXN_IDS_SIZE]) {

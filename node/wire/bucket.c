@@ -17,7 +17,10 @@ const struct schema storage_policy_schema = {SCHEMA(struct storage_policy, stora
 
 bool bucket_record_valid(const struct bucket_record *r) {
     int periods = (r->default_days > 0) + (r->default_years > 0);
-    return r->default_retention == RETENTION_NONE ? periods == 0 : periods == 1 && r->object_lock;
+    if (r->default_retention == RETENTION_NONE) {
+        return periods == 0;
+    }
+    return periods == 1 && r->object_lock;
 }
 
 uint64_t bucket_retention_ms(const struct bucket_record *r) {

@@ -54,7 +54,10 @@ int bucket_kind_refusal(const struct bucket_kind *kind, enum bucket_operation op
     if (rules[operation].allowed & column_of(kind)) {
         return 0;
     }
-    return bucket_key_id_is_set(kind->key_id) ? ERR_ENCRYPTED : rules[operation].refusal;
+    if (bucket_key_id_is_set(kind->key_id)) {
+        return ERR_ENCRYPTED;
+    }
+    return rules[operation].refusal;
 }
 
 struct bucket_file bucket_file_of(const struct system_part *system, uint64_t size) {
@@ -74,7 +77,10 @@ static enum bucket_operation put_operation(const struct bucket_kind *kind, const
     if (file->needs_key) {
         return BUCKET_OP_PUT_WRONG_KEY;
     }
-    return file->form == FORM_PLAIN ? BUCKET_OP_PUT_PLAIN : BUCKET_OP_PUT_OPAQUE;
+    if (file->form == FORM_PLAIN) {
+        return BUCKET_OP_PUT_PLAIN;
+    }
+    return BUCKET_OP_PUT_OPAQUE;
 }
 
 int bucket_kind_put_refusal(const struct bucket_kind *kind, const struct bucket_file *file) {

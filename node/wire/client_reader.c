@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define PREFIX_SIZE 4
 #define DATA_HEAD_MAX 7
@@ -25,15 +26,21 @@ static int deliver_frame(void *ctx, const uint8_t *frame, size_t size) {
     const struct delivery *d = ctx;
     struct client_message m;
     int rc = client_decode(frame, size, &m, NULL);
-    if (rc && client_frame_is_newer(frame, size)) {
+    if (rc != 0 && client_frame_is_newer(frame, size)) {
         return d->sink(d->ctx, &(const struct client_message){.kind = CLIENT_NOTHING});
     }
-    return rc ? rc : d->sink(d->ctx, &m);
+    if (rc != 0) {
+        return rc;
+    }
+    return d->sink(d->ctx, &m);
 }
 
-static int deliver_data(const struct delivery *d, const uint8_t *bytes, size_t size) {
+static int deliver_data(const struct delivery *delivery, const uint8_t *bytes, size_t size) {
     const struct client_message m = {.kind = CLIENT_DATA, .u.data = {.bytes = bytes, .size = size}};
-    return size > 0 ? d->sink(d->ctx, &m) : 0;
+    if (size == 0) {
+        return 0;
+    }
+    return delivery->sink(delivery->ctx, &m);
 }
 
 /*
@@ -61,7 +68,7 @@ static size_t data_head(size_t frame_size, uint8_t out[DATA_HEAD_MAX]) {
 }
 
 /* If the buffered partial frame is DATA, delivers its content so far and switches to streaming the rest. */
-static int begin_data(struct client_reader *r, const struct delivery *d) {
+static int begin_data(struct client_reader *r, const struct delivery *delivery) {
     const struct buf *partial = &r->frames.partial;
     uint8_t head[DATA_HEAD_MAX];
     if (partial->size < PREFIX_SIZE + DATA_HEAD_MAX) {
@@ -70,23 +77,26 @@ static int begin_data(struct client_reader *r, const struct delivery *d) {
     size_t frame_size = get_u32(partial->bytes);
     size_t head_size = data_head(frame_size, head);
     if (head_size == 0 || memcmp(partial->bytes + PREFIX_SIZE, head, head_size) != 0) {
-        return frame_size > CLIENT_REQUEST_MAX ? ERR_PROTOCOL : 0;
+        if (frame_size > CLIENT_REQUEST_MAX) {
+            return ERR_PROTOCOL;
+        }
+        return 0;
     }
     if (frame_size - head_size > CLIENT_DATA_MAX) {
         return ERR_PROTOCOL;
     }
     size_t here = partial->size - PREFIX_SIZE - head_size;
     r->left = frame_size - head_size - here;
-    int rc = deliver_data(d, partial->bytes + PREFIX_SIZE + head_size, here);
+    int rc = deliver_data(delivery, partial->bytes + PREFIX_SIZE + head_size, here);
     frame_reader_release(&r->frames);
     return rc;
 }
 
 int client_reader_add(struct client_reader *r, const uint8_t *bytes, size_t size, client_sink *sink, void *ctx) {
     struct delivery d = {sink, ctx};
-    size_t more = size < r->left ? size : r->left;
+    size_t more = MIN(size, r->left);
     r->left -= more;
-    int rc = deliver_data(&d, bytes, more);
-    rc = rc ? rc : frame_read(&r->frames, bytes + more, size - more, deliver_frame, &d);
-    return rc ? rc : begin_data(r, &d);
+    TRY(deliver_data(&d, bytes, more));
+    TRY(frame_read(&r->frames, bytes + more, size - more, deliver_frame, &d));
+    return begin_data(r, &d);
 }

@@ -487,7 +487,10 @@ bool client_request_is_keyed(const struct client_message *m) {
 static size_t begin(const struct client_message *m, bool plain, struct buf *out) {
     const struct schema *s = client_schema(m->kind);
     size_t mark = frame_begin(out);
-    unsigned omitted = plain ? s->later : schema_omitted(s, m);
+    unsigned omitted = s->later;
+    if (!plain) {
+        omitted = schema_omitted(s, m);
+    }
     cbor_put_array(out, 1 + schema_items(s) - omitted);
     cbor_put_uint(out, m->kind);
     schema_put_without(s, m, omitted, out);
@@ -545,15 +548,15 @@ int client_decode(const uint8_t *frame, size_t size, struct client_message *out,
     schema_get_without(s, &r, 1 + schema_items(s) - (unsigned)items, &m);
     if (s->rows) {
         schema_get_rows(s, &r, &rows);
+        TRY(r.error);
+    } else {
+        TRY(cbor_finish(&r));
     }
-    int rc = s->rows ? r.error : cbor_finish(&r);
-    if (!rc) {
-        *out = m;
-        if (s->rows && ret_rows) {
-            *ret_rows = rows;
-        }
+    *out = m;
+    if (s->rows && ret_rows) {
+        *ret_rows = rows;
     }
-    return rc;
+    return 0;
 }
 
 bool client_frame_is_newer(const uint8_t *frame, size_t size) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define MINUTE_S INT64_C(60)
 #define HOUR_S INT64_C(3600)
@@ -76,7 +77,9 @@ static bool read_range(const char **at, const struct cron_field *field, uint64_t
             return false;
         }
         if (!skip(at, '-')) {
-            last = **at == '/' ? last : first;
+            if (**at != '/') {
+                last = first;
+            }
         } else if (!read_value(at, field, &last)) {
             return false;
         }
@@ -84,8 +87,13 @@ static bool read_range(const char **at, const struct cron_field *field, uint64_t
     if (field == &FIELDS[4] && last == 0 && first > 0) {
         last = 7; /* "fri-sun" */
     }
-    if (first < 0 || first > last || (skip(at, '/') && (!read_number(at, field->most + 1, &step) || step == 0))) {
+    if (first < 0 || first > last) {
         return false;
+    }
+    if (skip(at, '/')) {
+        if (!read_number(at, field->most + 1, &step) || step == 0) {
+            return false;
+        }
     }
     for (int64_t value = first; value <= last; value += step) {
         *bits |= BIT(value);
@@ -134,7 +142,7 @@ static bool parse_fields(const char *text, struct cron *c, char error[CRON_ERROR
             (void)snprintf(
                 error, CRON_ERROR_MAX,
                 "invalid %s '%.*s'; use *, values from %d to %d, rising ranges (A-B), steps (*/N) and commas",
-                FIELDS[i].name, size < 40 ? (int)size : 40, starts[i], FIELDS[i].least, FIELDS[i].most);
+                FIELDS[i].name, (int)MIN(size, 40), starts[i], FIELDS[i].least, FIELDS[i].most);
             return false;
         }
     }
@@ -148,17 +156,28 @@ static bool parse_fields(const char *text, struct cron *c, char error[CRON_ERROR
     return true;
 }
 
-static bool parse_every(const char *at, struct cron *c, char error[CRON_ERROR_MAX]) {
+/* Returns the seconds of a duration such as "1h30m", or 0 if it is invalid. */
+static int64_t read_duration(const char *at) {
     static const char units[] = "smhd";
     static const int64_t unit_s[] = {1, MINUTE_S, HOUR_S, DAY_S};
     int64_t sum_s = 0, number;
-    bool valid = true;
-    for (at += strspn(at, BLANKS); valid && *at != '\0'; at += strspn(at, BLANKS)) {
-        const char *unit = read_number(&at, EVERY_MAX_S, &number) && *at != '\0' ? strchr(units, *at++) : NULL;
-        valid = unit != NULL;
-        sum_s += unit ? number * unit_s[unit - units] : 0;
+    for (at += strspn(at, BLANKS); *at != '\0'; at += strspn(at, BLANKS)) {
+        if (!read_number(&at, EVERY_MAX_S, &number)) {
+            return 0;
+        }
+        const char *unit = strchr(units, *at);
+        if (*at == '\0' || !unit) {
+            return 0;
+        }
+        sum_s += number * unit_s[unit - units];
+        at++;
     }
-    if (!valid || sum_s == 0 || sum_s > EVERY_MAX_S) {
+    return sum_s;
+}
+
+static bool parse_every(const char *at, struct cron *c, char error[CRON_ERROR_MAX]) {
+    const int64_t sum_s = read_duration(at);
+    if (sum_s == 0 || sum_s > EVERY_MAX_S) {
         (void)snprintf(error, CRON_ERROR_MAX, "@every needs a duration from 1s to 366d, such as 90s, 5m or 1h30m");
         return false;
     }
@@ -174,18 +193,32 @@ static bool read_offset(const char **at, int32_t *ret_offset_s) {
     return valid;
 }
 
+/* Reads "START:OFFSET". The period must start later than `previous_s`. */
+static bool read_period(const char **at, int64_t previous_s, struct cron_period *out) {
+    if (!read_number(at, END_S, &out->start_s) || out->start_s <= previous_s) {
+        return false;
+    }
+    if (!skip(at, ':')) {
+        return false;
+    }
+    return read_offset(at, &out->offset_s);
+}
+
 static bool parse_zone(const char *at, struct cron *c) {
     c->period_count = 1;
     if (!at || *at == '\0') {
         return true;
     }
-    bool valid = read_offset(&at, &c->periods[0].offset_s);
-    for (; valid && c->period_count <= CRON_CHANGES_MAX && skip(&at, ' '); c->period_count++) {
-        struct cron_period *p = &c->periods[c->period_count];
-        valid = read_number(&at, END_S, &p->start_s) && p->start_s > p[-1].start_s && skip(&at, ':') &&
-                read_offset(&at, &p->offset_s);
+    if (!read_offset(&at, &c->periods[0].offset_s)) {
+        return false;
     }
-    return valid && *at == '\0';
+    while (c->period_count <= CRON_CHANGES_MAX && skip(&at, ' ')) {
+        struct cron_period *p = &c->periods[c->period_count++];
+        if (!read_period(&at, p[-1].start_s, p)) {
+            return false;
+        }
+    }
+    return *at == '\0';
 }
 
 bool cron_parse(const char *text, const char *zone_rules, struct cron *out, char error[CRON_ERROR_MAX]) {
@@ -202,7 +235,10 @@ bool cron_parse(const char *text, const char *zone_rules, struct cron *out, char
     }
     size_t size = 0;
     for (text += strspn(text, BLANKS); text[size] != '\0'; size++) {
-        lower[size] = (char)(text[size] >= 'A' && text[size] <= 'Z' ? text[size] - 'A' + 'a' : text[size]);
+        lower[size] = text[size];
+        if (text[size] >= 'A' && text[size] <= 'Z') {
+            lower[size] = (char)(text[size] - 'A' + 'a');
+        }
     }
     while (size > 0 && strchr(BLANKS, lower[size - 1])) {
         size--;
@@ -227,10 +263,6 @@ bool cron_parse(const char *text, const char *zone_rules, struct cron *out, char
 
 /* ---- ticks ------------------------------------------------------------------------------------------------------- */
 
-static int64_t later(int64_t a, int64_t b) {
-    return a > b ? a : b;
-}
-
 /* `day` counts from 1970-01-01, a Thursday. The calendar is computed in years that begin on March 1, so that a leap day
  * comes last, and in cycles of 400 years, which have 146,097 days. */
 static bool day_matches(const struct cron *c, int64_t day) {
@@ -240,20 +272,28 @@ static bool day_matches(const struct cron *c, int64_t day) {
     const int64_t since_march = (5 * of_year + 2) / 153;
     const bool by_date = c->days & BIT(of_year - (153 * since_march + 2) / 5 + 1);
     const bool by_weekday = c->weekdays & BIT((day + 4) % 7);
-    return (c->months & BIT((since_march + 2) % 12 + 1)) &&
-           (c->either_day ? by_date || by_weekday : by_date && by_weekday);
+    if (!(c->months & BIT((since_march + 2) % 12 + 1))) {
+        return false;
+    }
+    if (c->either_day) {
+        return by_date || by_weekday;
+    }
+    return by_date && by_weekday;
 }
 
 /* The first local time from `from_s` on that matches, or a time from `end_s` on. Every valid schedule matches within 40
  * years, the longest wait for a February 29 on a given weekday. */
 static int64_t first_match(const struct cron *c, int64_t from_s, int64_t end_s) {
-    int64_t at = (later(from_s, 0) + MINUTE_S - 1) / MINUTE_S * MINUTE_S;
+    int64_t at = (MAX(from_s, 0) + MINUTE_S - 1) / MINUTE_S * MINUTE_S;
     while (at < end_s) {
-        const int64_t step = !day_matches(c, at / DAY_S)                   ? DAY_S
-                             : !(c->hours & BIT(at % DAY_S / HOUR_S))      ? HOUR_S
-                             : !(c->minutes & BIT(at % HOUR_S / MINUTE_S)) ? MINUTE_S
-                                                                           : 0;
-        if (step == 0) {
+        int64_t step;
+        if (!day_matches(c, at / DAY_S)) {
+            step = DAY_S;
+        } else if (!(c->hours & BIT(at % DAY_S / HOUR_S))) {
+            step = HOUR_S;
+        } else if (!(c->minutes & BIT(at % HOUR_S / MINUTE_S))) {
+            step = MINUTE_S;
+        } else {
             break;
         }
         at += step - at % step;
@@ -275,13 +315,14 @@ uint64_t cron_next(const struct cron *c, uint64_t after_ms) {
         const int64_t end_s = (i + 1 < c->period_count ? p[1].start_s : END_S) + p->offset_s;
         /* A fixed time continues at the local time where the previous period ended. That includes a skipped hour and
          * excludes a repeated one. */
-        int64_t local_s = p->start_s + (c->follows_clock || i == 0 ? p->offset_s : p[-1].offset_s);
+        const struct cron_period *continued = c->follows_clock || i == 0 ? p : p - 1;
+        int64_t local_s = p->start_s + continued->offset_s;
         if (from_s > p->start_s) {
-            local_s = later(local_s, from_s + p->offset_s);
+            local_s = MAX(local_s, from_s + p->offset_s);
         }
         local_s = first_match(c, local_s, end_s);
         if (local_s < end_s) {
-            const uint64_t tick_ms = (uint64_t)later(local_s - p->offset_s, p->start_s) * 1000;
+            const uint64_t tick_ms = (uint64_t)MAX(local_s - p->offset_s, p->start_s) * 1000;
             CHECK(tick_ms > after_ms);
             return tick_ms;
         }

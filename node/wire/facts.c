@@ -13,7 +13,10 @@ const struct schema fact_schema = {SCHEMA(struct fact, fact_fields)};
 void facts_add(struct facts *list, const struct fact *fact) {
     if (list->count == list->capacity) {
         uint32_t capacity = list->capacity ? 2 * list->capacity : FACTS_CAPACITY_MIN;
-        struct fact *items = capacity <= FACTS_MAX ? realloc(list->items, capacity * sizeof(*items)) : NULL;
+        struct fact *items = NULL;
+        if (capacity <= FACTS_MAX) {
+            items = realloc(list->items, capacity * sizeof(*items));
+        }
         if (!items) {
             list->dropped++;
             return;
@@ -63,8 +66,10 @@ struct fact facts_sum(const struct facts *list, enum fact_kind kind) {
     struct fact sum = {.kind = kind};
     for (uint32_t i = 0; i < list->count; i++) {
         const struct fact *f = &list->items[i];
-        sum.value += f->kind == kind ? f->value : 0;
-        sum.other += f->kind == kind ? f->other : 0;
+        if (f->kind == kind) {
+            sum.value += f->value;
+            sum.other += f->other;
+        }
     }
     return sum;
 }

@@ -4,6 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 
 #define REFS_LEAST 16 /* a power of two */
@@ -93,7 +94,8 @@ int chunk_refs_grow(struct chunk_ref **refs, uint32_t count) {
     if (!full) {
         return 0;
     }
-    struct chunk_ref *grown = realloc(*refs, (count < REFS_LEAST ? REFS_LEAST : 2 * (size_t)count) * sizeof(**refs));
+    const size_t capacity = MAX(2 * (size_t)count, REFS_LEAST);
+    struct chunk_ref *grown = realloc(*refs, capacity * sizeof(**refs));
     if (!grown) {
         return ERR_NOMEM;
     }
@@ -109,11 +111,9 @@ int file_sections_add(struct file_sections *s, const struct chunk_ref *chunk) {
         s->more = true;
         s->count = 0;
     }
-    int rc = chunk_refs_grow(&s->chunks, s->count);
-    if (rc == 0) {
-        s->chunks[s->count++] = *chunk;
-    }
-    return rc;
+    TRY(chunk_refs_grow(&s->chunks, s->count));
+    s->chunks[s->count++] = *chunk;
+    return 0;
 }
 
 void file_sections_end(struct file_sections *s, struct digest *out) {
@@ -138,7 +138,7 @@ static bool chunked(const struct file_digester *d) {
 /* The size of the chunk or section that holds byte d->at, if all but the last have `most` bytes. */
 static uint64_t part_size(const struct file_digester *d, uint64_t most) {
     uint64_t left = d->size - (d->at - d->at % most);
-    return left < most ? left : most;
+    return MIN(left, most);
 }
 
 void file_digester_init(struct file_digester *d, uint64_t size) {
@@ -192,7 +192,7 @@ void file_digester_add(struct file_digester *d, const uint8_t *bytes, size_t siz
     }
     while (size > 0) {
         size_t left = (size_t)(part_size(d, CHUNK_PLAIN_MAX) - d->at % CHUNK_PLAIN_MAX);
-        size_t take = size < left ? size : left;
+        size_t take = MIN(size, left);
         add_of_chunk(d, bytes, take);
         bytes += take;
         size -= take;

@@ -4,6 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/codec.h"
 
 #define LIST_ENTRIES_MAX 1024
@@ -77,30 +78,39 @@ static int take_chunks(struct file_layout *l, const struct layout_list *list, ui
     return l->chunk_sizes.error;
 }
 
-int file_layout_add_path(struct file_layout *l, const uint8_t *path, size_t size) {
+/* Descends along the path to the first chunk that is not known yet. `list` is scratch space. */
+static int follow_path(struct file_layout *l, const uint8_t *path, size_t size, struct layout_list *list) {
     struct chunk_ref parent = {.digest = l->digest, .size = l->size};
     struct cbor_reader r;
     uint64_t start = 0;
-    int rc = ERR_CORRUPT;
-    CHECK(l->known < l->size);
-    struct layout_list *list = malloc(sizeof(*list));
-    if (!list) {
-        return ERR_NOMEM;
-    }
     cbor_reader_init(&r, path, size);
     const uint64_t count = cbor_get_array(&r, PATH_LISTS_MAX);
-    for (uint64_t level = 0; level < count && read_list(&r, &parent, level == 0, list); level++) {
+    for (uint64_t level = 0; level < count; level++) {
+        if (!read_list(&r, &parent, level == 0, list)) {
+            return ERR_CORRUPT;
+        }
         uint32_t i = 0;
         while (l->known - start >= list->refs[i].size) { /* the sizes add up to the parent's, which holds that byte */
             start += list->refs[i++].size;
         }
         parent = list->refs[i];
         if (parent.size <= CHUNK_PLAIN_MAX) {
-            rc =
-                start == l->known && level + 1 == count && cbor_finish(&r) == 0 ? take_chunks(l, list, i) : ERR_CORRUPT;
-            break;
+            if (start != l->known || level + 1 != count || cbor_finish(&r) != 0) {
+                return ERR_CORRUPT;
+            }
+            return take_chunks(l, list, i);
         }
     }
+    return ERR_CORRUPT;
+}
+
+int file_layout_add_path(struct file_layout *l, const uint8_t *path, size_t size) {
+    CHECK(l->known < l->size);
+    struct layout_list *list = malloc(sizeof(*list));
+    if (!list) {
+        return ERR_NOMEM;
+    }
+    int rc = follow_path(l, path, size, list);
     free(list);
     return rc;
 }
@@ -126,7 +136,7 @@ void file_layout_add_content(struct file_layout *l, const uint8_t *bytes, size_t
         if (l->chunk_left == 0) {
             begin_chunk(l);
         }
-        const size_t take = size < l->chunk_left ? size : (size_t)l->chunk_left;
+        const size_t take = (size_t)MIN(size, l->chunk_left);
         digest_add(&l->chunk, bytes, take);
         bytes += take;
         size -= take;

@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 void frame_reader_init(struct frame_reader *r, size_t limit) {
     CHECK(limit > 0);
@@ -43,7 +44,10 @@ static int partial_deliver(struct frame_reader *r, frame_sink *sink, void *ctx) 
 }
 
 static int partial_reserve(struct frame_reader *r, size_t missing) {
-    if (r->reserves && buf_extend(&r->partial, missing)) {
+    if (!r->reserves) {
+        return r->partial.error;
+    }
+    if (buf_extend(&r->partial, missing)) {
         r->partial.size -= missing;
     }
     return r->partial.error;
@@ -51,9 +55,16 @@ static int partial_reserve(struct frame_reader *r, size_t missing) {
 
 uint8_t *frame_reader_place(const struct frame_reader *r, size_t size) {
     size_t missing = 0;
-    bool fits = r->reserves && r->partial.size >= FRAME_PREFIX_SIZE && partial_missing(r, &missing) == 0 &&
-                size <= missing && size <= r->partial.capacity - r->partial.size;
-    return fits ? r->partial.bytes + r->partial.size : NULL;
+    if (!r->reserves || r->partial.size < FRAME_PREFIX_SIZE) {
+        return NULL;
+    }
+    if (partial_missing(r, &missing) != 0) {
+        return NULL;
+    }
+    if (size > missing || size > r->partial.capacity - r->partial.size) {
+        return NULL;
+    }
+    return r->partial.bytes + r->partial.size;
 }
 
 struct blob *frame_reader_keep(struct frame_reader *r, const uint8_t *bytes, size_t size) {
@@ -66,19 +77,19 @@ struct blob *frame_reader_keep(struct frame_reader *r, const uint8_t *bytes, siz
         return blob_take_part(memory, memory + at, size);
     }
     memory = malloc(size);
-    return memory ? blob_take(memcpy(memory, bytes, size), size) : NULL;
+    if (!memory) {
+        return NULL;
+    }
+    return blob_take(memcpy(memory, bytes, size), size);
 }
 
 /* Appends input up to the end of the partial frame, and delivers the frame if it is complete. */
 static int partial_feed(struct frame_reader *r, const uint8_t *bytes, size_t size, size_t *ret_used, frame_sink *sink,
                         void *ctx) {
     size_t missing = 0;
-    int rc = partial_missing(r, &missing);
-    if (rc) {
-        return rc;
-    }
+    TRY(partial_missing(r, &missing));
     CHECK(missing > 0);
-    size_t take = missing < size ? missing : size;
+    size_t take = MIN(missing, size);
     if (bytes == frame_reader_place(r, take)) {
         r->partial.size += take;
     } else {
@@ -88,11 +99,11 @@ static int partial_feed(struct frame_reader *r, const uint8_t *bytes, size_t siz
         return r->partial.error;
     }
     *ret_used = take;
-    rc = partial_missing(r, &missing);
-    if (rc) {
-        return rc;
+    TRY(partial_missing(r, &missing));
+    if (missing > 0) {
+        return partial_reserve(r, missing);
     }
-    return missing > 0 ? partial_reserve(r, missing) : partial_deliver(r, sink, ctx);
+    return partial_deliver(r, sink, ctx);
 }
 
 /* Returns the length of a complete frame at the start of the input, or 0 if there is none. */
@@ -101,25 +112,27 @@ static size_t whole_frame(const struct frame_reader *r, const uint8_t *bytes, si
         return 0;
     }
     size_t length = get_u32(bytes);
-    return length <= r->limit && length <= size - FRAME_PREFIX_SIZE ? length : 0;
+    if (length > r->limit || length > size - FRAME_PREFIX_SIZE) {
+        return 0;
+    }
+    return length;
 }
 
 int frame_read(struct frame_reader *r, const uint8_t *bytes, size_t size, frame_sink *sink, void *ctx) {
     CHECK(r->limit > 0);
     CHECK(r->limit <= FRAME_MAX);
-    int rc = 0;
-    for (size_t at = 0; at < size && rc == 0;) {
+    for (size_t at = 0; at < size;) {
         size_t length = whole_frame(r, bytes + at, size - at);
         if (length > 0) {
-            rc = sink(ctx, bytes + at + FRAME_PREFIX_SIZE, length);
+            TRY(sink(ctx, bytes + at + FRAME_PREFIX_SIZE, length));
             at += FRAME_PREFIX_SIZE + length;
             continue;
         }
         size_t used = 0;
-        rc = partial_feed(r, bytes + at, size - at, &used, sink, ctx);
+        TRY(partial_feed(r, bytes + at, size - at, &used, sink, ctx));
         at += used;
     }
-    return rc;
+    return 0;
 }
 
 size_t frame_begin(struct buf *b) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "crypto/errors.h"
 #include "node/wire/fs_patches.h"
 
 #define BLOCKS_KEY "(blocks)" /* It determines the partition of every tree, so it cannot change. */
@@ -112,11 +113,21 @@ static const struct field snapshot_fields[] = {F_NONZERO(struct fs_snapshot, epo
 const struct schema fs_snapshot_schema = {SCHEMA(struct fs_snapshot, snapshot_fields)};
 
 void fs_set_apply(const struct fs_set *set, struct fs_inode *inode) {
-    inode->mode = set->parts & FS_SET_MODE ? (inode->mode & FS_TYPE) | (set->mode & FS_PERMISSIONS) : inode->mode;
-    inode->uid = set->parts & FS_SET_UID ? set->uid : inode->uid;
-    inode->gid = set->parts & FS_SET_GID ? set->gid : inode->gid;
-    inode->accessed_ns = set->parts & FS_SET_ACCESSED ? set->accessed_ns : inode->accessed_ns;
-    inode->modified_ns = set->parts & FS_SET_MODIFIED ? set->modified_ns : inode->modified_ns;
+    if (set->parts & FS_SET_MODE) {
+        inode->mode = (inode->mode & FS_TYPE) | (set->mode & FS_PERMISSIONS);
+    }
+    if (set->parts & FS_SET_UID) {
+        inode->uid = set->uid;
+    }
+    if (set->parts & FS_SET_GID) {
+        inode->gid = set->gid;
+    }
+    if (set->parts & FS_SET_ACCESSED) {
+        inode->accessed_ns = set->accessed_ns;
+    }
+    if (set->parts & FS_SET_MODIFIED) {
+        inode->modified_ns = set->modified_ns;
+    }
 }
 
 bool fs_name_valid(struct space_bytes name) {
@@ -126,8 +137,8 @@ bool fs_name_valid(struct space_bytes name) {
 
 int fs_name_of(const char *bucket, size_t size, struct name *out) {
     *out = (struct name){0};
-    int rc = name_set_bucket(out, bucket, size);
-    return rc ? rc : name_set_key(out, BLOCKS_KEY, strlen(BLOCKS_KEY));
+    TRY(name_set_bucket(out, bucket, size));
+    return name_set_key(out, BLOCKS_KEY, strlen(BLOCKS_KEY));
 }
 
 bool fs_is_name_of_blocks(const struct name *n) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 /* A merge takes quadratic time. A mount can exceed its own limit when it merges a failed flush with later writes. */
 #define VALID_PATCHES_MAX (2 * FS_PATCHES_MAX)
@@ -52,8 +53,8 @@ uint32_t fs_patches_end(struct space_bytes patches) {
 
 void fs_patches_read(struct space_bytes patches, uint32_t offset, uint32_t size, uint8_t *out) {
     for (struct fs_patch p; fs_patches_next(&patches, &p) && p.offset < offset + size;) {
-        const uint32_t from = p.offset > offset ? p.offset : offset;
-        const uint32_t to = p.offset + p.size < offset + size ? p.offset + p.size : offset + size;
+        const uint32_t from = MAX(p.offset, offset);
+        const uint32_t to = MIN(p.offset + p.size, offset + size);
         if (from < to) {
             memcpy(out + (from - offset), p.bytes + (from - p.offset), to - from);
         }
@@ -78,12 +79,15 @@ void fs_patches_write(struct buf *b, uint32_t offset, const uint8_t *bytes, uint
             head = tail;
             continue;
         }
-        first = p.offset < first ? p.offset : first;
-        end = p.offset + p.size > end ? p.offset + p.size : end;
+        first = MIN(p.offset, first);
+        end = MAX(p.offset + p.size, end);
         tail -= end - (offset + size);
     }
     const size_t at = head + FS_PATCH_HEAD + (offset - first), tail_size = b->size - tail;
-    if (b->error || (at + size > tail && !buf_extend(b, at + size - tail))) {
+    if (at + size > tail) {
+        (void)buf_extend(b, at + size - tail);
+    }
+    if (b->error) {
         return;
     }
     if (at + size != tail) {
@@ -104,7 +108,7 @@ void fs_patches_cut(struct buf *b, uint32_t end) {
     struct space_bytes rest = fs_bytes_of(b);
     size_t size = 0;
     for (struct fs_patch p; fs_patches_next(&rest, &p) && p.offset < end;) {
-        const uint32_t kept = p.size < end - p.offset ? p.size : end - p.offset;
+        const uint32_t kept = MIN(p.size, end - p.offset);
         put_head(b->bytes + size, p.offset, kept);
         size += FS_PATCH_HEAD + kept;
     }

@@ -16,7 +16,10 @@
 /* ---- names and lists of strings --------------------------------------------------------------------------------- */
 
 bool jobs_name_is_valid(const char *name) {
-    const size_t size = name ? strlen(name) : 0;
+    if (!name) {
+        return false;
+    }
+    const size_t size = strlen(name);
     return size > 0 && size < JOBS_NAME_SIZE && strchr(ALPHANUMERIC, name[0]) &&
            strspn(name, ALPHANUMERIC "._-") == size;
 }
@@ -27,7 +30,10 @@ static bool is_list(struct space_bytes list) {
 
 const char *jobs_string_next(struct space_bytes list, const char *previous) {
     const char *first = (const char *)list.bytes;
-    const size_t offset = previous ? (size_t)(previous - first) + strlen(previous) + 1 : 0;
+    size_t offset = 0;
+    if (previous) {
+        offset = (size_t)(previous - first) + strlen(previous) + 1;
+    }
     return offset < list.size ? first + offset : NULL;
 }
 
@@ -363,7 +369,9 @@ void jobs_spec_sign(const struct jobs_spec *spec, const struct identity *signer,
 
 int jobs_signed_decode(struct space_bytes record, struct jobs_signed *out) {
     int rc = jobs_record_decode(&signed_schema, record, out);
-    rc = rc ? rc : schema_decode(&spec_schema, out->body.bytes, out->body.size, &out->spec);
+    if (rc == 0) {
+        rc = schema_decode(&spec_schema, out->body.bytes, out->body.size, &out->spec);
+    }
     if (rc != 0) {
         memset(out, 0, sizeof(*out));
     }

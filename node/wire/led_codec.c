@@ -74,11 +74,9 @@ static int list_open(const uint8_t *frame, size_t size, enum peer_kind kind, str
     }
     rows.last = field_get_u32(&r);
     cbor_require(&r, rows.last >= rows.first && (rows.left == 0 || rows.last >= next - 1));
-    int rc = cbor_finish(&r);
-    if (rc == 0) {
-        *out = rows;
-    }
-    return rc;
+    TRY(cbor_finish(&r));
+    *out = rows;
+    return 0;
 }
 
 int peer_led_open(const uint8_t *frame, size_t size, struct led_reader *out) {

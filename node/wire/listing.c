@@ -24,7 +24,10 @@ size_t key_filter_folder_size(const struct key_filter *f, const char *key, size_
         return 0;
     }
     const char *found = memmem(key + f->folder_base, size - f->folder_base, f->delimiter.bytes, f->delimiter.size);
-    return found ? (size_t)(found - key) + f->delimiter.size : 0;
+    if (!found) {
+        return 0;
+    }
+    return (size_t)(found - key) + f->delimiter.size;
 }
 
 void key_bound_at(struct key_bytes key, struct key_bound *out) {

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/wire/peer.h"
 
 #define ROW_BYTES_MAX 156 /* without its texts: two 34-byte keys, heads, and integers of at most 9 bytes */
@@ -14,14 +15,14 @@ struct span {
 };
 
 /* The rows that changed after `since` and not after `until`. */
-static struct span measure(const struct members *m, uint64_t since, uint64_t until) {
+static struct span measure(const struct members *table, uint64_t since, uint64_t until) {
     struct span s = {.oldest = until};
-    size_t count = members_count(m);
+    size_t count = members_count(table);
     CHECK(count <= MEMBERS_MAX);
     for (size_t i = 0; i < count; i++) {
-        const struct member *row = members_at(m, i);
+        const struct member *row = members_at(table, i);
         if (row->changed > since && row->changed <= until) {
-            s.oldest = row->changed < s.oldest ? row->changed : s.oldest;
+            s.oldest = MIN(row->changed, s.oldest);
             s.rows++;
             s.bytes += ROW_BYTES_MAX + strlen(row->addr) + strlen(row->zone) + strlen(row->name) + strlen(row->host);
         }
@@ -33,14 +34,14 @@ static struct span measure(const struct members *m, uint64_t since, uint64_t unt
  * Finds an epoch up to which the changes fit into one message, by halving the range. The oldest change is always
  * included, so every response makes progress.
  */
-static struct span choose_span(const struct members *m, uint64_t since, uint64_t *ret_until) {
-    uint64_t until = members_epoch(m);
-    struct span s = measure(m, since, until);
+static struct span choose_span(const struct members *table, uint64_t since, uint64_t *ret_until) {
+    uint64_t until = members_epoch(table);
+    struct span s = measure(table, since, until);
     while (s.bytes > DELTA_BYTES_MAX && s.oldest < until) {
         until = s.oldest + (until - s.oldest) / 2;
-        s = measure(m, since, until);
+        s = measure(table, since, until);
     }
-    CHECK(until <= members_epoch(m));
+    CHECK(until <= members_epoch(table));
     *ret_until = until;
     return s;
 }

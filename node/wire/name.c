@@ -7,9 +7,24 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "dht/ring.h"
 
 #define BUCKET_DEFAULT "default"
+
+/* Returns the length of the sequence that begins with this byte, or 0 if none does. */
+static size_t utf8_length(uint8_t lead) {
+    if (lead < 0x80) {
+        return 1;
+    }
+    if (lead < 0xc0 || lead >= 0xf8) {
+        return 0;
+    }
+    if (lead < 0xe0) {
+        return 2;
+    }
+    return lead < 0xf0 ? 3 : 4;
+}
 
 /*
  * Decodes the code point at p and returns its length, or 0 for invalid UTF-8 (RFC 3629 §3: no overlong forms,
@@ -17,11 +32,14 @@
  */
 static size_t utf8_point(const uint8_t *p, size_t left, uint32_t *ret_point) {
     static const uint32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000};
-    size_t length = p[0] < 0x80 ? 1 : p[0] < 0xc0 ? 0 : p[0] < 0xe0 ? 2 : p[0] < 0xf0 ? 3 : p[0] < 0xf8 ? 4 : 0;
+    size_t length = utf8_length(p[0]);
     if (length == 0 || length > left) {
         return 0;
     }
-    uint32_t point = length == 1 ? p[0] : p[0] & (0x7fu >> length);
+    uint32_t point = p[0];
+    if (length > 1) {
+        point &= 0x7fu >> length;
+    }
     for (size_t i = 1; i < length; i++) {
         if ((p[i] & 0xc0) != 0x80) {
             return 0;
@@ -98,35 +116,38 @@ int name_set_key(struct name *n, const char *key, size_t size) {
     if (!key_valid(key, size)) {
         return ERR_INVALID;
     }
-    int rc = part_set(n->key, NAME_KEY_MAX, &n->key_size, key, size);
-    if (rc == 0) {
-        locate(n);
-    }
-    return rc;
+    TRY(part_set(n->key, NAME_KEY_MAX, &n->key_size, key, size));
+    locate(n);
+    return 0;
 }
 
 int name_parse_prefix(const char *text, size_t size, struct name *out) {
     struct name n = {.bucket = BUCKET_DEFAULT, .bucket_size = sizeof(BUCKET_DEFAULT) - 1};
     CHECK(text || size == 0);
-    const char *slash = size > 0 ? memchr(text, '/', size) : NULL;
-    const char *key = slash ? slash + 1 : text;
-    size_t key_size = slash ? size - (size_t)(key - text) : size;
-    int rc = slash ? name_set_bucket(&n, text, (size_t)(slash - text)) : 0;
-    if (rc == 0 && key_size > 0 && memchr(key, '\0', key_size)) {
-        rc = ERR_INVALID;
+    const char *slash = NULL;
+    if (size > 0) {
+        slash = memchr(text, '/', size);
     }
-    rc = rc ? rc : part_set(n.key, NAME_KEY_MAX, &n.key_size, key, key_size);
-    if (rc == 0) {
-        *out = n;
+    const char *key = text;
+    size_t key_size = size;
+    if (slash) {
+        TRY(name_set_bucket(&n, text, (size_t)(slash - text)));
+        key = slash + 1;
+        key_size -= (size_t)(key - text);
     }
-    return rc;
+    if (key_size > 0 && memchr(key, '\0', key_size)) {
+        return ERR_INVALID;
+    }
+    TRY(part_set(n.key, NAME_KEY_MAX, &n.key_size, key, key_size));
+    *out = n;
+    return 0;
 }
 
 int name_parse(const char *text, size_t size, struct name *out) {
     struct name n;
-    int rc = name_parse_prefix(text, size, &n);
-    if (rc != 0 || !key_valid(n.key, n.key_size)) {
-        return rc ? rc : ERR_INVALID;
+    TRY(name_parse_prefix(text, size, &n));
+    if (!key_valid(n.key, n.key_size)) {
+        return ERR_INVALID;
     }
     locate(&n);
     *out = n;
@@ -157,8 +178,14 @@ struct name name_without_upload(const struct name *n) {
 
 size_t name_control_size(const char *text, size_t size) {
     uint32_t point = ' ';
-    size_t length = size > 0 ? utf8_point((const uint8_t *)text, size, &point) : 0;
-    return point < 0x20 || (point >= 0x7f && point < 0xa0) ? length : 0;
+    if (size == 0) {
+        return 0;
+    }
+    size_t length = utf8_point((const uint8_t *)text, size, &point);
+    if (point >= 0x20 && (point < 0x7f || point >= 0xa0)) {
+        return 0;
+    }
+    return length;
 }
 
 bool name_has_controls(const struct name *n) {
@@ -176,17 +203,20 @@ void name_show(const char *text, size_t size, char out[NAME_SHOWN_SIZE]) {
         char escaped[sizeof("\\u0000")] = "?";
         uint32_t point = 0;
         const size_t length = utf8_point((const uint8_t *)text + at, size - at, &point);
-        const bool is_plain = length > 0 && name_control_size(text + at, size - at) == 0;
-        if (length > 0 && !is_plain) {
-            (void)snprintf(escaped, sizeof(escaped), "\\u%04x", (uint8_t)point);
+        const char *form = escaped;
+        size_t shown = strlen(escaped);
+        if (name_control_size(text + at, size - at) > 0) {
+            shown = (size_t)snprintf(escaped, sizeof(escaped), "\\u%04x", (uint8_t)point);
+        } else if (length > 0) {
+            form = text + at;
+            shown = length;
         }
-        const size_t shown = is_plain ? length : strlen(escaped);
         if (used + shown > NAME_SHOWN_SIZE - sizeof("...")) {
             break;
         }
-        memcpy(out + used, is_plain ? text + at : escaped, shown);
+        memcpy(out + used, form, shown);
         used += shown;
-        at += length > 0 ? length : 1;
+        at += MAX(length, 1);
     }
     (void)snprintf(out + used, NAME_SHOWN_SIZE - used, "%s", at < size ? "..." : "");
 }
@@ -211,9 +241,15 @@ size_t name_text(const struct name *n, char out[NAME_TEXT_MAX + 1]) {
 }
 
 int name_key_order(const char *a, size_t a_size, const char *b, size_t b_size) {
-    size_t common = a_size < b_size ? a_size : b_size;
-    int order = common > 0 ? memcmp(a, b, common) : 0;
-    return order != 0 ? order : (a_size > b_size) - (a_size < b_size);
+    size_t common = MIN(a_size, b_size);
+    int order = 0;
+    if (common > 0) {
+        order = memcmp(a, b, common);
+    }
+    if (order != 0) {
+        return order;
+    }
+    return (a_size > b_size) - (a_size < b_size);
 }
 
 int name_old_version_order(const char *a, size_t a_size, const char *b, size_t b_size) {

@@ -180,7 +180,9 @@ const struct schema chunk_get_schema = {SCHEMA(struct chunk_get_request, chunk_g
 /* The row of a joining node has no number yet, but must otherwise be valid. */
 static bool row_valid(const void *value) {
     struct member numbered = *(const struct member *)value;
-    numbered.node = numbered.node ? numbered.node : 1;
+    if (!numbered.node) {
+        numbered.node = 1;
+    }
     return member_check(&numbered) == 0;
 }
 
@@ -321,11 +323,9 @@ const struct schema census_schema = {SCHEMA(struct census, census_fields), .late
     }                                                                 \
     int name##_decode(const uint8_t *bytes, size_t size, type *out) { \
         type m = {0};                                                 \
-        int rc = schema_decode(&name##_schema, bytes, size, &m);      \
-        if (!rc) {                                                    \
-            *out = m;                                                 \
-        }                                                             \
-        return rc;                                                    \
+        TRY(schema_decode(&name##_schema, bytes, size, &m));          \
+        *out = m;                                                     \
+        return 0;                                                     \
     }
 PEER_BODIES(BODY_DEFINE)
 
@@ -347,17 +347,15 @@ static int frame_decode(enum peer_kind kind, const struct schema *s, const uint8
     return cbor_finish(&r);
 }
 
-#define FRAME_DEFINE(id, name, type)                                       \
-    void name##_frame(const type *m, struct buf *out) {                    \
-        frame_encode(PEER_##id, &name##_schema, m, out);                   \
-    }                                                                      \
-    int name##_decode(const uint8_t *frame, size_t size, type *out) {      \
-        type m = {0};                                                      \
-        int rc = frame_decode(PEER_##id, &name##_schema, frame, size, &m); \
-        if (!rc) {                                                         \
-            *out = m;                                                      \
-        }                                                                  \
-        return rc;                                                         \
+#define FRAME_DEFINE(id, name, type)                                   \
+    void name##_frame(const type *m, struct buf *out) {                \
+        frame_encode(PEER_##id, &name##_schema, m, out);               \
+    }                                                                  \
+    int name##_decode(const uint8_t *frame, size_t size, type *out) {  \
+        type m = {0};                                                  \
+        TRY(frame_decode(PEER_##id, &name##_schema, frame, size, &m)); \
+        *out = m;                                                      \
+        return 0;                                                      \
     }
 PEER_SIMPLE_FRAMES(FRAME_DEFINE)
 

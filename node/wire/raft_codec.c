@@ -3,6 +3,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/wire/fields.h"
 #include "node/wire/peer.h"
 
@@ -35,13 +36,13 @@ static size_t message_bound(const struct raft_message *m) {
     return bound;
 }
 
-static void put_entry(struct buf *out, const struct raft_entry *e) {
-    CHECK(e->kind <= RAFT_ENTRY_CONFIG);
-    CHECK(e->size <= RAFT_ENTRY_MAX);
+static void put_entry(struct buf *out, const struct raft_entry *entry) {
+    CHECK(entry->kind <= RAFT_ENTRY_CONFIG);
+    CHECK(entry->size <= RAFT_ENTRY_MAX);
     cbor_put_array(out, ENTRY_FIELDS);
-    cbor_put_uint(out, e->term);
-    cbor_put_uint(out, e->kind);
-    cbor_put_bytes(out, e->data, e->size);
+    cbor_put_uint(out, entry->term);
+    cbor_put_uint(out, entry->kind);
+    cbor_put_bytes(out, entry->data, entry->size);
 }
 
 static void put_message(struct buf *out, uint32_t group, const struct raft_message *m) {
@@ -145,12 +146,15 @@ static int get_entry(struct raft_batch_reader *r, uint64_t index, uint64_t term_
     }
     CHECK(size <= r->in.size);
     *ret_entry = raft_entry_new(index, term, (enum raft_entry_kind)kind, data, size);
-    return *ret_entry ? 0 : ERR_NOMEM;
+    if (!*ret_entry) {
+        return ERR_NOMEM;
+    }
+    return 0;
 }
 
 static int get_entries(struct raft_batch_reader *r) {
     struct raft_message *m = &r->message;
-    uint64_t term_min = m->log_term > 0 ? m->log_term : 1;
+    uint64_t term_min = MAX(m->log_term, 1);
     uint64_t count = cbor_get_array(&r->in, RAFT_APPEND_ENTRIES_MAX);
     cbor_require(&r->in, count == 0 || m->kind == RAFT_APPEND);
     cbor_require(&r->in, m->index <= UINT64_MAX - count);
@@ -161,10 +165,7 @@ static int get_entries(struct raft_batch_reader *r) {
     CHECK(m->entry_count == 0);
     while (m->entry_count < count) {
         struct raft_entry *e = NULL;
-        int rc = get_entry(r, m->index + 1 + m->entry_count, term_min, &e);
-        if (rc) {
-            return rc;
-        }
+        TRY(get_entry(r, m->index + 1 + m->entry_count, term_min, &e));
         r->entries[m->entry_count++] = e;
         term_min = e->term;
     }
@@ -199,13 +200,15 @@ static int get_message(struct raft_batch_reader *r, uint32_t *ret_group) {
     cbor_require(&r->in, m->to != 0);
     cbor_require(&r->in, !m->reject || kind_is_reply(m->kind));
     cbor_require(&r->in, m->missing == RAFT_INTACT || kind_reports_missing(m->kind));
-    int rc = r->in.error ? r->in.error : get_entries(r);
-    if (rc == 0 && fields > MESSAGE_FIELDS) {
+    if (r->in.error) {
+        return r->in.error;
+    }
+    TRY(get_entries(r));
+    if (fields > MESSAGE_FIELDS) {
         m->floor = cbor_get_uint(&r->in, UINT64_MAX);
         cbor_require(&r->in, m->floor != 0 && (m->kind == RAFT_APPEND || m->kind == RAFT_HEARTBEAT));
-        rc = r->in.error;
     }
-    return rc;
+    return r->in.error;
 }
 
 int raft_batch_next(struct raft_batch_reader *r, uint32_t *ret_group, struct raft_message **ret_message) {
@@ -214,7 +217,10 @@ int raft_batch_next(struct raft_batch_reader *r, uint32_t *ret_group, struct raf
         return r->error;
     }
     if (r->left == 0) {
-        return cbor_finish(&r->in) ? ERR_PROTOCOL : ERR_NOT_FOUND;
+        if (cbor_finish(&r->in)) {
+            return ERR_PROTOCOL;
+        }
+        return ERR_NOT_FOUND;
     }
     uint32_t group = 0;
     r->error = get_message(r, &group);

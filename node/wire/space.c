@@ -6,14 +6,21 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/wire/fields.h"
 
 /* ---- keys ---- */
 
 static int key_order(struct space_text a, struct space_text b) {
-    size_t common = a.size < b.size ? a.size : b.size;
-    int order = common > 0 ? memcmp(a.bytes, b.bytes, common) : 0;
-    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
+    size_t common = MIN(a.size, b.size);
+    int order = 0;
+    if (common > 0) {
+        order = memcmp(a.bytes, b.bytes, common);
+    }
+    if (order != 0) {
+        return order;
+    }
+    return (a.size > b.size) - (a.size < b.size);
 }
 
 bool space_keys_contain(const struct space_keys *k, struct space_text key) {
@@ -33,8 +40,10 @@ bool space_keys_overlap(const struct space_keys *a, const struct space_keys *b) 
 }
 
 bool space_keys_valid(const struct space_keys *k) {
-    return k->span == SPACE_UNTIL ? key_order(k->key, k->last) < 0
-                                  : k->last.size == 0 && (k->span == SPACE_PREFIX || k->key.size > 0);
+    if (k->span != SPACE_UNTIL) {
+        return k->last.size == 0 && (k->span == SPACE_PREFIX || k->key.size > 0);
+    }
+    return key_order(k->key, k->last) < 0;
 }
 
 static const struct field keys_fields[] = {F_RANGE(struct space_keys, span, 0, SPACE_SPANS - 1),
@@ -77,16 +86,25 @@ void space_excess_encode(const struct space_excess *e, struct buf *out) {
     buf_init(&b, EXCESS_BYTES_MAX);
     schema_encode(&excess_schema, e, &b);
     space_row_encode(&(const struct space_row){.value = {b.bytes, b.size}}, out);
-    out->error = out->error ? out->error : b.error;
+    if (!out->error) {
+        out->error = b.error;
+    }
     buf_release(&b);
 }
 
 const char *space_excess_reason(struct rows_reader rows, char out[SPACE_REASON_SIZE]) {
     struct space_row row;
     struct space_excess e;
-    bool named = rows.left == 1 && rows_next(&rows, &row) == 0 &&
-                 schema_decode(&excess_schema, row.value.bytes, row.value.size, &e) == 0;
-    return named ? excess_text(&e, out) : NULL;
+    if (rows.left != 1) {
+        return NULL;
+    }
+    if (rows_next(&rows, &row) != 0) {
+        return NULL;
+    }
+    if (schema_decode(&excess_schema, row.value.bytes, row.value.size, &e) != 0) {
+        return NULL;
+    }
+    return excess_text(&e, out);
 }
 
 /* ---- steps ---- */
@@ -100,13 +118,23 @@ static bool is_one_of(const struct space_step *s, unsigned kinds) {
 
 static bool step_valid(const void *value) {
     const struct space_step *s = value;
-    bool known = s->kind < (s->when == SPACE_IF ? (int)SPACE_IF_KINDS : (int)SPACE_ACTIONS);
-    bool fits = s->keys.key.size <= SPACE_KEY_MAX - SEQUENTIAL_SUFFIX_SIZE || !is_one_of(s, 1u << SPACE_PUT_SEQUENTIAL);
-    bool lasts = s->number >= LEASE_LEAST_MS && s->number <= LEASE_MOST_MS;
-    return known && fits && space_keys_valid(&s->keys) &&
-           (s->keys.span == SPACE_ONE || is_one_of(s, KINDS_OF_KEYS | KINDS_OF_LEASES)) &&
-           (lasts || !is_one_of(s, 1u << SPACE_GRANT)) && (s->number == 0 || !is_one_of(s, 1u << SPACE_ADD)) &&
-           s->least <= s->most;
+    const int kinds = s->when == SPACE_IF ? (int)SPACE_IF_KINDS : (int)SPACE_ACTIONS;
+    if (s->kind >= kinds || !space_keys_valid(&s->keys)) {
+        return false;
+    }
+    if (s->keys.span != SPACE_ONE && !is_one_of(s, KINDS_OF_KEYS | KINDS_OF_LEASES)) {
+        return false;
+    }
+    if (is_one_of(s, 1u << SPACE_PUT_SEQUENTIAL) && s->keys.key.size > SPACE_KEY_MAX - SEQUENTIAL_SUFFIX_SIZE) {
+        return false;
+    }
+    if (is_one_of(s, 1u << SPACE_GRANT) && (s->number < LEASE_LEAST_MS || s->number > LEASE_MOST_MS)) {
+        return false;
+    }
+    if (is_one_of(s, 1u << SPACE_ADD) && s->number != 0) {
+        return false;
+    }
+    return s->least <= s->most;
 }
 
 static const struct field step_fields[] = {F_RANGE(struct space_step, when, 0, SPACE_WHENS - 1),
@@ -123,7 +151,9 @@ const struct schema space_step_schema = {SCHEMA(struct space_step, step_fields),
 /* SPACE_PUT_SEQUENTIAL creates a key that has the given one as its prefix. */
 struct space_keys space_step_keys(const struct space_step *s) {
     struct space_keys keys = s->keys;
-    keys.span = s->kind == SPACE_PUT_SEQUENTIAL ? SPACE_PREFIX : keys.span;
+    if (s->kind == SPACE_PUT_SEQUENTIAL) {
+        keys.span = SPACE_PREFIX;
+    }
     return keys;
 }
 
@@ -147,12 +177,16 @@ static bool steps_conflict(const struct space_step *a, const struct space_step *
 }
 
 static bool has_no_grant(const struct space_step *steps, uint32_t count, const struct space_step *s) {
-    bool has_request =
-        s->when != SPACE_IF && (s->kind == SPACE_PUT || s->kind == SPACE_PUT_SEQUENTIAL) && s->number == LEASE_NEW;
-    for (uint32_t i = 0; i < count && has_request; i++) {
-        has_request = steps[i].when != s->when || steps[i].kind != SPACE_GRANT;
+    const bool is_put = s->when != SPACE_IF && (s->kind == SPACE_PUT || s->kind == SPACE_PUT_SEQUENTIAL);
+    if (!is_put || s->number != LEASE_NEW) {
+        return false;
     }
-    return has_request;
+    for (uint32_t i = 0; i < count; i++) {
+        if (steps[i].when == s->when && steps[i].kind == SPACE_GRANT) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool steps_exceed(const struct space_step *steps, uint32_t count, struct space_excess *out) {
@@ -160,9 +194,11 @@ static bool steps_exceed(const struct space_step *steps, uint32_t count, struct 
     *out = (struct space_excess){SPACE_LIMIT_STEPS, count, SPACE_STEPS_MAX};
     for (uint32_t i = 0; i < count && out->asked <= out->most; i++) {
         bytes += SPACE_ENTRY_BYTES + steps[i].keys.key.size + steps[i].value.size;
-        *out = steps[i].keys.key.size > SPACE_KEY_MAX
-                   ? (struct space_excess){SPACE_LIMIT_KEY, steps[i].keys.key.size, SPACE_KEY_MAX}
-                   : (struct space_excess){SPACE_LIMIT_VALUE, steps[i].value.size, SPACE_VALUE_MAX};
+        if (steps[i].keys.key.size > SPACE_KEY_MAX) {
+            *out = (struct space_excess){SPACE_LIMIT_KEY, steps[i].keys.key.size, SPACE_KEY_MAX};
+        } else {
+            *out = (struct space_excess){SPACE_LIMIT_VALUE, steps[i].value.size, SPACE_VALUE_MAX};
+        }
     }
     if (out->asked <= out->most) {
         *out = (struct space_excess){SPACE_LIMIT_TXN_BYTES, bytes, SPACE_TXN_MAX};
@@ -193,7 +229,10 @@ const char *space_steps_refusal(const struct space_step *steps, uint32_t count) 
 
 const char *space_steps_reason(const struct space_step *steps, uint32_t count, char out[SPACE_REASON_SIZE]) {
     struct space_excess e;
-    return steps_exceed(steps, count, &e) ? excess_text(&e, out) : space_steps_refusal(steps, count);
+    if (steps_exceed(steps, count, &e)) {
+        return excess_text(&e, out);
+    }
+    return space_steps_refusal(steps, count);
 }
 
 void space_steps_encode(const struct space_step *steps, uint32_t count, struct buf *out) {
@@ -202,8 +241,11 @@ void space_steps_encode(const struct space_step *steps, uint32_t count, struct b
 }
 
 int space_steps_decode(struct space_bytes encoded, struct space_step out[SPACE_STEPS_MAX], uint32_t *ret_count) {
-    int rc = schema_decode_list(&space_step_schema, encoded.bytes, encoded.size, SPACE_STEPS_MAX, out, ret_count);
-    return rc == 0 && space_steps_refusal(out, *ret_count) ? ERR_PROTOCOL : rc;
+    TRY(schema_decode_list(&space_step_schema, encoded.bytes, encoded.size, SPACE_STEPS_MAX, out, ret_count));
+    if (space_steps_refusal(out, *ret_count)) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 /* ---- responses ---- */

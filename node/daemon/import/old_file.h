@@ -10,7 +10,7 @@
 #define OLD_BUCKET_MAX 63
 #define OLD_KEY_MAX 1024
 #define OLD_VERSION_SIZE 16
-#define OLD_SHARDS 16 /* the names of a bucket are spread over this many ring positions */
+#define OLD_PARTITIONS 16 /* the names of a bucket are spread over this many ring positions */
 
 struct old_name {
     char bucket[OLD_BUCKET_MAX + 1];

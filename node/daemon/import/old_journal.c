@@ -13,6 +13,7 @@
 #include <uthash.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/system/system.h"
 
@@ -63,23 +64,29 @@ static bool read_at(int fd, void *out, size_t size, uint64_t offset) {
     return pread(fd, out, size, (off_t)offset) == (ssize_t)size;
 }
 
-static int open_segment(const struct old_journal *j, const struct old_segment *s) {
-    return openat(j->dir_fd, s->file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+static int open_segment(const struct old_journal *j, const struct old_segment *segment) {
+    return openat(j->dir_fd, segment->file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 }
 
 /* Appends `size` bytes of the file to the buffer. */
 static bool load(struct old_journal *j, int fd, size_t size, uint64_t offset) {
-    uint8_t *bytes = size > 0 ? buf_extend(&j->buffer, size) : NULL;
-    return size == 0 || (bytes && read_at(fd, bytes, size, offset));
+    if (size == 0) {
+        return true;
+    }
+    uint8_t *bytes = buf_extend(&j->buffer, size);
+    if (!bytes) {
+        return false;
+    }
+    return read_at(fd, bytes, size, offset);
 }
 
 /* ---- segments ---------------------------------------------------------------------------------------------------- */
 
 /* A file without a valid header is a segment that was never started. If it was needed, its number is missing. */
-static bool read_segment_header(const struct old_journal *j, struct old_segment *s) {
+static bool read_segment_header(const struct old_journal *j, struct old_segment *segment) {
     uint8_t header[SEGMENT_HEADER];
     struct stat st;
-    int fd = open_segment(j, s);
+    int fd = open_segment(j, segment);
     if (fd < 0) {
         return false;
     }
@@ -89,10 +96,10 @@ static bool read_segment_header(const struct old_journal *j, struct old_segment 
         get_u64(header + 40) != crc64_ecma_refl(0, header, SEGMENT_HEADER - CHECKSUM_SIZE)) {
         return false;
     }
-    s->number = get_u64(header + 16);
-    s->first_record = get_u64(header + 24);
-    s->salt = get_u64(header + 32);
-    s->size = (uint64_t)st.st_size;
+    segment->number = get_u64(header + 16);
+    segment->first_record = get_u64(header + 24);
+    segment->salt = get_u64(header + 32);
+    segment->size = (uint64_t)st.st_size;
     return true;
 }
 
@@ -141,7 +148,8 @@ static void update_part(struct old_journal *j, const uint8_t *key, const struct 
 }
 
 /* The record's body is in the buffer, and at `offset` of the segment. */
-static bool read_operations(struct old_journal *j, const struct old_segment *s, uint64_t number, uint64_t offset) {
+static bool read_operations(struct old_journal *j, const struct old_segment *segment, uint64_t number,
+                            uint64_t offset) {
     for (size_t at = 0; at < j->buffer.size;) {
         const uint8_t *p = j->buffer.bytes + at;
         size_t left = j->buffer.size - at;
@@ -150,14 +158,16 @@ static bool read_operations(struct old_journal *j, const struct old_segment *s, 
         }
         size_t key_size = get_u16(p + 2), value_size = get_u32(p + 4);
         bool put = p[0] == OPERATION_PUT;
-        if (key_size + value_size > left - OPERATION_HEADER || (!put && p[0] != OPERATION_DELETE) ||
-            p[1] > OLD_TABLE_LOG || (p[1] == OLD_TABLE_LOG && key_size != PART_KEY_SIZE)) {
+        const bool is_known = (put || p[0] == OPERATION_DELETE) && p[1] <= OLD_TABLE_LOG;
+        const bool key_fits_table = p[1] != OLD_TABLE_LOG || key_size == PART_KEY_SIZE;
+        if (!is_known || !key_fits_table || key_size + value_size > left - OPERATION_HEADER) {
             return false;
         }
         const struct slice key = {p + OPERATION_HEADER, key_size}, value = {key.bytes + key_size, value_size};
         at += OPERATION_HEADER + key_size;
         if (p[1] == OLD_TABLE_LOG) {
-            const struct old_batch_part place = {.segment = s, .offset = offset + at, .size = (uint32_t)value_size};
+            const struct old_batch_part place = {
+                .segment = segment, .offset = offset + at, .size = (uint32_t)value_size};
             update_part(j, key.bytes, put ? &place : NULL);
         } else if (put && number > j->checkpoint->record) {
             j->visitor->row(j->visitor->ctx, (enum old_log_table)p[1], key, value);
@@ -168,7 +178,7 @@ static bool read_operations(struct old_journal *j, const struct old_segment *s, 
 }
 
 /* Loads the body of the record at `offset` and returns its number, or 0 if there is no valid record. */
-static uint64_t load_record(struct old_journal *j, int fd, const struct old_segment *s, uint64_t offset) {
+static uint64_t load_record(struct old_journal *j, int fd, const struct old_segment *segment, uint64_t offset) {
     uint8_t header[RECORD_HEADER];
     buf_clear(&j->buffer);
     if (!read_at(fd, header, sizeof(header), offset)) {
@@ -176,11 +186,11 @@ static uint64_t load_record(struct old_journal *j, int fd, const struct old_segm
         return 0;
     }
     size_t size = get_u32(header + 24);
-    if (get_u64(header) != s->salt || get_u64(header + 8) != s->number) {
+    if (get_u64(header) != segment->salt || get_u64(header + 8) != segment->number) {
         return 0;
     }
-    j->at_file_end |= offset + RECORD_HEADER + size + BLOCK > s->size;
-    if (size > s->size - offset - RECORD_HEADER) {
+    j->at_file_end |= offset + RECORD_HEADER + size + BLOCK > segment->size;
+    if (size > segment->size - offset - RECORD_HEADER) {
         return 0;
     }
     if (!load(j, fd, size, offset + RECORD_HEADER)) {
@@ -188,22 +198,27 @@ static uint64_t load_record(struct old_journal *j, int fd, const struct old_segm
         return 0;
     }
     uint64_t sum = crc64_ecma_refl(0, header, RECORD_HEADER - CHECKSUM_SIZE);
-    sum = size > 0 ? crc64_ecma_refl(sum, j->buffer.bytes, size) : sum;
-    return sum == get_u64(header + RECORD_HEADER - CHECKSUM_SIZE) ? get_u64(header + 16) : 0;
+    if (size > 0) {
+        sum = crc64_ecma_refl(sum, j->buffer.bytes, size);
+    }
+    if (sum != get_u64(header + RECORD_HEADER - CHECKSUM_SIZE)) {
+        return 0;
+    }
+    return get_u64(header + 16);
 }
 
 /* Every block is examined: a valid record after an invalid one shows that the invalid one had been durable. */
-static void read_records(struct old_journal *j, const struct old_segment *s) {
-    int fd = open_segment(j, s);
-    j->corrupt |= fd < 0 || s->size % BLOCK != 0;
-    j->at_file_end = s->size <= BLOCK;
-    for (uint64_t offset = BLOCK; fd >= 0 && offset + RECORD_HEADER <= s->size; offset += BLOCK) {
-        uint64_t number = load_record(j, fd, s, offset);
+static void read_records(struct old_journal *j, const struct old_segment *segment) {
+    int fd = open_segment(j, segment);
+    j->corrupt |= fd < 0 || segment->size % BLOCK != 0;
+    j->at_file_end = segment->size <= BLOCK;
+    for (uint64_t offset = BLOCK; fd >= 0 && offset + RECORD_HEADER <= segment->size; offset += BLOCK) {
+        uint64_t number = load_record(j, fd, segment, offset);
         if (number == 0 || number < j->next_record) {
             continue;
         }
         j->corrupt |= number != j->next_record;
-        j->corrupt |= !read_operations(j, s, number, offset + RECORD_HEADER);
+        j->corrupt |= !read_operations(j, segment, number, offset + RECORD_HEADER);
         j->next_record = number + 1;
         offset += (RECORD_HEADER + j->buffer.size - 1) / BLOCK * BLOCK;
     }
@@ -211,11 +226,11 @@ static void read_records(struct old_journal *j, const struct old_segment *s) {
 }
 
 static void read_segments(struct old_journal *j) {
-    uint64_t expected = j->checkpoint->oldest > 0 ? j->checkpoint->oldest : 1;
+    uint64_t expected = MAX(j->checkpoint->oldest, 1);
     for (size_t i = 0; i < j->segment_count; i++) {
         const struct old_segment *s = &j->segments[i];
         j->corrupt |= s->number != expected || (i > 0 && s->first_record != j->next_record);
-        j->next_record = s->first_record > j->next_record ? s->first_record : j->next_record;
+        j->next_record = MAX(s->first_record, j->next_record);
         read_records(j, s);
         expected = s->number + 1;
     }
@@ -274,7 +289,12 @@ static void read_batches(struct old_journal *j) {
         bool valid = true;
         buf_clear(&j->buffer);
         for (uint32_t number = 0; part && get_u64(part->key) == batch; part = part->hh.next, number++) {
-            valid = valid && get_u16(part->key + sizeof(batch)) == number && load_part(j, part);
+            if (get_u16(part->key + sizeof(batch)) != number) {
+                valid = false;
+            }
+            if (valid) {
+                valid = load_part(j, part);
+            }
         }
         for (size_t at = 0; valid && at < j->buffer.size;) {
             valid = read_run(j, &at);

@@ -104,7 +104,10 @@ static bool read_swarm_row(struct old_node *node, struct cbor_reader *r) {
     node->bits = (unsigned)cbor_get_uint(r, BITS_MAX);
     (void)cbor_get_uint(r, UINT64_MAX); /* the number of replicas */
     uint32_t number = (uint32_t)cbor_get_uint(r, UINT32_MAX);
-    node->number = cbor_finish(r) == 0 ? number : 0;
+    if (cbor_finish(r) != 0) {
+        number = 0;
+    }
+    node->number = number;
     return node->number != 0;
 }
 
@@ -136,7 +139,11 @@ static void log_row_found(void *ctx, enum old_log_table table, struct slice key,
     cbor_reader_init(&r, value.bytes, value.size);
     if (table == OLD_TABLE_HARD) {
         struct old_replica *replica = replica_of_key(node, key);
-        node->log_corrupt |= !replica || !read_hard_row(replica, &r);
+        if (!replica) {
+            node->log_corrupt = true;
+            return;
+        }
+        node->log_corrupt |= !read_hard_row(replica, &r);
     } else if (key_is(key, "swarm")) {
         node->log_corrupt |= !read_swarm_row(node, &r);
     } else if (key.size == MEMBER_KEY_SIZE && key.bytes[0] == 'm') {
@@ -248,8 +255,14 @@ static void resolve_replica(const struct old_node *node, struct old_replica *rep
 }
 
 const struct old_replica *old_node_replica(const struct old_node *node, uint32_t group) {
-    const struct old_replica *replica = node->number != 0 ? find_replica(node, group) : NULL;
-    return replica && replica->usable ? replica : NULL;
+    if (node->number == 0) {
+        return NULL;
+    }
+    const struct old_replica *replica = find_replica(node, group);
+    if (!replica || !replica->usable) {
+        return NULL;
+    }
+    return replica;
 }
 
 /* ---- the directory ----------------------------------------------------------------------------------------------- */
@@ -270,7 +283,13 @@ static uint64_t segment_bytes(const struct old_node *node) {
             bytes = node->members[i].capacity / SEGMENT_SHARE;
         }
     }
-    return bytes < SEGMENT_BYTES_MIN ? SEGMENT_BYTES_MIN : bytes > SEGMENT_BYTES_MAX ? SEGMENT_BYTES_MAX : bytes;
+    if (bytes < SEGMENT_BYTES_MIN) {
+        return SEGMENT_BYTES_MIN;
+    }
+    if (bytes > SEGMENT_BYTES_MAX) {
+        return SEGMENT_BYTES_MAX;
+    }
+    return bytes;
 }
 
 static void read_log(struct old_node *node, const char *dir, const char *file) {
@@ -289,7 +308,13 @@ static void read_log(struct old_node *node, const char *dir, const char *file) {
 /* A shared lock needs no write access, and works on a read-only mount. A copy may lack the lock file. */
 static int lock_directory(struct old_node *node, const char *file) {
     node->lock_fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    return node->lock_fd >= 0 && flock(node->lock_fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK ? ERR_IN_USE : 0;
+    if (node->lock_fd < 0) {
+        return 0;
+    }
+    if (flock(node->lock_fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        return ERR_IN_USE;
+    }
+    return 0;
 }
 
 int old_node_open(struct old_node *node, const char *path) {
@@ -300,10 +325,7 @@ int old_node_open(struct old_node *node, const char *path) {
         !join_path(path, "lock", lock_file)) {
         return ERR_TOO_LARGE;
     }
-    int rc = lock_directory(node, lock_file);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(lock_directory(node, lock_file));
     bool intact = scan_table(node->meta_file, "applied", applied_row_found, node);
     node->state_corrupt |= !intact;
     read_log(node, log_dir, log_file);

@@ -14,7 +14,11 @@ void old_reader_init(struct old_reader *reader, const struct old_swarm *swarm, c
     *reader = (struct old_reader){.swarm = swarm, .is_inline = file->is_inline};
     buf_init(&reader->chunk, LENGTH_SIZE + CHUNK_HEADER + OLD_CHUNK_MAX);
     cbor_reader_init(&reader->content, file->content.bytes, file->content.size);
-    reader->blocks_left = file->is_inline ? 1 : cbor_get_array(&reader->content, OLD_CHUNKS_MAX);
+    if (file->is_inline) {
+        reader->blocks_left = 1;
+    } else {
+        reader->blocks_left = cbor_get_array(&reader->content, OLD_CHUNKS_MAX);
+    }
 }
 
 void old_reader_release(struct old_reader *reader) {
@@ -65,11 +69,15 @@ static int next_chunk(struct old_reader *reader, struct slice *ret_bytes) {
 int old_reader_next(struct old_reader *reader, struct slice *ret_bytes) {
     int rc = 0;
     *ret_bytes = (struct slice){0};
-    for (; reader->blocks_left > 0 && ret_bytes->size == 0 && rc == 0; reader->blocks_left--) {
+    while (reader->blocks_left > 0 && ret_bytes->size == 0) {
+        reader->blocks_left--;
         if (reader->is_inline) {
             ret_bytes->bytes = cbor_get_bytes(&reader->content, OLD_INLINE_MAX, &ret_bytes->size);
         } else {
             rc = next_chunk(reader, ret_bytes);
+        }
+        if (rc != 0) {
+            break;
         }
     }
     CHECK(reader->content.error == 0); /* the content was validated when the file was decoded */

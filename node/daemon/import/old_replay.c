@@ -7,6 +7,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "dht/ring.h"
 #include "node/store/pages.h"
 
@@ -117,8 +118,10 @@ static bool was_found(struct old_replay *replay, int rc) {
 static bool row_exists(struct old_replay *replay, enum old_table table, const struct old_key *key, struct buf *buffer) {
     const struct old_change *change = find_change(replay, table, old_key_slice(key));
     const char *file = replay->replica->node->meta_file;
-    return change ? change->exists
-                  : was_found(replay, old_table_get(file, table_names[table], old_key_slice(key), buffer));
+    if (change) {
+        return change->exists;
+    }
+    return was_found(replay, old_table_get(file, table_names[table], old_key_slice(key), buffer));
 }
 
 static bool current_file(struct old_replay *replay, const struct old_key *key, struct buf *buffer,
@@ -152,19 +155,19 @@ static uint64_t acknowledged_below(struct old_replay *replay, const struct old_k
 }
 
 /* Records the command's sequence number. Returns false for a retry, which must not be applied again. */
-static bool record_sequence(struct old_replay *replay, const struct old_command *c, struct buf *buffer) {
+static bool record_sequence(struct old_replay *replay, const struct old_command *command, struct buf *buffer) {
     struct old_key client = {0};
     old_key_append_u64(&client, replay->first);
-    old_key_append_u64(&client, c->client);
+    old_key_append_u64(&client, command->client);
     struct old_key response = client;
-    old_key_append_u64(&response, c->sequence);
+    old_key_append_u64(&response, command->sequence);
     uint64_t below = acknowledged_below(replay, &client, buffer);
-    if (c->sequence < below || row_exists(replay, OLD_CLIENTS, &response, buffer)) {
+    if (command->sequence < below || row_exists(replay, OLD_CLIENTS, &response, buffer)) {
         return false;
     }
     change_row(replay, OLD_CLIENTS, &response, true);
-    change_row(replay, OLD_CLIENTS, &client, true)->number =
-        c->acknowledged_below > below ? c->acknowledged_below : below;
+    struct old_change *change = change_row(replay, OLD_CLIENTS, &client, true);
+    change->number = MAX(command->acknowledged_below, below);
     return true;
 }
 
@@ -180,16 +183,22 @@ static bool has_version(const struct old_file *file, const uint8_t *version) {
 }
 
 /* `current` is NULL if the name does not exist. */
-static bool takes_effect(struct old_replay *replay, const struct old_command *c, const struct old_key *version,
+static bool takes_effect(struct old_replay *replay, const struct old_command *command, const struct old_key *version,
                          const struct old_file *current, struct buf *buffer) {
-    if (c->kind == OLD_NAME_PUT ? has_version(current, c->file.version) : !current) {
+    if (command->kind != OLD_NAME_PUT && !current) {
         return false;
     }
-    if (c->kind == OLD_NAME_PUT && !c->file.is_inline &&
+    if (command->kind == OLD_NAME_PUT && has_version(current, command->file.version)) {
+        return false;
+    }
+    if (command->kind == OLD_NAME_PUT && !command->file.is_inline &&
         (row_exists(replay, OLD_ABORTED, version, buffer) || row_exists(replay, OLD_OUTBOX, version, buffer))) {
         return false;
     }
-    return c->condition == OLD_IF_ANY || (c->condition == OLD_IF_ABSENT ? !current : has_version(current, c->match));
+    if (command->condition == OLD_IF_ABSENT) {
+        return !current;
+    }
+    return command->condition == OLD_IF_ANY || has_version(current, command->match);
 }
 
 static void apply_command(struct old_replay *replay, struct slice bytes, uint64_t stamp_ms, struct buf *buffer) {
@@ -202,7 +211,14 @@ static void apply_command(struct old_replay *replay, struct slice bytes, uint64_
     old_name_key(&c.file.name, &name);
     bool has_name = c.file.name.key[0] != '\0';
     bool in_arc = get_u64(name.bytes) >= replay->first && get_u64(name.bytes) <= replay->last;
-    if ((has_name && !in_arc) || (c.client != 0 && !record_sequence(replay, &c, buffer)) || !has_name) {
+    if (has_name && !in_arc) {
+        return;
+    }
+    bool is_retry = false;
+    if (c.client != 0) {
+        is_retry = !record_sequence(replay, &c, buffer);
+    }
+    if (is_retry || !has_name) {
         return;
     }
     version_key(&name, c.file.version, &version);
@@ -210,7 +226,10 @@ static void apply_command(struct old_replay *replay, struct slice bytes, uint64_
         change_row(replay, OLD_OUTBOX, &version, false);
         return;
     }
-    const struct old_file *current = current_file(replay, &name, buffer, &file) ? &file : NULL;
+    const struct old_file *current = NULL;
+    if (current_file(replay, &name, buffer, &file)) {
+        current = &file;
+    }
     if (c.kind == OLD_VERSION_SETTLE) {
         if (!has_version(current, c.file.version)) {
             change_row(replay, OLD_ABORTED, &version, true);
@@ -237,7 +256,9 @@ void old_replay_init(struct old_replay *replay, const struct old_replica *replic
         const struct old_entry *e = old_replica_entry(replica, index);
         CHECK(e);
         if (e->kind == OLD_ENTRY_COMMAND && e->data.size >= STAMP_SIZE) {
-            stamp_ms = get_u64(e->data.bytes) > stamp_ms ? get_u64(e->data.bytes) : stamp_ms;
+            if (get_u64(e->data.bytes) > stamp_ms) {
+                stamp_ms = get_u64(e->data.bytes);
+            }
             apply_command(replay, (struct slice){e->data.bytes + STAMP_SIZE, e->data.size - STAMP_SIZE}, stamp_ms,
                           &buffer);
         }
@@ -297,7 +318,13 @@ int old_replay_each_file(const struct old_replay *replay, old_replay_file_cb *fo
             scan.stopped = found(ctx, &file, false);
         }
     }
-    return scan.stopped ? scan.stopped : rc != 0 || scan.corrupt ? ERR_CORRUPT : 0;
+    if (scan.stopped) {
+        return scan.stopped;
+    }
+    if (rc != 0 || scan.corrupt) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
 bool old_replay_has(const struct old_replay *replay, struct slice name_key) {

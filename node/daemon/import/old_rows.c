@@ -4,6 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "dht/ring.h"
 #include "node/store/pages.h"
 
@@ -35,11 +36,11 @@ bool old_slices_equal(struct slice a, struct slice b) {
     return a.size == b.size && (a.size == 0 || memcmp(a.bytes, b.bytes, a.size) == 0);
 }
 
-uint64_t old_shard_position(const char *bucket, unsigned shard) {
-    const uint8_t number = (uint8_t)shard;
+uint64_t old_partition_position(const char *bucket, unsigned partition) {
+    const uint8_t number = (uint8_t)partition;
     const struct digest_part parts[] = {{bucket, strlen(bucket)}, {&number, sizeof(number)}};
     struct digest d;
-    CHECK(shard < OLD_SHARDS);
+    CHECK(partition < OLD_PARTITIONS);
     digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &d);
     return ring_position(&d);
 }
@@ -50,10 +51,10 @@ void old_name_key(const struct old_name *name, struct old_key *out) {
     struct digest d;
     digest_of(name->key, key_size, &d);
     out->size = 0;
-    old_key_append_u64(out, old_shard_position(name->bucket, (unsigned)(ring_position(&d) % OLD_SHARDS)));
+    old_key_append_u64(out, old_partition_position(name->bucket, (unsigned)(ring_position(&d) % OLD_PARTITIONS)));
     old_key_append(out, &bucket_size, sizeof(bucket_size));
     old_key_append(out, name->bucket, bucket_size);
-    old_key_append(out, name->key, key_size < KEY_PREFIX_MAX ? key_size : KEY_PREFIX_MAX);
+    old_key_append(out, name->key, MIN(key_size, KEY_PREFIX_MAX));
     if (key_size > KEY_PREFIX_MAX) {
         old_key_append(out, d.bytes, sizeof(d.bytes));
     }
@@ -93,12 +94,13 @@ void old_get_content(struct cbor_reader *r, struct old_file *file) {
     size_t start = r->offset;
     if (file->is_inline) {
         (void)cbor_get_bytes(r, OLD_INLINE_MAX, &total);
-    }
-    for (uint64_t left = file->is_inline ? 0 : cbor_get_array(r, OLD_CHUNKS_MAX); left > 0; left--) {
-        struct digest digest;
-        uint32_t size;
-        old_get_chunk(r, &digest, &size);
-        total += size;
+    } else {
+        for (uint64_t left = cbor_get_array(r, OLD_CHUNKS_MAX); left > 0; left--) {
+            struct digest digest;
+            uint32_t size;
+            old_get_chunk(r, &digest, &size);
+            total += size;
+        }
     }
     cbor_require(r, total == file->size);
     file->content = (struct slice){r->bytes + start, r->offset - start};
@@ -107,7 +109,10 @@ void old_get_content(struct cbor_reader *r, struct old_file *file) {
 int old_file_decode(struct slice key, struct slice value, struct old_file *out) {
     struct cbor_reader r;
     struct old_key expected;
-    size_t bucket_size = key.size > OLD_POSITION_SIZE ? key.bytes[OLD_POSITION_SIZE] : 0;
+    if (key.size <= OLD_POSITION_SIZE) {
+        return ERR_CORRUPT;
+    }
+    size_t bucket_size = key.bytes[OLD_POSITION_SIZE];
     if (bucket_size == 0 || bucket_size > OLD_BUCKET_MAX || key.size < OLD_POSITION_SIZE + 1 + bucket_size) {
         return ERR_CORRUPT;
     }
@@ -124,7 +129,10 @@ int old_file_decode(struct slice key, struct slice value, struct old_file *out) 
         return ERR_CORRUPT;
     }
     old_name_key(&out->name, &expected);
-    return old_slices_equal(key, old_key_slice(&expected)) ? 0 : ERR_CORRUPT;
+    if (!old_slices_equal(key, old_key_slice(&expected))) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
 int old_config_decode(struct slice bytes, struct old_config *out) {
@@ -139,7 +147,10 @@ int old_config_decode(struct slice bytes, struct old_config *out) {
         out->rows[i].node = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
         out->rows[i].flags = (uint8_t)cbor_get_uint(&r, UINT8_MAX);
     }
-    return cbor_finish(&r) == 0 ? 0 : ERR_CORRUPT;
+    if (cbor_finish(&r) != 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
 struct row_lookup {
@@ -163,10 +174,16 @@ int old_table_get(const char *file, const char *table, struct slice key, struct 
     struct row_lookup lookup = {.key = key, .value = out};
     buf_clear(out);
     int rc = pages_scan(file, &range, first_row_found, &lookup);
-    if (rc < 0) {
-        return rc == ERR_NOT_FOUND ? ERR_IO : rc; /* the file is missing, not the row */
+    if (rc == ERR_NOT_FOUND) {
+        return ERR_IO; /* the file is missing, not the row */
     }
-    return lookup.found ? out->error : ERR_NOT_FOUND;
+    if (rc < 0) {
+        return rc;
+    }
+    if (!lookup.found) {
+        return ERR_NOT_FOUND;
+    }
+    return out->error;
 }
 
 /* `stored` may lie in `buffer`. */
@@ -182,13 +199,16 @@ int old_file_load(const char *file, struct slice key, struct slice stored, struc
     uint64_t start = (uint64_t)get_u32(stored.bytes + 9) + HEAP_RECORD_HEADER + key.size;
     uint32_t size = get_u32(stored.bytes + 13);
     int rc = old_table_get(file, "heap", (struct slice){segment, sizeof(segment)}, buffer);
+    if (rc == ERR_NOMEM) {
+        return rc;
+    }
     if (rc != 0 || start + size > buffer->size) {
-        return rc == ERR_NOMEM ? rc : ERR_CORRUPT;
+        return ERR_CORRUPT;
     }
     return old_file_decode(key, (struct slice){buffer->bytes + start, size}, out);
 }
 
 int old_file_get(const char *file, struct slice key, struct buf *buffer, struct old_file *out) {
-    int rc = old_table_get(file, "names", key, buffer);
-    return rc ? rc : old_file_load(file, key, (struct slice){buffer->bytes, buffer->size}, buffer, out);
+    TRY(old_table_get(file, "names", key, buffer));
+    return old_file_load(file, key, (struct slice){buffer->bytes, buffer->size}, buffer, out);
 }

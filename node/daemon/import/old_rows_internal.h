@@ -34,7 +34,7 @@ void old_key_append_u64(struct old_key *key, uint64_t number);
 struct slice old_key_slice(const struct old_key *key);
 bool old_slices_equal(struct slice a, struct slice b);
 
-uint64_t old_shard_position(const char *bucket, unsigned shard);
+uint64_t old_partition_position(const char *bucket, unsigned partition);
 /* The key in table "names". It starts with the name's ring position. */
 void old_name_key(const struct old_name *name, struct old_key *out);
 

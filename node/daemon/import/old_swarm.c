@@ -46,21 +46,24 @@ static int check_pair(const struct old_node *a, const struct old_node *b, char e
 static int add_node(struct old_swarm *s, const char *dir, char error[OLD_MESSAGE_MAX]) {
     struct old_node *node = &s->nodes[s->node_count++];
     int rc = old_node_open(node, dir);
-    if (rc != 0) {
-        snprintf(error, OLD_MESSAGE_MAX, "%s: %s", dir,
-                 rc == ERR_IN_USE ? "a node is running in this directory: stop all nodes of the old swarm first"
-                                  : "the path is too long: use a shorter one");
+    if (rc == ERR_IN_USE) {
+        snprintf(error, OLD_MESSAGE_MAX,
+                 "%s: a node is running in this directory: stop all nodes of the old swarm first", dir);
         return rc;
     }
-    for (const struct old_node *other = s->nodes; other < node && rc == 0; other++) {
-        rc = check_pair(other, node, error);
+    if (rc != 0) {
+        snprintf(error, OLD_MESSAGE_MAX, "%s: the path is too long: use a shorter one", dir);
+        return rc;
+    }
+    for (const struct old_node *other = s->nodes; other < node; other++) {
+        TRY(check_pair(other, node, error));
     }
     if (node->number != 0) {
         memcpy(s->info.id, node->swarm, sizeof(s->info.id));
         s->bits = node->bits;
         s->info.arcs = UINT32_C(1) << node->bits;
     }
-    return rc;
+    return 0;
 }
 
 static void report_corruption(const struct old_swarm *s, const struct old_node *node) {
@@ -180,7 +183,10 @@ static void select_replica(const struct old_swarm *s, const struct replica_list 
         struct old_replay names;
         uint64_t files = 0;
         old_replay_init(&names, replica);
-        enum old_arc_state state = has_all_committed(given, replica) ? OLD_ARC_COMPLETE : OLD_ARC_UNCONFIRMED;
+        enum old_arc_state state = OLD_ARC_UNCONFIRMED;
+        if (has_all_committed(given, replica)) {
+            state = OLD_ARC_COMPLETE;
+        }
         if (old_replay_each_file(&names, file_counted, &files) != 0 || names.corrupt || replica->applied_index == 0) {
             state = OLD_ARC_CORRUPT;
         }
@@ -216,22 +222,26 @@ static void select_replicas(struct old_swarm *s) {
     free(given.items);
 }
 
+static int add_nodes(struct old_swarm *s, char error[OLD_MESSAGE_MAX]) {
+    for (size_t i = 0; i < s->params.dir_count; i++) {
+        TRY(add_node(s, s->params.dirs[i], error));
+    }
+    if (s->info.arcs == 0) {
+        snprintf(error, OLD_MESSAGE_MAX,
+                 "%s: log/ is missing or corrupt, or the node never joined a swarm: add the directory of another node",
+                 s->params.dirs[0]);
+        return ERR_CORRUPT;
+    }
+    return 0;
+}
+
 int old_swarm_open(const struct old_swarm_params *params, char error[OLD_MESSAGE_MAX], struct old_swarm **ret_swarm) {
     struct old_swarm *s = calloc(1, sizeof(*s));
-    int rc = 0;
     CHECK(s && params->dir_count > 0);
     s->params = *params;
     s->nodes = calloc(params->dir_count, sizeof(*s->nodes));
     CHECK(s->nodes);
-    for (size_t i = 0; i < params->dir_count && rc == 0; i++) {
-        rc = add_node(s, params->dirs[i], error);
-    }
-    if (rc == 0 && s->info.arcs == 0) {
-        snprintf(error, OLD_MESSAGE_MAX,
-                 "%s: log/ is missing or corrupt, or the node never joined a swarm: add the directory of another node",
-                 params->dirs[0]);
-        rc = ERR_CORRUPT;
-    }
+    int rc = add_nodes(s, error);
     if (rc != 0) {
         old_swarm_close(s);
         return rc;
@@ -269,10 +279,11 @@ enum old_arc_state old_swarm_arc_state(const struct old_swarm *swarm, uint32_t a
     return swarm->arcs[arc].state;
 }
 
-unsigned old_swarm_incomplete_shards(const struct old_swarm *swarm, const char *bucket) {
+unsigned old_swarm_incomplete_partitions(const struct old_swarm *swarm, const char *bucket) {
     unsigned count = 0;
-    for (unsigned shard = 0; shard < OLD_SHARDS; shard++) {
-        count += swarm->arcs[ring_arc(old_shard_position(bucket, shard), swarm->bits)].state != OLD_ARC_COMPLETE;
+    for (unsigned partition = 0; partition < OLD_PARTITIONS; partition++) {
+        count +=
+            swarm->arcs[ring_arc(old_partition_position(bucket, partition), swarm->bits)].state != OLD_ARC_COMPLETE;
     }
     return count;
 }
@@ -328,7 +339,9 @@ static void verify_row(const struct file_iteration *it, struct old_file *file) {
         for (size_t k = 0; k < count; k++) {
             votes += old_slices_equal(it->copies[i].file.content, it->copies[k].file.content);
         }
-        majority = 2 * votes > count ? &it->copies[i] : NULL;
+        if (2 * votes > count) {
+            majority = &it->copies[i];
+        }
     }
     if (!majority) {
         file->disputed = true;
@@ -349,19 +362,27 @@ static int file_found(void *ctx, struct old_file *file, bool stored) {
         verify_row(it, file);
     }
     file->unconfirmed = it->arc->state != OLD_ARC_COMPLETE;
-    return it->found(it->ctx, file) ? 0 : ERR_ABORTED;
+    if (!it->found(it->ctx, file)) {
+        return ERR_ABORTED;
+    }
+    return 0;
 }
 
 void old_swarm_each_file(struct old_swarm *swarm, old_file_cb *found, void *ctx) {
     struct file_iteration it = {swarm, NULL, found, ctx, calloc(swarm->node_count, sizeof(struct row_copy))};
-    int rc = 0;
     CHECK(it.copies);
     for (size_t i = 0; i < swarm->node_count; i++) {
         buf_init(&it.copies[i].buffer, TXN_VALUE_MAX);
     }
-    for (struct old_arc *arc = swarm->arcs; arc < swarm->arcs + swarm->info.arcs && rc != ERR_ABORTED; arc++) {
+    for (struct old_arc *arc = swarm->arcs; arc < swarm->arcs + swarm->info.arcs; arc++) {
+        if (arc->state == OLD_ARC_MISSING) {
+            continue;
+        }
         it.arc = arc;
-        rc = arc->state != OLD_ARC_MISSING ? old_replay_each_file(&arc->names, file_found, &it) : 0;
+        int rc = old_replay_each_file(&arc->names, file_found, &it);
+        if (rc == ERR_ABORTED) {
+            break;
+        }
         if (rc == ERR_CORRUPT) {
             arc->state = OLD_ARC_CORRUPT; /* a failing disk may return an error only now */
         }

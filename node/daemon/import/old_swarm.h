@@ -52,8 +52,8 @@ int old_swarm_open(const struct old_swarm_params *params, char error[OLD_MESSAGE
 void old_swarm_close(struct old_swarm *swarm);
 const struct old_swarm_info *old_swarm_info(const struct old_swarm *swarm);
 enum old_arc_state old_swarm_arc_state(const struct old_swarm *swarm, uint32_t arc);
-/* How many of the bucket's OLD_SHARDS shards lie in arcs that are not complete. */
-unsigned old_swarm_incomplete_shards(const struct old_swarm *swarm, const char *bucket);
+/* How many of the bucket's OLD_PARTITIONS partitions lie in arcs that are not complete. */
+unsigned old_swarm_incomplete_partitions(const struct old_swarm *swarm, const char *bucket);
 bool old_swarm_has(const struct old_swarm *swarm, const struct old_name *name);
 
 /* The file and its content are valid during the call. Returning false ends the iteration. A read error during the
