@@ -1,10 +1,10 @@
 /* Creates the parts of this folder, and dispatches events to them. */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/chunks/mark_internal.h"
 #include "node/chunks/swap_internal.h"
 #include "node/chunks/write_shards_internal.h"
-#include "crypto/minmax.h"
 
 static int create_parts(struct chunks *c) {
     TRY(hashing_new(&c->params, &c->hashing));

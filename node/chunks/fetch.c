@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/base/shard_set.h"
 #include "node/chunks/hashing_internal.h"
@@ -20,7 +21,6 @@
 #include "node/chunks/latency_internal.h"
 #include "node/groups/placement/slots.h"
 #include "node/store/compress.h"
-#include "crypto/minmax.h"
 
 #define FETCH_MAGIC 0x46455443u
 #define FETCH_LOCAL 0 /* in place of a node's number: this node's disk */

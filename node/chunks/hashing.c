@@ -4,8 +4,8 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/base/container.h"
 #include "crypto/minmax.h"
+#include "node/base/container.h"
 
 #define BATCHES_MAX 8 /* running at once; more than the pool has threads */
 

@@ -5,8 +5,8 @@
 #include <limits.h>
 #include <stdlib.h>
 
-#include "node/chunks/latency_internal.h"
 #include "crypto/minmax.h"
+#include "node/chunks/latency_internal.h"
 
 #define LATENCY_WEIGHT LATENCY_SCORE_MS /* A new sample counts for an eighth of the average. */
 #define DEVIATION_WEIGHT 4              /* It counts for a quarter of the deviation. */

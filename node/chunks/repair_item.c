@@ -1,9 +1,9 @@
 /* The chunks that repair tracks, their states, and the counts of missing chunks per group. */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
-#include "crypto/minmax.h"
 
 struct repair_group *repair_group_of(struct repair *r, uint32_t group) {
     if (!r->groups) {

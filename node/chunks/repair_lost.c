@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/chunks/repair_internal.h"
 #include "node/wire/fs.h"
-#include "crypto/minmax.h"
 
 #define LOST_AFTER_FAILURES 5 /* With the backoff they take 7.5 s, which a transient read error does not outlast. */
 #define LOST_RETRY_MS 60000

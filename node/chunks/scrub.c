@@ -19,8 +19,8 @@
 #include "node/chunks/scrub_internal.h"
 #include "node/store/store_report.h"
 
-#include "node/base/container.h"
 #include "crypto/minmax.h"
+#include "node/base/container.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,8 +5,8 @@
  * continue with the chunks. */
 #include <string.h>
 
-#include "node/chunks/scrub_internal.h"
 #include "crypto/minmax.h"
+#include "node/chunks/scrub_internal.h"
 
 #define SCRUB_FORMAT 1
 #define LATER_STAGES (SCRUB_CHUNKS - SCRUB_CLIENTS - 1)

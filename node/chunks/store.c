@@ -17,11 +17,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/internal.h"
-#include "node/store/store.h"
 #include "node/chunks/swap_internal.h"
-#include "crypto/minmax.h"
+#include "node/store/store.h"
 
 #define ARRIVAL_MAGIC 0x41525256u
 #define ARRIVAL_WAIT_MS 10000 /* timeout for the reference to be applied */

@@ -13,9 +13,9 @@
  */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/chunks/internal.h"
-#include "crypto/minmax.h"
 
 #define SWEEP_MAGIC 0x53574550u
 #define SWEEP_PAGE 64

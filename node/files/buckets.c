@@ -10,10 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/files/internal.h"
 #include "node/groups/health/coded.h"
-#include "crypto/minmax.h"
 
 #define BUCKETS_WINDOW 64 /* requests in flight */
 #define KEPT_ROWS 16000   /* buckets that a long listing gathers at once */

@@ -21,14 +21,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "crypto/sealed_file.h"
-#include "node/base/s3_record.h"
 #include "node/base/container.h"
+#include "node/base/s3_record.h"
 #include "node/files/sequence_internal.h"
 #include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
 #include "node/wire/pieces.h"
-#include "crypto/minmax.h"
 
 #define PARTS_AHEAD 16                       /* sources that one composition queries ahead */
 #define PARTS_REQUESTED_MAX 512              /* above this total, each queries one at a time */

@@ -15,12 +15,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/files/pin_internal.h"
 #include "node/files/sequence_internal.h"
 #include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
-#include "crypto/minmax.h"
 
 #define GET_MAGIC 0x47455421u
 #define TAKEN_SIZE_MIN (CHUNK_PLAIN_MAX / 2) /* a shorter chunk may fill only a small part of its buffer */

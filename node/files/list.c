@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/files/tree_internal.h"
-#include "crypto/minmax.h"
 
 #define SPREAD 8 /* entries beyond one and a half times a stream's share; hardly any stream needs more */
 #define PAGE_TEXT_MAX (512 * 1024) /* bytes of names and summaries that end a page */

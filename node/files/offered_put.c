@@ -2,9 +2,9 @@
  * chunk and passes it to an ordinary put, which therefore has the same durability, policies and layouts. */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/files/put_internal.h"
 #include "node/wire/offer.h"
-#include "crypto/minmax.h"
 
 struct offered_put {
     struct files *files;

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/files/sequence_internal.h"
 #include "crypto/minmax.h"
+#include "node/files/sequence_internal.h"
 
 #define QUOTA_LEARN_MS 10000  /* between checks whether a bucket has a quota */
 #define QUOTA_COUNT_MS 3000   /* lifetime of a cached count */

@@ -19,8 +19,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/files/internal.h"
 #include "crypto/minmax.h"
+#include "node/files/internal.h"
 
 #define SETTLE_GROUPS_MAX 4  /* at once */
 #define SETTLE_PAGE 64       /* references */

@@ -2,11 +2,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/files/sequence_internal.h"
 #include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
-#include "crypto/minmax.h"
 
 #define TOO_MANY_VERSIONS "the name has more than 256 old versions; remove some with 'shoal rm --version' first"
 _Static_assert(PURGE_VERSIONS_MAX == 256, "the message states the limit");

@@ -2,10 +2,10 @@
  * inode if that is removed or replaced, and fails if the content changes in place. */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/files/tree_internal.h"
 #include "node/wire/fs_patches.h"
-#include "crypto/minmax.h"
 
 #define WINDOW 4
 

@@ -5,10 +5,10 @@
  * links. The hidden file of a put that fails expires like any orphan. */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/files/put_internal.h"
 #include "node/files/tree_internal.h"
-#include "crypto/minmax.h"
 
 #define BLOCKS_MAX 12  /* that are not written yet, before the client must wait */
 #define EXTENTS_MAX 64 /* in one FS_WRITE */

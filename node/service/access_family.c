@@ -8,9 +8,9 @@
 
 #define INVALID_RIGHTS "invalid prefixes: each must begin a valid name, and an admin can have none"
 
-static struct access_rights rights_of(const struct client_message *m) {
-    struct access_rights rights = {.access = m->u.grant.access};
-    memcpy(rights.prefixes, m->u.grant.prefixes.bytes, m->u.grant.prefixes.size);
+static struct access_rights rights_of(const struct client_message *message) {
+    struct access_rights rights = {.access = message->u.grant.access};
+    memcpy(rights.prefixes, message->u.grant.prefixes.bytes, message->u.grant.prefixes.size);
     return rights;
 }
 
@@ -25,21 +25,27 @@ static void invited(void *ctx, int status, const char *ticket) {
     }
 }
 
-static void invite_begin(struct service_request *r, const struct client_message *m) {
+static void invite_begin(struct service_request *r, const struct client_message *message) {
     const struct principal *caller = r->channel->principal;
-    struct access_grant grant = {.rights = rights_of(m), .lifetime_ms = m->u.grant.lifetime_ms};
-    memcpy(grant.name, m->u.grant.name.bytes, m->u.grant.name.size);
+    struct access_grant grant = {.rights = rights_of(message), .lifetime_ms = message->u.grant.lifetime_ms};
+    memcpy(grant.name, message->u.grant.name.bytes, message->u.grant.name.size);
     (void)snprintf(grant.created_by, sizeof(grant.created_by), "%s", r->channel->caller);
     if (grant.name[0] != '\0' && !access_name_valid(grant.name)) {
         request_refuse(r, ERR_INVALID, "invalid client name: use 1 to 48 characters from [A-Za-z0-9._@-]");
-    } else if (!access_rights_valid(&grant.rights)) {
-        request_refuse(r, ERR_INVALID, INVALID_RIGHTS);
-    } else if (request_needs(r, access_has_write_prefixes(&grant.rights) ? FEATURE_CLIENT_CHANGES
-                                                                         : FEATURE_REMOTE_CLIENTS)) {
-        const struct invitation invitation = {
-            .lasts_ms = m->u.grant.expires_ms, .uses = m->u.grant.uses, .creator = caller->id, .grant = &grant};
-        roster_invite(r->node->roster, &invitation, invited, r);
+        return;
     }
+    if (!access_rights_valid(&grant.rights)) {
+        request_refuse(r, ERR_INVALID, INVALID_RIGHTS);
+        return;
+    }
+    const enum feature feature =
+        access_has_write_prefixes(&grant.rights) ? FEATURE_CLIENT_CHANGES : FEATURE_REMOTE_CLIENTS;
+    if (!request_needs(r, feature)) {
+        return;
+    }
+    const struct invitation invitation = {
+        .lasts_ms = message->u.grant.expires_ms, .uses = message->u.grant.uses, .creator = caller->id, .grant = &grant};
+    roster_invite(r->node->roster, &invitation, invited, r);
 }
 
 static void records_listed(void *ctx, int status, const struct client_records *page) {
@@ -52,15 +58,23 @@ static void records_listed(void *ctx, int status, const struct client_records *p
 }
 
 static void records_listed_without_times(void *ctx, int status, const struct client_records *page) {
-    for (uint32_t i = 0; status == 0 && i < page->count; i++) {
+    if (status) {
+        request_refuse_root(ctx, status);
+        return;
+    }
+    for (uint32_t i = 0; i < page->count; i++) {
         page->records[i].connected_ms = 0;
     }
     records_listed(ctx, status, page);
 }
 
-static void records_begin(struct service_request *r, const struct client_message *m) {
-    roster_list_clients(r->node->roster, m->u.records.from_start ? NULL : m->u.records.key,
-                        m->u.records.with_times ? records_listed : records_listed_without_times, r);
+static void records_begin(struct service_request *r, const struct client_message *message) {
+    const uint8_t *after = message->u.records.from_start ? NULL : message->u.records.key;
+    if (message->u.records.with_times) {
+        roster_list_clients(r->node->roster, after, records_listed, r);
+    } else {
+        roster_list_clients(r->node->roster, after, records_listed_without_times, r);
+    }
 }
 
 static void client_changed(void *ctx, int status) {
@@ -73,9 +87,9 @@ static void client_changed(void *ctx, int status) {
     }
 }
 
-static void revoke_begin(struct service_request *r, const struct client_message *m) {
+static void revoke_begin(struct service_request *r, const struct client_message *message) {
     char name[ACCESS_NAME_SIZE] = "";
-    memcpy(name, m->u.grant.name.bytes, m->u.grant.name.size);
+    memcpy(name, message->u.grant.name.bytes, message->u.grant.name.size);
     if (name[0] == '\0') {
         client_changed(r, ERR_NOT_FOUND);
     } else if (request_needs(r, FEATURE_REMOTE_CLIENTS)) {
@@ -83,9 +97,9 @@ static void revoke_begin(struct service_request *r, const struct client_message 
     }
 }
 
-static void logout_begin(struct service_request *r, const struct client_message *m) {
+static void logout_begin(struct service_request *r, const struct client_message *message) {
     const struct principal *caller = r->channel->principal;
-    (void)m;
+    (void)message;
     if (caller->remote) {
         roster_revoke_client(r->node->roster, NULL, caller->id, client_changed, r);
     } else {
@@ -93,10 +107,10 @@ static void logout_begin(struct service_request *r, const struct client_message 
     }
 }
 
-static void set_begin(struct service_request *r, const struct client_message *m) {
-    const struct access_rights rights = rights_of(m);
+static void set_begin(struct service_request *r, const struct client_message *message) {
+    const struct access_rights rights = rights_of(message);
     char name[ACCESS_NAME_SIZE] = "";
-    memcpy(name, m->u.grant.name.bytes, m->u.grant.name.size);
+    memcpy(name, message->u.grant.name.bytes, message->u.grant.name.size);
     if (access_rights_valid(&rights)) {
         roster_set_client(r->node->roster, name, &rights, client_changed, r);
     } else {
@@ -105,33 +119,36 @@ static void set_begin(struct service_request *r, const struct client_message *m)
 }
 
 /* Appends the rights to the text. */
-static void describe_rights(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
-    const struct access_rights rights = rights_of(m);
-    const size_t used = strlen(out), size = strlen(rights.prefixes);
+static void describe_rights(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
+    const struct access_rights rights = rights_of(message);
+    const size_t used = strlen(out);
+    const size_t size = strlen(rights.prefixes);
     if (access_is_monitor(&rights)) {
         (void)snprintf(out + used, AUDIT_CHANGE_SIZE - used, "monitor access");
         return;
     }
-    (void)snprintf(out + used, AUDIT_CHANGE_SIZE - used, "%s access to %s%.*s", access_class_name(rights.access),
-                   access_has_prefixes(&rights) ? ""
-                   : size > 0                   ? "all names "
-                                                : "all names",
+    const char *scope = "";
+    if (!access_has_prefixes(&rights)) {
+        scope = size > 0 ? "all names " : "all names";
+    }
+    (void)snprintf(out + used, AUDIT_CHANGE_SIZE - used, "%s access to %s%.*s", access_class_name(rights.access), scope,
                    (int)size - (size > 0), rights.prefixes);
     for (char *newline = out; (newline = strchr(newline, '\n')) != NULL;) {
         *newline = ' ';
     }
 }
 
-static void describe_client_ticket(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
-    const struct client_text name = m->u.grant.name;
+static void describe_client_ticket(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
+    const struct client_text name = message->u.grant.name;
     (void)snprintf(out, AUDIT_CHANGE_SIZE, "create a client ticket%s%.*s with ", name.size > 0 ? " for " : "",
                    (int)name.size, name.bytes);
-    describe_rights(m, out);
+    describe_rights(message, out);
 }
 
-static void describe_new_rights(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
-    (void)snprintf(out, AUDIT_CHANGE_SIZE, "give client %.*s ", (int)m->u.grant.name.size, m->u.grant.name.bytes);
-    describe_rights(m, out);
+static void describe_new_rights(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "give client %.*s ", (int)message->u.grant.name.size,
+                   message->u.grant.name.bytes);
+    describe_rights(message, out);
 }
 
 static const struct operation operations[] = {

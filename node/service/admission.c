@@ -9,11 +9,12 @@
 #define OPERATOR_REQUESTS 4 /* a connection may have this many administrative requests beyond the node's limit */
 
 static int check(const struct connection *c, enum resource resource, size_t amount, char *why, size_t why_size) {
-    enum account_verdict verdict = account_check(&c->account, resource, amount);
+    const enum account_verdict verdict = account_check(&c->account, resource, amount);
     if (verdict != ACCOUNT_FITS) {
         account_explain(&c->account, resource, verdict, why, why_size);
+        return ERR_BUSY;
     }
-    return verdict == ACCOUNT_FITS ? 0 : ERR_BUSY;
+    return 0;
 }
 
 /* A watch never ends by itself, and so its connection keeps a slot. Some slots must remain for lease renewals. */
@@ -28,19 +29,19 @@ static int admit_watch(struct request_stream *s, char *why, size_t why_size) {
                        p->watching + 1, c->params.watching_max);
         return ERR_BUSY;
     }
-    int rc = check(c, RESOURCE_WATCHES, 1, why, why_size);
-    if (rc == 0) {
-        p->watching += first;
-        account_charge(&c->account, RESOURCE_WATCHES, &s->charges[RESOURCE_WATCHES], 1);
+    TRY(check(c, RESOURCE_WATCHES, 1, why, why_size));
+    if (first) {
+        p->watching++;
     }
-    return rc;
+    account_charge(&c->account, RESOURCE_WATCHES, &s->charges[RESOURCE_WATCHES], 1);
+    return 0;
 }
 
-int stream_admit(struct channel *channel, const struct client_message *m, char *why, size_t why_size) {
+int stream_admit(struct channel *channel, const struct client_message *message, char *why, size_t why_size) {
     struct request_stream *s = CONTAINER(channel, struct request_stream, channel);
     struct connection *c = s->connection;
-    const struct operation *op = service_operation(m->kind);
-    if (m->kind == CLIENT_WATCH) {
+    const struct operation *op = service_operation(message->kind);
+    if (message->kind == CLIENT_WATCH) {
         return admit_watch(s, why, why_size);
     }
     if (s->charges[RESOURCE_REQUESTS] > 0) {
@@ -49,14 +50,17 @@ int stream_admit(struct channel *channel, const struct client_message *m, char *
     bool reserved = may_use_reserve(op, c->params.principal) &&
                     c->account.used[RESOURCE_REQUESTS] < OPERATOR_REQUESTS &&
                     account_check(&c->account, RESOURCE_REQUESTS, 1) != ACCOUNT_OVER_PRINCIPAL;
-    size_t body = c->multiplexed && op->input ? MULTIPLEX_INITIAL_CREDIT : 0;
-    int rc = reserved ? 0 : check(c, RESOURCE_REQUESTS, 1, why, why_size);
-    rc = rc || body == 0 ? rc : check(c, RESOURCE_BODY_BYTES, body, why, why_size);
-    if (rc == 0) {
-        account_charge(&c->account, RESOURCE_REQUESTS, &s->charges[RESOURCE_REQUESTS], 1);
-        account_charge(&c->account, RESOURCE_BODY_BYTES, &s->charges[RESOURCE_BODY_BYTES], body);
+    if (!reserved) {
+        TRY(check(c, RESOURCE_REQUESTS, 1, why, why_size));
     }
-    return rc;
+    size_t body = 0;
+    if (c->multiplexed && op->input) {
+        body = MULTIPLEX_INITIAL_CREDIT;
+        TRY(check(c, RESOURCE_BODY_BYTES, body, why, why_size));
+    }
+    account_charge(&c->account, RESOURCE_REQUESTS, &s->charges[RESOURCE_REQUESTS], 1);
+    account_charge(&c->account, RESOURCE_BODY_BYTES, &s->charges[RESOURCE_BODY_BYTES], body);
+    return 0;
 }
 
 void stream_release_charges(struct request_stream *s) {

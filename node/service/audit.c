@@ -12,13 +12,13 @@
 #define S3_KEY_ROW "key/"
 #define S3_KEY_CHANGE_ROW "change/"
 
-static void describe(const struct operation *op, const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+static void describe(const struct operation *op, const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
     if (op->describe) {
-        op->describe(m, out);
+        op->describe(message, out);
     } else if (op->audit_object != 0) {
         struct client_text name;
         _Static_assert(sizeof(name) == sizeof(struct space_text), "the name of a space has the same layout");
-        memcpy(&name, (const char *)m + op->audit_object, sizeof(name));
+        memcpy(&name, (const char *)message + op->audit_object, sizeof(name));
         (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s %.*s", op->audit, (int)name.size, name.bytes);
     } else {
         (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s", op->audit ? op->audit : op->name);
@@ -37,11 +37,11 @@ void audit_change(struct service_request *r, const char *change) {
     r->audit_event = strdup(event);
 }
 
-void audit_begin(struct service_request *r, const struct client_message *m) {
+void audit_begin(struct service_request *r, const struct client_message *message) {
     char change[AUDIT_CHANGE_SIZE] = "";
     const struct operation *op = r->operation;
-    if (rights_class_of(&op->rule, m) == ACCESS_ADMIN || (op->audit && !op->rule.needs_admin)) {
-        describe(op, m, change);
+    if (rights_class_of(&op->rule, message) == ACCESS_ADMIN || (op->audit && !op->rule.needs_admin)) {
+        describe(op, message, change);
     }
     if (change[0] != '\0') {
         audit_change(r, change);
@@ -65,9 +65,11 @@ bool audit_covers_space(struct space_text name) {
 }
 
 static bool requires_absence(const struct space_step *steps, uint32_t count, struct space_text key) {
-    for (const struct space_step *s = steps; s < steps + count; s++) {
-        if (s->when == SPACE_IF && (s->kind == SPACE_IF_CREATED || s->kind == SPACE_IF_CHANGED) &&
-            s->relation == SPACE_EQUAL && s->number == 0 && space_keys_contain(&s->keys, key)) {
+    for (const struct space_step *step = steps; step < steps + count; step++) {
+        const bool compares_revision =
+            step->when == SPACE_IF && (step->kind == SPACE_IF_CREATED || step->kind == SPACE_IF_CHANGED);
+        if (compares_revision && step->relation == SPACE_EQUAL && step->number == 0 &&
+            space_keys_contain(&step->keys, key)) {
             return true;
         }
     }
@@ -76,28 +78,31 @@ static bool requires_absence(const struct space_step *steps, uint32_t count, str
 
 /* The record of a key holds its secret, so only the summary that the client stores with it is logged. */
 static struct space_bytes find_summary(const struct space_step *steps, uint32_t count) {
-    for (const struct space_step *s = steps; s < steps + count; s++) {
-        if (s->when == SPACE_THEN && s->kind == SPACE_PUT && has_prefix(s->keys.key, S3_KEY_CHANGE_ROW)) {
-            return s->value;
+    for (const struct space_step *step = steps; step < steps + count; step++) {
+        if (step->when == SPACE_THEN && step->kind == SPACE_PUT && has_prefix(step->keys.key, S3_KEY_CHANGE_ROW)) {
+            return step->value;
         }
     }
     return (struct space_bytes){(const uint8_t *)"", 0};
 }
 
-static void describe_key_change(const struct space_step *steps, uint32_t count, const struct space_step *s,
+static void describe_key_change(const struct space_step *steps, uint32_t count, const struct space_step *step,
                                 char out[AUDIT_CHANGE_SIZE]) {
-    const struct space_text key = s->keys.key, last = s->keys.last;
+    const struct space_text key = step->keys.key, last = step->keys.last;
     const struct space_bytes summary = find_summary(steps, count);
     const size_t skipped = strlen(S3_KEY_ROW);
-    if (s->keys.span == SPACE_PREFIX) {
+    if (step->keys.span == SPACE_PREFIX) {
         (void)snprintf(out, AUDIT_CHANGE_SIZE, "remove the S3 keys in the rows '%.*s...'", (int)key.size, key.bytes);
-    } else if (s->keys.span == SPACE_UNTIL) {
+    } else if (step->keys.span == SPACE_UNTIL) {
         (void)snprintf(out, AUDIT_CHANGE_SIZE, "remove the S3 keys in the rows from '%.*s' to '%.*s'", (int)key.size,
                        key.bytes, (int)last.size, last.bytes);
     } else {
-        const char *verb = s->kind == SPACE_REMOVE               ? "remove"
-                           : requires_absence(steps, count, key) ? "create"
-                                                                 : "change";
+        const char *verb = "change";
+        if (step->kind == SPACE_REMOVE) {
+            verb = "remove";
+        } else if (requires_absence(steps, count, key)) {
+            verb = "create";
+        }
         (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s S3 key %.*s%s%.*s", verb, (int)(key.size - skipped),
                        key.bytes + skipped, summary.size > 0 ? ": " : "", (int)summary.size,
                        (const char *)summary.bytes);
@@ -112,10 +117,10 @@ void audit_steps(struct service_request *r, struct space_bytes body) {
     if (space_steps_decode(body, steps, &count) != 0) {
         return; /* the operation refuses it */
     }
-    for (const struct space_step *s = steps; s < steps + count; s++) {
-        const bool writes = s->kind != SPACE_GET && s->kind != SPACE_GRANT && s->kind != SPACE_RELEASE;
-        if (s->when != SPACE_IF && writes && space_keys_overlap(&s->keys, &all)) {
-            describe_key_change(steps, count, s, change);
+    for (const struct space_step *step = steps; step < steps + count; step++) {
+        const bool writes = step->kind != SPACE_GET && step->kind != SPACE_GRANT && step->kind != SPACE_RELEASE;
+        if (step->when != SPACE_IF && writes && space_keys_overlap(&step->keys, &all)) {
+            describe_key_change(steps, count, step, change);
             audit_change(r, change);
         }
     }

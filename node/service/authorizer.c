@@ -54,83 +54,101 @@ static void read_free(struct record_read *r) {
 }
 
 static const struct access_record *record_of(const struct record_read *r, const struct client_records *page) {
-    return page->count == 1 && memcmp(page->records[0].key, r->key, sizeof(r->key)) == 0 ? page->records : NULL;
+    if (page->count != 1 || memcmp(page->records[0].key, r->key, sizeof(r->key)) != 0) {
+        return NULL;
+    }
+    return page->records;
 }
 
 /* ---- connected clients ------------------------------------------------------------------------------------------ */
 
 static struct authorized_client *client_find(const struct authorizer *z, const uint8_t key[ACCESS_KEY_SIZE]) {
-    struct authorized_client *c;
-    HASH_FIND(hh, z->clients, key, ACCESS_KEY_SIZE, c);
-    return c;
+    struct authorized_client *client;
+    HASH_FIND(hh, z->clients, key, ACCESS_KEY_SIZE, client);
+    return client;
 }
 
 static struct authorized_client *monitor_find(const struct authorizer *z, const uint8_t key[ACCESS_KEY_SIZE]) {
-    struct authorized_client *c = client_find(z, key);
-    return c && access_is_monitor(&c->principal.rights) ? c : NULL;
+    struct authorized_client *client = client_find(z, key);
+    if (!client || !access_is_monitor(&client->principal.rights)) {
+        return NULL;
+    }
+    return client;
 }
 
-static void client_free(struct authorizer *z, struct authorized_client *c) {
-    CHECK(c->count == 0 && LIST_EMPTY(&c->principal.connections));
-    if (c->status == 0) {
-        HASH_DEL(z->clients, c);
+static void client_free(struct authorizer *z, struct authorized_client *client) {
+    CHECK(client->count == 0 && LIST_EMPTY(&client->principal.connections));
+    if (client->status == 0) {
+        HASH_DEL(z->clients, client);
     }
-    free(c);
+    free(client);
+}
+
+static const char *logged_reason(int status, const char *why) {
+    if (status == ERR_AUTH) {
+        return "it was revoked, has expired or has logged out";
+    }
+    if (strcmp(why, CHANGED) == 0) {
+        return "its rights have changed";
+    }
+    return "the root group is unreachable, so its access cannot be confirmed";
 }
 
 /* The client leaves the table at once, and is freed with its last authorization. */
-static void client_disconnect(struct authorizer *z, struct authorized_client *c, int status, const char *why) {
+static void client_disconnect(struct authorizer *z, struct authorized_client *client, int status, const char *why) {
     struct authorization *a;
-    CHECK(c->status == 0 && status != 0);
-    if (c->count == 0) {
-        client_free(z, c);
+    CHECK(client->status == 0 && status != 0);
+    if (client->count == 0) {
+        client_free(z, client);
         return;
     }
-    c->status = status;
-    HASH_DEL(z->clients, c);
-    log_event(z->node->log, LOG_CLIENT, NULL, "disconnected client %s: %s", c->name,
-              status == ERR_AUTH          ? "it was revoked, has expired or has logged out"
-              : strcmp(why, CHANGED) == 0 ? "its rights have changed"
-                                          : "the root group is unreachable, so its access cannot be confirmed");
-    LIST_FOREACH(a, &c->authorizations, link) {
+    client->status = status;
+    HASH_DEL(z->clients, client);
+    log_event(z->node->log, LOG_CLIENT, NULL, "disconnected client %s: %s", client->name, logged_reason(status, why));
+    LIST_FOREACH(a, &client->authorizations, link) {
         a->decided(a, status, why);
     }
 }
 
-static void client_confirm(struct authorized_client *c, uint64_t revision, uint64_t sent_ms) {
-    if (sent_ms >= c->confirmed_ms) {
-        c->revision = revision;
-        c->confirmed_ms = sent_ms;
-        c->outdated = false;
+static void client_confirm(struct authorized_client *client, uint64_t revision, uint64_t sent_ms) {
+    if (sent_ms >= client->confirmed_ms) {
+        client->revision = revision;
+        client->confirmed_ms = sent_ms;
+        client->outdated = false;
     }
 }
 
-void authorizer_enforce(struct authorizer *z, struct authorized_client *c) {
-    if (access_is_monitor(&c->principal.rights)) {
+void authorizer_enforce(struct authorizer *z, struct authorized_client *client) {
+    if (access_is_monitor(&client->principal.rights)) {
         return;
     }
-    if (c->status == 0 && clock_now_ms(z->node->clock) >= c->confirmed_ms + AUTHORIZER_LEASE_MS) {
-        client_disconnect(z, c, ERR_UNAVAILABLE, NO_QUORUM);
+    if (client->status == 0 && clock_now_ms(z->node->clock) >= client->confirmed_ms + AUTHORIZER_LEASE_MS) {
+        client_disconnect(z, client, ERR_UNAVAILABLE, NO_QUORUM);
     }
 }
 
 /* A revoked key may log in again with another ticket, and through another node. */
-static bool is_same_record(const struct authorized_client *c, const struct access_record *record) {
-    const struct access_rights *a = &c->principal.rights, *b = &record->grant.rights;
-    return strcmp(c->name, record->grant.name) == 0 && a->access == b->access &&
-           strcmp(a->prefixes, b->prefixes) == 0 && c->expires_ms == access_expires_ms(record);
+static bool is_same_record(const struct authorized_client *client, const struct access_record *record) {
+    const struct access_rights *a = &client->principal.rights, *b = &record->grant.rights;
+    return strcmp(client->name, record->grant.name) == 0 && a->access == b->access &&
+           strcmp(a->prefixes, b->prefixes) == 0 && client->expires_ms == access_expires_ms(record);
 }
 
 /* A client whose rights have changed connects again by itself. `record` is NULL if there is none. */
-static void client_replace(struct authorizer *z, struct authorized_client *c, const struct access_record *record) {
-    const bool same_login = record && record->created_ms == c->created_ms && strcmp(c->name, record->grant.name) == 0;
-    client_disconnect(z, c, same_login ? ERR_UNAVAILABLE : ERR_AUTH, same_login ? CHANGED : REVOKED);
+static void client_replace(struct authorizer *z, struct authorized_client *client, const struct access_record *record) {
+    const bool same_login =
+        record && record->created_ms == client->created_ms && strcmp(client->name, record->grant.name) == 0;
+    if (same_login) {
+        client_disconnect(z, client, ERR_UNAVAILABLE, CHANGED);
+    } else {
+        client_disconnect(z, client, ERR_AUTH, REVOKED);
+    }
 }
 
-static void note_connection(struct authorizer *z, struct authorized_client *c, uint64_t wall_ms) {
-    if (c->count > 0 && wall_ms >= c->connected_ms + ACCESS_NOTE_MS) {
-        c->connected_ms = wall_ms;
-        roster_note_connection(z->node->roster, c->principal.id);
+static void note_connection(struct authorizer *z, struct authorized_client *client, uint64_t wall_ms) {
+    if (client->count > 0 && wall_ms >= client->connected_ms + ACCESS_NOTE_MS) {
+        client->connected_ms = wall_ms;
+        roster_note_connection(z->node->roster, client->principal.id);
     }
 }
 
@@ -139,29 +157,44 @@ static void reread_outdated(struct authorizer *z);
 static void client_reread(void *ctx, int status, const struct client_records *page) {
     struct record_read *r = ctx;
     struct authorizer *z = r->authorizer;
-    struct authorized_client *c = client_find(z, r->key);
+    struct authorized_client *client = client_find(z, r->key);
     CHECK(z->rereads > 0);
     z->rereads--;
-    if (c) {
-        c->rereading = false;
+    if (client) {
+        client->rereading = false;
     }
-    if (c && status == 0 && record_of(r, page) && is_same_record(c, page->records)) {
-        client_confirm(c, page->revision, r->sent_ms);
-    } else if (c && status == 0) {
-        client_replace(z, c, record_of(r, page));
+    if (status) {
+        read_free(r);
+        return;
+    }
+    if (client) {
+        const struct access_record *record = record_of(r, page);
+        if (record && is_same_record(client, record)) {
+            client_confirm(client, page->revision, r->sent_ms);
+        } else {
+            client_replace(z, client, record);
+        }
     }
     read_free(r);
-    if (status == 0) {
-        reread_outdated(z);
-    }
+    reread_outdated(z);
 }
 
 static void reread_outdated(struct authorizer *z) {
-    for (struct authorized_client *c = z->clients; c && z->rereads < REREADS_MAX; c = c->hh.next) {
-        if (c->outdated && !c->rereading) {
-            c->rereading = true;
+    for (struct authorized_client *client = z->clients; client && z->rereads < REREADS_MAX; client = client->hh.next) {
+        if (client->outdated && !client->rereading) {
+            client->rereading = true;
             z->rereads++;
-            read_send(read_new(z, c->principal.id), AUTHORIZER_LEASE_MS, client_reread);
+            read_send(read_new(z, client->principal.id), AUTHORIZER_LEASE_MS, client_reread);
+        }
+    }
+}
+
+static void confirm_unchanged(struct authorizer *z, const struct client_records *page, uint64_t sent_ms) {
+    for (struct authorized_client *client = z->clients; client; client = client->hh.next) {
+        if (client->revision == page->revision) {
+            client_confirm(client, page->revision, sent_ms);
+        } else {
+            client->outdated = true;
         }
     }
 }
@@ -169,12 +202,8 @@ static void reread_outdated(struct authorizer *z) {
 static void revision_read(void *ctx, int status, const struct client_records *page) {
     struct record_read *r = ctx;
     struct authorizer *z = r->authorizer;
-    for (struct authorized_client *c = z->clients; c && status == 0; c = c->hh.next) {
-        if (c->revision == page->revision) {
-            client_confirm(c, page->revision, r->sent_ms);
-        } else {
-            c->outdated = true;
-        }
+    if (status == 0) {
+        confirm_unchanged(z, page, r->sent_ms);
     }
     read_free(r);
     reread_outdated(z);
@@ -184,17 +213,20 @@ static void revision_read(void *ctx, int status, const struct client_records *pa
 static void tick(struct timer *t) {
     static const uint8_t no_key[ACCESS_KEY_SIZE];
     struct authorizer *z = CONTAINER(t, struct authorizer, timer);
-    uint64_t now_ms = clock_now_ms(z->node->clock), wall_ms = roster_wall_ms(z->node->roster);
-    for (struct authorized_client *c = z->clients, *next; c; c = next) {
-        next = c->hh.next;
-        c->used_ms = c->count > 0 ? now_ms : c->used_ms;
-        note_connection(z, c, wall_ms);
-        if (c->expires_ms != 0 && wall_ms >= c->expires_ms) {
-            client_disconnect(z, c, ERR_AUTH, REVOKED);
-        } else if (c->count == 0 && now_ms >= c->used_ms + MONITOR_KEPT_MS) {
-            client_free(z, c);
+    uint64_t now_ms = clock_now_ms(z->node->clock);
+    uint64_t wall_ms = roster_wall_ms(z->node->roster);
+    for (struct authorized_client *client = z->clients, *next; client; client = next) {
+        next = client->hh.next;
+        if (client->count > 0) {
+            client->used_ms = now_ms;
+        }
+        note_connection(z, client, wall_ms);
+        if (client->expires_ms != 0 && wall_ms >= client->expires_ms) {
+            client_disconnect(z, client, ERR_AUTH, REVOKED);
+        } else if (client->count == 0 && now_ms >= client->used_ms + MONITOR_KEPT_MS) {
+            client_free(z, client);
         } else {
-            authorizer_enforce(z, c);
+            authorizer_enforce(z, client);
         }
     }
     if (z->clients && now_ms >= z->polled_ms + POLL_MS) {
@@ -209,24 +241,24 @@ static void tick(struct timer *t) {
 /* ---- new connections -------------------------------------------------------------------------------------------- */
 
 static struct authorized_client *client_new(struct authorizer *z, const struct access_record *record) {
-    struct authorized_client *c = calloc(1, sizeof(*c));
-    CHECK(c);
-    c->principal = (struct principal){.remote = true,
-                                      .rights = record->grant.rights,
-                                      .usage.limit = {[RESOURCE_REQUESTS] = CLIENT_REQUESTS_MAX,
-                                                      [RESOURCE_WATCHES] = CLIENT_WATCHES_MAX,
-                                                      [RESOURCE_BODY_BYTES] = CLIENT_BODY_BYTES_MAX,
-                                                      [RESOURCE_UNSENT_BYTES] = CLIENT_UNSENT_BYTES_MAX}};
-    memcpy(c->principal.id, record->key, sizeof(c->principal.id));
-    memcpy(c->name, record->grant.name, sizeof(c->name));
-    c->expires_ms = access_expires_ms(record);
-    c->created_ms = record->created_ms;
-    c->connected_ms = record->connected_ms;
-    HASH_ADD(hh, z->clients, principal.id, ACCESS_KEY_SIZE, c);
+    struct authorized_client *client = calloc(1, sizeof(*client));
+    CHECK(client);
+    client->principal = (struct principal){.remote = true,
+                                           .rights = record->grant.rights,
+                                           .usage.limit = {[RESOURCE_REQUESTS] = CLIENT_REQUESTS_MAX,
+                                                           [RESOURCE_WATCHES] = CLIENT_WATCHES_MAX,
+                                                           [RESOURCE_BODY_BYTES] = CLIENT_BODY_BYTES_MAX,
+                                                           [RESOURCE_UNSENT_BYTES] = CLIENT_UNSENT_BYTES_MAX}};
+    memcpy(client->principal.id, record->key, sizeof(client->principal.id));
+    memcpy(client->name, record->grant.name, sizeof(client->name));
+    client->expires_ms = access_expires_ms(record);
+    client->created_ms = record->created_ms;
+    client->connected_ms = record->connected_ms;
+    HASH_ADD(hh, z->clients, principal.id, ACCESS_KEY_SIZE, client);
     if (z->timer.slot == 0) {
         timer_start(z->node->timers, &z->timer, clock_now_ms(z->node->clock) + TICK_MS);
     }
-    return c;
+    return client;
 }
 
 static void request_finish(struct record_read *r, int status, const char *why) {
@@ -240,29 +272,35 @@ static void request_finish(struct record_read *r, int status, const char *why) {
     }
 }
 
-static void admit_as(struct record_read *r, struct authorized_client *c) {
-    c->count++;
-    c->used_ms = clock_now_ms(r->authorizer->node->clock);
-    r->authorization->client = c;
-    LIST_INSERT_HEAD(&c->authorizations, r->authorization, link);
+static void admit_as(struct record_read *r, struct authorized_client *client) {
+    client->count++;
+    client->used_ms = clock_now_ms(r->authorizer->node->clock);
+    r->authorization->client = client;
+    LIST_INSERT_HEAD(&client->authorizations, r->authorization, link);
 }
 
 static void admit(struct record_read *r, const struct access_record *record, uint64_t revision) {
     struct authorizer *z = r->authorizer;
-    struct authorized_client *c = client_find(z, r->key);
-    if (c && !is_same_record(c, record)) {
-        client_replace(z, c, record);
-        c = NULL;
+    struct authorized_client *client = client_find(z, r->key);
+    if (client && !is_same_record(client, record)) {
+        client_replace(z, client, record);
+        client = NULL;
     }
-    c = c ? c : client_new(z, record);
-    client_confirm(c, revision, r->sent_ms);
-    admit_as(r, c);
-    note_connection(z, c, roster_wall_ms(z->node->roster));
+    if (!client) {
+        client = client_new(z, record);
+    }
+    client_confirm(client, revision, r->sent_ms);
+    admit_as(r, client);
+    note_connection(z, client, roster_wall_ms(z->node->roster));
+}
+
+static bool has_expired(const struct authorizer *z, const struct access_record *record) {
+    const uint64_t expires_ms = access_expires_ms(record);
+    return expires_ms != 0 && roster_wall_ms(z->node->roster) >= expires_ms;
 }
 
 static void decide(struct record_read *r, const struct access_record *record, uint64_t revision) {
-    const uint64_t expires_ms = record ? access_expires_ms(record) : 0;
-    if (!record || (expires_ms != 0 && roster_wall_ms(r->authorizer->node->roster) >= expires_ms)) {
+    if (!record || has_expired(r->authorizer, record)) {
         request_finish(r, ERR_AUTH, REVOKED);
         return;
     }
@@ -276,7 +314,10 @@ static void decide(struct record_read *r, const struct access_record *record, ui
  * not prove a revocation. */
 static void local_record_read(void *ctx, int status, const struct client_records *page) {
     struct record_read *r = ctx;
-    const struct access_record *record = status == 0 ? record_of(r, page) : NULL;
+    const struct access_record *record = NULL;
+    if (status == 0) {
+        record = record_of(r, page);
+    }
     struct authorized_client *known = monitor_find(r->authorizer, r->key);
     if (known && r->authorization && (status != 0 || page->revision <= known->revision)) {
         admit_as(r, known);
@@ -291,18 +332,18 @@ static void local_record_read(void *ctx, int status, const struct client_records
 static void requested_record_read(void *ctx, int status, const struct client_records *page) {
     struct record_read *r = ctx;
     const struct service_params *node = r->authorizer->node;
-    const struct access_record *record = status == 0 ? record_of(r, page) : NULL;
+    if (status) {
+        roster_find_client_locally(node->roster, r->key, local_record_read, r);
+        return;
+    }
+    const struct access_record *record = record_of(r, page);
     if (record && r->logged_in) {
         char ticket[HEX_SIZE(TICKET_ID_SIZE)];
         hex_encode(record->ticket, TICKET_ID_SIZE, ticket);
         log_event(node->log, LOG_AUDIT, NULL, "client %s: log in with ticket %s from %s", record->grant.name, ticket,
                   record->grant.created_by);
     }
-    if (status != 0) {
-        roster_find_client_locally(node->roster, r->key, local_record_read, r);
-    } else {
-        decide(r, record, page->revision);
-    }
+    decide(r, record, page->revision);
 }
 
 static const char *login_refusal(int status) {
@@ -330,35 +371,39 @@ static void logged_in(void *ctx, int status) {
     if (status == 0) {
         r->logged_in = true;
         read_send(r, AUTHORIZER_LEASE_MS, requested_record_read);
+    } else if (why) {
+        request_finish(r, status, why);
     } else {
-        request_finish(r, why ? status : ERR_UNAVAILABLE, why ? why : NO_QUORUM);
+        request_finish(r, ERR_UNAVAILABLE, NO_QUORUM);
     }
 }
 
-void authorizer_request(struct authorizer *z, const struct access_hello *hello, struct authorization *a) {
-    CHECK(a->decided && !a->read && !a->client);
-    a->read = read_new(z, hello->key);
-    a->read->authorization = a;
+void authorizer_request(struct authorizer *z, const struct access_hello *hello, struct authorization *authorization) {
+    CHECK(authorization->decided && !authorization->read && !authorization->client);
+    authorization->read = read_new(z, hello->key);
+    authorization->read->authorization = authorization;
     z->requests++;
     if (hello->logs_in) {
-        roster_log_in(z->node->roster, hello, logged_in, a->read);
+        roster_log_in(z->node->roster, hello, logged_in, authorization->read);
     } else {
-        read_send(a->read, monitor_find(z, hello->key) ? MONITOR_READ_MS : AUTHORIZER_LEASE_MS, requested_record_read);
+        read_send(authorization->read, monitor_find(z, hello->key) ? MONITOR_READ_MS : AUTHORIZER_LEASE_MS,
+                  requested_record_read);
     }
 }
 
-void authorizer_cancel(struct authorizer *z, struct authorization *a) {
-    struct authorized_client *c = a->client;
-    if (a->read) {
-        a->read->authorization = NULL;
+void authorizer_cancel(struct authorizer *z, struct authorization *authorization) {
+    struct authorized_client *client = authorization->client;
+    if (authorization->read) {
+        authorization->read->authorization = NULL;
     }
-    if (!c) {
+    if (!client) {
         return;
     }
-    LIST_REMOVE(a, link);
-    CHECK(c->count > 0);
-    if (--c->count == 0 && (c->status != 0 || !access_is_monitor(&c->principal.rights))) {
-        client_free(z, c);
+    LIST_REMOVE(authorization, link);
+    CHECK(client->count > 0);
+    client->count--;
+    if (client->count == 0 && (client->status != 0 || !access_is_monitor(&client->principal.rights))) {
+        client_free(z, client);
     }
 }
 
@@ -369,9 +414,9 @@ void authorizer_init(struct authorizer *z, const struct service_params *node) {
 }
 
 void authorizer_release(struct authorizer *z) {
-    for (struct authorized_client *c = z->clients, *next; c; c = next) {
-        next = c->hh.next;
-        client_free(z, c);
+    for (struct authorized_client *client = z->clients, *next; client; client = next) {
+        next = client->hh.next;
+        client_free(z, client);
     }
     while (!LIST_EMPTY(&z->reads)) {
         read_free(LIST_FIRST(&z->reads));

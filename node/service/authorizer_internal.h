@@ -42,7 +42,7 @@ struct authorized_client {
 struct authorization {
     /* Called later with 0 when the client is admitted, and with an error when it is refused or loses its access. It
      * must not call authorizer_cancel. */
-    void (*decided)(struct authorization *a, int status, const char *why);
+    void (*decided)(struct authorization *authorization, int status, const char *why);
     struct authorized_client *client; /* NULL until it is admitted */
     struct record_read *read;
     LIST_ENTRY(authorization) link;
@@ -62,9 +62,9 @@ void authorizer_init(struct authorizer *z, const struct service_params *node);
 void authorizer_release(struct authorizer *z);
 
 /* Logs the client in if the hello has a ticket, and reads its record. Needs FEATURE_REMOTE_CLIENTS. */
-void authorizer_request(struct authorizer *z, const struct access_hello *hello, struct authorization *a);
+void authorizer_request(struct authorizer *z, const struct access_hello *hello, struct authorization *authorization);
 /* Ends the authorization in any state, and touches no port. The principal's connection must have been freed. */
-void authorizer_cancel(struct authorizer *z, struct authorization *a);
+void authorizer_cancel(struct authorizer *z, struct authorization *authorization);
 /* Disconnects the client if its lease has ended. A node that was suspended may receive bytes before its timers run. */
 void authorizer_enforce(struct authorizer *z, struct authorized_client *client);
 

@@ -19,15 +19,19 @@ static void free_work(struct service_request *r) {
 
 static void refuse(struct service_request *r, int status) {
     free_work(r);
-    request_refuse(r, status,
-                   status == ERR_UNAVAILABLE ? "an arc has no quorum; see 'shoal status'" : err_text(status));
+    if (status == ERR_UNAVAILABLE) {
+        request_refuse(r, status, "an arc has no quorum; see 'shoal status'");
+    } else {
+        request_refuse(r, status, err_text(status));
+    }
 }
 
 static bool has_position(struct service_request *r, struct space_bytes id) {
     if (id.size < FENCE_ID_MIN) {
         request_refuse(r, ERR_INVALID, "the id of the fence is invalid");
+        return false;
     }
-    return id.size >= FENCE_ID_MIN;
+    return true;
 }
 
 /* ---- fences ----------------------------------------------------------------------------------------------------- */
@@ -46,40 +50,58 @@ static void query_fences(struct service_request *r, struct space_bytes after) {
                  GROUP_TIMEOUT_MS, fences_read, r);
 }
 
+static int decode_fences(struct fence_listing *listing, const uint8_t *result, size_t size, uint32_t *ret_count) {
+    struct page_reader page;
+    uint32_t count = 0;
+    TRY(page_open(result, size, &page));
+    if (page.left > FENCES_PAGE_MAX) {
+        return ERR_PROTOCOL;
+    }
+    for (; page.left > 0; count++) {
+        TRY(page_fence_next(&page, &listing->rows[count]));
+    }
+    *ret_count = count;
+    return 0;
+}
+
 static void fences_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct service_request *r = ctx;
     struct fence_listing *l = r->work;
-    struct page_reader page = {0};
     uint32_t count = 0;
     (void)config;
-    int rc = status ? status : page_open(result, size, &page);
-    rc = rc == 0 && page.left > FENCES_PAGE_MAX ? ERR_PROTOCOL : rc;
-    while (rc == 0 && page.left > 0) {
-        rc = page_fence_next(&page, &l->rows[count++]);
+    if (status == 0) {
+        status = decode_fences(l, result, size, &count);
     }
-    if (rc != 0) {
-        refuse(r, rc);
-    } else if (count == 0 && r->channel && ++l->group < groups_count(r->node->groups)) {
+    if (status) {
+        refuse(r, status);
+        return;
+    }
+    if (count == 0 && r->channel && l->group + 1 < groups_count(r->node->groups)) {
+        l->group++;
         query_fences(r, (struct space_bytes){0});
-    } else {
-        r->work = NULL;
-        request_reply_rows(r, &(struct client_message){.kind = CLIENT_FENCES_REPLY, .u.list.more = count > 0}, l->rows,
-                           count);
-        free(l);
+        return;
     }
+    r->work = NULL;
+    request_reply_rows(r, &(struct client_message){.kind = CLIENT_FENCES_REPLY, .u.list.more = count > 0}, l->rows,
+                       count);
+    free(l);
 }
 
-static void fences_begin(struct service_request *r, const struct client_message *m) {
-    const struct space_bytes after = m->u.fence.id;
-    if (after.size > 0 && !has_position(r, after)) {
-        return;
+static void fences_begin(struct service_request *r, const struct client_message *message) {
+    const struct space_bytes after = message->u.fence.id;
+    uint32_t group = GROUPS_ROOT + 1;
+    if (after.size > 0) {
+        if (!has_position(r, after)) {
+            return;
+        }
+        group = groups_of(r->node->groups, get_u64(after.bytes));
     }
     struct fence_listing *l = r->work = malloc(sizeof(*l));
     if (!l) {
         refuse(r, ERR_NOMEM);
         return;
     }
-    l->group = after.size > 0 ? groups_of(r->node->groups, get_u64(after.bytes)) : GROUPS_ROOT + 1;
+    l->group = group;
     query_fences(r, after);
 }
 
@@ -93,12 +115,12 @@ static void fence_loaded(void *ctx, int status, const struct raft_config *config
     }
 }
 
-static void fence_load_begin(struct service_request *r, const struct client_message *m) {
+static void fence_load_begin(struct service_request *r, const struct client_message *message) {
     struct groups *g = r->node->groups;
-    if (has_position(r, m->u.fence.id)) {
-        groups_command(g, groups_of(g, get_u64(m->u.fence.id.bytes)),
-                       &(const struct command){.kind = COMMAND_FENCE_LOAD, .u.loaded = m->u.fence}, GROUP_TIMEOUT_MS,
-                       fence_loaded, r);
+    if (has_position(r, message->u.fence.id)) {
+        groups_command(g, groups_of(g, get_u64(message->u.fence.id.bytes)),
+                       &(const struct command){.kind = COMMAND_FENCE_LOAD, .u.loaded = message->u.fence},
+                       GROUP_TIMEOUT_MS, fence_loaded, r);
     }
 }
 
@@ -118,7 +140,9 @@ static void era_group_done(struct service_request *r, int status) {
     struct era_walk *w = r->work;
     CHECK(w->open > 0);
     w->open--;
-    w->status = w->status ? w->status : status;
+    if (w->status == 0) {
+        w->status = status;
+    }
     era_advance(r);
 }
 
@@ -128,31 +152,43 @@ static void era_raised(void *ctx, int status, const struct raft_config *config, 
     era_group_done(ctx, status);
 }
 
-static void era_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct service_request *r = ctx;
-    struct era_walk *w = r->work;
+static int take_era(struct era_walk *walk, const uint8_t *result, size_t size) {
     struct page_reader page;
     uint64_t era = 0;
-    (void)config;
-    int rc = status ? status : page_open(result, size, &page);
-    rc = rc ? rc : page_number_next(&page, &era);
-    if (rc == 0 && era > w->reply.u.era.number) {
-        w->reply.u.era.number = (uint32_t)era;
+    TRY(page_open(result, size, &page));
+    TRY(page_number_next(&page, &era));
+    if (era > walk->reply.u.era.number) {
+        walk->reply.u.era.number = (uint32_t)era;
     }
-    era_group_done(r, rc);
+    return 0;
+}
+
+static void era_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct service_request *r = ctx;
+    (void)config;
+    if (status == 0) {
+        status = take_era(r->work, result, size);
+    }
+    era_group_done(r, status);
+}
+
+static int take_swarm_id(struct era_walk *walk, const uint8_t *result, size_t size) {
+    struct page_reader page;
+    struct swarm_settings settings = {0};
+    uint64_t epoch = 0;
+    TRY(page_open(result, size, &page));
+    TRY(page_root_settings(&page, &settings, &epoch));
+    memcpy(walk->reply.u.era.swarm, settings.swarm, sizeof(settings.swarm));
+    return 0;
 }
 
 static void swarm_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct service_request *r = ctx;
-    struct era_walk *w = r->work;
-    struct page_reader page;
-    struct swarm_settings settings = {0};
-    uint64_t epoch = 0;
     (void)config;
-    int rc = status ? status : page_open(result, size, &page);
-    rc = rc ? rc : page_root_settings(&page, &settings, &epoch);
-    memcpy(w->reply.u.era.swarm, settings.swarm, sizeof(settings.swarm));
-    era_group_done(r, rc);
+    if (status == 0) {
+        status = take_swarm_id(r->work, result, size);
+    }
+    era_group_done(r, status);
 }
 
 static void era_visit(struct service_request *r, uint32_t group) {
@@ -179,28 +215,31 @@ static void era_advance(struct service_request *r) {
         w->open++;
         era_visit(r, w->next++);
     }
-    if (w->open == 0 && w->status != 0) {
-        refuse(r, w->status);
-    } else if (w->open == 0) {
-        const struct client_message reply = w->reply;
-        free_work(r);
-        request_reply(r, &reply);
+    if (w->open > 0) {
+        return;
     }
+    if (w->status) {
+        refuse(r, w->status);
+        return;
+    }
+    const struct client_message reply = w->reply;
+    free_work(r);
+    request_reply(r, &reply);
 }
 
-static void era_begin(struct service_request *r, const struct client_message *m) {
+static void era_begin(struct service_request *r, const struct client_message *message) {
     struct era_walk *w = r->work = malloc(sizeof(*w));
     if (!w) {
         refuse(r, ERR_NOMEM);
         return;
     }
-    *w = (struct era_walk){.raise_to = m->u.era.number, .next = GROUPS_ROOT, .reply.kind = CLIENT_ERA_REPLY};
+    *w = (struct era_walk){.raise_to = message->u.era.number, .next = GROUPS_ROOT, .reply.kind = CLIENT_ERA_REPLY};
     era_advance(r);
 }
 
-static void describe_era(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
-    if (m->u.era.number > 0) {
-        (void)snprintf(out, AUDIT_CHANGE_SIZE, "raise the era of revisions to %" PRIu32, m->u.era.number);
+static void describe_era(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
+    if (message->u.era.number > 0) {
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "raise the era of revisions to %" PRIu32, message->u.era.number);
     }
 }
 

@@ -31,11 +31,18 @@ static int row_run(struct txn *t, struct disk_op *op) {
     if (txn_get(t, TABLE_LOCAL, ROW_KEY, &value) == 0 && value.size == ROW_SIZE) {
         b->limits = (struct client_bandwidth){get_u64(value.bytes), get_u64(value.bytes + sizeof(uint64_t))};
     }
-    b->limits.upload = b->wanted.upload == UNCHANGED ? b->limits.upload : b->wanted.upload;
-    b->limits.background = b->wanted.background == UNCHANGED ? b->limits.background : b->wanted.background;
+    if (b->wanted.upload != UNCHANGED) {
+        b->limits.upload = b->wanted.upload;
+    }
+    if (b->wanted.background != UNCHANGED) {
+        b->limits.background = b->wanted.background;
+    }
     put_u64(row, b->limits.upload);
     put_u64(row + sizeof(uint64_t), b->limits.background);
-    return changes(&b->wanted) ? txn_put(t, TABLE_LOCAL, ROW_KEY, (struct slice){row, sizeof(row)}) : 0;
+    if (!changes(&b->wanted)) {
+        return 0;
+    }
+    return txn_put(t, TABLE_LOCAL, ROW_KEY, (struct slice){row, sizeof(row)});
 }
 
 static void row_done(struct disk_op *op, int status) {
@@ -57,17 +64,24 @@ static void submit(const struct service_params *node, struct service_request *r,
     struct bandwidth_op *b = calloc(1, sizeof(*b));
     CHECK(b);
     *b = (struct bandwidth_op){.op = {.run = row_run, .done = row_done}, .node = node, .request = r, .wanted = wanted};
-    (changes(&wanted) ? disk_write : disk_read_latest)(node->disk, DISK_LOG, &b->op);
+    if (changes(&wanted)) {
+        disk_write(node->disk, DISK_LOG, &b->op);
+    } else {
+        disk_read_latest(node->disk, DISK_LOG, &b->op);
+    }
 }
 
 void service_load_bandwidth(const struct service_params *node) {
     submit(node, NULL, (struct client_bandwidth){UNCHANGED, UNCHANGED});
 }
 
-static void bandwidth_begin(struct service_request *r, const struct client_message *m) {
-    const struct client_bandwidth *b = &m->u.bandwidth;
-    if ((b->upload > 0 && b->upload < CLIENT_BANDWIDTH_MIN) ||
-        (b->background > 0 && b->background < CLIENT_BANDWIDTH_MIN)) {
+static bool is_too_low(uint64_t limit) {
+    return limit > 0 && limit < CLIENT_BANDWIDTH_MIN;
+}
+
+static void bandwidth_begin(struct service_request *r, const struct client_message *message) {
+    const struct client_bandwidth *b = &message->u.bandwidth;
+    if (is_too_low(b->upload) || is_too_low(b->background)) {
         request_refuse(r, ERR_INVALID, "a limit must be at least 64KiB per second");
     } else if (changes(b) && disk_level(r->node->disk, 0) == DISK_LEVEL_NO_ENTRIES) {
         request_refuse(r, ERR_NO_SPACE, "the node's disk is full; free some space first");
@@ -76,8 +90,8 @@ static void bandwidth_begin(struct service_request *r, const struct client_messa
     }
 }
 
-static void describe_bandwidth(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
-    (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s", changes(&m->u.bandwidth) ? "change the bandwidth limits" : "");
+static void describe_bandwidth(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s", changes(&message->u.bandwidth) ? "change the bandwidth limits" : "");
 }
 
 static const struct operation operations[] = {

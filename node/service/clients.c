@@ -12,18 +12,26 @@ static struct channel *channel_of(struct intake_source *s) {
  * A channel without a body is read in small pieces, so that many clients cannot fill the memory before their requests
  * are known.
  */
-void clients_flow(struct channel *a) {
-    bool taken = a->source.state != INTAKE_NONE;
-    size_t most = taken ? intake_read_limit(&a->source) : a->streams ? SIZE_MAX : INTAKE_SMALL;
-    if (a->most != most) {
-        a->most = most;
-        a->events->read(a, most);
+void clients_flow(struct channel *channel) {
+    size_t most = INTAKE_SMALL;
+    if (channel->source.state != INTAKE_NONE) {
+        most = intake_read_limit(&channel->source);
+    } else if (channel->streams) {
+        most = SIZE_MAX;
+    }
+    if (channel->most != most) {
+        channel->most = most;
+        channel->events->read(channel, most);
     }
 }
 
 void clients_serve(struct clients *c) {
     struct intake_source *s;
-    c->intake.passed_on = c->node->files ? files_storing(c->node->files) : 0;
+    if (c->node->files) {
+        c->intake.passed_on = files_storing(c->node->files);
+    } else {
+        c->intake.passed_on = 0;
+    }
     while ((s = intake_next(&c->intake)) != NULL) {
         clients_flow(channel_of(s));
     }
@@ -48,42 +56,42 @@ static void clients_fire(struct timer *t) {
     clients_serve(c);
     while ((s = intake_overdue(&c->intake)) != NULL) {
         c->node->metrics->clients_given_up++;
-        c->give_up(channel_of(s)); /* this removes it from the intake */
+        channel_give_up(channel_of(s)); /* this removes it from the intake */
     }
     look_later(c);
 }
 
 /* ---- one channel ------------------------------------------------------------------------------------------------- */
 
-void clients_enter(struct channel *a) {
-    intake_enter(&a->clients->intake, &a->source);
-    look_later(a->clients);
+void clients_enter(struct channel *channel) {
+    intake_enter(&channel->clients->intake, &channel->source);
+    look_later(channel->clients);
 }
 
-void clients_leave(struct channel *a) {
-    intake_leave(&a->clients->intake, &a->source);
-    clients_serve(a->clients);
-    clients_flow(a);
+void clients_leave(struct channel *channel) {
+    intake_leave(&channel->clients->intake, &channel->source);
+    clients_serve(channel->clients);
+    clients_flow(channel);
 }
 
-void clients_received(struct channel *a, size_t held) {
-    if (a->source.state != INTAKE_NONE) {
-        intake_received(&a->clients->intake, &a->source, held);
-        clients_serve(a->clients);
+void clients_received(struct channel *channel, size_t held) {
+    if (channel->source.state != INTAKE_NONE) {
+        intake_received(&channel->clients->intake, &channel->source, held);
+        clients_serve(channel->clients);
     }
-    clients_flow(a);
+    clients_flow(channel);
 }
 
-void clients_pause(struct channel *a, bool rests) {
-    intake_pause(&a->clients->intake, &a->source, rests);
-    clients_serve(a->clients);
-    clients_flow(a);
+void clients_pause(struct channel *channel, bool rests) {
+    intake_pause(&channel->clients->intake, &channel->source, rests);
+    clients_serve(channel->clients);
+    clients_flow(channel);
 }
 
 /* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
-void clients_init(struct clients *c, const struct service_params *node, void (*give_up)(struct channel *a)) {
-    *c = (struct clients){.node = node, .give_up = give_up, .timer = {.fire = clients_fire}};
+void clients_init(struct clients *c, const struct service_params *node) {
+    *c = (struct clients){.node = node, .timer = {.fire = clients_fire}};
     c->usage.limit[RESOURCE_REQUESTS] = SERVICE_REQUESTS_MAX - SERVICE_REQUESTS_KEPT;
     c->usage.limit[RESOURCE_WATCHES] = SERVICE_WATCHES_MAX;
     c->usage.limit[RESOURCE_BODY_BYTES] = SERVICE_BODY_BYTES_MAX;

@@ -7,20 +7,21 @@
 struct clients {
     const struct service_params *node;
     struct intake intake;
-    struct timer timer; /* calls intake_tick() while any body is being received */
-    void (*give_up)(struct channel *a);
+    struct timer timer;   /* calls intake_tick() while any body is being received */
     struct usage usage;   /* of all connections */
     size_t unused_credit; /* granted to multiplexed requests beyond their initial credit */
 };
 
-/* `give_up` is called for a channel whose body has stalled for too long, and must end its request. */
-void clients_init(struct clients *c, const struct service_params *node, void (*give_up)(struct channel *a));
+/* service.c: ends the request of a channel whose body has stalled for too long. */
+void channel_give_up(struct channel *channel);
+
+void clients_init(struct clients *c, const struct service_params *node);
 void clients_release(struct clients *c);
-void clients_enter(struct channel *a);                 /* its request body begins */
-void clients_leave(struct channel *a);                 /* its body has ended or was abandoned; safe if it has none */
-void clients_received(struct channel *a, size_t held); /* it has sent data, and `held` bytes are buffered */
-void clients_pause(struct channel *a, bool rests);     /* its operation stops or resumes accepting data */
-void clients_flow(struct channel *a);                  /* updates the channel's read limit */
-void clients_serve(struct clients *c);                 /* gives turns to waiting channels if there is space */
+void clients_enter(struct channel *channel); /* its request body begins */
+void clients_leave(struct channel *channel); /* its body has ended or was abandoned; safe if it has none */
+void clients_received(struct channel *channel, size_t held); /* it has sent data, and `held` bytes are buffered */
+void clients_pause(struct channel *channel, bool rests);     /* its operation stops or resumes accepting data */
+void clients_flow(struct channel *channel);                  /* updates the channel's read limit */
+void clients_serve(struct clients *c);                       /* gives turns to waiting channels if there is space */
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/service/operation_internal.h"
 
 #define COMMIT_BYTES_MAX ((size_t)1024 * 1024)
@@ -19,7 +20,7 @@ struct commit {
     struct buf stream;
     struct client_part *parts;
     struct command *commands;
-    uint32_t count, request_kind; /* parts in total, and those that have passed the quota check */
+    uint32_t count, within_quota; /* parts in total, and those that have passed the quota check */
     uint32_t plain;               /* parts that are known to be in no encrypted bucket */
     uint32_t first;               /* original index of the part that was swapped to the front */
 };
@@ -31,11 +32,10 @@ static void commit_free(struct commit *c) {
     free(c);
 }
 
-static void refuse(struct commit *c, int status, const struct client_part *p, const char *why) {
+static void refuse(struct commit *c, int status, const struct client_part *part, const char *why) {
     char text[CLIENT_MESSAGE_MAX / 2];
-    if (p) {
-        (void)snprintf(text, sizeof(text), "%.*s: %s", (int)(p->name.size < 128 ? p->name.size : 128), p->name.bytes,
-                       why);
+    if (part) {
+        (void)snprintf(text, sizeof(text), "%.*s: %s", (int)MIN(part->name.size, 128), part->name.bytes, why);
     } else {
         (void)snprintf(text, sizeof(text), "%s", why);
     }
@@ -73,7 +73,7 @@ static const char *reason_of(int status) {
 }
 
 /* Returns false if memory runs out. */
-static bool response_space(struct service_request *r, const struct command_result *result) {
+static bool respond_for_space(struct service_request *r, const struct command_result *result) {
     struct client_message m = {.kind = CLIENT_SPACE_REPLY};
     struct rows_reader rows;
     if (space_response_decode(result->response, &m.u.answer, &rows) != 0) {
@@ -92,6 +92,30 @@ static bool response_space(struct service_request *r, const struct command_resul
     return true;
 }
 
+/* Returns false unless the result names a limit of a space. */
+static bool explain_excess(int status, const struct command_result *result, char out[SPACE_REASON_SIZE]) {
+    struct space_response response;
+    struct rows_reader rows;
+    if (status != ERR_FULL && status != ERR_TOO_LARGE) {
+        return false;
+    }
+    if (result->response.size == 0 || space_response_decode(result->response, &response, &rows) != 0) {
+        return false;
+    }
+    return space_excess_reason(rows, out);
+}
+
+/* Returns the present index of the part that the client sent at this one; see put_granting_first. */
+static uint32_t swapped_index(const struct commit *c, uint32_t index) {
+    if (index == 0) {
+        return c->first;
+    }
+    if (index == c->first) {
+        return 0;
+    }
+    return index;
+}
+
 static void committed(void *ctx, int status, uint32_t which, const struct command_result *results) {
     struct commit *c = ctx;
     if (status == ERR_UNAVAILABLE) {
@@ -100,18 +124,20 @@ static void committed(void *ctx, int status, uint32_t which, const struct comman
         return;
     }
     if (status) {
-        struct space_response a;
-        struct rows_reader rows;
         char reason[SPACE_REASON_SIZE];
-        bool limited = (status == ERR_FULL || status == ERR_TOO_LARGE) && results[which].response.size > 0 &&
-                       space_response_decode(results[which].response, &a, &rows) == 0 &&
-                       space_excess_reason(rows, reason);
-        refuse(c, status, &c->parts[which], limited ? reason : reason_of(status));
+        if (explain_excess(status, &results[which], reason)) {
+            refuse(c, status, &c->parts[which], reason);
+        } else {
+            refuse(c, status, &c->parts[which], reason_of(status));
+        }
         return;
     }
-    for (uint32_t queried = 0; queried < c->count; queried++) {
-        uint32_t i = queried == 0 ? c->first : queried == c->first ? 0 : queried;
-        if (c->parts[i].kind == CLIENT_PART_SPACE && !response_space(c->request, &results[i])) {
+    for (uint32_t sent = 0; sent < c->count; sent++) {
+        const uint32_t i = swapped_index(c, sent);
+        if (c->parts[i].kind != CLIENT_PART_SPACE) {
+            continue;
+        }
+        if (!respond_for_space(c->request, &results[i])) {
             refuse(c, ERR_UNSURE, NULL, "the transaction was applied, but the node has no memory for its results");
             return;
         }
@@ -122,31 +148,36 @@ static void committed(void *ctx, int status, uint32_t which, const struct comman
 
 /* ---- the request ------------------------------------------------------------------------------------------------- */
 
-static bool has_else(const struct client_part *p) {
+static bool is_malformed_or_has_else(const struct client_part *part) {
     struct space_step steps[SPACE_STEPS_MAX];
     uint32_t count = 0;
-    bool has = space_steps_decode(p->bytes, steps, &count) != 0;
-    for (uint32_t i = 0; i < count && !has; i++) {
-        has = steps[i].when == SPACE_ELSE;
+    if (space_steps_decode(part->bytes, steps, &count) != 0) {
+        return true;
     }
-    return has;
+    for (uint32_t i = 0; i < count; i++) {
+        if (steps[i].when == SPACE_ELSE) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /*
  * Whether the part grants a lease or joins a wait queue. Its result depends on the revision at which it is applied, so
  * it must be the first part, which decides the transaction and gets its final result at once.
  */
-static bool grants(const struct client_part *p) {
+static bool grants(const struct client_part *part) {
     struct space_step steps[SPACE_STEPS_MAX];
     uint32_t count = 0;
-    bool any = false;
-    if (p->kind == CLIENT_PART_SPACE && space_steps_decode(p->bytes, steps, &count) == 0) {
-        for (uint32_t i = 0; i < count; i++) {
-            any = any || (steps[i].when == SPACE_THEN &&
-                          (steps[i].kind == SPACE_GRANT || steps[i].kind == SPACE_PUT_SEQUENTIAL));
+    if (part->kind != CLIENT_PART_SPACE || space_steps_decode(part->bytes, steps, &count) != 0) {
+        return false;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (steps[i].when == SPACE_THEN && (steps[i].kind == SPACE_GRANT || steps[i].kind == SPACE_PUT_SEQUENTIAL)) {
+            return true;
         }
     }
-    return any;
+    return false;
 }
 
 /* Moves such a part to the front. Returns false if there is more than one. */
@@ -165,67 +196,71 @@ static bool put_granting_first(struct commit *c) {
 }
 
 /* Converts a part to a command. Returns NULL, or the reason why the part is invalid. */
-static const char *make_command(struct files *f, const struct client_part *p, struct command *out) {
+static const char *make_command(struct files *f, const struct client_part *part, struct command *out) {
     struct name name;
     struct version match;
-    memcpy(match.bytes, p->match, sizeof(match.bytes));
-    if (name_parse(p->name.bytes, p->name.size, &name) != 0 ||
-        (p->kind == CLIENT_PART_SPACE && name_has_controls(&name))) {
+    memcpy(match.bytes, part->match, sizeof(match.bytes));
+    if (name_parse(part->name.bytes, part->name.size, &name) != 0 ||
+        (part->kind == CLIENT_PART_SPACE && name_has_controls(&name))) {
         return "invalid name";
     }
     if (!files_allow_name(f, &name)) {
         return FILES_NO_CONTROLS;
     }
-    if (p->kind == CLIENT_PART_SPACE) {
+    if (part->kind == CLIENT_PART_SPACE) {
         *out = (struct command){.kind = COMMAND_SPACE_TXN,
-                                .u.space = {.name = {p->name.bytes, p->name.size}, .steps = p->bytes}};
-        return p->name.size > SPACE_NAME_MAX ? "a space name is limited to 96 bytes"
-               : has_else(p) ? "in a multi-space transaction, each space takes only 'if' and 'then', at most 128 "
-                               "operations, and no key twice"
-                             : NULL;
+                                .u.space = {.name = {part->name.bytes, part->name.size}, .steps = part->bytes}};
+        if (part->name.size > SPACE_NAME_MAX) {
+            return "a space name is limited to 96 bytes";
+        }
+        if (is_malformed_or_has_else(part)) {
+            return "in a multi-space transaction, each space takes only 'if' and 'then', at most 128 "
+                   "operations, and no key twice";
+        }
+        return NULL;
     }
-    if (p->kind == CLIENT_PART_PUT) {
-        if (p->bytes.size > INLINE_MAX) {
+    if (part->kind == CLIENT_PART_PUT) {
+        if (part->bytes.size > INLINE_MAX) {
             return "a file in a transaction is limited to 32 KiB";
         }
-        files_small_put(f, &name, p->bytes.bytes, p->bytes.size, out);
-        out->u.put.condition = (enum name_condition)p->condition;
+        files_small_put(f, &name, part->bytes.bytes, part->bytes.size, out);
+        out->u.put.condition = (enum name_condition)part->condition;
         out->u.put.match = match;
         return NULL;
     }
-    *out = (struct command){.kind = p->kind == CLIENT_PART_CHECK ? COMMAND_NAME_CHECK : COMMAND_NAME_RM,
-                            .u.rm = {.name = name, .condition = (enum name_condition)p->condition, .match = match}};
-    return p->kind == CLIENT_PART_REMOVE && p->condition == CLIENT_ABSENT
-               ? "cannot remove a file on the condition that it is absent"
-               : NULL;
+    *out = (struct command){.kind = part->kind == CLIENT_PART_CHECK ? COMMAND_NAME_CHECK : COMMAND_NAME_RM,
+                            .u.rm = {.name = name, .condition = (enum name_condition)part->condition, .match = match}};
+    if (part->kind == CLIENT_PART_REMOVE && part->condition == CLIENT_ABSENT) {
+        return "cannot remove a file on the condition that it is absent";
+    }
+    return NULL;
 }
 
-static void go_on(struct commit *c);
+static void check_quotas(struct commit *c);
 
-static void has_space(void *ctx, const char *full) {
+static void quota_checked(void *ctx, const char *full) {
     struct commit *c = ctx;
     if (full) {
-        refuse(c, ERR_FULL, &c->parts[c->request_kind], full);
+        refuse(c, ERR_FULL, &c->parts[c->within_quota], full);
         return;
     }
-    c->request_kind++;
-    go_on(c);
+    c->within_quota++;
+    check_quotas(c);
 }
 
-static bool needs_query(const struct commit *c) {
-    const struct command *m = &c->commands[c->request_kind];
-    return c->parts[c->request_kind].kind == CLIENT_PART_PUT &&
-           !files_quota_allows(c->request->node->files, &m->u.put.name, m->u.put.size);
-}
-
-static void go_on(struct commit *c) {
-    while (c->request_kind < c->count && !needs_query(c)) {
-        c->request_kind++;
+static void check_quotas(struct commit *c) {
+    struct files *files = c->request->node->files;
+    for (; c->within_quota < c->count; c->within_quota++) {
+        const struct command *put = &c->commands[c->within_quota];
+        if (c->parts[c->within_quota].kind != CLIENT_PART_PUT) {
+            continue;
+        }
+        if (!files_quota_allows(files, &put->u.put.name, put->u.put.size)) {
+            files_quota_check(files, &put->u.put.name, put->u.put.size, quota_checked, c);
+            return;
+        }
     }
-    if (c->request_kind < c->count) {
-        const struct command *put = &c->commands[c->request_kind];
-        files_quota_check(c->request->node->files, &put->u.put.name, put->u.put.size, has_space, c);
-    } else if (txns_commit(c->request->node->txns, c->commands, c->count, committed, c) != 0) {
+    if (txns_commit(c->request->node->txns, c->commands, c->count, committed, c) != 0) {
         refuse(c, ERR_NOMEM, NULL, err_text(ERR_NOMEM));
     }
 }
@@ -255,7 +290,7 @@ static void check_buckets(struct commit *c) {
             return;
         }
     }
-    go_on(c);
+    check_quotas(c);
 }
 
 static void commit_end(struct commit *c) {
@@ -298,19 +333,19 @@ static void commit_end(struct commit *c) {
     check_buckets(c);
 }
 
-static void commit_begin(struct service_request *r, const struct client_message *m) {
+static void commit_begin(struct service_request *r, const struct client_message *message) {
     struct commit *c = calloc(1, sizeof(*c));
-    (void)m;
+    (void)message;
     CHECK(c);
     c->request = r;
     buf_init(&c->stream, COMMIT_BYTES_MAX);
     r->work = c;
 }
 
-static void commit_input(struct service_request *r, const struct client_message *m) {
+static void commit_input(struct service_request *r, const struct client_message *message) {
     struct commit *c = r->work;
-    if (m->kind == CLIENT_DATA) {
-        buf_append(&c->stream, m->u.data.bytes, m->u.data.size);
+    if (message->kind == CLIENT_DATA) {
+        buf_append(&c->stream, message->u.data.bytes, message->u.data.size);
     } else {
         commit_end(c);
     }

@@ -16,9 +16,10 @@ static struct connection *connection_of(struct channel *channel) {
     return CONTAINER(channel, struct connection, plain.channel);
 }
 
-static void plain_respond(struct channel *channel, const struct client_message *m, const void *rows, uint32_t count) {
+static void plain_respond(struct channel *channel, const struct client_message *message, const void *rows,
+                          uint32_t count) {
     struct connection *c = connection_of(channel);
-    (void)output_send(c, 0, m, rows, count);
+    (void)output_send(c, 0, message, rows, count);
     if (!channel->request) {
         stream_release_charges(&c->plain);
     }
@@ -37,8 +38,8 @@ static void plain_cut_off(struct channel *channel) {
 }
 
 /* The principal is part of the hash, so that no client can read or spoil the results of another. */
-static uint64_t session_number(const struct principal *p, const uint8_t session[MULTIPLEX_SESSION_SIZE]) {
-    const struct digest_part parts[] = {{p->id, sizeof(p->id)}, {session, MULTIPLEX_SESSION_SIZE}};
+static uint64_t session_number(const struct principal *principal, const uint8_t session[MULTIPLEX_SESSION_SIZE]) {
+    const struct digest_part parts[] = {{principal->id, sizeof(principal->id)}, {session, MULTIPLEX_SESSION_SIZE}};
     struct digest hash;
     digest_of_parts(parts, 2, &hash);
     return get_u64(hash.bytes);
@@ -65,15 +66,15 @@ static void refuse_acting(struct connection *c, int status, const char *why) {
     connection_close(c);
 }
 
-static void acting_decided(struct authorization *a, int status, const char *why) {
-    struct connection *c = CONTAINER(a, struct connection, acts_for);
+static void acting_decided(struct authorization *authorization, int status, const char *why) {
+    struct connection *c = CONTAINER(authorization, struct connection, acts_for);
     if (status != 0 || c->closing) {
         refuse_acting(c, status, why);
         return;
     }
-    struct principal *p = &a->client->principal;
-    (void)snprintf(c->acting_caller, sizeof(c->acting_caller), "client %.63s through %.31s", a->client->name,
-                   c->params.caller);
+    struct principal *p = &authorization->client->principal;
+    (void)snprintf(c->acting_caller, sizeof(c->acting_caller), "client %.63s through %.31s",
+                   authorization->client->name, c->params.caller);
     output_count(c, 0);
     account_charge(&c->account, RESOURCE_BODY_BYTES, &c->partial_frame, 0);
     LIST_REMOVE(c, link);
@@ -108,7 +109,7 @@ static void enforce_acting(struct connection *c) {
 
 /* ---- events of the transport ------------------------------------------------------------------------------------ */
 
-static int plain_receive(struct connection *c, const struct client_message *m) {
+static int plain_receive(struct connection *c, const struct client_message *message) {
     static const uint8_t anonymous[ACCESS_KEY_SIZE];
     struct channel *channel = &c->plain.channel;
     bool between_requests = !channel->request && !channel->streams;
@@ -118,29 +119,35 @@ static int plain_receive(struct connection *c, const struct client_message *m) {
     if (c->acts_for.decided) {
         return ERR_PROTOCOL; /* the request would run with the admin's rights */
     }
-    if (!between_requests || m->kind != CLIENT_MULTIPLEX) {
-        return channel_receive(channel, m);
+    if (!between_requests || message->kind != CLIENT_MULTIPLEX) {
+        return channel_receive(channel, message);
     }
-    memcpy(c->client_session, m->u.multiplex.session, sizeof(c->client_session));
-    if (memcmp(m->u.multiplex.acts_for, anonymous, sizeof(anonymous)) == 0) {
+    memcpy(c->client_session, message->u.multiplex.session, sizeof(c->client_session));
+    if (memcmp(message->u.multiplex.acts_for, anonymous, sizeof(anonymous)) == 0) {
         start_multiplexing(c);
     } else {
-        begin_acting(c, m->u.multiplex.acts_for);
+        begin_acting(c, message->u.multiplex.acts_for);
     }
     return 0;
 }
 
-static int connection_message(void *ctx, const struct client_message *m) {
+static int connection_message(void *ctx, const struct client_message *message) {
     struct connection *c = ctx;
     if (c->closing) {
         return ERR_CLOSED; /* by the response to an earlier message of the same read */
     }
-    return c->multiplexed ? streams_receive(c, m) : plain_receive(c, m);
+    if (c->multiplexed) {
+        return streams_receive(c, message);
+    }
+    return plain_receive(c, message);
 }
 
 /* Long requests that have arrived in part count as bodies, so that their sum is limited too. */
 static bool charge_partial_frame(struct connection *c) {
-    size_t size = c->reader.frames.partial.size > CLIENT_REQUEST_SHORT ? c->reader.frames.partial.size : 0;
+    size_t size = c->reader.frames.partial.size;
+    if (size <= CLIENT_REQUEST_SHORT) {
+        size = 0;
+    }
     account_charge(&c->account, RESOURCE_BODY_BYTES, &c->partial_frame, size);
     return size == 0 || c->account.node->used[RESOURCE_BODY_BYTES] <= PARTIAL_FRAMES_CLOSE;
 }
@@ -150,7 +157,11 @@ void connection_receive(struct connection *c, const uint8_t *bytes, size_t size)
     if (c->closing) {
         return;
     }
-    if (client_reader_add(&c->reader, bytes, size, connection_message, c) != 0 || !charge_partial_frame(c)) {
+    if (client_reader_add(&c->reader, bytes, size, connection_message, c) != 0) {
+        connection_close(c);
+        return;
+    }
+    if (!charge_partial_frame(c)) {
         connection_close(c);
     } else if (c->multiplexed) {
         streams_read_done(c);

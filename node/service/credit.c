@@ -5,6 +5,7 @@
  * A small body is charged to its connection (admission.c) and needs no intake turn. A larger one takes turns
  * (intake.h), and each turn is a grant of credit. The node cannot tell a client that waits for credit from one that has
  * stopped. So only a few uploads of a connection are on trial at a time, and a stopped client wastes few turns. */
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/service/streams_internal.h"
 
@@ -48,8 +49,11 @@ static bool reserve_body(struct request_stream *s) {
 }
 
 static void grant_up_to(struct request_stream *s, uint64_t wanted) {
-    uint64_t more = wanted > s->credit ? wanted - s->credit : 0;
-    if (more > 0 && (more >= CREDIT_STEP || more >= s->credit)) {
+    if (wanted <= s->credit) {
+        return;
+    }
+    const uint64_t more = wanted - s->credit;
+    if (more >= CREDIT_STEP || more >= s->credit) {
         const struct client_message m = {.kind = CLIENT_CREDIT, .u.control = {.id = s->id, .bytes = more}};
         set_credit(s, wanted);
         (void)output_send(s->connection, 0, &m, NULL, 0);
@@ -65,8 +69,14 @@ void credit_grant(struct request_stream *s) {
     bool whole_turn = c->unused_credit < UNUSED_MAX && all->unused_credit < UNUSED_MAX_ALL;
     bool ahead = c->unused_credit < UNUSED_MAX / 2 && all->unused_credit < UNUSED_MAX_ALL / 2 &&
                  TAILQ_EMPTY(&all->intake.waiting);
-    uint64_t wanted = (whole_turn ? s->channel.source.reserved : 0) + (ahead ? CREDIT_AHEAD : 0);
-    grant_up_to(s, wanted > MULTIPLEX_INITIAL_CREDIT ? wanted : MULTIPLEX_INITIAL_CREDIT);
+    uint64_t wanted = 0;
+    if (whole_turn) {
+        wanted += s->channel.source.reserved;
+    }
+    if (ahead) {
+        wanted += CREDIT_AHEAD;
+    }
+    grant_up_to(s, MAX(wanted, MULTIPLEX_INITIAL_CREDIT));
 }
 
 /* ---- trials ----------------------------------------------------------------------------------------------------- */
@@ -80,15 +90,20 @@ static void set_stage(struct request_stream *s, enum upload_stage stage) {
     if (stage == UPLOAD_QUEUED) {
         TAILQ_INSERT_TAIL(&c->queued, s, queue_link);
     }
-    CHECK(s->stage != UPLOAD_ON_TRIAL || c->trials > 0);
-    c->trials -= s->stage == UPLOAD_ON_TRIAL;
-    c->trials += stage == UPLOAD_ON_TRIAL;
+    if (s->stage == UPLOAD_ON_TRIAL) {
+        CHECK(c->trials > 0);
+        c->trials--;
+    }
+    if (stage == UPLOAD_ON_TRIAL) {
+        c->trials++;
+    }
     s->stage = stage;
     if (TAILQ_EMPTY(&c->queued)) {
         timer_stop(node->timers, &c->trial_timer);
-    } else if (c->trials < TRIALS_MAX || c->trial_timer.slot == 0) {
-        timer_start(node->timers, &c->trial_timer,
-                    clock_now_ms(node->clock) + (c->trials < TRIALS_MAX ? 0 : TRIAL_EVERY_MS));
+    } else if (c->trials < TRIALS_MAX) {
+        timer_start(node->timers, &c->trial_timer, clock_now_ms(node->clock));
+    } else if (c->trial_timer.slot == 0) {
+        timer_start(node->timers, &c->trial_timer, clock_now_ms(node->clock) + TRIAL_EVERY_MS);
     }
 }
 
@@ -146,5 +161,5 @@ void credit_end(struct request_stream *s) {
     size_t most = s->body_max > 0 ? s->body_max : MULTIPLEX_INITIAL_CREDIT;
     credit_release(s);
     account_charge(&s->connection->account, RESOURCE_BODY_BYTES, &s->charges[RESOURCE_BODY_BYTES],
-                   s->received < most ? s->received : most);
+                   MIN(s->received, most));
 }

@@ -17,13 +17,22 @@ static void free_work(struct service_request *r) {
     r->work = NULL;
 }
 
+static const char *reason_of(int status) {
+    switch (status) {
+    case ERR_STALE:
+        return "the feed has been started or stopped with a later serial";
+    case ERR_NOT_FOUND:
+        return "the feed has not been started with this serial";
+    case ERR_UNAVAILABLE:
+        return "an arc has no quorum; see 'shoal status'";
+    default:
+        return err_text(status);
+    }
+}
+
 static void refuse(struct service_request *r, int status) {
     free_work(r);
-    request_refuse(r, status,
-                   status == ERR_STALE         ? "the feed has been started or stopped with a later serial"
-                   : status == ERR_NOT_FOUND   ? "the feed has not been started with this serial"
-                   : status == ERR_UNAVAILABLE ? "an arc has no quorum; see 'shoal status'"
-                                               : err_text(status));
+    request_refuse(r, status, reason_of(status));
 }
 
 static void reply(struct service_request *r, const struct feed_state *state, uint32_t count) {
@@ -33,27 +42,41 @@ static void reply(struct service_request *r, const struct feed_state *state, uin
     free(w);
 }
 
+static int decode_page(struct feed_work *work, const uint8_t *result, size_t size, struct feed_state *ret_state,
+                       uint32_t *ret_count) {
+    struct page_reader page;
+    uint32_t count = 0;
+    TRY(page_open(result, size, &page));
+    TRY(page_feed_state(&page, ret_state));
+    if (page.left > FEED_PAGE_MAX) {
+        return ERR_PROTOCOL;
+    }
+    for (; page.left > 0; count++) {
+        TRY(page_feed_next(&page, &work->rows[count]));
+    }
+    if (ret_state->serial > work->request.serial) {
+        return ERR_STALE;
+    }
+    if (ret_state->serial < work->request.serial || !ret_state->started) {
+        return ERR_NOT_FOUND;
+    }
+    *ret_count = count;
+    return 0;
+}
+
 static void page_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct service_request *r = ctx;
-    struct feed_work *w = r->work;
-    struct page_reader page = {0};
     struct feed_state state = {0};
     uint32_t count = 0;
     (void)config;
-    int rc = status ? status : page_open(result, size, &page);
-    rc = rc ? rc : page_feed_state(&page, &state);
-    rc = rc == 0 && page.left > FEED_PAGE_MAX ? ERR_PROTOCOL : rc;
-    while (rc == 0 && page.left > 0) {
-        rc = page_feed_next(&page, &w->rows[count++]);
+    if (status == 0) {
+        status = decode_page(r->work, result, size, &state, &count);
     }
-    if (rc == 0 && (state.serial != w->request.serial || !state.started)) {
-        rc = state.serial > w->request.serial ? ERR_STALE : ERR_NOT_FOUND;
+    if (status) {
+        refuse(r, status);
+        return;
     }
-    if (rc != 0) {
-        refuse(r, rc);
-    } else {
-        reply(r, &state, count);
-    }
+    reply(r, &state, count);
 }
 
 static void send_request(struct service_request *r);
@@ -66,7 +89,10 @@ static void command_applied(void *ctx, int status, const struct raft_config *con
     (void)config;
     if (status != 0) {
         refuse(r, status);
-    } else if (result->live || (q->action != FEED_TRIM && ++q->partition < NAME_PARTITIONS)) {
+    } else if (result->live) {
+        send_request(r);
+    } else if (q->action != FEED_TRIM && q->partition + 1 < NAME_PARTITIONS) {
+        q->partition++;
         send_request(r);
     } else {
         reply(r, &(const struct feed_state){0}, 0);
@@ -85,8 +111,8 @@ static void send_request(struct service_request *r) {
     }
 }
 
-static void feed_begin(struct service_request *r, const struct client_message *m) {
-    if (!feed_request_valid(&m->u.feed)) {
+static void feed_begin(struct service_request *r, const struct client_message *message) {
+    if (!feed_request_valid(&message->u.feed)) {
         request_refuse(r, ERR_INVALID, "a feed needs the name of a bucket, and the creation time in its record");
         return;
     }
@@ -95,15 +121,17 @@ static void feed_begin(struct service_request *r, const struct client_message *m
         refuse(r, ERR_NOMEM);
         return;
     }
-    w->request = m->u.feed;
-    w->request.partition = m->u.feed.action < FEED_START ? m->u.feed.partition : 0;
+    w->request = message->u.feed;
+    if (message->u.feed.action >= FEED_START) {
+        w->request.partition = 0;
+    }
     send_request(r);
 }
 
-static void describe_feed(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
-    if (m->u.feed.action >= FEED_START) {
+static void describe_feed(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
+    if (message->u.feed.action >= FEED_START) {
         (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s recording the changes of bucket %s",
-                       m->u.feed.action == FEED_START ? "start" : "stop", m->u.feed.bucket);
+                       message->u.feed.action == FEED_START ? "start" : "stop", message->u.feed.bucket);
     }
 }
 

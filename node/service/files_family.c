@@ -1,10 +1,9 @@
-/* Operations on files and buckets. */
-#include <stdio.h>
-#include <stdlib.h>
+/* Operations on files. */
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/service/operation_internal.h"
 
 _Static_assert(NAME_TEXT_MAX <= CLIENT_NAME_MAX, "every name fits a message");
@@ -12,8 +11,6 @@ _Static_assert(CLIENT_SIZE_UNKNOWN == UINT64_MAX, "unknown sizes are the same nu
 _Static_assert((int)CONDITION_ANY == CLIENT_ANY && (int)CONDITION_ABSENT == CLIENT_ABSENT &&
                    (int)CONDITION_MATCH == CLIENT_MATCH,
                "conditions are the same numbers inside and outside");
-
-_Static_assert(CLIENT_LIST_MAX == BUCKETS_PAGE_MAX, "a page of buckets holds as many as a message");
 
 static struct version version_of(const uint8_t bytes[VERSION_SIZE]) {
     struct version v;
@@ -27,9 +24,12 @@ static bool hides_deduplication(const struct service_request *r) {
 }
 
 /* The gate for the later fields of a request. Returns false after refusing it. */
-static bool may_use_later_fields(struct service_request *r, const struct client_message *m) {
-    const struct schema *s = client_schema(m->kind);
-    return schema_omitted(s, m) == s->later || request_needs(r, FEATURE_OBJECTS);
+static bool may_use_later_fields(struct service_request *r, const struct client_message *message) {
+    const struct schema *s = client_schema(message->kind);
+    if (schema_omitted(s, message) == s->later) {
+        return true;
+    }
+    return request_needs(r, FEATURE_OBJECTS);
 }
 
 /* ---- put -------------------------------------------------------------------------------------------------------- */
@@ -43,9 +43,9 @@ static void offer_found(void *ctx, const uint8_t *content, size_t size) {
     request_result(ctx, &(const struct files_result){.size = size});
 }
 
-static void offer_begin(struct service_request *r, const struct client_message *m) {
+static void offer_begin(struct service_request *r, const struct client_message *message) {
     const struct files_offer_params p = {
-        .digest = m->u.put.digest, .rights = limited_rights(r), .done = offer_found, .ctx = r};
+        .digest = message->u.put.digest, .rights = limited_rights(r), .done = offer_found, .ctx = r};
     r->work = files_offer(r->node->files, &p);
 }
 
@@ -54,7 +54,10 @@ static void offer_abandon(struct service_request *r) {
 }
 
 static bool put_wants(const struct service_request *r) {
-    return r->offered ? offered_put_wants(r->work) : files_put_wants(r->work);
+    if (r->offered) {
+        return offered_put_wants(r->work);
+    }
+    return files_put_wants(r->work);
 }
 
 static void put_more(void *ctx) {
@@ -74,31 +77,39 @@ static bool is_plain_text(const struct client_message *put) {
            bucket_file_of(&put->u.put.attributes.system, put->u.put.size).form == FORM_PLAIN;
 }
 
-static void put_begin(struct service_request *r, const struct client_message *m) {
-    if (!may_use_later_fields(r, m) || (m->u.put.offered && !request_needs(r, FEATURE_OFFERS))) {
+static void put_begin(struct service_request *r, const struct client_message *message) {
+    if (!may_use_later_fields(r, message)) {
         return;
     }
+    if (message->u.put.offered) {
+        if (!request_needs(r, FEATURE_OFFERS)) {
+            return;
+        }
+    }
     struct files_put_params p = {.verb = "put",
-                                 .name = m->u.put.name.bytes,
-                                 .name_size = m->u.put.name.size,
-                                 .condition = (enum name_condition)m->u.put.condition,
-                                 .match = version_of(m->u.put.match),
-                                 .size_hint = m->u.put.size,
-                                 .attributes = m->u.put.attributes,
-                                 .fence = m->u.put.fence,
-                                 .as_object = m->u.put.as_object,
-                                 .upload = m->u.put.upload,
+                                 .name = message->u.put.name.bytes,
+                                 .name_size = message->u.put.name.size,
+                                 .condition = (enum name_condition)message->u.put.condition,
+                                 .match = version_of(message->u.put.match),
+                                 .size_hint = message->u.put.size,
+                                 .attributes = message->u.put.attributes,
+                                 .fence = message->u.put.fence,
+                                 .as_object = message->u.put.as_object,
+                                 .upload = message->u.put.upload,
                                  .hides_deduplication = hides_deduplication(r),
                                  .plain_only = r->channel->plain_only,
-                                 .is_plain_text = is_plain_text(m),
+                                 .is_plain_text = is_plain_text(message),
                                  .as_stored = r->channel->as_stored,
                                  .key = r->channel->key,
                                  .more = put_more,
                                  .done = put_stored,
                                  .ctx = r};
-    r->offered = m->u.put.offered;
-    r->work = r->offered ? (void *)offered_put_begin(r->node->files, &p, limited_rights(r))
-                         : files_put_begin(r->node->files, &p);
+    r->offered = message->u.put.offered;
+    if (r->offered) {
+        r->work = offered_put_begin(r->node->files, &p, limited_rights(r));
+    } else {
+        r->work = files_put_begin(r->node->files, &p);
+    }
 }
 
 static void put_end(struct service_request *r, const struct system_part *system) {
@@ -118,15 +129,15 @@ static void put_end(struct service_request *r, const struct system_part *system)
 }
 
 /* Data that arrived in the same read as the block that filled the window is still accepted. */
-static void put_input(struct service_request *r, const struct client_message *m) {
-    if (m->kind == CLIENT_END) {
-        put_end(r, &m->u.end.system);
+static void put_input(struct service_request *r, const struct client_message *message) {
+    if (message->kind == CLIENT_END) {
+        put_end(r, &message->u.end.system);
         return;
     }
-    if (m->u.data.size > 0 && r->offered) {
-        offered_put_data(r->work, m->u.data.bytes, m->u.data.size);
-    } else if (m->u.data.size > 0) { /* an empty DATA is a keepalive */
-        files_put_data(r->work, m->u.data.bytes, m->u.data.size);
+    if (message->u.data.size > 0 && r->offered) {
+        offered_put_data(r->work, message->u.data.bytes, message->u.data.size);
+    } else if (message->u.data.size > 0) { /* an empty DATA is a keepalive */
+        files_put_data(r->work, message->u.data.bytes, message->u.data.size);
     }
     if (!put_wants(r)) {
         request_hold(r, true);
@@ -134,7 +145,10 @@ static void put_input(struct service_request *r, const struct client_message *m)
 }
 
 static size_t put_held(const struct service_request *r) {
-    return r->offered ? offered_put_held(r->work) : files_put_held(r->work);
+    if (r->offered) {
+        return offered_put_held(r->work);
+    }
+    return files_put_held(r->work);
 }
 
 static void put_abandon(struct service_request *r) {
@@ -159,7 +173,7 @@ static void get_head(void *ctx, const struct files_head *head) {
 static void get_data(void *ctx, const uint8_t *bytes, size_t size) {
     struct service_request *r = ctx;
     while (size > 0) {
-        size_t take = size < CLIENT_DATA_MAX ? size : CLIENT_DATA_MAX;
+        size_t take = MIN(size, CLIENT_DATA_MAX);
         request_respond(r, &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = bytes, .size = take}});
         bytes += take;
         size -= take;
@@ -171,8 +185,10 @@ static void get_data(void *ctx, const uint8_t *bytes, size_t size) {
 
 static bool get_take(void *ctx, uint8_t *buffer, const uint8_t *bytes, size_t size) {
     struct service_request *r = ctx;
-    const struct channel_events *events = r->channel ? r->channel->events : NULL;
-    if (!events || !events->take_data || !events->take_data(r->channel, buffer, bytes, size)) {
+    if (!r->channel || !r->channel->events->take_data) {
+        return false;
+    }
+    if (!r->channel->events->take_data(r->channel, buffer, bytes, size)) {
         return false;
     }
     r->node->metrics->client_sent_bytes += size;
@@ -196,18 +212,18 @@ static void get_read(void *ctx, const struct files_result *result) {
     }
 }
 
-static void get_begin(struct service_request *r, const struct client_message *m) {
-    if (!may_use_later_fields(r, m)) {
+static void get_begin(struct service_request *r, const struct client_message *message) {
+    if (!may_use_later_fields(r, message)) {
         return;
     }
-    struct files_get_params p = {.name = m->u.get.name.bytes,
-                                 .name_size = m->u.get.name.size,
-                                 .version = version_of(m->u.get.version),
-                                 .offset = m->u.get.offset,
-                                 .length = m->u.get.length,
-                                 .as_object = m->u.get.as_object,
+    struct files_get_params p = {.name = message->u.get.name.bytes,
+                                 .name_size = message->u.get.name.size,
+                                 .version = version_of(message->u.get.version),
+                                 .offset = message->u.get.offset,
+                                 .length = message->u.get.length,
+                                 .as_object = message->u.get.as_object,
                                  .plain_only = r->channel->plain_only,
-                                 .refuses_sse = client_misreads_sse(&r->channel->client, m),
+                                 .refuses_sse = client_misreads_sse(&r->channel->client, message),
                                  .head = get_head,
                                  .data = get_data,
                                  .take = get_take,
@@ -222,14 +238,15 @@ static void layout_found(void *ctx, const uint8_t *path, size_t size) {
     request_reply(ctx, &(struct client_message){.kind = CLIENT_LAYOUT_REPLY, .u.data = {.bytes = path, .size = size}});
 }
 
-static void layout_begin(struct service_request *r, const struct client_message *m) {
-    r->work = files_get_begin(r->node->files, &(const struct files_get_params){.name = m->u.get.name.bytes,
-                                                                               .name_size = m->u.get.name.size,
-                                                                               .version = version_of(m->u.get.version),
-                                                                               .offset = m->u.get.offset,
-                                                                               .layout = layout_found,
-                                                                               .done = get_read,
-                                                                               .ctx = r});
+static void layout_begin(struct service_request *r, const struct client_message *message) {
+    r->work =
+        files_get_begin(r->node->files, &(const struct files_get_params){.name = message->u.get.name.bytes,
+                                                                         .name_size = message->u.get.name.size,
+                                                                         .version = version_of(message->u.get.version),
+                                                                         .offset = message->u.get.offset,
+                                                                         .layout = layout_found,
+                                                                         .done = get_read,
+                                                                         .ctx = r});
 }
 
 static void get_pause(struct service_request *r) {
@@ -250,101 +267,106 @@ static void changed(void *ctx, const struct files_result *result) {
     request_result(ctx, result);
 }
 
-static void rm_begin(struct service_request *r, const struct client_message *m) {
+static void rm_begin(struct service_request *r, const struct client_message *message) {
     static const enum files_change changes[CLIENT_REMOVALS] = {
         [CLIENT_RM_KEPT] = FILES_REMOVE, [CLIENT_RM_NOW] = FILES_REMOVE_NOW, [CLIENT_RM_VERSION] = FILES_FORGET};
-    if (!may_use_later_fields(r, m)) {
+    if (!may_use_later_fields(r, message)) {
         return;
     }
     files_change(r->node->files,
-                 &(const struct files_change_params){.change = changes[m->u.put.removal],
-                                                     .name = m->u.put.name.bytes,
-                                                     .name_size = m->u.put.name.size,
-                                                     .condition = (enum name_condition)m->u.put.condition,
-                                                     .match = version_of(m->u.put.match),
-                                                     .fence = m->u.put.fence,
-                                                     .as_object = m->u.put.as_object,
-                                                     .version = version_of(m->u.put.version),
-                                                     .bypass_governance = m->u.put.bypass_governance,
+                 &(const struct files_change_params){.change = changes[message->u.put.removal],
+                                                     .name = message->u.put.name.bytes,
+                                                     .name_size = message->u.put.name.size,
+                                                     .condition = (enum name_condition)message->u.put.condition,
+                                                     .match = version_of(message->u.put.match),
+                                                     .fence = message->u.put.fence,
+                                                     .as_object = message->u.put.as_object,
+                                                     .version = version_of(message->u.put.version),
+                                                     .bypass_governance = message->u.put.bypass_governance,
                                                      .plain_only = r->channel->plain_only,
                                                      .key = r->channel->key,
                                                      .done = changed,
                                                      .ctx = r});
 }
 
-static void update_begin(struct service_request *r, const struct client_message *m) {
+static void update_begin(struct service_request *r, const struct client_message *message) {
     files_change(r->node->files, &(const struct files_change_params){.change = FILES_UPDATE,
-                                                                     .name = m->u.update.name.bytes,
-                                                                     .name_size = m->u.update.name.size,
-                                                                     .as_object = m->u.update.as_object,
-                                                                     .version = version_of(m->u.update.version),
-                                                                     .update = m->u.update.change,
+                                                                     .name = message->u.update.name.bytes,
+                                                                     .name_size = message->u.update.name.size,
+                                                                     .as_object = message->u.update.as_object,
+                                                                     .version = version_of(message->u.update.version),
+                                                                     .update = message->u.update.change,
                                                                      .plain_only = r->channel->plain_only,
                                                                      .key = r->channel->key,
                                                                      .done = changed,
                                                                      .ctx = r});
 }
 
-static void guard_begin(struct service_request *r, const struct client_message *m) {
+static void guard_begin(struct service_request *r, const struct client_message *message) {
     files_change(r->node->files, &(const struct files_change_params){.change = FILES_GUARD,
-                                                                     .name = m->u.put.name.bytes,
-                                                                     .name_size = m->u.put.name.size,
-                                                                     .fence = m->u.put.fence,
+                                                                     .name = message->u.put.name.bytes,
+                                                                     .name_size = message->u.put.name.size,
+                                                                     .fence = message->u.put.fence,
                                                                      .plain_only = r->channel->plain_only,
                                                                      .done = changed,
                                                                      .ctx = r});
 }
 
-static void restore_begin(struct service_request *r, const struct client_message *m) {
-    files_change(r->node->files,
-                 &(const struct files_change_params){.change = FILES_RESTORE,
-                                                     .name = m->u.get.name.bytes,
-                                                     .name_size = m->u.get.name.size,
-                                                     .condition = m->u.get.if_gone ? CONDITION_ABSENT : CONDITION_ANY,
-                                                     .match = version_of(m->u.get.version),
-                                                     .plain_only = r->channel->plain_only,
-                                                     .key = r->channel->key,
-                                                     .done = changed,
-                                                     .ctx = r});
+static void restore_begin(struct service_request *r, const struct client_message *message) {
+    files_change(r->node->files, &(const struct files_change_params){
+                                     .change = FILES_RESTORE,
+                                     .name = message->u.get.name.bytes,
+                                     .name_size = message->u.get.name.size,
+                                     .condition = message->u.get.if_gone ? CONDITION_ABSENT : CONDITION_ANY,
+                                     .match = version_of(message->u.get.version),
+                                     .plain_only = r->channel->plain_only,
+                                     .key = r->channel->key,
+                                     .done = changed,
+                                     .ctx = r});
 }
 
-static void copy_begin(struct service_request *r, const struct client_message *m) {
-    const struct system_part seal = {.summary = m->u.copy.seal.bytes, .summary_size = m->u.copy.seal.size};
-    if (seal.summary_size > 0 && !request_needs(r, FEATURE_ENCRYPTION)) {
-        return;
+static void copy_begin(struct service_request *r, const struct client_message *message) {
+    const struct system_part seal = {.summary = message->u.copy.seal.bytes, .summary_size = message->u.copy.seal.size};
+    if (seal.summary_size > 0) {
+        if (!request_needs(r, FEATURE_ENCRYPTION)) {
+            return;
+        }
     }
     struct composing *c = files_compose_begin(
-        r->node->files, &(const struct files_compose_params){.kind = m->u.copy.moves ? FILES_MOVE : FILES_COPY,
-                                                             .name = m->u.copy.to.bytes,
-                                                             .name_size = m->u.copy.to.size,
-                                                             .condition = (enum name_condition)m->u.copy.condition,
-                                                             .attributes.system = seal,
-                                                             .sealed = version_of(m->u.copy.version),
-                                                             .fence = m->u.copy.fence,
-                                                             .hides_deduplication = hides_deduplication(r),
-                                                             .plain_only = r->channel->plain_only,
-                                                             .key = r->channel->key,
-                                                             .done = changed,
-                                                             .ctx = r});
-    files_compose_names(c, m->u.copy.from.bytes, m->u.copy.from.size);
+        r->node->files,
+        &(const struct files_compose_params){.kind = message->u.copy.moves ? FILES_MOVE : FILES_COPY,
+                                             .name = message->u.copy.to.bytes,
+                                             .name_size = message->u.copy.to.size,
+                                             .condition = (enum name_condition)message->u.copy.condition,
+                                             .attributes.system = seal,
+                                             .sealed = version_of(message->u.copy.version),
+                                             .fence = message->u.copy.fence,
+                                             .hides_deduplication = hides_deduplication(r),
+                                             .plain_only = r->channel->plain_only,
+                                             .key = r->channel->key,
+                                             .done = changed,
+                                             .ctx = r});
+    files_compose_names(c, message->u.copy.from.bytes, message->u.copy.from.size);
     files_compose_end(c);
 }
 
-static void compose_begin(struct service_request *r, const struct client_message *m) {
-    const bool has_pieces = m->kind == CLIENT_COMPOSE_PIECES;
-    if (!has_pieces && !may_use_later_fields(r, m)) {
-        return;
+static void compose_begin(struct service_request *r, const struct client_message *message) {
+    const bool has_pieces = message->kind == CLIENT_COMPOSE_PIECES;
+    if (!has_pieces) {
+        if (!may_use_later_fields(r, message)) {
+            return;
+        }
     }
     r->work = files_compose_begin(
         r->node->files, &(const struct files_compose_params){.kind = has_pieces ? FILES_PIECES : FILES_COMPOSE,
-                                                             .name = m->u.put.name.bytes,
-                                                             .name_size = m->u.put.name.size,
-                                                             .condition = (enum name_condition)m->u.put.condition,
-                                                             .match = version_of(m->u.put.match),
-                                                             .attributes = m->u.put.attributes,
-                                                             .as_object = m->u.put.as_object,
-                                                             .fence = m->u.put.fence,
-                                                             .upload = m->u.put.upload,
+                                                             .name = message->u.put.name.bytes,
+                                                             .name_size = message->u.put.name.size,
+                                                             .condition = (enum name_condition)message->u.put.condition,
+                                                             .match = version_of(message->u.put.match),
+                                                             .attributes = message->u.put.attributes,
+                                                             .as_object = message->u.put.as_object,
+                                                             .fence = message->u.put.fence,
+                                                             .upload = message->u.put.upload,
                                                              .hides_deduplication = hides_deduplication(r),
                                                              .plain_only = r->channel->plain_only,
                                                              .key = r->channel->key,
@@ -352,11 +374,11 @@ static void compose_begin(struct service_request *r, const struct client_message
                                                              .ctx = r});
 }
 
-static void compose_input(struct service_request *r, const struct client_message *m) {
-    if (m->kind == CLIENT_END) {
+static void compose_input(struct service_request *r, const struct client_message *message) {
+    if (message->kind == CLIENT_END) {
         files_compose_end(r->work);
     } else {
-        files_compose_names(r->work, m->u.data.bytes, m->u.data.size);
+        files_compose_names(r->work, message->u.data.bytes, message->u.data.size);
     }
 }
 
@@ -368,31 +390,32 @@ static void compose_abandon(struct service_request *r) {
     files_compose_abandon(r->work);
 }
 
-static void upload_begin(struct service_request *r, const struct client_message *m) {
-    files_put_end(files_put_begin(r->node->files, &(const struct files_put_params){.verb = "upload",
-                                                                                   .name = m->u.put.name.bytes,
-                                                                                   .name_size = m->u.put.name.size,
-                                                                                   .attributes = m->u.put.attributes,
-                                                                                   .as_object = m->u.put.as_object,
-                                                                                   .begins_upload = true,
-                                                                                   .plain_only = r->channel->plain_only,
-                                                                                   .key = r->channel->key,
-                                                                                   .done = changed,
-                                                                                   .ctx = r}));
+static void upload_begin(struct service_request *r, const struct client_message *message) {
+    files_put_end(
+        files_put_begin(r->node->files, &(const struct files_put_params){.verb = "upload",
+                                                                         .name = message->u.put.name.bytes,
+                                                                         .name_size = message->u.put.name.size,
+                                                                         .attributes = message->u.put.attributes,
+                                                                         .as_object = message->u.put.as_object,
+                                                                         .begins_upload = true,
+                                                                         .plain_only = r->channel->plain_only,
+                                                                         .key = r->channel->key,
+                                                                         .done = changed,
+                                                                         .ctx = r}));
 }
 
-static void upload_abort(struct service_request *r, const struct client_message *m) {
+static void upload_abort(struct service_request *r, const struct client_message *message) {
     files_change(r->node->files, &(const struct files_change_params){.change = FILES_ABORT,
-                                                                     .name = m->u.put.name.bytes,
-                                                                     .name_size = m->u.put.name.size,
-                                                                     .match = version_of(m->u.put.upload.id),
+                                                                     .name = message->u.put.name.bytes,
+                                                                     .name_size = message->u.put.name.size,
+                                                                     .match = version_of(message->u.put.upload.id),
                                                                      .plain_only = r->channel->plain_only,
                                                                      .key = r->channel->key,
                                                                      .done = changed,
                                                                      .ctx = r});
 }
 
-static void found(void *ctx, const struct files_stat *stat) {
+static void stat_found(void *ctx, const struct files_stat *stat) {
     if (stat->result.status) {
         request_result(ctx, &stat->result);
         return;
@@ -416,16 +439,17 @@ static void found(void *ctx, const struct files_stat *stat) {
     request_reply(ctx, &m);
 }
 
-static void stat_begin(struct service_request *r, const struct client_message *m) {
-    const struct version version = version_of(m->u.get.version);
-    if (!may_use_later_fields(r, m)) {
+static void stat_begin(struct service_request *r, const struct client_message *message) {
+    const struct version version = version_of(message->u.get.version);
+    if (!may_use_later_fields(r, message)) {
         return;
     }
-    if (upload_ref_is_set(&m->u.get.upload)) {
-        files_stat_upload(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &m->u.get.upload, found, r);
+    if (upload_ref_is_set(&message->u.get.upload)) {
+        files_stat_upload(r->node->files, message->u.get.name.bytes, message->u.get.name.size, &message->u.get.upload,
+                          stat_found, r);
     } else {
-        files_stat(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, m->u.get.as_object,
-                   r->channel->plain_only, found, r);
+        files_stat(r->node->files, message->u.get.name.bytes, message->u.get.name.size, &version,
+                   message->u.get.as_object, r->channel->plain_only, stat_found, r);
     }
 }
 
@@ -437,163 +461,21 @@ static void stored_size_found(void *ctx, const struct files_result *result, uint
     }
 }
 
-static void stored_size_begin(struct service_request *r, const struct client_message *m) {
-    const struct version version = version_of(m->u.get.version);
-    files_stored_size(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, r->channel->plain_only,
-                      stored_size_found, r);
+static void stored_size_begin(struct service_request *r, const struct client_message *message) {
+    const struct version version = version_of(message->u.get.version);
+    files_stored_size(r->node->files, message->u.get.name.bytes, message->u.get.name.size, &version,
+                      r->channel->plain_only, stored_size_found, r);
 }
 
-/* ---- buckets ---------------------------------------------------------------------------------------------------- */
+/* ---- the table --------------------------------------------------------------------------------------------------- */
 
-/* The counts of a bucket that the client may read only in part would include other clients' files, so they stay 0. */
-static void buckets_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
-                          uint32_t count, bool more) {
-    struct service_request *r = ctx;
-    struct client_bucket *rows = calloc(count ? count : 1, sizeof(*rows));
-    uint32_t visible = 0;
-    if (!rows) {
-        request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
-        return;
-    }
-    for (uint32_t i = 0; i < count && r->channel; i++) {
-        const struct client_text name = client_text_of(buckets[i].name);
-        enum bucket_coverage coverage = rights_cover_bucket(&r->channel->principal->rights, name);
-        const struct bucket_count c = coverage == BUCKET_COVERED ? buckets[i].count : (struct bucket_count){0};
-        rows[visible] = (struct client_bucket){.name = name,
-                                               .settings = buckets[i].settings,
-                                               .names = c.names,
-                                               .bytes = c.bytes,
-                                               .past = c.old_versions,
-                                               .past_bytes = c.old_bytes,
-                                               .record = buckets[i].record,
-                                               .retained = c.retained};
-        visible += coverage != BUCKET_HIDDEN;
-    }
-    if (result->status) {
-        request_result(r, result);
-    } else if (visible == 0 && count > 0 && more && r->channel) {
-        const char *last = buckets[count - 1].name;
-        files_buckets(r->node->files, r->channel->connection, last, strlen(last), buckets_found, r);
-    } else {
-        request_reply_rows(r, &(struct client_message){.kind = CLIENT_BUCKETS_REPLY, .u.list.more = more}, rows,
-                           visible);
-    }
-    free(rows);
+static bool bypasses_governance(const struct client_message *message) {
+    return message->u.put.bypass_governance;
 }
 
-static void buckets_begin(struct service_request *r, const struct client_message *m) {
-    const struct client_text *bucket = &m->u.bucket.bucket;
-    if (m->u.bucket.one && m->u.bucket.record_only) {
-        files_bucket_head(r->node->files, bucket->bytes, bucket->size, buckets_found, r);
-    } else if (m->u.bucket.one) {
-        files_bucket_stat(r->node->files, bucket->bytes, bucket->size, buckets_found, r);
-    } else {
-        files_buckets(r->node->files, r->channel->connection, bucket->bytes, bucket->size, buckets_found, r);
-    }
-}
-
-static void bucket_set_begin(struct service_request *r, const struct client_message *m) {
-    files_bucket_set(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, &m->u.bucket.settings, changed,
-                     r);
-}
-
-/* Every backup reads the storage policy of each bucket before its files. */
-static void storage_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
-                          uint32_t count, bool more) {
-    struct service_request *r = ctx;
-    char why[CLIENT_MESSAGE_MAX];
-    (void)more;
-    if (result->status) {
-        request_result(r, result);
-        return;
-    }
-    CHECK(count == 1);
-    if (r->channel && client_misreads_in_backup(&r->channel->client, &buckets->kind)) {
-        (void)snprintf(
-            why, sizeof(why),
-            "a backup by this client would lose the layout or the encryption of bucket %s; upgrade the client",
-            buckets->name);
-        request_refuse(r, ERR_REFUSED, why);
-        return;
-    }
-    request_reply(r,
-                  &(struct client_message){.kind = CLIENT_BUCKET_STORAGE_REPLY, .u.bucket.storage = buckets->storage});
-}
-
-static void storage_begin(struct service_request *r, const struct client_message *m) {
-    files_bucket_stat(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, storage_found, r);
-}
-
-static void storage_set_begin(struct service_request *r, const struct client_message *m) {
-    const struct storage_policy *p = &m->u.bucket.storage;
-    if (request_needs(r, p->compression == COMPRESSION_NONE ? FEATURE_CODED_CHUNKS : FEATURE_COMPRESSION)) {
-        files_bucket_set_storage(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, p, changed, r);
-    }
-}
-
-/* Prefixes cannot select encrypted names. In an ordinary bucket, a refusal is left to the request that follows. */
-static void key_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets, uint32_t count,
-                      bool more) {
-    struct service_request *r = ctx;
-    struct client_message m = {.kind = CLIENT_BUCKET_KEY_REPLY};
-    (void)more;
-    if (result->status != 0 && result->status != ERR_NOT_FOUND) {
-        request_result(r, result);
-        return;
-    }
-    if (count > 0 && r->channel && bucket_key_id_is_set(buckets->kind.key_id)) {
-        if (rights_cover_bucket(&r->channel->principal->rights, client_text_of(buckets->name)) != BUCKET_COVERED) {
-            request_refuse(r, ERR_ENCRYPTED,
-                           "permission denied: an encrypted bucket needs a client whose prefix is the whole bucket; "
-                           "see 'shoal login --status'");
-            return;
-        }
-        memcpy(m.u.bucket.change.kind.key_id, buckets->kind.key_id, sizeof(buckets->kind.key_id));
-    }
-    if (count > 0 && r->channel && r->channel->client.protocol >= SOCKET_PROTOCOL_KINDS &&
-        rights_cover_bucket(&r->channel->principal->rights, client_text_of(buckets->name)) != BUCKET_HIDDEN) {
-        m.u.bucket.change.kind = buckets->kind;
-    }
-    request_reply(r, &m);
-}
-
-static void key_begin(struct service_request *r, const struct client_message *m) {
-    const struct client_text bucket = m->u.bucket.bucket;
-    files_bucket_partition(r->node->files, bucket.bytes, bucket.size, m->u.bucket.partition, key_found, r);
-}
-
-static bool sets_sse(const struct bucket_change *change) {
-    return change->sets_sse || change->kind.sse != BUCKET_SSE_OFF;
-}
-
-static void bucket_change_begin(struct service_request *r, const struct client_message *m) {
-    if (bucket_key_id_is_set(m->u.bucket.change.kind.key_id) && !request_needs(r, FEATURE_ENCRYPTION)) {
-        return;
-    }
-    if (m->u.bucket.change.kind.layout == LAYOUT_FS && !request_needs(r, FEATURE_FS)) {
-        return;
-    }
-    if (sets_sse(&m->u.bucket.change) && !request_needs(r, FEATURE_KINDS)) {
-        return;
-    }
-    files_bucket_change(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, &m->u.bucket.change, changed,
-                        r);
-}
-
-static bool bypasses_governance(const struct client_message *m) {
-    return m->u.put.bypass_governance;
-}
-
-static bool lifts_lock(const struct client_message *m) {
-    const struct attributes_update *u = &m->u.update.change;
+static bool lifts_lock(const struct client_message *message) {
+    const struct attributes_update *u = &message->u.update.change;
     return u->bypass_governance || ((u->parts & UPDATE_LEGAL_HOLD) && !u->to.system.lock.legal_hold);
-}
-
-/* Deleting the record of a bucket would also end its modes. */
-static bool changes_modes(const struct client_message *m) {
-    const struct bucket_change *b = &m->u.bucket.change;
-    return b->action == BUCKET_DELETE || b->record.versioning != VERSIONING_OFF || b->record.object_lock ||
-           b->record.created_ms != 0 || sets_sse(b);
 }
 
 static const struct operation operations[] = {
@@ -616,19 +498,9 @@ static const struct operation operations[] = {
     {OPERATION(CLIENT_UPLOAD_ABORT, "upload abort", upload_abort, ACCESS_WRITE, NAMES_PUT), GATE(FEATURE_UPLOADS)},
     {OPERATION(CLIENT_STAT, "stat", stat_begin, ACCESS_READ, NAMES_GET)},
     {OPERATION(CLIENT_RESTORE, "undo", restore_begin, ACCESS_WRITE, NAMES_GET)},
-    {OPERATION(CLIENT_BUCKETS, "bucket ls", buckets_begin, ACCESS_READ, NAMES_BUCKETS)},
-    /* Quotas and retention bind clients, so only an admin sets them. */
-    {OPERATION(CLIENT_BUCKET_SET, "bucket set", bucket_set_begin, ACCESS_ADMIN, NAMES_ALL),
-     AUDIT("change the settings of bucket", u.bucket.bucket)},
     {OPERATION(CLIENT_UPDATE, "update", update_begin, ACCESS_WRITE, NAMES_UPDATE), GATE(FEATURE_OBJECTS),
      .rule.needs_admin = lifts_lock, AUDIT("lift the object lock of", u.update.name)},
-    {OPERATION(CLIENT_BUCKET_STORAGE, "bucket stat", storage_begin, ACCESS_READ, NAMES_IN_BUCKET)},
-    {OPERATION(CLIENT_BUCKET_KEY, "bucket stat", key_begin, ACCESS_READ, NAMES_NONE)},
-    {OPERATION(CLIENT_BUCKET_STORAGE_SET, "bucket set", storage_set_begin, ACCESS_ADMIN, NAMES_ALL),
-     AUDIT("change the storage policy of bucket", u.bucket.bucket)},
     /* The form of a chunk would reveal that a bucket with another policy holds the same content. */
     {OPERATION(CLIENT_STORED_SIZE, "du", stored_size_begin, ACCESS_READ, NAMES_ALL), GATE(FEATURE_COMPRESSION)},
-    {OPERATION(CLIENT_BUCKET_CHANGE, "bucket", bucket_change_begin, ACCESS_WRITE, NAMES_BUCKET), GATE(FEATURE_OBJECTS),
-     .rule.needs_admin = changes_modes, AUDIT("change the record of bucket", u.bucket.bucket)},
 };
 const struct family files_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -63,9 +63,13 @@ static void start(struct service_request *r) {
                                           .done = responded,
                                           .ctx = r};
     w->request.data = fs_bytes_of(&w->body);
-    w->call = w->body.error ? NULL : fs_call(r->node->fs, &params);
+    if (w->body.error) {
+        responded(r, w->body.error, NULL);
+        return;
+    }
+    w->call = fs_call(r->node->fs, &params);
     if (!w->call) {
-        responded(r, w->body.error ? w->body.error : ERR_NOMEM, NULL);
+        responded(r, ERR_NOMEM, NULL);
         return;
     }
     buf_release(&w->body);
@@ -79,42 +83,55 @@ static struct space_bytes keep_name(uint8_t out[FS_NAME_MAX + 1], struct space_b
 }
 
 /* Each kind of message has its own rights and its own limit, so it carries only its own operations. */
-static enum client_kind kind_of(const struct fs_request *q) {
-    if (q->op == FS_PATH_READ || q->op == FS_PATH_CHANGE) {
+static enum client_kind kind_of(const struct fs_request *request) {
+    if (request->op == FS_PATH_READ || request->op == FS_PATH_CHANGE) {
         return CLIENT_NOTHING;
     }
-    if (fs_is_query(q) || q->op == FS_READ) {
+    if (fs_is_query(request) || request->op == FS_READ) {
         return CLIENT_FS_QUERY;
     }
-    return q->op == FS_STORE ? CLIENT_FS_STORE : q->op == FS_REAP ? CLIENT_NOTHING : CLIENT_FS_CHANGE;
+    if (request->op == FS_STORE) {
+        return CLIENT_FS_STORE;
+    }
+    if (request->op == FS_REAP) {
+        return CLIENT_NOTHING;
+    }
+    return CLIENT_FS_CHANGE;
 }
 
-static void fs_begin(struct service_request *r, const struct client_message *m) {
-    const struct fs_request *q = &m->u.fs.request;
+static void fs_begin(struct service_request *r, const struct client_message *message) {
+    const struct fs_request *q = &message->u.fs.request;
     struct fs_work *w = r->work = calloc(1, sizeof(*w));
-    if (!w || kind_of(q) != m->kind || fs_name_of(m->u.fs.bucket.bytes, m->u.fs.bucket.size, &w->name) != 0) {
-        responded(r, w ? ERR_INVALID : ERR_NOMEM, NULL);
+    if (!w) {
+        responded(r, ERR_NOMEM, NULL);
+        return;
+    }
+    if (kind_of(q) != message->kind ||
+        fs_name_of(message->u.fs.bucket.bytes, message->u.fs.bucket.size, &w->name) != 0) {
+        responded(r, ERR_INVALID, NULL);
         return;
     }
     w->request = *q;
     w->request.name = keep_name(w->names[0], q->name);
     w->request.to_name = keep_name(w->names[1], q->to_name);
-    buf_init(&w->body, m->kind == CLIENT_FS_STORE ? FS_PATCHES_SIZE_MAX : FS_DATA_MAX);
-    if (m->kind == CLIENT_FS_QUERY) {
+    buf_init(&w->body, message->kind == CLIENT_FS_STORE ? FS_PATCHES_SIZE_MAX : FS_DATA_MAX);
+    if (message->kind == CLIENT_FS_QUERY) {
         start(r);
     }
 }
 
-static void fs_input(struct service_request *r, const struct client_message *m) {
+static void fs_input(struct service_request *r, const struct client_message *message) {
     struct buf *body = &((struct fs_work *)r->work)->body;
-    if (m->kind == CLIENT_END) {
+    if (message->kind == CLIENT_END) {
         start(r);
         return;
     }
-    if (body->capacity == 0 && m->u.data.size >= LARGE_BODY && buf_extend(body, body->limit)) {
-        buf_clear(body);
+    if (body->capacity == 0 && message->u.data.size >= LARGE_BODY) {
+        if (buf_extend(body, body->limit)) {
+            buf_clear(body);
+        }
     }
-    buf_append(body, m->u.data.bytes, m->u.data.size);
+    buf_append(body, message->u.data.bytes, message->u.data.size);
 }
 
 static size_t fs_held(const struct service_request *r) {
@@ -122,8 +139,8 @@ static size_t fs_held(const struct service_request *r) {
 }
 
 /* A snapshot keeps data beyond the quota, and its removal may destroy the only way back. */
-static bool changes_snapshots(const struct client_message *m) {
-    return m->u.fs.request.op == FS_SNAPSHOT || m->u.fs.request.op == FS_SNAPSHOT_REMOVE;
+static bool changes_snapshots(const struct client_message *message) {
+    return message->u.fs.request.op == FS_SNAPSHOT || message->u.fs.request.op == FS_SNAPSHOT_REMOVE;
 }
 
 static const struct operation operations[] = {

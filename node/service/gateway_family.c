@@ -8,35 +8,39 @@
 #include "node/service/operation_internal.h"
 #include "node/swarm/client_records.h"
 
-static struct attestation_context context_of(const struct service_request *r, const struct client_message *m) {
-    struct attestation_context context = {.purpose = m->u.attestation.purpose};
+static struct attestation_context context_of(const struct service_request *r, const struct client_message *message) {
+    struct attestation_context context = {.purpose = message->u.attestation.purpose};
     memcpy(context.swarm, roster_swarm_id(r->node->roster), sizeof(context.swarm));
     return context;
 }
 
-static void reply_attestation(struct service_request *r, const struct attestation *a) {
+static void reply_attestation(struct service_request *r, const struct attestation *attestation) {
     char text[ATTESTATION_TEXT_SIZE];
-    attestation_encode(a, text);
+    attestation_encode(attestation, text);
     request_reply(r, &(struct client_message){.kind = CLIENT_TEXT, .u.text = client_text_of(text)});
 }
 
-static void attest_begin(struct service_request *r, const struct client_message *m) {
-    const struct attestation_context context = context_of(r, m);
+static void attest_begin(struct service_request *r, const struct client_message *message) {
+    const struct attestation_context context = context_of(r, message);
     struct attestation a = {.node = roster_self(r->node->roster),
                             .serial = r->all->attestations++,
                             .issued_ms = roster_wall_ms(r->node->roster)};
-    a.expires_ms = a.issued_ms + m->u.attestation.lifetime_ms;
+    a.expires_ms = a.issued_ms + message->u.attestation.lifetime_ms;
     memcpy(a.client, r->channel->principal->id, sizeof(a.client));
     attestation_sign(&a, &context, r->node->identity);
     reply_attestation(r, &a);
 }
 
 /* A node that was removed may be in other hands, so its signatures no longer count. */
-static void verify_begin(struct service_request *r, const struct client_message *m) {
-    const struct attestation_context context = context_of(r, m);
+static void verify_begin(struct service_request *r, const struct client_message *message) {
+    const struct attestation_context context = context_of(r, message);
     struct attestation a;
-    const bool decoded = attestation_decode(m->u.attestation.text.bytes, m->u.attestation.text.size, &a) == 0;
-    const struct member *signer = decoded ? members_find(roster_members(r->node->roster), a.node) : NULL;
+    const bool decoded =
+        attestation_decode(message->u.attestation.text.bytes, message->u.attestation.text.size, &a) == 0;
+    const struct member *signer = NULL;
+    if (decoded) {
+        signer = members_find(roster_members(r->node->roster), a.node);
+    }
     if (!signer || signer->state == MEMBER_GONE || !attestation_is_signed(&a, &context, signer->id)) {
         request_refuse(r, ERR_INVALID, "no member of this swarm has signed the attestation for this purpose");
     } else if (roster_wall_ms(r->node->roster) >= a.expires_ms) {
@@ -46,10 +50,10 @@ static void verify_begin(struct service_request *r, const struct client_message 
     }
 }
 
-static void whoami_begin(struct service_request *r, const struct client_message *m) {
+static void whoami_begin(struct service_request *r, const struct client_message *message) {
     struct principal *p = r->channel->principal;
     struct access_record record = {.grant.rights = p->rights};
-    (void)m;
+    (void)message;
     memcpy(record.key, p->id, sizeof(record.key));
     if (p->remote) {
         const struct authorized_client *client = CONTAINER(p, struct authorized_client, principal);

@@ -1,6 +1,7 @@
 #include "node/service/intake.h"
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 void intake_init(struct intake *i, size_t capacity, size_t spare, size_t piece) {
     CHECK(piece > 0 && spare >= piece);
@@ -27,76 +28,92 @@ static struct intake_list *list_of(struct intake *i, enum intake_state state) {
     return NULL;
 }
 
+/* The bytes that the source still needs to complete a piece. */
+static size_t shortfall(const struct intake *i, const struct intake_source *source) {
+    return i->piece - MIN(source->held, i->piece);
+}
+
 /* Moves the source to the end of the list for state `to`, even if it is already in that state. */
-static void move(struct intake *i, struct intake_source *s, enum intake_state to) {
+static void move(struct intake *i, struct intake_source *source, enum intake_state to) {
     CHECK(i);
-    struct intake_list *from = list_of(i, s->state), *list = list_of(i, to);
+    struct intake_list *from = list_of(i, source->state);
+    struct intake_list *list = list_of(i, to);
     if (from) {
-        TAILQ_REMOVE(from, s, link);
+        TAILQ_REMOVE(from, source, link);
     }
     if (list) {
-        TAILQ_INSERT_TAIL(list, s, link);
+        TAILQ_INSERT_TAIL(list, source, link);
     }
-    CHECK(i->reserved >= s->reserved);
-    i->reserved -= s->reserved;
-    s->reserved = to == INTAKE_SENDING && s->held < i->piece ? i->piece - s->held : 0;
-    i->reserved += s->reserved;
-    s->state = to;
+    CHECK(i->reserved >= source->reserved);
+    i->reserved -= source->reserved;
+    source->reserved = 0;
+    if (to == INTAKE_SENDING) {
+        source->reserved = shortfall(i, source);
+    }
+    i->reserved += source->reserved;
+    source->state = to;
 }
 
-void intake_enter(struct intake *i, struct intake_source *s) {
-    CHECK(s->state == INTAKE_NONE);
-    *s = (struct intake_source){.look = i->looks, .number = ++i->entered};
+void intake_enter(struct intake *i, struct intake_source *source) {
+    CHECK(source->state == INTAKE_NONE);
+    *source = (struct intake_source){.look = i->looks, .number = ++i->entered};
     i->count++;
-    move(i, s, INTAKE_QUIET);
+    move(i, source, INTAKE_QUIET);
 }
 
-void intake_leave(struct intake *i, struct intake_source *s) {
-    if (s->state != INTAKE_NONE) {
-        CHECK(i->held >= s->held && i->count > 0);
-        move(i, s, INTAKE_NONE);
-        i->held -= s->held;
+void intake_leave(struct intake *i, struct intake_source *source) {
+    if (source->state != INTAKE_NONE) {
+        CHECK(i->held >= source->held && i->count > 0);
+        move(i, source, INTAKE_NONE);
+        i->held -= source->held;
         i->count--;
-        s->held = 0;
+        source->held = 0;
     }
 }
 
-void intake_received(struct intake *i, struct intake_source *s, size_t held) {
-    CHECK(s->state != INTAKE_NONE && i->held >= s->held);
-    bool goes_on = s->state == INTAKE_SENDING && held >= s->held && held < i->piece;
-    i->held = i->held - s->held + held;
-    s->held = held;
-    s->look = i->looks;
-    if (s->state != INTAKE_PAUSED) {
-        move(i, s, goes_on ? INTAKE_SENDING : INTAKE_WAITING);
+void intake_received(struct intake *i, struct intake_source *source, size_t held) {
+    CHECK(source->state != INTAKE_NONE && i->held >= source->held);
+    bool goes_on = source->state == INTAKE_SENDING && held >= source->held && held < i->piece;
+    i->held = i->held - source->held + held;
+    source->held = held;
+    source->look = i->looks;
+    if (source->state != INTAKE_PAUSED) {
+        move(i, source, goes_on ? INTAKE_SENDING : INTAKE_WAITING);
     }
 }
 
-void intake_touch(const struct intake *i, struct intake_source *s) {
-    s->look = i->looks;
+void intake_touch(const struct intake *i, struct intake_source *source) {
+    source->look = i->looks;
 }
 
-void intake_pause(struct intake *i, struct intake_source *s, bool rests) {
-    if (s->state != INTAKE_NONE && rests != (s->state == INTAKE_PAUSED)) {
-        move(i, s, rests ? INTAKE_PAUSED : INTAKE_WAITING);
+void intake_pause(struct intake *i, struct intake_source *source, bool rests) {
+    if (source->state != INTAKE_NONE && rests != (source->state == INTAKE_PAUSED)) {
+        move(i, source, rests ? INTAKE_PAUSED : INTAKE_WAITING);
     }
 }
 
-size_t intake_read_limit(const struct intake_source *s) {
-    return s->state == INTAKE_SENDING ? s->reserved + INTAKE_SLACK : s->state == INTAKE_QUIET ? INTAKE_SMALL : 0;
+size_t intake_read_limit(const struct intake_source *source) {
+    if (source->state == INTAKE_SENDING) {
+        return source->reserved + INTAKE_SLACK;
+    }
+    if (source->state == INTAKE_QUIET) {
+        return INTAKE_SMALL;
+    }
+    return 0;
 }
 
 /* ---- turns ------------------------------------------------------------------------------------------------------- */
 
-static bool fits(const struct intake *i, const struct intake_source *s, size_t capacity) {
-    size_t shortfall = s->held < i->piece ? i->piece - s->held : 0;
-    return i->held + i->reserved + i->passed_on + shortfall <= capacity;
+static bool fits(const struct intake *i, const struct intake_source *source, size_t capacity) {
+    return i->held + i->reserved + i->passed_on + shortfall(i, source) <= capacity;
 }
 
 static struct intake_source *entered_last(const struct intake *i) {
     struct intake_source *s, *last = TAILQ_FIRST(&i->waiting);
     TAILQ_FOREACH(s, &i->waiting, link) {
-        last = s->number > last->number ? s : last;
+        if (s->number > last->number) {
+            last = s;
+        }
     }
     return last;
 }
@@ -104,7 +121,9 @@ static struct intake_source *entered_last(const struct intake *i) {
 static struct intake_source *nearest_to_its_piece(const struct intake *i) {
     struct intake_source *s, *nearest = TAILQ_FIRST(&i->waiting);
     TAILQ_FOREACH(s, &i->waiting, link) {
-        nearest = s->held > nearest->held ? s : nearest;
+        if (s->held > nearest->held) {
+            nearest = s;
+        }
     }
     return nearest;
 }
@@ -121,18 +140,28 @@ static bool all_would_go_on(const struct intake *i) {
 }
 
 /* Chooses a source for the spare budget, which allows one turn at a time. Exceeds even that if waiting cannot help. */
-static struct intake_source *spared_for(const struct intake *i, struct intake_source *s) {
+static struct intake_source *spared_for(const struct intake *i, struct intake_source *source) {
     size_t capacity = i->capacity + i->spare;
     if (!TAILQ_EMPTY(&i->sending)) {
         return NULL;
     }
-    s = fits(i, s, capacity) ? s : nearest_to_its_piece(i);
-    return fits(i, s, capacity) || all_would_go_on(i) ? s : NULL;
+    if (!fits(i, source, capacity)) {
+        source = nearest_to_its_piece(i);
+    }
+    if (!fits(i, source, capacity) && !all_would_go_on(i)) {
+        return NULL;
+    }
+    return source;
 }
 
 struct intake_source *intake_next(struct intake *i) {
-    struct intake_source *s = i->newest ? entered_last(i) : TAILQ_FIRST(&i->waiting);
-    s = !s || fits(i, s, i->capacity) ? s : spared_for(i, s);
+    struct intake_source *s = TAILQ_FIRST(&i->waiting);
+    if (i->newest) {
+        s = entered_last(i);
+    }
+    if (s && !fits(i, s, i->capacity)) {
+        s = spared_for(i, s);
+    }
     if (s) {
         i->newest = !i->newest;
         s->look = s->turn = i->looks;
@@ -159,18 +188,25 @@ struct intake_source *intake_unused(struct intake *i) {
 
 /* Whether sources wait because others hold memory without progress, and not because the node is slow. */
 static bool is_short(const struct intake *i) {
-    size_t capacity = i->capacity + (TAILQ_EMPTY(&i->sending) ? i->spare : 0);
+    size_t capacity = i->capacity;
+    if (TAILQ_EMPTY(&i->sending)) {
+        capacity += i->spare;
+    }
     return !TAILQ_EMPTY(&i->waiting) && i->passed_on + i->reserved + i->piece <= capacity;
 }
 
 struct intake_source *intake_overdue(const struct intake *i) {
     struct intake_source *s, *longest = TAILQ_FIRST(&i->sending);
     bool crowded = is_short(i);
-    longest = longest && i->looks - longest->look >= INTAKE_IDLE_TICKS ? longest : NULL;
+    if (!longest || i->looks - longest->look < INTAKE_IDLE_TICKS) {
+        longest = NULL;
+    }
     TAILQ_FOREACH(s, &i->quiet, link) {
         bool keeps = crowded && s->held > INTAKE_SMALL;
         bool overdue = i->looks - s->look >= (keeps ? INTAKE_SHORT_TICKS : INTAKE_IDLE_TICKS);
-        longest = overdue && (!longest || s->look < longest->look) ? s : longest;
+        if (overdue && (!longest || s->look < longest->look)) {
+            longest = s;
+        }
     }
     return longest;
 }

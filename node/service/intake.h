@@ -61,15 +61,15 @@ struct intake {
  * bytes.
  */
 void intake_init(struct intake *i, size_t capacity, size_t spare, size_t piece);
-void intake_enter(struct intake *i, struct intake_source *s);
-void intake_leave(struct intake *i, struct intake_source *s); /* safe in state NONE */
+void intake_enter(struct intake *i, struct intake_source *source);
+void intake_leave(struct intake *i, struct intake_source *source); /* safe in state NONE */
 /* The source has sent data, and now has `held` bytes buffered. */
-void intake_received(struct intake *i, struct intake_source *s, size_t held);
+void intake_received(struct intake *i, struct intake_source *source, size_t held);
 /* The source has sent data that is accounted for elsewhere. Resets its silence. */
-void intake_touch(const struct intake *i, struct intake_source *s);
-void intake_pause(struct intake *i, struct intake_source *s, bool rests);
+void intake_touch(const struct intake *i, struct intake_source *source);
+void intake_pause(struct intake *i, struct intake_source *source, bool rests);
 /* The bytes that may be read from the source at once, or 0. */
-size_t intake_read_limit(const struct intake_source *s);
+size_t intake_read_limit(const struct intake_source *source);
 /*
  * Starts a turn and returns its source, or NULL. Call it until it returns NULL after each of the functions above, and
  * when passed_on has decreased. Turns alternate between the longest waiting and the newest source, so that a long queue

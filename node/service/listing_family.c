@@ -8,8 +8,14 @@
 #include "node/service/operation_internal.h"
 
 static struct client_text key_of(struct client_text name) {
-    const char *slash = name.size > 0 ? memchr(name.bytes, '/', name.size) : NULL;
-    return slash ? (struct client_text){slash + 1, name.size - (size_t)(slash + 1 - name.bytes)} : name;
+    if (name.size == 0) {
+        return name;
+    }
+    const char *slash = memchr(name.bytes, '/', name.size);
+    if (!slash) {
+        return name;
+    }
+    return (struct client_text){slash + 1, name.size - (size_t)(slash + 1 - name.bytes)};
 }
 
 static void listed(void *ctx, const struct files_result *result, const struct client_entry *entries, uint32_t count,
@@ -25,33 +31,33 @@ static void listed(void *ctx, const struct files_result *result, const struct cl
 }
 
 /* `prefix` is that of the request, or a longer one. */
-static void list_page(struct service_request *r, const struct client_message *m, struct client_text prefix,
+static void list_page(struct service_request *r, const struct client_message *message, struct client_text prefix,
                       files_list_cb *done) {
     struct version after_version;
-    memcpy(after_version.bytes, m->u.ls.after_version, sizeof(after_version.bytes));
-    if (m->kind != CLIENT_ENTRIES) {
+    memcpy(after_version.bytes, message->u.ls.after_version, sizeof(after_version.bytes));
+    if (message->kind != CLIENT_ENTRIES) {
         files_list(r->node->files,
                    &(const struct files_list_params){.prefix = prefix,
-                                                     .after = m->u.ls.after,
-                                                     .old_versions = m->u.ls.past,
-                                                     .with_times = m->kind == CLIENT_LS_TIMES,
-                                                     .refuses_tree = client_misreads_tree(&r->channel->client, m),
+                                                     .after = message->u.ls.after,
+                                                     .old_versions = message->u.ls.past,
+                                                     .with_times = message->kind == CLIENT_LS_TIMES,
+                                                     .refuses_tree = client_misreads_tree(&r->channel->client, message),
                                                      .after_version = after_version,
-                                                     .limit = m->u.ls.limit,
+                                                     .limit = message->u.ls.limit,
                                                      .plain_only = r->channel->plain_only,
                                                      .done = done,
                                                      .ctx = r});
         return;
     }
     files_entries(r->node->files,
-                  &(const struct files_entries_params){.scope = m->u.ls.scope,
+                  &(const struct files_entries_params){.scope = message->u.ls.scope,
                                                        .prefix = prefix,
-                                                       .delimiter = m->u.ls.delimiter,
-                                                       .folder_base = (uint32_t)key_of(m->u.ls.prefix).size,
-                                                       .after = {m->u.ls.after.bytes, m->u.ls.after.size},
+                                                       .delimiter = message->u.ls.delimiter,
+                                                       .folder_base = (uint32_t)key_of(message->u.ls.prefix).size,
+                                                       .after = {message->u.ls.after.bytes, message->u.ls.after.size},
                                                        .after_version = after_version,
-                                                       .after_part = m->u.ls.after_part,
-                                                       .limit = m->u.ls.limit,
+                                                       .after_part = message->u.ls.after_part,
+                                                       .limit = message->u.ls.limit,
                                                        .plain_only = r->channel->plain_only,
                                                        .done = done,
                                                        .ctx = r});
@@ -70,7 +76,10 @@ struct partial_listing {
 };
 
 static void keep_text(const char **text, size_t size, char *copy) {
-    *text = size > 0 ? memcpy(copy, *text, size) : copy;
+    if (size > 0) {
+        memcpy(copy, *text, size);
+    }
+    *text = copy;
 }
 
 /* Leaves out the jobs' copies of files that the client may not read. */
@@ -79,7 +88,10 @@ static uint32_t select_visible(const struct service_request *r, const struct cli
     const struct client_message *m = &((const struct partial_listing *)r->work)->request;
     const bool are_current = !m->u.ls.past && m->u.ls.scope == LISTING_FILES;
     uint32_t visible = 0;
-    for (uint32_t i = 0; r->channel && i < count; i++) {
+    if (!r->channel) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < count; i++) {
         if (m->u.ls.scope == LISTING_PARTS ||
             rights_cover_original(&r->channel->principal->rights, entries[i].name, are_current)) {
             out[visible++] = entries[i];
@@ -90,15 +102,25 @@ static uint32_t select_visible(const struct service_request *r, const struct cli
 
 static void continue_after(struct partial_listing *l, const struct client_entry *last) {
     struct client_message *m = &l->request;
-    m->u.ls.after = m->kind == CLIENT_ENTRIES ? key_of(last->name) : last->name;
+    if (m->kind == CLIENT_ENTRIES) {
+        m->u.ls.after = key_of(last->name);
+    } else {
+        m->u.ls.after = last->name;
+    }
     keep_text(&m->u.ls.after.bytes, m->u.ls.after.size, l->after);
     memcpy(m->u.ls.after_version, last->version, sizeof(last->version));
 }
 
 static bool choose_next_part(struct partial_listing *l, const struct access_rights *rights) {
     const struct client_message *m = &l->request;
-    const struct client_text after_key = m->kind == CLIENT_ENTRIES ? m->u.ls.after : key_of(m->u.ls.after);
-    if (l->listed.bytes == l->prefix || !rights_next_listed(rights, m->u.ls.prefix, after_key, &l->at)) {
+    if (l->listed.bytes == l->prefix) {
+        return false;
+    }
+    struct client_text after_key = m->u.ls.after;
+    if (m->kind != CLIENT_ENTRIES) {
+        after_key = key_of(after_key);
+    }
+    if (!rights_next_listed(rights, m->u.ls.prefix, after_key, &l->at)) {
         return false;
     }
     memcpy(l->part, l->at.bytes, l->at.size);
@@ -119,7 +141,10 @@ static void part_listed(void *ctx, const struct files_result *result, const stru
     }
     const uint32_t visible_count = select_visible(r, entries, count, visible);
     const bool may_continue = !result->status && r->channel;
-    const bool has_next_part = may_continue && !more && choose_next_part(l, &r->channel->principal->rights);
+    bool has_next_part = false;
+    if (may_continue && !more) {
+        has_next_part = choose_next_part(l, &r->channel->principal->rights);
+    }
     const bool has_next_page = may_continue && more && count > 0;
     if (has_next_page) {
         continue_after(l, &entries[count - 1]);
@@ -138,19 +163,19 @@ static bool may_hide_copies(const struct access_rights *rights, struct client_te
     return rights_have_prefixes(rights) && prefix.size >= size && memcmp(prefix.bytes, JOB_COPY_BUCKET "/", size) == 0;
 }
 
-static void ls_begin(struct service_request *r, const struct client_message *m) {
+static void ls_begin(struct service_request *r, const struct client_message *message) {
     const struct access_rights *rights = &r->channel->principal->rights;
-    const bool is_covered = access_covers_all(rights, m->u.ls.prefix.bytes, m->u.ls.prefix.size);
-    if (is_covered && !may_hide_copies(rights, m->u.ls.prefix)) {
-        list_page(r, m, m->u.ls.prefix, listed);
+    const bool is_covered = access_covers_all(rights, message->u.ls.prefix.bytes, message->u.ls.prefix.size);
+    if (is_covered && !may_hide_copies(rights, message->u.ls.prefix)) {
+        list_page(r, message, message->u.ls.prefix, listed);
         return;
     }
     struct partial_listing *l = r->work = calloc(1, sizeof(*l));
     CHECK(l);
-    l->request = *m;
-    keep_text(&l->request.u.ls.prefix.bytes, m->u.ls.prefix.size, l->prefix);
-    keep_text(&l->request.u.ls.after.bytes, m->u.ls.after.size, l->after);
-    keep_text(&l->request.u.ls.delimiter.bytes, m->u.ls.delimiter.size, l->delimiter);
+    l->request = *message;
+    keep_text(&l->request.u.ls.prefix.bytes, message->u.ls.prefix.size, l->prefix);
+    keep_text(&l->request.u.ls.after.bytes, message->u.ls.after.size, l->after);
+    keep_text(&l->request.u.ls.delimiter.bytes, message->u.ls.delimiter.size, l->delimiter);
     if (is_covered) {
         l->listed = l->request.u.ls.prefix;
         list_page(r, &l->request, l->listed, part_listed);

@@ -7,6 +7,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/service/connection_internal.h"
 
@@ -16,15 +17,21 @@
 #define WATCHING_OF(slots) ((slots)*7 / 8)
 #define ADMIT_RETRY_MS 10 /* between attempts to find a slot for a waiting connection */
 
+/* A connection passes through these states in order, and its client may close it in any of them. */
+enum local_state {
+    LOCAL_WAITING, /* for a slot: it is in the server's `waiting`, and is not read */
+    LOCAL_OPEN,
+    LOCAL_CLOSING /* net_close was called */
+};
+
 struct local_conn {
     struct connection *connection; /* NULL until it has a slot */
     struct local_server *server;
     struct net_conn *net;
     TAILQ_ENTRY(local_conn) link;
     char caller[32];
-    bool paused;        /* it is not read */
-    bool closing;       /* net_close was called */
-    bool waiting;       /* for a slot: it is in the server's `waiting`, and is not read */
+    bool paused; /* it is not read */
+    enum local_state state;
     uint64_t active_ms; /* when it arrived, got its slot or last sent bytes */
 };
 
@@ -45,8 +52,8 @@ struct local_server {
 /* conn_closed follows, and ends the requests. */
 static void conn_close(void *ctx) {
     struct local_conn *c = ctx;
-    CHECK(!c->closing);
-    c->closing = true;
+    CHECK(c->state == LOCAL_OPEN);
+    c->state = LOCAL_CLOSING;
     c->server->open--;
     net_close(c->net);
 }
@@ -83,10 +90,10 @@ static void conn_received(void *owner, struct net_conn *net, const uint8_t *byte
     struct local_conn *c = owner;
     struct local_server *s = c->server;
     (void)net;
-    if (c->closing || s->stopped) {
+    if (c->state == LOCAL_CLOSING || s->stopped) {
         return;
     }
-    CHECK(!c->waiting);
+    CHECK(c->state == LOCAL_OPEN);
     c->active_ms = clock_now_ms(s->clock);
     TAILQ_REMOVE(&s->conns, c, link);
     TAILQ_INSERT_TAIL(&s->conns, c, link);
@@ -104,7 +111,7 @@ static void conn_free(struct local_conn *c, void (*end)(struct connection *conne
     if (c->connection) {
         end(c->connection);
     }
-    if (c->waiting) {
+    if (c->state == LOCAL_WAITING) {
         TAILQ_REMOVE(&s->waiting, c, link);
     } else {
         TAILQ_REMOVE(&s->conns, c, link);
@@ -116,7 +123,10 @@ static void conn_closed(void *owner, struct net_conn *net, int status) {
     struct local_conn *c = owner;
     (void)net;
     (void)status;
-    c->server->open -= !c->closing && !c->waiting;
+    if (c->state == LOCAL_OPEN) {
+        CHECK(c->server->open > 0);
+        c->server->open--;
+    }
     conn_free(c, connection_free);
 }
 
@@ -124,7 +134,7 @@ static void conn_closed(void *owner, struct net_conn *net, int status) {
 
 static uint32_t ordinary_slots(const struct local_server *s) {
     uint32_t share = s->conns_max / KEPT_SHARE;
-    return s->conns_max - (share < KEPT_MAX ? share : KEPT_MAX);
+    return s->conns_max - MIN(share, KEPT_MAX);
 }
 
 /* Closes idle connections, oldest first, until an ordinary slot is free. A connection that was active within IDLE_MS
@@ -135,7 +145,7 @@ static bool evict_idle(struct local_server *s, uint64_t now_ms) {
         if (s->open < ordinary_slots(s)) {
             break;
         }
-        if (c->closing || !connection_is_idle(c->connection)) {
+        if (c->state == LOCAL_CLOSING || !connection_is_idle(c->connection)) {
             continue;
         }
         if (now_ms < c->active_ms + IDLE_MS) {
@@ -154,10 +164,10 @@ static void conn_admit(struct local_conn *c, uint64_t now_ms) {
                                                           .read = conn_read,
                                                           .close = conn_close};
     struct local_server *s = c->server;
-    CHECK(c->waiting && !c->closing);
+    CHECK(c->state == LOCAL_WAITING);
     TAILQ_REMOVE(&s->waiting, c, link);
     TAILQ_INSERT_TAIL(&s->conns, c, link);
-    c->waiting = false;
+    c->state = LOCAL_OPEN;
     c->active_ms = now_ms;
     const struct connection_params params = {.service = s->service,
                                              .principal = &s->owner,
@@ -167,7 +177,11 @@ static void conn_admit(struct local_conn *c, uint64_t now_ms) {
                                              .crowded = s->open >= ordinary_slots(s),
                                              .watching_max = WATCHING_OF(ordinary_slots(s))};
     s->open++;
-    if (s->open > s->conns_max || connection_new(&params, &c->connection) != 0) {
+    if (s->open > s->conns_max) {
+        conn_close(c);
+        return;
+    }
+    if (connection_new(&params, &c->connection) != 0) {
         conn_close(c);
     }
 }
@@ -176,9 +190,10 @@ static void conn_admit(struct local_conn *c, uint64_t now_ms) {
  * Without the wait, a burst of idle connections would lock out the clients that arrive just behind it. */
 static void admit_waiting(struct local_server *s) {
     uint64_t now_ms = clock_now_ms(s->clock);
-    struct local_conn *c;
-    while (!s->stopped && (c = TAILQ_FIRST(&s->waiting)) != NULL) {
-        if (evict_idle(s, now_ms) && now_ms < c->active_ms + IDLE_MS) {
+    while (!s->stopped && !TAILQ_EMPTY(&s->waiting)) {
+        struct local_conn *c = TAILQ_FIRST(&s->waiting);
+        const bool may_get_slot = evict_idle(s, now_ms);
+        if (may_get_slot && now_ms < c->active_ms + IDLE_MS) {
             timer_start(s->timers, &s->admit_timer, now_ms + ADMIT_RETRY_MS);
             return;
         }
@@ -193,7 +208,10 @@ static void admit_timer_fire(struct timer *t) {
 void local_server_accepted(struct local_server *s, struct net_conn *net) {
     static const struct net_handler handler = {
         .received = conn_received, .drained = conn_drained, .closed = conn_closed};
-    struct local_conn *c = s->stopped ? NULL : calloc(1, sizeof(*c));
+    if (s->stopped) {
+        return; /* the port closes it */
+    }
+    struct local_conn *c = calloc(1, sizeof(*c));
     if (!c) {
         return; /* the port closes it */
     }
@@ -201,7 +219,8 @@ void local_server_accepted(struct local_server *s, struct net_conn *net) {
     c->net = net;
     (void)snprintf(c->caller, sizeof(c->caller), "local uid %" PRIu32, net_peer_uid(net));
     c->active_ms = clock_now_ms(s->clock);
-    c->waiting = c->paused = true;
+    c->state = LOCAL_WAITING;
+    c->paused = true;
     TAILQ_INSERT_TAIL(&s->waiting, c, link);
     net_set_owner(net, &handler, c);
     net_pause(net);

@@ -13,19 +13,19 @@
 #define LAST_STATUS_OF_0_3 ERR_NO_BUCKET
 
 void client_profile_learn(struct client_profile *client, const struct multiplex_open *open,
-                          const struct client_message *m) {
+                          const struct client_message *message) {
     uint32_t shown = open->protocol;
-    if (shown == 0 && (open->plain_only || m->kind >= FIRST_REQUEST_OF_0_4)) {
+    if (shown == 0 && (open->plain_only || message->kind >= FIRST_REQUEST_OF_0_4)) {
         shown = SOCKET_PROTOCOL_PLAIN_ONLY;
     }
     if (shown > client->protocol) {
         client->protocol = shown;
     }
-    if (m->kind == CLIENT_ERA) {
+    if (message->kind == CLIENT_ERA) {
         client->makes_backup = true;
     }
-    if (m->kind == CLIENT_WATCH && m->u.space.name.size == strlen(S3_CONFIG_SPACE) &&
-        memcmp(m->u.space.name.bytes, S3_CONFIG_SPACE, m->u.space.name.size) == 0) {
+    if (message->kind == CLIENT_WATCH && message->u.space.name.size == strlen(S3_CONFIG_SPACE) &&
+        memcmp(message->u.space.name.bytes, S3_CONFIG_SPACE, message->u.space.name.size) == 0) {
         client->is_s3_gateway = true;
     }
 }
@@ -35,42 +35,45 @@ static bool knows_encryption(const struct client_profile *client) {
 }
 
 static bool is_plain_name(struct client_text name) {
-    const char *slash = name.size > 0 ? memchr(name.bytes, '/', name.size) : NULL;
+    const char *slash = NULL;
+    if (name.size > 0) {
+        slash = memchr(name.bytes, '/', name.size);
+    }
     return !slash || !name_cipher_has_form(slash + 1, name.size - (size_t)(slash + 1 - name.bytes));
 }
 
-static bool has_plain_names(const struct operation *op, const struct client_message *m) {
+static bool has_plain_names(const struct operation *op, const struct client_message *message) {
     switch (op->rule.names) {
     case NAMES_GET:
-        return is_plain_name(m->u.get.name);
+        return is_plain_name(message->u.get.name);
     case NAMES_PUT:
-        return is_plain_name(m->u.put.name);
+        return is_plain_name(message->u.put.name);
     case NAMES_UPDATE:
-        return is_plain_name(m->u.update.name);
+        return is_plain_name(message->u.update.name);
     case NAMES_COPY:
-        return is_plain_name(m->u.copy.to);
+        return is_plain_name(message->u.copy.to);
     case NAMES_LISTING:
-        return is_plain_name(m->u.ls.prefix);
+        return is_plain_name(message->u.ls.prefix);
     case NAMES_COMPOSE:
     case NAMES_PIECES:
     case NAMES_COMMIT:
         return true;
     default:
-        return m->kind == CLIENT_STORED_SIZE && is_plain_name(m->u.get.name);
+        return message->kind == CLIENT_STORED_SIZE && is_plain_name(message->u.get.name);
     }
 }
 
 /* The workers of a backup of 0.4.0 show no version, but use only encrypted names. A client of 0.3.0 cannot learn such a
  * name, because its listing of the bucket is refused. */
 bool client_misreads_encryption(const struct client_profile *client, const struct operation *op,
-                                const struct client_message *m) {
+                                const struct client_message *message) {
     if (knows_encryption(client)) {
         return false;
     }
     if ((client->is_s3_gateway || client->makes_backup) && op->rule.access == ACCESS_READ) {
         return false; /* both expect ciphertext; see also client_misreads_in_backup */
     }
-    return has_plain_names(op, m);
+    return has_plain_names(op, message);
 }
 
 /* A gateway reads objects, and a backup reads by version. Both expect ciphertext. */
@@ -92,5 +95,8 @@ bool client_misreads_in_backup(const struct client_profile *client, const struct
 }
 
 int client_status_for(const struct client_profile *client, int status) {
-    return status < LAST_STATUS_OF_0_3 && !knows_encryption(client) ? ERR_REFUSED : status;
+    if (status < LAST_STATUS_OF_0_3 && !knows_encryption(client)) {
+        return ERR_REFUSED;
+    }
+    return status;
 }

@@ -20,14 +20,14 @@ struct operation {
      * any class. */
     const char *audit;
     size_t audit_object; /* 0, or the offset in the message of a name that follows the text */
-    void (*describe)(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]);
+    void (*describe)(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]);
     /* If set, the request is refused while `feature` is off. A gate that depends on the message is a request_needs. */
     bool gated;
     enum feature feature;
     /* Starts the operation, which must respond and end the request exactly once, now or later. */
-    void (*begin)(struct service_request *r, const struct client_message *m);
+    void (*begin)(struct service_request *r, const struct client_message *message);
     /* Receives the request's body: DATA messages, then END. NULL if the request has no body. */
-    void (*input)(struct service_request *r, const struct client_message *m);
+    void (*input)(struct service_request *r, const struct client_message *message);
     size_t (*held)(const struct service_request *r); /* body bytes buffered until more arrive */
     size_t body_max;                                 /* a body up to this size gets its credit without an intake turn */
     /* Stop and resume a series of responses. `pause` only sets a flag. NULL: the operation cannot pause. */
@@ -47,26 +47,27 @@ struct operation {
 #define NO_AUDIT .audit = ""
 
 /* Whether the request monitors or manages the swarm. */
-static inline bool operation_is_operational(const struct operation *o) {
-    return o->rule.names == NAMES_SWARM || o->request_kind == CLIENT_HELLO;
+static inline bool operation_is_operational(const struct operation *op) {
+    return op->rule.names == NAMES_SWARM || op->request_kind == CLIENT_HELLO;
 }
 
 /* The last connection slots and request slots are reserved for operators. */
-static inline bool may_use_reserve(const struct operation *o, const struct principal *p) {
-    return p->rights.access == ACCESS_ADMIN && operation_is_operational(o);
+static inline bool may_use_reserve(const struct operation *op, const struct principal *principal) {
+    return principal->rights.access == ACCESS_ADMIN && operation_is_operational(op);
 }
 
 struct family {
     const struct operation *operations;
     size_t count;
 };
-extern const struct family files_family, listing_family, spaces_family, commit_family, swarm_family, versions_family,
-    access_family, backup_family, gateway_family, telemetry_family, status_family, feed_family, fs_family,
-    bandwidth_family;
+extern const struct family files_family, bucket_family, listing_family, spaces_family, commit_family, swarm_family,
+    versions_family, access_family, backup_family, gateway_family, telemetry_family, status_family, feed_family,
+    fs_family, bandwidth_family;
 /* The body of an OP_TELEMETRY, or of its response, is a client's frame. */
 int telemetry_decode_frame(const uint8_t *frame, size_t size, struct client_message *out, struct rows_reader *ret_rows);
 /* Responds to another member's STATUS, STATUS_DETAILS or ARCS. */
-void status_serve_peer(const struct service_params *node, struct peers_call *call, const struct client_message *m);
+void status_serve_peer(const struct service_params *node, struct peers_call *call,
+                       const struct client_message *message);
 /* Returns NULL for a kind that is not a request. */
 const struct operation *service_operation(enum client_kind request_kind);
 struct authorizer *service_authorizer(struct service *s);
@@ -98,18 +99,20 @@ struct service_request {
 
 /* ERR_BUSY, ERR_NOMEM. */
 int request_new(struct requests *all, const struct service_params *node, const struct operation *operation,
-                struct channel *a, struct service_request **ret_request);
+                struct channel *channel, struct service_request **ret_request);
 /* Sends a response that is not the last. The request must still be ended later. */
-void request_respond(struct service_request *r, const struct client_message *m);
-void request_respond_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count);
+void request_respond(struct service_request *r, const struct client_message *message);
+void request_respond_rows(struct service_request *r, const struct client_message *message, const void *rows,
+                          uint32_t count);
 bool request_is_full(const struct service_request *r);
 void request_hold(struct service_request *r, bool held); /* pauses or resumes reading its body */
 /* Ends and frees the request. */
 void request_end(struct service_request *r);
 
 /* These send the last response and end the request. */
-void request_reply(struct service_request *r, const struct client_message *m);
-void request_reply_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count);
+void request_reply(struct service_request *r, const struct client_message *message);
+void request_reply_rows(struct service_request *r, const struct client_message *message, const void *rows,
+                        uint32_t count);
 void request_result(struct service_request *r, const struct files_result *result);
 void request_refuse(struct service_request *r, int status, const char *why);
 /* For requests that the root group decides. */
@@ -121,11 +124,11 @@ void request_free(struct service_request *r);
  * and returns false. */
 bool request_needs(struct service_request *r, enum feature feature);
 void request_refuse_feature(struct service_request *r, enum feature feature);
-/* Sends an error response without a request object. `a` may be NULL. */
-void channel_refuse(struct channel *a, const char *name, int status, const char *why);
+/* Sends an error response without a request object. `channel` may be NULL. */
+void channel_refuse(struct channel *channel, const char *name, int status, const char *why);
 
 /* audit.c: logs the request if it is an administrative change, and then its failure. */
-void audit_begin(struct service_request *r, const struct client_message *m);
+void audit_begin(struct service_request *r, const struct client_message *message);
 void audit_change(struct service_request *r, const char *change); /* for a change in the body */
 void audit_end(const struct service_request *r);
 /* S3 keys are rows of a space. For that space, audit_steps logs the changes among the steps of a transaction, and
@@ -144,10 +147,10 @@ const char *job_requests_admit(struct service_request *r, const char *pool, stru
 
 /* old_clients.c */
 void client_profile_learn(struct client_profile *client, const struct multiplex_open *open,
-                          const struct client_message *m);
+                          const struct client_message *message);
 /* Whether the request would take an encrypted bucket for an ordinary one. */
 bool client_misreads_encryption(const struct client_profile *client, const struct operation *op,
-                                const struct client_message *m);
+                                const struct client_message *message);
 /* Whether this GET would take the ciphertext of an SSE object for its content. */
 bool client_misreads_sse(const struct client_profile *client, const struct client_message *get);
 /* Whether this listing would take the times in a bucket with the layout fs for a complete history. */

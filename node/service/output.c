@@ -28,7 +28,10 @@ void output_read(struct connection *c, size_t most) {
 /* The last resort against responses of requests that were already running when the client stopped reading. */
 static bool is_flooded(const struct connection *c) {
     size_t all = c->account.node->used[RESOURCE_UNSENT_BYTES];
-    return c->unsent > (all > UNSENT_CLOSE_ALL ? UNSENT_STOP_READING : UNSENT_CLOSE);
+    if (all > UNSENT_CLOSE_ALL) {
+        return c->unsent > UNSENT_STOP_READING;
+    }
+    return c->unsent > UNSENT_CLOSE;
 }
 
 static void select_request(struct connection *c, uint64_t id, struct buf *out) {
@@ -50,6 +53,16 @@ static void response_queued(struct connection *c, int rc) {
     }
 }
 
+/* Releases the buffer. */
+static int send_encoded(struct connection *c, struct buf *encoded) {
+    int rc = encoded->error;
+    if (rc == 0) {
+        rc = c->params.transport->send(c->params.ctx, encoded->bytes, encoded->size);
+    }
+    buf_release(encoded);
+    return rc;
+}
+
 size_t output_send_data(struct connection *c, uint64_t id, uint8_t *buffer, const uint8_t *bytes, size_t size) {
     const struct connection_transport *t = c->params.transport;
     struct buf head;
@@ -62,40 +75,43 @@ size_t output_send_data(struct connection *c, uint64_t id, uint8_t *buffer, cons
     const size_t start = head.size;
     client_encode_data_head(size, &head);
     const size_t frame_size = head.size - start + size;
-    int rc = head.error ? head.error : t->send(c->params.ctx, head.bytes, head.size);
-    buf_release(&head);
-    if (rc == 0 && buffer && t->send_owned) {
-        rc = t->send_owned(c->params.ctx, buffer, bytes, size);
-    } else {
-        rc = rc ? rc : t->send(c->params.ctx, bytes, size);
-        free(buffer);
+    int rc = send_encoded(c, &head);
+    if (rc) {
+        goto done;
     }
+    if (buffer && t->send_owned) {
+        rc = t->send_owned(c->params.ctx, buffer, bytes, size);
+        buffer = NULL;
+    } else {
+        rc = t->send(c->params.ctx, bytes, size);
+    }
+done:
+    free(buffer);
     response_queued(c, rc);
     return frame_size;
 }
 
-size_t output_send(struct connection *c, uint64_t id, const struct client_message *m, const void *rows,
+size_t output_send(struct connection *c, uint64_t id, const struct client_message *message, const void *rows,
                    uint32_t count) {
     struct buf b;
     if (c->closing) {
         return 0;
     }
-    if (m->kind == CLIENT_DATA && m->u.data.size >= SEPARATE_DATA_MIN) {
-        return output_send_data(c, id, NULL, m->u.data.bytes, m->u.data.size);
+    if (message->kind == CLIENT_DATA && message->u.data.size >= SEPARATE_DATA_MIN) {
+        return output_send_data(c, id, NULL, message->u.data.bytes, message->u.data.size);
     }
     buf_init(&b, SELECT_SIZE_MAX + FRAME_PREFIX_SIZE + FRAME_MAX);
     select_request(c, id, &b);
     size_t start = b.size;
     if (!c->multiplexed) {
-        client_encode_plain(m, rows, count, &b);
-    } else if (client_schema(m->kind)->rows) {
-        client_encode_rows(m, rows, count, &b);
+        client_encode_plain(message, rows, count, &b);
+    } else if (client_schema(message->kind)->rows) {
+        client_encode_rows(message, rows, count, &b);
     } else {
-        client_encode(m, &b);
+        client_encode(message, &b);
     }
     size_t size = b.size - start;
-    int rc = b.error ? b.error : c->params.transport->send(c->params.ctx, b.bytes, b.size);
-    buf_release(&b);
+    int rc = send_encoded(c, &b);
     response_queued(c, rc);
     return size;
 }

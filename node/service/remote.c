@@ -106,12 +106,16 @@ static void conn_close(struct remote_conn *c) {
 
 /* ---- ACCESS ----------------------------------------------------------------------------------------------------- */
 
-static void send_access(struct remote_conn *c, const struct client_message *m, const struct access_node *nodes,
+static void send_access(struct remote_conn *c, const struct client_message *message, const struct access_node *nodes,
                         uint32_t count) {
     struct buf frame;
     buf_init(&frame, FRAME_MAX);
-    client_encode_rows(m, nodes, count, &frame);
-    if (frame.error || conn_send(c, frame.bytes, frame.size) != 0 || m->u.access.status != 0) {
+    client_encode_rows(message, nodes, count, &frame);
+    int rc = frame.error;
+    if (rc == 0) {
+        rc = conn_send(c, frame.bytes, frame.size);
+    }
+    if (rc != 0 || message->u.access.status != 0) {
         conn_close(c);
     }
     buf_release(&frame);
@@ -164,9 +168,10 @@ static const char *slot_refusal(const struct remote_server *s, const struct auth
     if (s->open + reserved >= s->open_max) {
         return "this node has no free connection slot for remote clients; retry later, or use another node";
     }
-    return client->count > s->open_max - s->open_max / 4
-               ? "this client has too many connections to this node; close some, or use another node"
-               : NULL;
+    if (client->count > s->open_max - s->open_max / 4) {
+        return "this client has too many connections to this node; close some, or use another node";
+    }
+    return NULL;
 }
 
 static void conn_open(struct remote_conn *c) {
@@ -181,8 +186,12 @@ static void conn_open(struct remote_conn *c) {
                                              .ctx = c};
     const char *why = slot_refusal(s, client);
     (void)snprintf(c->caller, sizeof(c->caller), "client %s", client->name);
-    if (why || connection_new(&params, &c->connection) != 0) {
-        refuse(c, ERR_BUSY, why ? why : err_text(ERR_NOMEM));
+    if (why) {
+        refuse(c, ERR_BUSY, why);
+        return;
+    }
+    if (connection_new(&params, &c->connection) != 0) {
+        refuse(c, ERR_BUSY, err_text(ERR_NOMEM));
         return;
     }
     c->state = REMOTE_OPEN;
@@ -246,7 +255,10 @@ static void conn_received(void *owner, struct net_conn *net, const uint8_t *byte
     if (c->state == REMOTE_OPEN) {
         authorizer_enforce(&c->server->authorizer, c->authorization.client);
     }
-    if (c->state != REMOTE_CLOSING && session_receive(c->session, bytes, size, &callbacks) != 0) {
+    if (c->state == REMOTE_CLOSING) {
+        return;
+    }
+    if (session_receive(c->session, bytes, size, &callbacks) != 0) {
         conn_close(c);
     }
 }
@@ -319,15 +331,22 @@ static int session_begin(struct remote_conn *c) {
     random_fill(s->params.random, params.ephemeral_secret, sizeof(params.ephemeral_secret));
     int rc = session_new(&params, &c->session);
     explicit_bzero(params.ephemeral_secret, sizeof(params.ephemeral_secret));
-    return rc ? rc : session_start(c->session, conn_reserve, c);
+    if (rc) {
+        return rc;
+    }
+    return session_start(c->session, conn_reserve, c);
+}
+
+static bool has_valid_knock(const struct remote_server *s, const uint8_t first[REMOTE_FIRST_SIZE]) {
+    return knock_verify(s->knock_key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first) ||
+           knock_verify(s->any_knock_key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first);
 }
 
 bool remote_server_take(struct remote_server *s, struct net_conn *net, const uint8_t first[REMOTE_FIRST_SIZE]) {
     static const struct net_handler handler = {
         .received = conn_received, .drained = conn_drained, .closed = conn_closed};
     uint64_t now_ms = clock_now_ms(s->node->clock);
-    if (s->stopped || !(knock_verify(s->knock_key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first) ||
-                        knock_verify(s->any_knock_key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first))) {
+    if (s->stopped || !has_valid_knock(s, first)) {
         return false;
     }
     struct remote_conn *c = calloc(1, sizeof(*c));
@@ -345,8 +364,10 @@ bool remote_server_take(struct remote_server *s, struct net_conn *net, const uin
     net_set_owner(net, &handler, c);
     if (!reserved) {
         log_event(s->node->log, LOG_CLIENT, NULL, "refused a client at %s: too many handshakes", net_peer_name(net));
+        conn_close(c);
+        return true;
     }
-    if (!reserved || session_begin(c) != 0) {
+    if (session_begin(c) != 0) {
         conn_close(c);
         return true;
     }

@@ -11,17 +11,20 @@
 
 _Static_assert(FILES_MESSAGE_MAX <= CLIENT_MESSAGE_MAX, "every reason fits a message");
 
-static void respond(struct channel *a, const struct client_message *m, const void *rows, uint32_t count) {
-    if (a) {
-        a->events->respond(a, m, rows, count);
+static void respond(struct channel *channel, const struct client_message *message, const void *rows, uint32_t count) {
+    if (channel) {
+        channel->events->respond(channel, message, rows, count);
     }
 }
 
 int request_new(struct requests *all, const struct service_params *node, const struct operation *operation,
-                struct channel *a, struct service_request **ret_request) {
+                struct channel *channel, struct service_request **ret_request) {
     bool counts = operation->request_kind != CLIENT_WATCH;
-    if (counts &&
-        all->count >= SERVICE_REQUESTS_MAX - (may_use_reserve(operation, a->principal) ? 0 : SERVICE_REQUESTS_KEPT)) {
+    uint32_t count_max = SERVICE_REQUESTS_MAX;
+    if (!may_use_reserve(operation, channel->principal)) {
+        count_max -= SERVICE_REQUESTS_KEPT;
+    }
+    if (counts && all->count >= count_max) {
         return ERR_BUSY;
     }
     struct service_request *r = calloc(1, sizeof(*r));
@@ -33,24 +36,29 @@ int request_new(struct requests *all, const struct service_params *node, const s
                                   .operation = operation,
                                   .began_us = clock_exact_us(node->clock),
                                   .all = all,
-                                  .channel = a};
+                                  .channel = channel};
     buf_init(&r->body, RIGHTS_BODY_MAX);
     TAILQ_INSERT_TAIL(&all->list, r, link);
-    all->count += counts;
+    if (counts) {
+        all->count++;
+    }
     node->metrics->operations_waiting++;
-    a->request = r;
+    channel->request = r;
     *ret_request = r;
     return 0;
 }
 
-void request_respond_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count) {
+void request_respond_rows(struct service_request *r, const struct client_message *message, const void *rows,
+                          uint32_t count) {
     CHECK(r->magic == REQUEST_MAGIC);
-    r->node->metrics->client_sent_bytes += m->kind == CLIENT_DATA ? m->u.data.size : 0;
-    respond(r->channel, m, rows, count);
+    if (message->kind == CLIENT_DATA) {
+        r->node->metrics->client_sent_bytes += message->u.data.size;
+    }
+    respond(r->channel, message, rows, count);
 }
 
-void request_respond(struct service_request *r, const struct client_message *m) {
-    request_respond_rows(r, m, NULL, 0);
+void request_respond(struct service_request *r, const struct client_message *message) {
+    request_respond_rows(r, message, NULL, 0);
 }
 
 bool request_is_full(const struct service_request *r) {
@@ -84,8 +92,10 @@ void request_end(struct service_request *r) {
     struct channel *a = r->channel;
     count(r);
     TAILQ_REMOVE(&r->all->list, r, link);
-    CHECK(r->all->count > 0 || r->operation->request_kind == CLIENT_WATCH);
-    r->all->count -= r->operation->request_kind != CLIENT_WATCH;
+    if (r->operation->request_kind != CLIENT_WATCH) {
+        CHECK(r->all->count > 0);
+        r->all->count--;
+    }
     audit_end(r);
     request_free(r);
     if (a) {
@@ -94,19 +104,24 @@ void request_end(struct service_request *r) {
     }
 }
 
-void request_reply_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count) {
+void request_reply_rows(struct service_request *r, const struct client_message *message, const void *rows,
+                        uint32_t count) {
     struct channel *a = r->channel;
     request_end(r);
-    respond(a, m, rows, count);
+    respond(a, message, rows, count);
 }
 
-void request_reply(struct service_request *r, const struct client_message *m) {
-    request_reply_rows(r, m, NULL, 0);
+void request_reply(struct service_request *r, const struct client_message *message) {
+    request_reply_rows(r, message, NULL, 0);
 }
 
-static struct client_message result_message(const struct channel *a, const struct files_result *result) {
+static struct client_message result_message(const struct channel *channel, const struct files_result *result) {
     struct client_message m = {.kind = CLIENT_RESULT};
-    m.u.result.status = a ? client_status_for(&a->client, result->status) : result->status;
+    if (channel) {
+        m.u.result.status = client_status_for(&channel->client, result->status);
+    } else {
+        m.u.result.status = result->status;
+    }
     m.u.result.message = client_text_of(result->status ? result->message : "");
     memcpy(m.u.result.version, result->version.bytes, sizeof(m.u.result.version));
     m.u.result.size = result->size;
@@ -122,12 +137,12 @@ void request_result(struct service_request *r, const struct files_result *result
     request_reply(r, &m);
 }
 
-void channel_refuse(struct channel *a, const char *name, int status, const char *why) {
+void channel_refuse(struct channel *channel, const char *name, int status, const char *why) {
     struct files_result result = {.status = status};
     CHECK(status != 0);
     (void)snprintf(result.message, sizeof(result.message), "%s: %s", name, why);
-    struct client_message m = result_message(a, &result);
-    respond(a, &m, NULL, 0);
+    struct client_message m = result_message(channel, &result);
+    respond(channel, &m, NULL, 0);
 }
 
 void request_refuse(struct service_request *r, int status, const char *why) {

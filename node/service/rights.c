@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/job_copy.h"
 #include "node/wire/job_record.h"
 
@@ -32,8 +33,9 @@ static bool has_class(struct rights_check *c, enum access_class needed) {
                        "permission denied: this needs %s access, and this client has %s access; log in with a ticket "
                        "from 'shoal invite --client --allow %s'",
                        access_class_name(needed), access_class_name(c->rights->access), access_class_name(needed));
+        return false;
     }
-    return c->target->access >= needed;
+    return true;
 }
 
 /* ---- names ------------------------------------------------------------------------------------------------------ */
@@ -45,7 +47,10 @@ static bool begins_with(struct space_text name, const char *start) {
 /* Returns NAME for the space lock/NAME and its like, or the whole name of any other space. */
 static struct space_text without_recipe(struct space_text name) {
     const size_t size = access_recipe_size(name.bytes, name.size);
-    return size > 0 ? (struct space_text){name.bytes + size, name.size - size} : name;
+    if (size == 0) {
+        return name;
+    }
+    return (struct space_text){name.bytes + size, name.size - size};
 }
 
 /* The S3 gateways keep secret keys and bucket policies in these spaces. */
@@ -79,16 +84,21 @@ bool rights_may_change_space(const struct access_rights *rights, struct space_te
 }
 
 static struct client_text key_of(const char *name, size_t size) {
-    const char *slash = size > 0 ? memchr(name, '/', size) : NULL;
-    return slash ? (struct client_text){slash + 1, size - (size_t)(slash + 1 - name)}
-                 : (struct client_text){name, size};
+    const char *slash = NULL;
+    if (size > 0) {
+        slash = memchr(name, '/', size);
+    }
+    if (!slash) {
+        return (struct client_text){name, size};
+    }
+    return (struct client_text){slash + 1, size - (size_t)(slash + 1 - name)};
 }
 
 bool rights_next_listed(const struct access_rights *rights, struct client_text listed, struct client_text last,
                         struct access_prefix *at) {
     while (access_next_prefix(rights, at)) {
         const struct client_text key = key_of(at->bytes, at->size);
-        bool passed = name_key_order(last.bytes, last.size < key.size ? last.size : key.size, key.bytes, key.size) > 0;
+        bool passed = name_key_order(last.bytes, MIN(last.size, key.size), key.bytes, key.size) > 0;
         if (!passed && access_prefix_within(*at, listed.bytes, listed.size)) {
             return true;
         }
@@ -108,13 +118,20 @@ enum bucket_coverage rights_cover_bucket(const struct access_rights *rights, str
     memcpy(text, bucket.bytes, bucket.size);
     text[bucket.size] = '/';
     const struct client_text all = {text, bucket.size + 1};
-    return access_covers_all(rights, all.bytes, all.size) ? BUCKET_COVERED
-           : overlaps(rights, all)                        ? BUCKET_PARTLY_COVERED
-                                                          : BUCKET_HIDDEN;
+    if (access_covers_all(rights, all.bytes, all.size)) {
+        return BUCKET_COVERED;
+    }
+    if (overlaps(rights, all)) {
+        return BUCKET_PARTLY_COVERED;
+    }
+    return BUCKET_HIDDEN;
 }
 
 static bool file_allowed(struct rights_check *c, struct client_text name) {
-    return access_covers(c->target, name.bytes, name.size) || deny_name(c, name.bytes, name.size);
+    if (!access_covers(c->target, name.bytes, name.size)) {
+        return deny_name(c, name.bytes, name.size);
+    }
+    return true;
 }
 
 bool rights_cover_original(const struct access_rights *rights, struct client_text name, bool may_publish) {
@@ -154,54 +171,81 @@ static bool source_allowed(const struct rights_check *c, struct client_text name
 }
 
 static bool space_allowed(struct rights_check *c, struct space_text name) {
-    return (!is_admin_space(name) || has_class(c, ACCESS_ADMIN)) &&
-           (scope_covers_space(c->rights, c->target, name) || deny_name(c, name.bytes, name.size));
+    if (is_admin_space(name)) {
+        if (!has_class(c, ACCESS_ADMIN)) {
+            return false;
+        }
+    }
+    if (!scope_covers_space(c->rights, c->target, name)) {
+        return deny_name(c, name.bytes, name.size);
+    }
+    return true;
 }
 
 /* ---- the names of each request, for a client with prefixes ------------------------------------------------------ */
 
 static bool bucket_allowed(struct rights_check *c, struct client_text bucket, enum bucket_coverage needed) {
-    return rights_cover_bucket(c->target, bucket) >= needed || deny_name(c, bucket.bytes, bucket.size);
+    if (rights_cover_bucket(c->target, bucket) < needed) {
+        return deny_name(c, bucket.bytes, bucket.size);
+    }
+    return true;
 }
 
 /* An empty result would make a mirroring client delete its copies, so only the top level may be entirely hidden. */
-static bool listed_files(struct rights_check *c, const struct client_message *m) {
-    bool is_prefix = m->u.ls.scope != LISTING_PARTS;
-    return (is_prefix && (m->u.ls.prefix.size == 0 || overlaps(c->rights, m->u.ls.prefix))) ||
-           file_allowed(c, m->u.ls.prefix);
+static bool listed_files(struct rights_check *c, const struct client_message *message) {
+    bool is_prefix = message->u.ls.scope != LISTING_PARTS;
+    if (is_prefix && (message->u.ls.prefix.size == 0 || overlaps(c->rights, message->u.ls.prefix))) {
+        return true;
+    }
+    return file_allowed(c, message->u.ls.prefix);
 }
 
-static bool names_allowed(struct rights_check *c, enum rights_names names, const struct client_message *m) {
+static bool copy_allowed(struct rights_check *c, const struct client_message *message) {
+    bool may_take;
+    if (message->u.copy.moves) {
+        may_take = content_allowed(c, message->u.copy.from, true);
+    } else {
+        may_take = source_allowed(c, message->u.copy.from);
+    }
+    if (!may_take) {
+        return false;
+    }
+    return file_allowed(c, message->u.copy.to);
+}
+
+static bool names_allowed(struct rights_check *c, enum rights_names names, const struct client_message *message) {
     switch (names) {
     case NAMES_NONE:
     case NAMES_COMMIT:
         return true;
     case NAMES_GET:
-        return content_allowed(c, m->u.get.name, false);
+        return content_allowed(c, message->u.get.name, false);
     case NAMES_PUT: /* A fence names its lock by a digest and changes only the file's row, so the lock needs no right.
                      */
     case NAMES_COMPOSE:
     case NAMES_PIECES:
-        return file_allowed(c, m->u.put.name);
+        return file_allowed(c, message->u.put.name);
     case NAMES_UPDATE:
-        return content_allowed(c, m->u.update.name, false);
+        return content_allowed(c, message->u.update.name, false);
     case NAMES_COPY:
-        return (m->u.copy.moves ? content_allowed(c, m->u.copy.from, true) : source_allowed(c, m->u.copy.from)) &&
-               file_allowed(c, m->u.copy.to);
+        return copy_allowed(c, message);
     case NAMES_LISTING:
-        return listed_files(c, m);
+        return listed_files(c, message);
     case NAMES_BUCKET:
-        return bucket_allowed(c, m->u.bucket.bucket, BUCKET_COVERED);
+        return bucket_allowed(c, message->u.bucket.bucket, BUCKET_COVERED);
     case NAMES_FS:
-        return bucket_allowed(c, m->u.fs.bucket,
-                              fs_reads_only_history(&m->u.fs.request) ? BUCKET_PARTLY_COVERED : BUCKET_COVERED);
+        return bucket_allowed(c, message->u.fs.bucket,
+                              fs_reads_only_history(&message->u.fs.request) ? BUCKET_PARTLY_COVERED : BUCKET_COVERED);
     case NAMES_IN_BUCKET:
-        return bucket_allowed(c, m->u.bucket.bucket, BUCKET_PARTLY_COVERED);
+        return bucket_allowed(c, message->u.bucket.bucket, BUCKET_PARTLY_COVERED);
     case NAMES_BUCKETS:
-        return !m->u.bucket.one || bucket_allowed(c, m->u.bucket.bucket, BUCKET_PARTLY_COVERED);
+        if (!message->u.bucket.one) {
+            return true;
+        }
+        return bucket_allowed(c, message->u.bucket.bucket, BUCKET_PARTLY_COVERED);
     case NAMES_SPACE: /* A lease belongs to one space, and so does every step that uses it. */
     case NAMES_STEPS:
-        return space_allowed(c, m->u.space.name);
+        return space_allowed(c, message->u.space.name);
     default: /* Disk usage and counters would reveal other clients' activity, and whether a content was stored. */
         (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
                        "permission denied: this shows the whole swarm, and this client is limited to prefixes; use a "
@@ -233,8 +277,24 @@ static bool job_grant_allowed(struct rights_check *c, const char *typed) {
     char text[ACCESS_TYPED_SIZE];
     access_strip_scheme(typed, text);
     const struct access_prefix grant = {text, strlen(text)};
-    return (access_prefix_is_name(grant) ? access_covers : access_covers_all)(c->target, grant.bytes, grant.size) ||
-           deny_name(c, grant.bytes, grant.size);
+    if (access_prefix_is_name(grant)) {
+        return file_allowed(c, client_text_of(text));
+    }
+    if (!access_covers_all(c->target, grant.bytes, grant.size)) {
+        return deny_name(c, grant.bytes, grant.size);
+    }
+    return true;
+}
+
+static bool job_setting_allowed(struct rights_check *c, const struct jobs_spec *spec, const char *setting) {
+    if (strncmp(setting, "grant=", strlen("grant=")) == 0) {
+        return job_grant_allowed(c, setting + strlen("grant="));
+    }
+    if (spec->kind == JOBS_SERVICE && strncmp(setting, "port=", strlen("port=")) == 0) {
+        const struct jobs_path service = jobs_path("service/%s", spec->name);
+        return space_allowed(c, (struct space_text){service.text, strlen(service.text)});
+    }
+    return true;
 }
 
 /* An agent acts for a job with its own rights, so a client may store only a job that stays within the client's. Agents
@@ -245,23 +305,23 @@ static bool job_allowed(struct rights_check *c, const struct space_step *step) {
     if (!begins_with(step->keys.key, "job/") || jobs_signed_decode(step->value, &job) != 0) {
         return true;
     }
-    const struct jobs_path service = jobs_path("service/%s", spec->name);
     struct rights_check reader = reading(c);
-    bool allowed = true;
-    for (const char *name = NULL; allowed && (name = jobs_string_next(spec->inputs, name)) != NULL;) {
-        allowed = job_file_allowed(&reader, spec, name);
-    }
-    for (const char *name = NULL; allowed && (name = jobs_string_next(spec->outputs, name)) != NULL;) {
-        allowed = job_file_allowed(c, spec, name);
-    }
-    for (const char *setting = NULL; allowed && (setting = jobs_string_next(spec->settings, setting)) != NULL;) {
-        if (strncmp(setting, "grant=", strlen("grant=")) == 0) {
-            allowed = job_grant_allowed(c, setting + strlen("grant="));
-        } else if (spec->kind == JOBS_SERVICE && strncmp(setting, "port=", strlen("port=")) == 0) {
-            allowed = space_allowed(c, (struct space_text){service.text, strlen(service.text)});
+    for (const char *name = NULL; (name = jobs_string_next(spec->inputs, name)) != NULL;) {
+        if (!job_file_allowed(&reader, spec, name)) {
+            return false;
         }
     }
-    return allowed;
+    for (const char *name = NULL; (name = jobs_string_next(spec->outputs, name)) != NULL;) {
+        if (!job_file_allowed(c, spec, name)) {
+            return false;
+        }
+    }
+    for (const char *setting = NULL; (setting = jobs_string_next(spec->settings, setting)) != NULL;) {
+        if (!job_setting_allowed(c, spec, setting)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- bodies ----------------------------------------------------------------------------------------------------- */
@@ -287,12 +347,16 @@ static bool composed_files(struct rights_check *c, struct space_bytes body) {
 static bool composed_pieces(struct rights_check *c, struct space_bytes body) {
     struct cbor_reader r;
     struct piece piece;
-    bool allowed = true;
     cbor_reader_init(&r, body.bytes, body.size);
-    while (allowed && piece_next(&r, &piece)) {
-        allowed = piece.part > 0 || source_allowed(c, (struct client_text){piece.name.bytes, piece.name.size});
+    while (piece_next(&r, &piece)) {
+        if (piece.part > 0) {
+            continue;
+        }
+        if (!source_allowed(c, (struct client_text){piece.name.bytes, piece.name.size})) {
+            return false;
+        }
     }
-    return allowed; /* the operation refuses a malformed body as a whole */
+    return true; /* the operation refuses a malformed body as a whole */
 }
 
 static bool space_is_writable(struct rights_check *c) {
@@ -304,31 +368,62 @@ static bool space_is_writable(struct rights_check *c) {
     return c->may_change;
 }
 
+static bool step_allowed(struct rights_check *c, const struct space_step *step) {
+    if (step->when == SPACE_IF || step->kind == SPACE_GET) {
+        return true;
+    }
+    if (!has_class(c, ACCESS_WRITE)) {
+        return false;
+    }
+    if (!space_is_writable(c)) {
+        return false;
+    }
+    if (!rights_have_prefixes(c->target)) {
+        return true;
+    }
+    return job_allowed(c, step);
+}
+
 static bool transaction_steps(struct rights_check *c, struct space_bytes body) {
     struct space_step steps[SPACE_STEPS_MAX];
     uint32_t count = 0;
-    bool allowed = space_steps_decode(body, steps, &count) == 0 || malformed(c);
-    for (uint32_t i = 0; allowed && i < count; i++) {
-        allowed = steps[i].when == SPACE_IF || steps[i].kind == SPACE_GET ||
-                  (has_class(c, ACCESS_WRITE) && space_is_writable(c) &&
-                   (!rights_have_prefixes(c->target) || job_allowed(c, &steps[i])));
+    if (space_steps_decode(body, steps, &count) != 0) {
+        return malformed(c);
     }
-    return allowed;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!step_allowed(c, &steps[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool part_allowed(struct rights_check *c, const struct client_part *part) {
+    if (part->kind != CLIENT_PART_SPACE) {
+        return file_allowed(c, part->name);
+    }
+    const struct space_text space = {part->name.bytes, part->name.size};
+    if (!space_allowed(c, space)) {
+        return false;
+    }
+    if (begins_with(space, "jobs/")) {
+        return transaction_steps(c, part->bytes);
+    }
+    return true;
 }
 
 static bool committed_names(struct rights_check *c, struct space_bytes body) {
     struct client_part parts[CLIENT_PARTS_MAX];
     uint32_t count = 0;
-    bool allowed = client_parts_decode(body, parts, &count) == 0 || malformed(c);
-    for (uint32_t i = 0; allowed && i < count; i++) {
-        const struct client_text name = parts[i].name;
-        const struct space_text space = {name.bytes, name.size};
-        allowed =
-            parts[i].kind != CLIENT_PART_SPACE
-                ? file_allowed(c, name)
-                : space_allowed(c, space) && (!begins_with(space, "jobs/") || transaction_steps(c, parts[i].bytes));
+    if (client_parts_decode(body, parts, &count) != 0) {
+        return malformed(c);
     }
-    return allowed;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!part_allowed(c, &parts[i])) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool (*const body_checks[NAMES_KINDS])(struct rights_check *c,
@@ -339,8 +434,8 @@ static bool (*const body_checks[NAMES_KINDS])(struct rights_check *c,
 
 /* ---- the checks ------------------------------------------------------------------------------------------------- */
 
-int rights_check(const struct access_rights *rights, const struct rights_rule *rule, const struct client_message *m,
-                 char why[CLIENT_MESSAGE_MAX]) {
+int rights_check(const struct access_rights *rights, const struct rights_rule *rule,
+                 const struct client_message *message, char why[CLIENT_MESSAGE_MAX]) {
     struct rights_check c = {.rights = rights, .target = rights, .why = why};
     struct access_rights writer;
     why[0] = '\0';
@@ -357,12 +452,20 @@ int rights_check(const struct access_rights *rights, const struct rights_rule *r
         access_for_changes(rights, &writer);
         c.target = &writer;
     }
+    if (!has_class(&c, rights_class_of(rule, message))) {
+        return ERR_DENIED;
+    }
     bool checks_names = rights_have_prefixes(c.target) || rule->names == NAMES_SPACE || rule->names == NAMES_STEPS;
-    bool allowed = has_class(&c, rights_class_of(rule, m)) && (!checks_names || names_allowed(&c, rule->names, m));
-    if (allowed) {
+    if (!checks_names) {
         return 0;
     }
-    return c.hidden ? ERR_NOT_FOUND : ERR_DENIED;
+    if (names_allowed(&c, rule->names, message)) {
+        return 0;
+    }
+    if (c.hidden) {
+        return ERR_NOT_FOUND;
+    }
+    return ERR_DENIED;
 }
 
 /* Bodies hold names, and the steps of a transaction also decide its class. A commit can name an admin's space. */
@@ -380,5 +483,11 @@ int rights_check_body(const struct access_rights *rights, const struct rights_ru
         .rights = rights, .target = &writer, .why = why, .may_change = may_change || rule->names != NAMES_STEPS};
     CHECK(body_checks[rule->names]);
     why[0] = '\0';
-    return body_checks[rule->names](&c, body) ? 0 : c.malformed ? ERR_INVALID : ERR_DENIED;
+    if (body_checks[rule->names](&c, body)) {
+        return 0;
+    }
+    if (c.malformed) {
+        return ERR_INVALID;
+    }
+    return ERR_DENIED;
 }

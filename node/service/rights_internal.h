@@ -39,17 +39,18 @@ enum rights_names {
 struct rights_rule {
     enum access_class access;
     enum rights_names names;
-    bool monitor;                                        /* a client with monitor access may send the request */
-    bool (*needs_admin)(const struct client_message *m); /* NULL, or whether this message needs more than `access` */
+    bool monitor; /* a client with monitor access may send the request */
+    bool (*needs_admin)(
+        const struct client_message *message); /* NULL, or whether this message needs more than `access` */
 };
 
-static inline enum access_class rights_class_of(const struct rights_rule *rule, const struct client_message *m) {
-    return rule->needs_admin && rule->needs_admin(m) ? ACCESS_ADMIN : rule->access;
+static inline enum access_class rights_class_of(const struct rights_rule *rule, const struct client_message *message) {
+    return rule->needs_admin && rule->needs_admin(message) ? ACCESS_ADMIN : rule->access;
 }
 
 /* Returns 0, or ERR_DENIED or ERR_NOT_FOUND with the reason in `why`. */
-int rights_check(const struct access_rights *rights, const struct rights_rule *rule, const struct client_message *m,
-                 char why[CLIENT_MESSAGE_MAX]);
+int rights_check(const struct access_rights *rights, const struct rights_rule *rule,
+                 const struct client_message *message, char why[CLIENT_MESSAGE_MAX]);
 /* Whether the request's body must pass rights_check_body before the operation receives any of it. */
 bool rights_need_body(const struct access_rights *rights, const struct rights_rule *rule);
 /* As rights_check, for the whole body. Returns ERR_INVALID if the body is malformed. For NAMES_STEPS, `may_change` is

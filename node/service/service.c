@@ -10,10 +10,10 @@
 #include "node/service/authorizer_internal.h"
 #include "node/service/operation_internal.h"
 
-static const struct family *const families[] = {&files_family,   &listing_family,   &spaces_family, &commit_family,
-                                                &swarm_family,   &versions_family,  &access_family, &backup_family,
-                                                &gateway_family, &telemetry_family, &status_family, &feed_family,
-                                                &fs_family,      &bandwidth_family};
+static const struct family *const families[] = {&files_family,  &bucket_family,  &listing_family,   &spaces_family,
+                                                &commit_family, &swarm_family,   &versions_family,  &access_family,
+                                                &backup_family, &gateway_family, &telemetry_family, &status_family,
+                                                &feed_family,   &fs_family,      &bandwidth_family};
 
 struct service {
     struct service_params params;
@@ -36,49 +36,71 @@ const struct operation *service_operation(enum client_kind request_kind) {
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-static void log_denial(const struct channel *a, const struct operation *op, const char *why) {
-    log_event(a->service->params.log, LOG_CLIENT, NULL, "%s: %s: %.*s", a->caller, op->name, (int)strcspn(why, ";"),
-              why);
+static void log_denial(const struct channel *channel, const struct operation *op, const char *why) {
+    log_event(channel->service->params.log, LOG_CLIENT, NULL, "%s: %s: %.*s", channel->caller, op->name,
+              (int)strcspn(why, ";"), why);
 }
 
-static void begin(struct channel *a, const struct operation *op, const struct client_message *m) {
-    struct service *s = a->service;
-    bool displaced = a->crowded && !may_use_reserve(op, a->principal);
+/* Whether the connection has one of the operator's slots, and the request is not an operator's. */
+static bool is_displaced(const struct channel *channel, const struct operation *op) {
+    return channel->crowded && !may_use_reserve(op, channel->principal);
+}
+
+static int admit(struct channel *channel, const struct operation *op, const struct client_message *message,
+                 char why[CLIENT_MESSAGE_MAX], struct service_request **ret_request) {
+    int rc = rights_check(&channel->principal->rights, &op->rule, message, why);
+    if (rc) {
+        log_denial(channel, op, why);
+        return rc;
+    }
+    if (is_displaced(channel, op)) {
+        return ERR_BUSY;
+    }
+    TRY(channel->events->admit(channel, message, why, CLIENT_MESSAGE_MAX));
+    return request_new(&channel->service->requests, &channel->service->params, op, channel, ret_request);
+}
+
+static void begin(struct channel *channel, const struct operation *op, const struct client_message *message) {
+    struct service *s = channel->service;
+    const bool displaced = is_displaced(channel, op);
     struct service_request *r = NULL;
     char why[CLIENT_MESSAGE_MAX] = "";
     s->params.metrics->operation_names[op->request_kind] = client_kind_name(op->request_kind);
-    int rc = rights_check(&a->principal->rights, &op->rule, m, why);
-    if (rc) {
-        log_denial(a, op, why);
-    }
-    rc = rc ? rc : displaced ? ERR_BUSY : 0;
-    rc = rc ? rc : a->events->admit(a, m, why, sizeof(why));
-    rc = rc ? rc : request_new(&s->requests, &s->params, op, a, &r);
-    a->streams = op->input != NULL;
+    int rc = admit(channel, op, message, why, &r);
+    channel->streams = op->input != NULL;
     if (rc) {
         s->params.metrics->operations[op->request_kind][metric_result(rc)]++;
-        channel_refuse(a, op->name, rc, why[0] ? why : err_text(rc));
+        if (why[0] != '\0') {
+            channel_refuse(channel, op->name, rc, why);
+        } else {
+            channel_refuse(channel, op->name, rc, err_text(rc));
+        }
         if (displaced) {
-            a->events->cut_off(a); /* free the reserved slot for an operator */
+            channel->events->cut_off(channel); /* free the reserved slot for an operator */
         }
         return;
     }
-    if (a->streams) {
-        clients_enter(a);
+    if (channel->streams) {
+        clients_enter(channel);
     }
-    r->checks_body = rights_need_body(&a->principal->rights, &op->rule);
-    r->may_change_space = m->kind == CLIENT_TRANSACT && rights_may_change_space(&a->principal->rights, m->u.space.name);
-    r->audits_body = m->kind == CLIENT_TRANSACT && audit_covers_space(m->u.space.name);
-    if (m->kind == CLIENT_TRANSACT) {
-        job_requests_pool(m->u.space.name, r->pool);
+    r->checks_body = rights_need_body(&channel->principal->rights, &op->rule);
+    if (message->kind == CLIENT_TRANSACT) {
+        r->may_change_space = rights_may_change_space(&channel->principal->rights, message->u.space.name);
+        r->audits_body = audit_covers_space(message->u.space.name);
+        job_requests_pool(message->u.space.name, r->pool);
     }
-    r->checks_body = r->checks_body || r->audits_body || r->pool[0] != '\0';
-    const bool lacks_key = a->has_no_key || client_misreads_encryption(&a->client, op, m);
-    a->plain_only = lacks_key && groups_has_feature(s->params.groups, FEATURE_ENCRYPTION);
-    audit_begin(r, m);
-    if (!op->gated || request_needs(r, op->feature)) {
-        op->begin(r, m);
+    if (r->audits_body || r->pool[0] != '\0') {
+        r->checks_body = true;
     }
+    const bool lacks_key = channel->has_no_key || client_misreads_encryption(&channel->client, op, message);
+    channel->plain_only = lacks_key && groups_has_feature(s->params.groups, FEATURE_ENCRYPTION);
+    audit_begin(r, message);
+    if (op->gated) {
+        if (!request_needs(r, op->feature)) {
+            return;
+        }
+    }
+    op->begin(r, message);
 }
 
 static int check_body(struct service_request *r, char why[CLIENT_MESSAGE_MAX]) {
@@ -99,11 +121,11 @@ static int check_body(struct service_request *r, char why[CLIENT_MESSAGE_MAX]) {
 }
 
 /* Holds the body back from the operation until it is complete and has passed the rights check. */
-static void check_input(struct service_request *r, const struct client_message *m) {
+static void check_input(struct service_request *r, const struct client_message *message) {
     const struct operation *op = r->operation;
     char why[CLIENT_MESSAGE_MAX] = "the request is too large: the limit is 1 MiB";
-    if (m->kind == CLIENT_DATA) {
-        buf_append(&r->body, m->u.data.bytes, m->u.data.size);
+    if (message->kind == CLIENT_DATA) {
+        buf_append(&r->body, message->u.data.bytes, message->u.data.size);
         return;
     }
     const int rc = check_body(r, why);
@@ -113,7 +135,11 @@ static void check_input(struct service_request *r, const struct client_message *
     }
     if (rc) {
         op->abandon(r);
-        request_refuse(r, rc, rc == ERR_NOMEM ? err_text(rc) : why);
+        if (rc == ERR_NOMEM) {
+            request_refuse(r, rc, err_text(rc));
+        } else {
+            request_refuse(r, rc, why);
+        }
         return;
     }
     if (r->audits_body) {
@@ -123,76 +149,92 @@ static void check_input(struct service_request *r, const struct client_message *
         op->input(r, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {body.bytes, body.size}});
     }
     buf_release(&r->body);
-    op->input(r, m);
+    op->input(r, message);
 }
 
-int channel_receive(struct channel *a, const struct client_message *m) {
-    if (a->streams) {
-        if (m->kind != CLIENT_DATA && m->kind != CLIENT_END) {
-            return ERR_PROTOCOL;
-        }
-        a->service->params.metrics->client_received_bytes += m->kind == CLIENT_DATA ? m->u.data.size : 0;
-        a->streams = m->kind != CLIENT_END;
-        if (!a->streams) {
-            clients_leave(a);
-        }
-        if (a->request) {
-            (a->request->checks_body ? check_input : a->request->operation->input)(a->request, m);
-        }
+static int receive_body(struct channel *channel, const struct client_message *message) {
+    if (message->kind == CLIENT_DATA) {
+        channel->service->params.metrics->client_received_bytes += message->u.data.size;
+    } else if (message->kind == CLIENT_END) {
+        channel->streams = false;
+        clients_leave(channel);
+    } else {
+        return ERR_PROTOCOL;
+    }
+    struct service_request *r = channel->request;
+    if (!r) {
+        return 0; /* the request has ended early */
+    }
+    if (r->checks_body) {
+        check_input(r, message);
+    } else {
+        r->operation->input(r, message);
+    }
+    return 0;
+}
+
+int channel_receive(struct channel *channel, const struct client_message *message) {
+    if (channel->streams) {
+        return receive_body(channel, message);
+    }
+    if (channel->skips_stream && (message->kind == CLIENT_DATA || message->kind == CLIENT_END)) {
         return 0;
     }
-    if (a->skips_stream && (m->kind == CLIENT_DATA || m->kind == CLIENT_END)) {
-        return 0;
-    }
-    a->skips_stream = m->kind == CLIENT_NOTHING && !a->request;
-    if (a->skips_stream) {
-        channel_refuse(a, "unknown request", ERR_VERSION,
+    channel->skips_stream = message->kind == CLIENT_NOTHING && !channel->request;
+    if (channel->skips_stream) {
+        channel_refuse(channel, "unknown request", ERR_VERSION,
                        "this node runs release " SHOAL_VERSION
                        ", which is older than the client; upgrade and restart the node");
         return 0;
     }
-    const struct operation *op = a->request ? NULL : service_operation(m->kind);
+    if (channel->request) {
+        return ERR_PROTOCOL;
+    }
+    const struct operation *op = service_operation(message->kind);
     if (!op) {
         return ERR_PROTOCOL;
     }
-    begin(a, op, m);
+    begin(channel, op, message);
     return 0;
 }
 
-void channel_read_done(struct channel *a, size_t kept) {
-    const struct service_request *r = a->request;
-    clients_received(a, kept + (a->streams && r ? r->body.size + r->operation->held(r) : 0));
+void channel_read_done(struct channel *channel, size_t kept) {
+    const struct service_request *r = channel->request;
+    if (channel->streams && r) {
+        kept += r->body.size + r->operation->held(r);
+    }
+    clients_received(channel, kept);
 }
 
-void channel_init(struct channel *a, struct service *s, const struct channel_events *events,
+void channel_init(struct channel *channel, struct service *s, const struct channel_events *events,
                   struct principal *principal, const char *caller) {
-    *a = (struct channel){.connection = ++s->channels,
-                          .service = s,
-                          .events = events,
-                          .principal = principal,
-                          .caller = caller,
-                          .clients = &s->clients};
-    clients_flow(a);
+    *channel = (struct channel){.connection = ++s->channels,
+                                .service = s,
+                                .events = events,
+                                .principal = principal,
+                                .caller = caller,
+                                .clients = &s->clients};
+    clients_flow(channel);
 }
 
-bool channel_pause(struct channel *c) {
-    bool pauses = c->request && c->request->operation->pause;
+bool channel_pause(struct channel *channel) {
+    bool pauses = channel->request && channel->request->operation->pause;
     if (pauses) {
-        c->request->operation->pause(c->request);
+        channel->request->operation->pause(channel->request);
     }
     return pauses;
 }
 
-void channel_drained(struct channel *a) {
-    if (a->request && a->request->operation->drained) {
-        a->request->operation->drained(a->request);
+void channel_drained(struct channel *channel) {
+    if (channel->request && channel->request->operation->drained) {
+        channel->request->operation->drained(channel->request);
     }
 }
 
-void channel_close(struct channel *a) {
-    struct service_request *r = a->request;
-    clients_leave(a);
-    a->request = NULL;
+void channel_close(struct channel *channel) {
+    struct service_request *r = channel->request;
+    clients_leave(channel);
+    channel->request = NULL;
     if (r) {
         r->channel = NULL;
         if (r->operation->abandon) {
@@ -204,8 +246,8 @@ void channel_close(struct channel *a) {
 }
 
 /* Aborts a stalled upload. The rest of its body is discarded, as after any failed put. */
-static void give_up(struct channel *a) {
-    struct service_request *r = a->request;
+void channel_give_up(struct channel *channel) {
+    struct service_request *r = channel->request;
     CHECK(r && r->operation->abandon);
     r->operation->abandon(r);
     request_refuse(r, ERR_TIMEOUT,
@@ -234,7 +276,11 @@ static void register_operations(struct service_params *p) {
         const struct operation *op = service_operation(kind);
         CHECK(!op || op->rule.names != 0);
         p->serves_data[kind] = op && !operation_is_operational(op);
-        p->metrics->operation_names[kind] = p->serves_data[kind] ? client_kind_name(kind) : NULL;
+        if (p->serves_data[kind]) {
+            p->metrics->operation_names[kind] = client_kind_name(kind);
+        } else {
+            p->metrics->operation_names[kind] = NULL;
+        }
     }
 }
 
@@ -245,7 +291,7 @@ int service_new(const struct service_params *params, struct service **ret_servic
     }
     s->params = *params;
     TAILQ_INIT(&s->requests.list);
-    clients_init(&s->clients, &s->params, give_up);
+    clients_init(&s->clients, &s->params);
     authorizer_init(&s->authorizer, &s->params);
     register_operations(&s->params);
     *ret_service = s;

@@ -44,19 +44,19 @@ struct service;
 struct channel_events {
     /* Returns 0 if the request may begin, or else an error and its reason. The last response always follows, unless
      * the channel is closed first. */
-    int (*admit)(struct channel *c, const struct client_message *m, char *why, size_t why_size);
+    int (*admit)(struct channel *channel, const struct client_message *message, char *why, size_t why_size);
     /* rows: `count` rows of the kind's schema. For the last response of a request, c->request is already NULL, and the
      * service does not use the channel afterwards, except within channel_receive. */
-    void (*respond)(struct channel *c, const struct client_message *m, const void *rows, uint32_t count);
+    void (*respond)(struct channel *channel, const struct client_message *message, const void *rows, uint32_t count);
     /* Sends `bytes`, which lie in `buffer`, as one DATA response, and frees the buffer. Returns false and does neither
      * if the client or the node lacks the space for it. May be NULL. */
-    bool (*take_data)(struct channel *c, uint8_t *buffer, const uint8_t *bytes, size_t size);
+    bool (*take_data)(struct channel *channel, uint8_t *buffer, const uint8_t *bytes, size_t size);
     /* Whether responses should pause until channel_drained. */
-    bool (*is_full)(struct channel *c);
+    bool (*is_full)(struct channel *channel);
     /* From now on, at most this many bytes may be read at a time; 0: none. */
-    void (*read)(struct channel *c, size_t most);
+    void (*read)(struct channel *channel, size_t most);
     /* Closes the connection after the responses that are queued. */
-    void (*cut_off)(struct channel *c);
+    void (*cut_off)(struct channel *channel);
 };
 
 /* The knowledge that a node has of the program at the other end of a connection (old_clients.c). */
@@ -88,17 +88,17 @@ struct channel { /* embedded in its carrier */
     struct intake_source source; /* while its body is being received */
 };
 
-void channel_init(struct channel *a, struct service *s, const struct channel_events *events,
+void channel_init(struct channel *channel, struct service *s, const struct channel_events *events,
                   struct principal *principal, const char *caller);
 /* Takes a request, or a part of its body. ERR_PROTOCOL: the message is out of place. */
-int channel_receive(struct channel *a, const struct client_message *m);
+int channel_receive(struct channel *channel, const struct client_message *message);
 /* All messages of one read have been passed. kept: the buffered bytes of an incomplete message. */
-void channel_read_done(struct channel *a, size_t kept);
+void channel_read_done(struct channel *channel, size_t kept);
 /* Pauses the responses of a get or a watch until channel_drained. Returns false for any other request. */
-bool channel_pause(struct channel *a);
-void channel_drained(struct channel *a);
+bool channel_pause(struct channel *channel);
+void channel_drained(struct channel *channel);
 /* The client is gone. Abandons the request if possible; otherwise it completes without a response. */
-void channel_close(struct channel *a);
+void channel_close(struct channel *channel);
 
 struct service_tuning {
     uint32_t intake_bytes; /* received from all clients and not yet stored; beyond this, clients take turns */

@@ -36,27 +36,30 @@ static void refuse(struct service_request *r, int status) {
  * Validates the name and the key range, or refuses the request. Spaces follow the naming rules of files, so that one
  * prefix right covers both.
  */
-static bool validate_request(struct service_request *r, const struct client_message *m) {
+static bool validate_request(struct service_request *r, const struct client_message *message) {
     struct name name;
-    bool valid = name_parse(m->u.space.name.bytes, m->u.space.name.size, &name) == 0 && !name_has_controls(&name);
-    bool is_query = m->kind == CLIENT_KEYS || m->kind == CLIENT_WATCH;
+    bool valid =
+        name_parse(message->u.space.name.bytes, message->u.space.name.size, &name) == 0 && !name_has_controls(&name);
+    bool is_query = message->kind == CLIENT_KEYS || message->kind == CLIENT_WATCH;
     if (!valid) {
         request_refuse(r, ERR_INVALID,
                        "invalid space name: it must be a file name of at most 96 bytes, without control characters");
-    } else if (is_query && !space_keys_valid(&m->u.space.keys)) {
-        request_refuse(r, ERR_INVALID, "invalid key or range: the end of a range must sort after its start");
-        valid = false;
+        return false;
     }
-    return valid;
+    if (is_query && !space_keys_valid(&message->u.space.keys)) {
+        request_refuse(r, ERR_INVALID, "invalid key or range: the end of a range must sort after its start");
+        return false;
+    }
+    return true;
 }
 
 /* ---- single requests --------------------------------------------------------------------------------------------- */
 
-static void response(struct service_request *r, enum client_kind kind, const struct space_response *a,
-                     struct rows_reader *rows, bool last) {
+static void send_rows(struct service_request *r, enum client_kind kind, const struct space_response *response,
+                      struct rows_reader *rows, bool last) {
     struct space_row *all = calloc(rows->left + 1, sizeof(*all));
     uint32_t count = 0;
-    const struct client_message m = {.kind = kind, .u.answer = *a};
+    const struct client_message m = {.kind = kind, .u.answer = *response};
     CHECK(all);
     while (rows_next(rows, &all[count]) == 0) {
         count++;
@@ -69,33 +72,33 @@ static void response(struct service_request *r, enum client_kind kind, const str
     free(all);
 }
 
-static void on_response(void *ctx, int status, const struct space_response *a, struct rows_reader *rows) {
+static void on_response(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
     char reason[SPACE_REASON_SIZE];
-    if (a && status == ERR_INVALID) {
+    if (response && status == ERR_INVALID) {
         (void)snprintf(reason, sizeof(reason), "that revision does not exist yet: the space is at revision %" PRIu64,
-                       a->revision);
+                       response->revision);
         request_refuse(ctx, status, reason);
-    } else if (a && status && space_excess_reason(*rows, reason)) {
+    } else if (response && status && space_excess_reason(*rows, reason)) {
         request_refuse(ctx, status, reason);
     } else if (status) {
         refuse(ctx, status);
     } else {
-        response(ctx, CLIENT_SPACE_REPLY, a, rows, true);
+        send_rows(ctx, CLIENT_SPACE_REPLY, response, rows, true);
     }
 }
 
-static void keys_begin(struct service_request *r, const struct client_message *m) {
-    const struct query q = {.space = m->u.space.name,
-                            .keys = m->u.space.keys,
-                            .after_key = m->u.space.after,
-                            .revision = m->u.space.revision,
-                            .limit = m->u.space.limit};
-    if (validate_request(r, m)) {
-        spaces_read(r->node->spaces, &q, m->u.space.stale ? SPACES_STALE : SPACES_NOW, on_response, r);
+static void keys_begin(struct service_request *r, const struct client_message *message) {
+    const struct query q = {.space = message->u.space.name,
+                            .keys = message->u.space.keys,
+                            .after_key = message->u.space.after,
+                            .revision = message->u.space.revision,
+                            .limit = message->u.space.limit};
+    if (validate_request(r, message)) {
+        spaces_read(r->node->spaces, &q, message->u.space.stale ? SPACES_STALE : SPACES_NOW, on_response, r);
     }
 }
 
-static void response_status(void *ctx, int status) {
+static void reply_status(void *ctx, int status) {
     const struct files_result result = {0};
     if (status) {
         refuse(ctx, status);
@@ -104,9 +107,9 @@ static void response_status(void *ctx, int status) {
     }
 }
 
-static void renew_begin(struct service_request *r, const struct client_message *m) {
-    if (validate_request(r, m)) {
-        spaces_renew(r->node->spaces, m->u.space.name, m->u.space.lease, response_status, r);
+static void renew_begin(struct service_request *r, const struct client_message *message) {
+    if (validate_request(r, message)) {
+        spaces_renew(r->node->spaces, message->u.space.name, message->u.space.lease, reply_status, r);
     }
 }
 
@@ -115,43 +118,48 @@ static void have_set(void *ctx, int status) {
         request_refuse(ctx, status,
                        "the space still has keys or leases; use 'shoal space rm --all' to remove the keys too");
     } else {
-        response_status(ctx, status);
+        reply_status(ctx, status);
     }
 }
 
-static void set_begin(struct service_request *r, const struct client_message *m) {
-    if (validate_request(r, m)) {
-        spaces_set(r->node->spaces, m->u.space.name, m->u.space.bytes_max, m->u.space.removes, have_set, r);
+static void set_begin(struct service_request *r, const struct client_message *message) {
+    if (validate_request(r, message)) {
+        spaces_set(r->node->spaces, message->u.space.name, message->u.space.bytes_max, message->u.space.removes,
+                   have_set, r);
     }
 }
 
 /* ---- transactions ------------------------------------------------------------------------------------------------ */
 
-static void transacted(void *ctx, int status, const struct space_response *a, struct rows_reader *rows) {
-    if (status == 0 && !a->held) {
+static void transacted(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
+    if (status == 0 && !response->held) {
         audit_unmet(ctx);
     }
     if (status == ERR_UNAVAILABLE) {
         request_refuse(ctx, ERR_UNSURE,
                        "no quorum responded before the timeout: the change may have been applied, or may still be");
     } else {
-        on_response(ctx, status, a, rows);
+        on_response(ctx, status, response, rows);
     }
 }
 
 /* The result for an id or a key is stored for a day. A reader must not fill the disks, and may safely repeat a read. */
-static void transact_begin(struct service_request *r, const struct client_message *m) {
+static void transact_begin(struct service_request *r, const struct client_message *message) {
     static const struct idempotency_key no_key;
-    const bool writes = r->may_change_space;
-    if (validate_request(r, m)) {
-        r->work = spaces_transact(r->node->spaces, m->u.space.name, writes ? m->u.space.once : 0,
-                                  writes ? &r->channel->key : &no_key, transacted, r);
+    if (!validate_request(r, message)) {
+        return;
+    }
+    if (r->may_change_space) {
+        r->work = spaces_transact(r->node->spaces, message->u.space.name, message->u.space.once, &r->channel->key,
+                                  transacted, r);
+    } else {
+        r->work = spaces_transact(r->node->spaces, message->u.space.name, 0, &no_key, transacted, r);
     }
 }
 
-static void transact_input(struct service_request *r, const struct client_message *m) {
-    if (m->kind == CLIENT_DATA) {
-        spaces_add_steps(r->work, m->u.data.bytes, m->u.data.size);
+static void transact_input(struct service_request *r, const struct client_message *message) {
+    if (message->kind == CLIENT_DATA) {
+        spaces_add_steps(r->work, message->u.data.bytes, message->u.data.size);
         return;
     }
     int rc = spaces_end_steps(r->work);
@@ -174,24 +182,24 @@ static void transact_abandon(struct service_request *r) {
 
 /* ---- watches ----------------------------------------------------------------------------------------------------- */
 
-static void changed(void *ctx, int status, const struct space_response *a, struct rows_reader *rows) {
+static void changed(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
     struct service_request *r = ctx;
-    (void)status; /* it is also in `a` */
-    response(r, CLIENT_CHANGES, a, rows, false);
+    (void)status; /* it is also in the response */
+    send_rows(r, CLIENT_CHANGES, response, rows, false);
     if (request_is_full(r)) {
         spaces_watch_hold(r->work, true);
     }
 }
 
-static void watch_begin(struct service_request *r, const struct client_message *m) {
-    if (validate_request(r, m)) {
-        r->work =
-            spaces_watch(r->node->spaces, &(const struct spaces_watch_params){.space = m->u.space.name,
-                                                                              .keys = m->u.space.keys,
-                                                                              .revision = m->u.space.revision,
-                                                                              .incarnation = m->u.space.incarnation,
-                                                                              .changed = changed,
-                                                                              .ctx = r});
+static void watch_begin(struct service_request *r, const struct client_message *message) {
+    if (validate_request(r, message)) {
+        r->work = spaces_watch(r->node->spaces,
+                               &(const struct spaces_watch_params){.space = message->u.space.name,
+                                                                   .keys = message->u.space.keys,
+                                                                   .revision = message->u.space.revision,
+                                                                   .incarnation = message->u.space.incarnation,
+                                                                   .changed = changed,
+                                                                   .ctx = r});
     }
 }
 
@@ -227,7 +235,9 @@ static void listed(void *ctx, int status, const struct space_entry *entries, uin
         row->state = entries[i].state;
         space_id_of(row->name, &row->id);
         row->watchers = spaces_watchers(r->node->spaces, &row->id);
-        visible += rights_cover_space(&r->channel->principal->rights, row->name);
+        if (rights_cover_space(&r->channel->principal->rights, row->name)) {
+            visible++;
+        }
     }
     if (status) {
         refuse(r, status);
@@ -241,14 +251,14 @@ static void listed(void *ctx, int status, const struct space_entry *entries, uin
     free(rows);
 }
 
-static void spaces_begin(struct service_request *r, const struct client_message *m) {
-    spaces_list(r->node->spaces, m->u.spaces.from_start ? NULL : &m->u.spaces.id, CLIENT_LIST_MAX, lists_current(r),
-                listed, r);
+static void spaces_begin(struct service_request *r, const struct client_message *message) {
+    spaces_list(r->node->spaces, message->u.spaces.from_start ? NULL : &message->u.spaces.id, CLIENT_LIST_MAX,
+                lists_current(r), listed, r);
 }
 
 /* Only an admin sets a quota, but the last holder of a lock removes its empty space. */
-static bool sets_quota(const struct client_message *m) {
-    return !m->u.space.removes;
+static bool sets_quota(const struct client_message *message) {
+    return !message->u.space.removes;
 }
 
 static const struct operation operations[] = {

@@ -32,22 +32,30 @@ struct status_work {
 
 int telemetry_decode_frame(const uint8_t *frame, size_t size, struct client_message *out,
                            struct rows_reader *ret_rows) {
-    return size < FRAME_PREFIX_SIZE ? ERR_PROTOCOL
-                                    : client_decode(frame + FRAME_PREFIX_SIZE, size - FRAME_PREFIX_SIZE, out, ret_rows);
+    if (size < FRAME_PREFIX_SIZE) {
+        return ERR_PROTOCOL;
+    }
+    return client_decode(frame + FRAME_PREFIX_SIZE, size - FRAME_PREFIX_SIZE, out, ret_rows);
 }
 
 /* ---- this node's view -------------------------------------------------------------------------------------------- */
 
 /* For a STATUS or an ARCS. */
-static int describe(const struct service_params *node, const struct client_message *m, struct status_response *out) {
-    *out = (struct status_response){.head.kind = client_response_kind(m->kind)};
-    if (m->kind == CLIENT_ARCS) {
+static int describe(const struct service_params *node, const struct client_message *message,
+                    struct status_response *out) {
+    *out = (struct status_response){.head.kind = client_response_kind(message->kind)};
+    if (message->kind == CLIENT_ARCS) {
         out->rows = calloc(TELEMETRY_ARCS_MAX, sizeof(struct arc_view));
-        return out->rows ? roster_arcs(node->roster, m->u.arcs.first, out->rows, &out->count, &out->head.u.list.more)
-                         : ERR_NOMEM;
+        if (!out->rows) {
+            return ERR_NOMEM;
+        }
+        return roster_arcs(node->roster, message->u.arcs.first, out->rows, &out->count, &out->head.u.list.more);
     }
     out->rows = calloc(ROSTER_STATUS_ROWS_MAX, sizeof(struct client_member));
-    return out->rows ? roster_status(node->roster, &out->head, out->rows, &out->count) : ERR_NOMEM;
+    if (!out->rows) {
+        return ERR_NOMEM;
+    }
+    return roster_status(node->roster, &out->head, out->rows, &out->count);
 }
 
 static void reply_to_peer(struct peers_call *call, const struct client_message *head, const void *rows,
@@ -63,13 +71,14 @@ static void facts_for_peer(void *ctx, struct facts *facts) {
     reply_to_peer(ctx, &(struct client_message){.kind = CLIENT_STATUS_DETAILS_REPLY}, facts->items, facts->count);
 }
 
-void status_serve_peer(const struct service_params *node, struct peers_call *call, const struct client_message *m) {
+void status_serve_peer(const struct service_params *node, struct peers_call *call,
+                       const struct client_message *message) {
     struct status_response response;
-    if (m->kind == CLIENT_STATUS_DETAILS) {
+    if (message->kind == CLIENT_STATUS_DETAILS) {
         roster_facts(node->roster, facts_for_peer, call);
         return;
     }
-    int rc = describe(node, m, &response);
+    int rc = describe(node, message, &response);
     if (rc) {
         peers_reply(call, rc, NULL, 0);
     } else {
@@ -99,8 +108,10 @@ static void reply_locally(struct service_request *r) {
     struct status_response response;
     int rc = describe(r->node, &((const struct status_work *)r->work)->request, &response);
     status_release(r);
-    if (rc) {
-        request_refuse(r, rc, rc == ERR_UNAVAILABLE ? "the node is still starting; retry in a moment" : err_text(rc));
+    if (rc == ERR_UNAVAILABLE) {
+        request_refuse(r, rc, "the node is still starting; retry in a moment");
+    } else if (rc) {
+        request_refuse(r, rc, err_text(rc));
     } else {
         request_reply_rows(r, &response.head, response.rows, response.count);
     }
@@ -117,21 +128,32 @@ static void members_polled(void *ctx, struct facts *facts) {
     }
 }
 
+static size_t row_size_of(enum client_kind kind) {
+    switch (kind) {
+    case CLIENT_STATUS_REPLY:
+        return sizeof(struct client_member);
+    case CLIENT_ARCS_REPLY:
+        return sizeof(struct arc_view);
+    default:
+        return sizeof(struct fact);
+    }
+}
+
 static int decode_response(enum client_kind kind, const uint8_t *frame, size_t size, struct status_response *out) {
     struct rows_reader reader = {0};
     int rc = telemetry_decode_frame(frame, size, &out->head, &reader);
     if (rc || out->head.kind != kind || (kind == CLIENT_STATUS_REPLY && reader.left > ROSTER_STATUS_ROWS_MAX)) {
         return ERR_PROTOCOL;
     }
-    size_t row_size = kind == CLIENT_STATUS_REPLY ? sizeof(struct client_member)
-                      : kind == CLIENT_ARCS_REPLY ? sizeof(struct arc_view)
-                                                  : sizeof(struct fact);
+    const size_t row_size = row_size_of(kind);
     out->rows = calloc(reader.left + 1, row_size); /* the decoder limits the count */
-    rc = out->rows ? 0 : ERR_NOMEM;
-    while (rc == 0 && reader.left > 0) {
-        rc = rows_next(&reader, (uint8_t *)out->rows + row_size * out->count++);
+    if (!out->rows) {
+        return ERR_NOMEM;
     }
-    return rc;
+    for (; reader.left > 0; out->count++) {
+        TRY(rows_next(&reader, (uint8_t *)out->rows + row_size * out->count));
+    }
+    return 0;
 }
 
 static void observer_responded(void *ctx, int status, const uint8_t *body, size_t size) {
@@ -143,7 +165,12 @@ static void observer_responded(void *ctx, int status, const uint8_t *body, size_
     if (is_overloaded) { /* I14: a poll from here would dial every member. */
         status_release(r);
         request_refuse(r, ERR_BUSY, "the node that gathers the status is overloaded; retry later");
-    } else if (status != 0 || decode_response(kind, body, size, &response) != 0) {
+        return;
+    }
+    if (status == 0) {
+        status = decode_response(kind, body, size, &response);
+    }
+    if (status) {
         roster_facts(r->node->roster, members_polled, r);
     } else if (kind == CLIENT_STATUS_DETAILS_REPLY) {
         reply_facts(r, &(struct facts){.items = response.rows, .count = response.count, .capacity = response.count});
@@ -157,23 +184,26 @@ static void observer_responded(void *ctx, int status, const uint8_t *body, size_
     free(response.rows);
 }
 
-static void status_begin(struct service_request *r, const struct client_message *m) {
+static void status_begin(struct service_request *r, const struct client_message *message) {
     bool is_partial = peers_view_is_partial(r->node->peers);
-    uint32_t observer = is_partial ? peers_best_observer(r->node->peers) : 0;
+    uint32_t observer = 0;
+    if (is_partial) {
+        observer = peers_best_observer(r->node->peers);
+    }
     r->work = malloc(sizeof(struct status_work));
     if (!r->work) {
         request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
         return;
     }
-    *(struct status_work *)r->work = (struct status_work){*m, observer};
+    *(struct status_work *)r->work = (struct status_work){*message, observer};
     if (observer != 0) {
         struct buf frame;
         buf_init(&frame, PEER_BODY_MAX);
-        client_encode(m, &frame);
+        client_encode(message, &frame);
         (void)peers_request(r->node->peers, observer, LANE_CONTROL, OP_TELEMETRY, &frame, OBSERVER_TIMEOUT_MS,
                             observer_responded, r);
         buf_release(&frame);
-    } else if (is_partial || m->kind == CLIENT_STATUS_DETAILS) {
+    } else if (is_partial || message->kind == CLIENT_STATUS_DETAILS) {
         roster_facts(r->node->roster, members_polled, r);
     } else {
         reply_locally(r);

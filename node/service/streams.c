@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/service/streams_internal.h"
 
@@ -24,7 +25,10 @@ static struct request_stream *stream_of(struct channel *channel) {
 static struct request_stream *stream_find(struct connection *c, uint64_t id) {
     struct request_stream *s;
     HASH_FIND(hh, c->streams, &id, sizeof(id), s);
-    return s && !s->cancelled ? s : NULL;
+    if (!s || s->cancelled) {
+        return NULL;
+    }
+    return s;
 }
 
 static void stream_wait(struct request_stream *s, enum stream_wait wait) {
@@ -56,9 +60,11 @@ static void schedule(struct connection *c, uint64_t delay_ms) {
 /* ---- the end of a stream ---------------------------------------------------------------------------------------- */
 
 static void read_done(struct request_stream *s) {
-    CHECK(!s->reading || s->connection->reads >= s->weight);
-    s->connection->reads -= s->reading ? s->weight : 0;
-    s->reading = false;
+    if (s->reading) {
+        CHECK(s->connection->reads >= s->weight);
+        s->connection->reads -= s->weight;
+        s->reading = false;
+    }
 }
 
 static void stream_end(struct request_stream *s) {
@@ -90,11 +96,11 @@ static void stream_cancel(struct request_stream *s) {
 }
 
 /* The stream may be gone afterwards. */
-static int stream_deliver(struct request_stream *s, const struct client_message *m) {
+static int stream_deliver(struct request_stream *s, const struct client_message *message) {
     struct connection *c = s->connection;
     CHECK(!c->in_use);
     c->in_use = s;
-    int rc = channel_receive(&s->channel, m);
+    int rc = channel_receive(&s->channel, message);
     c->in_use = NULL;
     if (s->ended) {
         free(s);
@@ -122,17 +128,19 @@ static void pause_all_if_full(struct connection *c) {
     }
     c->all_paused = true;
     for (struct request_stream *s = c->streams; s; s = s->hh.next) {
-        if (channel_pause(&s->channel) && s->responded < s->window) {
+        const bool is_paused = channel_pause(&s->channel);
+        if (is_paused && s->responded < s->window) {
             stream_wait(s, STREAM_WAITS_FOR_SPACE);
         }
     }
 }
 
-static void stream_respond(struct channel *channel, const struct client_message *m, const void *rows, uint32_t count) {
+static void stream_respond(struct channel *channel, const struct client_message *message, const void *rows,
+                           uint32_t count) {
     struct request_stream *s = stream_of(channel);
     struct connection *c = s->connection;
     if (!s->cancelled) {
-        s->responded += output_send(c, s->id, m, rows, count);
+        s->responded += output_send(c, s->id, message, rows, count);
     }
     if (!channel->request) {
         stream_end(s);
@@ -147,8 +155,10 @@ static void stream_respond(struct channel *channel, const struct client_message 
 static bool stream_take_data(struct channel *channel, uint8_t *buffer, const uint8_t *bytes, size_t size) {
     struct request_stream *s = stream_of(channel);
     struct connection *c = s->connection;
-    if (!s->has_large_window || s->cancelled || s->responded + size / 2 > s->window ||
-        account_check(&c->account, RESOURCE_UNSENT_BYTES, size) != ACCOUNT_FITS) {
+    if (!s->has_large_window || s->cancelled || s->responded + size / 2 > s->window) {
+        return false;
+    }
+    if (account_check(&c->account, RESOURCE_UNSENT_BYTES, size) != ACCOUNT_FITS) {
         return false;
     }
     s->responded += output_send_data(c, s->id, buffer, bytes, size);
@@ -169,17 +179,20 @@ static void stream_cut_off(struct channel *channel) {
 /* ---- starting and resuming -------------------------------------------------------------------------------------- */
 
 static void stream_resume(struct request_stream *s) {
-    if (s->wait != STREAM_WAITS_TO_START && !stream_is_full(&s->channel)) {
+    if (s->wait == STREAM_WAITS_TO_START) {
+        return;
+    }
+    if (!stream_is_full(&s->channel)) {
         s->connection->all_paused = false;
         channel_drained(&s->channel);
     }
 }
 
-static int stream_start(struct request_stream *s, const struct client_message *m) {
+static int stream_start(struct request_stream *s, const struct client_message *message) {
     s->reading = s->weight > 0;
     s->connection->reads += s->weight;
     s->connection->all_paused = false;
-    return stream_deliver(s, m);
+    return stream_deliver(s, message);
 }
 
 static void start_deferred(struct request_stream *s) {
@@ -209,29 +222,35 @@ static void streams_fire(struct timer *t) {
 }
 
 /* A get counts until its first response, because an inline file is sent whether the get is paused or not. */
-static uint32_t read_weight(const struct operation *op, const struct client_message *m) {
-    if (!op || op->input || m->kind == CLIENT_WATCH) {
+static uint32_t read_weight(const struct operation *op, const struct client_message *message) {
+    if (!op || op->input || message->kind == CLIENT_WATCH) {
         return 0;
     }
-    if (m->kind == CLIENT_GET || (m->kind == CLIENT_KEYS && m->u.space.keys.span == SPACE_ONE)) {
+    if (message->kind == CLIENT_GET || (message->kind == CLIENT_KEYS && message->u.space.keys.span == SPACE_ONE)) {
         return 1;
     }
-    if (m->kind == CLIENT_FS_QUERY) {
-        const uint8_t fs_op = m->u.fs.request.op;
-        return fs_op == FS_LOOKUP || fs_op == FS_GETATTR ? 1 : PAGE_WEIGHT;
+    if (message->kind == CLIENT_FS_QUERY) {
+        const uint8_t fs_op = message->u.fs.request.op;
+        if (fs_op == FS_LOOKUP || fs_op == FS_GETATTR) {
+            return 1;
+        }
+        return PAGE_WEIGHT;
     }
-    enum client_kind response = client_response_kind(m->kind);
-    return client_schema(response)->rows || response == CLIENT_TEXT ? PAGE_WEIGHT : 0;
+    enum client_kind response = client_response_kind(message->kind);
+    if (client_schema(response)->rows || response == CLIENT_TEXT) {
+        return PAGE_WEIGHT;
+    }
+    return 0;
 }
 
 /* Returns false if the request is not admitted, and so will be refused as soon as it starts, or if there
  * is no memory to keep it. */
-static bool stream_defer(struct request_stream *s, const struct client_message *m) {
+static bool stream_defer(struct request_stream *s, const struct client_message *message) {
     char why[CLIENT_MESSAGE_MAX];
-    if (stream_admit(&s->channel, m, why, sizeof(why)) != 0) {
+    if (stream_admit(&s->channel, message, why, sizeof(why)) != 0) {
         return false;
     }
-    client_encode(m, &s->request);
+    client_encode(message, &s->request);
     if (s->request.error) {
         buf_release(&s->request);
         return false;
@@ -240,7 +259,7 @@ static bool stream_defer(struct request_stream *s, const struct client_message *
     return true;
 }
 
-static int stream_open(struct connection *c, const struct client_message *m) {
+static int stream_open(struct connection *c, const struct client_message *message) {
     static const struct channel_events events = {.admit = stream_admit,
                                                  .respond = stream_respond,
                                                  .take_data = stream_take_data,
@@ -248,9 +267,9 @@ static int stream_open(struct connection *c, const struct client_message *m) {
                                                  .read = stream_read,
                                                  .cut_off = stream_cut_off};
     const struct multiplex_open open = c->opening;
-    const struct operation *op = service_operation(m->kind);
+    const struct operation *op = service_operation(message->kind);
     c->opening.id = 0;
-    if (!op && m->kind != CLIENT_NOTHING) {
+    if (!op && message->kind != CLIENT_NOTHING) {
         return ERR_PROTOCOL;
     }
     struct request_stream *s = calloc(1, sizeof(*s));
@@ -269,21 +288,22 @@ static int stream_open(struct connection *c, const struct client_message *m) {
     s->channel.crowded = c->params.crowded;
     s->channel.verifies_inline = open.accepts_chunks;
     s->channel.verifies_chunks = open.accepts_chunks && open.window >= MULTIPLEX_CHUNKS_WINDOW;
-    client_profile_learn(&c->client, &open, m);
+    client_profile_learn(&c->client, &open, message);
     s->channel.client = c->client;
     s->channel.has_no_key = open.plain_only;
     s->channel.as_stored = open.as_stored;
-    if (open.key != 0 && client_request_is_keyed(m)) {
-        s->channel.key =
-            (struct idempotency_key){c->session, open.key, open.floor < open.key ? open.floor : open.key, open.retry};
+    if (open.key != 0 && client_request_is_keyed(message)) {
+        s->channel.key = (struct idempotency_key){c->session, open.key, MIN(open.floor, open.key), open.retry};
     }
     HASH_ADD(hh, c->streams, id, sizeof(s->id), s);
-    s->weight = read_weight(op, m);
+    s->weight = read_weight(op, message);
     bool must_wait = c->reads >= READS_MAX || !TAILQ_EMPTY(&c->deferred) || output_is_full(c);
-    if (s->weight > 0 && must_wait && stream_defer(s, m)) {
-        return 0;
+    if (s->weight > 0 && must_wait) {
+        if (stream_defer(s, message)) {
+            return 0;
+        }
     }
-    return stream_start(s, m);
+    return stream_start(s, message);
 }
 
 /* ---- frames of the client --------------------------------------------------------------------------------------- */
@@ -300,43 +320,50 @@ static void show_liveness(struct connection *c) {
 
 void streams_read_done(struct connection *c) {
     show_liveness(c);
-    struct request_stream *s = c->unreported ? stream_find(c, c->unreported) : NULL;
+    struct request_stream *s = NULL;
+    if (c->unreported) {
+        s = stream_find(c, c->unreported);
+    }
     c->unreported = 0;
     if (s) {
         credit_read_done(s);
     }
 }
 
-static int receive_body(struct connection *c, const struct client_message *m) {
+static int receive_body(struct connection *c, const struct client_message *message) {
     struct request_stream *s = stream_find(c, c->selected_in);
     if (!s) {
-        return c->selected_in != 0 ? 0 : ERR_PROTOCOL;
+        if (c->selected_in == 0) {
+            return ERR_PROTOCOL;
+        }
+        return 0;
     }
-    size_t size = m->kind == CLIENT_DATA ? m->u.data.size : 0;
+    size_t size = message->kind == CLIENT_DATA ? message->u.data.size : 0;
     if (!s->channel.streams || size > s->credit) {
         return ERR_PROTOCOL;
     }
     credit_use(s, size);
-    c->unreported = m->kind == CLIENT_DATA ? s->id : 0;
-    if (m->kind == CLIENT_END) {
+    c->unreported = s->id;
+    if (message->kind == CLIENT_END) {
+        c->unreported = 0;
         credit_end(s);
     }
-    return stream_deliver(s, m);
+    return stream_deliver(s, message);
 }
 
-static int receive_control(struct connection *c, const struct client_message *m) {
-    struct request_stream *s = stream_find(c, m->u.control.id);
-    if (m->u.control.id > c->opened) {
+static int receive_control(struct connection *c, const struct client_message *message) {
+    struct request_stream *s = stream_find(c, message->u.control.id);
+    if (message->u.control.id > c->opened) {
         return ERR_PROTOCOL;
     }
-    if (m->kind == CLIENT_SELECT) {
+    if (message->kind == CLIENT_SELECT) {
         streams_read_done(c);
-        c->selected_in = m->u.control.id;
-    } else if (s && m->kind == CLIENT_CANCEL) {
+        c->selected_in = message->u.control.id;
+    } else if (s && message->kind == CLIENT_CANCEL) {
         stream_cancel(s);
     } else if (s) {
         bool starved = s->responded >= s->window;
-        s->window = m->u.control.bytes < UINT64_MAX - s->window ? s->window + m->u.control.bytes : UINT64_MAX;
+        s->window += MIN(message->u.control.bytes, UINT64_MAX - s->window);
         if (starved) {
             stream_resume(s);
         }
@@ -344,26 +371,26 @@ static int receive_control(struct connection *c, const struct client_message *m)
     return 0;
 }
 
-int streams_receive(struct connection *c, const struct client_message *m) {
+int streams_receive(struct connection *c, const struct client_message *message) {
     if (c->opening.id != 0) {
-        return stream_open(c, m);
+        return stream_open(c, message);
     }
-    switch (m->kind) {
+    switch (message->kind) {
     case CLIENT_OPEN:
-        if (m->u.open.id <= c->opened || m->u.open.key > MULTIPLEX_KEY_MAX) {
+        if (message->u.open.id <= c->opened || message->u.open.key > MULTIPLEX_KEY_MAX) {
             return ERR_PROTOCOL;
         }
         streams_read_done(c);
-        c->opening = m->u.open;
-        c->opened = c->selected_in = m->u.open.id;
+        c->opening = message->u.open;
+        c->opened = c->selected_in = message->u.open.id;
         return 0;
     case CLIENT_SELECT:
     case CLIENT_CANCEL:
     case CLIENT_CREDIT:
-        return receive_control(c, m);
+        return receive_control(c, message);
     case CLIENT_DATA:
     case CLIENT_END:
-        return receive_body(c, m);
+        return receive_body(c, message);
     case CLIENT_PING:
         (void)output_send(c, 0, &(const struct client_message){.kind = CLIENT_PONG}, NULL, 0);
         return 0;

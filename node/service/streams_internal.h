@@ -62,8 +62,9 @@ struct connection {
     struct authorization acts_for; /* `decided` is NULL unless the connection acts for another client */
     char acting_caller[ACCESS_CALLER_SIZE];
     uint8_t client_session[MULTIPLEX_SESSION_SIZE];
+    uint64_t session; /* the client number of its idempotency keys */
 
-    uint64_t session;                /* the client number of its idempotency keys */
+    /* streams.c */
     struct request_stream *streams;  /* by id */
     struct request_stream *in_use;   /* it must not be freed now */
     struct multiplex_open opening;   /* id != 0: the next frame is the request */
@@ -76,16 +77,19 @@ struct connection {
     struct request_streams blocked;  /* STREAM_WAITS_FOR_SPACE */
     struct request_streams deferred; /* STREAM_WAITS_TO_START */
     struct timer timer;              /* resumes and starts those */
-    size_t unused_credit;            /* of its uploads, beyond their initial credit */
-    uint32_t trials;                 /* uploads that are UPLOAD_ON_TRIAL */
-    struct request_streams queued;   /* UPLOAD_QUEUED */
     uint64_t pong_ms;                /* of the last PONG without a PING */
-    struct timer trial_timer;        /* runs while there are such */
+
+    /* credit.c */
+    size_t unused_credit;          /* of its uploads, beyond their initial credit */
+    uint32_t trials;               /* uploads that are UPLOAD_ON_TRIAL */
+    struct request_streams queued; /* UPLOAD_QUEUED */
+    struct timer trial_timer;      /* runs while there are such */
 };
 
 /* output.c */
 /* Sends a message of request `id`, or of none if that is 0. Returns the size of its frame. */
-size_t output_send(struct connection *c, uint64_t id, const struct client_message *m, const void *rows, uint32_t count);
+size_t output_send(struct connection *c, uint64_t id, const struct client_message *message, const void *rows,
+                   uint32_t count);
 /* The same for DATA. `buffer` is NULL, or it holds the bytes and is taken over. */
 size_t output_send_data(struct connection *c, uint64_t id, uint8_t *buffer, const uint8_t *bytes, size_t size);
 bool output_is_full(const struct connection *c);
@@ -96,7 +100,7 @@ void output_read(struct connection *c, size_t most);
 void streams_init(struct connection *c);
 /* discard: as for connection_discard. */
 void streams_release(struct connection *c, bool discard);
-int streams_receive(struct connection *c, const struct client_message *m); /* ERR_PROTOCOL, ERR_NOMEM */
+int streams_receive(struct connection *c, const struct client_message *message); /* ERR_PROTOCOL, ERR_NOMEM */
 void streams_read_done(struct connection *c);
 void streams_drained(struct connection *c);
 
@@ -113,7 +117,7 @@ void credit_release(struct request_stream *s);
 
 /* admission.c */
 /* The `admit` event of a stream's channel: charges the request to the connection. */
-int stream_admit(struct channel *channel, const struct client_message *m, char *why, size_t why_size);
+int stream_admit(struct channel *channel, const struct client_message *message, char *why, size_t why_size);
 void stream_release_charges(struct request_stream *s);
 
 #endif

@@ -6,9 +6,9 @@
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
 
-static void vouch_begin(struct service_request *r, const struct client_message *m) {
+static void vouch_begin(struct service_request *r, const struct client_message *message) {
     int rc = roster_vouch(r->node->roster);
-    (void)m;
+    (void)message;
     if (rc == ERR_STALE) {
         request_refuse(r, ERR_REFUSED,
                        "this directory lacks writes that the node has acknowledged, so it must be rebuilt from other "
@@ -50,8 +50,8 @@ static void metrics_begin(struct service_request *r, const struct client_message
     buf_release(&text);
 }
 
-static void scrub_begin(struct service_request *r, const struct client_message *m) {
-    int rc = chunks_scrub(r->node->chunks, m->u.scrub.now, m->u.scrub.rate_bytes);
+static void scrub_begin(struct service_request *r, const struct client_message *message) {
+    int rc = chunks_scrub(r->node->chunks, message->u.scrub.now, message->u.scrub.rate_bytes);
     if (rc) {
         request_refuse(r, rc, "the node is still starting; retry in a moment");
     } else {
@@ -59,12 +59,13 @@ static void scrub_begin(struct service_request *r, const struct client_message *
     }
 }
 
-static void invite_begin(struct service_request *r, const struct client_message *m) {
-    if (m->u.invite.expires_ms == 0 || m->u.invite.uses == 0) {
+static void invite_begin(struct service_request *r, const struct client_message *message) {
+    if (message->u.invite.expires_ms == 0 || message->u.invite.uses == 0) {
         request_refuse(r, ERR_INVALID, "a ticket needs a lifetime above zero and at least one use");
     } else {
-        const struct invitation invitation = {
-            .lasts_ms = m->u.invite.expires_ms, .uses = m->u.invite.uses, .creator = r->channel->principal->id};
+        const struct invitation invitation = {.lasts_ms = message->u.invite.expires_ms,
+                                              .uses = message->u.invite.uses,
+                                              .creator = r->channel->principal->id};
         roster_invite(r->node->roster, &invitation, request_reply_ticket, r);
     }
 }
@@ -81,8 +82,8 @@ static void tickets_listed(void *ctx, int status, const struct client_ticket *ti
     }
 }
 
-static void tickets_begin(struct service_request *r, const struct client_message *m) {
-    roster_tickets(r->node->roster, m, tickets_listed, r);
+static void tickets_begin(struct service_request *r, const struct client_message *message) {
+    roster_tickets(r->node->roster, message, tickets_listed, r);
 }
 
 static void changed(void *ctx, int status, const char *message) {
@@ -95,18 +96,21 @@ static void changed(void *ctx, int status, const char *message) {
     request_result(ctx, &result);
 }
 
-static void revoke_begin(struct service_request *r, const struct client_message *m) {
-    roster_revoke(r->node->roster, m->u.tickets.id, changed, r);
+static void revoke_begin(struct service_request *r, const struct client_message *message) {
+    roster_revoke(r->node->roster, message->u.tickets.id, changed, r);
 }
 
-static bool checks_domain(const struct client_message *m) {
-    return m->u.member.action == CLIENT_MAY_STOP_HOST || m->u.member.action == CLIENT_MAY_STOP_ZONE;
+static bool checks_domain(const struct client_message *message) {
+    return message->u.member.action == CLIENT_MAY_STOP_HOST || message->u.member.action == CLIENT_MAY_STOP_ZONE;
 }
 
-static void member_begin(struct service_request *r, const struct client_message *m) {
-    if (!checks_domain(m) || request_needs(r, FEATURE_STOP_DOMAINS)) {
-        roster_change(r->node->roster, m, changed, r);
+static void member_begin(struct service_request *r, const struct client_message *message) {
+    if (checks_domain(message)) {
+        if (!request_needs(r, FEATURE_STOP_DOMAINS)) {
+            return;
+        }
     }
+    roster_change(r->node->roster, message, changed, r);
 }
 
 static void replicas_decided(void *ctx, int status, const char *message,
@@ -118,36 +122,37 @@ static void replicas_decided(void *ctx, int status, const char *message,
     }
 }
 
-static void replicas_begin(struct service_request *r, const struct client_message *m) {
-    roster_set_replicas(r->node->roster, m->u.replicas_set.count, m->u.replicas_set.dry_run, replicas_decided, r);
+static void replicas_begin(struct service_request *r, const struct client_message *message) {
+    roster_set_replicas(r->node->roster, message->u.replicas_set.count, message->u.replicas_set.dry_run,
+                        replicas_decided, r);
 }
 
-static void describe_member_change(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+static void describe_member_change(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
     static const char *const verbs[CLIENT_ACTIONS] = {[CLIENT_DRAIN] = "drain",
                                                       [CLIENT_DRAIN_STOP] = "cancel the drain of",
                                                       [CLIENT_DISMISS] = "remove",
                                                       [CLIENT_SET] = "change the settings of"};
-    const char *verb = verbs[m->u.member.action] ? verbs[m->u.member.action] : "change";
-    if (m->u.member.action == CLIENT_MAY_STOP || m->u.member.action == CLIENT_MAY_DRAIN ||
-        m->u.member.action == CLIENT_MAY_DISMISS || checks_domain(m)) {
+    const char *verb = verbs[message->u.member.action] ? verbs[message->u.member.action] : "change";
+    if (message->u.member.action == CLIENT_MAY_STOP || message->u.member.action == CLIENT_MAY_DRAIN ||
+        message->u.member.action == CLIENT_MAY_DISMISS || checks_domain(message)) {
         return;
     }
-    if (m->u.member.node == 0) {
+    if (message->u.member.node == 0) {
         (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s this node", verb);
     } else {
-        (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s node %" PRIu32, verb, m->u.member.node);
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s node %" PRIu32, verb, message->u.member.node);
     }
 }
 
-static void describe_replicas(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
-    if (!m->u.replicas_set.dry_run) {
-        (void)snprintf(out, AUDIT_CHANGE_SIZE, "set the replica count to %u", (unsigned)m->u.replicas_set.count);
+static void describe_replicas(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
+    if (!message->u.replicas_set.dry_run) {
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "set the replica count to %u", (unsigned)message->u.replicas_set.count);
     }
 }
 
-static void describe_revocation(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+static void describe_revocation(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
     char id[HEX_SIZE(TICKET_ID_SIZE)];
-    hex_encode(m->u.tickets.id, TICKET_ID_SIZE, id);
+    hex_encode(message->u.tickets.id, TICKET_ID_SIZE, id);
     (void)snprintf(out, AUDIT_CHANGE_SIZE, "revoke ticket %s", id);
 }
 

@@ -54,10 +54,10 @@ static void count_activity(const struct service_params *node, struct activity *o
     }
 }
 
-static void encode_activity(const struct service_params *node, const struct client_message *m, struct buf *out) {
+static void encode_activity(const struct service_params *node, const struct client_message *message, struct buf *out) {
     struct client_message reply = {.kind = CLIENT_ACTIVITY_REPLY};
     struct activity_event rows[TELEMETRY_EVENTS_MAX];
-    const uint64_t after = m->u.telemetry.started_ms == node->started_ms ? m->u.telemetry.after_event : 0;
+    const uint64_t after = message->u.telemetry.started_ms == node->started_ms ? message->u.telemetry.after_event : 0;
     const uint64_t wall_ms = roster_wall_ms(node->roster);
     uint32_t count = 0;
     count_activity(node, &reply.u.activity);
@@ -90,7 +90,9 @@ static void lost_listed(void *ctx, int status, const struct lost_page *page) {
     struct buf out;
     buf_init(&out, PEER_RELAYED_MAX);
     client_encode_rows(&reply, page->rows, page->count, &out);
-    status = status ? status : out.error;
+    if (status == 0) {
+        status = out.error;
+    }
     peers_reply(ctx, status, out.bytes, status ? 0 : out.size);
     buf_release(&out);
 }
@@ -99,12 +101,15 @@ void service_serve_telemetry(const struct service_params *node, struct peers_cal
                              size_t size) {
     struct client_message m;
     struct buf out;
-    bool is_valid = call->from != 0 && telemetry_decode_frame(body, size, &m, NULL) == 0;
-    if (is_valid && (m.kind == CLIENT_STATUS || m.kind == CLIENT_STATUS_DETAILS || m.kind == CLIENT_ARCS)) {
+    if (call->from == 0 || telemetry_decode_frame(body, size, &m, NULL) != 0) {
+        peers_reply(call, ERR_PROTOCOL, NULL, 0);
+        return;
+    }
+    if (m.kind == CLIENT_STATUS || m.kind == CLIENT_STATUS_DETAILS || m.kind == CLIENT_ARCS) {
         status_serve_peer(node, call, &m);
         return;
     }
-    if (!is_valid || (m.kind != CLIENT_ACTIVITY && m.kind != CLIENT_NODE_METRICS && m.kind != CLIENT_LOST)) {
+    if (m.kind != CLIENT_ACTIVITY && m.kind != CLIENT_NODE_METRICS && m.kind != CLIENT_LOST) {
         peers_reply(call, ERR_PROTOCOL, NULL, 0);
         return;
     }
@@ -127,18 +132,22 @@ void service_serve_telemetry(const struct service_params *node, struct peers_cal
 
 /* ---- forwarding ------------------------------------------------------------------------------------------------- */
 
-static void forward_lost(struct service_request *r, const struct client_message *m, struct rows_reader *page) {
+static void forward_lost(struct service_request *r, const struct client_message *message, struct rows_reader *page) {
     struct lost_row *rows = malloc(LOST_ROWS_MAX * sizeof(*rows));
     uint32_t count = 0;
-    int rc = rows ? 0 : ERR_NOMEM;
-    while (rc == 0 && page->left > 0 && count < LOST_ROWS_MAX) {
-        rc = rows_next(page, &rows[count++]);
+    if (!rows) {
+        request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
+        return;
     }
-    if (rc) {
-        request_refuse(r, rc, err_text(rc));
-    } else {
-        request_reply_rows(r, m, rows, count);
+    for (; page->left > 0 && count < LOST_ROWS_MAX; count++) {
+        int rc = rows_next(page, &rows[count]);
+        if (rc) {
+            request_refuse(r, rc, err_text(rc));
+            goto done;
+        }
     }
+    request_reply_rows(r, message, rows, count);
+done:
     free(rows);
 }
 
@@ -149,7 +158,10 @@ static void member_responded(void *ctx, int status, const uint8_t *body, size_t 
     struct rows_reader rows = {0};
     struct client_message m;
     uint32_t count = 0;
-    int rc = status ? status : telemetry_decode_frame(body, size, &m, &rows);
+    int rc = status;
+    if (rc == 0) {
+        rc = telemetry_decode_frame(body, size, &m, &rows);
+    }
     if (rc != 0 || m.kind != client_response_kind(r->operation->request_kind)) {
         /* Not an error that makes the client fail over, because this node works. */
         request_refuse(r, ERR_REFUSED, "the member did not respond; see 'shoal status'");
@@ -159,26 +171,34 @@ static void member_responded(void *ctx, int status, const uint8_t *body, size_t 
         forward_lost(r, &m, &rows);
         return;
     }
-    while (rows.left > 0 && count < TELEMETRY_EVENTS_MAX && rows_next(&rows, &events[count]) == 0) {
-        count += is_admin || !activity_event_needs_admin(events[count].kind);
+    while (rows.left > 0 && count < TELEMETRY_EVENTS_MAX) {
+        if (rows_next(&rows, &events[count]) != 0) {
+            break;
+        }
+        if (is_admin || !activity_event_needs_admin(events[count].kind)) {
+            count++;
+        }
     }
     request_reply_rows(r, &m, events, count);
 }
 
-static void forward_begin(struct service_request *r, const struct client_message *m) {
-    const struct member *member = members_find(roster_members(r->node->roster), m->u.telemetry.node);
+static void forward_begin(struct service_request *r, const struct client_message *message) {
+    const struct member *member = members_find(roster_members(r->node->roster), message->u.telemetry.node);
     struct buf frame;
     if (!member || member->state == MEMBER_GONE) {
         request_refuse(r, ERR_NOT_FOUND, "the swarm has no such node; see 'shoal status'");
         return;
     }
-    if (memcmp(member->id, r->node->identity->public_key, sizeof(member->id)) != 0 &&
-        !request_needs(r, m->kind == CLIENT_LOST ? FEATURE_LOST_CHUNKS : FEATURE_TELEMETRY)) {
-        return;
+    const bool is_self = memcmp(member->id, r->node->identity->public_key, sizeof(member->id)) == 0;
+    const enum feature feature = message->kind == CLIENT_LOST ? FEATURE_LOST_CHUNKS : FEATURE_TELEMETRY;
+    if (!is_self) {
+        if (!request_needs(r, feature)) {
+            return;
+        }
     }
     buf_init(&frame, PEER_BODY_MAX);
-    client_encode(m, &frame);
-    (void)peers_request(r->node->peers, member->node, m->kind == CLIENT_ACTIVITY ? LANE_CONTROL : LANE_BULK,
+    client_encode(message, &frame);
+    (void)peers_request(r->node->peers, member->node, message->kind == CLIENT_ACTIVITY ? LANE_CONTROL : LANE_BULK,
                         OP_TELEMETRY, &frame, TELEMETRY_TIMEOUT_MS, member_responded, r);
     buf_release(&frame);
 }

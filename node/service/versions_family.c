@@ -3,16 +3,17 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/service/operation_internal.h"
 
-static void hello_begin(struct service_request *r, const struct client_message *m) {
-    uint32_t newest = m->u.hello.newest < SOCKET_PROTOCOL_NEWEST ? m->u.hello.newest : SOCKET_PROTOCOL_NEWEST;
-    if (newest < m->u.hello.oldest || newest < SOCKET_PROTOCOL_BASE) {
+static void hello_begin(struct service_request *r, const struct client_message *message) {
+    uint32_t newest = MIN(message->u.hello.newest, SOCKET_PROTOCOL_NEWEST);
+    if (newest < message->u.hello.oldest || newest < SOCKET_PROTOCOL_BASE) {
         char why[CLIENT_MESSAGE_MAX];
         (void)snprintf(why, sizeof(why),
                        "the client supports socket protocol versions %" PRIu32 " to %" PRIu32
                        ", but this node (release " SHOAL_VERSION ") supports %d to %d; upgrade the older of the two",
-                       m->u.hello.oldest, m->u.hello.newest, SOCKET_PROTOCOL_BASE, SOCKET_PROTOCOL_NEWEST);
+                       message->u.hello.oldest, message->u.hello.newest, SOCKET_PROTOCOL_BASE, SOCKET_PROTOCOL_NEWEST);
         request_refuse(r, ERR_VERSION, why);
         return;
     }
@@ -30,17 +31,17 @@ static void upgrade_reply(void *ctx, int status, const char *message, const stru
     }
     const struct client_message m = {.kind = CLIENT_UPGRADE_REPLY,
                                      .u.versions.node = *roster_versions(r->node->roster)};
-    request_reply_rows(r, &m, rows, count < ROSTER_STATUS_ROWS_MAX ? count : ROSTER_STATUS_ROWS_MAX);
+    request_reply_rows(r, &m, rows, MIN(count, ROSTER_STATUS_ROWS_MAX));
 }
 
-static void upgrade_begin(struct service_request *r, const struct client_message *m) {
-    roster_upgrade(r->node->roster, (enum client_upgrade_action)m->u.upgrade.action, upgrade_reply, r);
+static void upgrade_begin(struct service_request *r, const struct client_message *message) {
+    roster_upgrade(r->node->roster, (enum client_upgrade_action)message->u.upgrade.action, upgrade_reply, r);
 }
 
-static void describe_upgrade(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+static void describe_upgrade(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
     static const char *const changes[CLIENT_UPGRADE_ACTIONS] = {"", "hold the upgrade", "resume the upgrade",
                                                                 "finalize the upgrade"};
-    (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s", changes[m->u.upgrade.action]);
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s", changes[message->u.upgrade.action]);
 }
 
 static const struct operation operations[] = {

@@ -12,9 +12,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/spaces/internal.h"
-#include "crypto/minmax.h"
 
 #define LEASES_GRACE_MS 300 /* Grace period between a lease's deadline and its expiry. */
 #define LEASES_TRIES 20     /* Limit on grace periods, for a leader whose timers are always late. */

@@ -195,18 +195,18 @@ static void have_read(void *ctx, int status, const struct raft_config *config, c
     respond(ctx, status, (struct space_bytes){result, size});
 }
 
-void spaces_read(struct spaces *s, const struct query *q, enum spaces_age age, spaces_cb *cb, void *ctx) {
+void spaces_read(struct spaces *s, const struct query *query, enum spaces_age age, spaces_cb *cb, void *ctx) {
     struct space_call *call = call_new(s, ctx);
-    struct query query = *q;
+    struct query copy = *query;
     struct digest id;
-    uint32_t group = spaces_group(s, q->space, &id);
-    query.kind = QUERY_SPACE;
+    uint32_t group = spaces_group(s, query->space, &id);
+    copy.kind = QUERY_SPACE;
     call->cb = cb;
     if (age == SPACES_STALE && spaces_here(s, group)) {
         call->age_ms = groups_contact_age_ms(s->params.groups, group);
-        groups_query_local(s->params.groups, group, &query, have_read, call);
+        groups_query_local(s->params.groups, group, &copy, have_read, call);
     } else {
-        groups_query(s->params.groups, group, &query, SPACES_TIMEOUT_MS, have_read, call);
+        groups_query(s->params.groups, group, &copy, SPACES_TIMEOUT_MS, have_read, call);
     }
 }
 

@@ -56,7 +56,7 @@ enum spaces_age {
     SPACES_NOW,  /* Linearizable. */
     SPACES_STALE /* From the local replica. Without one, the read is linearizable. */
 };
-/* Runs `q` as a QUERY_SPACE; its kind is ignored. */
+/* Runs `query` as a QUERY_SPACE; its kind is ignored. */
 void spaces_read(struct spaces *s, const struct query *query, enum spaces_age age, spaces_cb *cb, void *ctx);
 
 /* Lists the spaces after `after`, or from the first if that is NULL, in the order of their digests. `more` means that

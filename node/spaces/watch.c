@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/spaces/internal.h"
-#include "crypto/minmax.h"
 
 #define WATCH_FRESH_MS 5000    /* Interval between checks with the leader. */
 #define WATCH_ELSEWHERE_MS 250 /* The same interval without a local replica. */
@@ -501,7 +501,7 @@ uint32_t spaces_watchers(const struct spaces *s, const struct digest *space) {
 void space_watches_release(struct spaces *s) {
     struct watched *watched, *next;
     HASH_ITER(hh, s->watched, watched, next) {
-        watched->querying = true; /* Keeps watch_free from freeing `d` with the last watch. */
+        watched->querying = true; /* Keeps watch_free from freeing it with the last watch. */
         while (!TAILQ_EMPTY(&watched->watches)) {
             watch_free(TAILQ_FIRST(&watched->watches));
         }

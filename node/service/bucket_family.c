@@ -1,0 +1,189 @@
+/* Operations on buckets: their listing, settings, storage policies, keys and records. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
+#include "node/service/operation_internal.h"
+
+_Static_assert(CLIENT_LIST_MAX == BUCKETS_PAGE_MAX, "a page of buckets holds as many as a message");
+
+static void changed(void *ctx, const struct files_result *result) {
+    request_result(ctx, result);
+}
+
+/* The counts of a bucket that the client may read only in part would include other clients' files, so they stay 0. */
+static void buckets_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
+                          uint32_t count, bool more) {
+    struct service_request *r = ctx;
+    struct client_bucket *rows = calloc(MAX(count, 1), sizeof(*rows));
+    uint32_t visible = 0;
+    if (!rows) {
+        request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
+        return;
+    }
+    for (uint32_t i = 0; i < count && r->channel; i++) {
+        const struct client_text name = client_text_of(buckets[i].name);
+        enum bucket_coverage coverage = rights_cover_bucket(&r->channel->principal->rights, name);
+        struct bucket_count c = {0};
+        if (coverage == BUCKET_HIDDEN) {
+            continue;
+        }
+        if (coverage == BUCKET_COVERED) {
+            c = buckets[i].count;
+        }
+        rows[visible] = (struct client_bucket){.name = name,
+                                               .settings = buckets[i].settings,
+                                               .names = c.names,
+                                               .bytes = c.bytes,
+                                               .past = c.old_versions,
+                                               .past_bytes = c.old_bytes,
+                                               .record = buckets[i].record,
+                                               .retained = c.retained};
+        visible++;
+    }
+    if (result->status) {
+        request_result(r, result);
+    } else if (visible == 0 && count > 0 && more && r->channel) {
+        const char *last = buckets[count - 1].name;
+        files_buckets(r->node->files, r->channel->connection, last, strlen(last), buckets_found, r);
+    } else {
+        request_reply_rows(r, &(struct client_message){.kind = CLIENT_BUCKETS_REPLY, .u.list.more = more}, rows,
+                           visible);
+    }
+    free(rows);
+}
+
+static void buckets_begin(struct service_request *r, const struct client_message *message) {
+    const struct client_text *bucket = &message->u.bucket.bucket;
+    if (message->u.bucket.one && message->u.bucket.record_only) {
+        files_bucket_head(r->node->files, bucket->bytes, bucket->size, buckets_found, r);
+    } else if (message->u.bucket.one) {
+        files_bucket_stat(r->node->files, bucket->bytes, bucket->size, buckets_found, r);
+    } else {
+        files_buckets(r->node->files, r->channel->connection, bucket->bytes, bucket->size, buckets_found, r);
+    }
+}
+
+static void bucket_set_begin(struct service_request *r, const struct client_message *message) {
+    files_bucket_set(r->node->files, message->u.bucket.bucket.bytes, message->u.bucket.bucket.size,
+                     &message->u.bucket.settings, changed, r);
+}
+
+/* Every backup reads the storage policy of each bucket before its files. */
+static void storage_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
+                          uint32_t count, bool more) {
+    struct service_request *r = ctx;
+    char why[CLIENT_MESSAGE_MAX];
+    (void)more;
+    if (result->status) {
+        request_result(r, result);
+        return;
+    }
+    CHECK(count == 1);
+    if (r->channel && client_misreads_in_backup(&r->channel->client, &buckets->kind)) {
+        (void)snprintf(
+            why, sizeof(why),
+            "a backup by this client would lose the layout or the encryption of bucket %s; upgrade the client",
+            buckets->name);
+        request_refuse(r, ERR_REFUSED, why);
+        return;
+    }
+    request_reply(r,
+                  &(struct client_message){.kind = CLIENT_BUCKET_STORAGE_REPLY, .u.bucket.storage = buckets->storage});
+}
+
+static void storage_begin(struct service_request *r, const struct client_message *message) {
+    files_bucket_stat(r->node->files, message->u.bucket.bucket.bytes, message->u.bucket.bucket.size, storage_found, r);
+}
+
+static void storage_set_begin(struct service_request *r, const struct client_message *message) {
+    const struct storage_policy *p = &message->u.bucket.storage;
+    if (request_needs(r, p->compression == COMPRESSION_NONE ? FEATURE_CODED_CHUNKS : FEATURE_COMPRESSION)) {
+        files_bucket_set_storage(r->node->files, message->u.bucket.bucket.bytes, message->u.bucket.bucket.size, p,
+                                 changed, r);
+    }
+}
+
+/* Prefixes cannot select encrypted names. In an ordinary bucket, a refusal is left to the request that follows. */
+static void key_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets, uint32_t count,
+                      bool more) {
+    struct service_request *r = ctx;
+    struct client_message m = {.kind = CLIENT_BUCKET_KEY_REPLY};
+    (void)more;
+    if (result->status != 0 && result->status != ERR_NOT_FOUND) {
+        request_result(r, result);
+        return;
+    }
+    if (count == 0 || !r->channel) {
+        request_reply(r, &m);
+        return;
+    }
+    const enum bucket_coverage coverage =
+        rights_cover_bucket(&r->channel->principal->rights, client_text_of(buckets->name));
+    if (bucket_key_id_is_set(buckets->kind.key_id)) {
+        if (coverage != BUCKET_COVERED) {
+            request_refuse(r, ERR_ENCRYPTED,
+                           "permission denied: an encrypted bucket needs a client whose prefix is the whole bucket; "
+                           "see 'shoal login --status'");
+            return;
+        }
+        memcpy(m.u.bucket.change.kind.key_id, buckets->kind.key_id, sizeof(buckets->kind.key_id));
+    }
+    if (r->channel->client.protocol >= SOCKET_PROTOCOL_KINDS && coverage != BUCKET_HIDDEN) {
+        m.u.bucket.change.kind = buckets->kind;
+    }
+    request_reply(r, &m);
+}
+
+static void key_begin(struct service_request *r, const struct client_message *message) {
+    const struct client_text bucket = message->u.bucket.bucket;
+    files_bucket_partition(r->node->files, bucket.bytes, bucket.size, message->u.bucket.partition, key_found, r);
+}
+
+static bool sets_sse(const struct bucket_change *change) {
+    return change->sets_sse || change->kind.sse != BUCKET_SSE_OFF;
+}
+
+static void bucket_change_begin(struct service_request *r, const struct client_message *message) {
+    if (bucket_key_id_is_set(message->u.bucket.change.kind.key_id)) {
+        if (!request_needs(r, FEATURE_ENCRYPTION)) {
+            return;
+        }
+    }
+    if (message->u.bucket.change.kind.layout == LAYOUT_FS) {
+        if (!request_needs(r, FEATURE_FS)) {
+            return;
+        }
+    }
+    if (sets_sse(&message->u.bucket.change)) {
+        if (!request_needs(r, FEATURE_KINDS)) {
+            return;
+        }
+    }
+    files_bucket_change(r->node->files, message->u.bucket.bucket.bytes, message->u.bucket.bucket.size,
+                        &message->u.bucket.change, changed, r);
+}
+
+/* Deleting the record of a bucket would also end its modes. */
+static bool changes_modes(const struct client_message *message) {
+    const struct bucket_change *b = &message->u.bucket.change;
+    return b->action == BUCKET_DELETE || b->record.versioning != VERSIONING_OFF || b->record.object_lock ||
+           b->record.created_ms != 0 || sets_sse(b);
+}
+
+static const struct operation operations[] = {
+    {OPERATION(CLIENT_BUCKETS, "bucket ls", buckets_begin, ACCESS_READ, NAMES_BUCKETS)},
+    /* Quotas and retention bind clients, so only an admin sets them. */
+    {OPERATION(CLIENT_BUCKET_SET, "bucket set", bucket_set_begin, ACCESS_ADMIN, NAMES_ALL),
+     AUDIT("change the settings of bucket", u.bucket.bucket)},
+    {OPERATION(CLIENT_BUCKET_STORAGE, "bucket stat", storage_begin, ACCESS_READ, NAMES_IN_BUCKET)},
+    {OPERATION(CLIENT_BUCKET_KEY, "bucket stat", key_begin, ACCESS_READ, NAMES_NONE)},
+    {OPERATION(CLIENT_BUCKET_STORAGE_SET, "bucket set", storage_set_begin, ACCESS_ADMIN, NAMES_ALL),
+     AUDIT("change the storage policy of bucket", u.bucket.bucket)},
+    {OPERATION(CLIENT_BUCKET_CHANGE, "bucket", bucket_change_begin, ACCESS_WRITE, NAMES_BUCKET), GATE(FEATURE_OBJECTS),
+     .rule.needs_admin = changes_modes, AUDIT("change the record of bucket", u.bucket.bucket)},
+};
+const struct family bucket_family = {operations, sizeof(operations) / sizeof(operations[0])};
