@@ -83,7 +83,10 @@ static const char *verb_of(enum files_composition kind) {
 }
 
 static size_t bytes_of_parts(const struct composing *c) {
-    return c->parts ? c->names.size + c->count * sizeof(c->parts[0]) : 0;
+    if (!c->parts) {
+        return 0;
+    }
+    return c->names.size + c->count * sizeof(c->parts[0]);
 }
 
 static void composing_free(struct composing *c) {

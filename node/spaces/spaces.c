@@ -162,14 +162,13 @@ int spaces_end_steps(struct space_call *call) {
     struct command c = {
         .kind = COMMAND_SPACE_TXN,
         .u.space = {.name = {call->name, call->name_size}, .steps = {call->steps.bytes, call->steps.size}}};
-    int rc = call->steps.error;
-    if (rc == 0) {
-        rc = space_steps_decode(c.u.space.steps, steps, &count);
-    }
-    if (rc) {
-        rc = call->steps.error == ERR_NOMEM ? ERR_NOMEM : ERR_INVALID;
+    if (call->steps.error == ERR_NOMEM) {
         call_free(call);
-        return rc;
+        return ERR_NOMEM;
+    }
+    if (call->steps.error || space_steps_decode(c.u.space.steps, steps, &count) != 0) {
+        call_free(call);
+        return ERR_INVALID;
     }
     uint32_t group = spaces_group(s, c.u.space.name, &id);
     if (call->once) {
