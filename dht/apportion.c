@@ -10,6 +10,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "dht/bounds_internal.h"
 #include "dht/mix_internal.h"
 #include "dht/ring.h"
@@ -81,8 +82,8 @@ static uint32_t offer_key(const struct auction *a, uint32_t node, uint32_t arc, 
     CHECK(uniform < SHARE_ONE);
     uint64_t above = uniform * (SHARE_ONE - share);
     uint64_t below = (SHARE_ONE - uniform) * share >> KEY_ONE_BITS;
-    uint64_t key = above / (below > 0 ? below : 1);
-    return key < UINT32_MAX ? (uint32_t)key : UINT32_MAX;
+    uint64_t key = above / MAX(below, 1);
+    return (uint32_t)MIN(key, UINT32_MAX);
 }
 
 static uint32_t offers_of(const struct auction *a, uint32_t node, uint64_t factor) {
@@ -94,7 +95,7 @@ static uint32_t offers_of(const struct auction *a, uint32_t node, uint64_t facto
         return a->arcs;
     }
     uint64_t offers = (share * factor << a->bits >> 32) + OFFERS_MIN;
-    return offers < a->arcs ? (uint32_t)offers : a->arcs;
+    return (uint32_t)MIN(offers, a->arcs);
 }
 
 /* Counts each arc's offers into arc_first[arc + 1], and returns the total. */
@@ -133,6 +134,7 @@ static void fill_offers(struct auction *a, uint64_t factor) {
             a->offers[a->arc_first[arc]++] = (struct offer){.key = offer_key(a, i, arc, rank), .node = i, .arc = arc};
         }
     }
+
     /* Filling has advanced each offset to the next arc's start, so shift them back. */
     for (uint32_t arc = a->arcs; arc > 0; arc--) {
         a->arc_first[arc] = a->arc_first[arc - 1];
@@ -181,12 +183,12 @@ static int gather(struct auction *a, uint64_t factor) {
     return 0;
 }
 
-static uint32_t zone_of(const struct auction *a, const struct offer *o) {
-    return a->shares->nodes[o->node].zone;
+static uint32_t zone_of(const struct auction *a, const struct offer *offer) {
+    return a->shares->nodes[offer->node].zone;
 }
 
-static uint32_t host_of(const struct auction *a, const struct offer *o) {
-    return a->shares->nodes[o->node].host;
+static uint32_t host_of(const struct auction *a, const struct offer *offer) {
+    return a->shares->nodes[offer->node].host;
 }
 
 /* The cheapest list of one arc that gives every zone from its least to its most, and no host more than the limit: first
@@ -196,20 +198,22 @@ static bool take_lowest(struct auction *a, uint32_t arc) {
     unsigned taken = 0;
     for (unsigned optional = 0; optional <= 1; optional++) {
         for (uint32_t k = a->arc_first[arc]; k < a->arc_first[arc + 1] && taken < a->replicas; k++) {
-            struct offer *o = &a->offers[k];
-            const struct share_zone *zone = &a->shares->zones[zone_of(a, o)];
-            uint8_t *in_zone = &a->in_zone[zone_of(a, o)];
-            uint8_t *on_host = &a->on_host[host_of(a, o)];
-            if (o->taken || *in_zone >= (optional ? zone->most : zone->least) || *on_host >= a->shares->host_limit) {
+            struct offer *offer = &a->offers[k];
+            const struct share_zone *zone = &a->shares->zones[zone_of(a, offer)];
+            uint8_t *in_zone = &a->in_zone[zone_of(a, offer)];
+            uint8_t *on_host = &a->on_host[host_of(a, offer)];
+            const unsigned zone_limit = optional ? zone->most : zone->least;
+            if (offer->taken || *in_zone >= zone_limit || *on_host >= a->shares->host_limit) {
                 continue;
             }
-            o->taken = 1;
-            a->load[o->node]++;
+            offer->taken = 1;
+            a->load[offer->node]++;
             ++*in_zone;
             ++*on_host;
             taken++;
         }
     }
+
     bool all = taken == a->replicas;
     for (uint32_t k = a->arc_first[arc]; k < a->arc_first[arc + 1]; k++) {
         a->in_zone[zone_of(a, &a->offers[k])] = 0;
@@ -224,10 +228,15 @@ static bool take_lowest(struct auction *a, uint32_t arc) {
 static bool minimums_kept(struct auction *a, uint32_t arc, unsigned minimums) {
     unsigned kept = 0;
     for (uint32_t k = a->arc_first[arc]; k < a->arc_first[arc + 1]; k++) {
-        const struct offer *o = &a->offers[k];
-        if (o->taken && a->in_zone[zone_of(a, o)]++ < a->shares->zones[zone_of(a, o)].least) {
+        const struct offer *offer = &a->offers[k];
+        if (!offer->taken) {
+            continue;
+        }
+        const uint32_t zone = zone_of(a, offer);
+        if (a->in_zone[zone] < a->shares->zones[zone].least) {
             kept++;
         }
+        a->in_zone[zone]++;
     }
     for (uint32_t k = a->arc_first[arc]; k < a->arc_first[arc + 1]; k++) {
         a->in_zone[zone_of(a, &a->offers[k])] = 0;
@@ -244,7 +253,10 @@ static bool take_all(struct auction *a) {
     CHECK(minimums <= a->replicas);
     memset(a->load, 0, a->count * sizeof(a->load[0]));
     for (uint32_t arc = 0; arc < a->arcs; arc++) {
-        if (!take_lowest(a, arc) || !minimums_kept(a, arc, minimums)) {
+        if (!take_lowest(a, arc)) {
+            return false;
+        }
+        if (!minimums_kept(a, arc, minimums)) {
             return false;
         }
     }
@@ -262,15 +274,20 @@ static void exchange(struct auction *a, struct offer *from, struct offer *to) {
 }
 
 static bool zones_allow(const struct auction *a, const struct offer *from, const struct offer *to) {
-    uint32_t loses = zone_of(a, from), gains = zone_of(a, to);
+    uint32_t loses = zone_of(a, from);
+    uint32_t gains = zone_of(a, to);
     if (loses == gains) {
         return true;
     }
     unsigned in_loses = 0, in_gains = 0;
     for (uint32_t k = a->arc_first[from->arc]; k < a->arc_first[from->arc + 1]; k++) {
-        const struct offer *o = &a->offers[k];
-        in_loses += o->taken && zone_of(a, o) == loses;
-        in_gains += o->taken && zone_of(a, o) == gains;
+        const struct offer *offer = &a->offers[k];
+        if (offer->taken && zone_of(a, offer) == loses) {
+            in_loses++;
+        }
+        if (offer->taken && zone_of(a, offer) == gains) {
+            in_gains++;
+        }
     }
     CHECK(in_loses > 0);
     return in_loses > a->shares->zones[loses].least && in_gains < a->shares->zones[gains].most;
@@ -279,8 +296,10 @@ static bool zones_allow(const struct auction *a, const struct offer *from, const
 static bool hosts_allow(const struct auction *a, const struct offer *from, const struct offer *to) {
     unsigned staying = 0;
     for (uint32_t k = a->arc_first[from->arc]; k < a->arc_first[from->arc + 1]; k++) {
-        const struct offer *o = &a->offers[k];
-        staying += o->taken && o != from && host_of(a, o) == host_of(a, to);
+        const struct offer *offer = &a->offers[k];
+        if (offer->taken && offer != from && host_of(a, offer) == host_of(a, to)) {
+            staying++;
+        }
     }
     return staying < a->shares->host_limit;
 }
@@ -290,24 +309,28 @@ static bool may_exchange(const struct auction *a, const struct offer *from, cons
 }
 
 /*
- * Returns the best offer of this arc to exchange with `own`, or NULL. The partner's load may move up to its fair value
- * or, with to_bound, up to its bound.
+ * Returns the best offer that can take the replica of `own`, or NULL. Its node's load may rise to its fair value or,
+ * with to_bound, to its bound.
  */
-static struct offer *partner(const struct auction *a, const struct offer *own, bool to_bound) {
-    uint32_t first = a->arc_first[own->arc], end = a->arc_first[own->arc + 1];
-    CHECK(first < end);
-    for (uint32_t k = 0; k < end - first; k++) {
-        /* Offers are in key order: the best loser enters the arc, or the worst winner leaves it. */
-        struct offer *other = &a->offers[own->taken ? first + k : end - 1 - k];
+static struct offer *best_loser(const struct auction *a, const struct offer *own, bool to_bound) {
+    for (uint32_t k = a->arc_first[own->arc]; k < a->arc_first[own->arc + 1]; k++) {
+        struct offer *other = &a->offers[k];
         const struct bounds *b = &a->bounds[other->node];
-        uint32_t load = a->load[other->node];
-        if (other->taken == own->taken) {
-            continue;
+        const uint32_t most = to_bound ? b->high : b->fair;
+        if (!other->taken && a->load[other->node] < most && may_exchange(a, own, other)) {
+            return other;
         }
-        if (own->taken ? load >= (to_bound ? b->high : b->fair) : load <= (to_bound ? b->low : b->fair)) {
-            continue;
-        }
-        if (own->taken ? may_exchange(a, own, other) : may_exchange(a, other, own)) {
+    }
+    return NULL;
+}
+
+/* The reverse: returns the worst offer that can give its replica to `own`, or NULL. */
+static struct offer *worst_winner(const struct auction *a, const struct offer *own, bool to_bound) {
+    for (uint32_t k = a->arc_first[own->arc + 1]; k > a->arc_first[own->arc]; k--) {
+        struct offer *other = &a->offers[k - 1];
+        const struct bounds *b = &a->bounds[other->node];
+        const uint32_t least = to_bound ? b->low : b->fair;
+        if (other->taken && a->load[other->node] > least && may_exchange(a, other, own)) {
             return other;
         }
     }
@@ -319,7 +342,7 @@ static struct offer *partner(const struct auction *a, const struct offer *own, b
  * that departs least from the order of keys, so that the same exchange recurs after a small change of the member table.
  */
 static bool adjust(struct auction *a, uint32_t node, bool relieve, bool to_bound) {
-    struct offer *best_own = NULL, *best_other = NULL;
+    struct offer *best_from = NULL, *best_to = NULL;
     int64_t best = INT64_MAX;
     for (uint32_t k = a->node_first[node]; k < a->node_first[node + 1]; k++) {
         struct offer *own = &a->offers[a->mine[k]];
@@ -327,22 +350,35 @@ static bool adjust(struct auction *a, uint32_t node, bool relieve, bool to_bound
         if (own->taken != relieve) {
             continue;
         }
-        struct offer *other = partner(a, own, to_bound);
-        if (!other) {
+        struct offer *from = own;
+        struct offer *to = own;
+        if (relieve) {
+            to = best_loser(a, own, to_bound);
+        } else {
+            from = worst_winner(a, own, to_bound);
+        }
+        if (!from || !to) {
             continue;
         }
-        int64_t cost = relieve ? (int64_t)other->key - own->key : (int64_t)own->key - other->key;
+        int64_t cost = (int64_t)to->key - from->key;
         if (cost < best) {
             best = cost;
-            best_own = own;
-            best_other = other;
+            best_from = from;
+            best_to = to;
         }
     }
-    if (!best_own) {
+    if (!best_from) {
         return false;
     }
-    exchange(a, relieve ? best_own : best_other, relieve ? best_other : best_own);
+    exchange(a, best_from, best_to);
     return true;
+}
+
+static bool is_out_of_bounds(const struct auction *a, uint32_t node, bool above) {
+    if (above) {
+        return a->load[node] > a->bounds[node].high;
+    }
+    return a->load[node] < a->bounds[node].low;
 }
 
 static void keep_bounds(struct auction *a, bool relieve) {
@@ -351,7 +387,7 @@ static void keep_bounds(struct auction *a, bool relieve) {
             const struct bounds *b = &a->bounds[i];
             CHECK(b->low <= b->fair && b->fair <= b->high);
             /* Each exchange moves the load by one, so a node needs at most `arcs` of them. */
-            while (relieve ? a->load[i] > b->high : a->load[i] < b->low) {
+            while (is_out_of_bounds(a, i, relieve)) {
                 if (!adjust(a, i, relieve, to_bound)) {
                     break;
                 }
@@ -401,6 +437,18 @@ static void auction_release(struct auction *a) {
     free(a->on_host);
 }
 
+/* Collects more and more offers, until every arc has its replicas. */
+static int fill_arcs(struct auction *a) {
+    for (uint64_t factor = OFFERS_FACTOR;; factor *= OFFERS_WIDEN) {
+        TRY(gather(a, factor));
+        if (take_all(a)) {
+            return 0;
+        }
+        /* At a factor of SHARE_ONE every node bids for every arc, and shares_init guarantees that this suffices. */
+        CHECK(factor < SHARE_ONE);
+    }
+}
+
 int apportion(const struct shares *s, const uint64_t *seeds, unsigned bits, unsigned replicas, uint32_t *ret_picks) {
     CHECK(bits <= RING_BITS_MAX);
     CHECK(replicas > 0 && replicas <= s->node_count);
@@ -414,14 +462,8 @@ int apportion(const struct shares *s, const uint64_t *seeds, unsigned bits, unsi
     if (rc != 0) {
         goto done;
     }
-    uint64_t factor = OFFERS_FACTOR;
-    rc = gather(&a, factor);
-    while (rc == 0 && !take_all(&a)) {
-        /* At a factor of SHARE_ONE every node bids for every arc, and shares_init guarantees that this suffices. */
-        CHECK(factor < SHARE_ONE);
-        factor *= OFFERS_WIDEN;
-        rc = gather(&a, factor);
-    }
+
+    rc = fill_arcs(&a);
     if (rc != 0) {
         goto done;
     }

@@ -2,6 +2,7 @@
 #include "dht/bounds_internal.h"
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "dht/mix_internal.h"
 #include "dht/ring.h"
 #include "dht/shares_internal.h"
@@ -36,20 +37,24 @@ static uint64_t root(uint64_t x) {
 
 static uint64_t slack(uint64_t fair) {
     uint64_t own = SLACK_ROOT(root(fair));
-    return own < SLACK_ARCS ? own : SLACK_ARCS;
+    return MIN(own, SLACK_ARCS);
 }
 
 static uint64_t upper(uint64_t fair, bool tight) {
-    uint64_t part = OVER_PART(fair), least = slack(fair);
-    uint64_t limit = TIGHT_PART(fair) > TIGHT_ARCS ? TIGHT_PART(fair) : TIGHT_ARCS;
-    least = tight && limit < least ? limit : least;
-    return fair + (part > least ? part : least);
+    uint64_t part = OVER_PART(fair);
+    uint64_t least = slack(fair);
+    if (tight) {
+        uint64_t limit = MAX(TIGHT_PART(fair), TIGHT_ARCS);
+        least = MIN(least, limit);
+    }
+    return fair + MAX(part, least);
 }
 
 static uint64_t lower(uint64_t fair) {
-    uint64_t part = UNDER_PART(fair), least = slack(fair);
-    uint64_t under = part > least ? part : least;
-    return under < fair ? fair - under : 0;
+    uint64_t part = UNDER_PART(fair);
+    uint64_t least = slack(fair);
+    uint64_t under = MAX(part, least);
+    return fair - MIN(under, fair);
 }
 
 struct bounds bounds_of(uint64_t share, unsigned bits, uint64_t seed, bool tight) {

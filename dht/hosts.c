@@ -5,11 +5,15 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 static int by_host_then_number(const void *a, const void *b) {
     const struct share_node *x = a, *y = b;
     int host = strcmp(x->row->host, y->row->host);
-    return host != 0 ? host : (x->row->node > y->row->node) - (x->row->node < y->row->node);
+    if (host != 0) {
+        return host;
+    }
+    return (x->row->node > y->row->node) - (x->row->node < y->row->node);
 }
 
 /* The number of nodes of the host that begins at `first`. */
@@ -26,7 +30,7 @@ static uint32_t count_slots(const struct shares *s, unsigned limit) {
     uint32_t slots = 0;
     for (uint32_t first = 0, size; first < s->node_count; first += size) {
         size = host_size(s, first);
-        slots += size < limit ? size : limit;
+        slots += MIN(size, limit);
     }
     return slots;
 }

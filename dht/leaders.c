@@ -8,6 +8,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "dht/mix_internal.h"
 
 /* Moving leadership moves no data, so its slack is small: a tenth of a node's part, or one arc if that is more. */
@@ -54,7 +55,7 @@ static void count_leaders(struct balance *of, uint32_t count, uint32_t arcs, uns
     }
     for (uint32_t i = 0; i < count; i++) {
         int64_t part = of[i].slack / SLACK_DIVISOR;
-        of[i].slack = part > length ? part : length;
+        of[i].slack = MAX(part, length);
     }
 }
 
@@ -69,13 +70,16 @@ static bool hand_over(struct balance *of, unsigned length, uint32_t *list) {
             best = k;
         }
     }
-    struct balance *from = &of[list[0]], *to = &of[list[best]];
+
+    struct balance *from = &of[list[0]];
+    struct balance *to = &of[list[best]];
     if (best == 0 || to->ahead + length >= from->ahead) {
         return false;
     }
     if (from->ahead <= from->slack && to->ahead >= -to->slack) {
         return false;
     }
+
     from->ahead -= length;
     to->ahead += length;
     uint32_t node = list[best];

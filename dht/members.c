@@ -51,7 +51,8 @@ static int order_dh(const struct member *a, const struct member *b) {
 
 /* Returns the index of the first row that is not before `key`, or `count` if there is none. */
 static size_t lower_bound(struct member *const *rows, size_t count, const struct member *key, member_order order) {
-    size_t low = 0, high = count;
+    size_t low = 0;
+    size_t high = count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         if (order(rows[middle], key) < 0) {
@@ -66,7 +67,10 @@ static size_t lower_bound(struct member *const *rows, size_t count, const struct
 
 static struct member *find(struct member *const *rows, size_t count, const struct member *key, member_order order) {
     size_t at = lower_bound(rows, count, key, order);
-    return at < count && order(rows[at], key) == 0 ? rows[at] : NULL;
+    if (at >= count || order(rows[at], key) != 0) {
+        return NULL;
+    }
+    return rows[at];
 }
 
 static void insert(struct member **rows, size_t count, struct member *row, member_order order) {
@@ -197,8 +201,15 @@ bool members_in_domain(const struct members *m, struct member_domain domain, uin
     if (node == domain.node || domain.kind == DOMAIN_NODE || !m) {
         return node == domain.node;
     }
-    const struct member *a = members_find(m, domain.node), *b = members_find(m, node);
-    return a && b && (domain.kind == DOMAIN_HOST ? members_share_host(a, b) : strcmp(a->zone, b->zone) == 0);
+    const struct member *a = members_find(m, domain.node);
+    const struct member *b = members_find(m, node);
+    if (!a || !b) {
+        return false;
+    }
+    if (domain.kind == DOMAIN_HOST) {
+        return members_share_host(a, b);
+    }
+    return strcmp(a->zone, b->zone) == 0;
 }
 
 const char *member_state_name(enum member_state s) {
@@ -255,12 +266,18 @@ int member_check(const struct member *row) {
     if (row->name[0] != '\0' && !member_name_valid(row->name)) {
         return ERR_INVALID;
     }
-    if (!text_ok(row->host, sizeof(row->host), '!') || row->replicas.count > MEMBER_REPLICAS_MAX ||
-        (row->replicas.count > 0) != (row->replicas.epoch > 0)) {
+    if (!text_ok(row->host, sizeof(row->host), '!')) {
         return ERR_INVALID;
     }
+    if (row->replicas.count > MEMBER_REPLICAS_MAX || (row->replicas.count > 0) != (row->replicas.epoch > 0)) {
+        return ERR_INVALID;
+    }
+
     bool away = row->away_for_ms > 0;
-    return away == (row->away_until_ms > 0) && row->away_for_ms <= MEMBER_AWAY_MAX_MS ? 0 : ERR_INVALID;
+    if (away != (row->away_until_ms > 0) || row->away_for_ms > MEMBER_AWAY_MAX_MS) {
+        return ERR_INVALID;
+    }
+    return 0;
 }
 
 /* Bytes after a text's terminator are ignored. */
@@ -315,7 +332,7 @@ static int replace(struct member *old, const struct member *row) {
     return 0;
 }
 
-/* A partial failure leaves arrays of different sizes, but none smaller than m->room. */
+/* A partial failure leaves arrays of different sizes, but none smaller than m->capacity. */
 static int grow(struct members *m) {
     CHECK(m->count == m->capacity);
     size_t capacity = m->capacity == 0 ? ROWS_FIRST : 2 * m->capacity;
@@ -340,10 +357,7 @@ static int add(struct members *m, const struct member *row) {
         return ERR_TOO_LARGE;
     }
     if (m->count == m->capacity) {
-        int rc = grow(m);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(grow(m));
     }
     struct member *own = malloc(sizeof(*own));
     if (!own) {
@@ -367,9 +381,11 @@ int members_apply(struct members *m, const struct member *row, uint64_t epoch) {
         return ERR_INVALID;
     }
     struct member *old = find(m->by_node, m->count, row, order_node);
-    int rc = old ? replace(old, row) : add(m, row);
-    if (rc == 0) {
-        m->epoch = epoch;
+    if (old) {
+        TRY(replace(old, row));
+    } else {
+        TRY(add(m, row));
     }
-    return rc;
+    m->epoch = epoch;
+    return 0;
 }

@@ -6,6 +6,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "dht/apportion_internal.h"
 #include "dht/leaders_internal.h"
 #include "dht/shares_internal.h"
@@ -21,7 +22,9 @@ struct placement {
 static uint32_t serving_count(const struct members *members) {
     uint32_t n = 0;
     for (size_t i = 0; i < members_count(members); i++) {
-        n += member_serves(members_at(members, i));
+        if (member_serves(members_at(members, i))) {
+            n++;
+        }
     }
     CHECK(n <= MEMBERS_MAX);
     return n;
@@ -30,10 +33,13 @@ static uint32_t serving_count(const struct members *members) {
 /* A node's preferred arcs depend only on its id, so they survive a change of its address, zone or number. */
 static uint64_t *seeds_of(const struct shares *s) {
     uint64_t *seeds = calloc(s->node_count, sizeof(*seeds));
-    for (uint32_t i = 0; seeds && i < s->node_count; i++) {
-        struct digest d;
-        digest_of(s->nodes[i].row->id, sizeof(s->nodes[i].row->id), &d);
-        seeds[i] = ring_position(&d);
+    if (!seeds) {
+        return NULL;
+    }
+    for (uint32_t i = 0; i < s->node_count; i++) {
+        struct digest digest;
+        digest_of(s->nodes[i].row->id, sizeof(s->nodes[i].row->id), &digest);
+        seeds[i] = ring_position(&digest);
     }
     return seeds;
 }
@@ -46,6 +52,7 @@ static int fill_lists(struct placement *p, const struct members *members, uint32
     if (rc != 0) {
         return rc;
     }
+
     p->host_limit = shares.host_limit;
     shares.tight_bounds = members_tight_bounds(members);
     uint64_t *seeds = seeds_of(&shares);
@@ -53,6 +60,7 @@ static int fill_lists(struct placement *p, const struct members *members, uint32
         rc = ERR_NOMEM;
         goto done;
     }
+
     rc = apportion(&shares, seeds, p->bits, p->length, p->nodes);
     if (rc != 0) {
         goto done;
@@ -61,6 +69,7 @@ static int fill_lists(struct placement *p, const struct members *members, uint32
     if (rc != 0) {
         goto done;
     }
+
     for (size_t k = 0; k < (size_t)arcs * p->length; k++) {
         p->nodes[k] = shares.nodes[p->nodes[k]].row->node;
     }
@@ -76,17 +85,21 @@ int placement_new(const struct members *members, unsigned bits, unsigned replica
     if (bits > RING_BITS_MAX || replicas == 0 || replicas > PLACEMENT_REPLICAS_MAX) {
         return ERR_INVALID;
     }
+
     uint32_t serving = serving_count(members);
-    unsigned length = serving < replicas ? serving : replicas;
+    unsigned length = MIN(serving, replicas);
     struct placement *p = calloc(1, sizeof(*p) + ((size_t)length << bits) * sizeof(p->nodes[0]));
     if (!p) {
         return ERR_NOMEM;
     }
+
     *p = (struct placement){.epoch = members_epoch(members), .bits = bits, .length = length, .host_limit = 1};
-    int rc = length > 0 ? fill_lists(p, members, serving) : 0;
-    if (rc != 0) {
-        placement_free(p);
-        return rc;
+    if (length > 0) {
+        int rc = fill_lists(p, members, serving);
+        if (rc != 0) {
+            placement_free(p);
+            return rc;
+        }
     }
     *ret_placement = p;
     return 0;

@@ -6,11 +6,11 @@
 
 #define POSITION_BITS 64
 
-uint64_t ring_position(const struct digest *d) {
-    CHECK(d);
+uint64_t ring_position(const struct digest *digest) {
+    CHECK(digest);
     uint64_t position = 0;
     for (unsigned i = 0; i < sizeof(position); i++) {
-        position = position << 8 | d->bytes[i];
+        position = position << 8 | digest->bytes[i];
     }
     return position;
 }
@@ -18,7 +18,10 @@ uint64_t ring_position(const struct digest *d) {
 uint32_t ring_arc(uint64_t position, unsigned bits) {
     CHECK(bits <= RING_BITS_MAX);
     /* A shift by the full width is undefined in C, so the ring of one arc is its own case. */
-    return bits == 0 ? 0 : (uint32_t)(position >> (POSITION_BITS - bits));
+    if (bits == 0) {
+        return 0;
+    }
+    return (uint32_t)(position >> (POSITION_BITS - bits));
 }
 
 void ring_arc_range(uint32_t arc, unsigned bits, uint64_t *ret_first, uint64_t *ret_last) {

@@ -10,7 +10,7 @@
 #define RING_BITS_DEFAULT 10
 
 /* Returns the digest's first 8 bytes as a big-endian number. */
-uint64_t ring_position(const struct digest *d);
+uint64_t ring_position(const struct digest *digest);
 /* Returns the arc that contains a position. With bits = 0, there is one arc. */
 uint32_t ring_arc(uint64_t position, unsigned bits);
 /* First and last position of an arc, both inclusive. */

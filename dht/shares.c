@@ -6,6 +6,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "dht/hosts_internal.h"
 #include "dht/placement.h"
 
@@ -22,7 +23,10 @@
 static int by_zone_then_number(const void *a, const void *b) {
     const struct share_node *x = a, *y = b;
     int zone = strcmp(x->zone_name, y->zone_name);
-    return zone != 0 ? zone : (x->row->node > y->row->node) - (x->row->node < y->row->node);
+    if (zone != 0) {
+        return zone;
+    }
+    return (x->row->node > y->row->node) - (x->row->node < y->row->node);
 }
 
 static void collect(struct shares *s, const struct members *members) {
@@ -39,6 +43,7 @@ static void collect(struct shares *s, const struct members *members) {
             largest = row->capacity;
         }
     }
+
     CHECK(n == s->node_count);
     unsigned shift = 0;
     while (largest >> shift >= UINT64_C(1) << WEIGHT_BITS) {
@@ -46,7 +51,7 @@ static void collect(struct shares *s, const struct members *members) {
     }
     for (uint32_t i = 0; i < n; i++) {
         uint64_t weight = s->nodes[i].row->capacity >> shift;
-        s->nodes[i].weight = weight > 0 ? weight : 1;
+        s->nodes[i].weight = MAX(weight, 1);
     }
 }
 
@@ -57,8 +62,11 @@ static void collect(struct shares *s, const struct members *members) {
 static bool earn_round(struct shares *s, uint32_t pool, unsigned *left) {
     uint64_t total = 0;
     for (uint32_t i = 0; i < s->node_count; i++) {
-        total += s->nodes[i].pool != pool || s->nodes[i].earned == SHARE_ONE ? 0 : s->nodes[i].weight;
+        if (s->nodes[i].pool == pool && s->nodes[i].earned != SHARE_ONE) {
+            total += s->nodes[i].weight;
+        }
     }
+
     bool found = false;
     unsigned still = *left;
     for (uint32_t i = 0; i < s->node_count; i++) {
@@ -91,7 +99,10 @@ static void earn_in_pool(struct shares *s, uint32_t pool, unsigned replicas) {
         }
     }
     CHECK(replicas > 0 && replicas <= count);
-    while (left > 0 && earn_round(s, pool, &left)) {
+    while (left > 0) {
+        if (!earn_round(s, pool, &left)) {
+            break;
+        }
         CHECK(left < replicas);
     }
     CHECK(left > 0 || count == replicas);
@@ -144,13 +155,16 @@ static void group_by_zone(struct shares *s) {
 }
 
 static uint64_t surplus(const struct share_zone *zone) {
-    return zone->earned > SHARE_ONE ? zone->earned - SHARE_ONE : 0;
+    if (zone->earned <= SHARE_ONE) {
+        return 0;
+    }
+    return zone->earned - SHARE_ONE;
 }
 
 static uint64_t free_space(const struct share_zone *zone) {
     uint64_t to_one = zone->earned < SHARE_ONE ? SHARE_ONE - zone->earned : 0;
     uint64_t lift = zone->earned / ZONE_LIFT_DIVISOR;
-    return to_one < lift ? to_one : lift;
+    return MIN(to_one, lift);
 }
 
 /* Computes part * numerator / denominator within 64 bits. Parts and sums stay below 2^35 here. */
@@ -174,11 +188,15 @@ static void spread(struct shares *s) {
         offered += surplus(&s->zones[z]);
         taken += free_space(&s->zones[z]);
     }
-    uint64_t moved = offered < taken ? offered : taken;
+    uint64_t moved = MIN(offered, taken);
     for (uint32_t z = 0; z < s->zone_count; z++) {
         struct share_zone *zone = &s->zones[z];
         zone->share = zone->earned - portion(surplus(zone), moved, offered) + portion(free_space(zone), moved, taken);
-        CHECK(zone->earned <= SHARE_ONE ? zone->share <= SHARE_ONE : zone->share >= SHARE_ONE);
+        if (zone->earned <= SHARE_ONE) {
+            CHECK(zone->share <= SHARE_ONE);
+        } else {
+            CHECK(zone->share >= SHARE_ONE);
+        }
     }
 }
 

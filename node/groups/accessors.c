@@ -14,10 +14,27 @@ const char *groups_name(uint32_t group, char out[GROUP_NAME_SIZE]) {
     return out;
 }
 
+struct replica *groups_replica(const struct groups *g, uint32_t group) {
+    if (group >= g->count) {
+        return NULL;
+    }
+    return g->replicas[group];
+}
+
+const struct member *groups_member(const struct groups *g, uint32_t node) {
+    if (!g->members) {
+        return NULL;
+    }
+    return members_find(g->members, node);
+}
+
 unsigned groups_placed(const struct groups *g, uint32_t group, const uint32_t **ret_nodes) {
+    if (!g->placement) {
+        return 0;
+    }
     /* The root group is placed on the same nodes as arc 0. */
     uint32_t arc = group == GROUPS_ROOT ? 0 : group - 1;
-    return g->placement ? placement_of(g->placement, arc, ret_nodes) : 0;
+    return placement_of(g->placement, arc, ret_nodes);
 }
 
 void groups_arc(const struct groups *g, uint32_t group, struct machine_arc *out) {
@@ -28,14 +45,14 @@ void groups_arc(const struct groups *g, uint32_t group, struct machine_arc *out)
 }
 
 enum member_state groups_member_state(const struct groups *g, uint32_t node) {
-    const struct member *m = g->members ? members_find(g->members, node) : NULL;
-    return m ? m->state : MEMBER_UP;
+    const struct member *member = groups_member(g, node);
+    return member ? member->state : MEMBER_UP;
 }
 
 bool groups_zones_differ(const struct groups *g, uint32_t a, uint32_t b) {
-    const struct member *first = g->members ? members_find(g->members, a) : NULL;
-    const struct member *second = first ? members_find(g->members, b) : NULL;
-    return second && strcmp(first->zone, second->zone) != 0;
+    const struct member *first = groups_member(g, a);
+    const struct member *second = groups_member(g, b);
+    return first && second && strcmp(first->zone, second->zone) != 0;
 }
 
 bool groups_is_gone(const struct groups *g, uint32_t node) {
@@ -43,37 +60,45 @@ bool groups_is_gone(const struct groups *g, uint32_t node) {
 }
 
 bool groups_in_maintenance(const struct groups *g, uint32_t node) {
-    const struct member *m = g->members ? members_find(g->members, node) : NULL;
-    return m && m->away_until_ms > 0;
+    const struct member *member = groups_member(g, node);
+    return member && member->away_until_ms > 0;
 }
 
 uint32_t groups_other_members(const struct groups *g) {
     uint32_t others = 0;
     for (size_t i = 0; g->members && i < members_count(g->members); i++) {
-        const struct member *m = members_at(g->members, i);
-        others += m->node != g->self && m->state != MEMBER_GONE;
+        const struct member *member = members_at(g->members, i);
+        if (member->node != g->self && member->state != MEMBER_GONE) {
+            others++;
+        }
     }
     return others;
 }
 
 bool groups_places(const struct groups *g, uint32_t group, uint32_t node) {
+    if (!g->placement) {
+        return true; /* Any node may serve the group. */
+    }
     const uint32_t *nodes = NULL;
     unsigned count = groups_placed(g, group, &nodes);
-    bool places = g->placement == NULL; /* Without a placement, any node may serve the group. */
     for (unsigned i = 0; i < count; i++) {
-        places = places || nodes[i] == node;
+        if (nodes[i] == node) {
+            return true;
+        }
     }
-    return places;
+    return false;
 }
 
-bool groups_majority_reachable(const struct groups *g, const struct raft_config *c, uint8_t flag,
+bool groups_majority_reachable(const struct groups *g, const struct raft_config *config, uint8_t flag,
                                struct member_domain without) {
     uint32_t voters = 0, alive = 0;
-    for (uint32_t i = 0; i < c->count; i++) {
-        const struct raft_replica *row = &c->replicas[i];
+    for (uint32_t i = 0; i < config->count; i++) {
+        const struct raft_replica *row = &config->replicas[i];
         if (row->flags & flag) {
             voters++;
-            alive += !members_in_domain(g->members, without, row->node) && peers_alive(g->params.peers, row->node);
+            if (!members_in_domain(g->members, without, row->node) && peers_alive(g->params.peers, row->node)) {
+                alive++;
+            }
         }
     }
     return voters == 0 || alive * 2 > voters;

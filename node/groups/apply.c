@@ -35,205 +35,235 @@ struct apply_op {
 #define APPLY_RESULTS_FULL (APPLY_RESULTS_MAX - PEER_BODY_MAX) /* Beyond this size, another result may not fit. */
 
 /* Moves the group's time to that of the entry, and records a change of the date that the stamps do not explain. */
-static int advance_time(struct txn *t, struct apply_op *a, const struct raft_entry *e, struct machine_time at) {
-    const struct machine_time before = {a->row.stamp_ms, a->row.wall_ms};
-    a->row.wall_ms = at.wall_ms;
-    if (stamp_follows(a->row.stamp_ms, at.stamp_ms)) {
-        a->row.stamp_ms = at.stamp_ms;
+static int advance_time(struct txn *txn, struct apply_op *batch, const struct raft_entry *entry,
+                        struct machine_time at) {
+    const struct machine_time before = {batch->row.stamp_ms, batch->row.wall_ms};
+    batch->row.wall_ms = at.wall_ms;
+    if (stamp_follows(batch->row.stamp_ms, at.stamp_ms)) {
+        batch->row.stamp_ms = at.stamp_ms;
     }
-    const struct clock_jump jump = {.stamp_ms = a->row.stamp_ms,
-                                    .from_ms = before.wall_ms + (a->row.stamp_ms - before.stamp_ms),
+    const struct clock_jump jump = {.stamp_ms = batch->row.stamp_ms,
+                                    .from_ms = before.wall_ms + (batch->row.stamp_ms - before.stamp_ms),
                                     .to_ms = at.wall_ms};
-    const uint64_t jitter_ms = stamp_guessed(e) ? 0 : CLOCK_JITTER_MS;
-    if (!stamp_measured(e) || a->arc.root || clock_jump_size_ms(jump) <= jitter_ms) {
+    const uint64_t jitter_ms = stamp_guessed(entry) ? 0 : CLOCK_JITTER_MS;
+    if (!stamp_measured(entry) || batch->arc.root || clock_jump_size_ms(jump) <= jitter_ms) {
         return 0;
     }
-    return machine_jumps_add(t, &a->arc, a->alone, jump);
+    return machine_jumps_add(txn, &batch->arc, batch->alone, jump);
 }
 
-static int apply_entry(struct txn *t, struct apply_op *a, const struct raft_entry *e) {
-    a->row.index = e->index;
-    a->row.term = e->term;
-    if (e->kind == RAFT_ENTRY_CONFIG) {
-        return raft_config_decode(e->data, e->size, e->index, &a->row.config) ? ERR_CORRUPT : 0;
+static int apply_entry(struct txn *txn, struct apply_op *batch, const struct raft_entry *entry) {
+    batch->row.index = entry->index;
+    batch->row.term = entry->term;
+    if (entry->kind == RAFT_ENTRY_CONFIG) {
+        if (raft_config_decode(entry->data, entry->size, entry->index, &batch->row.config) != 0) {
+            return ERR_CORRUPT;
+        }
+        return 0;
     }
-    if (e->kind == RAFT_ENTRY_NOOP) {
+    if (entry->kind == RAFT_ENTRY_NOOP) {
         return 0;
     }
     /* An entry that is too short for its stamp becomes an empty command, which the machine rejects as invalid. A faulty
      * leader must not be able to crash every replica. */
     struct machine_time at;
-    uint32_t head = stamp_read(e, &at);
-    int rc = advance_time(t, a, e, at);
-    if (rc == 0 && stamp_guessed(e)) {
-        rc = machine_restamp(t, &a->arc, a->row.stamp_ms, a->alone);
+    uint32_t head = stamp_read(entry, &at);
+    TRY(advance_time(txn, batch, entry, at));
+    if (stamp_guessed(entry)) {
+        TRY(machine_restamp(txn, &batch->arc, batch->row.stamp_ms, batch->alone));
     }
-    if (rc || compare_is_entry(e)) {
-        return rc;
+    if (compare_is_entry(entry)) {
+        return 0;
     }
-    a->effects.alone = a->alone;
-    at.stamp_ms = a->row.stamp_ms;
-    const struct machine_place place = {.index = e->index, .term = e->term, .config_index = a->row.config.index};
-    return machine_apply(t, &a->arc, at, place, e->data + head, e->size - head, &a->results, &a->effects);
+
+    batch->effects.alone = batch->alone;
+    at.stamp_ms = batch->row.stamp_ms;
+    const struct machine_place place = {
+        .index = entry->index, .term = entry->term, .config_index = batch->row.config.index};
+    return machine_apply(txn, &batch->arc, at, place, entry->data + head, entry->size - head, &batch->results,
+                         &batch->effects);
 }
 
-int groups_replay(struct txn *t, const struct machine_arc *arc, const struct groups_row *row) {
-    struct apply_op a = {.arc = *arc, .row = row->applied, .alone = true};
+int groups_replay(struct txn *txn, const struct machine_arc *arc, const struct groups_row *row) {
+    struct apply_op batch = {.arc = *arc, .row = row->applied, .alone = true};
     int rc = 0;
-    buf_init(&a.results, APPLY_RESULTS_MAX);
-    for (uint64_t i = 0; rc == 0 && i < row->last - row->applied.index; i++) {
-        buf_clear(&a.results);
-        a.effects.count = 0;
-        rc = apply_entry(t, &a, row->unapplied[i]);
+    buf_init(&batch.results, APPLY_RESULTS_MAX);
+    for (uint64_t i = 0; i < row->last - row->applied.index; i++) {
+        buf_clear(&batch.results);
+        batch.effects.count = 0;
+        rc = apply_entry(txn, &batch, row->unapplied[i]);
+        if (rc) {
+            break;
+        }
     }
-    buf_release(&a.results);
-    machine_effects_release(&a.effects);
+    buf_release(&batch.results);
+    machine_effects_release(&batch.effects);
     return rc;
 }
 
 /* Ends the batch at an entry that found corruption. The earlier entries stay applied, and this entry's result and
  * effects are discarded. The state is marked as corrupt, so nothing more is applied to it. If no other replica is
  * intact and the state returns to service, the entry is applied again. */
-static int give_up(struct txn *t, struct apply_op *a, const struct applied_row *before, size_t effects, int rc) {
-    a->corrupt = true;
-    a->count = (uint32_t)(before->index - a->first);
-    a->results.size = a->slots[a->count].result_at;
-    a->effects.count = effects;
-    a->row = *before;
-    a->row.missing = RAFT_CORRUPT;
-    int put = applied_row_put(t, a->group, &a->row);
-    return put && rc == ERR_CORRUPT ? rc : put; /* ERR_CORRUPT may concern the store's structure, not only one row. */
+static int give_up(struct txn *txn, struct apply_op *batch, const struct applied_row *before, size_t effects, int rc) {
+    batch->corrupt = true;
+    batch->count = (uint32_t)(before->index - batch->first);
+    batch->results.size = batch->slots[batch->count].result_at;
+    batch->effects.count = effects;
+    batch->row = *before;
+    batch->row.missing = RAFT_CORRUPT;
+    int put = applied_row_put(txn, batch->group, &batch->row);
+    if (put && rc == ERR_CORRUPT) {
+        return rc; /* It may concern the store's structure, not only one row. */
+    }
+    return put;
 }
 
-static int apply_run(struct txn *t, struct disk_op *op) {
-    struct apply_op *a = (struct apply_op *)op;
-    for (uint32_t i = 0; i < a->count; i++) {
-        if (a->results.size > APPLY_RESULTS_FULL) {
-            a->count = i; /* The next operation applies the rest. */
-            a->compares = false;
+static int apply_run(struct txn *txn, struct disk_op *op) {
+    struct apply_op *batch = (struct apply_op *)op;
+    for (uint32_t i = 0; i < batch->count; i++) {
+        if (batch->results.size > APPLY_RESULTS_FULL) {
+            batch->count = i; /* The next operation applies the rest. */
+            batch->compares = false;
             break;
         }
-        const struct applied_row before = a->row;
-        size_t effects = a->effects.count;
-        a->slots[i].result_at = a->results.size;
-        a->effects.generalizes = a->slots[i].generalizes;
-        int rc = apply_entry(t, a, a->slots[i].entry);
-        a->slots[i].verdict = a->effects.verdict;
+        const struct applied_row before = batch->row;
+        size_t effects = batch->effects.count;
+        batch->slots[i].result_at = batch->results.size;
+        batch->effects.generalizes = batch->slots[i].generalizes;
+        int rc = apply_entry(txn, batch, batch->slots[i].entry);
+        batch->slots[i].verdict = batch->effects.verdict;
         if (state_is_corruption(rc)) {
-            return give_up(t, a, &before, effects, rc);
+            return give_up(txn, batch, &before, effects, rc);
         }
-        if (rc || a->results.error) {
-            return rc ? rc : a->results.error;
+        if (rc) {
+            return rc;
+        }
+        if (batch->results.error) {
+            return batch->results.error;
         }
     }
-    return applied_row_put(t, a->group, &a->row);
+    return applied_row_put(txn, batch->group, &batch->row);
 }
 
-static void respond(struct replica *r, struct apply_op *a, uint32_t i) {
-    const struct raft_entry *e = a->slots[i].entry;
-    struct pending *p = TAILQ_FIRST(&r->pending);
-    if (e->kind == RAFT_ENTRY_CONFIG) {
-        int rc = raft_config_decode(e->data, e->size, e->index, &r->applied_config);
+static void respond(struct replica *r, struct apply_op *batch, uint32_t i) {
+    const struct raft_entry *entry = batch->slots[i].entry;
+    struct pending *pending = TAILQ_FIRST(&r->pending);
+    if (entry->kind == RAFT_ENTRY_CONFIG) {
+        int rc = raft_config_decode(entry->data, entry->size, entry->index, &r->applied_config);
         CHECK(rc == 0); /* apply_entry has decoded the same bytes. */
     }
-    if (!p || p->index != e->index) {
+    if (!pending || pending->index != entry->index) {
         return;
     }
-    size_t end = i + 1 < a->count ? a->slots[i + 1].result_at : a->results.size;
-    if (p->term != e->term) {
-        CHECK(p->call); /* An early response is sent only for a committed entry. */
-        groups_reply_route(r->groups, p->call, ERR_NOT_LEADER, r->group);
+
+    size_t end = batch->results.size;
+    if (i + 1 < batch->count) {
+        end = batch->slots[i + 1].result_at;
+    }
+    if (pending->term != entry->term) {
+        CHECK(pending->call); /* An early response is sent only for a committed entry. */
+        groups_reply_route(r->groups, pending->call, ERR_NOT_LEADER, r->group);
     } else {
-        const struct slice result = {a->results.bytes + a->slots[i].result_at, end - a->slots[i].result_at};
-        early_applied(r, p, a->slots[i].verdict, result);
-        if (p->call) {
-            pending_reply(r->groups, p, &r->applied_config, result.bytes, result.size);
+        const struct slice result = {batch->results.bytes + batch->slots[i].result_at, end - batch->slots[i].result_at};
+        early_applied(r, pending, batch->slots[i].verdict, result);
+        if (pending->call) {
+            pending_reply(r->groups, pending, &r->applied_config, result.bytes, result.size);
         }
     }
-    pending_free(r, p);
+    pending_free(r, pending);
 }
 
-static void release_results(struct apply_op *a) {
-    for (uint32_t i = 0; i < a->taken; i++) {
-        raft_entry_unref(a->slots[i].entry);
+static void release_results(struct apply_op *batch) {
+    for (uint32_t i = 0; i < batch->taken; i++) {
+        raft_entry_unref(batch->slots[i].entry);
     }
-    a->count = a->taken = 0;
-    buf_release(&a->results);
-    machine_effects_release(&a->effects);
+    batch->count = batch->taken = 0;
+    buf_release(&batch->results);
+    machine_effects_release(&batch->effects);
 }
 
 /* Removes the EFFECT_CHUNK_DROPPED effects of a replay. Entries that were in the log at startup may have been applied
  * before, and a later one, still to be replayed, may need a chunk that they drop. Such chunks stay until the next scan
  * for unreferenced chunks. */
-static void keep_chunks(struct machine_effects *e) {
+static void keep_chunks(struct machine_effects *effects) {
     size_t kept = 0;
-    for (size_t i = 0; i < e->count; i++) {
-        if (e->items[i].kind != EFFECT_CHUNK_DROPPED) {
-            e->items[kept++] = e->items[i];
+    for (size_t i = 0; i < effects->count; i++) {
+        if (effects->items[i].kind != EFFECT_CHUNK_DROPPED) {
+            effects->items[kept++] = effects->items[i];
         }
     }
-    e->count = kept;
+    effects->count = kept;
 }
 
-static void report_effects(struct replica *r, struct apply_op *a) {
+static void report_effects(struct replica *r, struct apply_op *batch) {
     const struct groups_hooks *hooks = &r->groups->params.hooks;
     bool root = false;
-    for (size_t i = 0; i < a->effects.count; i++) {
-        root = root || a->effects.items[i].kind == EFFECT_ROOT;
+    for (size_t i = 0; i < batch->effects.count; i++) {
+        if (batch->effects.items[i].kind == EFFECT_ROOT) {
+            root = true;
+        }
     }
-    coded_note_effects(r, &a->effects);
-    shard_guard_note_effects(r, &a->effects);
-    hooks->applied(hooks->ctx, r->group, a->effects.items, a->effects.count);
+    coded_note_effects(r, &batch->effects);
+    shard_guard_note_effects(r, &batch->effects);
+    hooks->applied(hooks->ctx, r->group, batch->effects.items, batch->effects.count);
     if (root) {
         hooks->root_changed(hooks->ctx);
     }
 }
 
-static void apply_ran(struct disk_op *op) {
-    struct apply_op *a = (struct apply_op *)op;
-    struct replica *r = a->replica;
-    bool ours = !r->dead && !r->groups->stopped && a->generation == r->generation;
-    CHECK(r->applying);
-    r->applying = false;
-    if (ours && a->row.index > r->applied) {
-        CHECK(a->first == r->applied); /* No entry is skipped or applied twice. */
-        if (r->applied < r->recovered) {
-            keep_chunks(&a->effects);
-        }
-        const struct raft_config before = r->applied_config;
-        r->applied = a->row.index;
-        r->applied_term = a->row.term;
-        r->applied_time = (struct machine_time){a->row.stamp_ms, a->row.wall_ms};
-        for (uint32_t i = 0; i < a->count; i++) {
-            respond(r, a, i);
-        }
-        report_effects(r, a);
-        read_ready(r);
-        if (a->compares && !a->corrupt) {
+/* Moves the replica past the applied entries, and resumes the requests that waited for them. */
+static void advance_replica(struct replica *r, struct apply_op *batch) {
+    const struct raft_config before = r->applied_config;
+    CHECK(batch->first == r->applied); /* No entry is skipped or applied twice. */
+    if (r->applied < r->recovered) {
+        keep_chunks(&batch->effects);
+    }
+    r->applied = batch->row.index;
+    r->applied_term = batch->row.term;
+    r->applied_time = (struct machine_time){batch->row.stamp_ms, batch->row.wall_ms};
+
+    for (uint32_t i = 0; i < batch->count; i++) {
+        respond(r, batch, i);
+    }
+    report_effects(r, batch);
+    read_ready(r);
+
+    if (!batch->corrupt) {
+        if (batch->compares) {
             compare_applied(r);
         }
-        if (!a->corrupt) {
-            defer_apply(r);
-        }
-        membership_applied(r, &before);
+        defer_apply(r);
     }
-    if (ours && !r->dead && a->corrupt) {
+    membership_applied(r, &before);
+}
+
+static void apply_ran(struct disk_op *op) {
+    struct apply_op *batch = (struct apply_op *)op;
+    struct replica *r = batch->replica;
+    bool ours = r->role != REPLICA_REMOVED && !r->groups->stopped && batch->generation == r->generation;
+    CHECK(r->apply == APPLY_RUNNING);
+    replica_set_apply(r, APPLY_IDLE);
+
+    if (ours && batch->row.index > r->applied) {
+        advance_replica(r, batch);
+    }
+    if (ours && r->role != REPLICA_REMOVED && batch->corrupt) {
         (void)rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while applying an entry");
     }
     liveness_watch_end(r->groups, WATCH_STATE);
-    release_results(a);
+    release_results(batch);
 }
 
 static void apply_done(struct disk_op *op, int status) {
-    struct apply_op *a = (struct apply_op *)op;
-    struct replica *r = a->replica;
-    bool dead = r->dead, stopped = r->groups->stopped, ours = a->generation == r->generation;
-    uint64_t index = a->row.index;
+    struct apply_op *batch = (struct apply_op *)op;
+    struct replica *r = batch->replica;
+    bool ours = r->role != REPLICA_REMOVED && !r->groups->stopped && batch->generation == r->generation;
+    uint64_t index = batch->row.index;
     CHECK(status == 0);
-    release_results(a); /* Needed if the operation was returned without running. */
-    free(a);
+    release_results(batch); /* Needed if the operation was returned without running. */
+    free(batch);
     replica_op_done(r);
-    if (!dead && !stopped && ours && index > r->saved) {
+    if (ours && index > r->saved) {
         CHECK(index <= r->applied);
         r->saved = index;
         struct raft_event ev = {.kind = RAFT_EV_APPLIED, .index = r->saved};
@@ -242,14 +272,14 @@ static void apply_done(struct disk_op *op, int status) {
     }
 }
 
-static void request_precedents(const struct replica *r, struct apply_op *a) {
-    const struct pending *p;
-    TAILQ_FOREACH(p, &r->pending, link) {
-        if (p->index > a->first + a->count) {
+static void request_precedents(const struct replica *r, struct apply_op *batch) {
+    const struct pending *pending;
+    TAILQ_FOREACH(pending, &r->pending, link) {
+        if (pending->index > batch->first + batch->count) {
             return;
         }
-        if (p->index > a->first) {
-            a->slots[p->index - a->first - 1].generalizes = p->early == EARLY_UNPROVEN;
+        if (pending->index > batch->first) {
+            batch->slots[pending->index - batch->first - 1].generalizes = pending->early == EARLY_UNPROVEN;
         }
     }
 }
@@ -260,50 +290,53 @@ static void apply_start(struct replica *r) {
     if (last > r->applied + g->params.tuning.apply_max) {
         last = r->applied + g->params.tuning.apply_max;
     }
+
     uint32_t count = 0;
     bool compares = false;
     /* Stop at a comparison entry, so that the state at its index can be read. */
     while (r->applied + count < last && !compares) {
-        compares = compare_is_entry(raft_entry_at(r->raft, r->applied + ++count));
+        count++;
+        compares = compare_is_entry(raft_entry_at(r->raft, r->applied + count));
     }
-    struct apply_op *a = calloc(1, sizeof(*a) + count * sizeof(a->slots[0]));
-    CHECK(a); /* A replica that cannot apply must not continue. */
-    a->op.run = apply_run;
-    a->op.ran = apply_ran;
-    a->op.done = apply_done;
-    a->replica = r;
-    a->group = r->group;
-    groups_arc(g, r->group, &a->arc);
-    a->row = (struct applied_row){.replica = r->id,
-                                  .index = r->applied,
-                                  .term = r->applied_term,
-                                  .stamp_ms = r->applied_time.stamp_ms,
-                                  .wall_ms = r->applied_time.wall_ms,
-                                  .config = r->applied_config};
-    buf_init(&a->results, APPLY_RESULTS_MAX);
+
+    struct apply_op *batch = calloc(1, sizeof(*batch) + count * sizeof(batch->slots[0]));
+    CHECK(batch); /* A replica that cannot apply must not continue. */
+    batch->op.run = apply_run;
+    batch->op.ran = apply_ran;
+    batch->op.done = apply_done;
+    batch->replica = r;
+    batch->group = r->group;
+    groups_arc(g, r->group, &batch->arc);
+    batch->row = (struct applied_row){.replica = r->id,
+                                      .index = r->applied,
+                                      .term = r->applied_term,
+                                      .stamp_ms = r->applied_time.stamp_ms,
+                                      .wall_ms = r->applied_time.wall_ms,
+                                      .config = r->applied_config};
+    buf_init(&batch->results, APPLY_RESULTS_MAX);
     for (uint32_t i = 0; i < count; i++) {
-        struct raft_entry *e = raft_entry_at(r->raft, r->applied + 1 + i);
-        CHECK(e && e->index == r->applied + 1 + i);
-        a->slots[i].entry = raft_entry_ref(e);
+        struct raft_entry *entry = raft_entry_at(r->raft, r->applied + 1 + i);
+        CHECK(entry && entry->index == r->applied + 1 + i);
+        batch->slots[i].entry = raft_entry_ref(entry);
     }
-    a->count = a->taken = count;
-    a->first = r->applied;
-    request_precedents(r, a);
-    a->compares = compares;
-    a->generation = r->generation;
-    a->alone = rebuild_is_last_copy(r);
-    r->applying = true;
+
+    batch->count = batch->taken = count;
+    batch->first = r->applied;
+    request_precedents(r, batch);
+    batch->compares = compares;
+    batch->generation = r->generation;
+    batch->alone = rebuild_is_last_copy(r);
+    replica_set_apply(r, APPLY_RUNNING);
     r->ops++;
     watch_begin(g, WATCH_STATE);
-    disk_write_lazy(g->params.disk, DISK_META, &a->op);
+    disk_write_lazy(g->params.disk, DISK_META, &batch->op);
 }
 
 void apply_flush(struct groups *g) {
-    while (!TAILQ_EMPTY(&g->apply)) {
-        struct replica *r = TAILQ_FIRST(&g->apply);
+    while (!TAILQ_EMPTY(&g->apply.now)) {
+        struct replica *r = TAILQ_FIRST(&g->apply.now);
         defer_apply_cancel(r);
-        if (!r->installing && !r->applying && r->missing == RAFT_INTACT && !r->compare_holds &&
-            replica_applicable_index(r) > r->applied) {
+        if (replica_can_apply(r)) {
             apply_start(r);
         }
     }

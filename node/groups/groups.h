@@ -80,8 +80,8 @@ void groups_free(struct groups *g);
 
 /* Create the first replica of every group of a new swarm, in the caller's transactions. Write the state to DISK_META
  * first. Once that is durable, write the terms and configurations to DISK_LOG. */
-int groups_create_state(struct txn *t, unsigned bits, uint32_t self);
-int groups_create_logs(struct txn *t, unsigned bits, uint32_t self);
+int groups_create_state(struct txn *txn, unsigned bits, uint32_t self);
+int groups_create_logs(struct txn *txn, unsigned bits, uint32_t self);
 /* Loads all replicas from disk and starts them. Calls `started` once. */
 void groups_start(struct groups *g, unsigned bits, uint32_t self, void (*started)(void *ctx, int status), void *ctx);
 void groups_stop(struct groups *g);
@@ -91,13 +91,13 @@ void groups_stop(struct groups *g);
 void groups_force_single_node(struct groups *g, const struct command *rescue);
 /* Reads the record number: the count of this node's log transactions over all its incarnations. Peers remember this
  * number, and so detect that the node has lost votes or acknowledgements (I9). */
-int groups_record_get(struct txn *t, uint64_t *ret_count);
+int groups_record_get(struct txn *txn, uint64_t *ret_count);
 /* Returns whether loading found terms, votes or entries corrupt or missing. Valid once the groups have started. */
 bool groups_lost_raft_state(const struct groups *g);
 /* Raise the record number to the higher `count` that peers remember: groups_record_raise in memory, and
  * groups_record_put on disk. Otherwise peers would detect the same loss at every later start. */
 void groups_record_raise(struct groups *g, uint64_t count);
-int groups_record_put(struct txn *t, uint64_t count);
+int groups_record_put(struct txn *txn, uint64_t count);
 /* Declares that the data directory is a copy whose original may still run (passive.c). Call it before groups_start. */
 void groups_begin_copy(struct groups *g);
 /* Ends that state: an operator has confirmed that the original will never run again. */
@@ -123,7 +123,7 @@ uint32_t groups_count_passive(const struct groups *g, uint32_t *ret_all, uint32_
 /* Counts the arcs that have no quorum because the local replica is passive. An idle leader does not notice this. */
 uint32_t groups_blocked(const struct groups *g);
 /* Sets the member table and the placement. The caller owns both, and keeps them valid until the next call. */
-void groups_set_placement(struct groups *g, const struct members *m, const struct placement *p);
+void groups_set_placement(struct groups *g, const struct members *members, const struct placement *p);
 
 /* Handlers for messages and events from peers. */
 void groups_raft(struct groups *g, uint32_t from, const uint8_t *frame, size_t size);
@@ -156,7 +156,7 @@ typedef void groups_command_cb(void *ctx, int status, const struct raft_config *
                                const struct command_result *result);
 /* Replicates a command through the group's leader, and retries until the timeout. The command must therefore be
  * idempotent or carry (client, seq). Its data is copied. */
-void groups_command(struct groups *g, uint32_t group, const struct command *c, uint64_t timeout_ms,
+void groups_command(struct groups *g, uint32_t group, const struct command *command, uint64_t timeout_ms,
                     groups_command_cb *cb, void *ctx);
 /* Like groups_command, but takes an encoded command and returns the encoded result. */
 void groups_propose(struct groups *g, uint32_t group, const struct buf *command, uint64_t timeout_ms, groups_cb *cb,
@@ -168,9 +168,9 @@ void groups_query(struct groups *g, uint32_t group, const struct query *query, u
  * without a local replica appears empty. */
 void groups_query_local(struct groups *g, uint32_t group, const struct query *query, groups_cb *cb, void *ctx);
 
-/* Sets client, seq and ack_below of `c` for exactly-once execution. Call groups_sequence_done when the command has
- * completed or is abandoned. */
-void groups_sequence(struct groups *g, struct command *c);
+/* Sets client, seq and ack_below of `command` for exactly-once execution. Call groups_sequence_done when the command
+ * has completed or is abandoned. */
+void groups_sequence(struct groups *g, struct command *command);
 void groups_sequence_done(struct groups *g, uint64_t seq);
 
 /* Returns the stamp that the next command of a locally led group would get (stamps.c). */

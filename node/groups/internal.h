@@ -163,13 +163,13 @@ struct group_disk {
     struct backlog *backlog; /* NULL if the group has none. */
 };
 
-/* A snapshot that a replica is receiving. */
 /* Compares the size of a snapshot with that of the state that it replaces. */
 struct snapshot_sizes {
     uint64_t staged_bytes, old_bytes;
     struct machine_cursor old; /* The old state is measured up to here. */
 };
 
+/* A snapshot that a replica is receiving. */
 struct snapshot_in {
     uint64_t from, term, index, index_term;
     struct machine_time time;
@@ -221,6 +221,37 @@ struct confirmed_facts {
     uint32_t voter_node;   /* The node that holds `voter`. */
 };
 
+/* A replica has four independent states.
+ *
+ *   LEADER ◀──▶ FOLLOWER ──▶ REMOVED */
+enum replica_role {
+    REPLICA_FOLLOWER, /* Also a candidate or a learner. */
+    REPLICA_LEADER,
+    REPLICA_REMOVED /* It only waits for its disk operations. */
+};
+
+/*   ACTIVE ◀──▶ PASSIVE ◀──▶ ACTIVE_BY_TABLE */
+enum replica_activity {
+    REPLICA_ACTIVE,
+    REPLICA_PASSIVE,        /* It may have lost votes, so it exchanges no Raft messages (passive.c). */
+    REPLICA_ACTIVE_BY_TABLE /* Activated by the member table's nodes, without a quorum of its own configuration. */
+};
+
+/*   RESTORE ◀──▶ NONE ──▶ STATE ──the state is durable──▶ LOG ──the log is durable──▶ NONE */
+enum replica_install {
+    INSTALL_NONE,
+    INSTALL_STATE,  /* A snapshot is replacing the state. Log writes wait in `held`. */
+    INSTALL_LOG,    /* The log is restarting after that snapshot. */
+    INSTALL_RESTORE /* The state is being replaced or put back into service, and the log continues it. */
+};
+
+/*   RUNNING ◀──▶ IDLE ◀──▶ PAUSED */
+enum replica_apply {
+    APPLY_IDLE,
+    APPLY_RUNNING,
+    APPLY_PAUSED /* Until compare.c has opened a view of the state. */
+};
+
 struct replica {
     struct groups *groups;
     uint32_t group;
@@ -230,22 +261,22 @@ struct replica {
     struct raft *raft;
     struct timer timer;
     unsigned ops; /* Outstanding disk operations. The replica is freed only at 0. */
-    bool dead;    /* Removed, and waiting for its disk operations. */
-    bool leading;
-    bool passive;       /* Passive: it may have lost votes, so it exchanges no Raft messages (passive.c). */
-    bool by_table;      /* Activated by the member table's nodes, without a quorum of its own configuration. */
-    bool led_elsewhere; /* Since the replica became passive, another node has claimed to lead the group. */
-    bool installing;    /* The state is being replaced or put back into service. */
-    bool holding;       /* The installed state is not durable yet, so log writes wait in `held`. */
-    bool needs_reconcile, announced; /* Membership in the lists of struct groups. */
+
+    /* Enums, stored in bytes because of QUIESCED_GROUP_BYTES. Only replica_states.c changes them. */
+    uint8_t role;     /* enum replica_role */
+    uint8_t activity; /* enum replica_activity */
+    uint8_t install;  /* enum replica_install */
+    uint8_t apply;    /* enum replica_apply */
+
     uint8_t missing; /* An enum raft_missing. Unless RAFT_INTACT, the state is neither updated nor served. */
     uint8_t corrupt; /* 1 + the enum corruption_kind that was reported, or 0. */
-    struct replica_list *apply_list; /* `apply` or `apply_later` of struct groups, or NULL. */
-    bool applying;
+    bool needs_reconcile, announced; /* Membership in the lists of struct groups. */
+    struct replica_list *apply_list; /* apply.now or apply.later of struct groups, or NULL. */
+
+    bool led_elsewhere;       /* Since the replica became passive, another node has claimed to lead the group. */
     bool marks_fresh;         /* The cached counts of marks are current (coded.c). */
     bool decoding;            /* Marks were removed so that the group can shrink (shard_guard.c). */
     bool querying;            /* An inquiry is running (inquiry.c). */
-    bool compare_holds;       /* Applying is paused until compare.c has opened a view of the state. */
     bool handed_over;         /* Received a leadership transfer since it last led. */
     bool pins_journal;        /* The journal has had to rewrite entries since the last compaction. */
     uint8_t refusals;         /* Transfers that found no space on the receiver (snapshot_send.c). */
@@ -393,103 +424,189 @@ struct groups {
     uint32_t self;
     uint32_t count; /* Number of arcs + 1. */
     bool running, stopped;
+    const struct members *members;
+    const struct placement *placement;
+    struct routes *routes;
+    struct raft_nodes *nodes; /* Reachability of nodes, shared by all Raft cores. */
+    struct pace pace;
+    struct timer flush;
+
     struct replica **replicas; /* Indexed by group; NULL without a local replica. */
     uint64_t *tombstones;      /* Indexed by group: the highest tombstoned replica id. */
     struct group_disk *disks;  /* Indexed by group. */
-    uint64_t *missed_ms; /* Indexed by group: when membership_missed last handled a message to an absent replica. */
-    bool all_passive;    /* All replicas are passive, regardless of confirmations. */
-    bool lost_state;     /* See groups_lost_raft_state. */
-    bool copy;           /* See groups_begin_copy. */
-    bool alone;          /* See groups_force_single_node. */
-    struct command rescue;
-    struct timer grace;
-    uint64_t record; /* Record number of the last operation submitted to the log writer. */
-    struct routes *routes;
-    uint32_t *route_from;          /* Indexed by group: the node that reported the route. */
-    struct relayed_route *relayed; /* Indexed by group; NULL until it is needed (route_relay.c). */
-    struct timer relay_timer;
-    bool routes_requested; /* The routes were requested after the start, and none was forgotten or refused since. */
-    const struct members *members;
-    const struct placement *placement;
-    struct raft_nodes *nodes; /* Reachability of nodes, shared by all Raft cores. */
+    uint32_t states_changed;   /* Counts the finished jobs that have replaced or wiped a state. */
     struct watch watches[WATCHES];
-    struct raft_update update; /* Output of the last Raft step. */
-    bool stepping;             /* A step is running. Callbacks such as hooks.leader must not start another. */
-    struct timer flush;
-    struct timer reconcile;
-    struct pace pace;
-    uint64_t reconciled_ms;     /* Time of the last reconciliation pass that also rechecked the ready groups. */
-    uint64_t takeover_until_ms; /* GROUPS_TAKEOVER_MS after the latest leadership transfer to this node. */
-    struct timer orphans;
-    size_t known_response_bytes;
-    struct precedent precedents[GROUPS_PRECEDENTS];
-    struct timer report_timer;
-    struct timer suspicion_timer; /* Paces the scan that notifies groups of suspected failures (liveness.c). */
-    uint32_t suspicion_group;     /* Next group of that scan. */
-    uint32_t suspicion_left;      /* Number of groups left in the scan. */
-    bool suspicion_rescan;        /* Some follower still waits for its leader, so the scan must be repeated. */
-    struct timer missing_check_timer;
-    struct missing_report *missing_reports; /* By node. A node that is missing no chunks has no entry. */
-    uint8_t *missing_reported; /* This node's bitmap of groups with missing chunks, as last sent; NULL if empty. */
-    uint64_t missing_reported_ms;
-    struct mark_counts *marks; /* Indexed by group, for coded.c; NULL until an arc has a mark. */
-    uint32_t marks_reading;    /* The arc whose counts of marks are being read, or GROUPS_ROOT. */
-    struct timer balancing;
-    bool routes_changed;          /* Calls may need to be redirected. */
-    struct persist_list gathered; /* Writes to submit at the end of this loop iteration. */
-    struct journal journal;
-    uint32_t states_changed;                    /* Counts the finished jobs that have replaced or wiped a state. */
-    uint64_t backlog_bytes;                     /* Sum of all backlogs. */
-    void (*backlog_written)(struct replica *r); /* Called when a write to the replica's backlog is durable. */
-    uint64_t log_bytes;                         /* Sum of all retained logs. */
-    uint64_t log_excess;                        /* Sum of each log's excess over compact_bytes. */
-    uint32_t borrower;                          /* The group whose snapshot was the last to use the disk's reserve. */
-    uint32_t compact_bytes; /* Compaction threshold of one log: the tuned value, or its share of logs_bytes_max. */
-    struct replica_list apply, apply_later, needs_reconcile, announce;
-    struct timer defer_timer; /* Fires when the replicas on apply_later are due. */
-    struct outgoing *outgoing;
-    struct outgoing *outgoing_queued;
-    uint64_t messages; /* Raft messages sent. */
     TAILQ_HEAD(, replica_query) requests;
-    TAILQ_HEAD(, group_call) calls;
-    uint32_t call_count;
+
+    /* replica.c */
+    struct {
+        struct raft_update update; /* Output of the last Raft step. */
+        bool running;              /* Callbacks such as hooks.leader must not start another step. */
+        uint64_t count;            /* Raft steps of all replicas. */
+    } step;
+
+    /* defer.c: the replicas that have entries to apply */
+    struct {
+        struct replica_list now, later;
+        struct timer timer; /* Fires when the replicas on `later` are due. */
+    } apply;
+
+    /* outgoing.c */
+    struct {
+        struct outgoing *by_node;
+        struct outgoing *queued;
+        struct replica_list announce;
+        uint64_t messages; /* Raft messages sent. */
+    } outgoing;
+
+    /* storage/ */
+    struct {
+        struct persist_list gathered; /* Writes to submit at the end of this loop iteration. */
+        struct journal journal;
+        uint64_t record;        /* Record number of the last operation submitted to the log writer. */
+        uint64_t bytes;         /* Sum of all retained logs. */
+        uint64_t excess;        /* Sum of each log's excess over compact_bytes. */
+        uint32_t compact_bytes; /* Compaction threshold: the tuned value, or a log's share of logs_bytes_max. */
+        uint64_t backlog_bytes; /* Sum of all backlogs. */
+    } log;
+
+    /* load.c */
+    struct {
+        bool lost_state; /* See groups_lost_raft_state. */
+        bool alone;      /* See groups_force_single_node. */
+        struct command rescue;
+    } startup;
+
+    /* routing.c, route_relay.c */
+    struct {
+        uint32_t *from;                /* Indexed by group: the node that reported the route. */
+        struct relayed_route *relayed; /* Indexed by group; NULL until it is needed. */
+        struct timer relay_timer;
+        bool requested; /* The routes were requested after the start, and none was forgotten or refused since. */
+        bool changed;   /* Calls may need to be redirected. */
+    } routing;
+
+    /* calls.c */
+    struct {
+        TAILQ_HEAD(, group_call) list;
+        uint32_t count;
+        uint64_t client;
+        uint64_t next_seq;
+        struct open_seq *open_seqs; /* Outstanding sequence numbers, hashed by seq. */
+        TAILQ_HEAD(, open_seq) open_seq_order;
+    } calls;
+
+    /* early.c, waiting.c */
+    struct {
+        size_t bytes; /* Of the entries that were answered, but are not applied yet. */
+        struct precedent precedents[GROUPS_PRECEDENTS];
+    } early;
+
+    /* dates.c, time_entries.c */
     struct groups_dates {
         struct timer timer;
         uint64_t logged_ms;            /* The latest date in the logs at startup. */
         uint64_t started_ms, round_ms; /* Monotonic times of the startup, and of the last round of time entries. */
         bool reported;                 /* The node has logged that it distrusts the clocks. */
     } dates;
-    struct timer compare;
-    struct poll poll;
-    struct compared compared[COMPARED_MAX];
-    uint32_t compared_next, compare_group;
-    uint64_t compare_next_ms;
-    uint64_t compared_groups; /* Comparisons led since startup. */
-    TAILQ_HEAD(, comparison) comparisons;
-    uint32_t comparing;
-    struct snapshot_list snapshots, snapshots_waiting;
-    uint32_t snapshots_sending;
-    LIST_HEAD(, inquiry) inquiries;
-    LIST_HEAD(, confirmed_facts) confirmed_facts_list;
-    uint64_t steps;       /* Raft steps of all replicas. */
-    uint64_t needs_steps; /* Value of `steps` at the last groups_update_required_peers; UINT64_MAX forces an update. */
-    uint32_t led;         /* Number of locally led arcs. */
+
+    /* membership.c, lost_replicas.c */
     struct {
-        bool calm;      /* All locally led arcs were healthy at the last check. */
-        uint64_t steps; /* Value of `steps` at that check. */
+        struct timer timer;
+        uint64_t *missed_ms; /* Indexed by group: when membership_missed last handled a message. */
+    } membership;
+
+    /* reconcile.c */
+    struct {
+        struct replica_list queue;
+        struct timer timer;
+        uint64_t full_pass_ms; /* Time of the last pass that also rechecked the ready groups. */
+    } reconcile;
+
+    /* balance.c */
+    struct {
+        struct timer timer;
+        uint64_t takeover_until_ms; /* GROUPS_TAKEOVER_MS after the latest leadership transfer to this node. */
+    } balance;
+
+    /* passive.c */
+    struct {
+        bool all;  /* All replicas are passive, regardless of confirmations. */
+        bool copy; /* See groups_begin_copy. */
+        struct timer grace;
+    } passive;
+
+    /* inquiry.c */
+    struct {
+        LIST_HEAD(, inquiry) running;
+        LIST_HEAD(, confirmed_facts) facts;
+    } inquiries;
+
+    /* snapshot_send.c, snapshot_receive.c */
+    struct {
+        struct snapshot_list running, waiting;
+        uint32_t sending;  /* Running transfers that count towards snapshots_max. */
+        uint32_t borrower; /* The group whose snapshot was the last to use the disk's reserve. */
+    } snapshots;
+
+    /* compare.c */
+    struct {
+        struct timer timer;
+        struct poll poll;
+        uint32_t next_group;
+        uint64_t next_ms;
+        uint64_t led_count;               /* Comparisons led since startup. */
+        TAILQ_HEAD(, comparison) running; /* The digests that are being computed. */
+        uint32_t running_count;
+        struct compared cache[COMPARED_MAX];
+        uint32_t cache_next;
+    } compare;
+
+    /* liveness.c */
+    struct {
+        struct timer led_list_timer;
+        uint64_t needs_steps; /* step.count at the last groups_update_required_peers; UINT64_MAX forces an update. */
+    } liveness;
+
+    /* liveness.c: the scan that notifies groups of suspected failures */
+    struct {
+        struct timer timer;
+        uint32_t group; /* The next one. */
+        uint32_t left;  /* Number of groups left. */
+        bool rescan;    /* Some follower still waits for its leader, so the scan must be repeated. */
+    } suspicion;
+
+    /* missing_chunks.c */
+    struct {
+        struct timer timer;
+        struct missing_report *reports; /* By node. A node that is missing no chunks has no entry. */
+        uint8_t *reported;              /* This node's bitmap of groups, as last sent; NULL if empty. */
+        uint64_t reported_ms;
+    } missing;
+
+    /* coded.c */
+    struct {
+        struct mark_counts *counts; /* Indexed by group; NULL until an arc has a mark. */
+        uint32_t reading;           /* The arc whose counts are being read, or GROUPS_ROOT. */
+    } marks;
+
+    /* arc_health.c */
+    struct {
+        uint32_t led;   /* Number of locally led arcs. */
+        bool calm;      /* All of them were healthy at the last check. */
+        uint64_t steps; /* step.count at that check. */
     } health;
-    uint32_t moving; /* Locally led groups whose configuration is changing. */
-    uint64_t client;
-    uint64_t next_seq;
-    struct open_seq *open_seqs; /* Outstanding sequence numbers, hashed by seq. */
-    TAILQ_HEAD(, open_seq) open_seq_order;
 };
 
-/* The files follow in layer order: each calls only those listed before it. */
+/* The files follow from the lowest layer to the highest. */
 
 /* accessors.c */
 #define GROUP_NAME_SIZE 32
 const char *groups_name(uint32_t group, char out[GROUP_NAME_SIZE]);
+/* Returns the local replica, or NULL. `group` may be out of range. */
+struct replica *groups_replica(const struct groups *g, uint32_t group);
+/* Returns the node's row in the member table, or NULL, also while no table is known. */
+const struct member *groups_member(const struct groups *g, uint32_t node);
 bool groups_in_maintenance(const struct groups *g, uint32_t node); /* Whether the node is in maintenance. */
 bool groups_is_gone(const struct groups *g, uint32_t node);        /* Whether the node was permanently removed. */
 uint32_t groups_other_members(const struct groups *g);             /* Counts the other members that are not gone. */
@@ -497,8 +614,19 @@ uint32_t groups_other_members(const struct groups *g);             /* Counts the
 bool groups_places(const struct groups *g, uint32_t group, uint32_t node);
 /* Returns whether a majority of the voters with `flag` is reachable. The nodes in `without` count as
  * unreachable. */
-bool groups_majority_reachable(const struct groups *g, const struct raft_config *c, uint8_t flag,
+bool groups_majority_reachable(const struct groups *g, const struct raft_config *config, uint8_t flag,
                                struct member_domain without);
+
+/* replica_states.c */
+void replica_set_role(struct replica *r, enum replica_role to);
+void replica_set_activity(struct replica *r, enum replica_activity to);
+void replica_set_install(struct replica *r, enum replica_install to);
+void replica_set_apply(struct replica *r, enum replica_apply to);
+
+/* Whether there is a replica, and it leads. */
+static inline bool replica_is_leader(const struct replica *r) {
+    return r && r->role == REPLICA_LEADER;
+}
 
 /* defer.c: deferred work */
 /* Schedules the flush of all collected work for the end of this loop iteration. */
@@ -506,7 +634,8 @@ void defer_flush(struct groups *g);
 void defer_apply(struct replica *r); /* Call when entries become applicable, or a request starts to wait for them. */
 void defer_apply_cancel(struct replica *r);
 uint64_t replica_applicable_index(const struct replica *r); /* The last index that may be applied. */
-void defer_apply_fire(struct timer *t);
+bool replica_can_apply(const struct replica *r);            /* Whether an apply could start now. */
+void defer_apply_fire(struct timer *timer);
 void defer_reconcile(struct replica *r); /* Schedules a comparison of its configuration with the placement. */
 void defer_reconcile_cancel(struct replica *r);
 void defer_reconcile_soon(struct groups *g); /* Rechecks the replicas that are already queued. */
@@ -521,16 +650,18 @@ enum disk_level admission_level_of(const struct groups *g, uint32_t node);
 /* Returns the environment in which the leader or its quorum has no space for the command, or else DISK_ENVS. */
 enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size);
 /* Returns how many entries of an append the follower has space for. */
-uint32_t admission_entries(struct replica *r, const struct raft_message *m);
+uint32_t admission_entries(struct replica *r, const struct raft_message *message);
 /* Whether the reachable voters have no majority without this follower, and its disk has more than the reserve of
  * purges. It must then catch up, or the group could not even remove files. */
 bool admission_is_indispensable(const struct replica *r);
 
 /* replica_request.c. replica_query_new returns NULL if it is out of memory. */
 struct replica_query *replica_query_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op);
-void replica_query_free(struct replica_query *a);
+void replica_query_free(struct replica_query *query);
 uint64_t replica_query_send(struct groups *g, uint32_t node, enum peer_op op, const struct replica_request *req,
                             uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);
+/* Responds with `body`, or with the error of its encoding. */
+void groups_reply_body(struct peers_call *call, const struct buf *body);
 peers_reply_cb ignore_response; /* Ignores the response. */
 
 /* dates.c */
@@ -544,10 +675,10 @@ void dates_report(struct groups *g); /* Logs the beginning of distrust. */
 void time_entries_start(struct groups *g);
 
 /* stamps.c */
-bool stamp_guessed(const struct raft_entry *e);  /* Whether the time since the previous command is an estimate. */
-bool stamp_measured(const struct raft_entry *e); /* Whether the stamp leaves out downtime. */
+bool stamp_guessed(const struct raft_entry *entry);  /* Whether the time since the previous command is an estimate. */
+bool stamp_measured(const struct raft_entry *entry); /* Whether the stamp leaves out downtime. */
 /* Returns the size of the stamp within the entry. */
-uint32_t stamp_read(const struct raft_entry *e, struct machine_time *out);
+uint32_t stamp_read(const struct raft_entry *entry, struct machine_time *out);
 bool stamp_follows(uint64_t last_ms, uint64_t next_ms); /* False for a stamp that is older, or implausibly far ahead. */
 void stamps_loaded(struct replica *r, struct machine_time applied);
 void stamps_appended(struct replica *r, uint64_t from, uint64_t to); /* Call when entries were appended. */
@@ -559,14 +690,14 @@ struct machine_time stamps_next(struct replica *r, uint8_t out[STAMP_SIZE]);
 /* passive.c: passive replicas */
 void passive_review(struct groups *g);
 bool replica_is_sole_voter(const struct replica *r); /* Whether its group has no other voter. */
-void passive_grace_fire(struct timer *t);
+void passive_grace_fire(struct timer *timer);
 
 /* route_relay.c */
 void route_relay_send_all(struct groups *g, uint32_t node);
 void route_relay_request(struct groups *g, uint32_t node);
-void route_relay_request_missing(struct groups *g); /* Does nothing while `routes_requested` is set. */
+void route_relay_request_missing(struct groups *g); /* Does nothing while routing.requested is set. */
 void route_relay_changed(struct groups *g);
-void route_relay_fire(struct timer *t);
+void route_relay_fire(struct timer *timer);
 /* Records a report from a node that does not serve the group. Returns true if the route may be adopted. */
 bool route_relay_confirms(struct groups *g, uint32_t group, const struct route *reported, uint32_t from);
 
@@ -581,8 +712,8 @@ void groups_reply_route(struct groups *g, struct peers_call *call, int status, u
 
 /* persist.c: collects writes to the log store */
 struct persist_item *persist_item_new(uint32_t group, uint32_t count); /* Has space for `count` entries. */
-void persist_item_free(struct persist_item *it);
-void persist_update(struct replica *r, const struct raft_update *u);
+void persist_item_free(struct persist_item *item);
+void persist_update(struct replica *r, const struct raft_update *update);
 void persist_compact(struct replica *r);
 void persist_rebase(struct replica *r); /* Rewrites the stored log from the replica's base on. */
 void persist_create(struct replica *r, struct peers_call *call);
@@ -594,8 +725,8 @@ void persist_release(struct groups *g);
 
 /* backlog.c */
 void backlog_adopt(struct groups *g, uint32_t group, const struct backlog_span *span); /* Call at startup. */
-uint64_t
-backlog_base(const struct replica *r); /* The replica has all entries after this index, on disk or in memory. */
+/* The replica has all entries after this index, on disk or in memory. */
+uint64_t backlog_base(const struct replica *r);
 /* Whether a transfer needs the backlog, which is about to outgrow its budget. */
 bool backlog_is_over_budget(const struct replica *r);
 /* Recomputes a leader's floor. Returns the value for its messages: 0 if the swarm does not support backlogs. */
@@ -606,7 +737,7 @@ uint64_t backlog_keep(struct replica *r, uint64_t upto);
 void backlog_discard(struct groups *g, uint32_t group); /* Deletes the group's backlog, if it has one. */
 
 /* outgoing.c */
-void outgoing_message(struct groups *g, uint32_t group, const struct raft_message *m);
+void outgoing_message(struct groups *g, uint32_t group, const struct raft_message *message);
 void outgoing_announce(struct replica *r);
 /* Sends the routes of all locally led groups to one node. */
 void outgoing_announce_all(struct groups *g, uint32_t node);
@@ -615,20 +746,21 @@ void outgoing_snapshot(struct replica *r, uint64_t to); /* Queues a snapshot for
 void outgoing_release(struct groups *g);
 
 /* waiting.c: proposals */
-void pending_free(struct replica *r, struct pending *p); /* Also unlinks the proposal, if it is listed. */
-void pending_reply(struct groups *g, struct pending *p, const struct raft_config *config, const uint8_t *result,
+void pending_free(struct replica *r, struct pending *pending); /* Also unlinks the proposal, if it is listed. */
+void pending_reply(struct groups *g, struct pending *pending, const struct raft_config *config, const uint8_t *result,
                    size_t size);
 /* Responds to committed proposals whose results are known without applying them. */
 void pending_response_known(struct replica *r);
 /* early.c: the proposal has been appended to the log, or has been applied. */
-void early_proposed(struct replica *r, struct pending *p, const struct group_request *req, struct machine_time at);
-void early_applied(struct replica *r, const struct pending *p, enum machine_verdict verdict, struct slice result);
+void early_proposed(struct replica *r, struct pending *pending, const struct group_request *req,
+                    struct machine_time at);
+void early_applied(struct replica *r, const struct pending *pending, enum machine_verdict verdict, struct slice result);
 void pending_fail(struct replica *r, int status); /* Fails all of the replica's proposals. */
 /* waiting.c: queries */
-void read_free(struct read *rd);
-void read_submit(struct read *rd); /* Submits the query to the disk. */
+void read_free(struct read *read);
+void read_submit(struct read *read); /* Submits the query to the disk. */
 void read_indexed(struct replica *r, const struct raft_read *read);
-void read_fail(struct replica *r, struct read *rd, int status);
+void read_fail(struct replica *r, struct read *read, int status);
 void read_ready(struct replica *r); /* Submits the queries that the state has reached; fails them if it is corrupt. */
 
 /* state_job.c */
@@ -639,7 +771,7 @@ void state_job_start(const struct state_job *job);
 void state_discard_stage(struct groups *g, uint32_t group);     /* Deletes staged rows that will not be installed. */
 bool state_is_changing(const struct groups *g, uint32_t group); /* Whether a job is replacing or wiping the state. */
 /* Returns true if a query may have seen a partial state. It then runs again once the state is whole. */
-bool state_job_repeats(struct read *rd);
+bool state_job_repeats(struct read *read);
 
 /* replica.c */
 struct replica *replica_new(struct groups *g, uint32_t group, const struct hard_row *hard,
@@ -666,8 +798,8 @@ bool rebuild_begin(struct replica *r, enum raft_missing missing, enum corruption
 void rebuild_loaded(struct replica *r); /* Reports a state that was corrupt or missing at startup. */
 /* Returns whether the replica leads, and every other replica lacks an intact state or is on a node that is gone. */
 bool rebuild_is_last_copy(const struct replica *r);
-/* Tries to transfer the leadership of a replica with a corrupt state. Always returns true. */
-bool rebuild_transfer_leadership(struct replica *r);
+/* Tries to transfer the leadership of a replica with a corrupt state. */
+void rebuild_transfer_leadership(struct replica *r);
 void rebuild_note_intact(struct replica *r); /* Call when every row was read without an error. */
 
 /* coded.c */
@@ -677,7 +809,7 @@ void coded_refresh(struct groups *g);
 bool coded_readable_without(const struct replica *r, struct member_domain without);
 
 /* missing_chunks.c */
-void missing_chunks_fire(struct timer *t);
+void missing_chunks_fire(struct timer *timer);
 void missing_chunks_send(struct groups *g, uint32_t node);
 /* Whether the node's replica is missing chunks. `node` may be this node. */
 bool missing_chunks_at(const struct groups *g, uint32_t node, uint32_t group);
@@ -691,8 +823,8 @@ void calls_release(struct groups *g);
 
 /* liveness.c */
 void liveness_watch_end(struct groups *g, enum watch_kind kind);
-void liveness_led_list_fire(struct timer *t);
-void liveness_suspicion_fire(struct timer *t);
+void liveness_led_list_fire(struct timer *timer);
+void liveness_suspicion_fire(struct timer *timer);
 /* Call when a request reaches a replica that does not lead. If the leader's node is suspected, the replica is notified
  * at once instead of in its turn. */
 void liveness_wanted(struct replica *r);
@@ -717,8 +849,8 @@ struct removal_claim {
 };
 /* Checks a removal. `known` is the last configuration that included the replica; NULL takes it from the log. */
 void inquiry_belongs(struct replica *r, const struct raft_config *known, const struct removal_claim *removal);
-/* Returns whether `c`, which must be committed, is newer than the id and excludes it. */
-bool inquiry_proves_removal(const struct raft_config *c, uint64_t id);
+/* Returns whether `config`, which must be committed, is newer than the id and excludes it. */
+bool inquiry_proves_removal(const struct raft_config *config, uint64_t id);
 /* Checks an unknown replica; see inquiry_facts. */
 void inquiry_unknown_replica(struct replica *r, uint32_t node, uint64_t id);
 void inquiry_term(struct replica *r, uint32_t from); /* Checks an implausibly high term; see inquiry_facts. */
@@ -727,8 +859,8 @@ void inquiry_forget(struct replica *r);                               /* Call be
 
 /* validate.c: returns whether to accept a message that `node` sends as replica `id` in `term`. */
 bool sender_is_valid(struct replica *r, uint32_t node, uint64_t id, uint64_t term);
-/* Whether `m` is a leadership transfer from the current leader. */
-bool sender_transfers_leadership(const struct replica *r, uint32_t node, const struct raft_message *m);
+/* Whether `message` is a leadership transfer from the current leader. */
+bool sender_transfers_leadership(const struct replica *r, uint32_t node, const struct raft_message *message);
 
 /* snapshot_send.c, snapshot_receive.c */
 /* Returns the lowest index of a snapshot in transfer, after which entries should be retained; UINT64_MAX if none. */
@@ -744,12 +876,17 @@ void serve_replica_remove(struct groups *g, struct peers_call *call, const struc
 void serve_replica_chunks(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void serve_replica_query(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void membership_notify_removed(struct replica *r, uint32_t node, uint64_t id);
+/* Call after applying entries. `before` is the configuration that preceded them. */
+void membership_applied(struct replica *r, const struct raft_config *before);
+void membership_fire(struct timer *timer);
+/* These remove a replica: with a tombstone, or a blank one without. `call` may be NULL. */
+void membership_destroy(struct replica *r, struct peers_call *call);
+void membership_discard(struct replica *r, struct peers_call *call);
+
+/* lost_replicas.c */
 /* Call when a message arrives for an absent replica. */
 void membership_missed(struct groups *g, uint32_t from, uint32_t group, uint64_t id);
 void serve_replica_dead(struct groups *g, struct peers_call *call, const struct replica_request *req);
-/* Call after applying entries. `before` is the configuration that preceded them. */
-void membership_applied(struct replica *r, const struct raft_config *before);
-void membership_fire(struct timer *t);
 
 /* log_length.c */
 /* Returns whether the replica should accept no more entries: its log, or the sum of all logs, is too long, and cannot
@@ -766,8 +903,8 @@ void serve_backlog(struct groups *g, struct peers_call *call, const struct backl
 
 /* compare.c */
 void compare_applied(struct replica *r); /* Call when the last applied entry is a comparison entry. */
-bool compare_is_entry(const struct raft_entry *e);
-void compare_fire(struct timer *t);
+bool compare_is_entry(const struct raft_entry *entry);
+void compare_fire(struct timer *timer);
 void compare_start(struct groups *g);
 void compare_release(struct groups *g);
 void serve_replica_digest(struct groups *g, struct peers_call *call, const struct replica_request *req);
@@ -777,10 +914,10 @@ void serve_replica_differs(struct groups *g, struct peers_call *call, const stru
 bool groups_is_unfit(const struct groups *g, uint32_t node); /* Whether the node's disk is full, hung or lost. */
 
 /* substitute.c: replicas of draining nodes whose assigned successors are unreachable */
-const struct raft_replica *substitute_leaver(const struct groups *g,
-                                             const struct raft_config *c); /* Returns a draining voter, or NULL. */
-bool substitute_fits(const struct groups *g, const struct raft_config *c, uint32_t node);
-uint32_t substitute_choose(const struct groups *g, const struct raft_config *c); /* Returns 0 if no node fits. */
+/* Returns a draining voter, or NULL. */
+const struct raft_replica *substitute_leaver(const struct groups *g, const struct raft_config *config);
+bool substitute_fits(const struct groups *g, const struct raft_config *config, uint32_t node);
+uint32_t substitute_choose(const struct groups *g, const struct raft_config *config); /* Returns 0 if no node fits. */
 
 /* shard_guard.c. All functions except the first are for a leader. */
 void shard_guard_note_effects(struct replica *r, const struct machine_effects *effects);
@@ -791,20 +928,25 @@ bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving)
 bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx);
 
 /* reconcile.c: the leader moves its group toward the placement */
-void reconcile_fire(struct timer *t);
+void reconcile_fire(struct timer *timer);
+/* Returns whether the group cannot tolerate the loss of a voter. Its repair is then not throttled. */
+bool reconcile_is_thin(const struct replica *r);
+
+/* arc_health.c */
+bool arcs_still_healthy(const struct groups *g);
+/* Returns the leader's view of a follower, or NULL. */
+const struct raft_progress *replica_progress_of(const struct raft_status *status, uint64_t id);
 bool reconcile_healthy(const struct replica *r);
 /* Returns whether the replica just received the leadership, and is healthy except that followers have yet to respond in
  * its term. */
 bool reconcile_taking_over(const struct replica *r);
-/* Returns whether the group cannot tolerate the loss of a voter. Its repair is then not throttled. */
-bool reconcile_is_thin(const struct replica *r);
 /* Returns whether the reachable, caught-up voters form a quorum without those in `without`. */
 bool reconcile_goes_on(const struct replica *r, struct member_domain without);
 /* Returns whether a replica is active, intact and within GROUPS_SLACK entries of the commit index. */
-bool replica_caught_up(const struct raft_status *st, uint64_t id);
+bool replica_caught_up(const struct raft_status *status, uint64_t id);
 
 /* balance.c: moves leadership toward the placement */
-void balance_fire(struct timer *t);
+void balance_fire(struct timer *timer);
 /* Makes a leader with a full disk transfer its leadership as soon as another voter is ready. Returns false if the disk
  * is not full, no voter has caught up, or no majority has free space. */
 bool balance_give_up(struct replica *r);

@@ -41,28 +41,31 @@ struct leader_task {
     uint32_t command_count;
 };
 
-static void leader_task_work(struct leader_task *d);
+static void leader_task_work(struct leader_task *task);
 
-static bool is_led(const struct leader_task *d, uint32_t group) {
-    const struct replica *r = d->params.groups->replicas[group];
-    return r && r->leading;
+static bool is_led(const struct leader_task *task, uint32_t group) {
+    const struct replica *r = task->params.groups->replicas[group];
+    return replica_is_leader(r);
 }
 
 static void leave_line(struct leader_task_walk *w) {
-    if (w->state != WALK_WAITING) {
-        CHECK(w->state == WALK_QUEUED || w->task->page_count > 0);
-        TAILQ_REMOVE(&w->task->line, w, link);
-        w->task->page_count -= w->state != WALK_QUEUED;
-        w->state = WALK_WAITING;
+    if (w->state == WALK_WAITING) {
+        return;
     }
+    TAILQ_REMOVE(&w->task->line, w, link);
+    if (w->state != WALK_QUEUED) {
+        CHECK(w->task->page_count > 0);
+        w->task->page_count--;
+    }
+    w->state = WALK_WAITING;
 }
 
-static void item_free(struct leader_task_walk *w, struct leader_task_item *i) {
-    TAILQ_REMOVE(&w->page->items, i, link);
+static void item_free(struct leader_task_walk *w, struct leader_task_item *item) {
+    TAILQ_REMOVE(&w->page->items, item, link);
     if (w->task->params.over) {
-        w->task->params.over(i);
+        w->task->params.over(item);
     }
-    free(i);
+    free(item);
 }
 
 static void walk_free(struct leader_task_walk *w) {
@@ -82,8 +85,8 @@ static void walk_after(struct leader_task_walk *w, uint64_t pause_ms) {
     timer_start(g->params.timers, &w->timer, clock_now_ms(g->params.clock) + pause_ms);
 }
 
-static void walk_fire(struct timer *t) {
-    struct leader_task_walk *w = CONTAINER(t, struct leader_task_walk, timer);
+static void walk_fire(struct timer *timer) {
+    struct leader_task_walk *w = CONTAINER(timer, struct leader_task_walk, timer);
     CHECK(w->state == WALK_WAITING);
     w->state = WALK_QUEUED;
     TAILQ_INSERT_TAIL(&w->task->line, w, link);
@@ -92,54 +95,57 @@ static void walk_fire(struct timer *t) {
 
 /* ---- items ------------------------------------------------------------------------------------------------------ */
 
-static struct leader_task *leader_task_of(const struct leader_task_item *i) {
-    return ((const struct walk_cursor *)i->page)->task;
+static struct leader_task *leader_task_of(const struct leader_task_item *item) {
+    return ((const struct walk_cursor *)item->page)->task;
 }
 
-void leader_task_wait(struct leader_task_item *i) {
-    i->waiting++;
-    leader_task_of(i)->command_count++;
+void leader_task_wait(struct leader_task_item *item) {
+    item->waiting++;
+    leader_task_of(item)->command_count++;
 }
 
-void leader_task_resume(struct leader_task_item *i) {
-    struct leader_task *d = leader_task_of(i);
-    CHECK(i->waiting > 0 && d->command_count > 0);
-    i->waiting--;
-    d->command_count--;
-    leader_task_work(d);
+void leader_task_resume(struct leader_task_item *item) {
+    struct leader_task *task = leader_task_of(item);
+    CHECK(item->waiting > 0 && task->command_count > 0);
+    item->waiting--;
+    task->command_count--;
+    leader_task_work(task);
 }
 
 static void command_done(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
-    struct leader_task_item *i = ctx;
-    const struct leader_task_params *p = &leader_task_of(i)->params;
+    struct leader_task_item *item = ctx;
+    const struct leader_task_params *params = &leader_task_of(item)->params;
     (void)config;
-    i->failed = i->failed || status != 0;
-    if (status == 0 && p->on_result) {
-        p->on_result(p->ctx, i, result);
+    if (status) {
+        item->failed = true;
+    } else if (params->on_result) {
+        params->on_result(params->ctx, item, result);
     }
-    leader_task_resume(i);
+    leader_task_resume(item);
 }
 
-static bool give_command(struct leader_task *d, struct leader_task_item *i) {
-    struct command c = {0};
-    uint32_t group = i->page->group;
-    if (!d->params.next(d->params.ctx, i, &c, &group)) {
+static bool give_command(struct leader_task *task, struct leader_task_item *item) {
+    struct command command = {0};
+    uint32_t group = item->page->group;
+    if (!task->params.next(task->params.ctx, item, &command, &group)) {
         return false;
     }
-    leader_task_wait(i);
-    groups_command(d->params.groups, group, &c, LEADER_TASK_TIMEOUT_MS, command_done, i);
+    leader_task_wait(item);
+    groups_command(task->params.groups, group, &command, LEADER_TASK_TIMEOUT_MS, command_done, item);
     return true;
 }
 
-static void item_work(struct leader_task_walk *w, struct leader_task_item *i) {
-    struct leader_task *d = w->task;
-    bool more = !i->failed && is_led(d, w->group);
-    while (more && d->command_count < d->params.commands_max) {
-        more = give_command(d, i);
+static void item_work(struct leader_task_walk *w, struct leader_task_item *item) {
+    struct leader_task *task = w->task;
+    bool more = !item->failed && is_led(task, w->group);
+    while (more && task->command_count < task->params.commands_max) {
+        more = give_command(task, item);
     }
-    if (!more && i->waiting == 0) {
-        w->failed = w->failed || i->failed;
-        item_free(w, i);
+    if (!more && item->waiting == 0) {
+        if (item->failed) {
+            w->failed = true;
+        }
+        item_free(w, item);
     }
 }
 
@@ -155,91 +161,98 @@ static struct leader_task_page *cursor_new(const struct leader_task_walk *w) {
 }
 
 static void read_rows(struct leader_task_walk *w, int rc, bool more) {
-    const struct leader_task_params *p = &w->task->params;
-    struct leader_task_item *i;
-    while (rc == 0 && (p->build_query || TAILQ_EMPTY(&w->page->items))) {
-        rc = p->row(p->ctx, w->page);
+    const struct leader_task_params *params = &w->task->params;
+    struct leader_task_item *item;
+    while (rc == 0 && (params->build_query || TAILQ_EMPTY(&w->page->items))) {
+        rc = params->row(params->ctx, w->page);
     }
-    TAILQ_FOREACH(i, &w->page->items, link) {
-        i->page = w->page;
+    TAILQ_FOREACH(item, &w->page->items, link) {
+        item->page = w->page;
     }
     w->state = WALK_WORKING;
     w->more = rc == 0 || (rc == ERR_NOT_FOUND && more);
-    w->failed = w->failed || (rc != 0 && rc != ERR_NOT_FOUND);
+    if (rc != 0 && rc != ERR_NOT_FOUND) {
+        w->failed = true;
+    }
 }
 
 static void page_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct leader_task_walk *w = ctx;
     (void)config;
     CHECK(w->state == WALK_READING);
-    int rc = status ? status : page_open(result, size, &w->page->rows);
-    read_rows(w, rc, rc == 0 && w->page->rows.more && w->page->rows.left > 0);
+    if (status == 0) {
+        status = page_open(result, size, &w->page->rows);
+    }
+    const bool more = status == 0 && w->page->rows.more && w->page->rows.left > 0;
+    read_rows(w, status, more);
     leader_task_work(w->task);
 }
 
 /* Reads from the local tables, which may lag. A row that they do not show yet makes the group due when it is applied. A
  * row that is already obsolete only causes an idempotent command to be repeated. */
 static void read_page(struct leader_task_walk *w) {
-    struct leader_task *d = w->task;
+    struct leader_task *task = w->task;
     struct query q = {.from_start = !w->more};
     if (!w->more) {
         w->again = w->failed = false;
         w->page = cursor_new(w);
     }
-    CHECK(d->page_count < d->params.pages_max && TAILQ_EMPTY(&w->page->items));
+    CHECK(task->page_count < task->params.pages_max && TAILQ_EMPTY(&w->page->items));
     w->state = WALK_READING;
-    d->page_count++;
-    if (!w->more && d->params.wanted && !d->params.wanted(d->params.ctx, w->group)) {
+    task->page_count++;
+    if (!w->more && task->params.wanted && !task->params.wanted(task->params.ctx, w->group)) {
         read_rows(w, ERR_NOT_FOUND, false);
         return;
     }
-    if (!d->params.build_query) {
+    if (!task->params.build_query) {
         read_rows(w, 0, false);
         return;
     }
-    d->params.build_query(d->params.ctx, w->page, &q);
-    groups_query_local(d->params.groups, w->group, &q, page_read, w);
+    task->params.build_query(task->params.ctx, w->page, &q);
+    groups_query_local(task->params.groups, w->group, &q, page_read, w);
 }
 
 static void page_over(struct leader_task_walk *w) {
-    const struct leader_task_params *p = &w->task->params;
+    const struct leader_task_params *params = &w->task->params;
     leave_line(w);
     if (w->more) {
-        walk_after(w, p->pause_ms);
+        walk_after(w, params->pause_ms);
         return;
     }
     const bool is_urgent = w->page && w->page->is_urgent;
     free(w->page);
     w->page = NULL;
     if (w->failed || is_urgent) {
-        walk_after(w, p->retry_ms);
-    } else if (w->again || p->every_ms > 0) {
-        walk_after(w, w->again ? p->delay_ms : p->every_ms);
+        walk_after(w, params->retry_ms);
+    } else if (w->again) {
+        walk_after(w, params->delay_ms);
+    } else if (params->every_ms > 0) {
+        walk_after(w, params->every_ms);
     } else {
         walk_free(w);
     }
 }
 
 static void walk_work(struct leader_task_walk *w) {
-    struct leader_task_item *i, *next;
-    for (i = TAILQ_FIRST(&w->page->items); i; i = next) {
-        next = TAILQ_NEXT(i, link);
-        item_work(w, i);
+    struct leader_task_item *item, *next;
+    for (item = TAILQ_FIRST(&w->page->items); item; item = next) {
+        next = TAILQ_NEXT(item, link);
+        item_work(w, item);
     }
     if (TAILQ_EMPTY(&w->page->items)) {
         page_over(w);
     }
 }
 
-static void leader_task_work(struct leader_task *d) {
+static void leader_task_work(struct leader_task *task) {
     struct leader_task_walk *w, *next;
-    for (w = TAILQ_FIRST(&d->line); w && !d->params.groups->stopped; w = next) {
+    for (w = TAILQ_FIRST(&task->line); w && !task->params.groups->stopped; w = next) {
         next = TAILQ_NEXT(w, link);
-        if (w->state == WALK_QUEUED && !is_led(d, w->group)) {
+        if (w->state == WALK_QUEUED && !is_led(task, w->group)) {
             walk_free(w);
             continue;
         }
-        if (w->state == WALK_QUEUED && d->page_count == d->params.pages_max) {
+        if (w->state == WALK_QUEUED && task->page_count == task->params.pages_max) {
             break;
         }
         if (w->state == WALK_QUEUED) {
@@ -253,28 +266,28 @@ static void leader_task_work(struct leader_task *d) {
 
 /* ---- public functions -------------------------------------------------------------------------------------------- */
 
-bool leader_task_busy(const struct leader_task *d) {
-    return d->command_count > 0;
+bool leader_task_busy(const struct leader_task *task) {
+    return task->command_count > 0;
 }
 
-void leader_task_due(struct leader_task *d, uint32_t group) {
+void leader_task_due(struct leader_task *task, uint32_t group) {
     struct leader_task_walk *w;
-    CHECK(group < d->params.groups->count);
-    HASH_FIND(hh, d->walks, &group, sizeof(group), w);
+    CHECK(group < task->params.groups->count);
+    HASH_FIND(hh, task->walks, &group, sizeof(group), w);
     if (w) {
         w->again = true;
         return;
     }
-    if (!is_led(d, group)) {
+    if (!is_led(task, group)) {
         return;
     }
     w = calloc(1, sizeof(*w));
     CHECK(w); /* There is at most one walk per group. */
     w->group = group;
-    w->task = d;
+    w->task = task;
     w->timer.fire = walk_fire;
-    HASH_ADD(hh, d->walks, group, sizeof(w->group), w);
-    walk_after(w, d->params.every_ms + d->params.delay_ms);
+    HASH_ADD(hh, task->walks, group, sizeof(w->group), w);
+    walk_after(w, task->params.every_ms + task->params.delay_ms);
 }
 
 static void walk_expedite(struct leader_task_walk *w) {
@@ -284,32 +297,32 @@ static void walk_expedite(struct leader_task_walk *w) {
     }
 }
 
-void leader_task_expedite(struct leader_task *d, uint32_t group) {
+void leader_task_expedite(struct leader_task *task, uint32_t group) {
     struct leader_task_walk *w;
-    HASH_FIND(hh, d->walks, &group, sizeof(group), w);
+    HASH_FIND(hh, task->walks, &group, sizeof(group), w);
     if (w) {
         walk_expedite(w);
     }
-    for (w = d->walks; w && group == GROUPS_ROOT; w = w->hh.next) {
+    for (w = task->walks; w && group == GROUPS_ROOT; w = w->hh.next) {
         walk_expedite(w);
     }
 }
 
 int leader_task_new(const struct leader_task_params *params, struct leader_task **ret_task) {
-    struct leader_task *d = calloc(1, sizeof(*d));
-    if (!d) {
+    struct leader_task *task = calloc(1, sizeof(*task));
+    if (!task) {
         return ERR_NOMEM;
     }
     CHECK(params->pages_max > 0 && params->commands_max > 0);
-    d->params = *params;
-    TAILQ_INIT(&d->line);
-    *ret_task = d;
+    task->params = *params;
+    TAILQ_INIT(&task->line);
+    *ret_task = task;
     return 0;
 }
 
-void leader_task_free(struct leader_task *d) {
-    while (d && d->walks) {
-        walk_free(d->walks);
+void leader_task_free(struct leader_task *task) {
+    while (task && task->walks) {
+        walk_free(task->walks);
     }
-    free(d);
+    free(task);
 }

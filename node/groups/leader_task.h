@@ -68,16 +68,16 @@ struct leader_task_params {
 
 int leader_task_new(const struct leader_task_params *params,
                     struct leader_task **ret_task); /* Returns 0 or ERR_NOMEM. */
-void leader_task_free(struct leader_task *d);       /* Call before groups_free. Accepts NULL. */
+void leader_task_free(struct leader_task *task);    /* Call before groups_free. Accepts NULL. */
 /* Makes the item wait for an event other than a command's response; the wait counts against commands_max. Call it from
  * `next`, which then returns no command. */
-void leader_task_wait(struct leader_task_item *i);
-void leader_task_resume(struct leader_task_item *i); /* Ends that wait. */
+void leader_task_wait(struct leader_task_item *item);
+void leader_task_resume(struct leader_task_item *item); /* Ends that wait. */
 /* Schedules a walk, because the group may have work. Does nothing if another node leads the group. No callback runs
  * from inside this call. */
-void leader_task_due(struct leader_task *d, uint32_t group);
+void leader_task_due(struct leader_task *task, uint32_t group);
 /* Starts the group's scheduled walk, if any, after only delay_ms. GROUPS_ROOT means all groups. */
-void leader_task_expedite(struct leader_task *d, uint32_t group);
-bool leader_task_busy(const struct leader_task *d); /* Whether any response is outstanding. */
+void leader_task_expedite(struct leader_task *task, uint32_t group);
+bool leader_task_busy(const struct leader_task *task); /* Whether any response is outstanding. */
 
 #endif

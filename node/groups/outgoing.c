@@ -7,7 +7,7 @@
 
 static struct outgoing *outgoing_to(struct groups *g, uint32_t node) {
     struct outgoing *o;
-    HASH_FIND(hh, g->outgoing, &node, sizeof(node), o);
+    HASH_FIND(hh, g->outgoing.by_node, &node, sizeof(node), o);
     if (!o) {
         o = calloc(1, sizeof(*o));
         if (!o) {
@@ -15,33 +15,37 @@ static struct outgoing *outgoing_to(struct groups *g, uint32_t node) {
         }
         o->node = node;
         buf_init(&o->frames, OUTGOING_MAX);
-        HASH_ADD(hh, g->outgoing, node, sizeof(o->node), o);
+        HASH_ADD(hh, g->outgoing.by_node, node, sizeof(o->node), o);
     }
     return o;
 }
 
-void outgoing_message(struct groups *g, uint32_t group, const struct raft_message *m) {
-    if (m->to_node == 0 || m->to_node == g->self || groups_disk_stuck(g) ||
-        !peers_control(g->params.peers, m->to_node)) {
+void outgoing_message(struct groups *g, uint32_t group, const struct raft_message *message) {
+    if (message->to_node == 0 || message->to_node == g->self || groups_disk_stuck(g)) {
         return;
     }
-    struct outgoing *o = outgoing_to(g, m->to_node);
+    if (!peers_control(g->params.peers, message->to_node)) {
+        return;
+    }
+
+    struct outgoing *o = outgoing_to(g, message->to_node);
     if (!o || o->frames.size > OUTGOING_MAX - FRAME_MAX) {
-        peers_break(g->params.peers, m->to_node);
+        peers_break(g->params.peers, message->to_node);
         return;
     }
     if (!o->queued) {
         o->queued = true;
-        o->next_queued = g->outgoing_queued;
-        g->outgoing_queued = o;
+        o->next_queued = g->outgoing.queued;
+        g->outgoing.queued = o;
     }
+
     for (int attempt = 0; attempt < 2; attempt++) {
         if (!o->open) {
             peer_raft_begin(&o->batch, &o->frames);
             o->open = true;
         }
-        if (peer_raft_add(&o->batch, group, m)) {
-            g->messages++;
+        if (peer_raft_add(&o->batch, group, message)) {
+            g->outgoing.messages++;
             break;
         }
         peer_raft_end(&o->batch);
@@ -51,66 +55,76 @@ void outgoing_message(struct groups *g, uint32_t group, const struct raft_messag
 }
 
 void outgoing_announce(struct replica *r) {
-    if (!r->announced && !r->dead) {
+    if (!r->announced && r->role != REPLICA_REMOVED) {
         r->announced = true;
-        TAILQ_INSERT_TAIL(&r->groups->announce, r, announce_link);
+        TAILQ_INSERT_TAIL(&r->groups->outgoing.announce, r, announce_link);
         defer_flush(r->groups);
     }
 }
 
 /* Leaders announce their groups' routes to all connected peers. */
-static void announce(struct routes_writer *w, const struct replica *r) {
-    routes_writer_add(w, &(const struct group_route){r->group, *routes_get(r->groups->routes, r->group)});
+static void announce(struct routes_writer *writer, const struct replica *r) {
+    routes_writer_add(writer, &(const struct group_route){r->group, *routes_get(r->groups->routes, r->group)});
 }
 
 void outgoing_announce_all(struct groups *g, uint32_t node) {
-    struct routes_writer w = {.out = peers_control(g->params.peers, node)};
-    for (uint32_t i = 0; w.out && i < g->count; i++) {
-        if (g->replicas[i] && g->replicas[i]->leading && !g->replicas[i]->passive) {
-            announce(&w, g->replicas[i]);
+    struct routes_writer writer = {.out = peers_control(g->params.peers, node)};
+    for (uint32_t i = 0; writer.out && i < g->count; i++) {
+        if (replica_is_leader(g->replicas[i]) && g->replicas[i]->activity != REPLICA_PASSIVE) {
+            announce(&writer, g->replicas[i]);
         }
     }
-    routes_writer_end(&w);
+    routes_writer_end(&writer);
 }
 
 static void announce_flush(struct groups *g) {
     struct buf frames;
-    if (TAILQ_EMPTY(&g->announce)) {
+    if (TAILQ_EMPTY(&g->outgoing.announce)) {
         return;
     }
     buf_init(&frames, OUTGOING_MAX);
-    struct routes_writer w = {.out = &frames};
+    struct routes_writer writer = {.out = &frames};
     const struct replica *news;
-    TAILQ_FOREACH(news, &g->announce, announce_link) {
-        if (news->leading) {
-            announce(&w, news);
+    TAILQ_FOREACH(news, &g->outgoing.announce, announce_link) {
+        if (replica_is_leader(news)) {
+            announce(&writer, news);
         }
     }
-    routes_writer_end(&w);
+
+    routes_writer_end(&writer);
     peers_broadcast(g->params.peers, &frames);
     buf_release(&frames);
-    while (!TAILQ_EMPTY(&g->announce)) {
-        struct replica *r = TAILQ_FIRST(&g->announce);
-        TAILQ_REMOVE(&g->announce, r, announce_link);
+    while (!TAILQ_EMPTY(&g->outgoing.announce)) {
+        struct replica *r = TAILQ_FIRST(&g->outgoing.announce);
+        TAILQ_REMOVE(&g->outgoing.announce, r, announce_link);
         r->announced = false;
     }
 }
 
+static void send_frames(struct groups *g, const struct outgoing *o) {
+    struct buf *out = peers_control(g->params.peers, o->node);
+    if (!out) {
+        return;
+    }
+    if (o->frames.error) {
+        peers_break(g->params.peers, o->node);
+        return;
+    }
+    buf_append(out, o->frames.bytes, o->frames.size);
+}
+
 void outgoing_flush(struct groups *g) {
     announce_flush(g);
-    while (g->outgoing_queued) {
-        struct outgoing *o = g->outgoing_queued;
-        g->outgoing_queued = o->next_queued;
+    while (g->outgoing.queued) {
+        struct outgoing *o = g->outgoing.queued;
+        g->outgoing.queued = o->next_queued;
         o->queued = false;
         if (o->open) {
             peer_raft_end(&o->batch);
             o->open = false;
         }
-        struct buf *b = o->frames.size ? peers_control(g->params.peers, o->node) : NULL;
-        if (b && o->frames.error) {
-            peers_break(g->params.peers, o->node);
-        } else if (b) {
-            buf_append(b, o->frames.bytes, o->frames.size);
+        if (o->frames.size > 0) {
+            send_frames(g, o);
         }
         buf_clear(&o->frames);
     }
@@ -118,8 +132,8 @@ void outgoing_flush(struct groups *g) {
 
 void outgoing_release(struct groups *g) {
     struct outgoing *o, *next;
-    HASH_ITER(hh, g->outgoing, o, next) {
-        HASH_DEL(g->outgoing, o);
+    HASH_ITER(hh, g->outgoing.by_node, o, next) {
+        HASH_DEL(g->outgoing.by_node, o);
         buf_release(&o->frames);
         free(o);
     }
@@ -142,16 +156,18 @@ static struct snapshot_out *find_snapshot(const struct snapshot_list *list, cons
  * interrupting each other. */
 void outgoing_snapshot(struct replica *r, uint64_t to) {
     struct groups *g = r->groups;
-    struct snapshot_out *under_way = find_snapshot(&g->snapshots, r, to);
-    if (find_snapshot(&g->snapshots_waiting, r, to)) {
+    struct snapshot_out *under_way = find_snapshot(&g->snapshots.running, r, to);
+    if (find_snapshot(&g->snapshots.waiting, r, to)) {
         return;
     }
     if (under_way) {
         under_way->overtaken = true;
     }
     const struct raft_replica *row = raft_config_find(raft_config(r->raft), to);
-    struct snapshot_out *s = row ? calloc(1, sizeof(*s)) : NULL;
-    CHECK(row && s);
+    CHECK(row);
+
+    struct snapshot_out *s = calloc(1, sizeof(*s));
+    CHECK(s);
     s->groups = g;
     s->piece_bytes = g->params.tuning.piece_bytes;
     s->group = r->group;
@@ -161,6 +177,6 @@ void outgoing_snapshot(struct replica *r, uint64_t to) {
     groups_arc(g, r->group, &s->arc);
     machine_cursor_init(&s->cursor);
     buf_init(&s->piece, PEER_BODY_MAX);
-    TAILQ_INSERT_TAIL(&g->snapshots_waiting, s, link);
+    TAILQ_INSERT_TAIL(&g->snapshots.waiting, s, link);
     defer_flush(g);
 }

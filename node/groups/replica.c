@@ -3,25 +3,26 @@
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
+#include "crypto/minmax.h"
 
-static void replica_fire(struct timer *t) {
-    struct replica *r = CONTAINER(t, struct replica, timer);
+static void replica_fire(struct timer *timer) {
+    struct replica *r = CONTAINER(timer, struct replica, timer);
     struct raft_event ev = {.kind = RAFT_EV_TICK};
     (void)replica_step(r, &ev);
 }
 
 static uint64_t excess(const struct groups *g, uint64_t bytes) {
-    uint32_t usual = g->compact_bytes;
+    uint32_t usual = g->log.compact_bytes;
     return bytes > usual ? bytes - usual : 0;
 }
 
 static void count_log(struct replica *r, uint64_t bytes) {
     struct groups *g = r->groups;
-    CHECK(g->log_bytes >= r->log_bytes && g->log_excess >= excess(g, r->log_bytes));
-    g->log_bytes += bytes - r->log_bytes;
-    g->log_excess += excess(g, bytes) - excess(g, r->log_bytes);
+    CHECK(g->log.bytes >= r->log_bytes && g->log.excess >= excess(g, r->log_bytes));
+    g->log.bytes += bytes - r->log_bytes;
+    g->log.excess += excess(g, bytes) - excess(g, r->log_bytes);
     r->log_bytes = bytes;
-    if (g->log_excess > 0) {
+    if (g->log.excess > 0) {
         defer_balance_soon(g);
     }
 }
@@ -29,10 +30,14 @@ static void count_log(struct replica *r, uint64_t bytes) {
 void replica_leads(struct replica *r, bool leading) {
     struct groups *g = r->groups;
     if (r->group != GROUPS_ROOT) {
-        g->led += leading;
-        g->led -= r->leading;
+        if (leading) {
+            g->health.led++;
+        }
+        if (replica_is_leader(r)) {
+            g->health.led--;
+        }
     }
-    r->leading = leading;
+    replica_set_role(r, leading ? REPLICA_LEADER : REPLICA_FOLLOWER);
     g->health.calm = false;
     defer_balance_soon(g);
 }
@@ -44,6 +49,7 @@ struct replica *replica_new(struct groups *g, uint32_t group, const struct hard_
         *ret = ERR_NOMEM;
         return NULL;
     }
+
     r->groups = g;
     r->group = group;
     r->id = hard->replica;
@@ -91,9 +97,9 @@ void replica_free(struct replica *r) {
         pending_free(r, TAILQ_FIRST(&r->pending));
     }
     while (!TAILQ_EMPTY(&r->reads)) {
-        struct read *rd = TAILQ_FIRST(&r->reads);
-        TAILQ_REMOVE(&r->reads, rd, link);
-        read_free(rd);
+        struct read *read = TAILQ_FIRST(&r->reads);
+        TAILQ_REMOVE(&r->reads, read, link);
+        read_free(read);
     }
     persist_held(r, true);
     count_log(r, 0);
@@ -103,45 +109,50 @@ void replica_free(struct replica *r) {
 }
 
 bool replica_is_blank(const struct replica *r) {
-    return raft_config(r->raft)->count == 0 && !r->installing;
+    return raft_config(r->raft)->count == 0 && r->install == INSTALL_NONE;
 }
 
 void replica_op_done(struct replica *r) {
     CHECK(r->ops > 0);
     r->ops--;
-    if (r->dead && r->ops == 0) {
+    if (r->role == REPLICA_REMOVED && r->ops == 0) {
         replica_free(r);
     }
 }
 
 /* Updates this node's route for the group from the local replica. */
 void replica_learn_route(struct replica *r) {
-    struct raft_status st;
-    const struct raft_config *c = raft_config(r->raft);
-    struct route route = {.config = c->index};
-    raft_status(r->raft, &st);
-    route.term = st.term;
-    route.leader = st.role == RAFT_LEADER ? r->groups->self : st.leader_node;
-    for (uint32_t i = 0; i < c->count; i++) {
-        if (c->replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) {
-            route.nodes[route.count++] = c->replicas[i].node;
+    struct raft_status status;
+    const struct raft_config *config = raft_config(r->raft);
+    struct route route = {.config = config->index};
+    raft_status(r->raft, &status);
+    route.term = status.term;
+    route.leader = status.role == RAFT_LEADER ? r->groups->self : status.leader_node;
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (config->replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) {
+            route.nodes[route.count++] = config->replicas[i].node;
         }
     }
     groups_learn_route(r->groups, r->group, &route, r->groups->self);
 }
 
 static void role_changed(struct replica *r) {
-    struct raft_status st;
-    raft_status(r->raft, &st);
-    bool leading = st.role == RAFT_LEADER;
-    r->led_term = leading ? st.term : r->led_term;
+    struct raft_status status;
+    raft_status(r->raft, &status);
+    bool leading = status.role == RAFT_LEADER;
+    if (leading) {
+        r->led_term = status.term;
+    }
+
     replica_learn_route(r);
-    if (leading == r->leading) {
+    if (leading == replica_is_leader(r)) {
         return;
     }
     replica_leads(r, leading);
-    r->precedents_after = st.last;
-    r->groups->params.metrics->raft_elections_won += leading;
+    r->precedents_after = status.last;
+    if (leading) {
+        r->groups->params.metrics->raft_elections_won++;
+    }
     if (leading && r->missing != RAFT_INTACT) {
         defer_balance(r->groups);
     }
@@ -149,97 +160,112 @@ static void role_changed(struct replica *r) {
         r->handed_over = false;
         pending_fail(r, ERR_NOT_LEADER);
     }
+
     /* An earlier leader may have sent an older floor than the one up to which this replica has compacted. */
     const uint64_t base = backlog_base(r);
-    r->move = (struct move){.floor = r->floor > base ? r->floor : base};
+    r->move = (struct move){.floor = MAX(r->floor, base)};
     r->slow.replica = 0;
     outgoing_announce(r);
     r->groups->params.hooks.leader(r->groups->params.hooks.ctx, r->group, leading);
 }
 
-static void count(const struct replica *r, const struct raft_update *u) {
+static void count_update(const struct replica *r, const struct raft_update *update) {
     struct metrics *m = r->groups->params.metrics;
-    m->raft_elections_begun += u->hard_changed && raft_hard(r->raft).vote == r->id;
-    if (r->leading && u->commit > r->commit) {
+    if (update->hard_changed && raft_hard(r->raft).vote == r->id) {
+        m->raft_elections_begun++;
+    }
+    if (replica_is_leader(r) && update->commit > r->commit) {
         m->raft_commits++;
-        m->raft_committed_entries += u->commit - r->commit;
+        m->raft_committed_entries += update->commit - r->commit;
     }
 }
 
 /* A new leader's first messages precede role_changed, and leave the floor as it is. */
-static void send_messages(struct replica *r, const struct raft_update *u) {
-    const uint64_t floor = r->leading && !u->role_changed && u->message_count > 0 ? backlog_update_floor(r) : 0;
-    for (uint32_t i = 0; i < u->message_count; i++) {
-        struct raft_message m = u->messages[i];
-        m.floor = m.kind == RAFT_APPEND || m.kind == RAFT_HEARTBEAT ? floor : 0;
-        outgoing_message(r->groups, r->group, &m);
+static void send_messages(struct replica *r, const struct raft_update *update) {
+    uint64_t floor = 0;
+    if (replica_is_leader(r) && !update->role_changed && update->message_count > 0) {
+        floor = backlog_update_floor(r);
+    }
+    for (uint32_t i = 0; i < update->message_count; i++) {
+        struct raft_message message = update->messages[i];
+        const bool carries_floor = message.kind == RAFT_APPEND || message.kind == RAFT_HEARTBEAT;
+        message.floor = carries_floor ? floor : 0;
+        outgoing_message(r->groups, r->group, &message);
     }
 }
 
-static void do_update(struct replica *r, const struct raft_update *u) {
+static void do_update(struct replica *r, const struct raft_update *update) {
     struct groups *g = r->groups;
-    count(r, u);
-    if (u->persist_seq) {
-        persist_update(r, u);
+    count_update(r, update);
+    if (update->persist_seq) {
+        persist_update(r, update);
     }
-    if (u->append_from) {
-        stamps_appended(r, u->append_from, u->append_to);
+    if (update->append_from) {
+        stamps_appended(r, update->append_from, update->append_to);
     }
-    r->installing = r->installing || u->restore;
-    send_messages(r, u);
-    if (u->commit > r->commit) {
-        r->commit = u->commit;
+    if (update->restore) {
+        replica_set_install(r, INSTALL_RESTORE);
+    }
+
+    send_messages(r, update);
+    if (update->commit > r->commit) {
+        r->commit = update->commit;
         r->led_ms = clock_now_ms(g->params.clock);
         pending_response_known(r);
     }
+
     defer_apply(r);
-    if (u->config_changed || u->role_changed) {
+    if (update->config_changed || update->role_changed) {
         role_changed(r);
         defer_reconcile(r);
     }
-    if (u->config_changed) {
+    if (update->config_changed) {
         outgoing_announce(r);
     }
-    for (uint32_t i = 0; i < u->read_count; i++) {
-        read_indexed(r, &u->reads[i]);
+
+    for (uint32_t i = 0; i < update->read_count; i++) {
+        read_indexed(r, &update->reads[i]);
     }
-    for (uint32_t i = 0; i < u->snapshot_count; i++) {
-        outgoing_snapshot(r, u->snapshot_to[i]);
+    for (uint32_t i = 0; i < update->snapshot_count; i++) {
+        outgoing_snapshot(r, update->snapshot_to[i]);
     }
 }
 
 int replica_step(struct replica *r, struct raft_event *event) {
     struct groups *g = r->groups;
-    CHECK(!g->stepping);
-    if (r->dead || g->stopped) {
+    CHECK(!g->step.running);
+    if (r->role == REPLICA_REMOVED || g->stopped) {
         return ERR_CLOSED;
     }
-    if (r->passive && !raft_event_is_report(event->kind)) {
+    if (r->activity == REPLICA_PASSIVE && !raft_event_is_report(event->kind)) {
         return ERR_BUSY;
     }
+
     /* Read the clock afresh. The process may have been paused, and leases and vote timeouts must not use a stale
      * time. */
     event->now_ms = clock_exact_us(g->params.clock) / 1000;
     event->random = random_u64(g->params.random);
     if (event->kind == RAFT_EV_MESSAGE && event->message->kind == RAFT_TIMEOUT_NOW) {
         r->handed_over = true;
-        g->takeover_until_ms = event->now_ms + GROUPS_TAKEOVER_MS;
+        g->balance.takeover_until_ms = event->now_ms + GROUPS_TAKEOVER_MS;
     }
+
     raft_nodes_set_late(g->nodes, peers_late_ms(g->params.peers));
-    g->stepping = true;
-    g->steps++;
+    g->step.running = true;
+    g->step.count++;
     r->steps++;
-    int rc = raft_step(r->raft, event, &g->update);
+    int rc = raft_step(r->raft, event, &g->step.update);
     if (rc == ERR_NOMEM) {
-        g->stepping = false;
+        g->step.running = false;
         g->params.hooks.failed(g->params.hooks.ctx, rc, "a group ran out of memory");
         return rc;
     }
+
     count_log(r, raft_log_bytes(r->raft));
-    do_update(r, &g->update);
-    g->stepping = false;
+    do_update(r, &g->step.update);
+    g->step.running = false;
     uint64_t wake = raft_wake_ms(r->raft);
-    if (wake == UINT64_MAX || r->passive) {
+    if (wake == UINT64_MAX || r->activity == REPLICA_PASSIVE) {
         timer_stop(g->params.timers, &r->timer);
     } else if (r->timer.slot == 0 || r->timer.at_ms != wake) {
         timer_start(g->params.timers, &r->timer, wake);

@@ -5,18 +5,21 @@
 
 struct replica_query *replica_query_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op) {
     const struct replica *r = g->replicas[group];
-    struct replica_query *a = calloc(1, sizeof(*a));
-    if (a) {
-        *a = (struct replica_query){
-            .groups = g, .group = group, .sender_replica = r ? r->id : 0, .target = target, .op = op};
-        TAILQ_INSERT_TAIL(&g->requests, a, link);
+    struct replica_query *query = calloc(1, sizeof(*query));
+    if (!query) {
+        return NULL;
     }
-    return a;
+    *query = (struct replica_query){.groups = g, .group = group, .target = target, .op = op};
+    if (r) {
+        query->sender_replica = r->id;
+    }
+    TAILQ_INSERT_TAIL(&g->requests, query, link);
+    return query;
 }
 
-void replica_query_free(struct replica_query *a) {
-    TAILQ_REMOVE(&a->groups->requests, a, link);
-    free(a);
+void replica_query_free(struct replica_query *query) {
+    TAILQ_REMOVE(&query->groups->requests, query, link);
+    free(query);
 }
 
 uint64_t replica_query_send(struct groups *g, uint32_t node, enum peer_op op, const struct replica_request *req,
@@ -27,6 +30,14 @@ uint64_t replica_query_send(struct groups *g, uint32_t node, enum peer_op op, co
     uint64_t request = peers_request(g->params.peers, node, LANE_CONTROL, op, &body, timeout_ms, cb, ctx);
     buf_release(&body);
     return request;
+}
+
+void groups_reply_body(struct peers_call *call, const struct buf *body) {
+    if (body->error) {
+        peers_reply(call, body->error, NULL, 0);
+        return;
+    }
+    peers_reply(call, 0, body->bytes, body->size);
 }
 
 void ignore_response(void *ctx, int status, const uint8_t *body, size_t size) {

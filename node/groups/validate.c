@@ -11,12 +11,13 @@
  * need two decades to exhaust the terms. */
 #include <inttypes.h>
 
+#include "crypto/minmax.h"
 #include "node/groups/internal.h"
 
 #define TERM_STEP (1u << 16)
 
-static bool stands_in(const struct raft_config *c, uint32_t node, uint64_t id) {
-    const struct raft_replica *row = raft_config_find(c, id);
+static bool stands_in(const struct raft_config *config, uint32_t node, uint64_t id) {
+    const struct raft_replica *row = raft_config_find(config, id);
     return row && row->node == node;
 }
 
@@ -26,7 +27,8 @@ static bool was_removed(const struct replica *r, uint64_t id) {
 }
 
 static bool is_known_sender(struct replica *r, uint32_t node, uint64_t id) {
-    const struct raft_config *now = raft_config(r->raft), *committed = raft_config_committed(r->raft);
+    const struct raft_config *now = raft_config(r->raft);
+    const struct raft_config *committed = raft_config_committed(r->raft);
     char name[GROUP_NAME_SIZE];
     if (stands_in(now, node, id) || stands_in(committed, node, id)) {
         return true;
@@ -34,18 +36,21 @@ static bool is_known_sender(struct replica *r, uint32_t node, uint64_t id) {
     if (raft_config_find(now, id) || was_removed(r, id)) {
         return false; /* The id belongs to another node, or was removed. */
     }
-    const struct confirmed_facts *h = inquiry_facts(r);
-    if (id <= REPLICA_ID_MAX &&
-        (groups_places(r->groups, r->group, node) || (h && h->voter == id && h->voter_node == node))) {
-        return true;
-    }
-    if (id <= REPLICA_ID_MAX) {
-        inquiry_unknown_replica(r, node, id);
-    } else {
+    if (id > REPLICA_ID_MAX) {
         log_event(r->groups->params.log, LOG_CLAIM, LOG_FIELDS({"node", node}),
                   "node %" PRIu32 " claims to be replica %" PRIu64 " of %s, which is not a valid id; refused", node, id,
                   groups_name(r->group, name));
+        return false;
     }
+    if (groups_places(r->groups, r->group, node)) {
+        return true;
+    }
+
+    const struct confirmed_facts *facts = inquiry_facts(r);
+    if (facts && facts->voter == id && facts->voter_node == node) {
+        return true;
+    }
+    inquiry_unknown_replica(r, node, id);
     return false;
 }
 
@@ -55,8 +60,11 @@ static bool is_plausible(struct replica *r, uint32_t node, uint64_t term) {
     if (term <= own || term - own <= TERM_STEP) {
         return true;
     }
-    const struct confirmed_facts *h = inquiry_facts(r);
-    uint64_t reached = h && h->term_reached > own ? h->term_reached : own;
+    const struct confirmed_facts *facts = inquiry_facts(r);
+    uint64_t reached = own;
+    if (facts) {
+        reached = MAX(own, facts->term_reached);
+    }
     if (term <= reached || term - reached <= TERM_STEP) {
         return true;
     }
@@ -70,15 +78,18 @@ static bool is_plausible(struct replica *r, uint32_t node, uint64_t term) {
 
 /* A leader that has left the configuration transfers leadership with its last message, when the followers already know
  * it as removed. Its followers in that term accept this message from it, and no other. */
-bool sender_transfers_leadership(const struct replica *r, uint32_t node, const struct raft_message *m) {
-    struct raft_status st;
-    if (m->kind != RAFT_TIMEOUT_NOW) {
+bool sender_transfers_leadership(const struct replica *r, uint32_t node, const struct raft_message *message) {
+    struct raft_status status;
+    if (message->kind != RAFT_TIMEOUT_NOW) {
         return false;
     }
-    raft_status(r->raft, &st);
-    return st.leader == m->from && st.leader_node == node && st.term == m->term;
+    raft_status(r->raft, &status);
+    return status.leader == message->from && status.leader_node == node && status.term == message->term;
 }
 
 bool sender_is_valid(struct replica *r, uint32_t node, uint64_t id, uint64_t term) {
-    return is_known_sender(r, node, id) && is_plausible(r, node, term);
+    if (!is_known_sender(r, node, id)) {
+        return false;
+    }
+    return is_plausible(r, node, term);
 }

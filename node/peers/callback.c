@@ -8,44 +8,45 @@
  */
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/peers/internal.h"
 
 /* Dial a suspected clone twice in short succession, because it ignores a single report. */
-#define BESIDE_AGAIN_MS 4000
-#define BESIDE_PAUSE_MS 30000
+#define CLONE_AGAIN_MS 4000
+#define CLONE_PAUSE_MS 30000
 
 /* ---- making offers ----------------------------------------------------------------------------------------------- */
 
-static int offer_opened(struct link *l, const struct hello *hello, const uint8_t *key) {
-    struct peer *peer = peer_find(l->peers, l->node);
+static int offer_opened(struct link *link, const struct hello *hello, const uint8_t *key) {
+    struct peer *peer = peer_find(link->peers, link->node);
     (void)hello;
-    if (memcmp(l->called, key, sizeof(l->called)) != 0) {
+    if (memcmp(link->called, key, sizeof(link->called)) != 0) {
         return ERR_AUTH;
     }
-    peer->offers[l->lane].link = NULL;
-    link_turn(l, l->peers->session_events);
+    peer->offers[link->lane].link = NULL;
+    link_turn(link, &session_events);
     return 0;
 }
 
-static void offer_closed(struct link *l, int status) {
+static void offer_closed(struct link *link, int status) {
     (void)status;
-    peer_find(l->peers, l->node)->offers[l->lane].link = NULL;
+    peer_find(link->peers, link->node)->offers[link->lane].link = NULL;
 }
 
 static const struct link_events offer_events = {.opened = offer_opened, .closed = offer_closed};
 
 static void offer(struct peer *peer, enum lane lane, const char *addr) {
     struct offer *o = &peer->offers[lane];
-    struct link *l;
-    if (link_dial(peer->peers, addr, &offer_events, &l)) {
+    struct link *link;
+    if (link_dial(peer->peers, addr, &offer_events, &link)) {
         return;
     }
-    l->node = peer->node;
-    memcpy(l->called, peer->dh, sizeof(l->called));
-    l->role = LINK_OFFERED;
-    l->path = PATH_CALLBACK;
-    l->lane = lane;
-    o->link = l;
+    link->node = peer->node;
+    memcpy(link->called, peer->dh, sizeof(link->called));
+    link->role = LINK_OFFERED;
+    link->path = PATH_CALLBACK;
+    link->lane = lane;
+    o->link = link;
 }
 
 /*
@@ -53,7 +54,7 @@ static void offer(struct peer *peer, enum lane lane, const char *addr) {
  * new one.
  */
 static bool is_stale(const struct peer *peer, const struct link *in, uint64_t now) {
-    return now >= peer->contact_ms + PEERS_STALE_MS && now >= in->opened_ms + PEERS_STALE_MS;
+    return now >= peer->liveness.contact_ms + PEERS_STALE_MS && now >= in->opened_ms + PEERS_STALE_MS;
 }
 
 /*
@@ -62,38 +63,46 @@ static bool is_stale(const struct peer *peer, const struct link *in, uint64_t no
  * one, or the member table's if that differs from the announced one.
  */
 static const char *clone_address(const struct peer *peer, int lane) {
-    const struct members *m = peer->peers->members;
-    const struct member *row = m ? members_find(m, peer->node) : NULL;
-    const struct address_list *w = &peer->at->is;
+    const struct member *row = peers_member(peer->peers, peer->node);
+    const struct address_list *list = &peer->at->is;
     if (lane != LANE_CONTROL || !peer->alive) {
         return NULL;
     }
-    if (peer->other.life >= incarnation_accepted(peer) && strcmp(peer->other.addr, w->announced.addr) != 0) {
-        return peer->other.addr;
+    if (peer->search.clone.life >= incarnation_accepted(peer) &&
+        strcmp(peer->search.clone.addr, list->announced.addr) != 0) {
+        return peer->search.clone.addr;
     }
-    bool listed = row && w->announced.life != 0 && strcmp(row->addr, w->announced.addr) != 0;
-    return listed && strcmp(row->addr, w->addrs[0]) == 0 ? w->addrs[0] : NULL;
+    bool listed = row && list->announced.life != 0 && strcmp(row->addr, list->announced.addr) != 0;
+    if (!listed || strcmp(row->addr, list->addrs[0]) != 0) {
+        return NULL;
+    }
+    return list->addrs[0];
 }
 
 static void offer_to_clone(struct peer *peer, enum lane lane, uint64_t now) {
     struct offer *o = &peer->offers[lane];
     const char *place = clone_address(peer, lane);
-    if (place && !o->link && now >= o->beside_ms) {
+    if (place && !o->link && now >= o->clone_next_ms) {
         o->again = !o->again;
-        o->beside_ms = now + (o->again ? BESIDE_AGAIN_MS : BESIDE_PAUSE_MS);
-        o->beside = true;
+        o->clone_next_ms = now + (o->again ? CLONE_AGAIN_MS : CLONE_PAUSE_MS);
+        o->to_clone = true;
         offer(peer, lane, place);
     }
 }
 
 /* For how long the peer has failed to connect to this node, although this node reaches it directly. */
 static uint64_t uncalled_ms(struct peer *peer, uint64_t now) {
-    const struct link *in = peer->in[LANE_CONTROL], *out = peer->out[LANE_CONTROL];
-    if (!out || out->state != LINK_OPEN || out->path != PATH_DIRECT || (in && in->path != PATH_RELAYED)) {
+    const struct link *in = peer->in[LANE_CONTROL];
+    const struct link *out = peer->out[LANE_CONTROL];
+    bool reaches_directly = out && out->state == LINK_OPEN && out->path == PATH_DIRECT;
+    bool is_called = in && in->path != PATH_RELAYED;
+    if (!reaches_directly || is_called) {
         peer->uncalled_since_ms = 0;
         return 0;
     }
-    peer->uncalled_since_ms = peer->uncalled_since_ms ? peer->uncalled_since_ms : now;
+    if (peer->uncalled_since_ms == 0) {
+        peer->uncalled_since_ms = now;
+    }
     return now - peer->uncalled_since_ms;
 }
 
@@ -109,8 +118,12 @@ static void conceal_useless_address(struct peers *p, uint64_t waited_ms) {
 
 static bool needs_offers(const struct peer *peer, uint64_t waited_ms) {
     const struct peers *p = peer->peers;
-    const struct link *in = peer->in[LANE_CONTROL], *out = peer->out[LANE_CONTROL];
-    if (peer->distant || (out && out->path != PATH_DIRECT) || (address_behind_nat(peer) && !peer->path.direct_works)) {
+    const struct link *in = peer->in[LANE_CONTROL];
+    const struct link *out = peer->out[LANE_CONTROL];
+    if (peer->distant || (out && out->path != PATH_DIRECT)) {
+        return false;
+    }
+    if (address_behind_nat(peer) && !peer->path.direct_works) {
         return false;
     }
     if (address_none(p)) {
@@ -133,6 +146,7 @@ void callback_offer(struct peer *peer) {
     if (!needs_offers(peer, waited_ms)) {
         return;
     }
+
     for (int lane = 0; lane < LANES; lane++) {
         struct offer *o = &peer->offers[lane];
         if (peer->in[lane] && is_stale(peer, peer->in[lane], now)) {
@@ -140,11 +154,11 @@ void callback_offer(struct peer *peer) {
         } else if (peer->in[lane] && peer->in[lane]->path != PATH_RELAYED) {
             o->pause_ms = PEERS_REDIAL_MIN_MS;
             offer_to_clone(peer, (enum lane)lane, now);
-        } else if (o->link && o->beside) {
+        } else if (o->link && o->to_clone) {
             link_close(o->link, NULL); /* it goes to a suspected clone, but the peer itself needs one now */
         } else if (!peer->gone && !o->link && now >= o->next_ms) {
-            o->beside = false;
-            o->pause_ms = o->pause_ms * 2 < PEERS_REDIAL_MAX_MS ? o->pause_ms * 2 : PEERS_REDIAL_MAX_MS;
+            o->to_clone = false;
+            o->pause_ms = MIN(o->pause_ms * 2, PEERS_REDIAL_MAX_MS);
             o->next_ms = now + o->pause_ms;
             offer(peer, (enum lane)lane, peer->at->is.addrs[0]);
         }
@@ -161,29 +175,31 @@ static bool is_dead_callback(const struct peer *peer, const struct link *out) {
 /* A router may drop a dial silently. The dial then lasts until its timeout, and the next one begins at once. */
 static bool is_futile_dial(const struct peer *peer, const struct link *out) {
     const struct peers *p = peer->peers;
-    return out->path == PATH_DIRECT && out->state == LINK_CONNECTING && !peer->path.direct_works &&
-           peer->path.failing_since_ms != 0 &&
+    if (out->path != PATH_DIRECT || out->state != LINK_CONNECTING || peer->path.direct_works) {
+        return false;
+    }
+    return peer->path.failing_since_ms != 0 &&
            clock_now_ms(p->params.clock) >= peer->path.failing_since_ms + p->params.detour_ms;
 }
 
-int callback_take(struct link *l, struct peer *peer, enum lane lane) {
-    const struct link *out = peer ? peer->out[lane] : NULL;
+int callback_take(struct link *link, struct peer *peer, enum lane lane) {
     if (!peer || peer->gone) {
         return ERR_AUTH;
     }
+    const struct link *out = peer->out[lane];
     if (out && (out->path == PATH_RELAYED || is_dead_callback(peer, out) || is_futile_dial(peer, out))) {
         link_close(peer->out[lane], NULL); /* the peer's next offer takes its place */
     }
-    bool relays = versions_allow_relays(l->peers);
+    bool relays = versions_allow_relays(link->peers);
     if (out || (relays && peer->path.direct_works)) {
-        link_close(l, NULL);
+        link_close(link, NULL);
         return ERR_CLOSED;
     }
-    l->path = PATH_CALLBACK;
-    l->node = peer->node;
-    l->lane = lane;
-    memcpy(l->called, peer->dh, sizeof(l->called));
-    peer->out[lane] = l;
-    link_turn(l, l->peers->session_events);
+    link->path = PATH_CALLBACK;
+    link->node = peer->node;
+    link->lane = lane;
+    memcpy(link->called, peer->dh, sizeof(link->called));
+    peer->out[lane] = link;
+    link_turn(link, &session_events);
     return 0;
 }

@@ -8,7 +8,8 @@
 #include "crypto/check.h"
 
 static int by_size(const void *a, const void *b) {
-    const int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    const int64_t x = *(const int64_t *)a;
+    const int64_t y = *(const int64_t *)b;
     return (x > y) - (x < y);
 }
 
@@ -22,8 +23,11 @@ void clocks_update(struct clocks *c, int64_t own_ms, int64_t *clocks_ms, uint32_
     int64_t median_ms = clocks_ms[(count - 1) / 2];
     uint32_t near = 0;
     for (uint32_t i = 0; i < count; i++) {
-        near += is_near(clocks_ms[i], median_ms);
+        if (is_near(clocks_ms[i], median_ms)) {
+            near++;
+        }
     }
+
     c->own_ms = own_ms;
     c->spread_ms = clocks_ms[count - 1] - clocks_ms[0];
     c->count = count;
@@ -33,7 +37,9 @@ void clocks_update(struct clocks *c, int64_t own_ms, int64_t *clocks_ms, uint32_
     if (c->sure || !c->was_sure) {
         c->agreed_ms = median_ms;
     }
-    c->was_sure = c->was_sure || c->sure;
+    if (c->sure) {
+        c->was_sure = true;
+    }
 }
 
 bool clocks_off(const struct clocks *c, int64_t clock_ms) {

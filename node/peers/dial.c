@@ -1,4 +1,5 @@
 /* Keeps sessions to the members open: the control lane always, and the bulk lane on demand. */
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
@@ -10,25 +11,25 @@ void dial_later(struct peer *peer, enum lane lane) {
         return;
     }
     timer_start(p->params.timers, &rd->timer, clock_now_ms(p->params.clock) + rd->backoff_ms / 2 + jitter);
-    rd->backoff_ms = rd->backoff_ms * 2 < PEERS_REDIAL_MAX_MS ? rd->backoff_ms * 2 : PEERS_REDIAL_MAX_MS;
+    rd->backoff_ms = MIN(rd->backoff_ms * 2, PEERS_REDIAL_MAX_MS);
 }
 
 void dial(struct peer *peer, enum lane lane) {
-    struct link *l;
+    struct link *link;
     if (peer->gone || peer->out[lane]) {
         return;
     }
     timer_stop(peer->peers->params.timers, &peer->redial[lane].timer);
-    if (path_dial(peer, lane, &l)) {
+    if (path_dial(peer, lane, &link)) {
         dial_later(peer, lane);
         return;
     }
-    l->node = peer->node;
-    peer->out[lane] = l;
+    link->node = peer->node;
+    peer->out[lane] = link;
 }
 
-void redial_fire(struct timer *t) {
-    struct redial *rd = CONTAINER(t, struct redial, timer);
+void redial_fire(struct timer *timer) {
+    struct redial *rd = CONTAINER(timer, struct redial, timer);
     if (rd->lane == LANE_CONTROL || !TAILQ_EMPTY(&rd->peer->requests)) {
         dial(rd->peer, rd->lane);
     }
@@ -36,12 +37,13 @@ void redial_fire(struct timer *t) {
 
 /* Only the bulk lane closes when idle. A callback connection stays open, because the peer would offer it again. */
 void dial_rest(struct peer *peer) {
-    struct link *l = peer->out[LANE_BULK];
+    struct link *link = peer_open_link(peer, LANE_BULK);
     bool waits = !TAILQ_EMPTY(&peer->requests) || peer->call_count > 0;
-    if (l && l->state == LINK_OPEN && l->path != PATH_CALLBACK && !waits) {
-        uint64_t used_ms = l->sent_ms > l->opened_ms ? l->sent_ms : l->opened_ms;
-        if (clock_now_ms(peer->peers->params.clock) >= used_ms + peer->peers->params.unused_ms) {
-            link_close(l, NULL);
-        }
+    if (!link || link->path == PATH_CALLBACK || waits) {
+        return;
+    }
+    uint64_t used_ms = MAX(link->sent_ms, link->opened_ms);
+    if (clock_now_ms(peer->peers->params.clock) >= used_ms + peer->peers->params.unused_ms) {
+        link_close(link, NULL);
     }
 }

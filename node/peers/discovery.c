@@ -32,15 +32,20 @@ static void send_datagram(struct peers *p, uint8_t kind) {
     if (now < p->discovery_ms + ANNOUNCE_EVERY_MS || is_loopback(p->own.addr) || address_none(p)) {
         return;
     }
+
     p->discovery_ms = now;
     buf_init(&b, FRAME_UNAUTHENTICATED_MAX);
-    size_t size = address_own(p, &b) && !b.error ? b.size - FRAME_PREFIX_SIZE : 0;
+    if (!address_own(p, &b) || b.error) {
+        goto done;
+    }
+    size_t size = b.size - FRAME_PREFIX_SIZE;
     if (size > 0 && size < sizeof(message)) {
         memcpy(message + 1, b.bytes + FRAME_PREFIX_SIZE, size);
         random_fill(p->params.random, nonce, sizeof(nonce));
         datagram_seal(p->discovery_key, nonce, message, 1 + size, datagram);
         net_discovery_send(p->params.net, datagram, sizeof(datagram));
     }
+done:
     buf_release(&b);
 }
 
@@ -48,17 +53,22 @@ static void discovery_received(void *ctx, const uint8_t *bytes, size_t size) {
     struct peers *p = ctx;
     uint8_t message[DATAGRAM_MESSAGE_MAX];
     size_t message_size;
-    struct peer_address a;
+    struct peer_address address;
     uint64_t now = clock_now_ms(p->params.clock);
     if (now >= p->discovery_second_ms + 1000) {
         p->discovery_second_ms = now;
         p->discovery_received = 0;
     }
-    if (p->stopped || p->discovery_received >= DATAGRAMS_PER_SECOND_MAX ||
-        datagram_open(p->discovery_key, bytes, size, message, &message_size) || message_size < 2 ||
-        peer_address_decode(message + 1, message_size - 1, &a) || a.node == p->self) {
+    if (p->stopped || p->discovery_received >= DATAGRAMS_PER_SECOND_MAX) {
         return;
     }
+    if (datagram_open(p->discovery_key, bytes, size, message, &message_size) || message_size < 2) {
+        return;
+    }
+    if (peer_address_decode(message + 1, message_size - 1, &address) || address.node == p->self) {
+        return;
+    }
+
     p->discovery_received++;
     (void)address_receive(p, NULL, message + 1, message_size - 1);
     if (message[0] == CALL) {

@@ -34,18 +34,19 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/peers/internal.h"
 
 static struct known_incarnation *incarnation_of(struct peers *p, uint32_t node) {
-    struct known_incarnation *h;
-    HASH_FIND(hh, p->incarnations_known, &node, sizeof(node), h);
-    if (!h) {
-        h = calloc(1, sizeof(*h));
-        CHECK(h); /* one per member, so bounded by MEMBERS_MAX */
-        h->node = node;
-        HASH_ADD(hh, p->incarnations_known, node, sizeof(h->node), h);
+    struct known_incarnation *known;
+    HASH_FIND(hh, p->incarnations_known, &node, sizeof(node), known);
+    if (!known) {
+        known = calloc(1, sizeof(*known));
+        CHECK(known); /* one per member, so bounded by MEMBERS_MAX */
+        known->node = node;
+        HASH_ADD(hh, p->incarnations_known, node, sizeof(known->node), known);
     }
-    return h;
+    return known;
 }
 
 static bool same_incarnation(const struct incarnation *a, const struct incarnation *b) {
@@ -67,22 +68,24 @@ static bool claim_is_complete(const struct incarnation_mark *known, const struct
 
 /* An incarnation of the peer is alive, on a control session that this node accepted. */
 static bool is_reachable_now(const struct peer *peer) {
-    const struct link *l = peer->in[LANE_CONTROL];
-    return peer->alive && l && l->state == LINK_OPEN;
+    const struct link *link = peer->in[LANE_CONTROL];
+    return peer->alive && link && link->state == LINK_OPEN;
 }
 
-static void begin_incarnation(struct peer *peer, struct known_incarnation *h, const struct incarnation_claim *claim) {
+static void begin_incarnation(struct peer *peer, struct known_incarnation *known,
+                              const struct incarnation_claim *claim) {
     struct peers *p = peer->peers;
-    if (h->mark.life.number != 0 && !(peer->presumed && peer->alive)) {
+    if (known->mark.life.number != 0 && !(peer->presumed && peer->alive)) {
         log_event_as(p->params.log, LOG_REACHABILITY, LOG_INFO,
                      LOG_FIELDS({"node", peer->node}, {"life", claim->life.number}), "node %" PRIu32 " has restarted",
                      peer->node);
     }
-    h->mark.life = claim->life;
-    h->mark.record = claim->from.record;
-    h->noted = false;
-    h->copy = (claim->flags & INCARNATION_COPY) != 0;
-    h->dirty = true;
+
+    known->mark.life = claim->life;
+    known->mark.record = claim->from.record;
+    known->durable = false;
+    known->copy = (claim->flags & INCARNATION_COPY) != 0;
+    known->dirty = true;
     for (int lane = 0; lane < LANES; lane++) {
         struct link *old = peer->in[lane];
         peer->in[lane] = NULL;
@@ -95,80 +98,84 @@ static void begin_incarnation(struct peer *peer, struct known_incarnation *h, co
 }
 
 bool incarnation_may_be_clone(struct peer *peer, const struct incarnation_claim *claim) {
-    const struct known_incarnation *h = incarnation_of(peer->peers, peer->node);
-    return !same_incarnation(&h->mark.life, &claim->life) &&
-           ((claim->flags & INCARNATION_COPY) != 0 || !claim_is_complete(&h->mark, claim));
+    const struct known_incarnation *known = incarnation_of(peer->peers, peer->node);
+    return !same_incarnation(&known->mark.life, &claim->life) &&
+           ((claim->flags & INCARNATION_COPY) != 0 || !claim_is_complete(&known->mark, claim));
 }
 
 bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, struct peer_incarnation *ret_why) {
-    struct known_incarnation *h = incarnation_of(peer->peers, peer->node);
+    struct known_incarnation *known = incarnation_of(peer->peers, peer->node);
     bool lost_state = (claim->flags & INCARNATION_LOST_WRITES) != 0;
-    if (same_incarnation(&h->mark.life, &claim->life)) {
-        h->behind = lost_state;
+    if (same_incarnation(&known->mark.life, &claim->life)) {
+        known->behind = lost_state;
         return true;
     }
-    bool follows = claim_is_complete(&h->mark, claim);
+    bool follows = claim_is_complete(&known->mark, claim);
     bool clone = is_reachable_now(peer) && incarnation_may_be_clone(peer, claim);
-    h->behind = lost_state || (!follows && !clone);
+    known->behind = lost_state || (!follows && !clone);
     if (!follows || clone) {
-        enum incarnation_verdict elsewhere = h->copy ? INCARNATION_DUPLICATE_IS_COPY : INCARNATION_DUPLICATE;
-        *ret_why = (struct peer_incarnation){
-            .verdict = clone ? elsewhere : INCARNATION_BEHIND, .life = claim->life, .heard = h->mark};
+        *ret_why = (struct peer_incarnation){.verdict = INCARNATION_BEHIND, .life = claim->life, .heard = known->mark};
+        if (clone) {
+            ret_why->verdict = known->copy ? INCARNATION_DUPLICATE_IS_COPY : INCARNATION_DUPLICATE;
+        }
         return false;
     }
-    begin_incarnation(peer, h, claim);
+    begin_incarnation(peer, known, claim);
     return true;
 }
 
 void incarnation_confirm(struct peer *peer) {
-    struct known_incarnation *h = incarnation_of(peer->peers, peer->node);
-    struct link *l = peer->in[LANE_CONTROL];
-    if (h->noted && l && l->state == LINK_OPEN) {
-        struct peer_incarnation verdict = {.verdict = INCARNATION_ACCEPTED, .life = h->mark.life, .heard = h->mark};
-        peer_incarnation_frame(&verdict, &l->out);
-        link_queue(l);
+    struct known_incarnation *known = incarnation_of(peer->peers, peer->node);
+    struct link *link = peer->in[LANE_CONTROL];
+    if (known->durable && link && link->state == LINK_OPEN) {
+        struct peer_incarnation verdict = {
+            .verdict = INCARNATION_ACCEPTED, .life = known->mark.life, .heard = known->mark};
+        peer_incarnation_frame(&verdict, &link->out);
+        link_queue(link);
     }
 }
 
 void peers_incarnation_durable(struct peers *p, uint32_t node, const struct incarnation *incarnation) {
-    struct known_incarnation *h = incarnation_of(p, node);
+    struct known_incarnation *known = incarnation_of(p, node);
     struct peer *peer = peer_find(p, node);
-    if (!h->noted && same_incarnation(&h->mark.life, incarnation)) {
-        h->noted = true;
+    if (!known->durable && same_incarnation(&known->mark.life, incarnation)) {
+        known->durable = true;
         if (peer) {
             incarnation_confirm(peer);
         }
     }
 }
 
-int record_frame(struct link *l, const uint8_t *frame, size_t size) {
-    struct peer *peer = peer_find(l->peers, l->node);
-    peer->known = peer->known ? peer->known : incarnation_of(l->peers, l->node);
-    struct known_incarnation *h = peer->known;
+int record_frame(struct link *link, const uint8_t *frame, size_t size) {
+    struct peer *peer = peer_find(link->peers, link->node);
+    if (!peer->known) {
+        peer->known = incarnation_of(link->peers, link->node);
+    }
+    struct known_incarnation *known = peer->known;
     struct peer_record newest;
     if (peer_record_decode(frame, size, &newest)) {
         return ERR_PROTOCOL;
     }
-    if (newest.record > h->mark.record) {
-        h->mark.record = newest.record;
-        h->dirty = true;
+    if (newest.record > known->mark.record) {
+        known->mark.record = newest.record;
+        known->dirty = true;
     }
     return 0;
 }
 
 void peers_set_incarnation_mark(struct peers *p, uint32_t node, const struct incarnation_mark *mark) {
-    struct known_incarnation *h = incarnation_of(p, node);
-    h->mark = *mark;
-    h->noted = true;
+    struct known_incarnation *known = incarnation_of(p, node);
+    known->mark = *mark;
+    known->durable = true;
 }
 
 bool peers_take_incarnation_mark(struct peers *p, uint32_t *ret_node, struct incarnation_mark *ret_mark) {
-    struct known_incarnation *h, *next;
-    HASH_ITER(hh, p->incarnations_known, h, next) {
-        if (h->dirty) {
-            h->dirty = false;
-            *ret_node = h->node;
-            *ret_mark = h->mark;
+    struct known_incarnation *known, *next;
+    HASH_ITER(hh, p->incarnations_known, known, next) {
+        if (known->dirty) {
+            known->dirty = false;
+            *ret_node = known->node;
+            *ret_mark = known->mark;
             return true;
         }
     }
@@ -184,7 +191,7 @@ void peers_set_claim(struct peers *p, const struct incarnation_claim *claim) {
     }
     p->claim = *claim;
     HASH_ITER(hh, p->peers, peer, next) {
-        peer->noted = false;
+        peer->confirmed = false;
         for (int lane = 0; lane < LANES; lane++) {
             peer->redial[lane].backoff_ms = PEERS_REDIAL_MIN_MS;
             if (peer->out[lane]) {
@@ -195,25 +202,25 @@ void peers_set_claim(struct peers *p, const struct incarnation_claim *claim) {
 }
 
 void peers_set_record(struct peers *p, uint64_t record) {
-    p->record = record > p->record ? record : p->record;
+    p->record = MAX(record, p->record);
 }
 
 bool peers_confirmed(const struct peers *p, uint32_t node) {
     const struct peer *peer = peer_find(p, node);
-    return node == p->self || (peer && peer->noted);
+    return node == p->self || (peer && peer->confirmed);
 }
 
 bool peers_lost_writes(const struct peers *p, uint32_t node) {
-    const struct known_incarnation *h;
-    HASH_FIND(hh, p->incarnations_known, &node, sizeof(node), h);
-    return h && h->behind;
+    const struct known_incarnation *known;
+    HASH_FIND(hh, p->incarnations_known, &node, sizeof(node), known);
+    return known && known->behind;
 }
 
 /* Handles a peer's verdict on this node's incarnation, which arrives on the dialled control session. */
-int incarnation_frame(struct link *l, const uint8_t *frame, size_t size) {
-    struct peers *p = l->peers;
+int incarnation_frame(struct link *link, const uint8_t *frame, size_t size) {
+    struct peers *p = link->peers;
     const struct peers_events *ev = &p->params.events;
-    struct peer *peer = peer_find(p, l->node);
+    struct peer *peer = peer_find(p, link->node);
     struct peer_incarnation incarnation;
     if (peer_incarnation_decode(frame, size, &incarnation)) {
         return ERR_PROTOCOL;
@@ -222,13 +229,14 @@ int incarnation_frame(struct link *l, const uint8_t *frame, size_t size) {
         return 0; /* the verdict is about an earlier incarnation */
     }
     if (incarnation.verdict == INCARNATION_ACCEPTED) {
-        peer->noted = true;
-        ev->noted(ev->ctx, l->node);
+        peer->confirmed = true;
+        ev->noted(ev->ctx, link->node);
         return 0;
     }
-    uint32_t node = l->node;
-    peer->noted = false;
-    link_close(l, NULL);
+
+    uint32_t node = link->node;
+    peer->confirmed = false;
+    link_close(link, NULL);
     ev->doubted(ev->ctx, node, &incarnation);
     return ERR_CLOSED;
 }
@@ -238,9 +246,9 @@ uint64_t incarnation_accepted(const struct peer *peer) {
 }
 
 void incarnations_release(struct peers *p) {
-    struct known_incarnation *h, *next;
-    HASH_ITER(hh, p->incarnations_known, h, next) {
-        HASH_DEL(p->incarnations_known, h);
-        free(h);
+    struct known_incarnation *known, *next;
+    HASH_ITER(hh, p->incarnations_known, known, next) {
+        HASH_DEL(p->incarnations_known, known);
+        free(known);
     }
 }

@@ -159,16 +159,13 @@ struct peer {
     bool distant;   /* it has no session and is not dialled; `alive` follows other nodes' reports */
     bool presumed;  /* FEATURE_NEIGHBOURS: it has sent no ping or Raft message since it was distant */
     bool sought;    /* a caller needs it, although it is distant and reported as unreachable */
-    bool noted;     /* it has confirmed this node's incarnation */
+    bool confirmed; /* it has confirmed this node's incarnation */
     uint64_t needs; /* equals peers.needs if this node needs a session with the peer (peers_need) */
     UT_hash_handle hh;
     char addr[MEMBER_ADDR_SIZE]; /* as listed in the member table */
     struct located *at;
     struct known_incarnation *known; /* its entry in incarnations_known, or NULL before the first record frame */
-    unsigned tries;                  /* addresses tried since the peer was last reached or announced a move */
-    size_t strays;                   /* position in the search through addresses that are not the peer's own */
     uint8_t dh[32];
-    bool mistaken;           /* a different node seems to be at its address; enables the slow search in is_taken */
     struct link *out[LANES]; /* dialled by this node */
     struct link *in[LANES];  /* accepted from the peer */
     uint64_t bulk_received;  /* bytes */
@@ -183,8 +180,9 @@ struct peer {
         struct link *link; /* the offer in progress, or NULL */
         uint64_t next_ms;
         uint32_t pause_ms;
-        uint64_t beside_ms; /* earliest time of the next offer to a suspected clone */
-        bool beside, again; /* the last offer went to a suspected clone; it was the first of a pair */
+        uint64_t clone_next_ms; /* earliest time of the next offer to a suspected clone */
+        bool to_clone;          /* the last offer went to a suspected clone */
+        bool again;             /* it was the first of a pair */
     } offers[LANES];
     uint64_t uncalled_since_ms; /* since when only this node has been able to dial the other directly, or 0 */
     struct peer_path {
@@ -198,27 +196,50 @@ struct peer {
         uint64_t probed_ms;
         uint32_t probe_pause_ms;
     } path;
-    uint32_t circuit_count;       /* circuits that this node relays at the peer's request */
-    uint32_t relay_loans;         /* buffers from the relay's pool that hold bytes for the peer */
-    struct peer_address other;    /* address signed by a suspected clone of the peer; life is 0 if there is none */
     uint64_t used_ms;             /* time of the last traffic other than pings */
     uint64_t active_ms;           /* time of the last traffic of a group, which needs the short ping interval */
     uint64_t ping_due_ms;         /* when its next ping must be sent at the latest */
-    bool apart;                   /* this node proposes to disconnect (pruning.c) */
-    bool apart_sent;              /* the value of `apart` in the last ping that it was sent */
+    struct peer_ping ping;        /* the last one received */
+    int64_t clock_ms;             /* its clock offset at that ping, as in struct clocks */
     struct peer_usage usage_sent; /* as this observer last forwarded it; node is 0 if it never has */
-    uint64_t met_ms;              /* when the peer last ceased to be distant */
-    struct peer_ping knows;       /* distant: the last ping that it was sent */
-    int64_t knows_clock_ms;       /* distant: the local clock offset at that time, as in struct clocks */
-    bool stayed;                  /* the last suspicion was only a timeout: no broken session and no restart */
-    uint64_t contact_ms;          /* time of the last ping or batch of Raft messages; 0: never */
-    uint64_t deaf_ms;             /* since when its pings have listed this node as unreachable, or 0 */
-    uint32_t late_ms;             /* largest recent delay of its pings, by its own clock */
-    struct timer liveness_timer;
-    struct peer_ping ping;
-    int64_t clock_ms;     /* its clock offset at the last ping, as in struct clocks */
-    bool wants_versions;  /* it has refused a handshake without version fields */
-    uint64_t outdated_ms; /* when a refusal for a version is next logged; 0: there has been none */
+
+    /* peer.c */
+    struct {
+        struct timer timer;
+        uint64_t contact_ms; /* time of the last ping or batch of Raft messages; 0: never */
+        uint64_t deaf_ms;    /* since when its pings have listed this node as unreachable, or 0 */
+        uint32_t late_ms;    /* largest recent delay of its pings, by its own clock */
+        bool stayed;         /* the last suspicion was only a timeout: no broken session and no restart */
+    } liveness;
+
+    /* addresses.c */
+    struct {
+        unsigned tries; /* addresses tried since the peer was last reached or announced a move */
+        size_t strays;  /* position in the search through addresses that are not the peer's own */
+        bool mistaken;  /* a different node seems to be at its address; enables the slow search in is_taken */
+        struct peer_address clone; /* address signed by a suspected clone of the peer; life is 0 if there is none */
+    } search;
+
+    /* pruning.c */
+    struct {
+        bool apart;                 /* this node proposes to disconnect */
+        bool apart_sent;            /* the value of `apart` in the last ping that it was sent */
+        uint64_t met_ms;            /* when the peer last ceased to be distant */
+        struct peer_ping last_ping; /* distant: the last ping that it was sent */
+        int64_t last_clock_ms;      /* distant: the local clock offset at that time, as in struct clocks */
+    } pruning;
+
+    /* relay.c */
+    uint32_t circuit_count; /* circuits that this node relays at the peer's request */
+    uint32_t relay_loans;   /* buffers from the relay's pool that hold bytes for the peer */
+
+    /* versions.c */
+    struct {
+        bool wanted;     /* it has refused a handshake without version fields */
+        uint64_t log_ms; /* when a refusal for a version is next logged; 0: there has been none */
+    } versions;
+
+    /* request.c */
     struct request_list requests;
     uint32_t call_count; /* its requests that await this node's response */
     size_t relayed;      /* bytes charged for those of them that were forwarded */
@@ -228,10 +249,10 @@ struct peer {
 struct known_incarnation {
     uint32_t node;
     struct incarnation_mark mark;
-    bool noted;  /* the incarnation is durable on the local disk */
-    bool copy;   /* the incarnation started on a copied directory; not stored across restarts */
-    bool behind; /* its last claim was behind `mark`, or it reports lost writes itself */
-    bool dirty;  /* `mark` has changed since it was last taken for storing */
+    bool durable; /* the incarnation is durable on the local disk */
+    bool copy;    /* the incarnation started on a copied directory; not stored across restarts */
+    bool behind;  /* its last claim was behind `mark`, or it reports lost writes itself */
+    bool dirty;   /* `mark` has changed since it was last taken for storing */
     UT_hash_handle hh;
 };
 
@@ -305,9 +326,8 @@ struct peers {
     struct peer **index; /* the same, for the node numbers below index_size */
     uint32_t index_size;
     struct link_list links;
-    const struct link_events *session_events; /* for members' sessions and newly accepted links */
-    struct link_list dirty;                   /* links with queued output */
-    uint32_t unauthenticated;                 /* accepted links that have not knocked */
+    struct link_list dirty;            /* links with queued output */
+    uint32_t unauthenticated;          /* accepted links that have not knocked */
     uint32_t knocked;                  /* accepted links that have knocked but are neither members' nor circuits */
     uint8_t knock_key[KNOCK_KEY_SIZE]; /* verifies the knocks of incoming connections */
     uint64_t next_serial;
@@ -356,10 +376,14 @@ struct peers {
     uint64_t clock_fine_ms; /* when the clocks last matched clock_state */
 };
 
-/* Each file calls only the files listed before it. */
+/* The files follow from the lowest layer to the highest. */
 
 /* peer.c */
 struct peer *peer_find(const struct peers *p, uint32_t node);
+/* Returns the session that this node dialled, if it is open; otherwise NULL. `peer` may be NULL. */
+struct link *peer_open_link(const struct peer *peer, enum lane lane);
+/* Returns the node's row in the member table, or NULL, also while no table is known. */
+const struct member *peers_member(const struct peers *p, uint32_t node);
 uint64_t peer_timeout_ms(const struct peer *peer); /* the liveness timeout */
 uint32_t peer_extra_ms(const struct peer *peer);   /* the part of that timeout that is due to recent delays */
 void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms); /* updates the delay estimate */
@@ -375,7 +399,7 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping);
 void peer_suspected(struct peer *peer);
 /* The peer has lost its volatile state. That is no failure if this node has exchanged nothing with it for long. */
 void peer_restarted(struct peer *peer);
-void peer_timeout_fire(struct timer *t);
+void peer_timeout_fire(struct timer *timer);
 
 /* reach.c */
 void reach_note(const struct peers *p, struct peer_ping *out); /* lists the unreachable peers in the ping */
@@ -393,7 +417,7 @@ void observers_apply(struct peers *p); /* updates the distant peers from the obs
 bool observers_used_differs(uint64_t now_bytes, uint64_t before_bytes); /* by enough to be reported */
 void observers_send_usage(const struct peers *p, struct buf *out); /* on an observer: the frames for a new session */
 void observers_collect_usage(struct peers *p, struct buf *out);    /* on an observer: the changes since the last call */
-int observers_usage_frame(struct link *l, const uint8_t *frame, size_t size);
+int observers_usage_frame(struct link *link, const uint8_t *frame, size_t size);
 
 /* clock_monitor.c */
 bool clock_monitor_ping(struct peers *p, struct peer_ping *out); /* builds a ping; false: send none */
@@ -401,9 +425,9 @@ int64_t clock_monitor_own_ms(const struct peers *p);             /* the local cl
 void clock_monitor_tick(struct peers *p);
 
 /* versions.c */
-void versions_fill_hello(const struct link *l, struct hello *hello);
-/* Checks the handshake of a member that dialled. False: one of the two programs does not support the active version. */
+void versions_fill_hello(const struct link *link, struct hello *hello);
 bool versions_allow_relays(const struct peers *p);
+/* Checks the handshake of a member that dialled. False: one of the two programs does not support the active version. */
 bool versions_accept(struct peer *peer, const struct hello *hello);
 void versions_refused(struct peer *peer, uint32_t active); /* the peer has refused this node's hello */
 
@@ -430,7 +454,7 @@ void link_turn(struct link *l, const struct link_events *events);
 void link_go_raw(struct link *l, const struct link_events *events);
 /* Starts the handshake of a member's session with l->called on a dialled link in LINK_RAW. */
 int link_dial_again(struct link *l, const struct link_events *events);
-void link_flush_fire(struct timer *t);
+void link_flush_fire(struct timer *timer);
 void link_free(struct link *l);
 
 /* incarnations.c */
@@ -441,38 +465,41 @@ void link_free(struct link *l);
 bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, struct peer_incarnation *ret_why);
 /* Returns true if the claim must be refused for as long as another incarnation of the peer is reachable. */
 bool incarnation_may_be_clone(struct peer *peer, const struct incarnation_claim *claim);
-void incarnation_confirm(
-    struct peer *peer); /* confirms its incarnation on the accepted control session, once durable */
-int incarnation_frame(struct link *l, const uint8_t *frame, size_t size);
-int record_frame(struct link *l, const uint8_t *frame, size_t size);
+/* Confirms its incarnation on the accepted control session, once durable. */
+void incarnation_confirm(struct peer *peer);
+int incarnation_frame(struct link *link, const uint8_t *frame, size_t size);
+int record_frame(struct link *link, const uint8_t *frame, size_t size);
 uint64_t incarnation_accepted(const struct peer *peer); /* the number of its accepted incarnation */
 void incarnations_release(struct peers *p);
 
 /* address_list.c. Returns the index of addr, or PEERS_ADDRS if it is absent. */
-unsigned address_list_find(const struct address_list *w, const char *addr);
+unsigned address_list_find(const struct address_list *list, const char *addr);
+unsigned address_list_count(const struct address_list *list);
 
 /* addresses.c */
 struct located *located_of(struct peers *p, uint32_t node);
-void address_listed(struct peer *peer, const char *addr);          /* the member table lists the peer at addr */
-bool address_choose(struct peer *peer, enum lane lane);            /* sets redial[lane].addr; false: no address */
-void address_reached(struct peer *peer);                           /* the control lane's last dial reached the peer */
-bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]); /* the next one to probe; false: none now */
-void address_found(struct peer *peer, const char *addr);           /* a probe has reached the peer at addr */
+void address_listed(struct peer *peer, const char *addr); /* the member table lists the peer at addr */
+void address_reached(struct peer *peer);                  /* the control lane's last dial reached the peer */
+void address_found(struct peer *peer, const char *addr);  /* a probe has reached the peer at addr */
 void address_conceal(struct peers *p, bool conceal); /* starts or stops announcing none instead of the local address */
 bool address_behind_nat(const struct peer *peer);    /* by the member table, or by its own announcement */
 bool address_none(const struct peers *p);            /* this node announces that it cannot be dialled */
 bool address_unlisted(const struct peers *p);        /* the member table has no address for this node */
-void address_announce(struct link *l);               /* announces this node's address on a dialled control session */
+void address_announce(struct link *link);            /* announces this node's address on a dialled control session */
 void addresses_forward(struct peer *to);             /* sends the other members' addresses that the peer may not know */
-/* Handles an address announcement. `l` is the link that carried it, or NULL for a discovery datagram. */
-int address_receive(struct peers *p, const struct link *l, const uint8_t *frame, size_t size);
-const char *address_domain(struct peers *p, size_t *at); /* the next seed domain from index *at on, or NULL */
-void address_named(struct peers *p, const char *addr);   /* remembers an address from a seed domain's lookup */
-bool address_majority(const struct peers *p);            /* a majority of the members is reachable */
-bool address_own(struct peers *p, struct buf *out);      /* appends this node's announcement; false: address unknown */
-int met_frame(struct link *l, const uint8_t *frame, size_t size);
+/* Handles an address announcement. `link` is the link that carried it, or NULL for a discovery datagram. */
+int address_receive(struct peers *p, const struct link *link, const uint8_t *frame, size_t size);
+bool address_own(struct peers *p, struct buf *out); /* appends this node's announcement; false: address unknown */
+int met_frame(struct link *link, const uint8_t *frame, size_t size);
 const struct peer_address *address_next_to_forward(struct peers *p); /* the next announcement to forward, or NULL */
 void addresses_release(struct peers *p);
+
+/* address_choice.c */
+bool address_choose(struct peer *peer, enum lane lane);            /* sets redial[lane].addr; false: no address */
+bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]); /* the next one to probe; false: none now */
+const char *address_domain(struct peers *p, size_t *at);           /* the next seed domain from index *at on, or NULL */
+void address_named(struct peers *p, const char *addr); /* remembers an address from a seed domain's lookup */
+bool address_majority(const struct peers *p);          /* a majority of the members is reachable */
 
 /* discovery.c */
 void discovery_start(struct peers *p);
@@ -480,32 +507,32 @@ void discovery_tick(struct peers *p); /* called with every round of pings */
 
 /* callback.c */
 void callback_offer(struct peer *peer); /* offers a connection for each lane that the peer cannot dial */
-int callback_take(struct link *l, struct peer *peer, enum lane lane);
+int callback_take(struct link *link, struct peer *peer, enum lane lane);
 
 /* circuit.c */
 /* Dials the relay; the caller sets the link's node. The link continues as a dialled session to that node. */
 int circuit_dial(struct peer *relay, enum lane lane, struct link **ret_link);
-int circuit_frame(struct link *l, const uint8_t *frame, size_t size); /* a relay's invitation */
+int circuit_frame(struct link *link, const uint8_t *frame, size_t size); /* a relay's invitation */
 
 /* relay.c */
-int relay_accept(struct link *l, struct peer *peer, const struct hello *hello); /* HELLO_CIRCUIT, from `opened` */
-void relay_tick(struct peers *p);                                               /* called with every round of pings */
-void relay_session_opened(const struct peer *peer);                             /* sends the waiting invitations */
+int relay_accept(struct link *link, struct peer *peer, const struct hello *hello); /* HELLO_CIRCUIT, from `opened` */
+void relay_tick(struct peers *p);                   /* called with every round of pings */
+void relay_session_opened(const struct peer *peer); /* sends the waiting invitations */
 void relay_measure(const struct peers *p);
 void relay_release(struct peers *p);
 
 /* path.c */
 /* Starts a session on the best path; the caller sets the link's node. ERR_UNREACHABLE: there is none to dial now. */
 int path_dial(struct peer *peer, enum lane lane, struct link **ret_link);
-void path_opened(struct peer *peer, const struct link *l); /* of the control session that this node dialled */
-void path_closed(struct peer *peer, const struct link *l);
-void path_bulk_closed(struct peer *peer, const struct link *l, int status);
+void path_opened(struct peer *peer, const struct link *link); /* of the control session that this node dialled */
+void path_closed(struct peer *peer, const struct link *link);
+void path_bulk_closed(struct peer *peer, const struct link *link, int status);
 void path_tick(struct peer *peer); /* called with every round of pings */
 
 /* dial.c */
 void dial(struct peer *peer, enum lane lane);
 void dial_later(struct peer *peer, enum lane lane);
-void redial_fire(struct timer *t);
+void redial_fire(struct timer *timer);
 void dial_rest(struct peer *peer); /* closes the bulk lane if it has been idle for params.unused_ms */
 
 /* pruning.c */
@@ -520,15 +547,16 @@ void pruning_session_closed(struct peer *peer); /* the peer's control session ha
 void pruning_reconnect(struct peer *peer);      /* reconnects if the peer is distant */
 
 /* request.c */
-int request_frame(struct link *l, const uint8_t *frame, size_t size); /* PEER_REQUEST on l */
-int reply_frame(struct link *l, const uint8_t *frame, size_t size);
+int request_frame(struct link *link, const uint8_t *frame, size_t size); /* PEER_REQUEST on link */
+int reply_frame(struct link *link, const uint8_t *frame, size_t size);
 void requests_opened(struct peer *peer, enum lane lane);
 void requests_lost(struct peer *peer, enum lane lane, int status);
 void requests_release(struct peers *p);
 
 /* proofs.c */
-int proofs_accept_unlisted(struct link *l, const struct hello *hello);       /* its key is not in the member table */
-int proofs_request_frame(struct link *l, const uint8_t *frame, size_t size); /* from a joiner, or on a dialled link */
+int proofs_accept_unlisted(struct link *link, const struct hello *hello); /* its key is not in the member table */
+/* Handles a request from a joiner, or on a dialled link. */
+int proofs_request_frame(struct link *link, const uint8_t *frame, size_t size);
 
 /* sessions.c: the events of members' sessions and of newly accepted links */
 extern const struct link_events session_events;

@@ -2,22 +2,27 @@
 #include "node/peers/internal.h"
 
 static void links_invariant(const struct peers *p) {
-    const struct link *l;
+    const struct link *link;
     uint32_t unauthenticated = 0, knocked = 0;
-    TAILQ_FOREACH(l, &p->links, link) {
-        bool counted = !l->dialled && l->role != LINK_MEMBER && l->role != LINK_CIRCUIT;
-        unauthenticated += counted && l->role == LINK_UNAUTHENTICATED;
-        knocked += counted && l->role != LINK_UNAUTHENTICATED;
-        CHECK(l->state != LINK_OPEN || (l->session && l->opened));
-        CHECK(l->state != LINK_RAW || (!l->session && l->role == LINK_CIRCUIT));
-        CHECK(l->state != LINK_CONNECTING || l->dialled);
+    TAILQ_FOREACH(link, &p->links, link) {
+        bool counted = !link->dialled && link->role != LINK_MEMBER && link->role != LINK_CIRCUIT;
+        if (counted && link->role == LINK_UNAUTHENTICATED) {
+            unauthenticated++;
+        }
+        if (counted && link->role != LINK_UNAUTHENTICATED) {
+            knocked++;
+        }
+        CHECK(link->state != LINK_OPEN || (link->session && link->opened));
+        CHECK(link->state != LINK_RAW || (!link->session && link->role == LINK_CIRCUIT));
+        CHECK(link->state != LINK_CONNECTING || link->dialled);
     }
     CHECK(unauthenticated == p->unauthenticated && knocked == p->knocked);
 }
 
 static void sessions_invariant(const struct peer *peer) {
     for (enum lane lane = 0; lane < LANES; lane++) {
-        const struct link *in = peer->in[lane], *out = peer->out[lane];
+        const struct link *in = peer->in[lane];
+        const struct link *out = peer->out[lane];
         CHECK(!in || (!in->dialled && in->role == LINK_MEMBER && in->node == peer->node && in->lane == lane));
         CHECK(!out || (out->node == peer->node && out->lane == lane));
     }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
@@ -13,21 +14,25 @@
 
 static const struct net_handler link_handler;
 
-static void link_fire(struct timer *t) {
-    struct link *l = CONTAINER(t, struct link, timer);
+static void link_fire(struct timer *timer) {
+    struct link *l = CONTAINER(timer, struct link, timer);
     /* A timeout is logged only for an accepted link, and not in a role that normally ends with one. */
     bool notified = l->role == LINK_GONE || l->role == LINK_REFUSED || l->role == LINK_PROOF;
-    link_close(l, l->dialled || notified || l->role == LINK_CIRCUIT ? NULL : "handshake timeout");
+    if (l->dialled || notified || l->role == LINK_CIRCUIT) {
+        link_close(l, NULL);
+    } else {
+        link_close(l, "handshake timeout");
+    }
 }
 
-static struct link *link_new(struct peers *p, struct net_conn *c, bool dialled, const struct link_events *events) {
+static struct link *link_new(struct peers *p, struct net_conn *conn, bool dialled, const struct link_events *events) {
     struct link *l = calloc(1, sizeof(*l));
     if (!l) {
         return NULL;
     }
     l->magic = LINK_MAGIC;
     l->peers = p;
-    l->conn = c;
+    l->conn = conn;
     l->events = events;
     l->serial = p->next_serial++;
     l->dialled = dialled;
@@ -36,24 +41,27 @@ static struct link *link_new(struct peers *p, struct net_conn *c, bool dialled, 
     buf_init(&l->out, LINK_OUT_MAX);
     frame_reader_init(&l->frames, FRAME_UNAUTHENTICATED_MAX);
     TAILQ_INSERT_TAIL(&p->links, l, link);
-    net_set_owner(c, &link_handler, l);
+    net_set_owner(conn, &link_handler, l);
     timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_HANDSHAKE_MS);
     return l;
 }
 
 /* Returns the counter of unauthenticated connections that includes this link, or NULL if none does. */
-static uint32_t *place_of(struct link *l) {
+static uint32_t *counter_of(struct link *l) {
     if (l->dialled || l->role == LINK_MEMBER || l->role == LINK_CIRCUIT) {
         return NULL;
     }
-    return l->role == LINK_UNAUTHENTICATED ? &l->peers->unauthenticated : &l->peers->knocked;
+    if (l->role == LINK_UNAUTHENTICATED) {
+        return &l->peers->unauthenticated;
+    }
+    return &l->peers->knocked;
 }
 
 /* Changes the link's role, and moves it to the counter for that role. */
-static void play(struct link *l, enum link_role role) {
-    uint32_t *before = place_of(l);
+static void set_role(struct link *l, enum link_role role) {
+    uint32_t *before = counter_of(l);
     l->role = role;
-    uint32_t *after = place_of(l);
+    uint32_t *after = counter_of(l);
     if (before) {
         CHECK(*before > 0);
         --*before;
@@ -69,9 +77,9 @@ void link_free(struct link *l) {
     if (l->out_queued) {
         TAILQ_REMOVE(&p->dirty, l, out_link);
     }
-    if (place_of(l)) {
-        CHECK(*place_of(l) > 0);
-        --*place_of(l);
+    if (counter_of(l)) {
+        CHECK(*counter_of(l) > 0);
+        --*counter_of(l);
     }
     TAILQ_REMOVE(&p->links, l, link);
     session_free(l->session);
@@ -82,15 +90,15 @@ void link_free(struct link *l) {
 }
 
 int link_dial(struct peers *p, const char *addr, const struct link_events *events, struct link **ret_link) {
-    struct net_conn *c;
-    int rc = net_connect(p->params.net, addr, &c);
+    struct net_conn *conn;
+    int rc = net_connect(p->params.net, addr, &conn);
     p->params.metrics->peer_dials++;
     if (rc) {
         return rc;
     }
-    struct link *l = link_new(p, c, true, events);
+    struct link *l = link_new(p, conn, true, events);
     if (!l) {
-        net_close(c);
+        net_close(conn);
         return ERR_NOMEM;
     }
     *ret_link = l;
@@ -133,9 +141,8 @@ void link_queue(struct link *l) {
 }
 
 struct buf *peers_control(struct peers *p, uint32_t node) {
-    struct peer *peer = peer_find(p, node);
-    struct link *l = peer ? peer->out[LANE_CONTROL] : NULL;
-    if (!l || l->state != LINK_OPEN) {
+    struct link *l = peer_open_link(peer_find(p, node), LANE_CONTROL);
+    if (!l) {
         return NULL;
     }
     if (net_unsent(l->conn) + l->out.size > PEERS_CONTROL_UNSENT_MAX) {
@@ -152,8 +159,11 @@ struct buf *peers_control(struct peers *p, uint32_t node) {
 }
 
 void peers_broadcast(struct peers *p, const struct buf *frames) {
-    for (const struct peer *peer = frames->size > 0 && !frames->error ? p->peers : NULL; peer; peer = peer->hh.next) {
-        struct buf *b = peer->out[LANE_CONTROL] ? peers_control(p, peer->node) : NULL;
+    if (frames->size == 0 || frames->error) {
+        return;
+    }
+    for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
+        struct buf *b = peers_control(p, peer->node);
         if (b) {
             buf_append(b, frames->bytes, frames->size);
         }
@@ -175,30 +185,40 @@ static void clear_out(struct link *l) {
 
 static int seal_out(struct link *l) {
     l->sent_ms = clock_now_ms(l->peers->params.clock);
-    return l->out.error ? l->out.error : session_send(l->session, l->out.bytes, l->out.size, link_reserve, l);
+    if (l->out.error) {
+        return l->out.error;
+    }
+    return session_send(l->session, l->out.bytes, l->out.size, link_reserve, l);
 }
 
 bool link_seals_apart(const struct link *l, size_t body_size) {
     return l->state == LINK_OPEN && l->lane == LANE_BULK && body_size >= SESSION_PLAIN_MAX;
 }
 
+static int seal_with_body(struct link *l, const uint8_t *body, size_t size) {
+    TRY(seal_out(l));
+    return session_send(l->session, body, size, link_reserve, l);
+}
+
 void link_send_body(struct link *l, size_t mark, const uint8_t *body, size_t size) {
     CHECK(link_seals_apart(l, size));
     peer_frame_announce(&l->out, mark, size);
-    if (seal_out(l) || session_send(l->session, body, size, link_reserve, l)) {
+    if (seal_with_body(l, body, size) != 0) {
         link_close(l, NULL);
     }
     clear_out(l);
 }
 
-void link_flush_fire(struct timer *t) {
-    struct peers *p = CONTAINER(t, struct peers, flush);
+void link_flush_fire(struct timer *timer) {
+    struct peers *p = CONTAINER(timer, struct peers, flush);
     while (!TAILQ_EMPTY(&p->dirty)) {
         struct link *l = TAILQ_FIRST(&p->dirty);
         TAILQ_REMOVE(&p->dirty, l, out_link);
         l->out_queued = false;
-        if (l->state == LINK_OPEN && l->out.size && seal_out(l)) {
-            link_close(l, NULL);
+        if (l->state == LINK_OPEN && l->out.size > 0) {
+            if (seal_out(l) != 0) {
+                link_close(l, NULL);
+            }
         }
         clear_out(l);
     }
@@ -223,7 +243,10 @@ void link_knock_key(const uint8_t swarm[SWARM_ID_SIZE], const uint8_t dh[32], ui
 }
 
 static const uint8_t *swarm_of(const struct link *l) {
-    return l->role == LINK_JOINING ? l->peers->joining.swarm : l->peers->swarm;
+    if (l->role == LINK_JOINING) {
+        return l->peers->joining.swarm;
+    }
+    return l->peers->swarm;
 }
 
 static enum hello_role hello_role_of(const struct link *l) {
@@ -254,6 +277,7 @@ static int new_session(struct link *l) {
         hello.callee = l->node;
         hello.circuit = l->circuit;
     }
+
     versions_fill_hello(l, &hello);
     buf_init(&b, SESSION_HELLO_MAX);
     hello_encode(&hello, &b);
@@ -265,7 +289,10 @@ static int new_session(struct link *l) {
                                 .hello = b.bytes,
                                 .hello_size = b.size};
     random_fill(p->params.random, sp.ephemeral_secret, sizeof(sp.ephemeral_secret));
-    int rc = b.error ? b.error : session_new(&sp, &l->session);
+    int rc = b.error;
+    if (rc == 0) {
+        rc = session_new(&sp, &l->session);
+    }
     explicit_bzero(sp.ephemeral_secret, sizeof(sp.ephemeral_secret));
     buf_release(&b);
     return rc;
@@ -276,13 +303,11 @@ static int knock_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
     struct link *l = ctx;
     uint8_t *buffer;
     CHECK(size == SESSION_FIRST_SIZE);
-    int rc = net_extend(l->conn, KNOCK_SIZE + size, &buffer);
-    if (!rc) {
-        l->peers->params.metrics->peer_sent_bytes[l->lane] += KNOCK_SIZE + size;
-        l->knock = buffer;
-        *ret_buffer = buffer + KNOCK_SIZE;
-    }
-    return rc;
+    TRY(net_extend(l->conn, KNOCK_SIZE + size, &buffer));
+    l->peers->params.metrics->peer_sent_bytes[l->lane] += KNOCK_SIZE + size;
+    l->knock = buffer;
+    *ret_buffer = buffer + KNOCK_SIZE;
+    return 0;
 }
 
 /*
@@ -290,18 +315,16 @@ static int knock_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
  */
 static int dial_session(struct link *l) {
     uint8_t key[KNOCK_KEY_SIZE];
-    int rc = new_session(l);
-    rc = rc ? rc : session_start(l->session, knock_reserve, l);
-    if (!rc) {
-        link_knock_key(swarm_of(l), l->called, key);
-        knock_make(key, l->knock + KNOCK_SIZE, SESSION_FIRST_SIZE, l->knock);
-    }
-    return rc;
+    TRY(new_session(l));
+    TRY(session_start(l->session, knock_reserve, l));
+    link_knock_key(swarm_of(l), l->called, key);
+    knock_make(key, l->knock + KNOCK_SIZE, SESSION_FIRST_SIZE, l->knock);
+    return 0;
 }
 
 void link_open_as(struct link *l, enum link_role role, size_t frame_limit) {
     CHECK(l->session && !l->opened);
-    play(l, role);
+    set_role(l, role);
     l->state = LINK_OPEN;
     l->opened = true;
     l->opened_ms = clock_now_ms(l->peers->params.clock);
@@ -316,7 +339,7 @@ void link_open_as(struct link *l, enum link_role role, size_t frame_limit) {
 void link_notify_removed(struct link *l, const struct member *row) {
     struct peers *p = l->peers;
     CHECK(l->state == LINK_OPEN && !l->dialled && row->state == MEMBER_GONE);
-    play(l, LINK_GONE);
+    set_role(l, LINK_GONE);
     timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_HANDSHAKE_MS);
     peer_removal_notice_frame(&(const struct peer_removal_notice){members_epoch(p->members), *row}, &l->out);
     link_queue(l);
@@ -331,7 +354,7 @@ void link_turn(struct link *l, const struct link_events *events) {
 void link_go_raw(struct link *l, const struct link_events *events) {
     struct peers *p = l->peers;
     CHECK(l->state == LINK_HANDSHAKE && events->raw);
-    play(l, LINK_CIRCUIT);
+    set_role(l, LINK_CIRCUIT);
     l->events = events;
     l->state = LINK_RAW;
     timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_CIRCUIT_SETUP_MS);
@@ -341,7 +364,7 @@ void link_go_raw(struct link *l, const struct link_events *events) {
 int link_dial_again(struct link *l, const struct link_events *events) {
     struct peers *p = l->peers;
     CHECK(l->state == LINK_RAW && l->dialled && !l->session);
-    play(l, LINK_MEMBER);
+    set_role(l, LINK_MEMBER);
     l->events = events;
     l->state = LINK_HANDSHAKE;
     timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_CIRCUIT_SETUP_MS);
@@ -351,19 +374,22 @@ int link_dial_again(struct link *l, const struct link_events *events) {
 /* Swaps the dialling and accepting ends. It frees the session, so it must not run inside a session callback. */
 static int turn(struct link *l) {
     struct peers *p = l->peers;
-    play(l, LINK_MEMBER); /* leaves the counters of unauthenticated links before `dialled` changes */
+    set_role(l, LINK_MEMBER); /* leaves the counters of unauthenticated links before `dialled` changes */
     l->turns = false;
     l->dialled = !l->dialled;
     l->first_size = 0;
     session_free(l->session);
     l->session = NULL;
-    uint64_t timeout_ms = l->path == PATH_RELAYED ? PEERS_CIRCUIT_SETUP_MS : PEERS_HANDSHAKE_MS;
+    uint64_t timeout_ms = PEERS_HANDSHAKE_MS;
+    if (l->path == PATH_RELAYED) {
+        timeout_ms = PEERS_CIRCUIT_SETUP_MS;
+    }
     timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + timeout_ms);
     if (l->dialled) {
         return dial_session(l);
     }
     l->node = 0;
-    play(l, LINK_UNAUTHENTICATED);
+    set_role(l, LINK_UNAUTHENTICATED);
     return 0;
 }
 
@@ -375,7 +401,10 @@ static int link_opened(void *ctx) {
     const uint8_t *bytes = session_remote_hello(l->session, &size);
     struct hello hello;
     uint8_t dh[32];
-    if (hello_decode(bytes, size, &hello) || identity_dh_public(hello.id, dh) || memcmp(dh, key, sizeof(dh)) != 0) {
+    if (hello_decode(bytes, size, &hello)) {
+        return ERR_AUTH;
+    }
+    if (identity_dh_public(hello.id, dh) || memcmp(dh, key, sizeof(dh)) != 0) {
         return ERR_AUTH;
     }
     return l->events->opened(l, &hello, key);
@@ -390,7 +419,10 @@ static int link_frame(void *ctx, const uint8_t *frame, size_t size) {
     if (l->state != LINK_OPEN) {
         return ERR_CLOSED;
     }
-    return peer_kind_of(frame, size, &kind) ? ERR_PROTOCOL : l->events->frame(l, kind, frame, size);
+    if (peer_kind_of(frame, size, &kind)) {
+        return ERR_PROTOCOL;
+    }
+    return l->events->frame(l, kind, frame, size);
 }
 
 static int link_plain(void *ctx, const uint8_t *bytes, size_t size) {
@@ -425,7 +457,7 @@ static int receive_knock(struct link *l, const uint8_t *bytes, size_t size, size
     struct peers *p = l->peers;
     const struct session_callbacks cb = {.reserve = link_reserve, .plain = link_plain, .opened = link_opened, .ctx = l};
     size_t wanted = sizeof(l->first) - l->first_size;
-    *ret_taken = wanted < size ? wanted : size;
+    *ret_taken = MIN(wanted, size);
     memcpy(l->first + l->first_size, bytes, *ret_taken);
     l->first_size += *ret_taken;
     if (l->first_size < sizeof(l->first)) {
@@ -434,13 +466,15 @@ static int receive_knock(struct link *l, const uint8_t *bytes, size_t size, size
     if (!knock_verify(p->knock_key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first) && !knocks_for_any(l)) {
         return ERR_AUTH;
     }
-    if (p->knocked >= p->params.unauthenticated_max && !evict_knocked(p)) {
-        return ERR_BUSY;
+    if (p->knocked >= p->params.unauthenticated_max) {
+        if (!evict_knocked(p)) {
+            return ERR_BUSY;
+        }
     }
-    play(l, LINK_KNOCKED);
-    int rc = new_session(l);
-    rc = rc ? rc : session_start(l->session, link_reserve, l);
-    return rc ? rc : session_receive(l->session, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, &cb);
+    set_role(l, LINK_KNOCKED);
+    TRY(new_session(l));
+    TRY(session_start(l->session, link_reserve, l));
+    return session_receive(l->session, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, &cb);
 }
 
 /*
@@ -448,7 +482,8 @@ static int receive_knock(struct link *l, const uint8_t *bytes, size_t size, size
  * logged.
  */
 static bool from_members_host(const struct link *l) {
-    const char *from = net_peer_name(l->conn), *port = strrchr(from, ':');
+    const char *from = net_peer_name(l->conn);
+    const char *port = strrchr(from, ':');
     size_t host = port ? (size_t)(port - from) + 1 : strlen(from);
     for (const struct located *at = l->peers->located; at; at = at->hh.next) {
         for (size_t i = 0; i < PEERS_ADDRS; i++) {
@@ -462,13 +497,18 @@ static bool from_members_host(const struct link *l) {
 
 /* On a slow link, a response or a chunk may wait behind others for longer than any fixed timeout. */
 static void note_bulk_received(struct link *l, size_t size) {
-    struct peer *peer = l->state == LINK_OPEN && l->lane == LANE_BULK ? peer_find(l->peers, l->node) : NULL;
+    if (l->state != LINK_OPEN || l->lane != LANE_BULK) {
+        return;
+    }
+    struct peer *peer = peer_find(l->peers, l->node);
     const uint64_t now_ms = clock_now_ms(l->peers->params.clock);
     if (!peer) {
         return;
     }
     peer->bulk_received += size;
-    l->frame_began_ms = l->frame_began_ms ? l->frame_began_ms : now_ms;
+    if (l->frame_began_ms == 0) {
+        l->frame_began_ms = now_ms;
+    }
     l->flows_until_ms = now_ms + FLOWS_FOR_MS;
     if (now_ms >= l->frame_began_ms + SLOW_FRAME_MS) {
         l->slow_until_ms = l->flows_until_ms;
@@ -479,14 +519,26 @@ bool peers_receives_bulk(const struct peers *p) {
     const uint64_t now_ms = clock_now_ms(p->params.clock);
     const struct link *l;
     TAILQ_FOREACH(l, &p->links, link) {
-        if (now_ms < (l->frame_began_ms != 0 ? l->flows_until_ms : l->slow_until_ms)) {
+        const uint64_t until_ms = l->frame_began_ms != 0 ? l->flows_until_ms : l->slow_until_ms;
+        if (now_ms < until_ms) {
             return true;
         }
     }
     return false;
 }
 
-static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes, size_t size) {
+/* Returns NULL if the error is not logged. */
+static const char *reason_to_log(const struct link *l, int error) {
+    if (l->session || error != ERR_AUTH) {
+        return err_text(error);
+    }
+    if (from_members_host(l)) {
+        return NULL;
+    }
+    return "it belongs to another swarm, or expected a different node at this address";
+}
+
+static void link_received(void *owner, struct net_conn *conn, const uint8_t *bytes, size_t size) {
     struct link *l = owner;
     CHECK(l->magic == LINK_MAGIC);
     if (l->peers->stopped) {
@@ -501,16 +553,24 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
     if (l->state != LINK_HANDSHAKE && l->state != LINK_OPEN) {
         return;
     }
+
     l->peers->params.metrics->peer_received_bytes[l->lane] += size;
     note_bulk_received(l, size);
     struct session_callbacks cb = {
         .reserve = link_reserve, .plain = link_plain, .opened = link_opened, .ctx = l, .place = link_place};
     size_t taken = 0;
-    int rc = l->session ? 0 : receive_knock(l, bytes, size, &taken);
+    int rc = 0;
+    if (!l->session) {
+        rc = receive_knock(l, bytes, size, &taken);
+    }
+
     const struct peers_events *ev = &l->peers->params.events;
-    if (rc == ERR_AUTH && !l->session && taken == size && ev->other_knock && ev->other_knock(ev->ctx, c, l->first)) {
-        link_free(l);
-        return;
+    const bool only_wrong_knock = rc == ERR_AUTH && !l->session && taken == size;
+    if (only_wrong_knock && ev->other_knock) {
+        if (ev->other_knock(ev->ctx, conn, l->first)) {
+            link_free(l);
+            return;
+        }
     }
     if (!rc && l->session && taken < size) {
         rc = session_receive(l->session, bytes + taken, size - taken, &cb);
@@ -521,14 +581,12 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
     }
     if (l->turns) { /* even after an error, because the link already has its new owner */
         int turned = turn(l);
-        rc = rc ? rc : turned;
+        if (rc == 0) {
+            rc = turned;
+        }
     }
     if (rc) {
-        bool quiet = !l->session && rc == ERR_AUTH;
-        link_close(l, !quiet ? err_text(rc)
-                      : from_members_host(l)
-                          ? NULL
-                          : "it belongs to another swarm, or expected a different node at this address");
+        link_close(l, reason_to_log(l, rc));
     }
 }
 
@@ -548,19 +606,21 @@ static bool evict_oldest(struct peers *p, enum link_role role) {
 /* Evicts an unfinished handshake first, then a removed member, then a refused one, and a LINK_JOINER last. */
 static bool evict_knocked(struct peers *p) {
     static const enum link_role order[] = {LINK_KNOCKED, LINK_GONE, LINK_REFUSED, LINK_JOINER};
-    bool evicted = false;
-    for (size_t i = 0; i < sizeof(order) / sizeof(order[0]) && !evicted; i++) {
-        evicted = evict_oldest(p, order[i]);
+    for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
+        if (evict_oldest(p, order[i])) {
+            return true;
+        }
     }
-    return evicted;
+    return false;
 }
 
 /*
  * Connections that have not knocked have their own slots, half as many as those that have. A flood of them therefore
  * cannot displace a member in the middle of a slow handshake.
  */
-void peers_accepted(struct peers *p, struct net_conn *c) {
-    uint32_t places = p->params.unauthenticated_max, most = (places + 1) / 2;
+void peers_accepted(struct peers *p, struct net_conn *conn) {
+    uint32_t slots = p->params.unauthenticated_max;
+    uint32_t most = (slots + 1) / 2;
     if (p->stopped) {
         return;
     }
@@ -568,14 +628,19 @@ void peers_accepted(struct peers *p, struct net_conn *c) {
         (void)evict_oldest(p, LINK_UNAUTHENTICATED);
     }
     /* An evicted link is counted until it has closed, so the hard limits are twice the number of slots. */
-    bool fits = p->unauthenticated < 2 * most && p->unauthenticated + p->knocked < 2 * places;
-    struct link *l = (p->known || p->joining.active) && fits ? link_new(p, c, false, p->session_events) : NULL;
-    p->unauthenticated += l != NULL;
+    bool fits = p->unauthenticated < 2 * most && p->unauthenticated + p->knocked < 2 * slots;
+    bool has_swarm = p->known || p->joining.active;
+    if (!has_swarm || !fits) {
+        return;
+    }
+    if (link_new(p, conn, false, &session_events)) {
+        p->unauthenticated++;
+    }
 }
 
-static void link_connected(void *owner, struct net_conn *c) {
+static void link_connected(void *owner, struct net_conn *conn) {
     struct link *l = owner;
-    (void)c;
+    (void)conn;
     CHECK(l->magic == LINK_MAGIC);
     if (l->state == LINK_CONNECTING) {
         l->state = LINK_HANDSHAKE;
@@ -585,18 +650,18 @@ static void link_connected(void *owner, struct net_conn *c) {
     }
 }
 
-static void link_drained(void *owner, struct net_conn *c) {
+static void link_drained(void *owner, struct net_conn *conn) {
     struct link *l = owner;
-    (void)c;
+    (void)conn;
     CHECK(l->magic == LINK_MAGIC);
     if (l->state == LINK_RAW && l->events->drained) {
         l->events->drained(l);
     }
 }
 
-static void link_closed(void *owner, struct net_conn *c, int status) {
+static void link_closed(void *owner, struct net_conn *conn, int status) {
     struct link *l = owner;
-    (void)c;
+    (void)conn;
     CHECK(l->magic == LINK_MAGIC);
     l->events->closed(l, status);
     link_free(l);

@@ -10,6 +10,8 @@
  */
 #include "node/peers/internal.h"
 
+#include "crypto/minmax.h"
+
 #define USED_STEP_BYTES (16ull * 1024 * 1024) /* a change in used space is reported above this size */
 #define USED_STEP_PART 64                     /* that threshold also grows by this fraction of the used space */
 
@@ -19,7 +21,9 @@ void peers_set_observers(struct peers *p, const uint32_t *nodes, unsigned count)
     p->observes = false;
     for (unsigned i = 0; i < count; i++) {
         p->observers[i] = nodes[i];
-        p->observes = p->observes || nodes[i] == p->self;
+        if (nodes[i] == p->self) {
+            p->observes = true;
+        }
     }
 }
 
@@ -48,8 +52,10 @@ uint32_t peers_best_observer(const struct peers *p) {
     const struct peer *observers[MEMBER_REPLICAS_MAX], *best = NULL;
     unsigned count = observers_reachable(p, observers);
     for (unsigned i = 0; i < count; i++) {
-        if (peers_alive(p, observers[i]->node) &&
-            (!best || observers[i]->ping.unheard_count < best->ping.unheard_count)) {
+        if (!peers_alive(p, observers[i]->node)) {
+            continue;
+        }
+        if (!best || observers[i]->ping.unheard_count < best->ping.unheard_count) {
             best = observers[i];
         }
     }
@@ -79,6 +85,7 @@ void observers_apply(struct peers *p) {
     if (2 * count > p->observer_count || p->observes) {
         p->majority_ms = p->observed_ms;
     }
+
     for (struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         bool reached = false;
         if (!peer->distant) {
@@ -97,7 +104,7 @@ void observers_apply(struct peers *p) {
 /* ---- disk usage -------------------------------------------------------------------------------------------------- */
 
 bool observers_used_differs(uint64_t now_bytes, uint64_t before_bytes) {
-    uint64_t change = now_bytes > before_bytes ? now_bytes - before_bytes : before_bytes - now_bytes;
+    uint64_t change = MAX(now_bytes, before_bytes) - MIN(now_bytes, before_bytes);
     return change > USED_STEP_BYTES + before_bytes / USED_STEP_PART;
 }
 
@@ -106,7 +113,10 @@ static bool reports_usage(const struct peers *p) {
 }
 
 void observers_send_usage(const struct peers *p, struct buf *out) {
-    for (const struct peer *peer = reports_usage(p) ? p->peers : NULL; peer; peer = peer->hh.next) {
+    if (!reports_usage(p)) {
+        return;
+    }
+    for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         if (peer->usage_sent.node != 0 && !peer->gone) {
             peer_usage_frame(&peer->usage_sent, out);
         }
@@ -114,7 +124,10 @@ void observers_send_usage(const struct peers *p, struct buf *out) {
 }
 
 void observers_collect_usage(struct peers *p, struct buf *out) {
-    for (struct peer *peer = reports_usage(p) ? p->peers : NULL; peer; peer = peer->hh.next) {
+    if (!reports_usage(p)) {
+        return;
+    }
+    for (struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         const struct peer_usage *sent = &peer->usage_sent;
         bool changed =
             sent->node == 0 || sent->disk != peer->ping.disk || observers_used_differs(peer->ping.used, sent->used);
@@ -126,12 +139,12 @@ void observers_collect_usage(struct peers *p, struct buf *out) {
 }
 
 /* The sender is not checked, because a node that is still starting does not know the observers. */
-int observers_usage_frame(struct link *l, const uint8_t *frame, size_t size) {
+int observers_usage_frame(struct link *link, const uint8_t *frame, size_t size) {
     struct peer_usage usage;
     if (peer_usage_decode(frame, size, &usage)) {
         return ERR_PROTOCOL;
     }
-    struct peer *peer = peer_find(l->peers, usage.node);
+    struct peer *peer = peer_find(link->peers, usage.node);
     if (peer && peer->presumed) {
         peer->ping.used = usage.used;
         peer->ping.disk = usage.disk;

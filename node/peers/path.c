@@ -9,21 +9,27 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/peers/internal.h"
 
 #define PROBE_PAUSE_MIN_MS 1000
 #define PROBE_PAUSE_MAX_MS 30000
 #define BULK_FAILURES_MAX 3
 
-static bool is_open(const struct link *l, enum peers_path path) {
-    return l && l->state == LINK_OPEN && l->path == path;
+static bool is_open(const struct link *link, enum peers_path path) {
+    return link && link->state == LINK_OPEN && link->path == path;
 }
 
 static bool direct_is_given_up(const struct peer *peer) {
     const struct peers *p = peer->peers;
-    uint64_t failing_ms = peer->path.failing_since_ms ? clock_now_ms(p->params.clock) - peer->path.failing_since_ms : 0;
-    return versions_allow_relays(p) && !peer->path.direct_works &&
-           (address_behind_nat(peer) || failing_ms >= p->params.detour_ms);
+    if (!versions_allow_relays(p) || peer->path.direct_works) {
+        return false;
+    }
+    if (address_behind_nat(peer)) {
+        return true;
+    }
+    const uint64_t since_ms = peer->path.failing_since_ms;
+    return since_ms != 0 && clock_now_ms(p->params.clock) - since_ms >= p->params.detour_ms;
 }
 
 /* ---- relays ------------------------------------------------------------------------------------------------------ */
@@ -40,8 +46,13 @@ static bool relay_reaches(const struct peer *relay, const struct peer *to) {
  * may need it as their relay for that, also towards a member whose listed address no longer works. Its pings are
  * ignored, so it is tried without knowing which nodes it reaches. */
 static bool can_relay(const struct peer *relay, const struct peer *to) {
-    bool useful = relay->alive ? relay_reaches(relay, to) : peers_lost_writes(to->peers, relay->node);
-    return relay != to && !relay->distant && relay->path.direct_works && useful;
+    if (relay == to || relay->distant || !relay->path.direct_works) {
+        return false;
+    }
+    if (relay->alive) {
+        return relay_reaches(relay, to);
+    }
+    return peers_lost_writes(to->peers, relay->node);
 }
 
 /* These relays come after all others: one behind NAT serves only its own network, and a refused one responds slowly.
@@ -55,7 +66,9 @@ static bool is_last_resort(const struct peer *relay, const struct peer *to) {
 static uint32_t count_relays(const struct peer *to, bool last_resort) {
     uint32_t count = 0;
     for (const struct peer *relay = to->peers->peers; relay; relay = relay->hh.next) {
-        count += can_relay(relay, to) && is_last_resort(relay, to) == last_resort;
+        if (can_relay(relay, to) && is_last_resort(relay, to) == last_resort) {
+            count++;
+        }
     }
     return count;
 }
@@ -67,31 +80,51 @@ static uint32_t relay_count(const struct peer *to) {
 /* The pairs of nodes spread over the relays, and each failed attempt moves on to the next relay. NULL: there is none.
  */
 static struct peer *choose_relay(const struct peer *to) {
-    uint32_t preferred = count_relays(to, false), count = relay_count(to);
-    uint32_t turn = count > 0 ? to->path.relay_failures % count : 0;
+    uint32_t preferred = count_relays(to, false);
+    uint32_t count = relay_count(to);
+    if (count == 0) {
+        return NULL;
+    }
+
+    uint32_t turn = to->path.relay_failures % count;
     bool last_resort = turn >= preferred;
-    uint32_t skip = last_resort ? turn - preferred : (to->peers->self + to->node + turn) % preferred;
+    uint32_t skip;
+    if (last_resort) {
+        skip = turn - preferred;
+    } else {
+        skip = (to->peers->self + to->node + turn) % preferred;
+    }
+
     for (struct peer *relay = to->peers->peers; relay; relay = relay->hh.next) {
-        if (can_relay(relay, to) && is_last_resort(relay, to) == last_resort && skip-- == 0) {
+        if (!can_relay(relay, to) || is_last_resort(relay, to) != last_resort) {
+            continue;
+        }
+        if (skip == 0) {
             return relay;
         }
+        skip--;
     }
     return NULL;
 }
 
 /* A relay that has lost power or hangs closes no connection, and the kernel would take seconds to notice. */
 static bool relay_has_failed(const struct peer *peer) {
-    const struct link *l = peer->out[LANE_CONTROL];
-    return l && l->path == PATH_RELAYED && !can_relay(peer_find(peer->peers, l->relay), peer) &&
-           !peers_alive(peer->peers, peer->node) && relay_count(peer) > 0;
+    const struct link *link = peer->out[LANE_CONTROL];
+    if (!link || link->path != PATH_RELAYED || can_relay(peer_find(peer->peers, link->relay), peer)) {
+        return false;
+    }
+    return !peers_alive(peer->peers, peer->node) && relay_count(peer) > 0;
 }
 
 /* ---- dialling ---------------------------------------------------------------------------------------------------- */
 
 static int dial_direct(struct peer *peer, enum lane lane, struct link **ret_link) {
     struct peers *p = peer->peers;
-    int rc = address_choose(peer, lane) ? link_dial(p, peer->redial[lane].addr, p->session_events, ret_link)
-                                        : ERR_UNREACHABLE;
+    if (!address_choose(peer, lane)) {
+        peer->path.direct_works = false;
+        return ERR_UNREACHABLE;
+    }
+    int rc = link_dial(p, peer->redial[lane].addr, &session_events, ret_link);
     if (rc) {
         peer->path.direct_works = false;
         return rc;
@@ -111,40 +144,47 @@ int path_dial(struct peer *peer, enum lane lane, struct link **ret_link) {
         return dial_direct(peer, lane, ret_link);
     }
     bool will_call = is_open(control, PATH_CALLBACK) || is_open(peer->in[LANE_CONTROL], PATH_DIRECT);
-    struct peer *relay = will_call ? NULL : choose_relay(peer);
-    return relay ? circuit_dial(relay, lane, ret_link) : ERR_UNREACHABLE;
+    if (will_call) {
+        return ERR_UNREACHABLE;
+    }
+    struct peer *relay = choose_relay(peer);
+    if (!relay) {
+        return ERR_UNREACHABLE;
+    }
+    return circuit_dial(relay, lane, ret_link);
 }
 
-void path_opened(struct peer *peer, const struct link *l) {
+void path_opened(struct peer *peer, const struct link *link) {
     struct log *log = peer->peers->params.log;
     peer->path.bulk_failures = 0;
-    if (l->path == PATH_DIRECT) {
+    if (link->path == PATH_DIRECT) {
         peer->path.direct_works = true;
         peer->path.failing_since_ms = 0;
         peer->path.probe_pause_ms = 0;
     }
-    if (l->relay != 0 && l->relay != peer->path.logged_relay) {
-        log_event(log, LOG_RELAY, LOG_FIELDS({"node", peer->node}, {"relay", l->relay}),
-                  "node %" PRIu32 " cannot be reached directly; relaying through node %" PRIu32, peer->node, l->relay);
-    } else if (l->relay != peer->path.logged_relay) {
+    if (link->relay != 0 && link->relay != peer->path.logged_relay) {
+        log_event(log, LOG_RELAY, LOG_FIELDS({"node", peer->node}, {"relay", link->relay}),
+                  "node %" PRIu32 " cannot be reached directly; relaying through node %" PRIu32, peer->node,
+                  link->relay);
+    } else if (link->relay != peer->path.logged_relay) {
         log_event(log, LOG_RELAY, LOG_FIELDS({"node", peer->node}), "node %" PRIu32 " is reached without a relay now",
                   peer->node);
     }
-    peer->path.logged_relay = l->relay;
+    peer->path.logged_relay = link->relay;
 }
 
-void path_closed(struct peer *peer, const struct link *l) {
-    bool settled = l->opened && clock_now_ms(peer->peers->params.clock) >= l->opened_ms + PEERS_SETTLED_MS;
-    if (l->path == PATH_DIRECT && !l->opened) {
+void path_closed(struct peer *peer, const struct link *link) {
+    bool settled = link->opened && clock_now_ms(peer->peers->params.clock) >= link->opened_ms + PEERS_SETTLED_MS;
+    if (link->path == PATH_DIRECT && !link->opened) {
         peer->path.direct_works = false;
-    } else if (l->path == PATH_RELAYED) {
+    } else if (link->path == PATH_RELAYED) {
         peer->path.relay_failures = settled ? 0 : peer->path.relay_failures + 1;
     }
 }
 
 /* Running out of descriptors or memory is no evidence about the route. */
-void path_bulk_closed(struct peer *peer, const struct link *l, int status) {
-    bool no_route = l->path == PATH_DIRECT && !l->session && status != ERR_NO_FILES && status != ERR_NOMEM;
+void path_bulk_closed(struct peer *peer, const struct link *link, int status) {
+    bool no_route = link->path == PATH_DIRECT && !link->session && status != ERR_NO_FILES && status != ERR_NOMEM;
     peer->path.bulk_failures = no_route ? peer->path.bulk_failures + 1 : 0;
 }
 
@@ -166,13 +206,13 @@ static void redial_now(struct peer *peer) {
 }
 
 /* The peer's key is at the probed address, so the sessions move there. */
-static int direct_probe_opened(struct link *l, const struct hello *hello, const uint8_t *key) {
-    struct peer *peer = peer_find(l->peers, l->node);
+static int direct_probe_opened(struct link *link, const struct hello *hello, const uint8_t *key) {
+    struct peer *peer = peer_find(link->peers, link->node);
     (void)hello;
     if (memcmp(peer->dh, key, sizeof(peer->dh)) != 0) {
         return ERR_AUTH;
     }
-    link_close(l, NULL);
+    link_close(link, NULL);
     if (!direct_is_given_up(peer)) {
         return 0;
     }
@@ -187,9 +227,9 @@ static int direct_probe_opened(struct link *l, const struct hello *hello, const 
     return 0;
 }
 
-static void direct_probe_closed(struct link *l, int status) {
+static void direct_probe_closed(struct link *link, int status) {
     (void)status;
-    peer_find(l->peers, l->node)->path.probe = NULL;
+    peer_find(link->peers, link->node)->path.probe = NULL;
 }
 
 static const struct link_events direct_probe_events = {.opened = direct_probe_opened, .closed = direct_probe_closed};
@@ -197,9 +237,15 @@ static const struct link_events direct_probe_events = {.opened = direct_probe_op
 /* Without a majority, the search is as urgent as redialling. */
 static void probe_direct(struct peer *peer, uint64_t now) {
     struct peer_path *path = &peer->path;
-    uint32_t most_ms = address_majority(peer->peers) ? PROBE_PAUSE_MAX_MS : PROBE_PAUSE_MIN_MS;
-    path->probe_pause_ms = path->probe_pause_ms < most_ms ? path->probe_pause_ms : most_ms;
-    if (path->probe || now < path->probed_ms + path->probe_pause_ms || !address_guess(peer, path->probe_addr)) {
+    uint32_t most_ms = PROBE_PAUSE_MIN_MS;
+    if (address_majority(peer->peers)) {
+        most_ms = PROBE_PAUSE_MAX_MS;
+    }
+    path->probe_pause_ms = MIN(path->probe_pause_ms, most_ms);
+    if (path->probe || now < path->probed_ms + path->probe_pause_ms) {
+        return;
+    }
+    if (!address_guess(peer, path->probe_addr)) {
         return;
     }
     path->probed_ms = now;
@@ -221,6 +267,7 @@ void path_tick(struct peer *peer) {
         !versions_allow_relays(peer->peers)) {
         return;
     }
+
     bool running = peer->alive || relay_count(peer) > 0;
     if (!running) {
         path->failing_since_ms = 0;

@@ -2,6 +2,7 @@
  * The failure detector for one peer. Only pings and Raft messages count as signs of life, because other traffic
  * continues while the peer's disk hangs.
  */
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
@@ -19,6 +20,20 @@ struct peer *peer_find(const struct peers *p, uint32_t node) {
     return peer;
 }
 
+struct link *peer_open_link(const struct peer *peer, enum lane lane) {
+    if (!peer || !peer->out[lane] || peer->out[lane]->state != LINK_OPEN) {
+        return NULL;
+    }
+    return peer->out[lane];
+}
+
+const struct member *peers_member(const struct peers *p, uint32_t node) {
+    if (!p->members) {
+        return NULL;
+    }
+    return members_find(p->members, node);
+}
+
 /*
  * A member may hold at most as much as remains free, which leaves a share for the next one (the dynamic threshold of
  * Choudhury and Hahne, 1998).
@@ -30,14 +45,15 @@ bool peer_has_share(size_t own, size_t all, size_t more, size_t most) {
 
 static void suspect(struct peer *peer, bool stayed) {
     struct peers *p = peer->peers;
-    bool news = peer->alive || (peer->stayed && !stayed); /* after a mere timeout, listeners still wait for it */
-    peer->stayed = stayed;
+    /* after a mere timeout, listeners still wait for it */
+    bool news = peer->alive || (peer->liveness.stayed && !stayed);
+    peer->liveness.stayed = stayed;
     peer->distant = false;
-    timer_stop(p->params.timers, &peer->liveness_timer);
+    timer_stop(p->params.timers, &peer->liveness.timer);
     if (news) {
         peer->alive = false;
         peers_note_activity(p);
-        p->params.events.suspected(p->params.events.ctx, peer->node, peer->contact_ms);
+        p->params.events.suspected(p->params.events.ctx, peer->node, peer->liveness.contact_ms);
     }
 }
 
@@ -50,15 +66,19 @@ void peer_suspected(struct peer *peer) {
  * after it.
  */
 uint32_t peer_extra_ms(const struct peer *peer) {
-    uint32_t own_ms = peer->peers->late_ms, most_ms = PEERS_DEAD_MAX_MS - PEERS_DEAD_MS;
-    uint64_t ms = LATE_FACTOR * (uint64_t)(peer->late_ms > own_ms ? peer->late_ms : own_ms);
-    return ms < most_ms ? (uint32_t)ms : most_ms;
+    uint32_t own_ms = peer->peers->late_ms;
+    uint32_t most_ms = PEERS_DEAD_MAX_MS - PEERS_DEAD_MS;
+    uint64_t ms = LATE_FACTOR * (uint64_t)MAX(peer->liveness.late_ms, own_ms);
+    return (uint32_t)MIN(ms, most_ms);
 }
 
 uint64_t peer_timeout_ms(const struct peer *peer) {
-    uint32_t pause_ms = peer->ping.pause_ms < PEERS_IDLE_PING_MS ? peer->ping.pause_ms : PEERS_IDLE_PING_MS;
-    uint64_t ms = PEERS_DEAD_MS + peer_extra_ms(peer) + (pause_ms > PEERS_PING_MS ? pause_ms - PEERS_PING_MS : 0);
-    return ms < PEERS_DEAD_MAX_MS ? ms : PEERS_DEAD_MAX_MS;
+    uint32_t pause_ms = MIN(peer->ping.pause_ms, PEERS_IDLE_PING_MS);
+    uint64_t ms = PEERS_DEAD_MS + peer_extra_ms(peer);
+    if (pause_ms > PEERS_PING_MS) {
+        ms += pause_ms - PEERS_PING_MS;
+    }
+    return MIN(ms, PEERS_DEAD_MAX_MS);
 }
 
 /*
@@ -66,8 +86,7 @@ uint64_t peer_timeout_ms(const struct peer *peer) {
  * timeout is ignored: the machine was suspended, or its clock was set.
  */
 void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms) {
-    uint32_t pings =
-        usual_ms / PEERS_PING_MS < LATE_PINGS ? usual_ms / PEERS_PING_MS : LATE_PINGS; /* elapsed ping intervals */
+    uint32_t pings = MIN(usual_ms / PEERS_PING_MS, LATE_PINGS); /* elapsed ping intervals */
     usual_ms += LATE_LEAST_MS;
     *late_ms -= (*late_ms * pings + LATE_PINGS - 1) / LATE_PINGS;
     if (pause_ms > usual_ms + *late_ms && pause_ms <= PEERS_DEAD_MAX_MS) {
@@ -77,7 +96,7 @@ void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms) {
 
 void peer_note_contact(struct peer *peer) {
     peer->presumed = false;
-    peer->contact_ms = clock_now_ms(peer->peers->params.clock);
+    peer->liveness.contact_ms = clock_now_ms(peer->peers->params.clock);
 }
 
 static void advance_round(struct peers *p) {
@@ -100,7 +119,7 @@ void peers_note_activity(struct peers *p) {
 
 void peer_used(struct peer *peer) {
     peer->used_ms = clock_now_ms(peer->peers->params.clock);
-    peer->apart = false; /* the peer may still disconnect on the last ping, and is then redialled */
+    peer->pruning.apart = false; /* the peer may still disconnect on the last ping, and is then redialled */
 }
 
 void peer_active(struct peer *peer) {
@@ -119,7 +138,7 @@ void peer_reported(struct peer *peer, bool alive) {
         return;
     }
     peer->alive = alive;
-    peer->stayed = false;
+    peer->liveness.stayed = false;
     if (alive) {
         p->params.events.alive(p->params.events.ctx, peer->node);
     } else {
@@ -141,14 +160,14 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
     peer_note_contact(peer);
     if (peer->ping.incarnation == ping->incarnation && ping->wall_ms >= peer->ping.wall_ms) {
         /* The peer's own clock measures the pause, which excludes network delay. */
-        peer_note_pause(&peer->late_ms, ping->wall_ms - peer->ping.wall_ms, peer->ping.pause_ms);
+        peer_note_pause(&peer->liveness.late_ms, ping->wall_ms - peer->ping.wall_ms, peer->ping.pause_ms);
     }
     peer->ping = *ping;
-    peer->clock_ms = (int64_t)ping->wall_ms - (int64_t)peer->contact_ms;
+    peer->clock_ms = (int64_t)ping->wall_ms - (int64_t)peer->liveness.contact_ms;
     if (!peer->alive) {
         peer->alive = true;
         peers_note_activity(p);
-        timer_start(p->params.timers, &peer->liveness_timer, peer->contact_ms + peer_timeout_ms(peer));
+        timer_start(p->params.timers, &peer->liveness.timer, peer->liveness.contact_ms + peer_timeout_ms(peer));
         p->params.events.alive(p->params.events.ctx, peer->node);
     }
 }
@@ -157,12 +176,12 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
  * A late timer means that this node was stalled. The peer's messages may be waiting in the socket, so read them before
  * suspecting it.
  */
-void peer_timeout_fire(struct timer *t) {
-    struct peer *peer = CONTAINER(t, struct peer, liveness_timer);
+void peer_timeout_fire(struct timer *timer) {
+    struct peer *peer = CONTAINER(timer, struct peer, liveness.timer);
     struct peers *p = peer->peers;
     uint64_t now = clock_now_ms(p->params.clock);
-    bool held_up = now >= peer->liveness_timer.at_ms + LATE_MS;
-    uint64_t next = peer->contact_ms + peer_timeout_ms(peer);
+    bool held_up = now >= peer->liveness.timer.at_ms + LATE_MS;
+    uint64_t next = peer->liveness.contact_ms + peer_timeout_ms(peer);
     if (peer->distant) {
         return; /* a last ping arrived after the two had disconnected */
     }
@@ -170,5 +189,8 @@ void peer_timeout_fire(struct timer *t) {
         suspect(peer, true);
         return;
     }
-    timer_start(p->params.timers, &peer->liveness_timer, next > now ? next : now + LATE_MS / 2);
+    if (next <= now) {
+        next = now + LATE_MS / 2;
+    }
+    timer_start(p->params.timers, &peer->liveness.timer, next);
 }

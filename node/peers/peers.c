@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
@@ -13,12 +14,17 @@
  * PEERS_STALE_MS. The kernel cannot detect a dead connection when a proxy acknowledges in the peer's place.
  */
 static void renew_dead(struct peer *peer) {
-    struct link *l = peer->out[LANE_CONTROL];
+    struct link *link = peer->out[LANE_CONTROL];
     uint64_t now = clock_now_ms(peer->peers->params.clock);
-    peer->deaf_ms = !reach_one_way(peer) ? 0 : peer->deaf_ms ? peer->deaf_ms : now;
-    uint64_t since_ms = peer->deaf_ms ? peer->deaf_ms : peer->contact_ms;
-    if (l && l->state == LINK_OPEN && now >= since_ms + PEERS_STALE_MS && now >= l->opened_ms + PEERS_STALE_MS) {
-        link_close(l, NULL);
+    if (!reach_one_way(peer)) {
+        peer->liveness.deaf_ms = 0;
+    } else if (peer->liveness.deaf_ms == 0) {
+        peer->liveness.deaf_ms = now;
+    }
+    uint64_t since_ms = peer->liveness.deaf_ms ? peer->liveness.deaf_ms : peer->liveness.contact_ms;
+    if (link && link->state == LINK_OPEN && now >= since_ms + PEERS_STALE_MS &&
+        now >= link->opened_ms + PEERS_STALE_MS) {
+        link_close(link, NULL);
     }
 }
 
@@ -28,11 +34,19 @@ static void pass_on(struct peers *p) {
     while ((news = address_next_to_forward(p)) != NULL) {
         uint32_t count = 0;
         for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-            count += !peer->distant;
+            if (!peer->distant) {
+                count++;
+            }
         }
         for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-            bool chosen = count <= NEWS_FANOUT || random_u64(p->params.random) % count < NEWS_FANOUT;
-            struct buf *b = chosen && peer->node != news->node ? peers_control(p, peer->node) : NULL;
+            bool chosen = true;
+            if (count > NEWS_FANOUT) {
+                chosen = random_u64(p->params.random) % count < NEWS_FANOUT;
+            }
+            if (!chosen || peer->node == news->node) {
+                continue;
+            }
+            struct buf *b = peers_control(p, peer->node);
             if (b) {
                 peer_address_frame(news, b);
             }
@@ -59,33 +73,40 @@ static void send_ping(struct peer *peer, struct ping_round *round) {
     struct peers *p = peer->peers;
     bool idle = round->spares_idle && p->pinged_ms >= peer->active_ms + PEERS_IDLE_MS;
     bool has_news = round->is_urgent || (round->has_new_figures && (p->observes || observers_include(p, peer->node)));
-    bool can_wait = idle && !has_news && peer->apart == peer->apart_sent &&
+    bool can_wait = idle && !has_news && peer->pruning.apart == peer->pruning.apart_sent &&
                     p->pinged_ms + p->pause_ms <= peer->ping_due_ms + PING_SLACK_MS;
-    struct buf *b = can_wait ? NULL : peers_control(p, peer->node);
+    if (can_wait) {
+        return;
+    }
+    struct buf *b = peers_control(p, peer->node);
     if (b) {
         round->ping.pause_ms = idle ? PEERS_IDLE_PING_MS : p->pause_ms;
-        round->ping.apart = peer->apart_sent = peer->apart;
+        round->ping.apart = peer->pruning.apart_sent = peer->pruning.apart;
         peer->ping_due_ms = p->pinged_ms + round->ping.pause_ms;
         peer_ping_frame(&round->ping, b);
     }
 }
 
-static void ping_fire(struct timer *t) {
-    struct peers *p = CONTAINER(t, struct peers, pinging);
+static void ping_fire(struct timer *timer) {
+    struct peers *p = CONTAINER(timer, struct peers, pinging);
     struct ping_round round = {0};
     struct peer *peer, *next;
     uint64_t now = clock_now_ms(p->params.clock);
     uint32_t usual_ms = p->pause_ms;
     observers_apply(p);
     bool majority = address_majority(p);
-    p->pause_ms = now >= p->used_ms + PEERS_IDLE_MS && majority ? PEERS_IDLE_PING_MS : PEERS_PING_MS;
+    bool idle = now >= p->used_ms + PEERS_IDLE_MS && majority;
+    p->pause_ms = idle ? PEERS_IDLE_PING_MS : PEERS_PING_MS;
     bool fit = clock_monitor_ping(p, &round.ping);
     round.spares_idle = majority && peers_has_feature(p, FEATURE_NEIGHBOURS);
     round.is_urgent = p->unfit_ms == p->pinged_ms || round.ping.disk != p->last_ping.disk ||
                       reach_lists_differ(&round.ping, &p->last_ping);
     round.has_new_figures = pruning_figures_differ(&round.ping, &p->last_ping);
     pruning_begin_round(p, fit);
-    p->unfit_ms = fit ? p->unfit_ms : now;
+    if (!fit) {
+        p->unfit_ms = now;
+    }
+
     peer_note_pause(&p->late_ms, p->pinged_ms != 0 ? now - p->pinged_ms : 0, usual_ms);
     p->pinged_ms = now;
     p->extra_ms = 0;
@@ -101,9 +122,12 @@ static void ping_fire(struct timer *t) {
         renew_dead(peer);
         path_tick(peer);
         callback_offer(peer);
-        uint32_t extra_ms = peer->alive ? peer_extra_ms(peer) : 0;
-        p->extra_ms = extra_ms > p->extra_ms ? extra_ms : p->extra_ms;
+        if (peer->alive) {
+            const uint32_t extra_ms = peer_extra_ms(peer);
+            p->extra_ms = MAX(p->extra_ms, extra_ms);
+        }
     }
+
     pass_on_usage(p);
     pass_on(p);
     relay_tick(p);
@@ -122,15 +146,21 @@ int peers_new(const struct peers_params *params, struct peers **ret_peers) {
     if (p->params.unauthenticated_max == 0 || p->params.unauthenticated_max > PEERS_UNAUTHENTICATED_MAX) {
         p->params.unauthenticated_max = PEERS_UNAUTHENTICATED_MAX;
     }
-    p->params.unused_ms = params->unused_ms ? params->unused_ms : PEERS_UNUSED_MS;
-    p->params.detour_ms = params->detour_ms ? params->detour_ms : PEERS_DETOUR_MS;
-    p->params.protocol_newest = params->protocol_newest ? params->protocol_newest : PROTOCOL_NEWEST;
+    if (params->unused_ms == 0) {
+        p->params.unused_ms = PEERS_UNUSED_MS;
+    }
+    if (params->detour_ms == 0) {
+        p->params.detour_ms = PEERS_DETOUR_MS;
+    }
+    if (params->protocol_newest == 0) {
+        p->params.protocol_newest = PROTOCOL_NEWEST;
+    }
+
     p->protocol_active = PROTOCOL_BASE;
     p->pause_ms = PEERS_PING_MS;
     TAILQ_INIT(&p->links);
     TAILQ_INIT(&p->dirty);
     TAILQ_INIT(&p->calls);
-    p->session_events = &session_events;
     p->flush.fire = link_flush_fire;
     p->pinging.fire = ping_fire;
     p->next_serial = 1;
@@ -144,7 +174,7 @@ static void peer_free(struct peers *p, struct peer *peer) {
     for (int lane = 0; lane < LANES; lane++) {
         timer_stop(p->params.timers, &peer->redial[lane].timer);
     }
-    timer_stop(p->params.timers, &peer->liveness_timer);
+    timer_stop(p->params.timers, &peer->liveness.timer);
     HASH_DEL(p->peers, peer); // NOLINT(clang-analyzer-core.NullDereference): p->peers holds at least this one
     free(peer);
 }
@@ -163,6 +193,7 @@ void peers_free(struct peers *p) {
     while (!TAILQ_EMPTY(&p->links)) {
         link_free(TAILQ_FIRST(&p->links));
     }
+
     HASH_ITER(hh, p->peers, peer, next) {
         peer_free(p, peer);
     }
@@ -222,16 +253,19 @@ static void index_add(struct peers *p, struct peer *peer) {
     p->index[peer->node] = peer;
 }
 
-static struct peer *peer_new(struct peers *p, const struct member *m) {
+static struct peer *peer_new(struct peers *p, const struct member *member) {
     struct peer *peer = calloc(1, sizeof(*peer));
     CHECK(peer); /* bounded by MEMBERS_MAX */
     peer->peers = p;
-    peer->node = m->node;
-    peer->at = located_of(p, m->node);
-    memcpy(peer->dh, m->dh, sizeof(peer->dh));
-    peer->liveness_timer.fire = peer_timeout_fire;
+    peer->node = member->node;
+    peer->at = located_of(p, member->node);
+    memcpy(peer->dh, member->dh, sizeof(peer->dh));
+    peer->liveness.timer.fire = peer_timeout_fire;
     peer->distant = peer->presumed = p->needs > 0 && peers_has_feature(p, FEATURE_NEIGHBOURS);
-    peer->needs = peer->distant ? 0 : p->needs; /* otherwise it is needed until the next peers_need_none */
+    if (!peer->distant) {
+        peer->needs = p->needs; /* it is needed until the next peers_need_none */
+    }
+
     peer->used_ms = clock_now_ms(p->params.clock);
     TAILQ_INIT(&peer->requests);
     for (int lane = 0; lane < LANES; lane++) {
@@ -246,25 +280,30 @@ static struct peer *peer_new(struct peers *p, const struct member *m) {
     return peer;
 }
 
-void peers_set_members(struct peers *p, const struct members *m) {
+void peers_set_members(struct peers *p, const struct members *members) {
     CHECK(p->known);
-    p->members = m;
+    p->members = members;
     if (peers_has_feature(p, FEATURE_NEIGHBOURS)) {
         peers_ping_now(p);
     } else {
         peers_note_activity(p);
     }
-    for (size_t i = 0; i < members_count(m); i++) {
-        const struct member *row = members_at(m, i);
-        struct peer *peer = row->node == p->self ? NULL : peer_find(p, row->node);
-        if (row->node == p->self || (row->state == MEMBER_GONE && !peer)) {
+
+    for (size_t i = 0; i < members_count(members); i++) {
+        const struct member *row = members_at(members, i);
+        if (row->node == p->self) {
             continue;
         }
+        struct peer *peer = peer_find(p, row->node);
         if (row->state == MEMBER_GONE) {
-            cut_off(peer, row);
+            if (peer) {
+                cut_off(peer, row);
+            }
             continue;
         }
-        peer = peer ? peer : peer_new(p, row);
+        if (!peer) {
+            peer = peer_new(p, row);
+        }
         address_listed(peer, row->addr);
         if (!peer->out[LANE_CONTROL] && !peer->distant) {
             dial(peer, LANE_CONTROL);
@@ -273,10 +312,9 @@ void peers_set_members(struct peers *p, const struct members *m) {
 }
 
 void peers_break(struct peers *p, uint32_t node) {
-    struct peer *peer = peer_find(p, node);
-    struct link *l = peer ? peer->out[LANE_CONTROL] : NULL;
-    if (l && l->state == LINK_OPEN) {
-        link_close(l, NULL);
+    struct link *link = peer_open_link(peer_find(p, node), LANE_CONTROL);
+    if (link) {
+        link_close(link, NULL);
     }
 }
 
@@ -292,10 +330,16 @@ void peers_measure(struct peers *p) {
     m->members = m->members_heard = p->known;
     m->members_relayed = 0;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-        const struct link *l = peer->out[LANE_CONTROL];
-        m->members_relayed += l && l->state == LINK_OPEN && l->path == PATH_RELAYED;
-        m->members += !peer->gone;
-        m->members_heard += !peer->gone && peers_alive(p, peer->node);
+        const struct link *link = peer->out[LANE_CONTROL];
+        if (link && link->state == LINK_OPEN && link->path == PATH_RELAYED) {
+            m->members_relayed++;
+        }
+        if (!peer->gone) {
+            m->members++;
+        }
+        if (!peer->gone && peers_alive(p, peer->node)) {
+            m->members_heard++;
+        }
     }
 }
 
@@ -306,12 +350,12 @@ bool peers_suspected(const struct peers *p, uint32_t node) {
 
 bool peers_contacted_within(const struct peers *p, uint32_t node, uint64_t ms) {
     const struct peer *peer = peer_find(p, node);
-    return peer && peer->contact_ms != 0 && clock_now_ms(p->params.clock) - peer->contact_ms <= ms;
+    return peer && peer->liveness.contact_ms != 0 && clock_now_ms(p->params.clock) - peer->liveness.contact_ms <= ms;
 }
 
 bool peers_only_timed_out(const struct peers *p, uint32_t node) {
     const struct peer *peer = peer_find(p, node);
-    return peer && peer->stayed;
+    return peer && peer->liveness.stayed;
 }
 
 uint32_t peers_late_ms(const struct peers *p) {
@@ -321,8 +365,10 @@ uint32_t peers_late_ms(const struct peers *p) {
 uint32_t peers_ahead(const struct peers *p, uint64_t epoch, uint64_t ms) {
     uint32_t count = 0;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-        count +=
-            peer->ping.epoch > epoch && peers_contacted_within(p, peer->node, ms) && !peers_lost_writes(p, peer->node);
+        if (peer->ping.epoch > epoch && peers_contacted_within(p, peer->node, ms) &&
+            !peers_lost_writes(p, peer->node)) {
+            count++;
+        }
     }
     return count;
 }

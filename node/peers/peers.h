@@ -133,7 +133,7 @@ void peers_stop(struct peers *p);            /* ignores all further input */
 void peers_measure(struct peers *p);         /* updates this module's gauges */
 void peers_invariant(const struct peers *p); /* for the simulator: aborts on inconsistent state */
 /* Takes a connection from the peer listener. If no slot is free, the connection is left without an owner. */
-void peers_accepted(struct peers *p, struct net_conn *c);
+void peers_accepted(struct peers *p, struct net_conn *conn);
 
 /*
  * Sets the swarm and this node's id, once it has created or joined a swarm. Until then, incoming connections are
@@ -144,9 +144,10 @@ void peers_set_swarm(struct peers *p, const uint8_t swarm[32], uint32_t self);
 void peers_set_protocol(struct peers *p, uint32_t active);
 bool peers_has_feature(const struct peers *p, enum feature feature);
 /*
- * Applies a changed member table: dials new members and disconnects GONE ones. The caller owns m, which must outlive p.
+ * Applies a changed member table: dials new members and disconnects GONE ones. The caller owns `members`, which must
+ * outlive p.
  */
-void peers_set_members(struct peers *p, const struct members *m);
+void peers_set_members(struct peers *p, const struct members *members);
 
 /* ---- addresses (see addresses.c) ---- */
 
@@ -158,11 +159,11 @@ struct address_list {
 /*
  * Moves or inserts addr at the front, dropping the last address of a full list. Returns false if it was first already.
  */
-bool address_list_promote(struct address_list *w, const char *addr);
+bool address_list_promote(struct address_list *list, const char *addr);
 /* Sets this node's address. Call it after peers_set_swarm, and again on every change. */
 void peers_set_addr(struct peers *p, const char *addr);
 /* Restores a node's addresses from disk. Call it before peers_set_members. */
-void peers_set_addresses(struct peers *p, uint32_t node, const struct address_list *w);
+void peers_set_addresses(struct peers *p, uint32_t node, const struct address_list *list);
 /* Returns the next node whose addresses have changed and need storing, or false if there is none. */
 bool peers_take_addresses(struct peers *p, uint32_t *ret_node, struct address_list *ret_addresses);
 

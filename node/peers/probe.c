@@ -11,8 +11,8 @@
 
 static void probe_dial(struct peers_probe *probe);
 
-static void probe_fire(struct timer *t) {
-    struct peers_probe *probe = CONTAINER(t, struct peers_probe, timer);
+static void probe_fire(struct timer *timer) {
+    struct peers_probe *probe = CONTAINER(timer, struct peers_probe, timer);
     if (clock_now_ms(probe->peers->params.clock) >= probe->until_ms) {
         probe->done(probe, ERR_NOT_THERE);
     } else {
@@ -25,28 +25,28 @@ static void try_again(struct peers_probe *probe) {
     timer_start(p->params.timers, &probe->timer, clock_now_ms(p->params.clock) + PROBE_PAUSE_MS);
 }
 
-static int probe_opened(struct link *l, const struct hello *hello, const uint8_t *key) {
-    struct peers_probe *probe = l->ctx;
+static int probe_opened(struct link *link, const struct hello *hello, const uint8_t *key) {
+    struct peers_probe *probe = link->ctx;
     (void)hello;
     if (memcmp(probe->dh, key, sizeof(probe->dh)) != 0) {
         return ERR_AUTH;
     }
     probe->met = true;
-    link_open_as(l, LINK_PROBING, FRAME_UNAUTHENTICATED_MAX);
-    link_close(l, NULL);
+    link_open_as(link, LINK_PROBING, FRAME_UNAUTHENTICATED_MAX);
+    link_close(link, NULL);
     return 0;
 }
 
-static int probe_frame(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size) {
-    (void)l;
+static int probe_frame(struct link *link, enum peer_kind kind, const uint8_t *frame, size_t size) {
+    (void)link;
     (void)kind;
     (void)frame;
     (void)size;
     return ERR_PROTOCOL;
 }
 
-static void probe_closed(struct link *l, int status) {
-    struct peers_probe *probe = l->ctx;
+static void probe_closed(struct link *link, int status) {
+    struct peers_probe *probe = link->ctx;
     (void)status;
     if (probe->met) {
         probe->done(probe, 0);
@@ -58,14 +58,14 @@ static void probe_closed(struct link *l, int status) {
 static const struct link_events probe_events = {.opened = probe_opened, .frame = probe_frame, .closed = probe_closed};
 
 static void probe_dial(struct peers_probe *probe) {
-    struct link *l;
-    if (link_dial(probe->peers, probe->addr, &probe_events, &l)) {
+    struct link *link;
+    if (link_dial(probe->peers, probe->addr, &probe_events, &link)) {
         try_again(probe);
         return;
     }
-    l->role = LINK_PROBING;
-    l->ctx = probe;
-    memcpy(l->called, probe->dh, sizeof(l->called));
+    link->role = LINK_PROBING;
+    link->ctx = probe;
+    memcpy(link->called, probe->dh, sizeof(link->called));
 }
 
 void peers_probe(struct peers *p, struct peers_probe *probe, const struct member *row,

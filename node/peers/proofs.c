@@ -15,19 +15,22 @@
 
 /* ---- the client -------------------------------------------------------------------------------------------------- */
 
-static int send_request(struct link *l) {
-    const struct members *table = l->peers->members;
+static int send_request(struct link *link) {
+    const struct members *table = link->peers->members;
     size_t count = members_count(table);
-    const struct proof_request request = {.epoch = members_epoch(table),
-                                          .after = count > 0 ? members_at(table, count - 1)->node : 0};
+    struct proof_request request = {.epoch = members_epoch(table)};
+    if (count > 0) {
+        request.after = members_at(table, count - 1)->node;
+    }
+
     struct buf body;
-    link_open_as(l, LINK_PROOF, FRAME_MAX);
+    link_open_as(link, LINK_PROOF, FRAME_MAX);
     buf_init(&body, FRAME_UNAUTHENTICATED_MAX);
     proof_request_encode(&request, &body);
     const struct peer_request frame = {
         .id = PROOF_REQUEST_ID, .op = OP_TABLE_PROOF, .body = body.bytes, .body_size = body.size};
-    peer_request_frame(&frame, &l->out);
-    link_queue(l);
+    peer_request_frame(&frame, &link->out);
+    link_queue(link);
     int rc = body.error;
     buf_release(&body);
     return rc;
@@ -35,7 +38,11 @@ static int send_request(struct link *l) {
 
 /* Returns the time for which unknown nodes have kept appearing under the current table. */
 static uint64_t note_unlisted(struct peers *p) {
-    uint64_t now = clock_now_ms(p->params.clock), epoch = p->members ? members_epoch(p->members) : 0;
+    uint64_t now = clock_now_ms(p->params.clock);
+    uint64_t epoch = 0;
+    if (p->members) {
+        epoch = members_epoch(p->members);
+    }
     if (p->unlisted.epoch != epoch || now >= p->unlisted.last_ms + PEERS_UNLISTED_MS || p->unlisted.last_ms == 0) {
         p->unlisted.since_ms = now;
         p->unlisted.epoch = epoch;
@@ -54,51 +61,60 @@ bool peers_majority(const struct peers *p) {
     return address_majority(p);
 }
 
-static int client_opened(struct link *l, const struct hello *hello, const uint8_t *key) {
+static int client_opened(struct link *link, const struct hello *hello, const uint8_t *key) {
     (void)hello;
     (void)key;
-    return send_request(l);
+    return send_request(link);
 }
 
 /* A node that dialled as a member also sends its pings and addresses. They are ignored. */
-static int client_frame(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size) {
-    struct peers *p = l->peers;
+static int client_frame(struct link *link, enum peer_kind kind, const uint8_t *frame, size_t size) {
+    struct peers *p = link->peers;
     struct peer_reply reply;
     struct table_proof proof;
     if (kind != PEER_REPLY) {
         return 0;
     }
-    link_close(l, NULL);
-    if (peer_reply_decode(frame, size, &reply) == 0 && reply.status == 0 &&
-        table_proof_decode(reply.body, reply.body_size, &proof) == 0 && proof.epoch > members_epoch(p->members)) {
+    link_close(link, NULL);
+    if (peer_reply_decode(frame, size, &reply) != 0 || reply.status != 0) {
+        return ERR_CLOSED;
+    }
+    if (table_proof_decode(reply.body, reply.body_size, &proof) != 0) {
+        return ERR_CLOSED;
+    }
+    if (proof.epoch > members_epoch(p->members)) {
         (void)note_unlisted(p);
         p->params.events.table_proof(p->params.events.ctx, &proof);
     }
     return ERR_CLOSED;
 }
 
-static void client_closed(struct link *l, int status) {
-    (void)l;
+static void client_closed(struct link *link, int status) {
+    (void)link;
     (void)status;
 }
 
 static const struct link_events client_events = {
     .opened = client_opened, .frame = client_frame, .closed = client_closed};
 
-int proofs_accept_unlisted(struct link *l, const struct hello *hello) {
-    struct peers *p = l->peers;
-    uint64_t now = clock_now_ms(p->params.clock), lasted_ms = note_unlisted(p);
+int proofs_accept_unlisted(struct link *link, const struct hello *hello) {
+    struct peers *p = link->peers;
+    uint64_t now = clock_now_ms(p->params.clock);
+    uint64_t lasted_ms = note_unlisted(p);
     uint32_t version = feature_version(FEATURE_TABLE_PROOFS);
     /* This node may have missed the end of an upgrade, so the dialler's version counts. */
     bool supported = hello->protocol_active >= version && p->params.protocol_newest >= version;
-    if (supported && p->members && hello->role == HELLO_MEMBER && lasted_ms >= PROOF_DELAY_MS &&
-        now >= p->proofs.accept_ms) {
+    bool is_due = lasted_ms >= PROOF_DELAY_MS && now >= p->proofs.accept_ms;
+    if (supported && p->members && hello->role == HELLO_MEMBER && is_due) {
         p->proofs.accept_ms = now + PROOF_PAUSE_MS;
-        l->events = &client_events;
-        return send_request(l);
+        link->events = &client_events;
+        return send_request(link);
     }
-    link_close(l, lasted_ms >= PEERS_UNLISTED_MS ? "it connected as a member, but its key is not in the member table"
-                                                 : NULL);
+    if (lasted_ms >= PEERS_UNLISTED_MS) {
+        link_close(link, "it connected as a member, but its key is not in the member table");
+    } else {
+        link_close(link, NULL);
+    }
     return ERR_AUTH;
 }
 
@@ -106,15 +122,22 @@ int proofs_accept_unlisted(struct link *l, const struct hello *hello) {
  * members in whose place another node has responded. NULL if there is none. */
 static const char *next_address(struct peers *p) {
     const struct address_list *seeds = &located_of(p, p->self)->is;
-    size_t given = PEERS_ADDRS + PEERS_NAMED, count = given + members_count(p->members);
+    size_t given = PEERS_ADDRS + PEERS_NAMED;
+    size_t count = given + members_count(p->members);
     for (size_t i = 0; i < count; i++) {
         size_t k = p->proofs.turn++ % count;
-        const struct peer *peer = k >= given ? peer_find(p, members_at(p->members, k - given)->node) : NULL;
-        bool displaced = peer && peer->mistaken && !peer->gone;
-        const char *addr = k < PEERS_ADDRS ? seeds->addrs[k]
-                           : k < given     ? p->named[k - PEERS_ADDRS]
-                           : displaced     ? peer->at->is.addrs[0]
-                                           : "";
+        const char *addr;
+        if (k < PEERS_ADDRS) {
+            addr = seeds->addrs[k];
+        } else if (k < given) {
+            addr = p->named[k - PEERS_ADDRS];
+        } else {
+            const struct peer *peer = peer_find(p, members_at(p->members, k - given)->node);
+            if (!peer || !peer->search.mistaken || peer->gone) {
+                continue;
+            }
+            addr = peer->at->is.addrs[0];
+        }
         if (strchr(addr, ':') && strcmp(addr, p->own.addr) != 0) {
             return addr;
         }
@@ -123,43 +146,64 @@ static const char *next_address(struct peers *p) {
 }
 
 void peers_seek_proof(struct peers *p) {
-    const char *addr = peers_has_feature(p, FEATURE_TABLE_PROOFS) ? next_address(p) : NULL;
-    struct link *l;
-    if (addr && link_dial(p, addr, &client_events, &l) == 0) {
-        l->role = LINK_PROOF; /* `called` stays zero, which selects the knock for any member */
+    if (!peers_has_feature(p, FEATURE_TABLE_PROOFS)) {
+        return;
+    }
+    const char *addr = next_address(p);
+    if (!addr) {
+        return;
+    }
+    struct link *link;
+    if (link_dial(p, addr, &client_events, &link) == 0) {
+        link->role = LINK_PROOF; /* `called` stays zero, which selects the knock for any member */
     }
 }
 
 /* ---- the server -------------------------------------------------------------------------------------------------- */
 
-static bool is_from_member(const struct link *l) {
-    const struct members *table = l->peers->members;
-    const struct member *row = !table       ? NULL
-                               : l->dialled ? members_find(table, l->node)
-                                            : members_find_id(table, l->joiner_id);
+static bool is_from_member(const struct link *link) {
+    const struct members *table = link->peers->members;
+    const struct member *row;
+    if (!table) {
+        return false;
+    }
+    if (link->dialled) {
+        row = members_find(table, link->node);
+    } else {
+        row = members_find_id(table, link->joiner_id);
+    }
     return row && row->state != MEMBER_GONE;
 }
 
-int proofs_request_frame(struct link *l, const uint8_t *frame, size_t size) {
-    const struct peers_events *ev = &l->peers->params.events;
+int proofs_request_frame(struct link *link, const uint8_t *frame, size_t size) {
+    const struct peers_events *ev = &link->peers->params.events;
     struct peer_request request;
     struct buf body;
     if (peer_request_decode(frame, size, &request)) {
         return ERR_PROTOCOL;
     }
     if (request.op != OP_TABLE_PROOF) {
-        return l->dialled ? ERR_PROTOCOL : request_frame(l, frame, size);
+        if (link->dialled) {
+            return ERR_PROTOCOL;
+        }
+        return request_frame(link, frame, size);
     }
-    if (l->request_seen) {
+    if (link->request_seen) {
         return ERR_PROTOCOL;
     }
-    l->request_seen = true;
+
+    link->request_seen = true;
     buf_init(&body, PEER_BODY_MAX);
-    int rc = is_from_member(l) ? ev->prove_table(ev->ctx, request.body, request.body_size, &body) : ERR_AUTH;
-    const struct peer_reply reply = {
-        .id = request.id, .status = rc, .body = body.bytes, .body_size = rc ? 0 : body.size};
-    peer_reply_frame(&reply, &l->out);
-    link_queue(l);
+    struct peer_reply reply = {.id = request.id, .status = ERR_AUTH};
+    if (is_from_member(link)) {
+        reply.status = ev->prove_table(ev->ctx, request.body, request.body_size, &body);
+    }
+    if (reply.status == 0) {
+        reply.body = body.bytes;
+        reply.body_size = body.size;
+    }
+    peer_reply_frame(&reply, &link->out);
+    link_queue(link);
     buf_release(&body);
     return 0;
 }

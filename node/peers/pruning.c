@@ -32,18 +32,23 @@ void peers_need(struct peers *p, uint32_t node) {
     }
 }
 
-static bool is_callback(const struct link *l) {
-    return l && l->path == PATH_CALLBACK;
+static bool is_callback(const struct link *link) {
+    return link && link->path == PATH_CALLBACK;
 }
 
 void pruning_begin_round(struct peers *p, bool fit) {
     uint32_t needed = 0, reachable = 0;
     p->round.undiallable = address_none(p) || address_unlisted(p);
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-        bool counts = !peer->gone && peer->needs == p->needs;
-        needed += counts;
-        reachable += counts && peers_alive(p, peer->node);
-        p->round.undiallable = p->round.undiallable || is_callback(peer->in[LANE_CONTROL]);
+        if (!peer->gone && peer->needs == p->needs) {
+            needed++;
+            if (peers_alive(p, peer->node)) {
+                reachable++;
+            }
+        }
+        if (is_callback(peer->in[LANE_CONTROL])) {
+            p->round.undiallable = true;
+        }
     }
     p->round.fair = fit && (needed == 0 || 2 * reachable > needed);
     p->round.observed =
@@ -61,8 +66,8 @@ bool pruning_figures_differ(const struct peer_ping *now, const struct peer_ping 
 }
 
 static bool has_news(const struct peer *peer, const struct peer_ping *own) {
-    int64_t set_ms = clock_monitor_own_ms(peer->peers) - peer->knows_clock_ms;
-    return pruning_figures_differ(own, &peer->knows) || set_ms > NEWS_CLOCK_MS || set_ms < -NEWS_CLOCK_MS;
+    int64_t set_ms = clock_monitor_own_ms(peer->peers) - peer->pruning.last_clock_ms;
+    return pruning_figures_differ(own, &peer->pruning.last_ping) || set_ms > NEWS_CLOCK_MS || set_ms < -NEWS_CLOCK_MS;
 }
 
 static bool is_busy(const struct peer *peer) {
@@ -85,10 +90,10 @@ static bool is_wanted(const struct peer *peer) {
     }
     if (!peers_has_feature(p, FEATURE_NEIGHBOURS)) {
         const struct member *row = members_find(p->members, peer->node);
-        return !p->round.fair || !peer->noted || !row || (row->state != MEMBER_UP && row->state != MEMBER_DRAINING);
+        return !p->round.fair || !peer->confirmed || !row || (row->state != MEMBER_UP && row->state != MEMBER_DRAINING);
     }
     bool meets_all = (p->claim.flags & INCARNATION_COPY) != 0 || p->round.undiallable;
-    return (meets_all && !peer->noted) || (p->claim.flags & INCARNATION_LOST_WRITES) != 0;
+    return (meets_all && !peer->confirmed) || (p->claim.flags & INCARNATION_LOST_WRITES) != 0;
 }
 
 void pruning_reconnect(struct peer *peer) {
@@ -97,39 +102,43 @@ void pruning_reconnect(struct peer *peer) {
         return;
     }
     uint64_t now = clock_now_ms(p->params.clock);
-    peer->distant = peer->apart = peer->sought = false;
-    peer->met_ms = now;
+    peer->distant = peer->pruning.apart = peer->sought = false;
+    peer->pruning.met_ms = now;
     if (peer->alive) {
-        peer->contact_ms = now; /* presumed alive; its first ping is due within PEERS_SETTLED_MS */
-        timer_start(p->params.timers, &peer->liveness_timer, now + PEERS_SETTLED_MS);
+        peer->liveness.contact_ms = now; /* presumed alive; its first ping is due within PEERS_SETTLED_MS */
+        timer_start(p->params.timers, &peer->liveness.timer, now + PEERS_SETTLED_MS);
     }
     dial(peer, LANE_CONTROL);
 }
 
-static void part(struct peer *peer) {
+static void make_distant(struct peer *peer) {
     struct peers *p = peer->peers;
     peer->distant = true;
-    peer->knows = p->last_ping;
-    peer->knows_clock_ms = clock_monitor_own_ms(p);
+    peer->pruning.last_ping = p->last_ping;
+    peer->pruning.last_clock_ms = clock_monitor_own_ms(p);
     peer->path.failing_since_ms = 0;
     peer->redial[LANE_CONTROL].backoff_ms = PEERS_REDIAL_MIN_MS;
     timer_stop(p->params.timers, &peer->redial[LANE_CONTROL].timer);
-    timer_stop(p->params.timers, &peer->liveness_timer);
+    timer_stop(p->params.timers, &peer->liveness.timer);
     if (peer->out[LANE_CONTROL]) {
         link_close(peer->out[LANE_CONTROL], NULL);
     }
 }
 
-static void look_at_distant(struct peer *peer, const struct peer_ping *own) {
+static void review_distant(struct peer *peer, const struct peer_ping *own) {
     struct peers *p = peer->peers;
     bool old_rules = !peers_has_feature(p, FEATURE_NEIGHBOURS);
     bool may_dial = !p->round.observed && (old_rules || p->round.dials_left > 0);
     bool in_doubt = may_dial && (!p->round.fair || !peer->alive || reach_missed(p, peer->node));
-    in_doubt = in_doubt || (p->round.lacks_time && peer->alive && p->round.dials_left > 0);
+    if (p->round.lacks_time && peer->alive && p->round.dials_left > 0) {
+        in_doubt = true;
+    }
     if (in_doubt || peer->sought || is_wanted(peer)) {
-        p->round.dials_left -= in_doubt && !old_rules;
+        if (in_doubt && !old_rules) {
+            p->round.dials_left--;
+        }
         pruning_reconnect(peer);
-        peer->used_ms = peer->met_ms;
+        peer->used_ms = peer->pruning.met_ms;
     } else if (old_rules && p->round.dials_left > 0 && has_news(peer, own)) {
         p->round.dials_left--;
         pruning_reconnect(peer);
@@ -147,23 +156,23 @@ void pruning_tick(struct peer *peer, const struct peer_ping *own) {
     const struct peers *p = peer->peers;
     uint64_t now = clock_now_ms(p->params.clock);
     if (peer->distant) {
-        look_at_distant(peer, own);
+        review_distant(peer, own);
         return;
     }
-    bool quiet = now >= peer->used_ms + p->params.unused_ms && now >= peer->met_ms + PEERS_SETTLED_MS;
+    bool quiet = now >= peer->used_ms + p->params.unused_ms && now >= peer->pruning.met_ms + PEERS_SETTLED_MS;
     bool spare = !peer->gone && quiet && !is_busy(peer) && (p->round.observed || p->round.fair) && !is_wanted(peer);
-    bool notified = peer->apart && peer->apart_sent;
-    peer->apart = spare && peer->alive;
-    if ((peer->apart && notified && peer->ping.apart) || (spare && may_abandon(peer))) {
-        part(peer);
+    bool notified = peer->pruning.apart && peer->pruning.apart_sent;
+    peer->pruning.apart = spare && peer->alive;
+    if ((peer->pruning.apart && notified && peer->ping.apart) || (spare && may_abandon(peer))) {
+        make_distant(peer);
     }
 }
 
 void pruning_session_closed(struct peer *peer) {
     if (!peer->ping.apart) {
         peer_suspected(peer); /* messages may have been lost with the session */
-    } else if (peer->apart && !peer->distant) {
-        part(peer);
+    } else if (peer->pruning.apart && !peer->distant) {
+        make_distant(peer);
     } else if (!peer->distant) {
         peers_note_activity(peer->peers); /* the peer disconnected before it learned of new traffic */
     }

@@ -20,8 +20,10 @@ static bool is_out(const struct peers *p, uint32_t node) {
 }
 
 static bool is_full(const struct peers *p, const struct peer_ping *ping) {
-    return ping->unheard_count >=
-           (peers_has_feature(p, FEATURE_NEIGHBOURS) ? PEER_UNREACHABLE_MAX : PEER_UNREACHABLE_OLD_MAX);
+    if (peers_has_feature(p, FEATURE_NEIGHBOURS)) {
+        return ping->unheard_count >= PEER_UNREACHABLE_MAX;
+    }
+    return ping->unheard_count >= PEER_UNREACHABLE_OLD_MAX;
 }
 
 static void list_unreachable(const struct peers *p, bool out_too, struct peer_ping *out) {
@@ -39,7 +41,7 @@ void reach_note(const struct peers *p, struct peer_ping *out) {
     list_unreachable(p, true, out);
 }
 
-static bool names(const struct peer_ping *ping, uint32_t node) {
+static bool lists_unreachable(const struct peer_ping *ping, uint32_t node) {
     for (uint32_t i = 0; i < ping->unheard_count; i++) {
         if (ping->unheard[i] == node) {
             return true;
@@ -49,7 +51,7 @@ static bool names(const struct peer_ping *ping, uint32_t node) {
 }
 
 bool reach_misses(const struct peer *peer, uint32_t node) {
-    return names(&peer->ping, node);
+    return lists_unreachable(&peer->ping, node);
 }
 
 bool reach_lists_differ(const struct peer_ping *a, const struct peer_ping *b) {
@@ -59,7 +61,7 @@ bool reach_lists_differ(const struct peer_ping *a, const struct peer_ping *b) {
 
 /* A full list may have omitted the node. */
 static bool reaches(const struct peer *peer, uint32_t node) {
-    return !names(&peer->ping, node) && !is_full(peer->peers, &peer->ping);
+    return !lists_unreachable(&peer->ping, node) && !is_full(peer->peers, &peer->ping);
 }
 
 /*
@@ -68,22 +70,35 @@ static bool reaches(const struct peer *peer, uint32_t node) {
  */
 bool reach_one_way(const struct peer *peer) {
     const struct peers *p = peer->peers;
-    const struct link *l = peer->out[LANE_CONTROL];
+    const struct link *link = peer->out[LANE_CONTROL];
     uint64_t now = clock_now_ms(p->params.clock);
-    return l && l->state == LINK_OPEN && now >= l->opened_ms + DEAF_MS && now >= p->unfit_ms + DEAF_MS && peer->noted &&
-           !reaches(peer, p->self) && !is_full(p, &peer->ping);
+    if (!link || link->state != LINK_OPEN || !peer->confirmed) {
+        return false;
+    }
+    if (now < link->opened_ms + DEAF_MS || now < p->unfit_ms + DEAF_MS) {
+        return false;
+    }
+    return !reaches(peer, p->self) && !is_full(p, &peer->ping);
 }
 
 /* The peer was distant a moment ago, and the session is being dialled. */
 static bool is_met(const struct peer *peer) {
-    return peer->met_ms != 0 && clock_now_ms(peer->peers->params.clock) < peer->met_ms + PEERS_SETTLED_MS;
+    return peer->pruning.met_ms != 0 &&
+           clock_now_ms(peer->peers->params.clock) < peer->pruning.met_ms + PEERS_SETTLED_MS;
 }
 
 bool peers_alive(const struct peers *p, uint32_t node) {
-    const struct peer *peer = node == p->self ? NULL : peer_find(p, node);
-    const struct link *l = peer && !peer->distant ? peer->out[LANE_CONTROL] : NULL;
-    bool reported = l && l->state == LINK_OPEN && !reach_one_way(peer);
-    return node == p->self || (peer && peer->alive && (reported || peer->distant || is_met(peer)));
+    if (node == p->self) {
+        return true;
+    }
+    const struct peer *peer = peer_find(p, node);
+    if (!peer || !peer->alive) {
+        return false;
+    }
+    if (peer->distant || is_met(peer)) {
+        return true;
+    }
+    return peer_open_link(peer, LANE_CONTROL) && !reach_one_way(peer);
 }
 
 bool peers_alive_first_hand(const struct peers *p, uint32_t node) {
@@ -95,7 +110,7 @@ bool reach_missed(const struct peers *p, uint32_t node) {
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         const struct peer_ping *ping = &peer->ping;
         bool full = is_full(p, ping) && !is_out(p, ping->unheard[ping->unheard_count - 1]);
-        if (peer->node != node && peer->alive && !peer->distant && (full || names(ping, node))) {
+        if (peer->node != node && peer->alive && !peer->distant && (full || lists_unreachable(ping, node))) {
             return true;
         }
     }
@@ -114,11 +129,15 @@ static bool passes_on(const struct peer *peer, uint32_t node) {
  * A majority of the reachable peers must reach the node. Otherwise one peer's false report would attract the requests
  * for a member that is down.
  */
-static bool is_there(const struct peers *p, uint32_t node) {
+static bool majority_reaches(const struct peers *p, uint32_t node) {
     uint32_t requested = 0, reaching = 0;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-        requested += has_current_list(peer, node);
-        reaching += passes_on(peer, node);
+        if (has_current_list(peer, node)) {
+            requested++;
+        }
+        if (passes_on(peer, node)) {
+            reaching++;
+        }
     }
     return 2 * reaching > requested;
 }
@@ -128,7 +147,7 @@ bool peers_reaches(const struct peers *p, uint32_t node) {
     if (peer && peer->distant && !peer->alive) {
         peer->sought = true;
     }
-    return peers_alive(p, node) || (peer && !peer->gone && is_there(p, node));
+    return peers_alive(p, node) || (peer && !peer->gone && majority_reaches(p, node));
 }
 
 bool reach_may_pass(enum peer_op op) {
@@ -139,8 +158,15 @@ bool reach_may_pass(enum peer_op op) {
 /* Chooses at random among the possible forwarders, to spread the load. */
 uint32_t reach_through(const struct peers *p, uint32_t node) {
     uint32_t count = 0, chosen = 0;
-    for (const struct peer *peer = is_there(p, node) ? p->peers : NULL; peer; peer = peer->hh.next) {
-        if (passes_on(peer, node) && random_u64(p->params.random) % ++count == 0) {
+    if (!majority_reaches(p, node)) {
+        return 0;
+    }
+    for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
+        if (!passes_on(peer, node)) {
+            continue;
+        }
+        count++;
+        if (random_u64(p->params.random) % count == 0) {
             chosen = peer->node;
         }
     }

@@ -32,9 +32,9 @@ struct circuit {
     UT_hash_handle hh;
 };
 
-static struct circuit_end *end_of(struct circuit *c, const struct link *l) {
-    CHECK(c->ends[CALLER].link == l || c->ends[CALLEE].link == l);
-    return &c->ends[c->ends[CALLER].link == l ? CALLER : CALLEE];
+static struct circuit_end *end_of(struct circuit *c, const struct link *link) {
+    CHECK(c->ends[CALLER].link == link || c->ends[CALLEE].link == link);
+    return &c->ends[c->ends[CALLER].link == link ? CALLER : CALLEE];
 }
 
 static struct circuit_end *opposite(struct circuit *c, const struct circuit_end *end) {
@@ -53,11 +53,17 @@ static void circuit_close(struct circuit *c) {
 
 static void set_borrows(struct circuit_end *end, bool borrows) {
     struct peers *p = end->peer->peers;
-    if (end->borrows != borrows) {
-        CHECK(borrows || (end->peer->relay_loans > 0 && p->relay_loans > 0));
-        end->borrows = borrows;
-        p->relay_loans = borrows ? p->relay_loans + 1 : p->relay_loans - 1;
-        end->peer->relay_loans = borrows ? end->peer->relay_loans + 1 : end->peer->relay_loans - 1;
+    if (end->borrows == borrows) {
+        return;
+    }
+    end->borrows = borrows;
+    if (borrows) {
+        p->relay_loans++;
+        end->peer->relay_loans++;
+    } else {
+        CHECK(end->peer->relay_loans > 0 && p->relay_loans > 0);
+        p->relay_loans--;
+        end->peer->relay_loans--;
     }
 }
 
@@ -80,32 +86,36 @@ static void meter(struct circuit *c, struct circuit_end *to) {
     }
 }
 
-static int end_received(struct link *l, const uint8_t *bytes, size_t size) {
-    struct circuit *c = l->ctx;
-    struct circuit_end *to = opposite(c, end_of(c, l));
+static int end_received(struct link *link, const uint8_t *bytes, size_t size) {
+    struct circuit *c = link->ctx;
+    struct circuit_end *to = opposite(c, end_of(c, link));
     if (!c->spliced) {
         return ERR_PROTOCOL; /* the caller must wait for CIRCUIT_READY */
     }
-    if (!to->link || net_send(to->link->conn, bytes, size)) {
+    if (!to->link) {
         circuit_close(c);
         return 0;
     }
-    l->peers->params.metrics->relayed_bytes[c->lane] += size;
+    if (net_send(to->link->conn, bytes, size) != 0) {
+        circuit_close(c);
+        return 0;
+    }
+    link->peers->params.metrics->relayed_bytes[c->lane] += size;
     meter(c, to);
     return 0;
 }
 
-static void end_drained(struct link *l) {
-    struct circuit *c = l->ctx;
+static void end_drained(struct link *link) {
+    struct circuit *c = link->ctx;
     if (c->spliced) {
-        meter(c, end_of(c, l));
+        meter(c, end_of(c, link));
     }
 }
 
 /* The other connection sends its queued bytes before it closes, and the circuit counts until then. */
-static void end_closed(struct link *l, int status) {
-    struct circuit *c = l->ctx;
-    struct circuit_end *end = end_of(c, l);
+static void end_closed(struct link *link, int status) {
+    struct circuit *c = link->ctx;
+    struct circuit_end *end = end_of(c, link);
     (void)status;
     set_borrows(end, false);
     end->link = NULL;
@@ -113,7 +123,7 @@ static void end_closed(struct link *l, int status) {
     if (!opposite(c, end)->link) {
         CHECK(c->ends[CALLER].peer->circuit_count > 0);
         c->ends[CALLER].peer->circuit_count--;
-        HASH_DEL(l->peers->circuits, c);
+        HASH_DEL(link->peers->circuits, c);
         free(c);
     }
 }
@@ -124,7 +134,8 @@ static const struct link_events end_events = {.raw = end_received, .drained = en
 
 /* The callee has to receive the invitation and to dial this node. Circuits do not run over circuits. */
 static bool can_invite(const struct peer *callee) {
-    const struct link *in = callee->in[LANE_CONTROL], *out = callee->out[LANE_CONTROL];
+    const struct link *in = callee->in[LANE_CONTROL];
+    const struct link *out = callee->out[LANE_CONTROL];
     return out && out->state == LINK_OPEN && out->path != PATH_RELAYED && (!in || in->path == PATH_DIRECT);
 }
 
@@ -137,7 +148,10 @@ static bool invites_between_refusals(const struct peer *callee) {
 
 static void invite(struct circuit *c) {
     const struct peer *callee = c->ends[CALLEE].peer;
-    struct buf *out = can_invite(callee) ? peers_control(callee->peers, callee->node) : NULL;
+    if (!can_invite(callee)) {
+        return;
+    }
+    struct buf *out = peers_control(callee->peers, callee->node);
     if (out) {
         c->invitation_serial = callee->out[LANE_CONTROL]->serial;
         peer_circuit_frame(&(const struct peer_circuit){.id = c->id, .lane = c->lane}, out);
@@ -154,7 +168,11 @@ void relay_session_opened(const struct peer *peer) {
 
 static bool has_slot(const struct peer *caller, enum lane lane) {
     const struct peers *p = caller->peers;
-    size_t count = HASH_COUNT(p->circuits), most = PEERS_CIRCUITS_MAX - (lane == LANE_BULK ? CONTROL_RESERVE : 0);
+    size_t count = HASH_COUNT(p->circuits);
+    size_t most = PEERS_CIRCUITS_MAX;
+    if (lane == LANE_BULK) {
+        most -= CONTROL_RESERVE;
+    }
     if (count < most && peer_has_share(caller->circuit_count, count, 1, most)) {
         return true;
     }
@@ -166,47 +184,51 @@ static bool has_slot(const struct peer *caller, enum lane lane) {
     return false;
 }
 
-static void attach(struct circuit *c, int end, struct link *l) {
+static void attach(struct circuit *c, int end, struct link *link) {
     CHECK(!c->ends[end].link && !c->spliced);
-    c->ends[end].link = l;
-    l->ctx = c;
-    l->lane = c->lane;
-    link_go_raw(l, &end_events);
+    c->ends[end].link = link;
+    link->ctx = c;
+    link->lane = c->lane;
+    link_go_raw(link, &end_events);
 }
 
-static int accept_caller(struct link *l, struct peer *caller, const struct hello *hello) {
-    struct peers *p = l->peers;
+static int accept_caller(struct link *link, struct peer *caller, const struct hello *hello) {
+    struct peers *p = link->peers;
     struct peer *callee = peer_find(p, hello->callee);
-    if (!callee || callee == caller || callee->gone || !(can_invite(callee) || invites_between_refusals(callee))) {
+    if (!callee || callee == caller || callee->gone) {
         return ERR_UNREACHABLE;
     }
-    struct circuit *c = has_slot(caller, hello->lane) ? calloc(1, sizeof(*c)) : NULL;
+    if (!can_invite(callee) && !invites_between_refusals(callee)) {
+        return ERR_UNREACHABLE;
+    }
+    if (!has_slot(caller, hello->lane)) {
+        return ERR_BUSY;
+    }
+
+    struct circuit *c = calloc(1, sizeof(*c));
     if (!c) {
         return ERR_BUSY;
     }
     *c = (struct circuit){
-        .id = l->serial, .lane = hello->lane, .ends = {[CALLER].peer = caller, [CALLEE].peer = callee}};
+        .id = link->serial, .lane = hello->lane, .ends = {[CALLER].peer = caller, [CALLEE].peer = callee}};
     HASH_ADD(hh, p->circuits, id, sizeof(c->id), c);
     caller->circuit_count++;
-    attach(c, CALLER, l);
+    attach(c, CALLER, link);
     invite(c);
     return 0;
 }
 
 /* Circuit ids are no secret: only the callee's key completes a circuit. */
-static int accept_callee(struct link *l, const struct peer *callee, uint64_t id) {
+static int accept_callee(struct link *link, const struct peer *callee, uint64_t id) {
     static const uint8_t ready = CIRCUIT_READY;
-    struct peers *p = l->peers;
+    struct peers *p = link->peers;
     struct circuit *c;
     HASH_FIND(hh, p->circuits, &id, sizeof(id), c);
     if (!c || c->spliced || c->ends[CALLEE].peer != callee) {
         return ERR_NOT_FOUND;
     }
-    int rc = net_send(c->ends[CALLER].link->conn, &ready, sizeof(ready));
-    if (rc) {
-        return rc;
-    }
-    attach(c, CALLEE, l);
+    TRY(net_send(c->ends[CALLER].link->conn, &ready, sizeof(ready)));
+    attach(c, CALLEE, link);
     c->spliced = true;
     p->params.metrics->relay_circuits_opened++;
     for (int i = 0; i < ENDS; i++) {
@@ -219,13 +241,17 @@ static int accept_callee(struct link *l, const struct peer *callee, uint64_t id)
     return 0;
 }
 
-int relay_accept(struct link *l, struct peer *peer, const struct hello *hello) {
-    int rc = ERR_VERSION;
-    if (peer && versions_allow_relays(l->peers)) {
-        rc = hello->circuit != 0 ? accept_callee(l, peer, hello->circuit) : accept_caller(l, peer, hello);
+int relay_accept(struct link *link, struct peer *peer, const struct hello *hello) {
+    int rc;
+    if (!peer || !versions_allow_relays(link->peers)) {
+        rc = ERR_VERSION;
+    } else if (hello->circuit != 0) {
+        rc = accept_callee(link, peer, hello->circuit);
+    } else {
+        rc = accept_caller(link, peer, hello);
     }
     if (rc) {
-        link_close(l, NULL); /* the caller tries another relay, so this is not logged as an intrusion */
+        link_close(link, NULL); /* the caller tries another relay, so this is not logged as an intrusion */
     }
     return rc;
 }
@@ -249,7 +275,9 @@ void relay_measure(const struct peers *p) {
     m->relay_buffered_bytes = 0;
     for (const struct circuit *c = p->circuits; c; c = c->hh.next) {
         for (int i = 0; i < ENDS; i++) {
-            m->relay_buffered_bytes += c->ends[i].link ? net_unsent(c->ends[i].link->conn) : 0;
+            if (c->ends[i].link) {
+                m->relay_buffered_bytes += net_unsent(c->ends[i].link->conn);
+            }
         }
     }
 }

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
@@ -35,54 +36,63 @@ static void request_later(struct request *r, int status) {
     timer_start(r->peers->params.timers, &r->timer, clock_now_ms(r->peers->params.clock));
 }
 
-static int send_on(struct link *l, struct request *r, const struct buf *body) {
-    bool apart = link_seals_apart(l, body->size);
-    size_t mark = l->out.size;
+static int send_on(struct link *link, struct request *r, const struct buf *body) {
+    bool apart = link_seals_apart(link, body->size);
+    size_t mark = link->out.size;
     struct peer_request req = {.id = r->id, .op = r->op, .body = body->bytes, .body_size = apart ? 0 : body->size};
-    CHECK(l->dialled && l->node == r->node && l->lane == r->lane);
-    if (l->lane == LANE_BULK && net_unsent(l->conn) + l->out.size > PEERS_BULK_UNSENT_MAX) {
+    CHECK(link->dialled && link->node == r->node && link->lane == r->lane);
+    if (link->lane == LANE_BULK && net_unsent(link->conn) + link->out.size > PEERS_BULK_UNSENT_MAX) {
         return ERR_BUSY;
     }
-    if (l->lane == LANE_CONTROL && net_unsent(l->conn) + l->out.size > PEERS_CONTROL_UNSENT_MAX) {
+    if (link->lane == LANE_CONTROL && net_unsent(link->conn) + link->out.size > PEERS_CONTROL_UNSENT_MAX) {
         return ERR_BUSY;
     }
-    peer_request_frame(&req, &l->out);
+    peer_request_frame(&req, &link->out);
     if (apart) {
-        link_send_body(l, mark, body->bytes, body->size);
+        link_send_body(link, mark, body->bytes, body->size);
     } else {
-        link_queue(l);
+        link_queue(link);
     }
-    r->ends_at = l->queued_bytes + l->out.size;
+    r->ends_at = link->queued_bytes + link->out.size;
     r->received_before = r->peer->bulk_received;
-    return l->out.error;
+    return link->out.error;
 }
 
 static struct incoming_request *call_new(struct peers *p, uint32_t from, enum lane lane, uint64_t id) {
     struct peer *peer = peer_find(p, from); /* NULL for this node and for joiners, which are few */
-    bool has_space = peer_has_share(peer ? peer->call_count : 0, p->call_count, 1, PEERS_CALLS_MAX);
-    struct incoming_request *c = has_space ? calloc(1, sizeof(*c)) : NULL;
-    if (c) {
-        c->peer = peer;
-        c->pub.from = from;
-        c->pub.lane = lane;
-        c->pub.peers = p;
-        c->id = id;
-        p->call_count++;
-        if (peer) {
-            peer->call_count++;
-        }
-        TAILQ_INSERT_TAIL(&p->calls, c, link);
+    const uint32_t own = peer ? peer->call_count : 0;
+    if (!peer_has_share(own, p->call_count, 1, PEERS_CALLS_MAX)) {
+        return NULL;
     }
-    return c;
+    struct incoming_request *incoming = calloc(1, sizeof(*incoming));
+    if (!incoming) {
+        return NULL;
+    }
+
+    incoming->peer = peer;
+    incoming->pub.from = from;
+    incoming->pub.lane = lane;
+    incoming->pub.peers = p;
+    incoming->id = id;
+    p->call_count++;
+    if (peer) {
+        peer->call_count++;
+    }
+    TAILQ_INSERT_TAIL(&p->calls, incoming, link);
+    return incoming;
 }
 
 /* Delivers a request to this node itself, as if it had arrived from the network. */
 static void deliver_loop(struct request *r) {
     struct peers *p = r->peers;
     const struct peers_events *ev = &p->params.events;
-    struct incoming_request *c = r->body.error ? NULL : call_new(p, p->self, r->lane, r->id);
-    if (!c) {
-        request_finish(r, r->body.error ? r->body.error : ERR_BUSY, NULL, 0);
+    if (r->body.error) {
+        request_finish(r, r->body.error, NULL, 0);
+        return;
+    }
+    struct incoming_request *incoming = call_new(p, p->self, r->lane, r->id);
+    if (!incoming) {
+        request_finish(r, ERR_BUSY, NULL, 0);
         return;
     }
     struct buf body = r->body;
@@ -90,19 +100,19 @@ static void deliver_loop(struct request *r) {
     buf_init(&r->body, PEER_BODY_MAX);
     r->state = REQUEST_WAITING;
     timer_start(p->params.timers, &r->timer, r->began_ms + r->timeout_ms);
-    ev->request(ev->ctx, &c->pub, op, body.bytes, body.size);
+    ev->request(ev->ctx, &incoming->pub, op, body.bytes, body.size);
     buf_release(&body);
 }
 
 /* A bulk request is not late while it is still being sent, or while its response may wait in the queue of a slow link.
  * Sending it again would only lengthen that queue (I14). A link that delivers nothing fails after NET_STALL_MS. */
 static bool waits_for_link(struct request *r) {
-    const struct link *l = r->lane == LANE_BULK && r->peer ? r->peer->out[LANE_BULK] : NULL;
-    if (!l || l->state != LINK_OPEN) {
+    const struct link *link = peer_open_link(r->peer, LANE_BULK);
+    if (r->lane != LANE_BULK || !link) {
         return false;
     }
     const bool was_undelivered = r->was_undelivered;
-    r->was_undelivered = l->queued_bytes < r->ends_at + net_undelivered(l->conn);
+    r->was_undelivered = link->queued_bytes < r->ends_at + net_undelivered(link->conn);
     if (r->was_undelivered || was_undelivered) {
         r->received_before = r->peer->bulk_received;
         return true;
@@ -118,8 +128,8 @@ bool peers_is_delayed(const struct peers *p, uint64_t id) {
     return r && r->is_delayed;
 }
 
-static void request_fire(struct timer *t) {
-    struct request *r = CONTAINER(t, struct request, timer);
+static void request_fire(struct timer *timer) {
+    struct request *r = CONTAINER(timer, struct request, timer);
     switch (r->state) {
     case REQUEST_LOOP:
         deliver_loop(r);
@@ -133,7 +143,7 @@ static void request_fire(struct timer *t) {
     case REQUEST_WAITING:
         r->is_delayed = waits_for_link(r);
         if (r->is_delayed) {
-            timer_start(r->peers->params.timers, t, clock_now_ms(r->peers->params.clock) + r->timeout_ms);
+            timer_start(r->peers->params.timers, timer, clock_now_ms(r->peers->params.clock) + r->timeout_ms);
         } else {
             request_finish(r, ERR_TIMEOUT, NULL, 0);
         }
@@ -155,9 +165,9 @@ static void note_request(struct peer *peer, enum peer_op op) {
 static void request_route(struct request *r, struct peer *peer, const struct buf *body) {
     pruning_reconnect(peer);
     note_request(peer, r->op);
-    struct link *l = peer->out[r->lane];
-    if (l && l->state == LINK_OPEN) {
-        int rc = send_on(l, r, body);
+    struct link *link = peer->out[r->lane];
+    if (link && link->state == LINK_OPEN) {
+        int rc = send_on(link, r, body);
         if (rc) {
             request_later(r, rc);
             return;
@@ -192,8 +202,10 @@ static uint64_t request_begin(struct peers *p, uint32_t node, enum lane lane, en
         r->peer = peer;
         TAILQ_INSERT_TAIL(&peer->requests, r, link);
     }
-    if (body->error || full) {
-        request_later(r, body->error ? body->error : ERR_BUSY);
+    if (body->error) {
+        request_later(r, body->error);
+    } else if (full) {
+        request_later(r, ERR_BUSY);
     } else if (node == p->self) {
         buf_append(&r->body, body->bytes, body->size);
         r->state = REQUEST_LOOP;
@@ -209,13 +221,16 @@ static uint64_t request_begin(struct peers *p, uint32_t node, enum lane lane, en
 
 uint64_t peers_request(struct peers *p, uint32_t node, enum lane lane, enum peer_op op, const struct buf *body,
                        uint64_t timeout_ms, peers_reply_cb *cb, void *ctx) {
-    uint32_t through = reach_may_pass(op) && !peers_alive(p, node) ? reach_through(p, node) : 0;
+    uint32_t through = 0;
+    if (reach_may_pass(op) && !peers_alive(p, node)) {
+        through = reach_through(p, node);
+    }
     if (through == 0 || body->error) {
         return request_begin(p, node, lane, op, body, timeout_ms, cb, ctx);
     }
     const struct relay_request relay = {.to = node,
                                         .op = op,
-                                        .timeout_ms = timeout_ms < UINT32_MAX ? (uint32_t)timeout_ms : UINT32_MAX,
+                                        .timeout_ms = (uint32_t)MIN(timeout_ms, UINT32_MAX),
                                         .body = body->bytes,
                                         .body_size = body->size};
     struct buf wrapped;
@@ -273,26 +288,32 @@ static void restart_later_timeouts(const struct request *responded) {
     }
 }
 
-int reply_frame(struct link *l, const uint8_t *frame, size_t size) {
-    struct peers *p = l->peers;
+int reply_frame(struct link *link, const uint8_t *frame, size_t size) {
+    struct peers *p = link->peers;
     struct peer_reply reply;
     struct request *r;
     if (peer_reply_decode(frame, size, &reply)) {
         return ERR_PROTOCOL;
     }
     HASH_FIND(hh, p->requests, &reply.id, sizeof(reply.id), r);
-    bool trusted = l->role != LINK_REFUSED || (r && (r->op == OP_MEMBERS || r->op == OP_REPLICA_QUERY));
-    if (r && trusted && r->node == l->node && r->state == REQUEST_WAITING) {
-        bool members_only =
-            r->op == OP_RELAY && reply.status != 0; /* trust redirects only from the group's own members */
-        if (r->lane == LANE_BULK && r->peer && reply.status == 0) {
-            restart_later_timeouts(r);
-        }
-        p->responding = &l->frames;
-        request_finish(r, reply.status, reply.body, members_only ? 0 : reply.body_size);
-        p->responding = NULL;
+    if (!r || r->node != link->node || r->state != REQUEST_WAITING) {
+        return 0; /* a response to a request that is no longer pending is not an error */
     }
-    return 0; /* a response to a request that is no longer pending is not an error */
+    bool trusted = link->role != LINK_REFUSED || r->op == OP_MEMBERS || r->op == OP_REPLICA_QUERY;
+    if (!trusted) {
+        return 0;
+    }
+
+    if (r->op == OP_RELAY && reply.status != 0) {
+        reply.body_size = 0; /* trust redirects only from the group's own members */
+    }
+    if (r->lane == LANE_BULK && r->peer && reply.status == 0) {
+        restart_later_timeouts(r);
+    }
+    p->responding = &link->frames;
+    request_finish(r, reply.status, reply.body, reply.body_size);
+    p->responding = NULL;
+    return 0;
 }
 
 struct blob *peers_keep_response(struct peers *p, const uint8_t *bytes, size_t size) {
@@ -301,80 +322,93 @@ struct blob *peers_keep_response(struct peers *p, const uint8_t *bytes, size_t s
 
 /* ---- incoming requests ------------------------------------------------------------------------------------------- */
 
-static struct link *open_link(struct peer *peer, enum lane lane) {
-    struct link *l = peer->out[lane];
-    return l && l->state == LINK_OPEN ? l : NULL;
-}
-
 /*
  * A response to a member goes out on this node's dialled session of the same lane. While the bulk lane is still being
  * dialled, a short response may use the control lane. Any other waits in the link that is being dialled, because
  * dropping it would cost the client its whole timeout.
  */
-static struct link *reply_link(struct peers *p, const struct incoming_request *c, size_t size) {
-    struct link *l;
-    if (c->pub.from) {
-        struct peer *peer = peer_find(p, c->pub.from);
-        l = peer ? open_link(peer, c->pub.lane) : NULL;
-        if (peer && !l) {
-            dial(peer, c->pub.lane);
-            l = size <= REPLY_ON_CONTROL_MAX ? open_link(peer, LANE_CONTROL) : NULL;
-            l = l ? l : peer->out[c->pub.lane];
-        }
-        return l && l->state != LINK_CLOSING ? l : NULL;
+static struct link *member_reply_link(struct peer *peer, enum lane lane, size_t size) {
+    if (!peer) {
+        return NULL;
     }
-    TAILQ_FOREACH(l, &p->links, link) {
-        if (l->serial == c->serial) {
-            return l->state == LINK_OPEN ? l : NULL;
+    if (peer_open_link(peer, lane)) {
+        return peer->out[lane];
+    }
+
+    dial(peer, lane);
+    if (size <= REPLY_ON_CONTROL_MAX && peer_open_link(peer, LANE_CONTROL)) {
+        return peer->out[LANE_CONTROL];
+    }
+    struct link *link = peer->out[lane];
+    if (!link || link->state == LINK_CLOSING) {
+        return NULL;
+    }
+    return link;
+}
+
+static struct link *reply_link(struct peers *p, const struct incoming_request *incoming, size_t size) {
+    struct link *link;
+    if (incoming->pub.from) {
+        return member_reply_link(peer_find(p, incoming->pub.from), incoming->pub.lane, size);
+    }
+    TAILQ_FOREACH(link, &p->links, link) {
+        if (link->serial == incoming->serial) {
+            return link->state == LINK_OPEN ? link : NULL;
         }
     }
     return NULL;
 }
 
 /* If too much is unsent, sends ERR_BUSY instead of the response. Beyond a further FRAME_MAX, sends nothing. */
-static void send_reply(struct link *l, uint64_t id, int status, const void *body, size_t size) {
-    bool has_space = net_unsent(l->conn) + l->out.size <= PEERS_BULK_UNSENT_MAX;
+static void send_reply(struct link *link, uint64_t id, int status, const void *body, size_t size) {
+    bool has_space = net_unsent(link->conn) + link->out.size <= PEERS_BULK_UNSENT_MAX;
     struct peer_reply reply = {.id = id, .status = status, .body = body, .body_size = size};
     if (!has_space) {
         reply = (struct peer_reply){.id = id, .status = ERR_BUSY};
     }
-    if (reply.status == 0 && link_seals_apart(l, size)) {
-        size_t mark = l->out.size;
-        peer_reply_frame(&(const struct peer_reply){.id = id}, &l->out);
-        link_send_body(l, mark, body, size);
-    } else if (net_unsent(l->conn) + l->out.size <= PEERS_BULK_UNSENT_MAX + FRAME_MAX) {
-        peer_reply_frame(&reply, &l->out);
-        link_queue(l);
+    if (reply.status == 0 && link_seals_apart(link, size)) {
+        size_t mark = link->out.size;
+        peer_reply_frame(&(const struct peer_reply){.id = id}, &link->out);
+        link_send_body(link, mark, body, size);
+    } else if (net_unsent(link->conn) + link->out.size <= PEERS_BULK_UNSENT_MAX + FRAME_MAX) {
+        peer_reply_frame(&reply, &link->out);
+        link_queue(link);
     }
 }
 
-static void reply_loop(struct peers *p, const struct incoming_request *c, int status, const void *body, size_t size) {
+static void reply_loop(struct peers *p, const struct incoming_request *incoming, int status, const void *body,
+                       size_t size) {
     struct request *r;
-    HASH_FIND(hh, p->requests, &c->id, sizeof(c->id), r);
+    HASH_FIND(hh, p->requests, &incoming->id, sizeof(incoming->id), r);
     if (r && r->state == REQUEST_WAITING) {
         buf_append(&r->body, body, size);
-        request_later(r, r->body.error ? r->body.error : status);
+        if (r->body.error) {
+            status = r->body.error;
+        }
+        request_later(r, status);
     }
 }
 
 void peers_reply(struct peers_call *call, int status, const void *body, size_t size) {
-    struct incoming_request *c = (struct incoming_request *)call;
+    struct incoming_request *incoming = (struct incoming_request *)call;
     struct peers *p = call->peers;
     bool to_self = call->from && call->from == p->self;
-    struct link *l = to_self ? NULL : reply_link(p, c, size);
     CHECK(err_known(status));
     if (to_self) {
-        reply_loop(p, c, status, body, size);
-    } else if (l) {
-        send_reply(l, c->id, status, body, size);
+        reply_loop(p, incoming, status, body, size);
+    } else {
+        struct link *link = reply_link(p, incoming, size);
+        if (link) {
+            send_reply(link, incoming->id, status, body, size);
+        }
     }
-    TAILQ_REMOVE(&p->calls, c, link);
-    CHECK(p->call_count > 0 && (!c->peer || c->peer->call_count > 0));
+    TAILQ_REMOVE(&p->calls, incoming, link);
+    CHECK(p->call_count > 0 && (!incoming->peer || incoming->peer->call_count > 0));
     p->call_count--;
-    if (c->peer) {
-        c->peer->call_count--;
+    if (incoming->peer) {
+        incoming->peer->call_count--;
     }
-    free(c);
+    free(incoming);
 }
 
 struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t size) {
@@ -382,16 +416,16 @@ struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t si
 }
 
 static void relayed(void *ctx, int status, const uint8_t *body, size_t size) {
-    const struct incoming_request *c = ctx;
-    CHECK(c->relayed <= c->peer->relayed && c->peer->relayed <= c->pub.peers->relayed);
-    c->pub.peers->relayed -= c->relayed;
-    c->peer->relayed -= c->relayed;
+    const struct incoming_request *incoming = ctx;
+    CHECK(incoming->relayed <= incoming->peer->relayed && incoming->peer->relayed <= incoming->pub.peers->relayed);
+    incoming->pub.peers->relayed -= incoming->relayed;
+    incoming->peer->relayed -= incoming->relayed;
     peers_reply(ctx, status, body, size);
 }
 
 /* Forwards a request. The destination sees this node as its sender. */
-static void relay(struct peers *p, struct incoming_request *c, const uint8_t *body, size_t size) {
-    struct peers_call *call = &c->pub;
+static void relay(struct peers *p, struct incoming_request *incoming, const uint8_t *body, size_t size) {
+    struct peers_call *call = &incoming->pub;
     struct relay_request relay;
     if (relay_decode(body, size, &relay) || !reach_may_pass(relay.op)) {
         peers_reply(call, ERR_INVALID, NULL, 0);
@@ -401,61 +435,65 @@ static void relay(struct peers *p, struct incoming_request *c, const uint8_t *bo
         peers_reply(call, ERR_UNREACHABLE, NULL, 0);
         return;
     }
+
     size_t size_held = relay.body_size + RELAY_COSTS;
-    if (!c->peer || !peer_has_share(c->peer->relayed, p->relayed, size_held, RELAY_BYTES_MAX)) {
+    if (!incoming->peer || !peer_has_share(incoming->peer->relayed, p->relayed, size_held, RELAY_BYTES_MAX)) {
         peers_reply(call, ERR_BUSY, NULL, 0);
         return;
     }
-    c->relayed = size_held;
+    incoming->relayed = size_held;
     p->relayed += size_held;
-    c->peer->relayed += size_held;
+    incoming->peer->relayed += size_held;
     struct buf copy;
     buf_init(&copy, PEER_BODY_MAX);
     buf_append(&copy, relay.body, relay.body_size);
-    uint64_t timeout_ms = relay.timeout_ms < RELAY_MS_MAX ? relay.timeout_ms : RELAY_MS_MAX;
+    uint64_t timeout_ms = MIN(relay.timeout_ms, RELAY_MS_MAX);
     (void)request_begin(p, relay.to, call->lane, relay.op, &copy, timeout_ms, relayed, call);
     buf_release(&copy);
 }
 
-int request_frame(struct link *l, const uint8_t *frame, size_t size) {
-    struct peers *p = l->peers;
+int request_frame(struct link *link, const uint8_t *frame, size_t size) {
+    struct peers *p = link->peers;
     const struct peers_events *ev = &p->params.events;
     struct peer_request req;
     if (peer_request_decode(frame, size, &req)) {
         return ERR_PROTOCOL;
     }
-    if ((l->role == LINK_JOINER) != (req.op == OP_JOIN)) {
+    if ((link->role == LINK_JOINER) != (req.op == OP_JOIN)) {
         return ERR_PROTOCOL; /* a joiner may send only OP_JOIN, and a member anything else */
     }
-    if (l->role == LINK_JOINER) {
-        if (l->request_seen) {
+    if (link->role == LINK_JOINER) {
+        if (link->request_seen) {
             return ERR_PROTOCOL;
         }
-        l->request_seen = true;
-        timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_JOIN_MS);
+        link->request_seen = true;
+        timer_start(p->params.timers, &link->timer, clock_now_ms(p->params.clock) + PEERS_JOIN_MS);
     }
-    struct incoming_request *c = call_new(p, l->role == LINK_JOINER ? 0 : l->node, l->lane, req.id);
-    if (!c) {
-        struct incoming_request refused = {.pub = {.from = l->node, .lane = l->lane}, .serial = l->serial};
+
+    const uint32_t from = link->role == LINK_JOINER ? 0 : link->node;
+    struct incoming_request *incoming = call_new(p, from, link->lane, req.id);
+    if (!incoming) {
+        struct incoming_request refused = {.pub = {.from = link->node, .lane = link->lane}, .serial = link->serial};
         struct link *back = reply_link(p, &refused, 0);
         if (back) {
             send_reply(back, req.id, ERR_BUSY, NULL, 0);
         }
         return 0;
     }
-    if (l->role == LINK_JOINER) {
-        c->serial = l->serial;
-        memcpy(c->pub.joiner_id, l->joiner_id, sizeof(c->pub.joiner_id));
-        memcpy(c->pub.handshake, session_hash(l->session), sizeof(c->pub.handshake));
+    if (link->role == LINK_JOINER) {
+        incoming->serial = link->serial;
+        memcpy(incoming->pub.joiner_id, link->joiner_id, sizeof(incoming->pub.joiner_id));
+        memcpy(incoming->pub.handshake, session_hash(link->session), sizeof(incoming->pub.handshake));
     }
-    if (c->peer) {
-        note_request(c->peer, req.op);
+    if (incoming->peer) {
+        note_request(incoming->peer, req.op);
     }
-    c->frames = &l->frames;
+
+    incoming->frames = &link->frames;
     if (req.op == OP_RELAY) {
-        relay(p, c, req.body, req.body_size);
+        relay(p, incoming, req.body, req.body_size);
     } else {
-        ev->request(ev->ctx, &c->pub, req.op, req.body, req.body_size);
+        ev->request(ev->ctx, &incoming->pub, req.op, req.body, req.body_size);
     }
     return 0;
 }
@@ -472,8 +510,8 @@ void requests_release(struct peers *p) {
         free(r);
     }
     while (!TAILQ_EMPTY(&p->calls)) {
-        struct incoming_request *c = TAILQ_FIRST(&p->calls);
-        TAILQ_REMOVE(&p->calls, c, link);
-        free(c);
+        struct incoming_request *incoming = TAILQ_FIRST(&p->calls);
+        TAILQ_REMOVE(&p->calls, incoming, link);
+        free(incoming);
     }
 }

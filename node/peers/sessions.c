@@ -13,43 +13,46 @@
  * committed state are still used, because they remain true and it may be the only source. It may also be the only
  * relay, so its invitations to circuits are accepted, as are its address announcements. All else is ignored.
  */
-static int accept_refused(struct link *l, uint32_t node, const struct peer_incarnation *why) {
-    l->node = node;
-    link_open_as(l, LINK_REFUSED, FRAME_MAX);
-    peer_incarnation_frame(why, &l->out);
-    link_queue(l);
-    return l->out.error;
+static int accept_refused(struct link *link, uint32_t node, const struct peer_incarnation *why) {
+    link->node = node;
+    link_open_as(link, LINK_REFUSED, FRAME_MAX);
+    peer_incarnation_frame(why, &link->out);
+    link_queue(link);
+    return link->out.error;
 }
 
-static int accept_member(struct link *l, const struct member *m, const struct hello *hello) {
-    struct peer *peer = peer_find(l->peers, m->node);
+static int accept_member(struct link *link, const struct member *member, const struct hello *hello) {
+    struct peer *peer = peer_find(link->peers, member->node);
     enum lane lane = hello->lane;
-    uint64_t now = clock_now_ms(l->peers->params.clock);
+    uint64_t now = clock_now_ms(link->peers->params.clock);
     struct peer_incarnation why;
     if (!peer || peer->gone || hello->claim.life.number == 0) {
         return ERR_AUTH;
     }
+
     pruning_reconnect(peer);
     if (peer->alive && !peer->in[LANE_CONTROL] && incarnation_may_be_clone(peer, &hello->claim)) {
         peer_used(peer);
         return ERR_BUSY; /* the distant peer may be another incarnation; give it time to reconnect */
     }
-    if (peer->alive && !peer->presumed && now > peer->contact_ms + peer_timeout_ms(peer)) {
+    if (peer->alive && !peer->presumed && now > peer->liveness.contact_ms + peer_timeout_ms(peer)) {
         /* This node was stalled. The previous incarnation has either ended or has messages waiting in its socket. */
-        link_close(l, NULL);
+        link_close(link, NULL);
         return ERR_BUSY;
     }
-    bool behind = peers_lost_writes(l->peers, m->node);
+
+    bool behind = peers_lost_writes(link->peers, member->node);
     if (!incarnation_accept(peer, &hello->claim, &why)) {
         if (why.verdict == INCARNATION_BEHIND && !behind) {
             addresses_forward(peer); /* the dialled session may predate the refusal */
         }
-        return accept_refused(l, m->node, &why);
+        return accept_refused(link, member->node, &why);
     }
-    timer_stop(l->peers->params.timers, &l->timer);
-    l->node = m->node;
-    l->lane = lane;
-    link_open_as(l, LINK_MEMBER, FRAME_MAX);
+
+    timer_stop(link->peers->params.timers, &link->timer);
+    link->node = member->node;
+    link->lane = lane;
+    link_open_as(link, LINK_MEMBER, FRAME_MAX);
     if (peer->in[lane]) {
         struct link *old = peer->in[lane];
         peer->in[lane] = NULL;
@@ -58,185 +61,208 @@ static int accept_member(struct link *l, const struct member *m, const struct he
             peer_suspected(peer);
         }
     }
-    peer->in[lane] = l;
+
+    peer->in[lane] = link;
     if (lane == LANE_CONTROL) {
         peer->ping.wall_ms = 0; /* the gap since its last ping is not a scheduling delay */
-        peers_note_activity(l->peers);
+        peers_note_activity(link->peers);
         incarnation_confirm(peer);
     }
     dial(peer, lane); /* responses need a session in the other direction */
     return 0;
 }
 
-static int accept_gone(struct link *l, const struct member *m) {
-    link_open_as(l, LINK_GONE, FRAME_MAX);
-    link_notify_removed(l, m);
-    return l->out.error;
+static int accept_gone(struct link *link, const struct member *member) {
+    link_open_as(link, LINK_GONE, FRAME_MAX);
+    link_notify_removed(link, member);
+    return link->out.error;
 }
 
 /* As for a member that is gone, the link carries the refusal and nothing else. */
-static int accept_outdated(struct link *l) {
-    link_open_as(l, LINK_GONE, FRAME_MAX);
-    peer_outdated_frame(&(const struct peer_outdated){l->peers->protocol_active}, &l->out);
-    link_queue(l);
-    return l->out.error;
+static int accept_outdated(struct link *link) {
+    link_open_as(link, LINK_GONE, FRAME_MAX);
+    peer_outdated_frame(&(const struct peer_outdated){link->peers->protocol_active}, &link->out);
+    link_queue(link);
+    return link->out.error;
+}
+
+/* The other end has seen this node's key, and needs no more. */
+static int accept_trial(struct link *link) {
+    link_close(link, NULL);
+    return ERR_CLOSED;
 }
 
 /* The other end of a dialled session must hold the peer's key. */
-static int dialled_opened(struct link *l, const uint8_t *key) {
-    struct peers *p = l->peers;
-    struct peer *peer = peer_find(p, l->node);
-    CHECK(peer && peer->out[l->lane] == l);
+static int dialled_opened(struct link *link, const uint8_t *key) {
+    struct peers *p = link->peers;
+    struct peer *peer = peer_find(p, link->node);
+    CHECK(peer && peer->out[link->lane] == link);
     if (memcmp(peer->dh, key, sizeof(peer->dh)) != 0) {
-        peer->mistaken = true;
+        peer->search.mistaken = true;
         return ERR_AUTH;
     }
-    timer_stop(p->params.timers, &l->timer);
-    link_open_as(l, LINK_MEMBER, FRAME_UNAUTHENTICATED_MAX);
-    peer->mistaken = false;
-    if (l->lane == LANE_CONTROL) {
+
+    timer_stop(p->params.timers, &link->timer);
+    link_open_as(link, LINK_MEMBER, FRAME_UNAUTHENTICATED_MAX);
+    peer->search.mistaken = false;
+    if (link->lane == LANE_CONTROL) {
         /* Send this node's address and a ping at once, without waiting for the next round. */
         struct peer_ping ping = {0};
         struct peer_met met = {0};
-        path_opened(peer, l);
-        if (l->path == PATH_DIRECT) {
+        path_opened(peer, link);
+        if (link->path == PATH_DIRECT) {
             memcpy(met.addr, peer->redial[LANE_CONTROL].addr, strlen(peer->redial[LANE_CONTROL].addr));
-            peer_met_frame(&met, &l->out);
+            peer_met_frame(&met, &link->out);
             address_reached(peer);
         }
-        address_announce(l);
+        address_announce(link);
         addresses_forward(peer);
         relay_session_opened(peer);
-        observers_send_usage(p, &l->out);
+        observers_send_usage(p, &link->out);
         peer->ping_due_ms = 0;
-        peer->apart_sent = false;
+        peer->pruning.apart_sent = false;
         if (clock_monitor_ping(p, &ping)) {
-            peer_ping_frame(&ping, &l->out);
-            link_queue(l);
+            peer_ping_frame(&ping, &link->out);
+            link_queue(link);
         }
         p->params.events.opened(p->params.events.ctx, peer->node);
     }
-    requests_opened(peer, l->lane);
-    if (l->out.size) {
-        link_queue(l); /* includes responses that waited for the session */
+
+    requests_opened(peer, link->lane);
+    if (link->out.size) {
+        link_queue(link); /* includes responses that waited for the session */
     }
     return 0;
 }
 
 /* An accepted link is a joiner's if its hello claims that role. Otherwise its key must identify a member. */
-static int session_opened(struct link *l, const struct hello *hello, const uint8_t *key) {
-    const struct members *members = l->peers->members;
-    if (l->dialled) {
-        return dialled_opened(l, key);
+static int session_opened(struct link *link, const struct hello *hello, const uint8_t *key) {
+    const struct members *members = link->peers->members;
+    if (link->dialled) {
+        return dialled_opened(link, key);
     }
     if (hello->role == HELLO_JOINING) {
-        memcpy(l->joiner_id, hello->id, sizeof(l->joiner_id));
-        link_open_as(l, LINK_JOINER, FRAME_UNAUTHENTICATED_MAX);
+        memcpy(link->joiner_id, hello->id, sizeof(link->joiner_id));
+        link_open_as(link, LINK_JOINER, FRAME_UNAUTHENTICATED_MAX);
         return 0;
     }
-    const struct member *m = members ? members_find_dh(members, key) : NULL;
-    if (m && m->state == MEMBER_GONE) {
-        return accept_gone(l, m);
+
+    const struct member *member = NULL;
+    if (members) {
+        member = members_find_dh(members, key);
     }
-    struct peer *peer = m ? peer_find(l->peers, m->node) : NULL;
+    if (!member && hello->role == HELLO_TRIAL) {
+        return accept_trial(link);
+    }
+    if (!member) {
+        return proofs_accept_unlisted(link, hello);
+    }
+    if (member->state == MEMBER_GONE) {
+        return accept_gone(link, member);
+    }
+
+    struct peer *peer = peer_find(link->peers, member->node);
     if (peer && !versions_accept(peer, hello)) {
-        return accept_outdated(l);
+        return accept_outdated(link);
     }
-    if (m && hello->role == HELLO_OFFER) {
-        return callback_take(l, peer, hello->lane);
+    switch (hello->role) {
+    case HELLO_OFFER:
+        return callback_take(link, peer, hello->lane);
+    case HELLO_CIRCUIT:
+        return relay_accept(link, peer, hello);
+    case HELLO_TRIAL:
+        return accept_trial(link);
+    default:
+        return accept_member(link, member, hello);
     }
-    if (m && hello->role == HELLO_CIRCUIT) {
-        return relay_accept(l, peer, hello);
-    }
-    if (hello->role == HELLO_TRIAL) {
-        link_close(l, NULL); /* the other end has seen this node's key, and needs no more */
-        return ERR_CLOSED;
-    }
-    return m ? accept_member(l, m, hello) : proofs_accept_unlisted(l, hello);
 }
 
 /* ---- frames ----------------------------------------------------------------------------------------------------- */
 
-static int ping_frame(struct link *l, const uint8_t *frame, size_t size) {
-    const struct peers_events *ev = &l->peers->params.events;
-    struct peer *peer = peer_find(l->peers, l->node);
+static int ping_frame(struct link *link, const uint8_t *frame, size_t size) {
+    const struct peers_events *ev = &link->peers->params.events;
+    struct peer *peer = peer_find(link->peers, link->node);
     struct peer_ping ping;
     if (peer_ping_decode(frame, size, &ping)) {
         return ERR_PROTOCOL;
     }
-    bool reachable = peer->alive && !peer->presumed, new_list = reach_lists_differ(&ping, &peer->ping);
+
+    bool reachable = peer->alive && !peer->presumed;
+    bool new_list = reach_lists_differ(&ping, &peer->ping);
     peer_pinged(peer, &ping);
     if (!reachable) {
         addresses_forward(peer);
     }
-    if ((!reachable || new_list) && observers_include(l->peers, peer->node)) {
-        observers_apply(l->peers);
+    if ((!reachable || new_list) && observers_include(link->peers, peer->node)) {
+        observers_apply(link->peers);
     }
     if (!ping.apart) {
         pruning_reconnect(peer);
     }
-    ev->ping(ev->ctx, l->node, &ping);
+    ev->ping(ev->ctx, link->node, &ping);
     return 0;
 }
 
-static int raft_frame(struct link *l, const uint8_t *frame, size_t size) {
-    const struct peers_events *ev = &l->peers->params.events;
-    struct peer *peer = peer_find(l->peers, l->node);
+static int raft_frame(struct link *link, const uint8_t *frame, size_t size) {
+    const struct peers_events *ev = &link->peers->params.events;
+    struct peer *peer = peer_find(link->peers, link->node);
     peer_note_contact(peer);
     peer_active(peer);
-    ev->raft(ev->ctx, l->node, frame, size);
+    ev->raft(ev->ctx, link->node, frame, size);
     return 0;
 }
 
-static int routes_frame(struct link *l, const uint8_t *frame, size_t size) {
-    const struct peers_events *ev = &l->peers->params.events;
-    ev->routes(ev->ctx, l->node, frame, size);
+static int routes_frame(struct link *link, const uint8_t *frame, size_t size) {
+    const struct peers_events *ev = &link->peers->params.events;
+    ev->routes(ev->ctx, link->node, frame, size);
     return 0;
 }
 
-static int led_frame(struct link *l, const uint8_t *frame, size_t size) {
-    const struct peers_events *ev = &l->peers->params.events;
-    ev->led(ev->ctx, l->node, frame, size);
+static int led_frame(struct link *link, const uint8_t *frame, size_t size) {
+    const struct peers_events *ev = &link->peers->params.events;
+    ev->led(ev->ctx, link->node, frame, size);
     return 0;
 }
 
-static int missing_chunks_frame(struct link *l, const uint8_t *frame, size_t size) {
-    const struct peers_events *ev = &l->peers->params.events;
-    ev->on_missing_chunks(ev->ctx, l->node, frame, size);
+static int missing_chunks_frame(struct link *link, const uint8_t *frame, size_t size) {
+    const struct peers_events *ev = &link->peers->params.events;
+    ev->on_missing_chunks(ev->ctx, link->node, frame, size);
     return 0;
 }
 
-static int address_frame(struct link *l, const uint8_t *frame, size_t size) {
-    return address_receive(l->peers, l, frame, size);
+static int address_frame(struct link *link, const uint8_t *frame, size_t size) {
+    return address_receive(link->peers, link, frame, size);
 }
 
 /* Handles the notice that this node was removed, which arrives on a session that it dialled. */
-static int removal_notice_frame(struct link *l, const uint8_t *frame, size_t size) {
-    const struct peers_events *ev = &l->peers->params.events;
-    const struct identity *self = l->peers->params.identity;
-    struct peer_removal_notice f;
-    if (peer_removal_notice_decode(frame, size, &f) || f.row.node != l->peers->self ||
-        memcmp(f.row.id, self->public_key, sizeof(f.row.id)) != 0) {
+static int removal_notice_frame(struct link *link, const uint8_t *frame, size_t size) {
+    const struct peers_events *ev = &link->peers->params.events;
+    const struct identity *self = link->peers->params.identity;
+    struct peer_removal_notice notice;
+    if (peer_removal_notice_decode(frame, size, &notice)) {
         return ERR_PROTOCOL;
     }
-    uint32_t from = l->node;
-    link_close(l, NULL);
-    ev->removal_notice(ev->ctx, from, f.epoch, &f.row);
+    if (notice.row.node != link->peers->self || memcmp(notice.row.id, self->public_key, sizeof(notice.row.id)) != 0) {
+        return ERR_PROTOCOL;
+    }
+    uint32_t from = link->node;
+    link_close(link, NULL);
+    ev->removal_notice(ev->ctx, from, notice.epoch, &notice.row);
     return ERR_CLOSED;
 }
 
-static int outdated_frame(struct link *l, const uint8_t *frame, size_t size) {
+static int outdated_frame(struct link *link, const uint8_t *frame, size_t size) {
     struct peer_outdated refusal;
     if (peer_outdated_decode(frame, size, &refusal)) {
         return ERR_PROTOCOL;
     }
-    versions_refused(peer_find(l->peers, l->node), refusal.protocol_active);
-    link_close(l, NULL);
+    versions_refused(peer_find(link->peers, link->node), refusal.protocol_active);
+    link_close(link, NULL);
     return ERR_CLOSED;
 }
 
 /* The handler for each frame kind and sender. NULL makes the frame a protocol error, except in `refused`. */
-typedef int frame_handler(struct link *l, const uint8_t *frame, size_t size);
+typedef int frame_handler(struct link *link, const uint8_t *frame, size_t size);
 static const struct {
     frame_handler *member;  /* on a session that the member dialled */
     frame_handler *called;  /* on a session that this node dialled */
@@ -260,62 +286,81 @@ static const struct {
     [PEER_USAGE] = {.member = observers_usage_frame},
 };
 
-static int session_frame(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size) {
-    if (l->role == LINK_GONE || (l->role == LINK_REFUSED && !handlers[kind].refused)) {
+static frame_handler *handler_of(const struct link *link, enum peer_kind kind) {
+    if (link->role == LINK_REFUSED) {
+        return handlers[kind].refused;
+    }
+    if (link->role == LINK_JOINER) {
+        return handlers[kind].joiner;
+    }
+    if (link->dialled) {
+        return handlers[kind].called;
+    }
+    return handlers[kind].member;
+}
+
+static int session_frame(struct link *link, enum peer_kind kind, const uint8_t *frame, size_t size) {
+    if (link->role == LINK_GONE || (link->role == LINK_REFUSED && !handlers[kind].refused)) {
         return 0;
     }
-    frame_handler *handler = l->role == LINK_REFUSED  ? handlers[kind].refused
-                             : l->role == LINK_JOINER ? handlers[kind].joiner
-                             : l->dialled             ? handlers[kind].called
-                                                      : handlers[kind].member;
-    return handler ? handler(l, frame, size) : ERR_PROTOCOL;
+    frame_handler *handler = handler_of(link, kind);
+    if (!handler) {
+        return ERR_PROTOCOL;
+    }
+    return handler(link, frame, size);
 }
 
 /* ---- closed ----------------------------------------------------------------------------------------------------- */
 
-static void session_closed(struct link *l, int status) {
-    struct peer *peer = l->node ? peer_find(l->peers, l->node) : NULL;
+static void session_closed(struct link *link, int status) {
+    if (link->node == 0) {
+        return;
+    }
+    struct peer *peer = peer_find(link->peers, link->node);
     if (!peer) {
         return;
     }
-    if (!l->dialled) {
-        if (peer->in[l->lane] == l) {
-            peer->in[l->lane] = NULL;
-            if (l->lane == LANE_CONTROL) {
+    if (!link->dialled) {
+        if (peer->in[link->lane] == link) {
+            peer->in[link->lane] = NULL;
+            if (link->lane == LANE_CONTROL) {
                 pruning_session_closed(peer);
             }
         }
         return;
     }
-    CHECK(peer->out[l->lane] == l);
-    peer->out[l->lane] = NULL;
-    if (l->session && !l->opened && l->path == PATH_DIRECT) {
-        peer->mistaken = true; /* something accepted the connection but rejected the knock: probably another node */
+
+    CHECK(peer->out[link->lane] == link);
+    peer->out[link->lane] = NULL;
+    if (link->session && !link->opened && link->path == PATH_DIRECT) {
+        /* something accepted the connection but rejected the knock: probably another node */
+        peer->search.mistaken = true;
     }
-    requests_lost(peer, l->lane, l->opened ? ERR_CLOSED : ERR_UNREACHABLE);
-    if (l->opened && clock_now_ms(l->peers->params.clock) >= l->opened_ms + PEERS_SETTLED_MS) {
+
+    requests_lost(peer, link->lane, link->opened ? ERR_CLOSED : ERR_UNREACHABLE);
+    if (link->opened && clock_now_ms(link->peers->params.clock) >= link->opened_ms + PEERS_SETTLED_MS) {
         /*
          * Keep the backoff after a short session: a node that does not know this one closes only after the session has
          * opened here.
          */
-        peer->redial[l->lane].backoff_ms = PEERS_REDIAL_MIN_MS;
+        peer->redial[link->lane].backoff_ms = PEERS_REDIAL_MIN_MS;
     }
-    if (l->lane == LANE_BULK) {
-        path_bulk_closed(peer, l, status);
+    if (link->lane == LANE_BULK) {
+        path_bulk_closed(peer, link, status);
     }
-    if (l->lane == LANE_CONTROL) {
-        path_closed(peer, l);
-        if (l->opened) {
-            l->peers->params.events.lost(l->peers->params.events.ctx, peer->node);
+    if (link->lane == LANE_CONTROL) {
+        path_closed(peer, link);
+        if (link->opened) {
+            link->peers->params.events.lost(link->peers->params.events.ctx, peer->node);
         }
-        if (l->opened && peer->out[LANE_BULK]) {
+        if (link->opened && peer->out[LANE_BULK]) {
             /*
              * An idle bulk lane carries nothing, so after the peer loses power it looks alive until a response is lost
              * on it. The control lane has pings, so its failure closes both.
              */
             link_close(peer->out[LANE_BULK], NULL);
         }
-        dial_later(peer, l->lane);
+        dial_later(peer, link->lane);
     }
 }
 

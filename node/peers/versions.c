@@ -25,11 +25,15 @@ bool versions_allow_relays(const struct peers *p) {
     return p->relays_reported || peers_has_feature(p, FEATURE_RELAYS);
 }
 
-void versions_fill_hello(const struct link *l, struct hello *hello) {
-    const struct peers *p = l->peers;
-    const struct peer *peer = l->node ? peer_find(p, l->node) : NULL;
-    bool to_member = l->dialled && (peer || l->role == LINK_CIRCUIT);
-    bool checked = peers_has_feature(p, FEATURE_VERSION_CHECKS) || p->relays_reported || (peer && peer->wants_versions);
+void versions_fill_hello(const struct link *link, struct hello *hello) {
+    const struct peers *p = link->peers;
+    const struct peer *peer = NULL;
+    if (link->node) {
+        peer = peer_find(p, link->node);
+    }
+    bool to_member = link->dialled && (peer || link->role == LINK_CIRCUIT);
+    bool checked =
+        peers_has_feature(p, FEATURE_VERSION_CHECKS) || p->relays_reported || (peer && peer->versions.wanted);
     if (to_member && checked) {
         hello->protocol_newest = p->params.protocol_newest;
         hello->protocol_active = p->protocol_active;
@@ -39,10 +43,10 @@ void versions_fill_hello(const struct link *l, struct hello *hello) {
 static void log_outdated(struct peer *peer, uint32_t node, uint32_t newest, uint32_t active) {
     const struct peers *p = peer->peers;
     uint64_t now_ms = clock_now_ms(p->params.clock);
-    if (peer->outdated_ms == 0) {
-        peer->outdated_ms = now_ms + OUTDATED_LOG_MS;
-    } else if (now_ms >= peer->outdated_ms) {
-        peer->outdated_ms = now_ms + OUTDATED_LOG_AGAIN_MS;
+    if (peer->versions.log_ms == 0) {
+        peer->versions.log_ms = now_ms + OUTDATED_LOG_MS;
+    } else if (now_ms >= peer->versions.log_ms) {
+        peer->versions.log_ms = now_ms + OUTDATED_LOG_AGAIN_MS;
         log_event(p->params.log, LOG_UPGRADE, LOG_FIELDS({"node", node}, {"protocol", active}),
                   "node %" PRIu32 " is refused: its program supports protocol version %" PRIu32
                   ", but the swarm runs version %" PRIu32 "; install a newer release on it",
@@ -65,14 +69,16 @@ bool versions_accept(struct peer *peer, const struct hello *hello) {
         log_outdated(peer, peer->node, newest, p->protocol_active);
         return false;
     }
-    peer->outdated_ms = 0;
+    peer->versions.log_ms = 0;
     return true;
 }
 
 void versions_refused(struct peer *peer, uint32_t active) {
     struct peers *p = peer->peers;
-    peer->wants_versions = active > PROTOCOL_BASE && active <= p->params.protocol_newest;
-    p->relays_reported |= peer->wants_versions && active >= feature_version(FEATURE_RELAYS);
+    peer->versions.wanted = active > PROTOCOL_BASE && active <= p->params.protocol_newest;
+    if (peer->versions.wanted && active >= feature_version(FEATURE_RELAYS)) {
+        p->relays_reported = true;
+    }
     if (active > p->params.protocol_newest) {
         log_outdated(peer, p->self, p->params.protocol_newest, active);
     }

@@ -25,11 +25,9 @@ int raft_chain_push(struct raft_chain *chain, const struct raft_config *config) 
 int raft_chain_init(struct raft_chain *chain, const struct raft_config *base) {
     TAILQ_INIT(&chain->links);
     chain->committed = NULL;
-    int rc = raft_chain_push(chain, base);
-    if (rc == 0) {
-        chain->committed = TAILQ_FIRST(&chain->links);
-    }
-    return rc;
+    TRY(raft_chain_push(chain, base));
+    chain->committed = TAILQ_FIRST(&chain->links);
+    return 0;
 }
 
 void raft_chain_release(struct raft_chain *chain) {

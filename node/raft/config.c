@@ -79,9 +79,14 @@ int raft_config_check(const struct raft_config *c) {
                 return ERR_INVALID;
             }
         }
-        voter = voter || (row->flags & RAFT_VOTER);
+        if (row->flags & RAFT_VOTER) {
+            voter = true;
+        }
     }
-    return voter ? 0 : ERR_INVALID;
+    if (!voter) {
+        return ERR_INVALID;
+    }
+    return 0;
 }
 
 bool raft_config_sole_survivor(const struct raft_config *c, unsigned flag, uint64_t tombstoned) {
@@ -90,7 +95,9 @@ bool raft_config_sole_survivor(const struct raft_config *c, unsigned flag, uint6
     for (uint32_t i = 0; i < c->count; i++) {
         if (c->replicas[i].flags & flag) {
             voters++;
-            found = found || (tombstoned != 0 && c->replicas[i].id == tombstoned);
+            if (tombstoned != 0 && c->replicas[i].id == tombstoned) {
+                found = true;
+            }
         }
     }
     return voters == 2 && found;
@@ -104,7 +111,9 @@ static bool half_quorum(const struct raft_config *c, unsigned flag, uint64_t tom
     for (uint32_t i = 0; i < c->count; i++) {
         if (c->replicas[i].flags & flag) {
             voters++;
-            held += (alone && c->replicas[i].id == tombstoned) || has(ctx, c->replicas[i].id) ? 1 : 0;
+            if ((alone && c->replicas[i].id == tombstoned) || has(ctx, c->replicas[i].id)) {
+                held++;
+            }
         }
     }
     return held > voters / 2;
@@ -113,8 +122,10 @@ static bool half_quorum(const struct raft_config *c, unsigned flag, uint64_t tom
 bool raft_config_quorum_without(const struct raft_config *c, uint64_t tombstoned, bool (*has)(void *ctx, uint64_t id),
                                 void *ctx) {
     CHECK(c->count <= RAFT_REPLICAS_MAX);
-    return half_quorum(c, RAFT_VOTER, tombstoned, has, ctx) &&
-           (!raft_config_joint(c) || half_quorum(c, RAFT_VOTER_OLD, tombstoned, has, ctx));
+    if (!half_quorum(c, RAFT_VOTER, tombstoned, has, ctx)) {
+        return false;
+    }
+    return !raft_config_joint(c) || half_quorum(c, RAFT_VOTER_OLD, tombstoned, has, ctx);
 }
 
 bool raft_config_quorum(const struct raft_config *c, bool (*has)(void *ctx, uint64_t id), void *ctx) {
@@ -148,27 +159,23 @@ int raft_config_decode(const uint8_t *bytes, size_t size, uint64_t index, struct
         c.replicas[i].node = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
         c.replicas[i].flags = (uint8_t)cbor_get_uint(&reader, UINT8_MAX);
     }
-    int rc = cbor_finish(&reader);
-    if (rc == 0 && c.count > 0) {
-        rc = raft_config_check(&c);
+    TRY(cbor_finish(&reader));
+    if (c.count > 0) {
+        TRY(raft_config_check(&c));
     }
-    if (rc == 0) {
-        *out = c;
-    }
-    return rc;
+    *out = c;
+    return 0;
 }
 
-int raft_config_from_entry(const struct raft_entry *e, struct raft_config *out) {
-    CHECK(e->kind == RAFT_ENTRY_CONFIG);
+int raft_config_from_entry(const struct raft_entry *entry, struct raft_config *out) {
+    CHECK(entry->kind == RAFT_ENTRY_CONFIG);
     struct raft_config c;
-    int rc = raft_config_decode(e->data, e->size, e->index, &c);
-    if (rc == 0 && c.count == 0) {
-        rc = ERR_INVALID;
+    TRY(raft_config_decode(entry->data, entry->size, entry->index, &c));
+    if (c.count == 0) {
+        return ERR_INVALID;
     }
-    if (rc == 0) {
-        *out = c;
-    }
-    return rc;
+    *out = c;
+    return 0;
 }
 
 /* The replicas of `a` that carry flag_a are exactly those of `b` that carry flag_b. */
@@ -176,7 +183,9 @@ static bool same_voters(const struct raft_config *a, unsigned flag_a, const stru
     unsigned in_a = 0;
     unsigned in_b = 0;
     for (uint32_t i = 0; i < b->count; i++) {
-        in_b += b->replicas[i].flags & flag_b ? 1 : 0;
+        if (b->replicas[i].flags & flag_b) {
+            in_b++;
+        }
     }
     for (uint32_t i = 0; i < a->count; i++) {
         if (a->replicas[i].flags & flag_a) {
@@ -198,12 +207,17 @@ int raft_config_check_change(const struct raft_config *from, const struct raft_c
     for (uint32_t i = 0; i < to->count; i++) {
         const struct raft_replica *row = &to->replicas[i];
         const struct raft_replica *before = raft_config_find(from, row->id);
-        if (before ? before->node != row->node : row->id < from->next_id) {
+        bool changes_node = before && before->node != row->node;
+        bool reuses_id = !before && row->id < from->next_id;
+        if (changes_node || reuses_id) {
             return ERR_INVALID;
         }
     }
     unsigned old_half = raft_config_joint(to) ? RAFT_VOTER_OLD : RAFT_VOTER;
-    return same_voters(from, RAFT_VOTER, to, old_half) ? 0 : ERR_INVALID;
+    if (!same_voters(from, RAFT_VOTER, to, old_half)) {
+        return ERR_INVALID;
+    }
+    return 0;
 }
 
 void raft_config_leave(const struct raft_config *joint, struct raft_config *out) {

@@ -37,10 +37,7 @@ int raft_durable_note(struct raft_durable *d, uint64_t seq, uint64_t last) {
         return 0;
     }
     if (d->count == d->capacity) {
-        int rc = durable_grow(d);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(durable_grow(d));
     }
     d->runs[d->count++] = (struct raft_run){.seq = seq, .last = last};
     return 0;

@@ -7,6 +7,8 @@
  */
 #include "node/raft/raft_internal.h"
 
+#include "crypto/minmax.h"
+
 #define RANKS_PER_TIMEOUT 8         /* voters that can campaign in turn within an election timeout */
 #define EARLY_RETRIES_PER_TIMEOUT 4 /* the first pre-vote is repeated after this fraction of one */
 
@@ -22,8 +24,11 @@ uint64_t raft_ms_since(const struct raft *r, uint64_t then_ms) {
  */
 static uint64_t vote_allowed_ms(const struct raft *r) {
     bool lost = r->nodes && !raft_nodes_alive(r->nodes, r->leader_node);
-    uint64_t free_ms = r->contact_ms + (lost ? r->timing.vote_embargo_ms : r->timing.election_min_ms);
-    return r->contact_ms > 0 && free_ms > r->now_ms ? free_ms : r->now_ms;
+    uint64_t wait_ms = lost ? r->timing.vote_embargo_ms : r->timing.election_min_ms;
+    if (r->contact_ms == 0) {
+        return r->now_ms;
+    }
+    return MAX(r->contact_ms + wait_ms, r->now_ms);
 }
 
 /* A sole voter campaigns as soon as vote_allowed_ms permits. Any other replica draws a random timeout. */
@@ -34,9 +39,13 @@ void raft_draw_timeout(struct raft *r) {
     }
     uint64_t span = r->timing.election_max_ms - r->timing.election_min_ms;
     CHECK(span > 0);
-    uint64_t last = r->missing != RAFT_INTACT ? span : 0; /* replicas with intact state campaign first */
-    uint64_t late = r->nodes ? raft_nodes_late_ms(r->nodes) : 0;
-    r->election_ms = r->now_ms + r->timing.election_min_ms + last + late + r->random % span;
+    r->election_ms = r->now_ms + r->timing.election_min_ms + r->random % span;
+    if (r->missing != RAFT_INTACT) {
+        r->election_ms += span; /* replicas with intact state campaign first */
+    }
+    if (r->nodes) {
+        r->election_ms += raft_nodes_late_ms(r->nodes);
+    }
 }
 
 void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader, uint32_t leader_node) {
@@ -52,6 +61,7 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader, uint32
         raft_reads_fail(r);
         raft_peers_release(r);
     }
+
     r->leave_index = 0;
     raft_set_role(r, RAFT_FOLLOWER);
     r->leader = leader;
@@ -70,7 +80,9 @@ static uint64_t rank_of(const struct raft *r) {
     uint64_t rank = r->missing != RAFT_INTACT ? config->count : 0;
     for (uint32_t i = 0; i < config->count && config->replicas[i].id != r->self; i++) {
         const struct raft_replica *row = &config->replicas[i];
-        rank += raft_config_voter(config, row->id) && raft_nodes_alive(r->nodes, row->node) ? 1 : 0;
+        if (raft_config_voter(config, row->id) && raft_nodes_alive(r->nodes, row->node)) {
+            rank++;
+        }
     }
     return rank;
 }
@@ -129,11 +141,13 @@ static void request_votes(struct raft *r, enum raft_message_kind kind, uint64_t 
         if (row->id == r->self || !raft_config_voter(config, row->id)) {
             continue;
         }
-        struct raft_message *m = raft_send(r, out, kind, row->id, row->node);
-        m->term = term;
-        m->index = raft_log_last(&r->log);
-        m->log_term = raft_log_last_term(&r->log);
-        m->context = kind == RAFT_VOTE && r->transferring ? RAFT_VOTE_TRANSFER : 0;
+        struct raft_message *message = raft_send(r, out, kind, row->id, row->node);
+        message->term = term;
+        message->index = raft_log_last(&r->log);
+        message->log_term = raft_log_last_term(&r->log);
+        if (kind == RAFT_VOTE && r->transferring) {
+            message->context = RAFT_VOTE_TRANSFER;
+        }
     }
 }
 
@@ -153,7 +167,10 @@ static void draw_early_retry(struct raft *r) {
     raft_draw_timeout(r);
     if (r->early_retry_ms != 0) {
         r->election_ms = r->now_ms + r->early_retry_ms + r->random % r->early_retry_ms;
-        r->early_retry_ms = 2 * r->early_retry_ms < r->timing.election_min_ms ? 2 * r->early_retry_ms : 0;
+        r->early_retry_ms *= 2;
+        if (r->early_retry_ms >= r->timing.election_min_ms) {
+            r->early_retry_ms = 0;
+        }
     }
 }
 
@@ -166,6 +183,7 @@ int raft_campaign(struct raft *r, struct raft_update *out) {
         raft_draw_timeout(r); /* the last candidacy is not durable yet, and another would be no faster */
         return 0;
     }
+
     raft_set_role(r, RAFT_PRECANDIDATE);
     r->leader = 0;
     r->leader_node = 0;
@@ -199,10 +217,7 @@ static int become_leader(struct raft *r) {
     for (uint64_t i = r->commit + 1; i <= raft_log_last(&r->log); i++) {
         r->pending_bytes += raft_log_at(&r->log, i)->size;
     }
-    int rc = raft_peers_rebuild(r);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(raft_peers_rebuild(r));
     return raft_append_own(r, RAFT_ENTRY_NOOP, NULL, 0); /* §8: makes earlier entries committable */
 }
 
@@ -213,7 +228,10 @@ int raft_election_persisted(struct raft *r, struct raft_update *out) {
     CHECK(r->hard.vote == r->self);
     r->votes_requested = true;
     request_votes(r, RAFT_VOTE, r->hard.term, out);
-    return count_vote(r, r->self) ? become_leader(r) : 0;
+    if (!count_vote(r, r->self)) {
+        return 0;
+    }
+    return become_leader(r);
 }
 
 /* Thesis §4.2.3: a replica with a live leader does not help to depose it, whatever the request's term. */
@@ -251,90 +269,102 @@ static void yield_to(struct raft *r, uint64_t id) {
     }
 }
 
-int raft_on_prevote(struct raft *r, const struct raft_message *m, struct raft_update *out) {
-    if (r->role == RAFT_FOLLOWER && m->from == r->leader && m->term > r->hard.term) {
+int raft_on_prevote(struct raft *r, const struct raft_message *message, struct raft_update *out) {
+    if (r->role == RAFT_FOLLOWER && message->from == r->leader && message->term > r->hard.term) {
         leader_gave_up(r);
     }
-    struct raft_peer *p = r->role == RAFT_LEADER && r->nodes ? raft_peer_find(r, m->from) : NULL;
-    if (p) { /* the replica has lost its leader, and an idle group has no heartbeat due: send one */
-        p->want_heartbeat = true;
-        p->commit_known = 0;
+    struct raft_peer *peer = NULL;
+    if (r->role == RAFT_LEADER && r->nodes) {
+        peer = raft_peer_find(r, message->from);
     }
+    if (peer) { /* the replica has lost its leader, and an idle group has no heartbeat due: send one */
+        peer->want_heartbeat = true;
+        peer->commit_known = 0;
+    }
+
     bool leader_holds = leader_alive(r);
     if (leader_holds && r->leader != 0) {
         return 0;
     }
-    bool grant = !leader_holds && m->term > r->hard.term && up_to_date(r, m);
-    struct raft_message *reply = raft_send(r, out, RAFT_PREVOTE_REPLY, m->from, raft_node_of(r, m->from, m->from_node));
+    bool grant = !leader_holds && message->term > r->hard.term && up_to_date(r, message);
+    struct raft_message *reply =
+        raft_send(r, out, RAFT_PREVOTE_REPLY, message->from, raft_node_of(r, message->from, message->from_node));
     reply->reject = !grant;
     if (grant) {
-        reply->term = m->term;
-        yield_to(r, m->from);
-    } else if (r->nodes && r->role == RAFT_FOLLOWER && !up_to_date(r, m)) {
+        reply->term = message->term;
+        yield_to(r, message->from);
+    } else if (r->nodes && r->role == RAFT_FOLLOWER && !up_to_date(r, message)) {
         uint64_t planned_ms = r->election_ms;
         raft_wake_soon(r); /* this replica has the better log, and need not wait for its timeout */
-        r->election_ms = planned_ms < r->election_ms ? planned_ms : r->election_ms;
+        r->election_ms = MIN(planned_ms, r->election_ms);
     }
     return 0;
 }
 
-int raft_on_prevote_reply(struct raft *r, const struct raft_message *m) {
-    if (!raft_config_find(raft_chain_effective(&r->chain), m->from)) {
+int raft_on_prevote_reply(struct raft *r, const struct raft_message *message) {
+    if (!raft_config_find(raft_chain_effective(&r->chain), message->from)) {
         return 0;
     }
-    if (m->reject) {
-        if (m->term > r->hard.term) {
-            raft_become_follower(r, m->term, 0, 0);
+    if (message->reject) {
+        if (message->term > r->hard.term) {
+            raft_become_follower(r, message->term, 0, 0);
         }
         return 0;
     }
-    if (r->role == RAFT_PRECANDIDATE && m->term == r->hard.term + 1 && count_vote(r, m->from)) {
+    if (r->role != RAFT_PRECANDIDATE || message->term != r->hard.term + 1) {
+        return 0;
+    }
+    if (count_vote(r, message->from)) {
         become_candidate(r);
     }
     return 0;
 }
 
 /* Also responds to replicas that are not in the local configuration, which may be outdated (§6). */
-int raft_on_vote(struct raft *r, const struct raft_message *m, struct raft_update *out) {
-    if (leader_alive(r) && m->context != RAFT_VOTE_TRANSFER) {
+int raft_on_vote(struct raft *r, const struct raft_message *message, struct raft_update *out) {
+    if (leader_alive(r) && message->context != RAFT_VOTE_TRANSFER) {
         return 0;
     }
-    if (m->term > r->hard.term) {
-        raft_become_follower(r, m->term, 0, 0);
+    if (message->term > r->hard.term) {
+        raft_become_follower(r, message->term, 0, 0);
     }
-    uint32_t node = raft_node_of(r, m->from, m->from_node);
-    bool free_to_vote = r->hard.vote == 0 || r->hard.vote == m->from;
-    if (m->term < r->hard.term || !free_to_vote || !up_to_date(r, m)) {
-        raft_send(r, out, RAFT_VOTE_REPLY, m->from, node)->reject = true;
+
+    uint32_t node = raft_node_of(r, message->from, message->from_node);
+    bool free_to_vote = r->hard.vote == 0 || r->hard.vote == message->from;
+    if (message->term < r->hard.term || !free_to_vote || !up_to_date(r, message)) {
+        raft_send(r, out, RAFT_VOTE_REPLY, message->from, node)->reject = true;
         return 0;
     }
     if (r->hard.vote == 0) {
-        r->hard.vote = m->from;
+        r->hard.vote = message->from;
         r->change.hard = true;
     }
     raft_become_follower(r, r->hard.term, 0, 0);
-    r->pending_replies.vote_to = m->from;
+    r->pending_replies.vote_to = message->from;
     r->pending_replies.vote_node = node;
     return 0;
 }
 
-int raft_on_vote_reply(struct raft *r, const struct raft_message *m) {
-    if (!raft_config_find(raft_chain_effective(&r->chain), m->from)) {
+int raft_on_vote_reply(struct raft *r, const struct raft_message *message) {
+    if (!raft_config_find(raft_chain_effective(&r->chain), message->from)) {
         return 0;
     }
-    if (m->term > r->hard.term) {
-        raft_become_follower(r, m->term, 0, 0);
+    if (message->term > r->hard.term) {
+        raft_become_follower(r, message->term, 0, 0);
         return 0;
     }
-    if (r->role != RAFT_CANDIDATE || !r->votes_requested || m->term != r->hard.term || m->reject) {
+    if (r->role != RAFT_CANDIDATE || !r->votes_requested || message->term != r->hard.term || message->reject) {
         return 0;
     }
-    return count_vote(r, m->from) ? become_leader(r) : 0;
+    if (!count_vote(r, message->from)) {
+        return 0;
+    }
+    return become_leader(r);
 }
 
 /* Thesis §3.10: skips the pre-vote, because the leader itself requested the election. */
-int raft_on_timeout_now(struct raft *r, const struct raft_message *m) {
-    bool from_leader = r->role == RAFT_FOLLOWER && m->from == r->leader && m->term == r->hard.term;
+int raft_on_timeout_now(struct raft *r, const struct raft_message *message) {
+    bool from_leader = r->role == RAFT_FOLLOWER && message->from == r->leader && message->term == r->hard.term;
     if (!from_leader || !raft_config_voter(raft_chain_effective(&r->chain), r->self)) {
         return 0;
     }

@@ -9,61 +9,75 @@
  */
 #include "node/raft/raft_internal.h"
 
-static int check_entries(const struct raft_message *m) {
-    uint64_t term = m->log_term;
+#include "crypto/minmax.h"
+
+static int check_entries(const struct raft_message *message) {
+    uint64_t term = message->log_term;
     size_t bytes = 0;
-    for (uint32_t i = 0; i < m->entry_count; i++) {
-        const struct raft_entry *e = m->entries[i];
-        if (e->index != m->index + 1 + i || e->term < term || e->term > m->term || e->term == 0) {
+    for (uint32_t i = 0; i < message->entry_count; i++) {
+        const struct raft_entry *entry = message->entries[i];
+        if (entry->index != message->index + 1 + i || entry->term < term || entry->term > message->term ||
+            entry->term == 0) {
             return ERR_PROTOCOL;
         }
-        if (e->kind > RAFT_ENTRY_CONFIG || e->size > RAFT_ENTRY_MAX) {
+        if (entry->kind > RAFT_ENTRY_CONFIG || entry->size > RAFT_ENTRY_MAX) {
             return ERR_PROTOCOL;
         }
         struct raft_config config;
-        if (e->kind == RAFT_ENTRY_CONFIG && raft_config_from_entry(e, &config) != 0) {
+        if (entry->kind == RAFT_ENTRY_CONFIG && raft_config_from_entry(entry, &config) != 0) {
             return ERR_PROTOCOL;
         }
-        term = e->term;
-        bytes += e->size;
+        term = entry->term;
+        bytes += entry->size;
     }
-    return bytes > RAFT_APPEND_BYTES_MAX && m->entry_count > 1 ? ERR_PROTOCOL : 0;
+    if (bytes > RAFT_APPEND_BYTES_MAX && message->entry_count > 1) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 /* A correct leader never contradicts committed entries, or entries that it has already sent in its term. */
-static int check_against_log(const struct raft *r, const struct raft_message *m) {
+static int check_against_log(const struct raft *r, const struct raft_message *message) {
     uint64_t base = r->log.base_index;
-    uint64_t sure = m->term == r->hard.term && r->verified > r->commit ? r->verified : r->commit;
+    uint64_t sure = r->commit;
+    if (message->term == r->hard.term) {
+        sure = MAX(sure, r->verified);
+    }
     CHECK(sure <= raft_log_last(&r->log));
-    if (m->index >= base && m->index <= sure && !raft_log_matches(&r->log, m->index, m->log_term)) {
+    if (message->index >= base && message->index <= sure &&
+        !raft_log_matches(&r->log, message->index, message->log_term)) {
         return ERR_PROTOCOL;
     }
-    for (uint32_t i = 0; i < m->entry_count && m->entries[i]->index <= sure; i++) {
-        const struct raft_entry *e = m->entries[i];
-        if (e->index >= base && !raft_log_matches(&r->log, e->index, e->term)) {
+    for (uint32_t i = 0; i < message->entry_count && message->entries[i]->index <= sure; i++) {
+        const struct raft_entry *entry = message->entries[i];
+        if (entry->index >= base && !raft_log_matches(&r->log, entry->index, entry->term)) {
             return ERR_PROTOCOL;
         }
     }
     return 0;
 }
 
-static int check_append(const struct raft *r, const struct raft_message *m) {
-    if (m->entry_count > RAFT_APPEND_ENTRIES_MAX || m->index > RAFT_INDEX_MAX || m->log_term > m->term) {
+static int check_append(const struct raft *r, const struct raft_message *message) {
+    if (message->entry_count > RAFT_APPEND_ENTRIES_MAX || message->index > RAFT_INDEX_MAX ||
+        message->log_term > message->term) {
         return ERR_PROTOCOL;
     }
-    int rc = check_entries(m);
-    return rc == 0 && m->term >= r->hard.term ? check_against_log(r, m) : rc;
+    TRY(check_entries(message));
+    if (message->term < r->hard.term) {
+        return 0;
+    }
+    return check_against_log(r, message);
 }
 
 /* A term has at most one leader (§5.2). */
-static bool rival_leader(const struct raft *r, const struct raft_message *m) {
-    return m->term == r->hard.term && r->leader != 0 && r->leader != m->from;
+static bool rival_leader(const struct raft *r, const struct raft_message *message) {
+    return message->term == r->hard.term && r->leader != 0 && r->leader != message->from;
 }
 
-static void follow_leader(struct raft *r, const struct raft_message *m) {
-    CHECK(m->term >= r->hard.term);
-    uint32_t node = raft_node_of(r, m->from, m->from_node);
-    raft_become_follower(r, m->term, m->from, node);
+static void follow_leader(struct raft *r, const struct raft_message *message) {
+    CHECK(message->term >= r->hard.term);
+    uint32_t node = raft_node_of(r, message->from, message->from_node);
+    raft_become_follower(r, message->term, message->from, node);
     r->trust = r->nodes && raft_nodes_alive(r->nodes, node);
     r->contact_ms = r->now_ms;
     if (r->verified < r->commit) {
@@ -75,18 +89,18 @@ static void follow_leader(struct raft *r, const struct raft_message *m) {
  * The rejection carries the index to retry after. It is at most the last local entry, and skips whole terms that the
  * leader cannot have (the optimisation at the end of §5.3).
  */
-static void reject_append(struct raft *r, const struct raft_message *m, struct raft_update *out) {
+static void reject_append(struct raft *r, const struct raft_message *message, struct raft_update *out) {
     uint64_t last = raft_log_last(&r->log);
-    CHECK(m->index > r->commit);
-    uint64_t hint = raft_log_find_term(&r->log, m->index - 1 < last ? m->index - 1 : last, m->log_term);
+    CHECK(message->index > r->commit);
+    uint64_t hint = raft_log_find_term(&r->log, MIN(message->index - 1, last), message->log_term);
     if (hint < r->commit) {
         hint = r->commit;
     }
-    struct raft_message *reply = raft_send(r, out, RAFT_APPEND_REPLY, m->from, r->leader_node);
+    struct raft_message *reply = raft_send(r, out, RAFT_APPEND_REPLY, message->from, r->leader_node);
     reply->reject = true;
     reply->index = hint;
     reply->log_term = raft_log_term(&r->log, hint);
-    reply->context = m->context;
+    reply->context = message->context;
     reply->missing = (uint8_t)raft_missing_reported(r);
 }
 
@@ -101,31 +115,32 @@ static void truncate_log(struct raft *r, uint64_t from) {
     r->change.append_from = from;
 }
 
-static int take_entries(struct raft *r, const struct raft_message *m) {
-    for (uint32_t i = 0; i < m->entry_count; i++) {
-        struct raft_entry *e = m->entries[i];
-        if (e->index <= r->verified || raft_log_matches(&r->log, e->index, e->term)) {
+static int take_entry(struct raft *r, struct raft_entry *entry) {
+    if (entry->kind != RAFT_ENTRY_CONFIG) {
+        return raft_append(r, raft_entry_ref(entry), NULL);
+    }
+    struct raft_config config;
+    int rc = raft_config_from_entry(entry, &config);
+    CHECK(rc == 0); /* check_entries has validated it */
+    return raft_append(r, raft_entry_ref(entry), &config);
+}
+
+static int take_entries(struct raft *r, const struct raft_message *message) {
+    for (uint32_t i = 0; i < message->entry_count; i++) {
+        struct raft_entry *entry = message->entries[i];
+        if (entry->index <= r->verified || raft_log_matches(&r->log, entry->index, entry->term)) {
             continue;
         }
-        if (e->index <= raft_log_last(&r->log)) {
-            truncate_log(r, e->index);
+        if (entry->index <= raft_log_last(&r->log)) {
+            truncate_log(r, entry->index);
         }
-        struct raft_config config;
-        bool is_config = e->kind == RAFT_ENTRY_CONFIG;
-        if (is_config) {
-            int rc = raft_config_from_entry(e, &config);
-            CHECK(rc == 0); /* check_entries has validated it */
-        }
-        int rc = raft_append(r, raft_entry_ref(e), is_config ? &config : NULL);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(take_entry(r, entry));
     }
     return 0;
 }
 
 static void accept_commit(struct raft *r, uint64_t commit) {
-    uint64_t trusted = commit < r->verified ? commit : r->verified;
+    uint64_t trusted = MIN(commit, r->verified);
     if (trusted > r->commit) {
         raft_set_commit(r, trusted);
     }
@@ -136,49 +151,49 @@ static void owe_ack(struct raft *r, uint64_t to, uint32_t node, uint64_t need, u
     bool more = p->ack_to == to && p->ack_need > need;
     p->ack_to = to;
     p->ack_node = node;
-    p->ack_need = more ? p->ack_need : need;
-    p->ack_context = context > p->ack_context ? context : p->ack_context;
+    if (!more) {
+        p->ack_need = need;
+    }
+    p->ack_context = MAX(context, p->ack_context);
 }
 
-int raft_on_append(struct raft *r, const struct raft_message *m, struct raft_update *out) {
-    int rc = check_append(r, m);
-    if (rc != 0 || rival_leader(r, m)) {
+int raft_on_append(struct raft *r, const struct raft_message *message, struct raft_update *out) {
+    if (check_append(r, message) != 0 || rival_leader(r, message)) {
         return ERR_PROTOCOL;
     }
-    if (m->term < r->hard.term) { /* the reply's term informs a deposed leader */
-        raft_send(r, out, RAFT_APPEND_REPLY, m->from, raft_node_of(r, m->from, m->from_node))->reject = true;
+    if (message->term < r->hard.term) { /* the reply's term informs a deposed leader */
+        raft_send(r, out, RAFT_APPEND_REPLY, message->from, raft_node_of(r, message->from, message->from_node))
+            ->reject = true;
         return 0;
     }
-    follow_leader(r, m);
-    if (m->index > r->verified && !raft_log_matches(&r->log, m->index, m->log_term)) {
-        reject_append(r, m, out);
+
+    follow_leader(r, message);
+    if (message->index > r->verified && !raft_log_matches(&r->log, message->index, message->log_term)) {
+        reject_append(r, message, out);
         return 0;
     }
-    rc = take_entries(r, m);
-    if (rc != 0) {
-        return rc;
-    }
-    uint64_t matched = m->index + m->entry_count;
+    TRY(take_entries(r, message));
+    uint64_t matched = message->index + message->entry_count;
     if (matched > r->verified) {
         r->verified = matched;
     }
-    accept_commit(r, m->commit);
-    owe_ack(r, m->from, r->leader_node, matched, m->context);
+    accept_commit(r, message->commit);
+    owe_ack(r, message->from, r->leader_node, matched, message->context);
     return 0;
 }
 
-int raft_on_heartbeat(struct raft *r, const struct raft_message *m, struct raft_update *out) {
-    if (rival_leader(r, m)) {
+int raft_on_heartbeat(struct raft *r, const struct raft_message *message, struct raft_update *out) {
+    if (rival_leader(r, message)) {
         return ERR_PROTOCOL;
     }
-    if (m->term >= r->hard.term) {
-        follow_leader(r, m);
-        accept_commit(r, m->commit);
+    if (message->term >= r->hard.term) {
+        follow_leader(r, message);
+        accept_commit(r, message->commit);
     }
     struct raft_message *reply =
-        raft_send(r, out, RAFT_HEARTBEAT_REPLY, m->from, raft_node_of(r, m->from, m->from_node));
-    if (m->term == r->hard.term) {
-        reply->context = m->context;
+        raft_send(r, out, RAFT_HEARTBEAT_REPLY, message->from, raft_node_of(r, message->from, message->from_node));
+    if (message->term == r->hard.term) {
+        reply->context = message->context;
         reply->index = r->verified;
         reply->commit = r->commit;
         reply->missing = (uint8_t)raft_missing_reported(r);
@@ -193,7 +208,10 @@ enum raft_missing raft_missing_reported(const struct raft *r) {
     if (r->install_index != 0 || r->restore_index != 0) {
         return RAFT_INTACT;
     }
-    return raft_chain_base(&r->chain)->count == 0 ? RAFT_EMPTY : (enum raft_missing)r->missing;
+    if (raft_chain_base(&r->chain)->count == 0) {
+        return RAFT_EMPTY;
+    }
+    return (enum raft_missing)r->missing;
 }
 
 /*
@@ -207,10 +225,10 @@ int raft_on_missing(struct raft *r, enum raft_missing missing, uint64_t index, s
     r->restore_index = 0;
     r->applied = missing == RAFT_INTACT ? index : r->log.base_index;
     if (missing != RAFT_INTACT && r->role == RAFT_FOLLOWER && r->leader != 0) {
-        struct raft_message *m = raft_send(r, out, RAFT_HEARTBEAT_REPLY, r->leader, r->leader_node);
-        m->index = r->verified;
-        m->commit = r->commit;
-        m->missing = (uint8_t)missing;
+        struct raft_message *message = raft_send(r, out, RAFT_HEARTBEAT_REPLY, r->leader, r->leader_node);
+        message->index = r->verified;
+        message->commit = r->commit;
+        message->missing = (uint8_t)missing;
         r->trust = false;
         raft_draw_timeout(r);
     }
@@ -222,10 +240,7 @@ int raft_on_missing(struct raft *r, enum raft_missing missing, uint64_t index, s
 static int install(struct raft *r, uint64_t index, uint64_t term, const struct raft_config *config) {
     CHECK(index > r->commit);
     struct raft_chain chain;
-    int rc = raft_chain_init(&chain, config);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(raft_chain_init(&chain, config));
     struct raft_link *only = chain.committed;
     TAILQ_REMOVE(&chain.links, only, links);
     raft_chain_release(&r->chain);
@@ -274,8 +289,9 @@ int raft_on_snapshot(struct raft *r, const struct raft_event *event) {
     if (leader_term > r->hard.term) {
         raft_become_follower(r, leader_term, 0, 0);
     }
-    if (r->missing != RAFT_INTACT && r->restore_index == 0 && raft_log_matches(&r->log, index, term) &&
-        (index <= r->commit || r->role != RAFT_LEADER)) {
+
+    bool needs_state = r->missing != RAFT_INTACT && r->restore_index == 0;
+    if (needs_state && raft_log_matches(&r->log, index, term) && (index <= r->commit || r->role != RAFT_LEADER)) {
         r->restore_index = index;
         r->change.restore = true;
     }
@@ -283,10 +299,7 @@ int raft_on_snapshot(struct raft *r, const struct raft_event *event) {
         return held ? 0 : ERR_PROTOCOL; /* a leader's log holds all committed entries (§5.4.3) */
     }
     if (!held) {
-        int rc = install(r, index, term, config);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(install(r, index, term, config));
     } else if (index > r->commit) {
         raft_set_commit(r, index);
     }
@@ -314,7 +327,8 @@ void raft_send_durable_replies(struct raft *r, struct raft_update *out) {
     if (p->ack_to == 0) {
         return;
     }
-    uint64_t match = r->verified < r->durable.index ? r->verified : r->durable.index;
+
+    uint64_t match = MIN(r->verified, r->durable.index);
     if (match >= p->ack_need || match > p->ack_sent) {
         struct raft_message *reply = raft_send(r, out, RAFT_APPEND_REPLY, p->ack_to, p->ack_node);
         reply->index = match;

@@ -3,49 +3,55 @@
 
 #include "node/raft/raft_internal.h"
 
-static int load_entry(struct raft *r, struct raft_entry *e) {
-    if (e->index != raft_log_last(&r->log) + 1 || e->term < raft_log_last_term(&r->log) || e->term > r->hard.term ||
-        e->kind > RAFT_ENTRY_CONFIG || e->size > RAFT_ENTRY_MAX) {
+static int load_entry(struct raft *r, struct raft_entry *entry) {
+    if (entry->index != raft_log_last(&r->log) + 1 || entry->term < raft_log_last_term(&r->log) ||
+        entry->term > r->hard.term) {
         return ERR_CORRUPT;
     }
-    if (e->kind == RAFT_ENTRY_CONFIG) {
+    if (entry->kind > RAFT_ENTRY_CONFIG || entry->size > RAFT_ENTRY_MAX) {
+        return ERR_CORRUPT;
+    }
+    if (entry->kind == RAFT_ENTRY_CONFIG) {
         struct raft_config config;
-        if (raft_config_from_entry(e, &config) != 0) {
+        if (raft_config_from_entry(entry, &config) != 0) {
             return ERR_CORRUPT;
         }
-        int rc = raft_chain_push(&r->chain, &config);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(raft_chain_push(&r->chain, &config));
     }
-    int rc = raft_log_push(&r->log, raft_entry_ref(e));
+    int rc = raft_log_push(&r->log, raft_entry_ref(entry));
     if (rc != 0) {
-        raft_entry_unref(e);
+        raft_entry_unref(entry);
     }
     return rc;
 }
 
 static int check_start(const struct raft_start *start) {
     const struct raft_config *config = start->base_config;
-    if (start->base_index > RAFT_INDEX_MAX || start->hard.term > RAFT_TERM_MAX || start->base_term > start->hard.term ||
-        config->index > start->base_index) {
+    if (start->base_index > RAFT_INDEX_MAX || start->hard.term > RAFT_TERM_MAX) {
+        return ERR_CORRUPT;
+    }
+    if (start->base_term > start->hard.term || config->index > start->base_index) {
         return ERR_CORRUPT;
     }
     if (config->count > 0 && raft_config_check(config) != 0) {
         return ERR_CORRUPT;
     }
-    return start->applied < start->base_index || start->missing > RAFT_EMPTY ? ERR_CORRUPT : 0;
+    if (start->applied < start->base_index || start->missing > RAFT_EMPTY) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
 static int load(struct raft *r, const struct raft_start *start) {
-    int rc = check_start(start);
-    for (size_t i = 0; i < start->entry_count && rc == 0; i++) {
-        rc = load_entry(r, start->entries[i]);
+    TRY(raft_chain_init(&r->chain, start->base_config));
+    TRY(check_start(start));
+    for (size_t i = 0; i < start->entry_count; i++) {
+        TRY(load_entry(r, start->entries[i]));
     }
-    if (rc == 0 && start->applied > raft_log_last(&r->log)) {
-        rc = ERR_CORRUPT;
+    if (start->applied > raft_log_last(&r->log)) {
+        return ERR_CORRUPT;
     }
-    return rc;
+    return 0;
 }
 
 int raft_new(const struct raft_start *start, struct raft **ret_raft) {
@@ -58,6 +64,7 @@ int raft_new(const struct raft_start *start, struct raft **ret_raft) {
     if (!r) {
         return ERR_NOMEM;
     }
+
     r->self = start->self;
     r->timing = start->timing;
     r->nodes = start->nodes;
@@ -67,14 +74,12 @@ int raft_new(const struct raft_start *start, struct raft **ret_raft) {
     r->random = start->random;
     r->log.base_index = start->base_index;
     r->log.base_term = start->base_term;
-    int rc = raft_chain_init(&r->chain, start->base_config);
-    if (rc == 0) {
-        rc = load(r, start);
-    }
+    int rc = load(r, start);
     if (rc != 0) {
         raft_free(r);
         return rc;
     }
+
     r->commit = r->applied = start->applied;
     r->missing = (uint8_t)start->missing;
     raft_chain_commit(&r->chain, r->commit);
@@ -138,17 +143,17 @@ static void status_of_peers(const struct raft *r, struct raft_status *out) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
     CHECK(r->peer_count <= RAFT_REPLICAS_MAX);
     for (size_t i = 0; i < r->peer_count; i++) {
-        const struct raft_peer *p = &r->peers[i];
-        const struct raft_replica *row = raft_config_find(config, p->id);
+        const struct raft_peer *peer = &r->peers[i];
+        const struct raft_replica *row = raft_config_find(config, peer->id);
         CHECK(row);
         out->progress[out->progress_count++] = (struct raft_progress){
-            .id = p->id,
-            .node = p->node,
+            .id = peer->id,
+            .node = peer->node,
             .flags = row->flags,
-            .match = p->match,
-            .missing = (enum raft_missing)p->missing,
-            .active = raft_peer_active(r, p),
-            .snapshot = p->state == RAFT_PEER_SNAPSHOT,
+            .match = peer->match,
+            .missing = (enum raft_missing)peer->missing,
+            .active = raft_peer_active(r, peer),
+            .snapshot = peer->state == RAFT_PEER_SNAPSHOT,
         };
     }
 }

@@ -9,9 +9,9 @@ static void check_log(const struct raft *r) {
     uint64_t last = raft_log_last(log);
     CHECK(raft_log_last_term(log) <= r->hard.term);
     for (uint64_t i = last; i > log->base_index && i + TAIL_CHECKED > last; i--) {
-        const struct raft_entry *e = raft_log_at(log, i);
-        CHECK(e->refs > 0);
-        CHECK(e->term >= raft_log_term(log, i - 1));
+        const struct raft_entry *entry = raft_log_at(log, i);
+        CHECK(entry->refs > 0);
+        CHECK(entry->term >= raft_log_term(log, i - 1));
     }
     CHECK(log->base_index <= r->commit);
     CHECK(r->commit <= last);
@@ -48,8 +48,8 @@ static void check_chain(const struct raft *r) {
     const struct raft_link *link;
     TAILQ_FOREACH(link, &chain->links, links) {
         if (before) {
-            const struct raft_entry *e = raft_log_at(&r->log, link->config.index);
-            CHECK(e && e->kind == RAFT_ENTRY_CONFIG);
+            const struct raft_entry *entry = raft_log_at(&r->log, link->config.index);
+            CHECK(entry && entry->kind == RAFT_ENTRY_CONFIG);
             CHECK(before->config.index < link->config.index);
         }
         if (!before || link->config.index <= r->commit) {
@@ -60,22 +60,22 @@ static void check_chain(const struct raft *r) {
     CHECK(newest == chain->committed);
 }
 
-static void check_peer(const struct raft *r, const struct raft_peer *p) {
+static void check_peer(const struct raft *r, const struct raft_peer *peer) {
     uint64_t last = raft_log_last(&r->log);
-    CHECK(raft_config_find(raft_chain_effective(&r->chain), p->id));
-    CHECK(p->match < p->next);
-    CHECK(p->match <= last);
-    CHECK(p->next <= last + 1);
-    CHECK(p->round <= r->round);
-    CHECK(p->mark_round <= r->round);
-    CHECK(p->commit_known <= last);
-    const struct raft_inflight *f = p->flights;
-    CHECK(!f || f->count == 0 || p->state == RAFT_PEER_REPLICATE);
-    uint64_t before = p->match;
+    CHECK(raft_config_find(raft_chain_effective(&r->chain), peer->id));
+    CHECK(peer->match < peer->next);
+    CHECK(peer->match <= last);
+    CHECK(peer->next <= last + 1);
+    CHECK(peer->round <= r->round);
+    CHECK(peer->mark_round <= r->round);
+    CHECK(peer->commit_known <= last);
+    const struct raft_inflight *f = peer->flights;
+    CHECK(!f || f->count == 0 || peer->state == RAFT_PEER_REPLICATE);
+    uint64_t before = peer->match;
     uint64_t bytes = 0;
     for (uint32_t i = 0; f && i < f->count; i++) {
         uint64_t index = f->slots[(f->head + i) % RAFT_INFLIGHT_MAX].last;
-        CHECK(index > before && index < p->next);
+        CHECK(index > before && index < peer->next);
         before = index;
         bytes += f->slots[(f->head + i) % RAFT_INFLIGHT_MAX].bytes;
     }

@@ -2,12 +2,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/raft/raft_internal.h"
 
 #define LOG_CAPACITY_MIN 8
 
-static size_t entry_bytes(const struct raft_entry *e) {
-    return sizeof(*e) + e->size;
+static size_t entry_bytes(const struct raft_entry *entry) {
+    return sizeof(*entry) + entry->size;
 }
 
 uint64_t raft_log_last(const struct raft_log *log) {
@@ -18,15 +19,18 @@ struct raft_entry *raft_log_at(const struct raft_log *log, uint64_t index) {
     if (index <= log->base_index || index > raft_log_last(log)) {
         return NULL;
     }
-    struct raft_entry *e = log->slots[log->head + (size_t)(index - log->base_index - 1)];
-    CHECK(e->index == index);
-    return e;
+    struct raft_entry *entry = log->slots[log->head + (size_t)(index - log->base_index - 1)];
+    CHECK(entry->index == index);
+    return entry;
 }
 
 uint64_t raft_log_term(const struct raft_log *log, uint64_t index) {
     CHECK(index >= log->base_index);
     CHECK(index <= raft_log_last(log));
-    return index == log->base_index ? log->base_term : raft_log_at(log, index)->term;
+    if (index == log->base_index) {
+        return log->base_term;
+    }
+    return raft_log_at(log, index)->term;
 }
 
 uint64_t raft_log_last_term(const struct raft_log *log) {
@@ -45,7 +49,7 @@ uint64_t raft_log_find_term(const struct raft_log *log, uint64_t index, uint64_t
         return log->base_index > 0 ? log->base_index - 1 : 0;
     }
     uint64_t low = log->base_index;
-    uint64_t high = index < raft_log_last(log) ? index : raft_log_last(log);
+    uint64_t high = MIN(index, raft_log_last(log));
     while (low < high) { /* terms never decrease along the log (§5.3), so a binary search works */
         uint64_t middle = low + (high - low + 1) / 2;
         if (raft_log_term(log, middle) <= term) {
@@ -86,23 +90,20 @@ static int log_reserve(struct raft_log *log) {
     return log_resize(log, log->capacity ? 2 * log->capacity : LOG_CAPACITY_MIN);
 }
 
-int raft_log_push(struct raft_log *log, struct raft_entry *e) {
-    CHECK(e->index == raft_log_last(log) + 1);
-    CHECK(e->term >= raft_log_last_term(log));
-    int rc = log_reserve(log);
-    if (rc != 0) {
-        return rc;
-    }
-    log->slots[log->head + log->count++] = e;
-    log->bytes += entry_bytes(e);
+int raft_log_push(struct raft_log *log, struct raft_entry *entry) {
+    CHECK(entry->index == raft_log_last(log) + 1);
+    CHECK(entry->term >= raft_log_last_term(log));
+    TRY(log_reserve(log));
+    log->slots[log->head + log->count++] = entry;
+    log->bytes += entry_bytes(entry);
     return 0;
 }
 
 static void log_drop(struct raft_log *log, size_t slot) {
-    struct raft_entry *e = log->slots[slot];
-    CHECK(log->bytes >= entry_bytes(e));
-    log->bytes -= entry_bytes(e);
-    raft_entry_unref(e);
+    struct raft_entry *entry = log->slots[slot];
+    CHECK(log->bytes >= entry_bytes(entry));
+    log->bytes -= entry_bytes(entry);
+    raft_entry_unref(entry);
 }
 
 void raft_log_truncate(struct raft_log *log, uint64_t from) {

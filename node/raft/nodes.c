@@ -51,7 +51,10 @@ static size_t nodes_place(const struct raft_nodes *nodes, uint32_t node) {
 
 static const struct raft_node *nodes_find(const struct raft_nodes *nodes, uint32_t node) {
     size_t at = nodes_place(nodes, node);
-    return at < nodes->count && nodes->rows[at].node == node ? &nodes->rows[at] : NULL;
+    if (at >= nodes->count || nodes->rows[at].node != node) {
+        return NULL;
+    }
+    return &nodes->rows[at];
 }
 
 static int nodes_grow(struct raft_nodes *nodes) {
@@ -68,9 +71,8 @@ static int nodes_grow(struct raft_nodes *nodes) {
 int raft_nodes_set(struct raft_nodes *nodes, uint32_t node, bool alive, uint64_t since_ms) {
     size_t at = nodes_place(nodes, node);
     if (at == nodes->count || nodes->rows[at].node != node) {
-        int rc = nodes->count == nodes->capacity ? nodes_grow(nodes) : 0;
-        if (rc != 0) {
-            return rc;
+        if (nodes->count == nodes->capacity) {
+            TRY(nodes_grow(nodes));
         }
         memmove(&nodes->rows[at + 1], &nodes->rows[at], (nodes->count - at) * sizeof(*nodes->rows));
         nodes->count++;

@@ -80,6 +80,7 @@ void raft_peer_accepted(struct raft_peer *p, uint64_t match, uint64_t base) {
     if (match > p->match) {
         p->resends = 0;
     }
+
     p->match = match;
     inflight_acknowledge(p, match);
     if (p->state == RAFT_PEER_PROBE && match < base && p->next > base) {
@@ -88,9 +89,11 @@ void raft_peer_accepted(struct raft_peer *p, uint64_t match, uint64_t base) {
     bool fed_by_log = p->state == RAFT_PEER_SNAPSHOT && match >= base;
     if (p->state == RAFT_PEER_PROBE || fed_by_log) {
         /* The replica may acknowledge the start of a probe before the probe's entries are durable. */
-        const uint64_t sent = p->state == RAFT_PEER_PROBE && match + 1 >= p->next ? p->mark : 0;
+        const bool probe_has_more = p->state == RAFT_PEER_PROBE && match + 1 >= p->next && p->mark > match;
         raft_peer_replicate(p);
-        p->next = sent > match ? sent + 1 : p->next;
+        if (probe_has_more) {
+            p->next = p->mark + 1;
+        }
     } else if (p->next <= match) {
         p->next = match + 1;
     }
@@ -110,11 +113,18 @@ int raft_peers_rebuild(struct raft *r) {
     CHECK(r->role == RAFT_LEADER);
     const struct raft_config *config = raft_chain_effective(&r->chain);
     CHECK(config->count > 0);
-    size_t others = config->count - (raft_config_find(config, r->self) ? 1 : 0);
-    struct raft_peer *peers = others > 0 ? calloc(others, sizeof(*peers)) : NULL;
-    if (!peers && others > 0) {
-        return ERR_NOMEM;
+    size_t others = config->count;
+    if (raft_config_find(config, r->self)) {
+        others--;
     }
+    struct raft_peer *peers = NULL;
+    if (others > 0) {
+        peers = calloc(others, sizeof(*peers));
+        if (!peers) {
+            return ERR_NOMEM;
+        }
+    }
+
     size_t count = 0;
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];

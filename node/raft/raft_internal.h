@@ -40,7 +40,7 @@ uint64_t raft_log_term(const struct raft_log *log, uint64_t index);
 bool raft_log_matches(const struct raft_log *log, uint64_t index, uint64_t term);
 /* Returns the largest index <= `index` whose term is <= `term`; one below the base if the base is too new. O(log n). */
 uint64_t raft_log_find_term(const struct raft_log *log, uint64_t index, uint64_t term);
-int raft_log_push(struct raft_log *log, struct raft_entry *e); /* takes over the reference, except on ERR_NOMEM */
+int raft_log_push(struct raft_log *log, struct raft_entry *entry); /* takes over the reference, except on ERR_NOMEM */
 void raft_log_truncate(struct raft_log *log, uint64_t from);
 void raft_log_compact(struct raft_log *log, uint64_t index);
 void raft_log_reset(struct raft_log *log, uint64_t index, uint64_t term);
@@ -100,7 +100,7 @@ int raft_config_row(const struct raft_config *c, uint64_t id); /* -1: none */
 /* Checks that `to` may follow `from`: no id is reused, no replica moves, and voters change only through a joint one. */
 int raft_config_check_change(const struct raft_config *from, const struct raft_config *to);
 /* Decodes and checks the configuration in an entry. An empty one is invalid. */
-int raft_config_from_entry(const struct raft_entry *e, struct raft_config *out);
+int raft_config_from_entry(const struct raft_entry *entry, struct raft_config *out);
 
 /*
  * ---- progress.c: the leader's view of one replica ----
@@ -254,7 +254,7 @@ void raft_set_role(struct raft *r, enum raft_role role);
 struct raft_message *raft_send(struct raft *r, struct raft_update *out, enum raft_message_kind kind, uint64_t to,
                                uint32_t node);
 uint32_t raft_node_of(const struct raft *r, uint64_t id, uint32_t fallback);
-int raft_append(struct raft *r, struct raft_entry *e, const struct raft_config *config); /* takes the reference */
+int raft_append(struct raft *r, struct raft_entry *entry, const struct raft_config *config); /* takes the reference */
 int raft_append_own(struct raft *r, enum raft_entry_kind kind, const void *data, size_t size);
 int raft_append_config(struct raft *r, const struct raft_config *config);
 void raft_set_commit(struct raft *r, uint64_t commit);
@@ -267,23 +267,23 @@ int raft_campaign(struct raft *r, struct raft_update *out);
 void raft_wake_soon(struct raft *r); /* the leader is lost: schedules a campaign in order of rank */
 bool raft_follower_trusts(const struct raft *r);
 int raft_election_persisted(struct raft *r, struct raft_update *out);
-int raft_on_prevote(struct raft *r, const struct raft_message *m, struct raft_update *out);
-int raft_on_prevote_reply(struct raft *r, const struct raft_message *m);
-int raft_on_vote(struct raft *r, const struct raft_message *m, struct raft_update *out);
-int raft_on_vote_reply(struct raft *r, const struct raft_message *m);
-int raft_on_timeout_now(struct raft *r, const struct raft_message *m);
+int raft_on_prevote(struct raft *r, const struct raft_message *message, struct raft_update *out);
+int raft_on_prevote_reply(struct raft *r, const struct raft_message *message);
+int raft_on_vote(struct raft *r, const struct raft_message *message, struct raft_update *out);
+int raft_on_vote_reply(struct raft *r, const struct raft_message *message);
+int raft_on_timeout_now(struct raft *r, const struct raft_message *message);
 
 /* follower.c */
-int raft_on_append(struct raft *r, const struct raft_message *m, struct raft_update *out);
-int raft_on_heartbeat(struct raft *r, const struct raft_message *m, struct raft_update *out);
+int raft_on_append(struct raft *r, const struct raft_message *message, struct raft_update *out);
+int raft_on_heartbeat(struct raft *r, const struct raft_message *message, struct raft_update *out);
 int raft_on_snapshot(struct raft *r, const struct raft_event *event);
 int raft_on_missing(struct raft *r, enum raft_missing missing, uint64_t index, struct raft_update *out);
 enum raft_missing raft_missing_reported(const struct raft *r); /* the missing state to report to the leader */
 void raft_send_durable_replies(struct raft *r, struct raft_update *out);
 
 /* replication.c */
-int raft_on_append_reply(struct raft *r, const struct raft_message *m);
-int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m);
+int raft_on_append_reply(struct raft *r, const struct raft_message *message);
+int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *message);
 void raft_on_snapshot_sent(struct raft *r, uint64_t replica, uint64_t index, bool ok);
 void raft_on_unreachable(struct raft *r, uint32_t node);
 int raft_on_node(struct raft *r, const struct raft_event *event, struct raft_update *out);
@@ -291,7 +291,7 @@ int raft_on_transfer(struct raft *r, uint64_t to);
 int raft_leader_tick(struct raft *r, struct raft_update *out);
 bool raft_leader_settled(const struct raft *r); /* see RAFT_EV_CONFIG in raft.h */
 void raft_leader_rest(struct raft *r);          /* stops the heartbeat timer if the group is idle, or restarts it */
-bool raft_peer_active(const struct raft *r, const struct raft_peer *p);
+bool raft_peer_active(const struct raft *r, const struct raft_peer *peer);
 int raft_leader_settle(struct raft *r); /* commits, leaves a joint configuration, advances reads */
 void raft_leader_send(struct raft *r, struct raft_update *out);
 bool raft_leader_must_resign(const struct raft *r);

@@ -56,9 +56,9 @@ static bool responded_round(void *ctx, uint64_t id) {
     if (id == r->self) {
         return true;
     }
-    const struct raft_peer *p = raft_peer_find(r, id);
-    CHECK(p);
-    return p->round >= r->reads.round;
+    const struct raft_peer *peer = raft_peer_find(r, id);
+    CHECK(peer);
+    return peer->round >= r->reads.round;
 }
 
 static bool finish_round(struct raft *r) {
@@ -81,9 +81,12 @@ void raft_round_begin(struct raft *r) {
 
 static bool responded_lease(void *ctx, uint64_t id) {
     const struct raft *r = ctx;
-    const struct raft_peer *p = id == r->self ? NULL : raft_peer_find(r, id);
-    CHECK(id == r->self || p);
-    return !p || p->round >= r->lease_round;
+    if (id == r->self) {
+        return true;
+    }
+    const struct raft_peer *peer = raft_peer_find(r, id);
+    CHECK(peer);
+    return peer->round >= r->lease_round;
 }
 
 /*
@@ -146,8 +149,10 @@ void raft_reads_settle(struct raft *r) {
         response_by_lease(r);
         return;
     }
-    if (reads->waiting > 0 && !finish_round(r)) {
-        return;
+    if (reads->waiting > 0) {
+        if (!finish_round(r)) {
+            return;
+        }
     }
     if (reads->completed < reads->count && raft_own_term_committed(r)) {
         start_round(r);

@@ -4,6 +4,8 @@
  */
 #include "node/raft/raft_internal.h"
 
+#include "crypto/minmax.h"
+
 #define BEATS_DOUBLED_MAX 3 /* times that the interval between unanswered heartbeats doubles */
 #define RESEND_PAUSE_MS 8u  /* doubles with each resend that brings no progress */
 #define RESENDS_MAX 8       /* from here on the pause is constant, and only one entry is sent */
@@ -18,83 +20,83 @@ bool raft_own_term_committed(const struct raft *r) {
  * Returns the sender of a reply to this leader, or NULL if the reply is stale or the sender unknown. A higher term
  * makes this replica a follower.
  */
-static struct raft_peer *replying_peer(struct raft *r, const struct raft_message *m) {
-    if (!raft_config_find(raft_chain_effective(&r->chain), m->from)) {
+static struct raft_peer *replying_peer(struct raft *r, const struct raft_message *message) {
+    if (!raft_config_find(raft_chain_effective(&r->chain), message->from)) {
         return NULL; /* a removed replica's term must not depose the leader either */
     }
-    if (m->term > r->hard.term) {
-        raft_become_follower(r, m->term, 0, 0);
+    if (message->term > r->hard.term) {
+        raft_become_follower(r, message->term, 0, 0);
         return NULL;
     }
-    if (r->role != RAFT_LEADER || m->term != r->hard.term) {
+    if (r->role != RAFT_LEADER || message->term != r->hard.term) {
         return NULL;
     }
-    struct raft_peer *p = raft_peer_find(r, m->from);
-    CHECK(p);
-    return p;
+    struct raft_peer *peer = raft_peer_find(r, message->from);
+    CHECK(peer);
+    return peer;
 }
 
-static bool plausible_reply(const struct raft *r, const struct raft_message *m) {
+static bool plausible_reply(const struct raft *r, const struct raft_message *message) {
     uint64_t last = raft_log_last(&r->log);
-    return m->context <= r->round && m->index <= last && m->commit <= last;
+    return message->context <= r->round && message->index <= last && message->commit <= last;
 }
 
-static void note_contact(struct raft *r, struct raft_peer *p, const struct raft_message *m) {
-    CHECK(m->context <= r->round);
-    p->contact_ms = r->now_ms;
-    if (p->beats > 0) {
+static void note_contact(struct raft *r, struct raft_peer *peer, const struct raft_message *message) {
+    CHECK(message->context <= r->round);
+    peer->contact_ms = r->now_ms;
+    if (peer->beats > 0) {
         uint64_t due_ms = r->now_ms + r->timing.heartbeat_ms;
-        p->beats = 0;
-        p->beat_ms = 0;
-        r->heartbeat_due_ms = due_ms < r->heartbeat_due_ms ? due_ms : r->heartbeat_due_ms;
+        peer->beats = 0;
+        peer->beat_ms = 0;
+        r->heartbeat_due_ms = MIN(due_ms, r->heartbeat_due_ms);
     }
-    if (m->context > p->round) {
-        p->round = m->context;
+    if (message->context > peer->round) {
+        peer->round = message->context;
     }
-    if (m->commit > p->commit_known) {
-        p->commit_known = m->commit;
+    if (message->commit > peer->commit_known) {
+        peer->commit_known = message->commit;
     }
-    if (m->context >= p->missing_round) {
-        p->missing = m->missing;
+    if (message->context >= peer->missing_round) {
+        peer->missing = message->missing;
     }
 }
 
 /* The first loss is repaired at once. Further ones mean that the replica refuses entries, as it does on a full disk. */
-static void pause_resend(const struct raft *r, struct raft_peer *p) {
-    if (p->resends < RESENDS_MAX) {
-        p->resends++;
+static void pause_resend(const struct raft *r, struct raft_peer *peer) {
+    if (peer->resends < RESENDS_MAX) {
+        peer->resends++;
     }
-    p->lost_ms = (uint16_t)r->now_ms;
+    peer->lost_ms = (uint16_t)r->now_ms;
 }
 
-static void peer_rejected(struct raft *r, struct raft_peer *p, const struct raft_message *m) {
-    if (m->index < p->match || p->state == RAFT_PEER_SNAPSHOT) {
+static void peer_rejected(struct raft *r, struct raft_peer *peer, const struct raft_message *message) {
+    if (message->index < peer->match || peer->state == RAFT_PEER_SNAPSHOT) {
         return; /* a stale rejection */
     }
-    uint64_t at = raft_log_find_term(&r->log, m->index, m->log_term);
-    uint64_t next = (at > p->match ? at : p->match) + 1;
-    if (p->state == RAFT_PEER_PROBE && next >= p->next) {
+    uint64_t at = raft_log_find_term(&r->log, message->index, message->log_term);
+    uint64_t next = MAX(at, peer->match) + 1;
+    if (peer->state == RAFT_PEER_PROBE && next >= peer->next) {
         return; /* it rejects an earlier probe, and the current one need not be sent twice */
     }
-    if (p->state == RAFT_PEER_REPLICATE) {
-        pause_resend(r, p);
+    if (peer->state == RAFT_PEER_REPLICATE) {
+        pause_resend(r, peer);
     }
-    raft_peer_probe(p, next < p->next ? next : p->next);
+    raft_peer_probe(peer, MIN(next, peer->next));
 }
 
-int raft_on_append_reply(struct raft *r, const struct raft_message *m) {
-    struct raft_peer *p = replying_peer(r, m);
-    if (!p) {
+int raft_on_append_reply(struct raft *r, const struct raft_message *message) {
+    struct raft_peer *peer = replying_peer(r, message);
+    if (!peer) {
         return 0;
     }
-    if (!plausible_reply(r, m)) {
+    if (!plausible_reply(r, message)) {
         return ERR_PROTOCOL;
     }
-    note_contact(r, p, m);
-    if (m->reject) {
-        peer_rejected(r, p, m);
+    note_contact(r, peer, message);
+    if (message->reject) {
+        peer_rejected(r, peer, message);
     } else {
-        raft_peer_accepted(p, m->index, r->log.base_index);
+        raft_peer_accepted(peer, message->index, r->log.base_index);
     }
     return 0;
 }
@@ -104,28 +106,33 @@ int raft_on_append_reply(struct raft *r, const struct raft_message *m) {
  * position. An empty append queries the follower if its acknowledgement was lost or still waits for its disk, or if it
  * has restarted and must verify its log again.
  */
-int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m) {
-    struct raft_peer *p = replying_peer(r, m);
-    if (!p) {
+int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *message) {
+    struct raft_peer *peer = replying_peer(r, message);
+    if (!peer) {
         return 0;
     }
-    if (!plausible_reply(r, m)) {
+    if (!plausible_reply(r, message)) {
         return ERR_PROTOCOL;
     }
-    note_contact(r, p, m);
-    if (p->state != RAFT_PEER_REPLICATE) {
+
+    note_contact(r, peer, message);
+    if (peer->state != RAFT_PEER_REPLICATE) {
         return 0;
     }
-    p->poke = p->poke || m->index < p->match;
-    if (p->mark_round != 0 && m->context >= p->mark_round) {
-        p->mark_round = 0;
-        uint64_t has = m->index > p->match ? m->index : p->match;
-        if (has < p->mark) {
-            pause_resend(r, p);
-            raft_peer_replicate(p);
-            p->next = has + 1;
+    if (message->index < peer->match) {
+        peer->poke = true;
+    }
+    if (peer->mark_round != 0 && message->context >= peer->mark_round) {
+        peer->mark_round = 0;
+        uint64_t has = MAX(message->index, peer->match);
+        if (has < peer->mark) {
+            pause_resend(r, peer);
+            raft_peer_replicate(peer);
+            peer->next = has + 1;
         }
-        p->poke = p->poke || p->match < p->mark;
+        if (peer->match < peer->mark) {
+            peer->poke = true;
+        }
     }
     return 0;
 }
@@ -134,60 +141,67 @@ int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m) {
  * Replies in flight still report the missing state from before the snapshot, so a new round is started to exclude them.
  * Resetting commit_known keeps the group active until the replica replies.
  */
-static void refresh_missing_state(struct raft *r, struct raft_peer *p) {
+static void refresh_missing_state(struct raft *r, struct raft_peer *peer) {
     raft_round_begin(r);
-    p->missing_round = r->round;
-    p->missing = RAFT_INTACT;
-    p->fed = false;
-    p->commit_known = 0;
+    peer->missing_round = r->round;
+    peer->missing = RAFT_INTACT;
+    peer->fed = false;
+    peer->commit_known = 0;
 }
 
 void raft_on_snapshot_sent(struct raft *r, uint64_t replica, uint64_t index, bool ok) {
-    struct raft_peer *p = r->role == RAFT_LEADER ? raft_peer_find(r, replica) : NULL;
-    if (!p) {
+    if (r->role != RAFT_LEADER) {
+        return;
+    }
+    struct raft_peer *peer = raft_peer_find(r, replica);
+    if (!peer) {
         return;
     }
     CHECK(index <= r->commit);
-    refresh_missing_state(r, p);
-    if (p->state != RAFT_PEER_SNAPSHOT) {
+    refresh_missing_state(r, peer);
+    if (peer->state != RAFT_PEER_SNAPSHOT) {
         return;
     }
-    bool gained = ok && index > p->match;
-    raft_peer_probe(p, (gained ? index : p->match) + 1);
-    p->probe_sent = !ok; /* after a failure, wait for the next heartbeat before requesting another */
+    uint64_t held = peer->match;
+    if (ok) {
+        held = MAX(held, index);
+    }
+    raft_peer_probe(peer, held + 1);
+    peer->probe_sent = !ok; /* after a failure, wait for the next heartbeat before requesting another */
 }
 
 void raft_on_unreachable(struct raft *r, uint32_t node) {
     for (size_t i = 0; i < r->peer_count; i++) {
-        struct raft_peer *p = &r->peers[i];
-        if (p->node == node && p->state == RAFT_PEER_REPLICATE) {
-            raft_peer_probe(p, p->match + 1);
-            p->probe_sent = true; /* wait for the next heartbeat, so that a dead link is not flooded */
+        struct raft_peer *peer = &r->peers[i];
+        if (peer->node == node && peer->state == RAFT_PEER_REPLICATE) {
+            raft_peer_probe(peer, peer->match + 1);
+            peer->probe_sent = true; /* wait for the next heartbeat, so that a dead link is not flooded */
         }
     }
 }
 
 /* ---- time ------------------------------------------------------------------------------------------------------- */
 
-static bool living(const struct raft *r, const struct raft_peer *p) {
-    return !r->nodes || raft_nodes_alive(r->nodes, p->node);
+static bool living(const struct raft *r, const struct raft_peer *peer) {
+    return !r->nodes || raft_nodes_alive(r->nodes, peer->node);
 }
 
 /* The replica has the whole log and intact state, and has confirmed that all entries are committed. */
-static bool at_rest(const struct raft *r, const struct raft_peer *p) {
+static bool at_rest(const struct raft *r, const struct raft_peer *peer) {
     uint64_t last = raft_log_last(&r->log);
-    return p->state == RAFT_PEER_REPLICATE && p->match == last && p->commit_known == last && p->missing == RAFT_INTACT;
+    return peer->state == RAFT_PEER_REPLICATE && peer->match == last && peer->commit_known == last &&
+           peer->missing == RAFT_INTACT;
 }
 
-bool raft_peer_active(const struct raft *r, const struct raft_peer *p) {
-    bool lately = raft_ms_since(r, p->contact_ms) < r->timing.election_max_ms;
-    return living(r, p) && (lately || (r->nodes && at_rest(r, p)));
+bool raft_peer_active(const struct raft *r, const struct raft_peer *peer) {
+    bool lately = raft_ms_since(r, peer->contact_ms) < r->timing.election_max_ms;
+    return living(r, peer) && (lately || (r->nodes && at_rest(r, peer)));
 }
 
 static const struct raft_peer *peer_of(const struct raft *r, uint64_t id) {
-    const struct raft_peer *p = raft_peer_find(r, id);
-    CHECK(p);
-    return p;
+    const struct raft_peer *peer = raft_peer_find(r, id);
+    CHECK(peer);
+    return peer;
 }
 
 static bool is_active(void *ctx, uint64_t id) {
@@ -200,12 +214,12 @@ static bool responded_recently(void *ctx, uint64_t id) {
     if (id == r->self) {
         return true;
     }
-    const struct raft_peer *p = peer_of(r, id);
+    const struct raft_peer *peer = peer_of(r, id);
     if (!r->nodes) {
-        return raft_peer_active(r, p);
+        return raft_peer_active(r, peer);
     }
-    uint64_t since_ms = raft_nodes_since_ms(r->nodes, p->node);
-    return living(r, p) || r->now_ms < since_ms + r->timing.election_min_ms;
+    uint64_t since_ms = raft_nodes_since_ms(r->nodes, peer->node);
+    return living(r, peer) || r->now_ms < since_ms + r->timing.election_min_ms;
 }
 
 /* Check-quorum (thesis §6.2). Followers that trust this node run no timer, so a pre-vote informs them at once. */
@@ -214,28 +228,33 @@ static int check_quorum(struct raft *r, struct raft_update *out) {
         return 0;
     }
     raft_become_follower(r, r->hard.term, 0, 0);
-    return r->nodes ? raft_campaign(r, out) : 0;
+    if (!r->nodes) {
+        return 0;
+    }
+    return raft_campaign(r, out);
 }
 
 /*
  * Sessions lose no messages, so an unanswered heartbeat is still queued at a peer that is already overloaded. The
  * interval therefore doubles. It is capped in case the heartbeat was lost after all.
  */
-static void pause_beats(const struct raft *r, struct raft_peer *p) {
-    p->beat_ms = r->now_ms + ((uint64_t)r->timing.heartbeat_ms << p->beats);
-    p->beats += r->nodes && p->beats < BEATS_DOUBLED_MAX;
+static void pause_beats(const struct raft *r, struct raft_peer *peer) {
+    peer->beat_ms = r->now_ms + ((uint64_t)r->timing.heartbeat_ms << peer->beats);
+    if (r->nodes && peer->beats < BEATS_DOUBLED_MAX) {
+        peer->beats++;
+    }
 }
 
-static void beat(struct raft *r, struct raft_peer *p) {
-    pause_beats(r, p);
-    p->want_heartbeat = true;
-    if (p->state == RAFT_PEER_PROBE && p->probe_sent) {
-        p->probe_sent = false;
-        p->probe_bare = true;
+static void beat(struct raft *r, struct raft_peer *peer) {
+    pause_beats(r, peer);
+    peer->want_heartbeat = true;
+    if (peer->state == RAFT_PEER_PROBE && peer->probe_sent) {
+        peer->probe_sent = false;
+        peer->probe_bare = true;
     }
-    if (p->state == RAFT_PEER_REPLICATE && p->mark_round == 0) {
-        p->mark = p->next - 1;
-        p->mark_round = r->round;
+    if (peer->state == RAFT_PEER_REPLICATE && peer->mark_round == 0) {
+        peer->mark = peer->next - 1;
+        peer->mark_round = r->round;
     }
 }
 
@@ -244,27 +263,31 @@ int raft_leader_tick(struct raft *r, struct raft_update *out) {
     if (r->peer_count == 0 || r->now_ms < r->heartbeat_due_ms) {
         return 0;
     }
-    int rc = check_quorum(r, out);
-    if (rc != 0 || r->role != RAFT_LEADER) {
-        return rc;
+    TRY(check_quorum(r, out));
+    if (r->role != RAFT_LEADER) {
+        return 0;
     }
     if (r->now_ms >= r->transfer_ms) {
         r->transfer_to = 0; /* the transfer has timed out; continue as leader */
     }
+
     uint64_t next_ms = UINT64_MAX;
     raft_round_begin(r);
     for (size_t i = 0; i < r->peer_count; i++) {
-        struct raft_peer *p = &r->peers[i];
-        bool idle = r->nodes && r->reads.waiting == 0 && at_rest(r, p);
-        if (!living(r, p) || idle) {
+        struct raft_peer *peer = &r->peers[i];
+        bool idle = r->nodes && r->reads.waiting == 0 && at_rest(r, peer);
+        if (!living(r, peer) || idle) {
             continue;
         }
-        if (r->now_ms >= p->beat_ms) {
-            beat(r, p);
+        if (r->now_ms >= peer->beat_ms) {
+            beat(r, peer);
         }
-        next_ms = p->beat_ms < next_ms ? p->beat_ms : next_ms;
+        next_ms = MIN(peer->beat_ms, next_ms);
     }
-    r->heartbeat_due_ms = next_ms != UINT64_MAX ? next_ms : r->now_ms + r->timing.heartbeat_ms;
+    if (next_ms == UINT64_MAX) {
+        next_ms = r->now_ms + r->timing.heartbeat_ms;
+    }
+    r->heartbeat_due_ms = next_ms;
     return 0;
 }
 
@@ -284,15 +307,16 @@ int raft_on_node(struct raft *r, const struct raft_event *event, struct raft_upd
         }
         return check_quorum(r, out);
     }
+
     for (size_t i = 0; i < r->peer_count; i++) {
-        struct raft_peer *p = &r->peers[i];
-        if (event->liveness.stayed && at_rest(r, p)) {
+        struct raft_peer *peer = &r->peers[i];
+        if (event->liveness.stayed && at_rest(r, peer)) {
             continue; /* it cannot have lost a message that it still needs */
         }
-        if (p->node == node && p->state == RAFT_PEER_REPLICATE) {
-            raft_peer_probe(p, p->match + 1);
-        } else if (p->node == node && p->state == RAFT_PEER_PROBE) {
-            p->probe_sent = false;
+        if (peer->node == node && peer->state == RAFT_PEER_REPLICATE) {
+            raft_peer_probe(peer, peer->match + 1);
+        } else if (peer->node == node && peer->state == RAFT_PEER_PROBE) {
+            peer->probe_sent = false;
         }
     }
     return 0;
@@ -305,8 +329,8 @@ static bool quiescent(struct raft *r) {
         return false;
     }
     for (size_t i = 0; i < r->peer_count; i++) {
-        const struct raft_peer *p = &r->peers[i];
-        if (living(r, p) && !at_rest(r, p)) {
+        const struct raft_peer *peer = &r->peers[i];
+        if (living(r, peer) && !at_rest(r, peer)) {
             return false;
         }
     }
@@ -334,8 +358,10 @@ int raft_on_transfer(struct raft *r, uint64_t to) {
     if (r->role != RAFT_LEADER) {
         return ERR_NOT_LEADER;
     }
-    bool may = r->missing == RAFT_INTACT ? raft_leader_settled(r) : r->transfer_to == 0 && raft_own_term_committed(r);
-    if (!may) {
+    if (r->transfer_to != 0 || !raft_own_term_committed(r)) {
+        return ERR_BUSY;
+    }
+    if (r->missing == RAFT_INTACT && !raft_leader_settled(r)) {
         return ERR_BUSY;
     }
     if (to == r->self || !raft_config_voter(raft_chain_effective(&r->chain), to)) {
@@ -347,8 +373,8 @@ int raft_on_transfer(struct raft *r, uint64_t to) {
     return 0;
 }
 
-static void send_timeout_now(struct raft *r, const struct raft_peer *p, struct raft_update *out) {
-    (void)raft_send(r, out, RAFT_TIMEOUT_NOW, p->id, p->node);
+static void send_timeout_now(struct raft *r, const struct raft_peer *peer, struct raft_update *out) {
+    (void)raft_send(r, out, RAFT_TIMEOUT_NOW, peer->id, peer->node);
     r->transfer_sent = true;
     r->lease_void = true; /* this message overrides leader stickiness, however late it arrives */
 }
@@ -363,10 +389,10 @@ bool raft_leader_must_resign(const struct raft *r) {
 void raft_leader_resign(struct raft *r, struct raft_update *out) {
     const struct raft_peer *best = NULL;
     for (size_t i = 0; i < r->peer_count; i++) {
-        const struct raft_peer *p = &r->peers[i];
-        bool voter = raft_config_voter(raft_chain_effective(&r->chain), p->id);
-        if (voter && living(r, p) && (!best || p->match > best->match)) {
-            best = p;
+        const struct raft_peer *peer = &r->peers[i];
+        bool voter = raft_config_voter(raft_chain_effective(&r->chain), peer->id);
+        if (voter && living(r, peer) && (!best || peer->match > best->match)) {
+            best = peer;
         }
     }
     if (best) {
@@ -394,7 +420,10 @@ static uint64_t half_match(const struct raft *r, const struct raft_config *confi
             continue;
         }
         uint64_t id = config->replicas[i].id;
-        uint64_t match = alone && id == r->tombstoned ? UINT64_MAX : match_of(r, id);
+        uint64_t match = UINT64_MAX;
+        if (!alone || id != r->tombstoned) {
+            match = match_of(r, id);
+        }
         unsigned at = count++;
         while (at > 0 && sorted[at - 1] < match) {
             sorted[at] = sorted[at - 1];
@@ -409,7 +438,7 @@ static void advance_commit(struct raft *r) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
     uint64_t new_half = half_match(r, config, RAFT_VOTER);
     uint64_t old_half = half_match(r, config, RAFT_VOTER_OLD);
-    uint64_t index = new_half < old_half ? new_half : old_half;
+    uint64_t index = MIN(new_half, old_half);
     CHECK(index <= raft_log_last(&r->log));
     if (index <= r->commit || raft_log_term(&r->log, index) != r->hard.term) {
         return; /* §5.4.2: only entries of the current term are committed by counting */
@@ -430,10 +459,7 @@ int raft_leader_settle(struct raft *r) {
     if (raft_config_joint(config) && config->index <= r->commit && raft_own_term_committed(r) && may_leave) {
         struct raft_config final;
         raft_config_leave(config, &final);
-        int rc = raft_append_config(r, &final);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(raft_append_config(r, &final));
         advance_commit(r);
     }
     raft_reads_settle(r);
@@ -446,24 +472,24 @@ int raft_leader_settle(struct raft *r) {
  * An active replica gets one snapshot at a time, from a leader with intact state. RAFT_EV_SNAPSHOT_SENT permits the
  * next.
  */
-static bool may_get_snapshot(const struct raft *r, const struct raft_peer *p) {
-    return r->missing == RAFT_INTACT && !p->fed && raft_peer_active(r, p);
+static bool may_get_snapshot(const struct raft *r, const struct raft_peer *peer) {
+    return r->missing == RAFT_INTACT && !peer->fed && raft_peer_active(r, peer);
 }
 
-static void request_snapshot(const struct raft *r, struct raft_peer *p, struct raft_update *out) {
-    if (may_get_snapshot(r, p)) {
-        raft_peer_snapshot(p);
+static void request_snapshot(const struct raft *r, struct raft_peer *peer, struct raft_update *out) {
+    if (may_get_snapshot(r, peer)) {
+        raft_peer_snapshot(peer);
         CHECK(out->snapshot_count < RAFT_REPLICAS_MAX);
-        out->snapshot_to[out->snapshot_count++] = p->id;
+        out->snapshot_to[out->snapshot_count++] = peer->id;
     }
 }
 
 /* The replica has the log but not the state. It gets a snapshot while its appends continue. */
-static void send_snapshot_beside_log(const struct raft *r, struct raft_peer *p, struct raft_update *out) {
-    if (p->missing != RAFT_INTACT && p->state == RAFT_PEER_REPLICATE && may_get_snapshot(r, p)) {
-        p->fed = true;
+static void send_snapshot_beside_log(const struct raft *r, struct raft_peer *peer, struct raft_update *out) {
+    if (peer->missing != RAFT_INTACT && peer->state == RAFT_PEER_REPLICATE && may_get_snapshot(r, peer)) {
+        peer->fed = true;
         CHECK(out->snapshot_count < RAFT_REPLICAS_MAX);
-        out->snapshot_to[out->snapshot_count++] = p->id;
+        out->snapshot_to[out->snapshot_count++] = peer->id;
     }
 }
 
@@ -471,11 +497,11 @@ static uint32_t slice(const struct raft *r, uint64_t from, uint32_t count_max, s
     uint32_t count = 0;
     size_t bytes = 0;
     while (count < count_max) {
-        const struct raft_entry *e = raft_log_at(&r->log, from + count);
-        if (!e || (count > 0 && bytes + e->size > RAFT_APPEND_BYTES_MAX)) {
+        const struct raft_entry *entry = raft_log_at(&r->log, from + count);
+        if (!entry || (count > 0 && bytes + entry->size > RAFT_APPEND_BYTES_MAX)) {
             break;
         }
-        bytes += e->size;
+        bytes += entry->size;
         count++;
     }
     *ret_bytes = bytes;
@@ -483,79 +509,86 @@ static uint32_t slice(const struct raft *r, uint64_t from, uint32_t count_max, s
 }
 
 /* Returns how many entries the next append may carry. Heartbeats continue during a pause, so it needs no timer. */
-static uint32_t entries_allowed(const struct raft *r, const struct raft_peer *p) {
-    if (p->resends > 1 && (uint16_t)(r->now_ms - p->lost_ms) < RESEND_PAUSE_MS << p->resends) {
+static uint32_t entries_allowed(const struct raft *r, const struct raft_peer *peer) {
+    if (peer->resends > 1 && (uint16_t)(r->now_ms - peer->lost_ms) < RESEND_PAUSE_MS << peer->resends) {
         return 0;
     }
-    if (p->resends < RESENDS_MAX) {
+    if (peer->resends < RESENDS_MAX) {
         return RAFT_APPEND_ENTRIES_MAX;
     }
-    return p->next == p->match + 1 ? 1 : 0;
+    return peer->next == peer->match + 1 ? 1 : 0;
 }
 
-static bool can_send_entries(const struct raft *r, struct raft_peer *p) {
-    return p->next <= raft_log_last(&r->log) && entries_allowed(r, p) > 0 && raft_peer_window_open(p);
+static bool can_send_entries(const struct raft *r, struct raft_peer *peer) {
+    if (peer->next > raft_log_last(&r->log) || entries_allowed(r, peer) == 0) {
+        return false;
+    }
+    return raft_peer_window_open(peer);
 }
 
-static void send_append(struct raft *r, struct raft_peer *p, bool bare, struct raft_update *out) {
-    uint64_t previous = p->next - 1;
+static void send_append(struct raft *r, struct raft_peer *peer, bool bare, struct raft_update *out) {
+    uint64_t previous = peer->next - 1;
     CHECK(previous >= r->log.base_index);
-    struct raft_message *m = raft_send(r, out, RAFT_APPEND, p->id, p->node);
-    m->index = previous;
-    m->log_term = raft_log_term(&r->log, previous);
-    m->commit = r->commit;
-    m->context = r->round;
+    struct raft_message *message = raft_send(r, out, RAFT_APPEND, peer->id, peer->node);
+    message->index = previous;
+    message->log_term = raft_log_term(&r->log, previous);
+    message->commit = r->commit;
+    message->context = r->round;
     size_t bytes = 0;
-    m->entry_count = bare ? 0 : slice(r, p->next, entries_allowed(r, p), &bytes);
-    if (m->entry_count > 0) {
-        m->entries = &r->log.slots[r->log.head + (size_t)(previous - r->log.base_index)];
+    if (!bare) {
+        message->entry_count = slice(r, peer->next, entries_allowed(r, peer), &bytes);
     }
-    uint64_t last = previous + m->entry_count;
-    uint64_t visible = last < r->commit ? last : r->commit;
-    if (visible > p->commit_sent) {
-        p->commit_sent = visible;
+    if (message->entry_count > 0) {
+        message->entries = &r->log.slots[r->log.head + (size_t)(previous - r->log.base_index)];
     }
-    p->poke = false;
-    if (p->state == RAFT_PEER_PROBE) {
-        p->probe_sent = true;
-        p->mark = last;
-    } else if (m->entry_count > 0) {
-        p->next = last + 1;
-        raft_peer_sent(p, last, bytes);
+
+    uint64_t last = previous + message->entry_count;
+    uint64_t visible = MIN(last, r->commit);
+    if (visible > peer->commit_sent) {
+        peer->commit_sent = visible;
+    }
+    peer->poke = false;
+    if (peer->state == RAFT_PEER_PROBE) {
+        peer->probe_sent = true;
+        peer->mark = last;
+    } else if (message->entry_count > 0) {
+        peer->next = last + 1;
+        raft_peer_sent(peer, last, bytes);
     }
 }
 
-static void send_heartbeat(struct raft *r, struct raft_peer *p, uint64_t visible, struct raft_update *out) {
-    CHECK(visible <= p->match && visible <= r->commit);
-    struct raft_message *m = raft_send(r, out, RAFT_HEARTBEAT, p->id, p->node);
-    m->commit = visible;
-    m->context = r->round;
-    if (visible > p->commit_sent) {
-        p->commit_sent = visible;
+static void send_heartbeat(struct raft *r, struct raft_peer *peer, uint64_t visible, struct raft_update *out) {
+    CHECK(visible <= peer->match && visible <= r->commit);
+    struct raft_message *message = raft_send(r, out, RAFT_HEARTBEAT, peer->id, peer->node);
+    message->commit = visible;
+    message->context = r->round;
+    if (visible > peer->commit_sent) {
+        peer->commit_sent = visible;
     }
-    p->want_heartbeat = false;
+    peer->want_heartbeat = false;
 }
 
 /* Returns how many appends were sent. */
-static unsigned send_entries(struct raft *r, struct raft_peer *p, struct raft_update *out) {
-    if (p->state == RAFT_PEER_SNAPSHOT || (p->state == RAFT_PEER_PROBE && p->probe_sent)) {
+static unsigned send_entries(struct raft *r, struct raft_peer *peer, struct raft_update *out) {
+    if (peer->state == RAFT_PEER_SNAPSHOT || (peer->state == RAFT_PEER_PROBE && peer->probe_sent)) {
         return 0;
     }
-    if (p->next - 1 < r->log.base_index) {
-        request_snapshot(r, p, out);
+    if (peer->next - 1 < r->log.base_index) {
+        request_snapshot(r, peer, out);
         return 0;
     }
-    if (p->state == RAFT_PEER_PROBE) {
-        send_append(r, p, p->probe_bare, out);
+    if (peer->state == RAFT_PEER_PROBE) {
+        send_append(r, peer, peer->probe_bare, out);
         return 1;
     }
+
     unsigned sent = 0;
-    while (sent < RAFT_SENDS_MAX && can_send_entries(r, p)) {
-        send_append(r, p, false, out);
+    while (sent < RAFT_SENDS_MAX && can_send_entries(r, peer)) {
+        send_append(r, peer, false, out);
         sent++;
     }
-    if (sent == 0 && p->poke) {
-        send_append(r, p, true, out);
+    if (sent == 0 && peer->poke) {
+        send_append(r, peer, true, out);
         sent++;
     }
     return sent;
@@ -564,16 +597,16 @@ static unsigned send_entries(struct raft *r, struct raft_peer *p, struct raft_up
 void raft_leader_send(struct raft *r, struct raft_update *out) {
     CHECK(r->role == RAFT_LEADER);
     for (size_t i = 0; i < r->peer_count; i++) {
-        struct raft_peer *p = &r->peers[i];
-        unsigned sent = send_entries(r, p, out);
-        send_snapshot_beside_log(r, p, out);
-        uint64_t visible = p->match < r->commit ? p->match : r->commit;
-        bool news = sent == 0 && visible > p->commit_sent; /* send a new commit index without delay */
-        if (p->want_heartbeat || news) {
-            send_heartbeat(r, p, visible, out);
+        struct raft_peer *peer = &r->peers[i];
+        unsigned sent = send_entries(r, peer, out);
+        send_snapshot_beside_log(r, peer, out);
+        uint64_t visible = MIN(peer->match, r->commit);
+        bool news = sent == 0 && visible > peer->commit_sent; /* send a new commit index without delay */
+        if (peer->want_heartbeat || news) {
+            send_heartbeat(r, peer, visible, out);
         }
-        if (p->id == r->transfer_to && !r->transfer_sent && p->match == raft_log_last(&r->log)) {
-            send_timeout_now(r, p, out);
+        if (peer->id == r->transfer_to && !r->transfer_sent && peer->match == raft_log_last(&r->log)) {
+            send_timeout_now(r, peer, out);
         }
     }
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/raft/raft_internal.h"
 
 void raft_set_role(struct raft *r, enum raft_role role) {
@@ -28,42 +29,42 @@ struct raft_message *raft_send(struct raft *r, struct raft_update *out, enum raf
                                uint32_t node) {
     CHECK(out->message_count < RAFT_MESSAGES_MAX);
     CHECK(to != r->self);
-    struct raft_message *m = &out->messages[out->message_count++];
-    *m = (struct raft_message){.kind = kind, .from = r->self, .to = to, .to_node = node, .term = r->hard.term};
-    return m;
+    struct raft_message *message = &out->messages[out->message_count++];
+    *message = (struct raft_message){.kind = kind, .from = r->self, .to = to, .to_node = node, .term = r->hard.term};
+    return message;
 }
 
 /* ---- appending -------------------------------------------------------------------------------------------------- */
 
-int raft_append(struct raft *r, struct raft_entry *e, const struct raft_config *config) {
-    CHECK((config != NULL) == (e->kind == RAFT_ENTRY_CONFIG));
-    CHECK(!config || config->index == e->index);
-    int rc = raft_log_push(&r->log, e);
+int raft_append(struct raft *r, struct raft_entry *entry, const struct raft_config *config) {
+    CHECK((config != NULL) == (entry->kind == RAFT_ENTRY_CONFIG));
+    CHECK(!config || config->index == entry->index);
+    int rc = raft_log_push(&r->log, entry);
     if (rc != 0) {
-        raft_entry_unref(e);
+        raft_entry_unref(entry);
         return rc;
     }
     if (r->change.append_from == 0) {
-        r->change.append_from = e->index;
+        r->change.append_from = entry->index;
     }
     if (r->role == RAFT_LEADER) {
-        r->pending_bytes += e->size;
+        r->pending_bytes += entry->size;
     }
     if (config) {
         r->change.config = true;
-        rc = raft_chain_push(&r->chain, config);
+        TRY(raft_chain_push(&r->chain, config));
     }
-    return rc;
+    return 0;
 }
 
 static int append_new(struct raft *r, enum raft_entry_kind kind, const void *data, size_t size,
                       const struct raft_config *config) {
     CHECK(r->role == RAFT_LEADER);
-    struct raft_entry *e = raft_entry_new(raft_log_last(&r->log) + 1, r->hard.term, kind, data, size);
-    if (!e) {
+    struct raft_entry *entry = raft_entry_new(raft_log_last(&r->log) + 1, r->hard.term, kind, data, size);
+    if (!entry) {
         return kind == RAFT_ENTRY_COMMAND ? ERR_BUSY : ERR_NOMEM; /* a proposal may be large, and can be refused */
     }
-    return raft_append(r, e, config);
+    return raft_append(r, entry, config);
 }
 
 int raft_append_own(struct raft *r, enum raft_entry_kind kind, const void *data, size_t size) {
@@ -79,12 +80,15 @@ int raft_append_config(struct raft *r, const struct raft_config *config) {
     buf_init(&bytes, RAFT_ENTRY_MAX);
     raft_config_encode(&indexed, &bytes);
     int rc = bytes.error;
-    if (rc == 0) {
-        rc = append_new(r, RAFT_ENTRY_CONFIG, bytes.bytes, bytes.size, &indexed);
+    if (rc != 0) {
+        goto done;
     }
-    if (rc == 0) {
-        rc = raft_peers_rebuild(r);
+    rc = append_new(r, RAFT_ENTRY_CONFIG, bytes.bytes, bytes.size, &indexed);
+    if (rc != 0) {
+        goto done;
     }
+    rc = raft_peers_rebuild(r);
+done:
     r->lease_ms = r->lease_round = 0; /* the lease was granted by another configuration's voters */
     buf_release(&bytes);
     return rc;
@@ -103,35 +107,41 @@ static int on_tick(struct raft *r, struct raft_update *out) {
     if (r->role == RAFT_LEADER) {
         return raft_leader_tick(r, out);
     }
-    return r->now_ms >= r->election_ms && !raft_follower_trusts(r) ? raft_campaign(r, out) : 0;
+    if (r->now_ms < r->election_ms || raft_follower_trusts(r)) {
+        return 0;
+    }
+    return raft_campaign(r, out);
 }
 
-static int on_message(struct raft *r, const struct raft_message *m, struct raft_update *out) {
-    bool request = m->kind == RAFT_PREVOTE || m->kind == RAFT_VOTE || m->kind == RAFT_APPEND ||
-                   m->kind == RAFT_HEARTBEAT || m->kind == RAFT_TIMEOUT_NOW;
-    if (m->to != r->self || m->from == 0 || m->from == r->self || m->term > RAFT_TERM_MAX ||
-        (request && m->term == 0)) {
+static int on_message(struct raft *r, const struct raft_message *message, struct raft_update *out) {
+    bool request = message->kind == RAFT_PREVOTE || message->kind == RAFT_VOTE || message->kind == RAFT_APPEND ||
+                   message->kind == RAFT_HEARTBEAT || message->kind == RAFT_TIMEOUT_NOW;
+    if (message->to != r->self || message->from == 0 || message->from == r->self) {
         return ERR_PROTOCOL;
     }
-    switch (m->kind) {
+    if (message->term > RAFT_TERM_MAX || (request && message->term == 0)) {
+        return ERR_PROTOCOL;
+    }
+
+    switch (message->kind) {
     case RAFT_PREVOTE:
-        return raft_on_prevote(r, m, out);
+        return raft_on_prevote(r, message, out);
     case RAFT_PREVOTE_REPLY:
-        return raft_on_prevote_reply(r, m);
+        return raft_on_prevote_reply(r, message);
     case RAFT_VOTE:
-        return raft_on_vote(r, m, out);
+        return raft_on_vote(r, message, out);
     case RAFT_VOTE_REPLY:
-        return raft_on_vote_reply(r, m);
+        return raft_on_vote_reply(r, message);
     case RAFT_APPEND:
-        return raft_on_append(r, m, out);
+        return raft_on_append(r, message, out);
     case RAFT_APPEND_REPLY:
-        return raft_on_append_reply(r, m);
+        return raft_on_append_reply(r, message);
     case RAFT_HEARTBEAT:
-        return raft_on_heartbeat(r, m, out);
+        return raft_on_heartbeat(r, message, out);
     case RAFT_HEARTBEAT_REPLY:
-        return raft_on_heartbeat_reply(r, m);
+        return raft_on_heartbeat_reply(r, message);
     case RAFT_TIMEOUT_NOW:
-        return raft_on_timeout_now(r, m);
+        return raft_on_timeout_now(r, message);
     case RAFT_MESSAGE_KINDS:
         break;
     }
@@ -167,20 +177,26 @@ static int on_config(struct raft *r, const struct raft_config *wanted, struct ra
     if (!raft_leader_settled(r)) {
         return ERR_BUSY;
     }
-    int rc = raft_config_check_change(current, wanted);
-    if (rc != 0) {
-        return rc;
-    }
-    rc = raft_append_config(r, wanted);
+    TRY(raft_config_check_change(current, wanted));
+    int rc = raft_append_config(r, wanted);
     out->ret_index = raft_log_last(&r->log);
     out->ret_term = r->hard.term;
     return rc;
 }
 
+static int on_leave(struct raft *r, uint64_t index) {
+    if (r->role != RAFT_LEADER) {
+        r->leave_index = 0;
+        return ERR_NOT_LEADER;
+    }
+    r->leave_index = index;
+    return 0;
+}
+
 static int on_persisted(struct raft *r, uint64_t seq, struct raft_update *out) {
     raft_durable_confirm(&r->durable, seq);
     if (r->install_index != 0 && r->durable.done >= r->install_seq) {
-        r->applied = r->install_index > r->applied ? r->install_index : r->applied;
+        r->applied = MAX(r->install_index, r->applied);
         r->install_index = r->install_seq = 0;
     }
     return raft_election_persisted(r, out);
@@ -188,7 +204,7 @@ static int on_persisted(struct raft *r, uint64_t seq, struct raft_update *out) {
 
 static void on_applied(struct raft *r, uint64_t index) {
     CHECK(index <= r->commit);
-    r->applied = index > r->applied ? index : r->applied;
+    r->applied = MAX(index, r->applied);
     if (r->restore_index != 0 && index >= r->restore_index) {
         r->restore_index = 0;
         r->missing = RAFT_INTACT;
@@ -224,8 +240,7 @@ static int dispatch(struct raft *r, const struct raft_event *event, struct raft_
     case RAFT_EV_CONFIG:
         return on_config(r, event->config, out);
     case RAFT_EV_LEAVE:
-        r->leave_index = r->role == RAFT_LEADER ? event->index : 0;
-        return r->role == RAFT_LEADER ? 0 : ERR_NOT_LEADER;
+        return on_leave(r, event->index);
     case RAFT_EV_READ:
         return raft_reads_add(r, event->read, event->read_by_quorum);
     case RAFT_EV_PERSISTED:
@@ -254,7 +269,10 @@ static int dispatch(struct raft *r, const struct raft_event *event, struct raft_
     case RAFT_EV_TRANSFER:
         return raft_on_transfer(r, event->transfer);
     case RAFT_EV_CAMPAIGN:
-        return r->role == RAFT_LEADER ? 0 : raft_campaign(r, out);
+        if (r->role == RAFT_LEADER) {
+            return 0;
+        }
+        return raft_campaign(r, out);
     }
     CHECK(!"an event kind of the enum");
     return ERR_INVALID;
@@ -312,17 +330,18 @@ static int gather_durable(struct raft *r, struct raft_update *out) {
         out->append_from = r->change.append_from;
         out->append_to = raft_log_last(&r->log);
     }
-    return entries || r->change.install ? raft_durable_note(&r->durable, seq, raft_log_last(&r->log)) : 0;
+    if (!entries && !r->change.install) {
+        return 0;
+    }
+    return raft_durable_note(&r->durable, seq, raft_log_last(&r->log));
 }
 
 static int finish(struct raft *r, struct raft_update *out) {
-    int rc = r->role == RAFT_LEADER ? raft_leader_settle(r) : 0;
-    if (rc == 0) {
-        rc = gather_durable(r, out);
+    if (r->role == RAFT_LEADER) {
+        TRY(raft_leader_settle(r));
     }
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(gather_durable(r, out));
+
     if (r->role == RAFT_LEADER) {
         raft_leader_send(r, out);
     }
@@ -343,13 +362,19 @@ static int finish(struct raft *r, struct raft_update *out) {
 
 int raft_step(struct raft *r, const struct raft_event *event, struct raft_update *out) {
     begin(r, event, out);
-    int rc = dispatch(r, event, out);
-    return rc == 0 ? finish(r, out) : rc;
+    TRY(dispatch(r, event, out));
+    return finish(r, out);
 }
 
 uint64_t raft_wake_ms(const struct raft *r) {
     if (r->role == RAFT_LEADER) {
-        return r->peer_count > 0 ? r->heartbeat_due_ms : UINT64_MAX;
+        if (r->peer_count > 0) {
+            return r->heartbeat_due_ms;
+        }
+        return UINT64_MAX;
     }
-    return raft_may_campaign(r) && !raft_follower_trusts(r) ? r->election_ms : UINT64_MAX;
+    if (raft_may_campaign(r) && !raft_follower_trusts(r)) {
+        return r->election_ms;
+    }
+    return UINT64_MAX;
 }

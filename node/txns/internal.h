@@ -21,6 +21,6 @@ struct txns {
     struct leader_task *txn_recovery;
 };
 
-int recovery_new(struct txns *t); /* ERR_NOMEM */
+int recovery_new(struct txns *txns); /* ERR_NOMEM */
 
 #endif

@@ -1,8 +1,8 @@
 /* Recovers transactions whose coordinator has crashed or is unreachable. Each group's leader resolves the rows in its
  * TXNS table that have waited too long.
  *
- *   an intent    push the transaction in its deciding group, which aborts it if it is undecided; then resolve the
- * intent a decision   resolve all parts that wait for it; then delete it */
+ * - An intent: push the transaction in its deciding group, which aborts it if it is undecided; then resolve the intent.
+ * - A decision: resolve all parts that wait for it; then delete it. */
 #include <stdlib.h>
 
 #include "node/txns/internal.h"
@@ -27,80 +27,80 @@ struct txn_recovery {
     struct txn_part parts[TXN_PARTS_MAX];
 };
 
-static void recovery_query(void *ctx, const struct leader_task_page *p, struct query *out) {
+static void recovery_query(void *ctx, const struct leader_task_page *page, struct query *out) {
     (void)ctx;
     out->kind = QUERY_TXNS;
-    out->after_txn = p->txn;
-    out->after_decision = p->decided;
+    out->after_txn = page->txn;
+    out->after_decision = page->decided;
 }
 
 /* A row that is still too young is marked as failed, so that the leader task scans it again. */
-static int recovery_row(void *ctx, struct leader_task_page *p) {
-    const struct txns *t = ctx;
+static int recovery_row(void *ctx, struct leader_task_page *page) {
+    const struct txns *txns = ctx;
     struct txn_row row;
-    int rc = page_txn_next(&p->rows, &row);
-    struct txn_recovery *l = rc ? NULL : calloc(1, sizeof(*l));
-    if (rc) {
-        return rc;
-    }
-    CHECK(l);
-    l->intent = row.intent;
-    l->decided = l->commits = row.decided;
-    l->step = row.decided ? RECOVERY_RESOLVE : RECOVERY_PUSH;
-    l->item.failed = groups_stamp_ms(t->params.groups, p->group) < row.stamp_ms + LATE_AFTER_MS;
+    TRY(page_txn_next(&page->rows, &row));
+
+    struct txn_recovery *recovery = calloc(1, sizeof(*recovery));
+    CHECK(recovery);
+    recovery->intent = row.intent;
+    recovery->decided = recovery->commits = row.decided;
+    recovery->step = row.decided ? RECOVERY_RESOLVE : RECOVERY_PUSH;
+    recovery->item.failed = groups_stamp_ms(txns->params.groups, page->group) < row.stamp_ms + LATE_AFTER_MS;
     if (!row.decided) {
-        l->count = 1;
-        l->parts[0] = row.intent.part;
-    } else if (txn_parts_decode(row.waiting, l->parts, &l->count) != 0) {
-        free(l);
+        recovery->count = 1;
+        recovery->parts[0] = row.intent.part;
+    } else if (txn_parts_decode(row.waiting, recovery->parts, &recovery->count) != 0) {
+        free(recovery);
         return ERR_PROTOCOL;
     }
-    TAILQ_INSERT_TAIL(&p->items, &l->item, link);
-    p->position = row.intent.part.position;
-    p->txn = row.intent;
-    p->decided = row.decided;
+    TAILQ_INSERT_TAIL(&page->items, &recovery->item, link);
+    page->position = row.intent.part.position;
+    page->txn = row.intent;
+    page->decided = row.decided;
     return 0;
 }
 
-static bool recovery_next(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
-    const struct txns *t = ctx;
-    struct txn_recovery *l = (struct txn_recovery *)i;
-    if (l->step == RECOVERY_PUSH) {
+static bool recovery_next(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
+    const struct txns *txns = ctx;
+    struct txn_recovery *recovery = (struct txn_recovery *)item;
+    if (recovery->step == RECOVERY_PUSH) {
         out->kind = COMMAND_TXN_PUSH;
-        out->u.txn.intent = l->intent;
-        *group = groups_of(t->params.groups, l->intent.home);
-        l->step = RECOVERY_PUSHING;
+        out->u.txn.intent = recovery->intent;
+        *group = groups_of(txns->params.groups, recovery->intent.home);
+        recovery->step = RECOVERY_PUSHING;
         return true;
     }
-    if (l->step == RECOVERY_RESOLVE && l->reported < l->count) {
+    if (recovery->step == RECOVERY_RESOLVE && recovery->reported < recovery->count) {
         out->kind = COMMAND_TXN_RESOLVE;
         out->u.txn =
-            (struct command_txn){.intent = {.id = l->intent.id, .part = l->parts[l->reported]}, .commits = l->commits};
-        *group = groups_of(t->params.groups, l->parts[l->reported].position);
-        l->reported++;
+            (struct command_txn){.intent = {.id = recovery->intent.id, .part = recovery->parts[recovery->reported]},
+                                 .commits = recovery->commits};
+        *group = groups_of(txns->params.groups, recovery->parts[recovery->reported].position);
+        recovery->reported++;
         return true;
     }
-    if (l->step != RECOVERY_RESOLVE || !l->decided || i->waiting > 0) {
+    if (recovery->step != RECOVERY_RESOLVE || !recovery->decided || item->waiting > 0) {
         return false;
     }
+
     out->kind = COMMAND_TXN_FORGET;
-    out->u.txn.intent = l->intent;
-    l->step = RECOVERY_DONE;
-    t->params.metrics->txns_late++;
+    out->u.txn.intent = recovery->intent;
+    recovery->step = RECOVERY_DONE;
+    txns->params.metrics->txns_late++;
     return true;
 }
 
-static void recovery_command_done(void *ctx, struct leader_task_item *i, const struct command_result *result) {
-    struct txn_recovery *l = (struct txn_recovery *)i;
+static void recovery_command_done(void *ctx, struct leader_task_item *item, const struct command_result *result) {
+    struct txn_recovery *recovery = (struct txn_recovery *)item;
     (void)ctx;
-    if (l->step == RECOVERY_PUSHING) {
-        l->commits = result->live;
-        l->step = RECOVERY_RESOLVE;
+    if (recovery->step == RECOVERY_PUSHING) {
+        recovery->commits = result->live;
+        recovery->step = RECOVERY_RESOLVE;
     }
 }
 
-int recovery_new(struct txns *t) {
-    const struct leader_task_params params = {.groups = t->params.groups,
+int recovery_new(struct txns *txns) {
+    const struct leader_task_params params = {.groups = txns->params.groups,
                                               .pages_max = LATE_GROUPS_MAX,
                                               .commands_max = LATE_COMMANDS_MAX,
                                               .retry_ms = LATE_AGAIN_MS,
@@ -109,6 +109,6 @@ int recovery_new(struct txns *t) {
                                               .row = recovery_row,
                                               .next = recovery_next,
                                               .on_result = recovery_command_done,
-                                              .ctx = t};
-    return leader_task_new(&params, &t->txn_recovery);
+                                              .ctx = txns};
+    return leader_task_new(&params, &txns->txn_recovery);
 }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/txns/internal.h"
 
@@ -55,490 +56,531 @@ struct transaction {
     struct transaction_part parts[];
 };
 
-static void advance(struct transaction *j);
-static void begin(struct transaction *j);
+static void advance(struct transaction *tx);
+static void begin(struct transaction *tx);
 
-static uint64_t now_of(const struct transaction *j) {
-    return clock_now_ms(j->txns->params.clock);
+static uint64_t now_of(const struct transaction *tx) {
+    return clock_now_ms(tx->txns->params.clock);
 }
 
-static void transaction_free(struct transaction *j) {
-    TAILQ_REMOVE(&j->txns->transactions, j, link);
-    timer_stop(j->txns->params.timers, &j->timer);
-    for (uint32_t i = 0; i < j->count; i++) {
-        CHECK(j->txns->held >= j->parts[i].command.size);
-        j->txns->held -= j->parts[i].command.size;
-        buf_release(&j->parts[i].command);
-        buf_release(&j->parts[i].response);
+static void transaction_free(struct transaction *tx) {
+    TAILQ_REMOVE(&tx->txns->transactions, tx, link);
+    timer_stop(tx->txns->params.timers, &tx->timer);
+    for (uint32_t i = 0; i < tx->count; i++) {
+        CHECK(tx->txns->held >= tx->parts[i].command.size);
+        tx->txns->held -= tx->parts[i].command.size;
+        buf_release(&tx->parts[i].command);
+        buf_release(&tx->parts[i].response);
     }
-    free(j->results);
-    free(j);
+    free(tx->results);
+    free(tx);
 }
 
-static void report(struct transaction *j) {
-    struct command_result *results = j->results;
-    txns_cb *done = j->done;
-    int status = j->status;
-    for (uint32_t i = 0; i < j->count; i++) {
-        results[i] = j->parts[i].result;
-        results[i].response = (struct space_bytes){j->parts[i].response.bytes, j->parts[i].response.size};
-        status = status == 0 && j->parts[i].response.error ? ERR_UNSURE : status;
+static void report(struct transaction *tx) {
+    struct command_result *results = tx->results;
+    txns_cb *done = tx->done;
+    int status = tx->status;
+    for (uint32_t i = 0; i < tx->count; i++) {
+        results[i] = tx->parts[i].result;
+        results[i].response = (struct space_bytes){tx->parts[i].response.bytes, tx->parts[i].response.size};
+        if (status == 0 && tx->parts[i].response.error) {
+            status = ERR_UNSURE;
+        }
     }
-    j->done = NULL;
+    tx->done = NULL;
     if (done) {
-        done(j->ctx, status, j->which, results);
+        done(tx->ctx, status, tx->which, results);
     }
 }
 
-static void refuse(struct transaction *j, uint32_t which, int status) {
-    if (j->status == 0) {
-        j->status = status;
-        j->which = which;
+static void refuse(struct transaction *tx, uint32_t which, int status) {
+    if (tx->status == 0) {
+        tx->status = status;
+        tx->which = which;
     }
 }
 
-static void keep_result(struct transaction_part *p, const struct command_result *r) {
-    p->result = *r;
-    buf_clear(&p->response);
-    buf_append(&p->response, r->response.bytes, r->response.size);
+static void keep_result(struct transaction_part *part, const struct command_result *result) {
+    part->result = *result;
+    buf_clear(&part->response);
+    buf_append(&part->response, result->response.bytes, result->response.size);
 }
 
-static void request_group(struct transaction *j, uint64_t position, const struct command *c, groups_command_cb *cb,
-                          void *ctx) {
-    struct groups *g = j->txns->params.groups;
-    j->waiting++;
-    groups_command(g, groups_of(g, position), c, TXNS_TIMEOUT_MS, cb, ctx);
+static void request_group(struct transaction *tx, uint64_t position, const struct command *command,
+                          groups_command_cb *cb, void *ctx) {
+    struct groups *g = tx->txns->params.groups;
+    tx->waiting++;
+    groups_command(g, groups_of(g, position), command, TXNS_TIMEOUT_MS, cb, ctx);
 }
 
-static void request_ended(struct transaction *j) {
-    CHECK(j->waiting > 0);
-    j->waiting--;
+static void request_ended(struct transaction *tx) {
+    CHECK(tx->waiting > 0);
+    tx->waiting--;
 }
 
 /* ---- conflicts --------------------------------------------------------------------------------------------------- */
 
-static bool is_older(const struct transaction *j, const struct txn_intent *other) {
-    if (j->age_ms != other->age_ms) {
-        return j->age_ms < other->age_ms;
+static bool is_older(const struct transaction *tx, const struct txn_intent *other) {
+    if (tx->age_ms != other->age_ms) {
+        return tx->age_ms < other->age_ms;
     }
-    return j->id.client != other->id.client ? j->id.client < other->id.client : j->id.seq < other->id.seq;
+    if (tx->id.client != other->id.client) {
+        return tx->id.client < other->id.client;
+    }
+    return tx->id.seq < other->id.seq;
 }
 
-static void unblocked(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct transaction_part *p = ctx;
+static void holder_resolved(void *ctx, int status, const struct raft_config *config,
+                            const struct command_result *result) {
+    struct transaction_part *part = ctx;
     (void)config;
     (void)status;
-    (void)r;
-    CHECK(p->state == PART_PUSHES);
-    request_ended(p->transaction);
-    p->state = PART_NEW;
-    advance(p->transaction);
+    (void)result;
+    CHECK(part->state == PART_PUSHES);
+    request_ended(part->transaction);
+    part->state = PART_NEW;
+    advance(part->transaction);
 }
 
-static void pushed(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct transaction_part *p = ctx;
-    struct transaction *j = p->transaction;
-    const struct command resolve = {.kind = COMMAND_TXN_RESOLVE, .u.txn = {.intent = p->holder, .commits = r->live}};
+static void holder_pushed(void *ctx, int status, const struct raft_config *config,
+                          const struct command_result *result) {
+    struct transaction_part *part = ctx;
+    struct transaction *tx = part->transaction;
+    const struct command resolve = {.kind = COMMAND_TXN_RESOLVE,
+                                    .u.txn = {.intent = part->holder, .commits = result->live}};
     (void)config;
-    CHECK(p->state == PART_PUSHES);
-    request_ended(j);
+    CHECK(part->state == PART_PUSHES);
+    request_ended(tx);
     if (status == 0) {
-        request_group(j, p->holder.part.position, &resolve, unblocked, p);
+        request_group(tx, part->holder.part.position, &resolve, holder_resolved, part);
     } else {
-        p->state = PART_NEW;
-        advance(j);
+        part->state = PART_NEW;
+        advance(tx);
     }
 }
 
-static void push(struct transaction_part *p) {
-    const struct command c = {.kind = COMMAND_TXN_PUSH, .u.txn.intent = p->holder};
-    p->transaction->txns->params.metrics->txns_pushed++;
-    p->state = PART_PUSHES; /* This keeps p->holder unchanged until the push and the resolve have completed. */
-    request_group(p->transaction, p->holder.home, &c, pushed, p);
+static void push(struct transaction_part *part) {
+    const struct command command = {.kind = COMMAND_TXN_PUSH, .u.txn.intent = part->holder};
+    part->transaction->txns->params.metrics->txns_pushed++;
+    part->state = PART_PUSHES; /* This keeps p->holder unchanged until the push and the resolve have completed. */
+    request_group(part->transaction, part->holder.home, &command, holder_pushed, part);
 }
 
-static void look_again(struct transaction *j) {
-    uint64_t jitter = random_u64(j->txns->params.random) % j->pause_ms;
-    timer_start(j->txns->params.timers, &j->timer, now_of(j) + j->pause_ms + jitter);
-    j->pause_ms = 2 * j->pause_ms < LOOK_AGAIN_MAX_MS ? 2 * j->pause_ms : LOOK_AGAIN_MAX_MS;
+static void retry_later(struct transaction *tx) {
+    uint64_t jitter = random_u64(tx->txns->params.random) % tx->pause_ms;
+    timer_start(tx->txns->params.timers, &tx->timer, now_of(tx) + tx->pause_ms + jitter);
+    tx->pause_ms = MIN(2 * tx->pause_ms, LOOK_AGAIN_MAX_MS);
 }
 
-static void transaction_fire(struct timer *t) {
-    struct transaction *j = CONTAINER(t, struct transaction, timer);
-    if (j->txns->stopped) {
+static void transaction_fire(struct timer *timer) {
+    struct transaction *tx = CONTAINER(timer, struct transaction, timer);
+    if (tx->txns->stopped) {
         return;
     }
-    if (j->again) {
-        begin(j);
+    if (tx->again) {
+        begin(tx);
         return;
     }
-    for (uint32_t i = 0; i < j->count; i++) {
-        if (j->parts[i].state == PART_BLOCKED) {
-            j->parts[i].state = PART_NEW;
+    for (uint32_t i = 0; i < tx->count; i++) {
+        if (tx->parts[i].state == PART_BLOCKED) {
+            tx->parts[i].state = PART_NEW;
         }
     }
-    advance(j);
+    advance(tx);
 }
 
-static void blocked(struct transaction_part *p, const struct command_result *r) {
-    struct transaction *j = p->transaction;
-    uint32_t which = (uint32_t)(p - j->parts);
-    uint64_t now = now_of(j);
-    j->blocked_ms = j->blocked_ms ? j->blocked_ms : now;
-    p->state = PART_BLOCKED;
-    if (txn_intent_decode(r->response, &p->holder) != 0) {
-        refuse(j, which, ERR_PROTOCOL);
-    } else if (memcmp(&p->holder.id, &j->id, sizeof(j->id)) == 0) {
-        refuse(j, which, ERR_INVALID);
-    } else if (now >= j->deadline_ms) {
-        refuse(j, which, ERR_BUSY);
-    } else if (is_older(j, &p->holder) || now >= j->blocked_ms + TXNS_WAIT_MAX_MS) {
-        push(p);
-    } else if (j->timer.slot == 0) {
-        look_again(j);
+static void part_blocked(struct transaction_part *part, const struct command_result *result) {
+    struct transaction *tx = part->transaction;
+    uint32_t which = (uint32_t)(part - tx->parts);
+    uint64_t now = now_of(tx);
+    if (tx->blocked_ms == 0) {
+        tx->blocked_ms = now;
+    }
+    part->state = PART_BLOCKED;
+    if (txn_intent_decode(result->response, &part->holder) != 0) {
+        refuse(tx, which, ERR_PROTOCOL);
+    } else if (memcmp(&part->holder.id, &tx->id, sizeof(tx->id)) == 0) {
+        refuse(tx, which, ERR_INVALID);
+    } else if (now >= tx->deadline_ms) {
+        refuse(tx, which, ERR_BUSY);
+    } else if (is_older(tx, &part->holder) || now >= tx->blocked_ms + TXNS_WAIT_MAX_MS) {
+        push(part);
+    } else if (tx->timer.slot == 0) {
+        retry_later(tx);
     }
 }
 
 /* ---- preparing and deciding -------------------------------------------------------------------------------------- */
 
-static void on_response(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct transaction_part *p = ctx;
-    struct transaction *j = p->transaction;
-    uint32_t which = (uint32_t)(p - j->parts);
+static void on_response(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+    struct transaction_part *part = ctx;
+    struct transaction *tx = part->transaction;
+    uint32_t which = (uint32_t)(part - tx->parts);
     (void)config;
-    CHECK(p->state == PART_SENT && j->state != TRANSACTION_ENDING);
-    request_ended(j);
-    if (r->status == ERR_BUSY) {
-        blocked(p, r);
-        advance(j);
+    CHECK(part->state == PART_SENT && tx->state != TRANSACTION_ENDING);
+    request_ended(tx);
+    if (result->status == ERR_BUSY) {
+        part_blocked(part, result);
+        advance(tx);
         return;
     }
-    keep_result(p, r);
-    p->state = status == 0 ? PART_READY : status == ERR_UNAVAILABLE ? PART_UNKNOWN : PART_REFUSED;
-    j->again = j->again || (which == 0 && status == ERR_ABORTED && r->live);
-    if (status) { /* A prepare that timed out applies nothing, so its outcome is not in doubt. */
-        refuse(j, which, which > 0 && status == ERR_UNAVAILABLE ? ERR_TIMEOUT : status);
+
+    keep_result(part, result);
+    if (status == 0) {
+        part->state = PART_READY;
+    } else if (status == ERR_UNAVAILABLE) {
+        part->state = PART_UNKNOWN;
+        /* A prepare that timed out applies nothing, so its outcome is not in doubt. */
+        refuse(tx, which, which > 0 ? ERR_TIMEOUT : ERR_UNAVAILABLE);
+    } else {
+        part->state = PART_REFUSED;
+        refuse(tx, which, status);
     }
-    advance(j);
+    if (which == 0 && status == ERR_ABORTED && result->live) {
+        tx->again = true;
+    }
+    advance(tx);
 }
 
-static void take_number(struct transaction_part *p) {
-    struct command c;
-    if (p->client == 0) {
-        groups_sequence(p->transaction->txns->params.groups, &c);
-        p->client = c.client;
-        p->seq = c.seq;
-        p->ack_below = c.ack_below;
+static void take_number(struct transaction_part *part) {
+    struct command command;
+    if (part->client == 0) {
+        groups_sequence(part->transaction->txns->params.groups, &command);
+        part->client = command.client;
+        part->seq = command.seq;
+        part->ack_below = command.ack_below;
     }
 }
 
-static void send_request(struct transaction_part *p) {
-    struct transaction *j = p->transaction;
-    CHECK(j->state == TRANSACTION_PREPARING);
-    take_number(p);
-    const struct command c = {
-        .client = p->client,
-        .seq = p->seq,
-        .ack_below = p->ack_below,
+static void send_request(struct transaction_part *part) {
+    struct transaction *tx = part->transaction;
+    CHECK(tx->state == TRANSACTION_PREPARING);
+    take_number(part);
+    const struct command command = {
+        .client = part->client,
+        .seq = part->seq,
+        .ack_below = part->ack_below,
         .kind = COMMAND_TXN_PREPARE,
-        .u.txn = {.intent = {.id = j->id, .part = p->at, .home = j->parts[0].at.position, .age_ms = j->age_ms},
-                  .command = {p->command.bytes, p->command.size}}};
-    p->state = PART_SENT;
-    request_group(j, p->at.position, &c, on_response, p);
+        .u.txn = {.intent = {.id = tx->id, .part = part->at, .home = tx->parts[0].at.position, .age_ms = tx->age_ms},
+                  .command = {part->command.bytes, part->command.size}}};
+    part->state = PART_SENT;
+    request_group(tx, part->at.position, &command, on_response, part);
 }
 
 /* Only the parts that write are listed as waiting for the decision. For a read-only part, commit and abort are the
  * same: it releases its claims. */
-static void decide(struct transaction *j) {
-    struct transaction_part *p = &j->parts[0];
+static void decide(struct transaction *tx) {
+    struct transaction_part *part = &tx->parts[0];
     struct txn_part waiting[TXN_PARTS_MAX];
     uint32_t count = 0;
     struct buf list;
-    for (uint32_t i = 1; i < j->count; i++) {
-        CHECK(j->parts[i].state == PART_READY); /* Only a fully prepared transaction may commit. */
-        if (j->parts[i].changes) {
-            waiting[count++] = j->parts[i].at;
+    for (uint32_t i = 1; i < tx->count; i++) {
+        CHECK(tx->parts[i].state == PART_READY); /* Only a fully prepared transaction may commit. */
+        if (tx->parts[i].changes) {
+            waiting[count++] = tx->parts[i].at;
         }
     }
+
     buf_init(&list, COMMAND_BYTES_MAX);
     if (count > 0) {
         txn_parts_encode(waiting, count, &list);
     }
-    j->state = TRANSACTION_DECIDING;
-    p->state = PART_SENT;
-    const struct command c = {.client = p->client,
-                              .seq = p->seq,
-                              .ack_below = p->ack_below,
-                              .kind = COMMAND_TXN_DECIDE,
-                              .u.txn = {.intent = {.id = j->id, .home = p->at.position, .age_ms = j->age_ms},
-                                        .command = {p->command.bytes, p->command.size},
-                                        .waiting = {list.bytes, list.size}}};
-    request_group(j, p->at.position, &c, on_response, p);
+    tx->state = TRANSACTION_DECIDING;
+    part->state = PART_SENT;
+    const struct command command = {.client = part->client,
+                                    .seq = part->seq,
+                                    .ack_below = part->ack_below,
+                                    .kind = COMMAND_TXN_DECIDE,
+                                    .u.txn = {.intent = {.id = tx->id, .home = part->at.position, .age_ms = tx->age_ms},
+                                              .command = {part->command.bytes, part->command.size},
+                                              .waiting = {list.bytes, list.size}}};
+    request_group(tx, part->at.position, &command, on_response, part);
     buf_release(&list);
 }
 
 /* ---- resolving --------------------------------------------------------------------------------------------------- */
 
-static void over(struct transaction *j) {
-    struct groups *g = j->txns->params.groups;
-    CHECK(j->waiting == 0);
-    for (uint32_t i = 0; i < j->count; i++) {
-        if (j->parts[i].client != 0) {
-            groups_sequence_done(g, j->parts[i].seq);
-            j->parts[i].client = 0;
+static void finish_attempt(struct transaction *tx) {
+    struct groups *g = tx->txns->params.groups;
+    CHECK(tx->waiting == 0);
+    for (uint32_t i = 0; i < tx->count; i++) {
+        if (tx->parts[i].client != 0) {
+            groups_sequence_done(g, tx->parts[i].seq);
+            tx->parts[i].client = 0;
         }
     }
-    if (j->again && now_of(j) < j->deadline_ms) {
-        look_again(j);
+    if (tx->again && now_of(tx) < tx->deadline_ms) {
+        retry_later(tx);
         return;
     }
-    j->status = j->again ? ERR_BUSY : j->status;
-    report(j);
-    transaction_free(j);
+    if (tx->again) {
+        tx->status = ERR_BUSY;
+    }
+    report(tx);
+    transaction_free(tx);
 }
 
-static void forgotten(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct transaction *j = ctx;
+static void decision_forgotten(void *ctx, int status, const struct raft_config *config,
+                               const struct command_result *result) {
+    struct transaction *tx = ctx;
     (void)status; /* On failure, the group's leader deletes the decision (recovery.c). */
     (void)config;
-    (void)r;
-    request_ended(j);
-    over(j);
+    (void)result;
+    request_ended(tx);
+    finish_attempt(tx);
 }
 
-static void ended(struct transaction *j) {
+static void parts_resolved(struct transaction *tx) {
     bool waited = false;
-    for (uint32_t i = 1; i < j->count; i++) {
-        waited = waited || j->parts[i].changes;
-    }
-    if (!j->commits || !waited || j->unsure) {
-        over(j);
-        return;
-    }
-    const struct command c = {.kind = COMMAND_TXN_FORGET,
-                              .u.txn.intent = {.id = j->id, .home = j->parts[0].at.position}};
-    report(j);
-    request_group(j, c.u.txn.intent.home, &c, forgotten, j);
-}
-
-static void resolved(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct transaction_part *p = ctx;
-    struct transaction *j = p->transaction;
-    (void)config;
-    CHECK(j->state == TRANSACTION_ENDING);
-    request_ended(j);
-    j->unsure = j->unsure || status != 0;
-    if (status == 0 && r->live) {
-        keep_result(p, r);
-    }
-    if (j->waiting == 0) {
-        ended(j);
-    }
-}
-
-static void end(struct transaction *j) {
-    CHECK(j->state != TRANSACTION_ENDING && j->waiting == 0);
-    j->state = TRANSACTION_ENDING;
-    timer_stop(j->txns->params.timers, &j->timer);
-    if (!j->commits && !j->again) {
-        report(j);
-    }
-    for (uint32_t i = 1; i < j->count; i++) {
-        const struct transaction_part *p = &j->parts[i];
-        const struct command c = {.kind = COMMAND_TXN_RESOLVE,
-                                  .u.txn = {.intent = {.id = j->id, .part = p->at}, .commits = j->commits}};
-        if (p->state == PART_READY || p->state == PART_UNKNOWN) {
-            request_group(j, p->at.position, &c, resolved, &j->parts[i]);
+    for (uint32_t i = 1; i < tx->count; i++) {
+        if (tx->parts[i].changes) {
+            waited = true;
         }
     }
-    if (j->waiting == 0) {
-        ended(j);
+    if (!tx->commits || !waited || tx->unsure) {
+        finish_attempt(tx);
+        return;
+    }
+    const struct command command = {.kind = COMMAND_TXN_FORGET,
+                                    .u.txn.intent = {.id = tx->id, .home = tx->parts[0].at.position}};
+    report(tx);
+    request_group(tx, command.u.txn.intent.home, &command, decision_forgotten, tx);
+}
+
+static void part_resolved(void *ctx, int status, const struct raft_config *config,
+                          const struct command_result *result) {
+    struct transaction_part *part = ctx;
+    struct transaction *tx = part->transaction;
+    (void)config;
+    CHECK(tx->state == TRANSACTION_ENDING);
+    request_ended(tx);
+    if (status != 0) {
+        tx->unsure = true;
+    }
+    if (status == 0 && result->live) {
+        keep_result(part, result);
+    }
+    if (tx->waiting == 0) {
+        parts_resolved(tx);
+    }
+}
+
+static void end(struct transaction *tx) {
+    CHECK(tx->state != TRANSACTION_ENDING && tx->waiting == 0);
+    tx->state = TRANSACTION_ENDING;
+    timer_stop(tx->txns->params.timers, &tx->timer);
+    if (!tx->commits && !tx->again) {
+        report(tx);
+    }
+    for (uint32_t i = 1; i < tx->count; i++) {
+        const struct transaction_part *part = &tx->parts[i];
+        const struct command command = {.kind = COMMAND_TXN_RESOLVE,
+                                        .u.txn = {.intent = {.id = tx->id, .part = part->at}, .commits = tx->commits}};
+        if (part->state == PART_READY || part->state == PART_UNKNOWN) {
+            request_group(tx, part->at.position, &command, part_resolved, &tx->parts[i]);
+        }
+    }
+    if (tx->waiting == 0) {
+        parts_resolved(tx);
     }
 }
 
 /* Ends with an unknown outcome. Recovery (recovery.c) or a blocked transaction resolves the intents. */
-static void give_up(struct transaction *j) {
-    j->again = false;
-    over(j);
+static void give_up(struct transaction *tx) {
+    tx->again = false;
+    finish_attempt(tx);
 }
 
-static void withdrawn(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct transaction *j = ctx;
+static void decision_withdrawn(void *ctx, int status, const struct raft_config *config,
+                               const struct command_result *result) {
+    struct transaction *tx = ctx;
     (void)config;
-    CHECK(j->state == TRANSACTION_DECIDING);
-    request_ended(j);
-    j->parts[0].state = status ? PART_UNKNOWN : PART_REFUSED;
-    j->commits = status == 0 && r->live;
-    j->status = status || r->live ? ERR_UNAVAILABLE : j->status;
+    CHECK(tx->state == TRANSACTION_DECIDING);
+    request_ended(tx);
     if (status) {
-        give_up(j);
-    } else {
-        end(j);
+        tx->parts[0].state = PART_UNKNOWN;
+        tx->commits = false;
+        tx->status = ERR_UNAVAILABLE;
+        give_up(tx);
+        return;
     }
+
+    tx->parts[0].state = PART_REFUSED;
+    tx->commits = result->live;
+    if (tx->commits) {
+        tx->status = ERR_UNAVAILABLE;
+    }
+    end(tx);
 }
 
 /* Abandons a deciding command that was blocked. A duplicate of it could still be applied, so the coordinator pushes its
  * own transaction. That either aborts it, or reveals that it has committed. */
-static void withdraw(struct transaction *j) {
-    const struct command c = {.kind = COMMAND_TXN_PUSH, .u.txn.intent = {.id = j->id, .home = j->parts[0].at.position}};
-    request_group(j, c.u.txn.intent.home, &c, withdrawn, j);
+static void withdraw(struct transaction *tx) {
+    const struct command command = {.kind = COMMAND_TXN_PUSH,
+                                    .u.txn.intent = {.id = tx->id, .home = tx->parts[0].at.position}};
+    request_group(tx, command.u.txn.intent.home, &command, decision_withdrawn, tx);
 }
 
-static void fail(struct transaction *j) {
-    if (j->parts[0].state == PART_UNKNOWN) {
-        give_up(j);
-    } else if (j->state == TRANSACTION_DECIDING && j->parts[0].state != PART_REFUSED) {
-        withdraw(j);
+static void fail(struct transaction *tx) {
+    if (tx->parts[0].state == PART_UNKNOWN) {
+        give_up(tx);
+    } else if (tx->state == TRANSACTION_DECIDING && tx->parts[0].state != PART_REFUSED) {
+        withdraw(tx);
     } else {
-        end(j);
+        end(tx);
     }
 }
 
-static void advance(struct transaction *j) {
+static void advance(struct transaction *tx) {
     uint32_t ready = 0;
-    if (j->status && j->waiting == 0) {
-        fail(j);
+    if (tx->status && tx->waiting == 0) {
+        fail(tx);
         return;
     }
-    for (uint32_t i = 1; i < j->count && !j->status; i++) {
-        if (j->parts[i].state == PART_NEW) {
-            send_request(&j->parts[i]);
+
+    for (uint32_t i = 1; i < tx->count && !tx->status; i++) {
+        if (tx->parts[i].state == PART_NEW) {
+            send_request(&tx->parts[i]);
         }
-        ready += j->parts[i].state == PART_READY;
+        if (tx->parts[i].state == PART_READY) {
+            ready++;
+        }
     }
-    if (j->status || ready + 1 < j->count) {
+    if (tx->status || ready + 1 < tx->count) {
         return;
     }
-    if (j->parts[0].state == PART_NEW) {
-        decide(j);
-    } else if (j->parts[0].state == PART_READY) {
-        j->commits = true;
-        j->txns->params.metrics->txns_decided++;
-        end(j);
+    if (tx->parts[0].state == PART_NEW) {
+        decide(tx);
+    } else if (tx->parts[0].state == PART_READY) {
+        tx->commits = true;
+        tx->txns->params.metrics->txns_decided++;
+        end(tx);
     }
 }
 
 /* ---- starting, and public functions ------------------------------------------------------------------------------ */
 
-static void begin(struct transaction *j) {
-    CHECK(j->waiting == 0 && j->parts[0].client == 0); /* Each attempt has a new id. */
-    j->state = TRANSACTION_PREPARING;
-    j->again = j->commits = j->unsure = false;
-    j->status = 0;
-    j->blocked_ms = 0;
-    for (uint32_t i = 0; i < j->count; i++) {
-        j->parts[i].state = PART_NEW;
-        j->parts[i].result = (struct command_result){0};
-        buf_clear(&j->parts[i].response);
+static void begin(struct transaction *tx) {
+    CHECK(tx->waiting == 0 && tx->parts[0].client == 0); /* Each attempt has a new id. */
+    tx->state = TRANSACTION_PREPARING;
+    tx->again = tx->commits = tx->unsure = false;
+    tx->status = 0;
+    tx->blocked_ms = 0;
+    for (uint32_t i = 0; i < tx->count; i++) {
+        tx->parts[i].state = PART_NEW;
+        tx->parts[i].result = (struct command_result){0};
+        buf_clear(&tx->parts[i].response);
     }
-    take_number(&j->parts[0]);
-    j->id = (struct txn_id){j->parts[0].client, j->parts[0].seq};
-    advance(j);
+    take_number(&tx->parts[0]);
+    tx->id = (struct txn_id){tx->parts[0].client, tx->parts[0].seq};
+    advance(tx);
 }
 
-static bool take_part(struct transaction *j, uint32_t number, const struct command *c) {
-    struct transaction_part *p = &j->parts[number];
-    p->transaction = j;
-    p->at.number = number;
-    buf_init(&p->command, COMMAND_BYTES_MAX);
-    buf_init(&p->response, COMMAND_BYTES_MAX);
-    command_encode(c, &p->command);
-    j->txns->held += p->command.size;
-    return txn_part_of(c, &p->at.position, &p->changes) && p->command.error == 0;
+static bool take_part(struct transaction *tx, uint32_t number, const struct command *command) {
+    struct transaction_part *part = &tx->parts[number];
+    part->transaction = tx;
+    part->at.number = number;
+    buf_init(&part->command, COMMAND_BYTES_MAX);
+    buf_init(&part->response, COMMAND_BYTES_MAX);
+    command_encode(command, &part->command);
+    tx->txns->held += part->command.size;
+    return txn_part_of(command, &part->at.position, &part->changes) && part->command.error == 0;
 }
 
-static void refused(struct timer *t) {
-    struct transaction *j = CONTAINER(t, struct transaction, timer);
-    report(j);
-    transaction_free(j);
+static void refusal_fire(struct timer *timer) {
+    struct transaction *tx = CONTAINER(timer, struct transaction, timer);
+    report(tx);
+    transaction_free(tx);
 }
 
-int txns_commit(struct txns *t, const struct command *commands, uint32_t count, txns_cb *done, void *ctx) {
+int txns_commit(struct txns *txns, const struct command *commands, uint32_t count, txns_cb *done, void *ctx) {
     CHECK(count > 0 && count <= TXN_PARTS_MAX);
-    struct transaction *j = calloc(1, sizeof(*j) + count * sizeof(j->parts[0]));
+    struct transaction *tx = calloc(1, sizeof(*tx) + count * sizeof(tx->parts[0]));
     struct command_result *results = calloc(count, sizeof(*results));
-    if (!j || !results) {
-        free(j);
+    if (!tx || !results) {
+        free(tx);
         free(results);
         return ERR_NOMEM;
     }
-    j->results = results;
-    j->txns = t;
-    j->count = count;
-    j->done = done;
-    j->ctx = ctx;
-    j->age_ms = clock_wall_ms(t->params.clock);
-    j->deadline_ms = now_of(j) + TXNS_TIMEOUT_MS;
-    j->pause_ms = LOOK_AGAIN_MS;
-    j->timer.fire = transaction_fire;
-    TAILQ_INSERT_TAIL(&t->transactions, j, link);
+
+    tx->results = results;
+    tx->txns = txns;
+    tx->count = count;
+    tx->done = done;
+    tx->ctx = ctx;
+    tx->age_ms = clock_wall_ms(txns->params.clock);
+    tx->deadline_ms = now_of(tx) + TXNS_TIMEOUT_MS;
+    tx->pause_ms = LOOK_AGAIN_MS;
+    tx->timer.fire = transaction_fire;
+    TAILQ_INSERT_TAIL(&txns->transactions, tx, link);
     for (uint32_t i = 0; i < count; i++) {
-        if (!take_part(j, i, &commands[i])) {
-            refuse(j, i, j->parts[i].command.error == ERR_NOMEM ? ERR_NOMEM : ERR_TOO_LARGE);
+        if (!take_part(tx, i, &commands[i])) {
+            refuse(tx, i, tx->parts[i].command.error == ERR_NOMEM ? ERR_NOMEM : ERR_TOO_LARGE);
         }
     }
-    if (t->held > HELD_MAX) {
-        refuse(j, 0, ERR_BUSY);
+    if (txns->held > HELD_MAX) {
+        refuse(tx, 0, ERR_BUSY);
     }
-    if (j->status) {
-        j->timer.fire = refused;
-        timer_start(t->params.timers, &j->timer, now_of(j));
+    if (tx->status) {
+        tx->timer.fire = refusal_fire;
+        timer_start(txns->params.timers, &tx->timer, now_of(tx));
     } else {
-        begin(j);
+        begin(tx);
     }
     return 0;
 }
 
-void txns_cancel_callbacks(struct txns *t, const void *ctx) {
-    struct transaction *j;
-    TAILQ_FOREACH(j, &t->transactions, link) {
-        if (j->ctx == ctx) {
-            j->done = NULL;
+void txns_cancel_callbacks(struct txns *txns, const void *ctx) {
+    struct transaction *tx;
+    TAILQ_FOREACH(tx, &txns->transactions, link) {
+        if (tx->ctx == ctx) {
+            tx->done = NULL;
         }
     }
 }
 
-void txns_applied(struct txns *t, uint32_t group, const struct machine_effect *effects, size_t count) {
+void txns_applied(struct txns *txns, uint32_t group, const struct machine_effect *effects, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (effects[i].kind == EFFECT_TXN) {
-            leader_task_due(t->txn_recovery, group);
+            leader_task_due(txns->txn_recovery, group);
             return;
         }
     }
 }
 
-void txns_leader(struct txns *t, uint32_t group, bool leading) {
+void txns_leader(struct txns *txns, uint32_t group, bool leading) {
     if (leading && group != GROUPS_ROOT) {
-        leader_task_due(t->txn_recovery, group);
+        leader_task_due(txns->txn_recovery, group);
     }
 }
 
 int txns_new(const struct txns_params *params, struct txns **ret_txns) {
-    struct txns *t = calloc(1, sizeof(*t));
-    if (!t) {
+    struct txns *txns = calloc(1, sizeof(*txns));
+    if (!txns) {
         return ERR_NOMEM;
     }
-    t->params = *params;
-    TAILQ_INIT(&t->transactions);
-    int rc = recovery_new(t);
+    txns->params = *params;
+    TAILQ_INIT(&txns->transactions);
+    int rc = recovery_new(txns);
     if (rc) {
-        txns_free(t);
+        txns_free(txns);
         return rc;
     }
-    *ret_txns = t;
+    *ret_txns = txns;
     return 0;
 }
 
-void txns_free(struct txns *t) {
-    while (t && !TAILQ_EMPTY(&t->transactions)) {
-        transaction_free(TAILQ_FIRST(&t->transactions));
+void txns_free(struct txns *txns) {
+    if (!txns) {
+        return;
     }
-    if (t) {
-        leader_task_free(t->txn_recovery);
-        free(t);
+    while (!TAILQ_EMPTY(&txns->transactions)) {
+        transaction_free(TAILQ_FIRST(&txns->transactions));
     }
+    leader_task_free(txns->txn_recovery);
+    free(txns);
 }
 
-void txns_stop(struct txns *t) {
-    t->stopped = true;
+void txns_stop(struct txns *txns) {
+    txns->stopped = true;
 }

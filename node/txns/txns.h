@@ -18,12 +18,12 @@ struct txns_params {
 };
 
 int txns_new(const struct txns_params *params, struct txns **ret_txns); /* ERR_NOMEM */
-void txns_free(struct txns *t);                                         /* Call before groups_free. Accepts NULL. */
-void txns_stop(struct txns *t);
+void txns_free(struct txns *txns);                                      /* Call before groups_free. Accepts NULL. */
+void txns_stop(struct txns *txns);
 
 /* Handlers for the groups' hooks. */
-void txns_applied(struct txns *t, uint32_t group, const struct machine_effect *effects, size_t count);
-void txns_leader(struct txns *t, uint32_t group, bool leading);
+void txns_applied(struct txns *txns, uint32_t group, const struct machine_effect *effects, size_t count);
+void txns_leader(struct txns *txns, uint32_t group, bool leading);
 
 /* `status` is 0 if all commands were applied. ERR_UNAVAILABLE means that the outcome is unknown: all of them may have
  * been applied, or may yet be. ERR_UNSURE means that all were, but there was no memory for their results. Any other
@@ -35,8 +35,8 @@ typedef void txns_cb(void *ctx, int status, uint32_t which, const struct command
 /* Runs a transaction. The first command decides, so it should be the one whose result depends on when it is applied.
  * Every command must be eligible (txn_part_of). If one uses a key that another writes, the result is ERR_INVALID. The
  * commands' data is copied. Returns 0, or ERR_NOMEM without calling `done`. */
-int txns_commit(struct txns *t, const struct command *commands, uint32_t count, txns_cb *done, void *ctx);
+int txns_commit(struct txns *txns, const struct command *commands, uint32_t count, txns_cb *done, void *ctx);
 /* Cancels the callbacks with this `ctx`. The transactions continue. */
-void txns_cancel_callbacks(struct txns *t, const void *ctx);
+void txns_cancel_callbacks(struct txns *txns, const void *ctx);
 
 #endif

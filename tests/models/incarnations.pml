@@ -93,7 +93,7 @@ proctype session(byte d; byte p) {
         disk[d].at.record = known[p].record + CLEAN_STEP;
         start(d, known[p].number + CLEAN_STEP, true)
     }
-    :: d_step { /* one_message: the vote is durable before it is sent. */
+    :: d_step { /* deliver_message: the vote is durable before it is sent. */
         ACTIVE(d) && disk[d].vote == NOBODY ->
         disk[d].vote = p;
         disk[d].at.record++

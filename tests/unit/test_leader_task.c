@@ -136,7 +136,7 @@ static void on_result(void *ctx, struct leader_task_item *i, const struct comman
 }
 
 static void begin(struct task_world *w, uint64_t every_ms) {
-    *w = (struct task_world){.leader.leading = true};
+    *w = (struct task_world){.leader.role = REPLICA_LEADER};
     now_ms = 1;
     page_count = command_count = 0;
     timers_init(&w->timers, NULL, NULL);
@@ -258,7 +258,7 @@ static void it_ends_with_the_leadership(void **state) {
     leader_task_due(w.task, 1);
     pass(&w, EVERY_MS);
     response_page(2, true);
-    w.leader.leading = false;
+    w.leader.role = REPLICA_FOLLOWER;
     response_commands(2); /* their next commands are not proposed */
     pass(&w, PAUSE_MS);
     assert_int_equal(page_count, 0);

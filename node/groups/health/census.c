@@ -1,50 +1,62 @@
 /* Reports where replicas are: which locally led groups still depend on a member, and how many copies each arc has. */
+#include "crypto/minmax.h"
 #include "node/groups/internal.h"
 #include "node/wire/telemetry.h"
 
-static bool holds_any(const struct groups *g, const struct raft_config *c, struct member_domain about) {
-    bool holds = false;
-    for (uint32_t i = 0; i < c->count; i++) {
-        holds = holds || members_in_domain(g->members, about, c->replicas[i].node);
+static bool holds_any(const struct groups *g, const struct raft_config *config, struct member_domain about) {
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (members_in_domain(g->members, about, config->replicas[i].node)) {
+            return true;
+        }
     }
-    return holds;
+    return false;
 }
 
 /* Checks both the effective configuration, which may be uncommitted, and the committed one. */
-static bool names(const struct replica *r, struct member_domain about) {
+static bool depends_on(const struct replica *r, struct member_domain about) {
     return holds_any(r->groups, raft_config(r->raft), about) ||
            holds_any(r->groups, raft_config_committed(r->raft), about);
 }
 
 /* Returns whether the move is blocked: every reachable node of the placement already votes, but another is
  * unreachable. */
-static bool stuck(const struct replica *r) {
-    const struct raft_config *c = raft_config(r->raft);
+static bool is_stuck(const struct replica *r) {
+    const struct raft_config *config = raft_config(r->raft);
     const uint32_t *goal;
     unsigned count = groups_placed(r->groups, r->group, &goal);
     bool dead = false;
     for (unsigned i = 0; i < count; i++) {
-        const struct raft_replica *row = raft_config_find_node(c, goal[i]);
+        const struct raft_replica *row = raft_config_find_node(config, goal[i]);
         bool alive = peers_alive(r->groups->params.peers, goal[i]);
         if (alive && !(row && (row->flags & RAFT_VOTER))) {
             return false;
         }
-        dead = dead || !alive;
+        if (!alive) {
+            dead = true;
+        }
     }
     return dead;
 }
 
 static void count_group(const struct replica *r, struct member_domain about, struct census *out) {
     const struct groups *g = r->groups;
-    const struct raft_config *c = raft_config(r->raft);
-    if (!names(r, about)) {
+    const struct raft_config *config = raft_config(r->raft);
+    if (!depends_on(r, about)) {
         return;
     }
+
     out->named++;
-    out->stuck += stuck(r);
-    out->unreadable += !coded_readable_without(r, about);
-    out->halting += !reconcile_goes_on(r, about);
-    if (groups_majority_reachable(g, c, RAFT_VOTER, about) && groups_majority_reachable(g, c, RAFT_VOTER_OLD, about)) {
+    if (is_stuck(r)) {
+        out->stuck++;
+    }
+    if (!coded_readable_without(r, about)) {
+        out->unreadable++;
+    }
+    if (!reconcile_goes_on(r, about)) {
+        out->halting++;
+    }
+    if (groups_majority_reachable(g, config, RAFT_VOTER, about) &&
+        groups_majority_reachable(g, config, RAFT_VOTER_OLD, about)) {
         return;
     }
     out->stranded++;
@@ -54,8 +66,11 @@ static void count_group(const struct replica *r, struct member_domain about, str
 }
 
 void groups_census(const struct groups *g, struct member_domain about, struct buf *space, struct census *out) {
-    *out = (struct census){.epoch = g->members ? members_epoch(g->members) : 0,
-                           .heard = peers_alive_first_hand(g->params.peers, about.node)};
+    *out = (struct census){.heard = peers_alive_first_hand(g->params.peers, about.node)};
+    if (g->members) {
+        out->epoch = members_epoch(g->members);
+    }
+
     size_t size = g->count / 8 + 1;
     uint8_t *led = buf_extend(space, size);
     if (!led) {
@@ -64,12 +79,12 @@ void groups_census(const struct groups *g, struct member_domain about, struct bu
     memset(led, 0, size);
     for (uint32_t i = 0; i < g->count; i++) {
         const struct replica *r = g->replicas[i];
-        struct raft_status st;
-        if (!r || !r->leading) {
+        struct raft_status status;
+        if (!replica_is_leader(r)) {
             continue;
         }
-        raft_status(r->raft, &st);
-        if (st.own_term_committed) { /* Until then, the leader's configuration may be rolled back. */
+        raft_status(r->raft, &status);
+        if (status.own_term_committed) { /* Until then, the leader's configuration may be rolled back. */
             led[i / 8] |= (uint8_t)(1u << (i % 8));
             count_group(r, about, out);
         }
@@ -79,8 +94,11 @@ void groups_census(const struct groups *g, struct member_domain about, struct bu
 }
 
 static bool is_whole(const struct groups *g, uint32_t group, uint32_t node) {
-    const struct replica *r = node == g->self ? g->replicas[group] : NULL;
-    return (!r || r->missing == RAFT_INTACT) && !missing_chunks_at(g, node, group);
+    const struct replica *r = g->replicas[group];
+    if (node == g->self && r && r->missing != RAFT_INTACT) {
+        return false;
+    }
+    return !missing_chunks_at(g, node, group);
 }
 
 void groups_count_copies(const struct groups *g, struct groups_node *nodes, uint32_t size, uint32_t *copies,
@@ -92,11 +110,13 @@ void groups_count_copies(const struct groups *g, struct groups_node *nodes, uint
             uint32_t node = route->nodes[k];
             if (node < size) {
                 nodes[node].replicas++;
-                whole += i != GROUPS_ROOT && nodes[node].readable && is_whole(g, i, node);
+                if (i != GROUPS_ROOT && nodes[node].readable && is_whole(g, i, node)) {
+                    whole++;
+                }
             }
         }
         if (i != GROUPS_ROOT && route->count > 0) {
-            copies[whole < most ? whole : most]++;
+            copies[MIN(whole, most)]++;
         }
     }
 }
@@ -106,15 +126,20 @@ void groups_view_arc(const struct groups *g, uint32_t arc, const struct groups_n
     const struct route *route = routes_get(g->routes, arc + 1);
     *out = (struct arc_view){.count = route->count};
     for (uint8_t k = 0; k < route->count; k++) {
-        const uint32_t node = out->nodes[k] = route->nodes[k];
+        const uint32_t node = route->nodes[k];
+        out->nodes[k] = node;
         if (node < size && nodes[node].readable) {
             out->readable++;
-            out->copies += is_whole(g, arc + 1, node);
-            out->leader = node == route->leader ? node : out->leader;
+            if (is_whole(g, arc + 1, node)) {
+                out->copies++;
+            }
+            if (node == route->leader) {
+                out->leader = node;
+            }
         }
     }
 }
 
 uint32_t groups_leading(const struct groups *g) {
-    return g->running ? g->led : 0;
+    return g->running ? g->health.led : 0;
 }

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/groups/internal.h"
 #include "node/groups/placement/slots.h"
 #include "node/machine/files/marks.h"
@@ -14,25 +15,30 @@
 
 static const struct mark_counts *marks_of(const struct replica *r) {
     static const struct mark_counts none;
-    return r->groups->marks ? &r->groups->marks[r->group] : &none;
+    if (r->groups->marks.counts) {
+        return &r->groups->marks.counts[r->group];
+    }
+    return &none;
 }
 
 static void keep_marks(struct groups *g, uint32_t group, const struct mark_counts *counts) {
-    if (!g->marks && mark_counts_k_max(counts) > 0) {
-        g->marks = calloc(g->count, sizeof(*g->marks));
-        CHECK(g->marks);
+    if (!g->marks.counts && mark_counts_k_max(counts) > 0) {
+        g->marks.counts = calloc(g->count, sizeof(*g->marks.counts));
+        CHECK(g->marks.counts);
     }
-    if (g->marks) {
-        g->marks[group] = *counts;
+    if (g->marks.counts) {
+        g->marks.counts[group] = *counts;
     }
 }
 
 void coded_note_effects(struct replica *r, const struct machine_effects *effects) {
-    bool has_marks = mark_counts_k_max(marks_of(r)) > 0 || r->groups->marks_reading == r->group;
+    bool has_marks = mark_counts_k_max(marks_of(r)) > 0 || r->groups->marks.reading == r->group;
     for (size_t i = 0; i < effects->count && r->marks_fresh; i++) {
         enum machine_effect_kind kind = effects->items[i].kind;
-        r->marks_fresh = kind != EFFECT_CHUNK_MARKED && kind != EFFECT_CHUNK_UNMARKED &&
-                         (kind != EFFECT_CHUNK_DROPPED || !has_marks);
+        bool changes_mark = kind == EFFECT_CHUNK_MARKED || kind == EFFECT_CHUNK_UNMARKED;
+        if (changes_mark || (kind == EFFECT_CHUNK_DROPPED && has_marks)) {
+            r->marks_fresh = false;
+        }
     }
 }
 
@@ -40,7 +46,7 @@ static void read_next(struct groups *g, uint32_t after);
 
 static void marks_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct groups *g = ctx;
-    uint32_t group = g->marks_reading;
+    uint32_t group = g->marks.reading;
     struct replica *r = g->replicas[group];
     struct mark_counts counts;
     (void)config;
@@ -54,12 +60,12 @@ static void marks_read(void *ctx, int status, const struct raft_config *config, 
 }
 
 static void read_next(struct groups *g, uint32_t after) {
-    g->marks_reading = GROUPS_ROOT;
+    g->marks.reading = GROUPS_ROOT;
     for (uint32_t group = after + 1; group < g->count; group++) {
         struct replica *r = g->replicas[group];
         if (r && !r->marks_fresh && r->missing == RAFT_INTACT) {
             r->marks_fresh = true;
-            g->marks_reading = group;
+            g->marks.reading = group;
             groups_query_local(g, group, &(const struct query){.kind = QUERY_MARKS}, marks_read, g);
             return;
         }
@@ -67,7 +73,7 @@ static void read_next(struct groups *g, uint32_t after) {
 }
 
 void coded_refresh(struct groups *g) {
-    if (g->marks_reading == GROUPS_ROOT && peers_has_feature(g->params.peers, FEATURE_CODED_CHUNKS)) {
+    if (g->marks.reading == GROUPS_ROOT && peers_has_feature(g->params.peers, FEATURE_CODED_CHUNKS)) {
         read_next(g, GROUPS_ROOT);
     }
 }
@@ -79,21 +85,31 @@ bool groups_has_marks(const struct groups *g, uint32_t group) {
 
 /* ---- counting shards --------------------------------------------------------------------------------------------- */
 
+static bool disk_is_readable(enum disk_state disk) {
+    return disk == DISK_WORKS || disk == DISK_FULL;
+}
+
 static bool is_readable(const struct groups *g, uint32_t node) {
-    const struct peer_ping *ping = node == g->self ? NULL : peers_last_ping(g->params.peers, node);
-    uint8_t disk = ping ? ping->disk : groups_disk_state(g);
-    return (ping || node == g->self) && (disk == DISK_WORKS || disk == DISK_FULL);
+    if (node == g->self) {
+        return disk_is_readable(groups_disk_state(g));
+    }
+    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
+    return ping && disk_is_readable(ping->disk);
 }
 
 /* Counts the readable voters that have a copy or their own shard of every chunk. */
 static uint32_t count_complete(const struct replica *r, struct member_domain without) {
-    const struct raft_config *c = raft_config(r->raft);
+    const struct raft_config *config = raft_config(r->raft);
     uint32_t count = 0;
-    for (uint32_t i = 0; i < c->count; i++) {
-        const struct raft_replica *row = &c->replicas[i];
-        count += (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0 &&
-                 !members_in_domain(r->groups->members, without, row->node) && is_readable(r->groups, row->node) &&
-                 !missing_chunks_at(r->groups, row->node, r->group);
+    for (uint32_t i = 0; i < config->count; i++) {
+        const struct raft_replica *row = &config->replicas[i];
+        if (!(row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) ||
+            members_in_domain(r->groups->members, without, row->node)) {
+            continue;
+        }
+        if (is_readable(r->groups, row->node) && !missing_chunks_at(r->groups, row->node, r->group)) {
+            count++;
+        }
     }
     return count;
 }
@@ -101,9 +117,11 @@ static uint32_t count_complete(const struct replica *r, struct member_domain wit
 /* An arc that is being decoded has shards but no marks. Its replicas lack chunks until they have full copies, and one
  * complete replica is enough. */
 bool coded_readable_without(const struct replica *r, struct member_domain without) {
+    if (r->group == GROUPS_ROOT || !groups_has_feature(r->groups, FEATURE_CODED_CHUNKS)) {
+        return true;
+    }
     uint32_t k = mark_counts_k_max(marks_of(r));
-    return r->group == GROUPS_ROOT || !peers_has_feature(r->groups->params.peers, FEATURE_CODED_CHUNKS) ||
-           count_complete(r, without) >= (k > 0 ? k : 1);
+    return count_complete(r, without) >= MAX(k, 1);
 }
 
 static void summarize_arc(const struct replica *r, struct coded_summary *out) {
@@ -112,17 +130,23 @@ static void summarize_arc(const struct replica *r, struct coded_summary *out) {
     for (unsigned k = SHARD_K_MIN; k <= SHARD_K_MAX; k++) {
         out->chunks += marks_of(r)->chunks[k];
         out->bytes += marks_of(r)->bytes[k];
-        out->outdated += k != placed_k ? marks_of(r)->chunks[k] : 0;
+        if (k != placed_k) {
+            out->outdated += marks_of(r)->chunks[k];
+        }
     }
-    out->arcs_at_k += complete == needed;
-    out->arcs_below_k += complete < needed;
+    if (complete == needed) {
+        out->arcs_at_k++;
+    }
+    if (complete < needed) {
+        out->arcs_below_k++;
+    }
 }
 
 void groups_coded_summary(const struct groups *g, struct coded_summary *out) {
     *out = (struct coded_summary){0};
     for (uint32_t group = GROUPS_ROOT + 1; g->running && group < g->count; group++) {
         const struct replica *r = g->replicas[group];
-        if (r && r->leading && mark_counts_k_max(marks_of(r)) > 0) {
+        if (replica_is_leader(r) && mark_counts_k_max(marks_of(r)) > 0) {
             summarize_arc(r, out);
         }
     }
@@ -134,15 +158,18 @@ void groups_coded_forecast(const struct groups *g, uint32_t replicas, struct cod
     uint64_t local = 0;
     for (uint32_t group = GROUPS_ROOT + 1; group < g->count; group++) {
         const struct replica *r = g->replicas[group];
-        local += r != NULL;
-        for (unsigned k = SHARD_K_MIN; r && k <= SHARD_K_MAX; k++) {
+        if (!r) {
+            continue;
+        }
+        local++;
+        for (unsigned k = SHARD_K_MIN; k <= SHARD_K_MAX; k++) {
             uint64_t bytes = marks_of(r)->bytes[k];
             sum.bytes_now += bytes / k;
             sum.bytes_peak += k == new_k ? bytes / k : bytes;
             sum.bytes_after += new_k > 0 ? bytes / new_k : bytes;
         }
     }
-    local = local > 0 ? local : 1;
+    local = MAX(local, 1);
     *out = (struct coded_forecast){sum.bytes_now / local, sum.bytes_peak / local, sum.bytes_after / local};
 }
 
@@ -159,57 +186,82 @@ static uint64_t decoding_growth(const struct groups *g) {
     return growth;
 }
 
+static uint64_t space_below_limit(const struct member *member, uint64_t used, enum disk_state disk) {
+    const uint64_t limit = member->capacity - member->capacity / SPARE_PARTS;
+    if (used >= limit || disk == DISK_FULL) {
+        return 0;
+    }
+    return limit - used;
+}
+
 /* The bytes by which decoding may grow the node. An unreachable node decodes nothing, so it has no limit. */
 static uint64_t space_of(const struct groups *g, uint32_t node) {
-    const struct member *m = members_find(g->members, node);
-    const struct peer_ping *ping = node == g->self ? NULL : peers_last_ping(g->params.peers, node);
-    if (!m || (node != g->self && (!ping || !peers_alive(g->params.peers, node)))) {
+    const struct member *member = members_find(g->members, node);
+    if (!member) {
         return UINT64_MAX;
     }
-    const uint64_t used = ping ? ping->used : disk_used_bytes(g->params.disk);
-    const uint64_t limit = m->capacity - m->capacity / SPARE_PARTS;
-    const bool is_full = (ping ? ping->disk : groups_disk_state(g)) == DISK_FULL;
-    return used < limit && !is_full ? limit - used : 0;
+    if (node == g->self) {
+        return space_below_limit(member, disk_used_bytes(g->params.disk), groups_disk_state(g));
+    }
+    const struct peer_ping *ping = peers_last_ping(g->params.peers, node);
+    if (!ping || !peers_alive(g->params.peers, node)) {
+        return UINT64_MAX;
+    }
+    return space_below_limit(member, ping->used, ping->disk);
 }
 
 bool groups_decoding_fits(const struct groups *g, uint32_t group) {
     CHECK(group < g->count);
-    const struct raft_config *c = g->replicas[group] ? raft_config(g->replicas[group]->raft) : NULL;
+    const struct replica *r = g->replicas[group];
     const uint64_t growth = decoding_growth(g);
-    bool fits = c && disk_has_space(g->params.disk, DISK_CHUNKS, growth);
-    for (uint32_t i = 0; fits && i < c->count; i++) {
-        fits = !(c->replicas[i].flags & RAFT_VOTER) || growth <= space_of(g, c->replicas[i].node);
+    if (!r || !disk_has_space(g->params.disk, DISK_CHUNKS, growth)) {
+        return false;
     }
-    return fits;
+    const struct raft_config *config = raft_config(r->raft);
+    for (uint32_t i = 0; i < config->count; i++) {
+        if ((config->replicas[i].flags & RAFT_VOTER) && growth > space_of(g, config->replicas[i].node)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Keys are hashed, so this node's arcs are representative, and each holds an equal part of the bucket. */
 static uint64_t arc_growth(const struct groups *g, uint64_t bucket_bytes) {
     struct coded_forecast all;
     groups_coded_forecast(g, 1, &all);
-    const uint64_t part = bucket_bytes / (g->count - 1), growth = all.bytes_peak - all.bytes_now;
-    return part >= all.bytes_peak ? growth : (uint64_t)((double)growth * (double)part / (double)all.bytes_peak);
+    const uint64_t part = bucket_bytes / (g->count - 1);
+    const uint64_t growth = all.bytes_peak - all.bytes_now;
+    if (part >= all.bytes_peak) {
+        return growth;
+    }
+    return (uint64_t)((double)growth * (double)part / (double)all.bytes_peak);
 }
 
 int groups_check_bucket_decoding(const struct groups *g, uint64_t bucket_bytes, struct decoding_shortage *out) {
     const uint64_t growth = arc_growth(g, bucket_bytes);
     uint64_t *growths = calloc(MEMBERS_MAX + 1, sizeof(*growths)); /* Indexed by node. */
-    bool fits = true;
+    int rc = 0;
     if (!growths) {
         return ERR_NOMEM;
     }
+
     for (uint32_t group = GROUPS_ROOT + 1; group < g->count; group++) {
         const uint32_t *nodes = NULL;
         for (unsigned i = groups_placed(g, group, &nodes); i-- > 0;) {
-            growths[nodes[i] <= MEMBERS_MAX ? nodes[i] : 0] += growth;
+            if (nodes[i] <= MEMBERS_MAX) {
+                growths[nodes[i]] += growth;
+            }
         }
     }
-    for (uint32_t node = 1; fits && node <= MEMBERS_MAX; node++) {
-        fits = growths[node] == 0 || growths[node] <= space_of(g, node);
-        if (!fits) {
+
+    for (uint32_t node = 1; node <= MEMBERS_MAX; node++) {
+        if (growths[node] > 0 && growths[node] > space_of(g, node)) {
             *out = (struct decoding_shortage){node, growths[node], space_of(g, node)};
+            rc = ERR_NO_SPACE;
+            break;
         }
     }
     free(growths);
-    return fits ? 0 : ERR_NO_SPACE;
+    return rc;
 }

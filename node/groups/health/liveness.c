@@ -14,6 +14,7 @@
  *
  * A follower that trusts a node that no longer leads could stay idle forever. Each node therefore periodically sends
  * every peer the list of their shared groups that it leads, and a follower whose group is missing wakes up. */
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
@@ -32,7 +33,7 @@ static void notify_replica(struct replica *r, uint32_t node, bool alive, bool st
 /* Notifies the local leaders that a node is reachable. Followers need no such event. */
 static void notify_leaders(struct groups *g, uint32_t node, bool stayed) {
     for (uint32_t i = 0; g->running && i < g->count; i++) {
-        if (g->replicas[i] && g->replicas[i]->leading) {
+        if (replica_is_leader(g->replicas[i])) {
             notify_replica(g->replicas[i], node, true, stayed);
         }
     }
@@ -41,10 +42,10 @@ static void notify_leaders(struct groups *g, uint32_t node, bool stayed) {
 /* ---- suspected failures ------------------------------------------------------------------------------------------ */
 
 static bool leader_is_suspected(const struct replica *r) {
-    struct raft_status st;
-    raft_status(r->raft, &st);
-    return st.leader_node != 0 && st.leader_node != r->groups->self &&
-           !raft_nodes_alive(r->groups->nodes, st.leader_node);
+    struct raft_status status;
+    raft_status(r->raft, &status);
+    return status.leader_node != 0 && status.leader_node != r->groups->self &&
+           !raft_nodes_alive(r->groups->nodes, status.leader_node);
 }
 
 /* Returns whether followers should still wait for a suspected node. One whose sessions are open usually returns
@@ -55,26 +56,31 @@ static bool may_return(const struct groups *g, uint32_t node) {
 }
 
 static void notify_follower(struct replica *r) {
-    struct raft_status st;
-    raft_status(r->raft, &st);
-    notify_replica(r, st.leader_node, false, false);
+    struct raft_status status;
+    raft_status(r->raft, &status);
+    notify_replica(r, status.leader_node, false, false);
 }
 
 static void notify_suspicions(struct replica *r) {
     struct groups *g = r->groups;
-    struct raft_status st;
-    raft_status(r->raft, &st);
-    if (!r->leading) {
-        bool suspected = leader_is_suspected(r), waits = suspected && may_return(g, st.leader_node);
-        g->suspicion_rescan = g->suspicion_rescan || waits;
-        if (suspected && !waits) {
+    struct raft_status status;
+    raft_status(r->raft, &status);
+    if (!replica_is_leader(r)) {
+        if (!leader_is_suspected(r)) {
+            return;
+        }
+        if (may_return(g, status.leader_node)) {
+            g->suspicion.rescan = true;
+        } else {
             notify_follower(r);
         }
         return;
     }
-    for (uint32_t i = 0; i < st.progress_count && r->leading; i++) {
-        if (!raft_nodes_alive(g->nodes, st.progress[i].node)) {
-            notify_replica(r, st.progress[i].node, false, peers_only_timed_out(g->params.peers, st.progress[i].node));
+
+    for (uint32_t i = 0; i < status.progress_count && replica_is_leader(r); i++) {
+        if (!raft_nodes_alive(g->nodes, status.progress[i].node)) {
+            notify_replica(r, status.progress[i].node, false,
+                           peers_only_timed_out(g->params.peers, status.progress[i].node));
         }
     }
 }
@@ -86,30 +92,31 @@ void liveness_wanted(struct replica *r) {
 }
 
 static void suspicion_scan_begin(struct groups *g, uint64_t at_ms) {
-    bool under_way = g->suspicion_timer.slot != 0 && g->suspicion_timer.at_ms <= at_ms;
-    g->suspicion_left = g->count;
-    g->suspicion_rescan = false;
+    bool under_way = g->suspicion.timer.slot != 0 && g->suspicion.timer.at_ms <= at_ms;
+    g->suspicion.left = g->count;
+    g->suspicion.rescan = false;
     if (g->running && !g->stopped && !under_way) {
-        timer_start(g->params.timers, &g->suspicion_timer, at_ms);
+        timer_start(g->params.timers, &g->suspicion.timer, at_ms);
     }
 }
 
-void liveness_suspicion_fire(struct timer *t) {
-    struct groups *g = CONTAINER(t, struct groups, suspicion_timer);
-    uint64_t now = clock_now_ms(g->params.clock), late_ms = now - t->at_ms;
-    late_ms = late_ms < SUSPICION_LATE_MAX_MS ? late_ms : SUSPICION_LATE_MAX_MS;
-    for (uint32_t notified = 0; g->running && g->suspicion_left > 0 && notified < SUSPICION_GROUPS;
-         g->suspicion_left--) {
-        struct replica *r = g->replicas[g->suspicion_group];
-        g->suspicion_group = (g->suspicion_group + 1) % g->count;
+void liveness_suspicion_fire(struct timer *timer) {
+    struct groups *g = CONTAINER(timer, struct groups, suspicion.timer);
+    uint64_t now = clock_now_ms(g->params.clock);
+    uint64_t late_ms = MIN(now - timer->at_ms, SUSPICION_LATE_MAX_MS);
+    uint32_t notified = 0;
+    while (g->running && g->suspicion.left > 0 && notified < SUSPICION_GROUPS) {
+        struct replica *r = g->replicas[g->suspicion.group];
+        g->suspicion.group = (g->suspicion.group + 1) % g->count;
         if (r) {
             notify_suspicions(r);
             notified++;
         }
+        g->suspicion.left--;
     }
-    if (g->suspicion_left > 0) {
-        timer_start(g->params.timers, &g->suspicion_timer, now + SUSPICION_PACE_MS + SUSPICION_LATE_FACTOR * late_ms);
-    } else if (g->suspicion_rescan) {
+    if (g->suspicion.left > 0) {
+        timer_start(g->params.timers, &g->suspicion.timer, now + SUSPICION_PACE_MS + SUSPICION_LATE_FACTOR * late_ms);
+    } else if (g->suspicion.rescan) {
         suspicion_scan_begin(g, now + SUSPICION_RECHECK_MS);
     }
 }
@@ -163,7 +170,7 @@ void groups_peer_opened(struct groups *g, uint32_t node) {
 void groups_peer_lost(struct groups *g, uint32_t node) {
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         struct replica *r = g->replicas[i];
-        if (r && r->leading) {
+        if (replica_is_leader(r)) {
             struct raft_event ev = {.kind = RAFT_EV_UNREACHABLE, .node = node};
             (void)replica_step(r, &ev);
         }
@@ -186,24 +193,28 @@ static void need_group(const struct groups *g, uint32_t group) {
 
 /* Such a replica may need the confirmation of a majority of the members, or of all (passive.c). */
 static bool awaits_members(const struct replica *r) {
-    const struct raft_config *c = raft_config(r->raft);
-    bool is_outdated = c->count == 0;
-    for (uint32_t i = 0; r->passive && i < c->count; i++) {
-        is_outdated = is_outdated || groups_is_gone(r->groups, c->replicas[i].node);
+    const struct raft_config *config = raft_config(r->raft);
+    if (r->activity != REPLICA_PASSIVE) {
+        return false;
     }
-    return r->passive && is_outdated;
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (groups_is_gone(r->groups, config->replicas[i].node)) {
+            return true;
+        }
+    }
+    return config->count == 0;
 }
 
 /* A node needs the nodes of every group that it serves or should serve. The root group observes all members, so its
  * nodes need every member, and every member needs them. */
 void groups_update_required_peers(struct groups *g) {
     const uint32_t *observers = NULL;
-    if (!g->running || g->needs_steps == g->steps) {
+    if (!g->running || g->liveness.needs_steps == g->step.count) {
         return;
     }
     bool needs_all = g->replicas[GROUPS_ROOT] || groups_places(g, GROUPS_ROOT, g->self);
     unsigned observer_count = groups_placed(g, GROUPS_ROOT, &observers);
-    g->needs_steps = g->steps;
+    g->liveness.needs_steps = g->step.count;
     peers_set_observers(g->params.peers, observers, observer_count);
     peers_need_none(g->params.peers);
     need_group(g, GROUPS_ROOT);
@@ -229,7 +240,10 @@ void liveness_watch_end(struct groups *g, enum watch_kind kind) {
     w->under_way--;
     w->ms = clock_now_ms(g->params.clock);
     bool works_again = was_stuck && !groups_disk_stuck(g);
-    for (size_t i = 0; works_again && !g->stopped && g->members && i < members_count(g->members); i++) {
+    if (!works_again || !g->members) {
+        return;
+    }
+    for (size_t i = 0; !g->stopped && i < members_count(g->members); i++) {
         uint32_t node = members_at(g->members, i)->node;
         if (raft_nodes_alive(g->nodes, node)) {
             notify_leaders(g, node, false);
@@ -245,7 +259,8 @@ static void report_led(struct groups *g, uint32_t node, struct buf *out) {
     peer_led_begin(&batch, out, 0);
     for (uint32_t i = 0; i < g->count; i++) {
         const struct replica *r = g->replicas[i];
-        if (!r || !r->leading || r->passive || !raft_config_find_node(raft_config(r->raft), node)) {
+        if (!replica_is_leader(r) || r->activity == REPLICA_PASSIVE ||
+            !raft_config_find_node(raft_config(r->raft), node)) {
             continue;
         }
         uint64_t term = raft_hard(r->raft).term;
@@ -259,22 +274,25 @@ static void report_led(struct groups *g, uint32_t node, struct buf *out) {
     peer_led_end(&batch, g->count - 1);
 }
 
-void liveness_led_list_fire(struct timer *t) {
-    struct groups *g = CONTAINER(t, struct groups, report_timer);
+void liveness_led_list_fire(struct timer *timer) {
+    struct groups *g = CONTAINER(timer, struct groups, liveness.led_list_timer);
     bool stuck = groups_disk_stuck(g);
     for (size_t i = 0; g->members && !stuck && i < members_count(g->members); i++) {
         uint32_t node = members_at(g->members, i)->node;
-        struct buf *out = node == g->self ? NULL : peers_control(g->params.peers, node);
+        if (node == g->self) {
+            continue;
+        }
+        struct buf *out = peers_control(g->params.peers, node);
         if (out) {
             report_led(g, node, out);
         }
     }
-    timer_start(g->params.timers, &g->report_timer, clock_now_ms(g->params.clock) + GROUPS_LED_LIST_MS);
+    timer_start(g->params.timers, &g->liveness.led_list_timer, clock_now_ms(g->params.clock) + GROUPS_LED_LIST_MS);
 }
 
 /* Wakes a follower that trusts `from` as its leader, if the list from that node lacks the group or has an older term. A
  * leader's messages precede the list that includes its group, because both use the same session. */
-static void compare(struct replica *r, uint32_t from, uint64_t reported_term) {
+static void wake_if_unled(struct replica *r, uint32_t from, uint64_t reported_term) {
     if (raft_trusted(r->raft) == from && reported_term < raft_hard(r->raft).term) {
         struct raft_event ev = {.kind = RAFT_EV_NODE, .liveness = {.node = from, .alive = false}};
         (void)replica_step(r, &ev);
@@ -290,11 +308,11 @@ void groups_receive_led(struct groups *g, uint32_t from, const uint8_t *frame, s
     }
     bool more = peer_led_next(&rows, &group, &term) == 0;
     for (uint32_t i = rows.first; i < g->count && i <= rows.last; i++) {
-        uint64_t notified = more && group == i ? term : 0;
+        const bool listed = more && group == i;
         if (g->replicas[i]) {
-            compare(g->replicas[i], from, notified);
+            wake_if_unled(g->replicas[i], from, listed ? term : 0);
         }
-        if (more && group == i) {
+        if (listed) {
             groups_led_elsewhere(g, i, from);
             more = peer_led_next(&rows, &group, &term) == 0;
         }

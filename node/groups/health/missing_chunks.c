@@ -46,37 +46,45 @@ static bool missing_here(const struct groups *g, uint32_t group) {
 }
 
 bool missing_chunks_at(const struct groups *g, uint32_t node, uint32_t group) {
-    const struct missing_report *l;
+    const struct missing_report *report;
     CHECK(group != GROUPS_ROOT && group < g->count);
     if (node == g->self) {
         return missing_here(g, group);
     }
-    HASH_FIND(hh, g->missing_reports, &node, sizeof(node), l);
-    return l && clock_now_ms(g->params.clock) <= l->contact_ms + GROUPS_MISSING_VALID_MS && bit_of(l->bits, group);
+    HASH_FIND(hh, g->missing.reports, &node, sizeof(node), report);
+    return report && clock_now_ms(g->params.clock) <= report->contact_ms + GROUPS_MISSING_VALID_MS &&
+           bit_of(report->bits, group);
 }
 
 bool missing_chunks_any(const struct groups *g) {
-    return g->missing_reports || missing_here(g, GROUPS_ROOT);
+    return g->missing.reports || missing_here(g, GROUPS_ROOT);
 }
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
 static bool concerns(const struct groups *g, uint32_t group, uint32_t node) {
     const struct replica *r = g->replicas[group];
-    return r && g->missing_reported && bit_of(g->missing_reported, group) &&
+    return r && g->missing.reported && bit_of(g->missing.reported, group) &&
            raft_config_find_node(raft_config(r->raft), node);
 }
 
 /* Sends a peer the result of the last check, even if it is empty. */
 void missing_chunks_send(struct groups *g, uint32_t node) {
     struct led_batch batch;
-    struct buf *out = node == g->self || groups_disk_stuck(g) ? NULL : peers_control(g->params.peers, node);
+    if (node == g->self || groups_disk_stuck(g)) {
+        return;
+    }
+    struct buf *out = peers_control(g->params.peers, node);
     if (!out) {
         return;
     }
+
     peer_missing_chunks_begin(&batch, out, 0);
     for (uint32_t i = 1; i < g->count; i++) {
-        if (concerns(g, i, node) && !peer_led_add(&batch, i, 1)) {
+        if (!concerns(g, i, node)) {
+            continue;
+        }
+        if (!peer_led_add(&batch, i, 1)) {
             peer_led_end(&batch, i - 1);
             peer_missing_chunks_begin(&batch, out, i);
             bool added = peer_led_add(&batch, i, 1);
@@ -87,9 +95,9 @@ void missing_chunks_send(struct groups *g, uint32_t node) {
 }
 
 /* Checks the local replicas, and returns whether the list must be sent because it has changed. */
-static bool look(struct groups *g) {
+static bool update_local_list(struct groups *g) {
     bool any = missing_here(g, GROUPS_ROOT);
-    if (!any && !g->missing_reported) {
+    if (!any && !g->missing.reported) {
         return false;
     }
     uint8_t *bits = calloc(bits_size(g), 1);
@@ -97,43 +105,43 @@ static bool look(struct groups *g) {
     for (uint32_t i = 1; any && i < g->count; i++) {
         bit_set(bits, i, g->replicas[i] && missing_here(g, i));
     }
-    bool same = g->missing_reported && memcmp(bits, g->missing_reported, bits_size(g)) == 0;
-    free(g->missing_reported);
-    g->missing_reported = bits;
+    bool same = g->missing.reported && memcmp(bits, g->missing.reported, bits_size(g)) == 0;
+    free(g->missing.reported);
+    g->missing.reported = bits;
     if (is_zero(bits, bits_size(g))) {
-        free(g->missing_reported);
-        g->missing_reported = NULL;
+        free(g->missing.reported);
+        g->missing.reported = NULL;
     }
     return !same;
 }
 
 /* A nonempty list is also resent periodically, in case it was lost with a session. */
-void missing_chunks_fire(struct timer *t) {
-    struct groups *g = CONTAINER(t, struct groups, missing_check_timer);
+void missing_chunks_fire(struct timer *timer) {
+    struct groups *g = CONTAINER(timer, struct groups, missing.timer);
     uint64_t now = clock_now_ms(g->params.clock);
-    bool changed = look(g);
-    bool again = g->missing_reported && now - g->missing_reported_ms >= GROUPS_LED_LIST_MS;
+    bool changed = update_local_list(g);
+    bool again = g->missing.reported && now - g->missing.reported_ms >= GROUPS_LED_LIST_MS;
     if (changed || again) {
-        g->missing_reported_ms = now;
+        g->missing.reported_ms = now;
         for (size_t i = 0; g->members && i < members_count(g->members); i++) {
             missing_chunks_send(g, members_at(g->members, i)->node);
         }
     }
-    timer_start(g->params.timers, &g->missing_check_timer, now + GROUPS_MISSING_CHECK_MS);
+    timer_start(g->params.timers, &g->missing.timer, now + GROUPS_MISSING_CHECK_MS);
 }
 
 /* ---- receiving --------------------------------------------------------------------------------------------------- */
 
 static struct missing_report *missing_report_of(struct groups *g, uint32_t node) {
-    struct missing_report *l;
-    HASH_FIND(hh, g->missing_reports, &node, sizeof(node), l);
-    if (!l) {
-        l = calloc(1, sizeof(*l) + bits_size(g));
-        CHECK(l);
-        l->node = node;
-        HASH_ADD(hh, g->missing_reports, node, sizeof(l->node), l);
+    struct missing_report *report;
+    HASH_FIND(hh, g->missing.reports, &node, sizeof(node), report);
+    if (!report) {
+        report = calloc(1, sizeof(*report) + bits_size(g));
+        CHECK(report);
+        report->node = node;
+        HASH_ADD(hh, g->missing.reports, node, sizeof(report->node), report);
     }
-    return l;
+    return report;
 }
 
 void groups_receive_missing(struct groups *g, uint32_t from, const uint8_t *frame, size_t size) {
@@ -143,26 +151,26 @@ void groups_receive_missing(struct groups *g, uint32_t from, const uint8_t *fram
     if (!g->running || g->stopped || peer_missing_chunks_open(frame, size, &rows)) {
         return;
     }
-    struct missing_report *l = missing_report_of(g, from);
-    l->contact_ms = clock_now_ms(g->params.clock);
+    struct missing_report *report = missing_report_of(g, from);
+    report->contact_ms = clock_now_ms(g->params.clock);
     bool more = peer_led_next(&rows, &group, &term) == 0;
     for (uint32_t i = rows.first; i < g->count && i <= rows.last; i++) {
-        bit_set(l->bits, i, more && group == i);
+        bit_set(report->bits, i, more && group == i);
         if (more && group == i) {
             more = peer_led_next(&rows, &group, &term) == 0;
         }
     }
-    if (is_zero(l->bits, bits_size(g))) {
-        HASH_DEL(g->missing_reports, l);
-        free(l);
+    if (is_zero(report->bits, bits_size(g))) {
+        HASH_DEL(g->missing.reports, report);
+        free(report);
     }
 }
 
 void missing_chunks_release(struct groups *g) {
-    struct missing_report *l, *next;
-    HASH_ITER(hh, g->missing_reports, l, next) {
-        HASH_DEL(g->missing_reports, l);
-        free(l);
+    struct missing_report *report, *next;
+    HASH_ITER(hh, g->missing.reports, report, next) {
+        HASH_DEL(g->missing.reports, report);
+        free(report);
     }
-    free(g->missing_reported);
+    free(g->missing.reported);
 }

@@ -24,79 +24,88 @@ static bool is_full(const struct groups *g, uint32_t node) {
 bool groups_free_space_low(const struct groups *g) {
     unsigned full = 0;
     for (size_t i = 0; g->members && i < members_count(g->members); i++) {
-        full += is_full(g, members_at(g->members, i)->node);
+        if (is_full(g, members_at(g->members, i)->node)) {
+            full++;
+        }
     }
     return disk_space_low(g->params.disk) || full >= SCARCE_REPORTS;
 }
 
 /* Returns whether the replica is a voter on another node that is reachable and eligible to lead. */
-static bool able(const struct groups *g, const struct raft_replica *row) {
+static bool is_eligible(const struct groups *g, const struct raft_replica *row) {
     return row && (row->flags & RAFT_VOTER) && row->node != g->self && peers_alive(g->params.peers, row->node) &&
            !avoids_leading(g, row->node);
 }
 
 /* Returns whether an eligible voter has been reachable for long enough, and has caught up. */
-static bool ready(const struct groups *g, const struct raft_status *st, const struct raft_replica *row) {
+static bool is_ready(const struct groups *g, const struct raft_status *status, const struct raft_replica *row) {
     bool steady = clock_now_ms(g->params.clock) >= raft_nodes_since_ms(g->nodes, row->node) + GROUPS_STEADY_MS;
-    return steady && replica_caught_up(st, row->id);
+    return steady && replica_caught_up(status, row->id);
 }
 
 /* Returns any voter that can take over now, or 0. */
-static uint64_t stand_in(const struct replica *r, const struct raft_status *st) {
-    const struct raft_config *c = raft_config(r->raft);
-    for (uint32_t i = 0; i < c->count; i++) {
-        if (able(r->groups, &c->replicas[i]) && ready(r->groups, st, &c->replicas[i])) {
-            return c->replicas[i].id;
+static uint64_t stand_in(const struct replica *r, const struct raft_status *status) {
+    const struct raft_config *config = raft_config(r->raft);
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (is_eligible(r->groups, &config->replicas[i]) && is_ready(r->groups, status, &config->replicas[i])) {
+            return config->replicas[i].id;
         }
     }
     return 0;
 }
 
 /* Returns whether another replica should lead. *ret_successor is its id, or 0 if it is not ready yet. */
-static bool should_go(const struct replica *r, const struct raft_status *st, uint64_t *ret_successor) {
+static bool should_go(const struct replica *r, const struct raft_status *status, uint64_t *ret_successor) {
     const struct groups *g = r->groups;
-    const struct raft_config *c = raft_config(r->raft);
+    const struct raft_config *config = raft_config(r->raft);
     const uint32_t *nodes = NULL;
     unsigned count = groups_placed(g, r->group, &nodes);
     bool full = groups_disk_state(g) == DISK_FULL;
     for (unsigned i = 0; i < count && nodes[i] != g->self; i++) {
-        const struct raft_replica *row = raft_config_find_node(c, nodes[i]);
-        if (able(g, row) && (full || !is_full(g, nodes[i]))) {
-            *ret_successor = ready(g, st, row) ? row->id : 0; /* Wait for this node rather than transfer twice. */
+        const struct raft_replica *row = raft_config_find_node(config, nodes[i]);
+        if (is_eligible(g, row) && (full || !is_full(g, nodes[i]))) {
+            /* Wait for this node rather than transfer twice. */
+            *ret_successor = is_ready(g, status, row) ? row->id : 0;
             return true;
         }
     }
-    bool back = avoids_leading(g, g->self);
-    *ret_successor = back ? stand_in(r, st) : 0;
-    return back;
+    if (!avoids_leading(g, g->self)) {
+        *ret_successor = 0;
+        return false;
+    }
+    *ret_successor = stand_in(r, status);
+    return true;
 }
 
 /* Returns the replica that would lead without this node, or 0. */
-static uint64_t successor(const struct replica *r, const struct raft_status *st) {
-    const struct raft_config *c = raft_config(r->raft);
+static uint64_t successor(const struct replica *r, const struct raft_status *status) {
+    const struct raft_config *config = raft_config(r->raft);
     const uint32_t *nodes = NULL;
     unsigned count = groups_placed(r->groups, r->group, &nodes);
     for (unsigned i = 0; i < count; i++) {
-        const struct raft_replica *row = raft_config_find_node(c, nodes[i]);
-        if (able(r->groups, row) && ready(r->groups, st, row)) {
+        const struct raft_replica *row = raft_config_find_node(config, nodes[i]);
+        if (is_eligible(r->groups, row) && is_ready(r->groups, status, row)) {
             return row->id;
         }
     }
-    return stand_in(r, st);
+    return stand_in(r, status);
 }
 
 uint32_t groups_hand_over(struct groups *g) {
     uint32_t left = 0;
     for (uint32_t k = 0; g->running && k < g->count; k++) {
         struct replica *r = g->replicas[k];
-        struct raft_status st;
-        if (!r || !r->leading) {
+        struct raft_status status;
+        if (!replica_is_leader(r)) {
             continue;
         }
-        raft_status(r->raft, &st);
-        struct raft_event ev = {.kind = RAFT_EV_TRANSFER, .transfer = successor(r, &st)};
-        left += ev.transfer != 0;
-        if (ev.transfer != 0 && !st.handing_over) {
+        raft_status(r->raft, &status);
+        struct raft_event ev = {.kind = RAFT_EV_TRANSFER, .transfer = successor(r, &status)};
+        if (ev.transfer == 0) {
+            continue;
+        }
+        left++;
+        if (!status.handing_over) {
             (void)replica_step(r, &ev);
         }
     }
@@ -106,24 +115,32 @@ uint32_t groups_hand_over(struct groups *g) {
 /* If no majority has free space, the leader stays and refuses writes, because the group could not store them. */
 bool balance_give_up(struct replica *r) {
     const struct groups *g = r->groups;
-    const struct raft_config *c = raft_config(r->raft);
+    const struct raft_config *config = raft_config(r->raft);
     struct raft_event ev = {.kind = RAFT_EV_TRANSFER};
-    struct raft_status st;
+    struct raft_status status;
     uint32_t voters = 0, below_limit = 0;
     bool has_successor = false;
-    raft_status(r->raft, &st);
-    for (uint32_t i = 0; i < c->count; i++) {
-        const struct raft_replica *row = &c->replicas[i];
-        bool has_space = able(g, row) && !is_full(g, row->node);
-        voters += (row->flags & RAFT_VOTER) != 0;
-        below_limit += has_space;
-        has_successor = has_successor || (has_space && replica_caught_up(&st, row->id));
-        ev.transfer = has_space && ready(g, &st, row) ? row->id : ev.transfer;
+    raft_status(r->raft, &status);
+    for (uint32_t i = 0; i < config->count; i++) {
+        const struct raft_replica *row = &config->replicas[i];
+        if (row->flags & RAFT_VOTER) {
+            voters++;
+        }
+        if (!is_eligible(g, row) || is_full(g, row->node)) {
+            continue;
+        }
+        below_limit++;
+        if (replica_caught_up(&status, row->id)) {
+            has_successor = true;
+        }
+        if (is_ready(g, &status, row)) {
+            ev.transfer = row->id;
+        }
     }
     if (groups_disk_state(g) != DISK_FULL || 2 * below_limit <= voters || !has_successor) {
         return false;
     }
-    if (ev.transfer != 0 && !st.handing_over) {
+    if (ev.transfer != 0 && !status.handing_over) {
         (void)replica_step(r, &ev);
     }
     return true;
@@ -132,16 +149,25 @@ bool balance_give_up(struct replica *r) {
 enum handover { STAYS, WAITS, GOES };
 
 static enum handover balance(struct replica *r, bool may_start) {
-    struct raft_status st;
+    struct raft_status status;
     struct raft_event ev = {.kind = RAFT_EV_TRANSFER};
-    raft_status(r->raft, &st);
-    if (st.handing_over || !may_start || r->needs_reconcile) {
-        return st.handing_over ? GOES : WAITS;
+    raft_status(r->raft, &status);
+    if (status.handing_over) {
+        return GOES;
     }
-    if (!should_go(r, &st, &ev.transfer)) {
+    if (!may_start || r->needs_reconcile) {
+        return WAITS;
+    }
+    if (!should_go(r, &status, &ev.transfer)) {
         return STAYS;
     }
-    return ev.transfer != 0 && replica_step(r, &ev) == 0 ? GOES : WAITS;
+    if (ev.transfer == 0) {
+        return WAITS;
+    }
+    if (replica_step(r, &ev) != 0) {
+        return WAITS;
+    }
+    return GOES;
 }
 
 /* Returns the delay until the next review. Most relevant changes call defer_balance_soon, but clock changes do not. */
@@ -149,25 +175,39 @@ static uint64_t pause_ms(const struct groups *g, uint32_t going, uint32_t waitin
     if (going > 0) {
         return GROUPS_HANDING_MS;
     }
-    return waiting > 0 || g->log_excess > 0 ? GROUPS_BALANCE_MS : GROUPS_BALANCED_MS;
+    if (waiting > 0 || g->log.excess > 0) {
+        return GROUPS_BALANCE_MS;
+    }
+    return GROUPS_BALANCED_MS;
 }
 
-void balance_fire(struct timer *t) {
-    struct groups *g = CONTAINER(t, struct groups, balancing);
+void balance_fire(struct timer *timer) {
+    struct groups *g = CONTAINER(timer, struct groups, balance.timer);
     uint32_t going = 0, waiting = 0;
     for (uint32_t k = 0; k < g->count; k++) {
         struct replica *r = g->replicas[k];
-        if (r && r->leading && r->log_bytes > g->compact_bytes) {
+        if (!r) {
+            continue;
+        }
+        if (replica_is_leader(r) && r->log_bytes > g->log.compact_bytes) {
             /* This group may apply nothing for a long time, while its log counts against the limit that all groups
              * share. */
             replica_compact(r);
         }
-        if (r && r->leading) {
-            bool is_missing = r->missing != RAFT_INTACT;
-            enum handover h = is_missing ? STAYS : balance(r, going < GROUPS_TRANSFERS_MAX);
-            going += is_missing ? rebuild_transfer_leadership(r) : h == GOES;
-            waiting += h == WAITS;
+        if (!replica_is_leader(r)) {
+            continue;
+        }
+        if (r->missing != RAFT_INTACT) {
+            rebuild_transfer_leadership(r);
+            going++;
+            continue;
+        }
+        enum handover handover = balance(r, going < GROUPS_TRANSFERS_MAX);
+        if (handover == GOES) {
+            going++;
+        } else if (handover == WAITS) {
+            waiting++;
         }
     }
-    timer_start(g->params.timers, &g->balancing, clock_now_ms(g->params.clock) + pause_ms(g, going, waiting));
+    timer_start(g->params.timers, &g->balance.timer, clock_now_ms(g->params.clock) + pause_ms(g, going, waiting));
 }

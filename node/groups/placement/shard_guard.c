@@ -32,18 +32,25 @@ struct marks_read {
     struct mark_counts counts;
 };
 
-static int marks_read_run(struct txn *t, struct disk_op *op) {
+static int marks_read_run(struct txn *txn, struct disk_op *op) {
     struct marks_read *read = CONTAINER(op, struct marks_read, op);
-    return machine_marks(t, &read->arc, &read->counts);
+    return machine_marks(txn, &read->arc, &read->counts);
 }
 
 static void marks_read_done(struct disk_op *op, int status) {
     struct marks_read *read = CONTAINER(op, struct marks_read, op);
-    struct replica *r = read->groups->stopped ? NULL : read->groups->replicas[read->group];
-    if (r && r->id == read->replica && r->leading) {
+    struct replica *r = NULL;
+    if (!read->groups->stopped) {
+        r = read->groups->replicas[read->group];
+    }
+    if (r && r->id == read->replica && replica_is_leader(r)) {
         r->move.marks_reading = false;
         if (raft_config(r->raft)->index == read->config_index) {
-            note_marks(r, status == 0 && r->missing == RAFT_INTACT ? mark_counts_k_max(&read->counts) : SHARD_K_MAX);
+            if (status == 0 && r->missing == RAFT_INTACT) {
+                note_marks(r, mark_counts_k_max(&read->counts));
+            } else {
+                note_marks(r, SHARD_K_MAX);
+            }
         }
         defer_reconcile(r);
     }
@@ -69,12 +76,12 @@ bool shard_guard_ready(struct replica *r) {
     struct move *m = &r->move;
     const uint64_t config_index = raft_config(r->raft)->index;
     const uint8_t second = (uint8_t)(clock_now_ms(g->params.clock) / 1000);
+    const bool outdated = m->marks_for != config_index || m->marks_second != second;
     if (r->group == GROUPS_ROOT) {
         note_marks(r, 0);
     } else if (r->missing != RAFT_INTACT) {
         note_marks(r, SHARD_K_MAX); /* The corrupt state cannot be read, so assume the worst. */
-    } else if (r->applied >= config_index && !m->marks_reading &&
-               (m->marks_for != config_index || m->marks_second != second)) {
+    } else if (r->applied >= config_index && !m->marks_reading && outdated) {
         m->marks_second = second;
         read_marks(r);
     }
@@ -91,8 +98,9 @@ static bool is_destroyed(const struct replica *r, const struct raft_replica *row
 /* Returns whether the swarm no longer waits for the replica's node. A change must not wait for it either, because that
  * would block the replica's own replacement. */
 static bool is_given_up(const struct replica *r, const struct raft_replica *row) {
-    const struct member *m = members_find(r->groups->members, row->node);
-    return is_destroyed(r, row) || (m && m->state != MEMBER_UP && !peers_alive(r->groups->params.peers, row->node));
+    const struct member *member = members_find(r->groups->members, row->node);
+    return is_destroyed(r, row) ||
+           (member && member->state != MEMBER_UP && !peers_alive(r->groups->params.peers, row->node));
 }
 
 /* The voter that leaves a joint configuration without a replacement, or NULL. */
@@ -102,15 +110,20 @@ static const struct raft_replica *dropped_voter(const struct raft_config *joint)
         if (joint->replicas[i].flags == RAFT_VOTER) {
             return NULL;
         }
-        leaving = joint->replicas[i].flags == RAFT_VOTER_OLD ? &joint->replicas[i] : leaving;
+        if (joint->replicas[i].flags == RAFT_VOTER_OLD) {
+            leaving = &joint->replicas[i];
+        }
     }
     return leaving;
 }
 
-static bool needs_decoding(const struct replica *r, const struct raft_config *c, const struct raft_replica *leaving) {
+static bool needs_decoding(const struct replica *r, const struct raft_config *config,
+                           const struct raft_replica *leaving) {
     uint32_t voters = 0;
-    for (uint32_t i = 0; i < c->count; i++) {
-        voters += (c->replicas[i].flags & RAFT_VOTER) && c->replicas[i].id != leaving->id;
+    for (uint32_t i = 0; i < config->count; i++) {
+        if ((config->replicas[i].flags & RAFT_VOTER) && config->replicas[i].id != leaving->id) {
+            voters++;
+        }
     }
     return r->move.marks_k > shard_k(voters) && !is_destroyed(r, leaving);
 }
@@ -127,24 +140,28 @@ static void request_decoding(struct replica *r) {
  * removed. */
 void shard_guard_note_effects(struct replica *r, const struct machine_effects *effects) {
     for (size_t i = 0; i < effects->count; i++) {
-        r->decoding = r->decoding || effects->items[i].kind == EFFECT_CHUNK_UNMARKED;
+        if (effects->items[i].kind == EFFECT_CHUNK_UNMARKED) {
+            r->decoding = true;
+        }
     }
-    r->decoding = r->decoding && groups_placed_k(r->groups, r->group) < groups_code_k(raft_config(r->raft));
+    if (r->decoding && groups_placed_k(r->groups, r->group) >= groups_code_k(raft_config(r->raft))) {
+        r->decoding = false;
+    }
 }
 
 /* Decoding may take long or run out of space. It therefore happens before the joint configuration, in which the group
  * could not replace a failed voter. */
 bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving) {
-    const struct raft_config *c = raft_config(r->raft);
+    const struct raft_config *config = raft_config(r->raft);
     if (!shard_guard_ready(r)) {
         return false;
     }
-    if (needs_decoding(r, c, leaving)) {
+    if (needs_decoding(r, config, leaving)) {
         request_decoding(r);
         return false;
     }
-    for (uint32_t i = 0; r->decoding && i < c->count; i++) {
-        const struct raft_replica *row = &c->replicas[i];
+    for (uint32_t i = 0; r->decoding && i < config->count; i++) {
+        const struct raft_replica *row = &config->replicas[i];
         if (row->id != leaving->id && !is_given_up(r, row) && missing_chunks_at(r->groups, row->node, r->group)) {
             return false;
         }
@@ -153,19 +170,20 @@ bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving)
 }
 
 bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx) {
-    const struct raft_config *c = raft_config(r->raft);
-    const struct raft_replica *dropped = dropped_voter(c);
+    const struct raft_config *config = raft_config(r->raft);
+    const struct raft_replica *dropped = dropped_voter(config);
     const struct groups_hooks *hooks = &r->groups->params.hooks;
-    CHECK(raft_config_joint(c) && r->move.marks_for == c->index);
+    CHECK(raft_config_joint(config) && r->move.marks_for == config->index);
     /* A lost chunk keeps its shards after its mark is gone, and a replica that stays must take over the leaving one. */
     if (r->move.marks_k == 0 && !(hooks->has_lost && hooks->has_lost(hooks->ctx, r->group))) {
         return true;
     }
-    if (dropped && needs_decoding(r, c, dropped)) {
+    if (dropped && needs_decoding(r, config, dropped)) {
         return false;
     }
-    for (uint32_t i = 0; i < c->count; i++) {
-        const struct raft_replica *row = &c->replicas[i];
+
+    for (uint32_t i = 0; i < config->count; i++) {
+        const struct raft_replica *row = &config->replicas[i];
         const bool arrives = row->flags == RAFT_VOTER;
         const bool needed = arrives || ((row->flags & RAFT_VOTER) && dropped && !is_given_up(r, dropped));
         if (needed && !is_given_up(r, row) && !is_complete(ctx, row->id)) {

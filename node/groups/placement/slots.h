@@ -13,11 +13,11 @@ static inline uint8_t raft_slot(uint64_t replica) {
 /* The slot of this node's replica; 0 if it has none. */
 uint8_t groups_slot(const struct groups *g, uint32_t group);
 /* The lowest unused replica id whose slot is free. */
-uint64_t groups_free_id(const struct raft_config *c);
+uint64_t groups_free_id(const struct raft_config *config);
 
 /* The k of a code with one shard on each voter. 0 if the configuration is joint, has too few voters, or two replicas
  * share a slot, which only an older release can have caused. */
-uint8_t groups_code_k(const struct raft_config *c);
+uint8_t groups_code_k(const struct raft_config *config);
 /* The k that the group will have when it has reached its placement; 0: too few replicas, or no placement is known. */
 uint8_t groups_placed_k(const struct groups *g, uint32_t group);
 

@@ -18,6 +18,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
@@ -81,10 +82,10 @@ static void add_node(struct inquiry *q, uint32_t node) {
     }
 }
 
-static void add_voters(struct inquiry *q, const struct raft_config *c) {
-    for (uint32_t i = 0; i < c->count; i++) {
-        if (c->replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) {
-            add_node(q, c->replicas[i].node);
+static void add_voters(struct inquiry *q, const struct raft_config *config) {
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (config->replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) {
+            add_node(q, config->replicas[i].node);
         }
     }
 }
@@ -99,10 +100,12 @@ static void add_placed(struct inquiry *q) {
 
 /* Falls back to all members if no node is known to serve the group. */
 static void add_members(struct inquiry *q) {
-    const struct members *m = q->replica->groups->members;
-    bool no_voters = q->count == 0;
-    for (size_t i = 0; no_voters && m && i < members_count(m); i++) {
-        add_node(q, members_at(m, i)->node);
+    const struct members *members = q->replica->groups->members;
+    if (q->count > 0 || !members) {
+        return;
+    }
+    for (size_t i = 0; i < members_count(members); i++) {
+        add_node(q, members_at(members, i)->node);
     }
 }
 
@@ -120,7 +123,9 @@ static const struct inquired *find_node(const struct inquiry *q, uint32_t node) 
 static uint32_t other_voters(const struct inquiry *q) {
     uint32_t others = 0;
     for (uint32_t i = 0; i < q->known.count; i++) {
-        others += votes(&q->known.replicas[i]) && q->known.replicas[i].node != q->replica->groups->self;
+        if (votes(&q->known.replicas[i]) && q->known.replicas[i].node != q->replica->groups->self) {
+            others++;
+        }
     }
     return others;
 }
@@ -128,21 +133,31 @@ static uint32_t other_voters(const struct inquiry *q) {
 /* Returns whether a majority of the replica's last configuration confirms the removal, or all its other voters if those
  * are fewer. The replica itself does not count, because a removed replica does not learn of its removal. */
 static bool confirmed_by_last_config(const struct inquiry *q) {
-    uint32_t others = other_voters(q), all = 0, confirmed = 0;
+    uint32_t others = other_voters(q);
+    uint32_t all = 0;
+    uint32_t confirmed = 0;
     for (uint32_t i = 0; i < q->known.count; i++) {
         const struct raft_replica *row = &q->known.replicas[i];
-        const struct inquired *n = votes(row) ? find_node(q, row->node) : NULL;
-        all += votes(row);
-        confirmed += n && n->gone;
+        if (!votes(row)) {
+            continue;
+        }
+        all++;
+        const struct inquired *queried = find_node(q, row->node);
+        if (queried && queried->gone) {
+            confirmed++;
+        }
     }
     uint32_t majority = all / 2 + 1;
-    return confirmed > 0 && confirmed >= (majority < others ? majority : others);
+    return confirmed > 0 && confirmed >= MIN(majority, others);
 }
 
 static uint32_t confirmations_needed(const struct inquiry *q) {
-    uint32_t others = q->known.count > 0 ? other_voters(q) : groups_other_members(q->replica->groups);
-    others = others > 0 ? others : 1;
-    return others < INQUIRY_CONFIRMATIONS ? others : INQUIRY_CONFIRMATIONS;
+    uint32_t others = other_voters(q);
+    if (q->known.count == 0) {
+        others = groups_other_members(q->replica->groups);
+    }
+    others = MAX(others, 1);
+    return MIN(others, INQUIRY_CONFIRMATIONS);
 }
 
 /* Returns whether a majority of a newer configuration reports that same configuration, without the replica. A sole
@@ -153,15 +168,21 @@ static bool confirmed_by_newer_config(const struct inquiry *q) {
     if (q->known.count > 0 && other_voters(q) == 0 && !inquiry_proves_removal(own, q->replica->id)) {
         return false;
     }
+
     for (uint32_t i = 0; i < q->count; i++) {
         const struct inquired *n = &q->nodes[i];
-        uint32_t confirmed = 0, majority = n->voters / 2 + 1;
-        for (uint32_t k = 0; n->gone && n->votes && k < q->count; k++) {
-            const struct inquired *m = &q->nodes[k];
-            confirmed += m->gone && m->votes && m->index == n->index && digest_equal(&m->config, &n->config);
+        if (!n->gone || !n->votes) {
+            continue;
         }
-        if (confirmed >= majority && confirmed >= (members < INQUIRY_CONFIRMATIONS ? members : INQUIRY_CONFIRMATIONS) &&
-            confirmed > 0) {
+        const uint32_t majority = n->voters / 2 + 1;
+        uint32_t confirmed = 0;
+        for (uint32_t k = 0; k < q->count; k++) {
+            const struct inquired *m = &q->nodes[k];
+            if (m->gone && m->votes && m->index == n->index && digest_equal(&m->config, &n->config)) {
+                confirmed++;
+            }
+        }
+        if (confirmed >= majority && confirmed >= MIN(members, INQUIRY_CONFIRMATIONS)) {
             return true;
         }
     }
@@ -186,20 +207,25 @@ static bool any_has_config(const struct inquiry *q) {
     return false;
 }
 
-/* Returns whether `n` is the group's only voter and no other queried node has a replica, so that no second source
+/* Returns whether `queried` is the group's only voter and no other queried node has a replica, so that no second source
  * exists. */
-static bool alone_there(const struct inquiry *q, const struct inquired *n) {
-    bool alone = n->votes && n->voters == 1;
-    for (uint32_t i = 0; alone && i < q->count; i++) {
-        alone = &q->nodes[i] == n || q->nodes[i].without;
+static bool alone_there(const struct inquiry *q, const struct inquired *queried) {
+    if (!queried->votes || queried->voters != 1) {
+        return false;
     }
-    return alone;
+    for (uint32_t i = 0; i < q->count; i++) {
+        if (&q->nodes[i] != queried && !q->nodes[i].without) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool vouched_for(const struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
-        const struct inquired *n = &q->nodes[i];
-        if (n->vouches && (n->node != q->from || (replica_is_blank(q->replica) && alone_there(q, n)))) {
+        const struct inquired *queried = &q->nodes[i];
+        if (queried->vouches &&
+            (queried->node != q->from || (replica_is_blank(q->replica) && alone_there(q, queried)))) {
             return true;
         }
     }
@@ -210,9 +236,9 @@ static bool vouched_for(const struct inquiry *q) {
  * group's single copy has moved to a node of the placement. */
 static bool confirmed_by_sole_voter(const struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
-        const struct inquired *n = &q->nodes[i];
-        bool moved = other_voters(q) > 0 && groups_places(q->replica->groups, q->replica->group, n->node);
-        if (n->gone && alone_there(q, n) && (replica_is_blank(q->replica) || moved)) {
+        const struct inquired *queried = &q->nodes[i];
+        bool moved = other_voters(q) > 0 && groups_places(q->replica->groups, q->replica->group, queried->node);
+        if (queried->gone && alone_there(q, queried) && (replica_is_blank(q->replica) || moved)) {
             return true;
         }
     }
@@ -226,19 +252,24 @@ static uint64_t term_reached(const struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
         uint32_t confirmed = 0;
         for (uint32_t k = 0; k < q->count; k++) {
-            confirmed += q->nodes[k].responded && q->nodes[k].term >= q->nodes[i].term;
+            if (q->nodes[k].responded && q->nodes[k].term >= q->nodes[i].term) {
+                confirmed++;
+            }
         }
         if (q->nodes[i].responded && confirmed >= needed && q->nodes[i].term > best) {
             best = q->nodes[i].term;
         }
     }
-    return needed < INQUIRY_CONFIRMATIONS && best > TERM_ALONE_MAX ? TERM_ALONE_MAX : best;
+    if (needed < INQUIRY_CONFIRMATIONS) {
+        return MIN(best, TERM_ALONE_MAX);
+    }
+    return best;
 }
 
 /* ---- conclusion -------------------------------------------------------------------------------------------------- */
 
-bool inquiry_proves_removal(const struct raft_config *c, uint64_t id) {
-    return c->count > 0 && id < c->next_id && !raft_config_find(c, id);
+bool inquiry_proves_removal(const struct raft_config *config, uint64_t id) {
+    return config->count > 0 && id < config->next_id && !raft_config_find(config, id);
 }
 
 /* Frees the inquiry, and cancels its outstanding requests. */
@@ -270,42 +301,42 @@ static void conclude(struct inquiry *q, enum inquiry_verdict verdict) {
 }
 
 const struct confirmed_facts *inquiry_facts(const struct replica *r) {
-    const struct confirmed_facts *h;
-    LIST_FOREACH(h, &r->groups->confirmed_facts_list, link) {
-        if (h->replica == r) {
-            return h;
+    const struct confirmed_facts *facts;
+    LIST_FOREACH(facts, &r->groups->inquiries.facts, link) {
+        if (facts->replica == r) {
+            return facts;
         }
     }
     return NULL;
 }
 
 static struct confirmed_facts *facts_of(struct replica *r) {
-    struct confirmed_facts *h = (struct confirmed_facts *)(uintptr_t)inquiry_facts(r);
-    if (!h) {
-        h = calloc(1, sizeof(*h));
-        CHECK(h);
-        h->replica = r;
-        LIST_INSERT_HEAD(&r->groups->confirmed_facts_list, h, link);
+    struct confirmed_facts *facts = (struct confirmed_facts *)(uintptr_t)inquiry_facts(r);
+    if (!facts) {
+        facts = calloc(1, sizeof(*facts));
+        CHECK(facts);
+        facts->replica = r;
+        LIST_INSERT_HEAD(&r->groups->inquiries.facts, facts, link);
     }
-    return h;
+    return facts;
 }
 
 void inquiry_forget(struct replica *r) {
-    struct confirmed_facts *h = (struct confirmed_facts *)(uintptr_t)inquiry_facts(r);
+    struct confirmed_facts *facts = (struct confirmed_facts *)(uintptr_t)inquiry_facts(r);
     struct inquiry *q;
-    LIST_FOREACH(q, &r->groups->inquiries, link) {
+    LIST_FOREACH(q, &r->groups->inquiries.running, link) {
         if (q->replica == r) {
             drop(q);
             break;
         }
     }
-    if (h) {
-        LIST_REMOVE(h, link);
-        free(h);
+    if (facts) {
+        LIST_REMOVE(facts, link);
+        free(facts);
     }
 }
 
-static bool decided(struct inquiry *q) {
+static bool try_conclude(struct inquiry *q) {
     struct replica *r = q->replica;
     switch (q->about) {
     case INQUIRY_BELONGS:
@@ -326,8 +357,8 @@ static bool decided(struct inquiry *q) {
         break;
     }
     uint64_t reached = term_reached(q);
-    struct confirmed_facts *h = facts_of(r);
-    h->term_reached = reached > h->term_reached ? reached : h->term_reached;
+    struct confirmed_facts *facts = facts_of(r);
+    facts->term_reached = MAX(reached, facts->term_reached);
     return false;
 }
 
@@ -335,59 +366,69 @@ static bool decided(struct inquiry *q) {
 
 static void query_all(struct inquiry *q);
 
-static void note_config(struct inquiry *q, struct inquired *n, const struct raft_config *c) {
-    const struct raft_replica *own = raft_config_find_node(c, n->node);
-    const struct raft_replica *here = raft_config_find(c, q->replica->id);
-    const struct raft_replica *unknown_replica = q->unknown_replica ? raft_config_find(c, q->unknown_replica) : NULL;
+static void note_config(struct inquiry *q, struct inquired *queried, const struct raft_config *config) {
+    const struct raft_replica *own = raft_config_find_node(config, queried->node);
+    const struct raft_replica *here = raft_config_find(config, q->replica->id);
+    const struct raft_replica *unknown_replica = NULL;
+    if (q->unknown_replica) {
+        unknown_replica = raft_config_find(config, q->unknown_replica);
+    }
+
     struct buf b;
     buf_init(&b, PEER_BODY_MAX);
-    raft_config_encode(c, &b);
-    digest_of(b.bytes, b.size, &n->config);
+    raft_config_encode(config, &b);
+    digest_of(b.bytes, b.size, &queried->config);
     buf_release(&b);
-    n->index = c->index;
-    n->voters = 0;
-    for (uint32_t i = 0; i < c->count; i++) {
-        n->voters += votes(&c->replicas[i]);
+    queried->index = config->index;
+    queried->voters = 0;
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (votes(&config->replicas[i])) {
+            queried->voters++;
+        }
     }
-    n->votes = own && votes(own);
-    n->holds = here && here->node == q->replica->groups->self;
-    n->gone = c->index > q->known.index && q->replica->id < c->next_id && !n->holds;
-    n->vouches = unknown_replica && unknown_replica->node == q->from;
+    queried->votes = own && votes(own);
+    queried->holds = here && here->node == q->replica->groups->self;
+    queried->gone = config->index > q->known.index && q->replica->id < config->next_id && !queried->holds;
+    queried->vouches = unknown_replica && unknown_replica->node == q->from;
 }
 
 static void inquiry_response(void *ctx, int status, const uint8_t *body, size_t size) {
-    struct inquired *n = ctx;
-    struct inquiry *q = n->inquiry;
+    struct inquired *queried = ctx;
+    struct inquiry *q = queried->inquiry;
     struct replica_response response;
-    CHECK(n->querying); /* Otherwise the request was cancelled. */
-    n->querying = false;
-    n->without = status == ERR_MOVED;
+    CHECK(queried->querying); /* Otherwise the request was cancelled. */
+    queried->querying = false;
+    queried->without = status == ERR_MOVED;
     bool valid = status == 0 && replica_response_decode(body, size, &response) == 0;
     if (valid) {
-        n->responded = true;
-        n->term = response.term;
-        note_config(q, n, &response.config);
+        queried->responded = true;
+        queried->term = response.term;
+        note_config(q, queried, &response.config);
     }
-    if (!decided(q) && valid && q->about != INQUIRY_TERM) {
+    if (try_conclude(q)) {
+        return;
+    }
+    if (valid && q->about != INQUIRY_TERM) {
         add_voters(q, &response.config);
         query_all(q);
     }
 }
 
-static void query_node(struct inquired *n) {
-    const struct replica *r = n->inquiry->replica;
-    struct replica_request req = {.group = r->group, .replica = r->id, .index = n->inquiry->known.index};
-    n->querying = true;
-    n->request =
-        replica_query_send(r->groups, n->node, OP_REPLICA_QUERY, &req, INQUIRY_REQUEST_MS, inquiry_response, n);
+static void query_node(struct inquired *queried) {
+    const struct replica *r = queried->inquiry->replica;
+    struct replica_request req = {.group = r->group, .replica = r->id, .index = queried->inquiry->known.index};
+    queried->querying = true;
+    queried->request = replica_query_send(r->groups, queried->node, OP_REPLICA_QUERY, &req, INQUIRY_REQUEST_MS,
+                                          inquiry_response, queried);
 }
 
 /* Queries the reachable nodes that have not responded yet. */
 static void query_all(struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
-        struct inquired *n = &q->nodes[i];
-        if (!n->querying && !n->responded && peers_can_serve_committed(q->replica->groups->params.peers, n->node)) {
-            query_node(n);
+        struct inquired *queried = &q->nodes[i];
+        if (!queried->querying && !queried->responded &&
+            peers_can_serve_committed(q->replica->groups->params.peers, queried->node)) {
+            query_node(queried);
         }
     }
 }
@@ -404,25 +445,29 @@ static void log_unconfirmed(const struct inquiry *q) {
 
 /* Ends the inquiry at its deadline. Until then, repeats a removal query to the nodes that have not confirmed it, since
  * they may have learned of the removal meanwhile. */
-static void inquiry_fire(struct timer *t) {
-    struct inquiry *q = CONTAINER(t, struct inquiry, timer);
+static void inquiry_fire(struct timer *timer) {
+    struct inquiry *q = CONTAINER(timer, struct inquiry, timer);
     struct groups *g = q->replica->groups;
     uint64_t now = clock_now_ms(g->params.clock);
-    bool again = q->about == INQUIRY_BELONGS && now < q->deadline_ms;
-    if (!again && q->about == INQUIRY_BELONGS) {
-        bool unknown = !any_lists_replica(q) && (q->from || any_has_config(q));
-        conclude(q, unknown ? INQUIRY_UNKNOWN : INQUIRY_STAYS);
-    } else if (!again) {
+    if (q->about != INQUIRY_BELONGS) {
         log_unconfirmed(q);
         drop(q);
-    } else {
-        for (uint32_t i = 0; i < q->count; i++) {
-            q->nodes[i].responded = q->nodes[i].responded && q->nodes[i].gone;
-        }
-        query_all(q);
-        q->pause_ms *= 2;
-        timer_start(g->params.timers, &q->timer, now + q->pause_ms);
+        return;
     }
+    if (now >= q->deadline_ms) {
+        bool unknown = !any_lists_replica(q) && (q->from || any_has_config(q));
+        conclude(q, unknown ? INQUIRY_UNKNOWN : INQUIRY_STAYS);
+        return;
+    }
+
+    for (uint32_t i = 0; i < q->count; i++) {
+        if (!q->nodes[i].gone) {
+            q->nodes[i].responded = false;
+        }
+    }
+    query_all(q);
+    q->pause_ms *= 2;
+    timer_start(g->params.timers, &q->timer, now + q->pause_ms);
 }
 
 /* Returns the newest configuration in the log that includes the replica, or NULL. An uncommitted one is the last
@@ -443,7 +488,11 @@ static const struct raft_config *last_known(const struct replica *r) {
 static struct inquiry *begin(struct replica *r, enum inquiry_about about, uint32_t from) {
     struct groups *g = r->groups;
     const struct raft_config *known = last_known(r);
-    struct inquiry *q = r->querying ? NULL : calloc(1, sizeof(*q));
+    if (r->querying) {
+        return NULL;
+    }
+
+    struct inquiry *q = calloc(1, sizeof(*q));
     if (!q) {
         return NULL;
     }
@@ -458,8 +507,9 @@ static struct inquiry *begin(struct replica *r, enum inquiry_about about, uint32
         q->known = *raft_config(r->raft);
         q->known.index = 0; /* Any configuration that has assigned its id and excludes it is newer. */
     }
+
     r->querying = true;
-    LIST_INSERT_HEAD(&g->inquiries, q, link);
+    LIST_INSERT_HEAD(&g->inquiries.running, q, link);
     add_voters(q, &q->known);
     add_voters(q, raft_config(r->raft));
     add_node(q, from);

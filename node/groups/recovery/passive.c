@@ -39,10 +39,12 @@ static bool may_serve_clone(void *ctx, uint64_t id) {
 static void count_members(const struct groups *g, uint32_t *ret_noted, uint32_t *ret_all) {
     *ret_noted = *ret_all = 0;
     for (size_t i = 0; g->members && i < members_count(g->members); i++) {
-        const struct member *m = members_at(g->members, i);
-        if (m->state != MEMBER_GONE) {
+        const struct member *member = members_at(g->members, i);
+        if (member->state != MEMBER_GONE) {
             (*ret_all)++;
-            *ret_noted += confirmed(g, m->node);
+            if (confirmed(g, member->node)) {
+                (*ret_noted)++;
+            }
         }
     }
 }
@@ -57,36 +59,45 @@ static bool every_member_confirmed(const struct groups *g) {
  * period it is not awaited, like any member that joined after the copy was made. */
 static bool no_clone_left(const struct groups *g) {
     for (size_t i = 0; g->members && i < members_count(g->members); i++) {
-        const struct member *m = members_at(g->members, i);
-        bool is_awaited = m->state == MEMBER_JOINING ? g->grace.slot != 0 : m->state != MEMBER_GONE;
-        if (is_awaited && !confirmed(g, m->node)) {
+        const struct member *member = members_at(g->members, i);
+        bool is_awaited = member->state != MEMBER_GONE;
+        if (member->state == MEMBER_JOINING) {
+            is_awaited = g->passive.grace.slot != 0;
+        }
+        if (is_awaited && !confirmed(g, member->node)) {
             return false;
         }
     }
     return g->members != NULL;
 }
 
-static bool quorum_confirmed(const struct groups *g, const struct raft_config *c) {
-    struct view v = {.groups = g, .config = c};
-    return raft_config_quorum(c, has_confirmed, &v);
+static bool quorum_confirmed(const struct groups *g, const struct raft_config *config) {
+    struct view v = {.groups = g, .config = config};
+    return raft_config_quorum(config, has_confirmed, &v);
 }
 
 /* Uses the placement's nodes in place of the voters of a newer configuration, which this replica cannot know. */
 static bool placed_quorum_confirmed(const struct groups *g, uint32_t group) {
     const uint32_t *nodes = NULL;
-    unsigned count = groups_placed(g, group, &nodes), noted = 0, others = 0;
+    unsigned count = groups_placed(g, group, &nodes);
+    unsigned noted = 0;
+    unsigned others = 0;
     for (unsigned i = 0; i < count; i++) {
-        noted += confirmed(g, nodes[i]);
-        others += confirmed(g, nodes[i]) && nodes[i] != g->self;
+        if (confirmed(g, nodes[i])) {
+            noted++;
+        }
+        if (confirmed(g, nodes[i]) && nodes[i] != g->self) {
+            others++;
+        }
     }
     return others > 0 && 2 * noted > count;
 }
 
 /* Every voter that has not confirmed this incarnation is gone according to an intact table, and their successors have
  * confirmed it. */
-static bool successors_confirmed(const struct groups *g, uint32_t group, const struct raft_config *c) {
-    for (uint32_t i = 0; i < c->count; i++) {
-        if (!confirmed(g, c->replicas[i].node) && !groups_is_gone(g, c->replicas[i].node)) {
+static bool successors_confirmed(const struct groups *g, uint32_t group, const struct raft_config *config) {
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (!confirmed(g, config->replicas[i].node) && !groups_is_gone(g, config->replicas[i].node)) {
             return false;
         }
     }
@@ -94,19 +105,21 @@ static bool successors_confirmed(const struct groups *g, uint32_t group, const s
 }
 
 bool replica_is_sole_voter(const struct replica *r) {
-    const struct raft_config *c = raft_config(r->raft);
+    const struct raft_config *config = raft_config(r->raft);
     uint32_t voters = 0;
-    for (uint32_t i = 0; i < c->count; i++) {
-        voters += (c->replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0 && c->replicas[i].id != r->id;
+    for (uint32_t i = 0; i < config->count; i++) {
+        if ((config->replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0 && config->replicas[i].id != r->id) {
+            voters++;
+        }
     }
-    return c->count > 0 && voters == 0;
+    return config->count > 0 && voters == 0;
 }
 
 /* Returns whether every replica's node has confirmed. During the grace period a quorum is not enough, because any one
  * peer may be the only one that received a lost vote or acknowledgement. */
-static bool all_confirmed(const struct groups *g, const struct raft_config *c) {
-    for (uint32_t i = 0; i < c->count; i++) {
-        if (!confirmed(g, c->replicas[i].node)) {
+static bool all_confirmed(const struct groups *g, const struct raft_config *config) {
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (!confirmed(g, config->replicas[i].node)) {
             return false;
         }
     }
@@ -115,14 +128,14 @@ static bool all_confirmed(const struct groups *g, const struct raft_config *c) {
 
 static bool may_be_active(const struct replica *r) {
     struct groups *g = r->groups;
-    const struct raft_config *c = raft_config(r->raft);
-    struct view v = {.groups = g, .config = c};
+    const struct raft_config *config = raft_config(r->raft);
+    struct view v = {.groups = g, .config = config};
     uint32_t noted, all;
-    if (g->all_passive) {
+    if (g->passive.all) {
         return false;
     }
-    if (g->copy) {
-        if (!replica_is_sole_voter(r) && c->count > 0 && !raft_config_quorum(c, may_serve_clone, &v)) {
+    if (g->passive.copy) {
+        if (!replica_is_sole_voter(r) && config->count > 0 && !raft_config_quorum(config, may_serve_clone, &v)) {
             return true;
         }
         return no_clone_left(g);
@@ -130,42 +143,55 @@ static bool may_be_active(const struct replica *r) {
     if (replica_is_sole_voter(r)) {
         return true;
     }
-    if (c->count == 0) {
+    if (config->count == 0) {
         count_members(g, &noted, &all);
         return noted > all / 2; /* It awaits its first snapshot, so the group's members are unknown. */
     }
-    bool graceful = g->grace.slot == 0 || all_confirmed(g, c);
-    return graceful && (quorum_confirmed(g, c) || successors_confirmed(g, r->group, c));
+    bool graceful = g->passive.grace.slot == 0 || all_confirmed(g, config);
+    return graceful && (quorum_confirmed(g, config) || successors_confirmed(g, r->group, config));
 }
 
 /* Makes the replica passive. This node's pings continue, so if the replica leads, the list of led groups is sent at
  * once to wake the followers. */
 static void become_passive(struct replica *r) {
     struct groups *g = r->groups;
-    r->passive = true;
+    replica_set_activity(r, REPLICA_PASSIVE);
     r->led_elsewhere = false;
     timer_stop(g->params.timers, &r->timer);
-    if (r->leading) {
-        timer_start(g->params.timers, &g->report_timer, clock_now_ms(g->params.clock));
+    if (replica_is_leader(r)) {
+        timer_start(g->params.timers, &g->liveness.led_list_timer, clock_now_ms(g->params.clock));
     }
+}
+
+static void become_active(struct replica *r) {
+    struct groups *g = r->groups;
+    if (g->passive.copy || replica_is_sole_voter(r) || quorum_confirmed(g, raft_config(r->raft))) {
+        replica_set_activity(r, REPLICA_ACTIVE);
+    } else {
+        replica_set_activity(r, REPLICA_ACTIVE_BY_TABLE);
+    }
+    timer_start(g->params.timers, &r->timer, raft_wake_ms(r->raft));
 }
 
 /* Re-evaluates which replicas are passive, after a change in confirmations or membership. */
 void passive_review(struct groups *g) {
     for (uint32_t i = 0; g->running && !g->stopped && i < g->count; i++) {
         struct replica *r = g->replicas[i];
-        if (r && r->passive && may_be_active(r)) {
-            r->passive = false;
-            r->by_table = !g->copy && !replica_is_sole_voter(r) && !quorum_confirmed(g, raft_config(r->raft));
-            timer_start(g->params.timers, &r->timer, raft_wake_ms(r->raft));
-        } else if (r && !r->passive && (g->all_passive || (r->by_table && !may_be_active(r)))) {
+        if (!r) {
+            continue;
+        }
+        if (r->activity == REPLICA_PASSIVE) {
+            if (may_be_active(r)) {
+                become_active(r);
+            }
+        } else if (g->passive.all || (r->activity == REPLICA_ACTIVE_BY_TABLE && !may_be_active(r))) {
             become_passive(r);
         }
     }
 }
 
-void passive_grace_fire(struct timer *t) {
-    passive_review(CONTAINER(t, struct groups, grace));
+void passive_grace_fire(struct timer *timer) {
+    passive_review(CONTAINER(timer, struct groups, passive.grace));
 }
 
 void groups_incarnation_confirmed(struct groups *g) {
@@ -173,35 +199,43 @@ void groups_incarnation_confirmed(struct groups *g) {
 }
 
 void groups_end_copy(struct groups *g) {
-    g->copy = false;
+    g->passive.copy = false;
     passive_review(g);
 }
 
 void groups_confirmation_lost(struct groups *g) {
     for (uint32_t i = 0; g->running && !g->stopped && i < g->count; i++) {
         struct replica *r = g->replicas[i];
-        if (r && !r->passive && !may_be_active(r)) {
+        if (r && r->activity != REPLICA_PASSIVE && !may_be_active(r)) {
             become_passive(r);
         }
     }
 }
 
 void groups_set_passive(struct groups *g, bool all_passive) {
-    g->all_passive = all_passive;
+    g->passive.all = all_passive;
     passive_review(g);
 }
 
 bool groups_lost_raft_state(const struct groups *g) {
-    return g->lost_state;
+    return g->startup.lost_state;
 }
 
 uint32_t groups_count_passive(const struct groups *g, uint32_t *ret_all, uint32_t *ret_alone) {
     uint32_t count = 0;
     *ret_all = *ret_alone = 0;
     for (uint32_t i = 0; g->running && i < g->count; i++) {
-        *ret_all += g->replicas[i] != NULL;
-        *ret_alone += g->replicas[i] && replica_is_sole_voter(g->replicas[i]);
-        count += g->replicas[i] && g->replicas[i]->passive;
+        const struct replica *r = g->replicas[i];
+        if (!r) {
+            continue;
+        }
+        (*ret_all)++;
+        if (replica_is_sole_voter(r)) {
+            (*ret_alone)++;
+        }
+        if (r->activity == REPLICA_PASSIVE) {
+            count++;
+        }
     }
     return count;
 }
@@ -210,9 +244,12 @@ uint32_t groups_blocked(const struct groups *g) {
     uint32_t count = 0;
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         const struct replica *r = g->replicas[i];
-        count +=
-            i != GROUPS_ROOT && r && r->passive &&
-            !groups_majority_reachable(g, raft_config(r->raft), RAFT_VOTER, (struct member_domain){.node = g->self});
+        if (i == GROUPS_ROOT || !r || r->activity != REPLICA_PASSIVE) {
+            continue;
+        }
+        if (!groups_majority_reachable(g, raft_config(r->raft), RAFT_VOTER, (struct member_domain){.node = g->self})) {
+            count++;
+        }
     }
     return count;
 }

@@ -13,16 +13,20 @@
 #include "node/groups/internal.h"
 
 bool rebuild_is_last_copy(const struct replica *r) {
-    struct raft_status st;
-    if (!r->leading) {
+    struct raft_status status;
+    if (!replica_is_leader(r)) {
         return false;
     }
-    raft_status(r->raft, &st);
-    bool alone = st.role == RAFT_LEADER;
-    for (uint32_t i = 0; i < st.progress_count && alone; i++) {
-        alone = st.progress[i].missing != RAFT_INTACT || groups_is_gone(r->groups, st.progress[i].node);
+    raft_status(r->raft, &status);
+    if (status.role != RAFT_LEADER) {
+        return false;
     }
-    return alone;
+    for (uint32_t i = 0; i < status.progress_count; i++) {
+        if (status.progress[i].missing == RAFT_INTACT && !groups_is_gone(r->groups, status.progress[i].node)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static void log_corruption(struct replica *r, enum corruption_kind kind, const char *when, bool alone) {
@@ -55,7 +59,7 @@ static void fail_waiting(struct replica *r) {
 }
 
 bool rebuild_begin(struct replica *r, enum raft_missing missing, enum corruption_kind kind, const char *when) {
-    if (r->dead || r->groups->stopped || r->missing >= missing || r->installing) {
+    if (r->role == REPLICA_REMOVED || r->groups->stopped || r->missing >= missing || r->install != INSTALL_NONE) {
         return true; /* Nothing to do, also if the state is about to be replaced. */
     }
     bool alone = missing == RAFT_CORRUPT && r->missing == RAFT_INTACT && rebuild_is_last_copy(r);
@@ -105,32 +109,35 @@ void rebuild_note_intact(struct replica *r) {
 
 /* Returns the best active voter whose state is less corrupt than this one: the most intact, and then the most up to
  * date. Returns 0 if there is none. */
-static uint64_t successor(const struct replica *r, const struct raft_status *st) {
+static uint64_t successor(const struct replica *r, const struct raft_status *status) {
     const struct raft_progress *best = NULL;
-    for (uint32_t i = 0; i < st->progress_count; i++) {
-        const struct raft_progress *p = &st->progress[i];
-        bool fit = (p->flags & RAFT_VOTER) && p->active && p->missing < r->missing;
-        if (fit && (!best || p->missing < best->missing || (p->missing == best->missing && p->match > best->match))) {
-            best = p;
+    for (uint32_t i = 0; i < status->progress_count; i++) {
+        const struct raft_progress *progress = &status->progress[i];
+        bool fit = (progress->flags & RAFT_VOTER) && progress->active && progress->missing < r->missing;
+        if (!fit) {
+            continue;
+        }
+        if (!best || progress->missing < best->missing ||
+            (progress->missing == best->missing && progress->match > best->match)) {
+            best = progress;
         }
     }
     return best ? best->id : 0;
 }
 
-bool rebuild_transfer_leadership(struct replica *r) {
-    struct raft_status st;
-    CHECK(r->leading && r->missing != RAFT_INTACT);
-    raft_status(r->raft, &st);
-    if (r->installing || st.handing_over) {
-        return true;
+void rebuild_transfer_leadership(struct replica *r) {
+    struct raft_status status;
+    CHECK(replica_is_leader(r) && r->missing != RAFT_INTACT);
+    raft_status(r->raft, &status);
+    if (r->install != INSTALL_NONE || status.handing_over) {
+        return;
     }
     if (r->missing == RAFT_CORRUPT && rebuild_is_last_copy(r)) {
         state_resume_corrupt(r);
-        return true;
+        return;
     }
-    struct raft_event ev = {.kind = RAFT_EV_TRANSFER, .transfer = successor(r, &st)};
+    struct raft_event ev = {.kind = RAFT_EV_TRANSFER, .transfer = successor(r, &status)};
     if (ev.transfer != 0) {
         (void)replica_step(r, &ev);
     }
-    return true;
 }

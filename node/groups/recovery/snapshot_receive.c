@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
 #include "node/groups/internal.h"
 
 #define INSTALL_STEP_BYTES ((uint64_t)GROUPS_STEP_PIECES * MACHINE_PIECE_MAX)
@@ -26,39 +27,46 @@ struct stage_op {
 };
 
 /* A snapshot may borrow from the reserve if its installation frees at least as much (I21). */
-static bool old_state_repays(struct txn *t, const struct machine_arc *arc, struct snapshot_sizes *sizes) {
+static bool old_state_repays(struct txn *txn, const struct machine_arc *arc, struct snapshot_sizes *sizes) {
     struct buf rows;
-    int rc = sizes->staged_bytes <= sizes->old_bytes + BORROWED_MAX ? 0 : ERR_TOO_LARGE;
+    if (sizes->staged_bytes > sizes->old_bytes + BORROWED_MAX) {
+        return false;
+    }
     buf_init(&rows, PEER_BODY_MAX);
-    while (rc == 0 && !sizes->old.done && sizes->old_bytes < sizes->staged_bytes) {
+    while (!sizes->old.done && sizes->old_bytes < sizes->staged_bytes) {
         buf_clear(&rows);
-        rc = machine_export(t, arc, &sizes->old, MACHINE_PIECE_MAX, &rows);
+        int rc = machine_export(txn, arc, &sizes->old, MACHINE_PIECE_MAX, &rows);
         sizes->old_bytes += rows.size;
+        if (rc) {
+            break;
+        }
     }
     buf_release(&rows);
     return sizes->old_bytes > 0 && sizes->old_bytes >= sizes->staged_bytes;
 }
 
-static int stage_piece(struct txn *t, struct stage_op *s) {
+static int stage_piece(struct txn *txn, struct stage_op *s) {
     if (!s->is_diff) {
-        return machine_stage(t, s->group, &s->arc, s->bytes, s->size);
+        return machine_stage(txn, s->group, &s->arc, s->bytes, s->size);
     }
-    TRY(machine_diff_stage(t, s->group, &s->arc, &s->diff, s->bytes, s->size));
-    return s->last ? machine_diff_finish(t, s->group, &s->arc, &s->diff) : 0;
+    TRY(machine_diff_stage(txn, s->group, &s->arc, &s->diff, s->bytes, s->size));
+    if (!s->last) {
+        return 0;
+    }
+    return machine_diff_finish(txn, s->group, &s->arc, &s->diff);
 }
 
-static int stage_run(struct txn *t, struct disk_op *op) {
+static int stage_run(struct txn *txn, struct disk_op *op) {
     struct stage_op *s = (struct stage_op *)op;
     s->sizes.staged_bytes += s->size;
-    if (s->borrows && !old_state_repays(t, &s->arc, &s->sizes)) {
+    if (s->borrows && !old_state_repays(txn, &s->arc, &s->sizes)) {
         s->status = ERR_NO_SPACE;
         return 0;
     }
-    int rc = s->first ? machine_stage_clear(t, s->group) : 0;
-    if (rc) {
-        return rc;
+    if (s->first) {
+        TRY(machine_stage_clear(txn, s->group));
     }
-    rc = stage_piece(t, s);
+    int rc = stage_piece(txn, s);
     if (rc == ERR_PROTOCOL || (s->is_diff && state_is_corruption(rc))) {
         s->status = rc; /* The transfer fails, but the disk operation must not. */
         return 0;
@@ -83,7 +91,7 @@ void snapshot_receive_tick(struct replica *r) {
 
 /* Offers the staged snapshot to the core, and returns whether the core accepted it. */
 static bool offer(struct replica *r) {
-    if (r->installing) {
+    if (r->install != INSTALL_NONE) {
         return false; /* During the transfer, the replica became leader and resumed using its own state. */
     }
     const struct snapshot_in *in = r->in;
@@ -95,7 +103,7 @@ static bool offer(struct replica *r) {
                                          .from_node = in->node,
                                          .leader_term = in->term}};
     (void)replica_step(r, &ev);
-    return r->installing;
+    return r->install != INSTALL_NONE;
 }
 
 static void install(struct replica *r) {
@@ -110,34 +118,42 @@ static void install(struct replica *r) {
 
 /* Returns the index of the state, or 0 if it is unusable or is changing. */
 static uint64_t stable_index(const struct replica *r) {
-    return r->missing == RAFT_INTACT && !r->applying && !r->installing ? r->applied : 0;
+    if (r->missing != RAFT_INTACT || r->apply == APPLY_RUNNING || r->install != INSTALL_NONE) {
+        return 0;
+    }
+    return r->applied;
 }
 
 /* Acknowledges a piece before it is durable, because a crash restarts the whole transfer anyway. */
 static void stage_ran(struct disk_op *op) {
     struct stage_op *s = (struct stage_op *)op;
     struct replica *r = s->replica;
-    bool gone = r->dead || r->groups->stopped;
-    if (!gone) {
-        CHECK(r->in && r->in->staging);
-        r->in->staging = false;
-        r->in->next++;
-        r->in->sizes = s->sizes;
-        r->in->diff = s->diff;
-        if (state_is_corruption(s->status)) {
-            groups_report_corruption(r->groups, r->group, "while receiving a snapshot");
-        }
-        if (s->is_diff && stable_index(r) != r->in->diff_from) {
-            s->status = ERR_STALE;
-        }
-        if (s->status) {
-            abandon(r);
-        } else if (s->last) {
-            install(r);
-        }
+    if (r->groups->stopped) {
+        return;
+    }
+    if (r->role == REPLICA_REMOVED) {
+        peers_reply(s->call, ERR_MOVED, NULL, 0);
+        return;
+    }
+
+    CHECK(r->in && r->in->staging);
+    r->in->staging = false;
+    r->in->next++;
+    r->in->sizes = s->sizes;
+    r->in->diff = s->diff;
+    if (state_is_corruption(s->status)) {
+        groups_report_corruption(r->groups, r->group, "while receiving a snapshot");
+    }
+    if (s->is_diff && stable_index(r) != r->in->diff_from) {
+        s->status = ERR_STALE;
+    }
+    if (s->status) {
+        abandon(r);
+    } else if (s->last) {
+        install(r);
     }
     if (!r->groups->stopped) {
-        peers_reply(s->call, gone ? ERR_MOVED : s->status, NULL, 0);
+        peers_reply(s->call, s->status, NULL, 0);
     }
 }
 
@@ -148,71 +164,78 @@ static void stage_done(struct disk_op *op, int status) {
     free(s);
 }
 
-static bool needs_reserve(const struct groups *g, const struct snapshot_piece *p) {
-    return !disk_has_space(g->params.disk, DISK_META, 2 * (uint64_t)p->size);
+static bool needs_reserve(const struct groups *g, const struct snapshot_piece *piece) {
+    return !disk_has_space(g->params.disk, DISK_META, 2 * (uint64_t)piece->size);
 }
 
 /* The reserve must hold the piece and a step of the installation. It serves one snapshot at a time. */
-static int claim_reserve(struct replica *r, const struct snapshot_piece *p) {
+static int claim_reserve(struct replica *r, const struct snapshot_piece *piece) {
     struct groups *g = r->groups;
-    const struct replica *last = g->replicas[g->borrower];
-    const uint64_t staged =
-        p->size + (r->in && p->number > 0 ? r->in->sizes.staged_bytes - r->in->diff.equal_bytes : 0);
-    const uint64_t step = staged < INSTALL_STEP_BYTES ? staged : INSTALL_STEP_BYTES;
-    if (disk_level(g->params.disk, 2 * (p->size + step)) == DISK_LEVEL_NO_ENTRIES) {
+    const struct replica *last = g->replicas[g->snapshots.borrower];
+    uint64_t staged = piece->size;
+    if (r->in && piece->number > 0) {
+        staged += r->in->sizes.staged_bytes - r->in->diff.equal_bytes;
+    }
+    const uint64_t step = MIN(staged, INSTALL_STEP_BYTES);
+    if (disk_level(g->params.disk, 2 * (piece->size + step)) == DISK_LEVEL_NO_ENTRIES) {
         if (r->in) {
             abandon(r);
         }
         return ERR_NO_SPACE;
     }
-    if (last && last != r && (last->in || last->installing)) {
+    if (last && last != r && (last->in || last->install != INSTALL_NONE)) {
         return ERR_BUSY;
     }
-    g->borrower = r->group;
+    g->snapshots.borrower = r->group;
     return 0;
 }
 
 /* Returns 0 if the piece should be staged, and ERR_EXISTS if it is already staged and the acknowledgement was lost.
  * ERR_BUSY means to retry later. ERR_STALE means that the piece is out of sequence and the transfer must restart.
  * ERR_NO_SPACE ends the transfer too. */
-static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_piece *p) {
-    if (p->number == 0 && r->in && !r->in->staging && r->in->next > GROUPS_STEP_PIECES) {
+static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_piece *piece) {
+    if (piece->number == 0 && r->in && !r->in->staging && r->in->next > GROUPS_STEP_PIECES) {
         abandon(r); /* The earlier stage is too large for the first piece to clear. */
     }
-    if (r->installing || (r->in && r->in->staging) || r->groups->disks[r->group].job) {
+    if (r->install != INSTALL_NONE || (r->in && r->in->staging) || r->groups->disks[r->group].job) {
         return ERR_BUSY;
     }
-    if (needs_reserve(r->groups, p)) {
-        TRY(claim_reserve(r, p));
+    if (needs_reserve(r->groups, piece)) {
+        TRY(claim_reserve(r, piece));
     }
-    if (p->number == 0) {
+    if (piece->number == 0) {
         free(r->in);
         r->in = calloc(1, sizeof(*r->in));
         if (!r->in) {
             return ERR_NOMEM;
         }
-        r->in->from = p->from;
+        r->in->from = piece->from;
         r->in->node = node;
-        r->in->term = p->term;
-        r->in->index = p->index;
-        r->in->index_term = p->index_term;
-        r->in->time = (struct machine_time){p->stamp_ms, p->wall_ms};
-        r->in->config = p->config;
+        r->in->term = piece->term;
+        r->in->index = piece->index;
+        r->in->index_term = piece->index_term;
+        r->in->time = (struct machine_time){piece->stamp_ms, piece->wall_ms};
+        r->in->config = piece->config;
         if (groups_has_feature(r->groups, FEATURE_STAGED_GAPS) && !disk_checking(r->groups->params.disk)) {
             r->in->diff_from = stable_index(r);
         }
         machine_cursor_init(&r->in->sizes.old);
         return 0;
     }
-    bool same = r->in && r->in->from == p->from && r->in->index == p->index && r->in->index_term == p->index_term;
-    if (same && r->in->next == p->number) {
+
+    bool same =
+        r->in && r->in->from == piece->from && r->in->index == piece->index && r->in->index_term == piece->index_term;
+    if (same && r->in->next == piece->number) {
         return 0;
     }
-    return same && r->in->next == p->number + 1 ? ERR_EXISTS : ERR_STALE;
+    if (same && r->in->next == piece->number + 1) {
+        return ERR_EXISTS;
+    }
+    return ERR_STALE;
 }
 
 void snapshot_receive(struct groups *g, struct peers_call *call, const struct snapshot_piece *piece) {
-    struct replica *r = piece->group < g->count ? g->replicas[piece->group] : NULL;
+    struct replica *r = groups_replica(g, piece->group);
     if (!r || r->id != piece->to) {
         peers_reply(call, ERR_MOVED, NULL, 0);
         return;
@@ -227,12 +250,19 @@ void snapshot_receive(struct groups *g, struct peers_call *call, const struct sn
         return;
     }
     int rc = accept_piece(r, call->from, piece);
-    struct stage_op *s = rc == 0 ? calloc(1, sizeof(*s) + piece->size) : NULL;
     if (rc == ERR_EXISTS) {
         r->in->contact_ms = clock_now_ms(g->params.clock);
+        peers_reply(call, 0, NULL, 0);
+        return;
     }
+    if (rc) {
+        peers_reply(call, rc, NULL, 0);
+        return;
+    }
+
+    struct stage_op *s = calloc(1, sizeof(*s) + piece->size);
     if (!s) {
-        peers_reply(call, rc == ERR_EXISTS ? 0 : rc ? rc : ERR_NOMEM, NULL, 0);
+        peers_reply(call, ERR_NOMEM, NULL, 0);
         return;
     }
     s->op.run = stage_run;

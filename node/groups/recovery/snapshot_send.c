@@ -8,6 +8,7 @@
  * the arc. If the session breaks, its current piece is resent; the receiver keeps its staged pieces for a while. */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
@@ -25,16 +26,22 @@ static uint64_t now_of(const struct snapshot_out *s) {
 /* Returns the sending replica, or NULL if it may no longer send. */
 static struct replica *sender_of(const struct snapshot_out *s) {
     struct replica *r = s->groups->replicas[s->group];
-    return !s->overtaken && r && r->id == s->from && r->leading && r->missing == RAFT_INTACT ? r : NULL;
+    if (s->overtaken || !r || r->id != s->from) {
+        return NULL;
+    }
+    if (!replica_is_leader(r) || r->missing != RAFT_INTACT) {
+        return NULL;
+    }
+    return r;
 }
 
 /* Returns zeros if the receiver has left the configuration. */
 static struct raft_progress receiver_of(const struct snapshot_out *s, const struct replica *r) {
-    struct raft_status st;
-    raft_status(r->raft, &st);
-    for (uint32_t i = 0; i < st.progress_count; i++) {
-        if (st.progress[i].id == s->to) {
-            return st.progress[i];
+    struct raft_status status;
+    raft_status(r->raft, &status);
+    for (uint32_t i = 0; i < status.progress_count; i++) {
+        if (status.progress[i].id == s->to) {
+            return status.progress[i];
         }
     }
     return (struct raft_progress){0};
@@ -50,20 +57,24 @@ static void close_view(struct snapshot_out *s) {
 /* Lets the next queued transfer start. */
 static void release_slot(struct snapshot_out *s) {
     close_view(s);
-    s->groups->snapshots_sending -= s->counted;
-    s->counted = false;
+    if (s->counted) {
+        s->groups->snapshots.sending--;
+        s->counted = false;
+    }
     defer_flush(s->groups);
 }
 
 static void finish(struct snapshot_out *s, bool ok) {
     struct groups *g = s->groups;
     struct replica *r = g->replicas[s->group];
-    CHECK(g->snapshots_sending >= s->counted);
-    TAILQ_REMOVE(&g->snapshots, s, link);
+    CHECK(g->snapshots.sending >= s->counted);
+    TAILQ_REMOVE(&g->snapshots.running, s, link);
     release_slot(s);
     timer_stop(g->params.timers, &s->again);
     if (r && r->id == s->from && !s->overtaken) {
-        r->refusals = ok ? 0 : r->refusals;
+        if (ok) {
+            r->refusals = 0;
+        }
         struct raft_event ev = {.kind = RAFT_EV_SNAPSHOT_SENT, .sent = {.replica = s->to, .index = s->index, .ok = ok}};
         (void)replica_step(r, &ev);
     }
@@ -71,13 +82,13 @@ static void finish(struct snapshot_out *s, bool ok) {
     free(s);
 }
 
-static void resume_in(struct snapshot_out *s, uint64_t delay_ms, void (*fire)(struct timer *t)) {
+static void resume_in(struct snapshot_out *s, uint64_t delay_ms, void (*fire)(struct timer *timer)) {
     s->again.fire = fire;
     timer_start(s->groups->params.timers, &s->again, now_of(s) + delay_ms);
 }
 
-static void give_up_fire(struct timer *t) {
-    finish(CONTAINER(t, struct snapshot_out, again), false);
+static void give_up_fire(struct timer *timer) {
+    finish(CONTAINER(timer, struct snapshot_out, again), false);
 }
 
 /* The core requests another transfer as soon as this one ends, so a failure that lasts must delay that. */
@@ -89,15 +100,18 @@ static void give_up_later(struct snapshot_out *s) {
 /* Returns a rank that falls when the receiver reports more free space. */
 static unsigned receiver_fullness(const struct snapshot_out *s) {
     const struct peer_ping *ping = peers_last_ping(s->groups->params.peers, s->node);
-    return ping ? (unsigned)ping->level + (ping->disk == DISK_FULL) : 0;
+    if (!ping) {
+        return 0;
+    }
+    return (unsigned)ping->level + (ping->disk == DISK_FULL);
 }
 
 static uint8_t busy_refusals(const struct replica *r) {
-    return r->refusals < REFUSALS_BUSY ? r->refusals : REFUSALS_BUSY;
+    return MIN(r->refusals, REFUSALS_BUSY);
 }
 
-static void refusal_fire(struct timer *t) {
-    struct snapshot_out *s = CONTAINER(t, struct snapshot_out, again);
+static void refusal_fire(struct timer *timer) {
+    struct snapshot_out *s = CONTAINER(timer, struct snapshot_out, again);
     struct replica *r = sender_of(s);
     if (r && (r->commit != s->commit || receiver_fullness(s) < s->fullness)) {
         r->refusals = busy_refusals(r);
@@ -119,11 +133,13 @@ static void pause_after_refusal(struct snapshot_out *s) {
     release_slot(s);
     s->resume_ms = now_of(s) + ((uint64_t)GROUPS_TRANSFER_RETRY_MS << r->refusals);
     resume_in(s, (uint64_t)GROUPS_TRANSFER_RETRY_MS << busy_refusals(r), refusal_fire);
-    r->refusals += r->refusals < REFUSALS_MAX;
+    if (r->refusals < REFUSALS_MAX) {
+        r->refusals++;
+    }
 }
 
 /* Handles a piece that was not accepted. `retry` sends the next attempt. */
-static void piece_failed(struct snapshot_out *s, int status, void (*retry)(struct timer *t)) {
+static void piece_failed(struct snapshot_out *s, int status, void (*retry)(struct timer *timer)) {
     bool passing = status == ERR_CLOSED || status == ERR_UNREACHABLE || status == ERR_BUSY || status == ERR_IN_USE;
     if (passing && !s->overtaken && now_of(s) < s->acked_ms + GROUPS_SNAPSHOT_MS) {
         resume_in(s, GROUPS_RESUME_MS, retry);
@@ -146,8 +162,8 @@ static void backlog_poll(struct snapshot_out *s) {
     backlog_send(s);
 }
 
-static void backlog_poll_fire(struct timer *t) {
-    backlog_poll(CONTAINER(t, struct snapshot_out, again));
+static void backlog_poll_fire(struct timer *timer) {
+    backlog_poll(CONTAINER(timer, struct snapshot_out, again));
 }
 
 static void backlog_falls_short(struct snapshot_out *s) {
@@ -158,21 +174,22 @@ static void backlog_falls_short(struct snapshot_out *s) {
     }
 }
 
-static int backlog_run(struct txn *t, struct disk_op *op) {
+static int backlog_run(struct txn *txn, struct disk_op *op) {
     struct snapshot_out *s = CONTAINER(op, struct snapshot_out, op);
     buf_clear(&s->piece);
-    return backlog_rows_read(t, s->group, s->from, s->index, s->piece_bytes, &s->piece, &s->piece_last);
+    return backlog_rows_read(txn, s->group, s->from, s->index, s->piece_bytes, &s->piece, &s->piece_last);
 }
 
 static void backlog_read(struct disk_op *op, int status) {
     struct snapshot_out *s = CONTAINER(op, struct snapshot_out, op);
-    if (!s->groups->stopped) {
-        (status ? backlog_falls_short : backlog_send)(s);
+    if (s->groups->stopped) {
+        return;
     }
-}
-
-static uint64_t most(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
+    if (status) {
+        backlog_falls_short(s);
+    } else {
+        backlog_send(s);
+    }
 }
 
 /* An installation may take any time, unless the receiver's disk hangs or is full. */
@@ -186,25 +203,34 @@ static void backlog_acknowledged(void *ctx, int status, const uint8_t *body, siz
     struct snapshot_out *s = ctx;
     const struct replica *r = sender_of(s);
     struct backlog_reply reply;
-    status = status ? status : backlog_reply_decode(body, size, &reply);
+    if (status == 0) {
+        status = backlog_reply_decode(body, size, &reply);
+    }
     if ((status == ERR_IN_USE && can_install(s)) || (status == 0 && s->piece_last > 0)) {
         s->acked_ms = now_of(s);
     }
     if (!r) {
         finish(s, false);
-    } else if (status == ERR_STALE) {
-        backlog_falls_short(s);
-    } else if (status) {
-        piece_failed(s, status, backlog_poll_fire);
-    } else {
-        s->index = most(most(s->index, s->piece_last), reply.commit < r->commit ? reply.commit : r->commit);
-        if (s->index >= r->base) {
-            finish(s, true);
-            return;
-        }
-        s->op = (struct disk_op){.run = backlog_run, .done = backlog_read};
-        disk_read(s->groups->params.disk, DISK_META, &s->op);
+        return;
     }
+    if (status == ERR_STALE) {
+        backlog_falls_short(s);
+        return;
+    }
+    if (status) {
+        piece_failed(s, status, backlog_poll_fire);
+        return;
+    }
+
+    const uint64_t committed = MIN(reply.commit, r->commit);
+    s->index = MAX(s->index, s->piece_last);
+    s->index = MAX(s->index, committed);
+    if (s->index >= r->base) {
+        finish(s, true);
+        return;
+    }
+    s->op = (struct disk_op){.run = backlog_run, .done = backlog_read};
+    disk_read(s->groups->params.disk, DISK_META, &s->op);
 }
 
 static void backlog_send(struct snapshot_out *s) {
@@ -233,8 +259,8 @@ static void backlog_send(struct snapshot_out *s) {
 
 static void snapshot_send(struct snapshot_out *s);
 
-static void snapshot_again_fire(struct timer *t) {
-    snapshot_send(CONTAINER(t, struct snapshot_out, again));
+static void snapshot_again_fire(struct timer *timer) {
+    snapshot_send(CONTAINER(timer, struct snapshot_out, again));
 }
 
 static uint64_t local_free_bytes(const struct snapshot_out *s) {
@@ -247,7 +273,7 @@ static bool has_lost_space(const struct snapshot_out *s, uint64_t share) {
     return local_free_bytes(s) < s->free_bytes - s->free_bytes / share;
 }
 
-static void snapshot_next_fire(struct timer *t);
+static void snapshot_next_fire(struct timer *timer);
 
 /* Reads the next piece after the pacing delay, without checking the budget again. Every transfer has paid for its
  * pieces, so none waits longer than another. */
@@ -259,12 +285,12 @@ static void snapshot_next(struct snapshot_out *s) {
         disk_view_read(s->view, &s->op);
     } else {
         const uint64_t left_ms = s->resume_ms - s->acked_ms;
-        resume_in(s, left_ms < PAUSE_CHECK_MS ? left_ms : PAUSE_CHECK_MS, snapshot_next_fire);
+        resume_in(s, MIN(left_ms, PAUSE_CHECK_MS), snapshot_next_fire);
     }
 }
 
-static void snapshot_next_fire(struct timer *t) {
-    snapshot_next(CONTAINER(t, struct snapshot_out, again));
+static void snapshot_next_fire(struct timer *timer) {
+    snapshot_next(CONTAINER(timer, struct snapshot_out, again));
 }
 
 /* The transfer also lasts through a long installation, because the floor must stay at the snapshot until then. */
@@ -289,6 +315,7 @@ static void snapshot_acknowledged(void *ctx, int status, const uint8_t *body, si
         piece_failed(s, status, snapshot_again_fire);
         return;
     }
+
     s->acked_ms = now_of(s);
     if (s->cursor.done) {
         snapshot_ends(s, r);
@@ -298,14 +325,17 @@ static void snapshot_acknowledged(void *ctx, int status, const uint8_t *body, si
     /* Do not throttle if the group's clients wait for this snapshot, or would after one more failure. */
     bool needed = !r || reconcile_is_thin(r) || !reconcile_goes_on(r, (struct member_domain){.node = s->node}) ||
                   backlog_is_over_budget(r);
-    s->resume_ms = needed ? 0 : now_of(s) + pace_wait_ms(&s->groups->pace, now_of(s), PACE_SNAPSHOTS);
+    s->resume_ms = 0;
+    if (!needed) {
+        s->resume_ms = now_of(s) + pace_wait_ms(&s->groups->pace, now_of(s), PACE_SNAPSHOTS);
+    }
     snapshot_next(s);
 }
 
 /* The receiver may have reached the retained log since the core requested the snapshot. */
 static bool is_wanted(const struct snapshot_out *s, const struct replica *r) {
-    const struct raft_progress p = receiver_of(s, r);
-    return p.snapshot || p.missing != RAFT_INTACT;
+    const struct raft_progress progress = receiver_of(s, r);
+    return progress.snapshot || progress.missing != RAFT_INTACT;
 }
 
 static void snapshot_send(struct snapshot_out *s) {
@@ -315,6 +345,7 @@ static void snapshot_send(struct snapshot_out *s) {
         finish(s, false);
         return;
     }
+
     s->index = s->row.index;
     pace_spend(&g->pace, now_of(s), PACE_SNAPSHOTS, s->piece.size);
     struct snapshot_piece piece = {.group = s->group,
@@ -342,21 +373,27 @@ static void snapshot_send(struct snapshot_out *s) {
  * intact, the follower must wait until the corrupt rows are replaced. */
 static void snapshot_corrupt(struct snapshot_out *s) {
     struct replica *r = s->groups->replicas[s->group];
-    if (r && r->id == s->from && !rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while reading a snapshot")) {
-        give_up_later(s);
-    } else {
+    if (!r || r->id != s->from) {
         finish(s, false);
+        return;
+    }
+    if (rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while reading a snapshot")) {
+        finish(s, false);
+    } else {
+        give_up_later(s);
     }
 }
 
-static int snapshot_run(struct txn *t, struct disk_op *op) {
+static int snapshot_run(struct txn *txn, struct disk_op *op) {
     struct snapshot_out *s = CONTAINER(op, struct snapshot_out, op);
     buf_clear(&s->piece);
-    int rc = s->number == 0 ? applied_row_get(t, s->group, &s->row) : 0;
-    if (rc == 0 && s->row.missing != RAFT_INTACT) {
+    if (s->number == 0) {
+        TRY(applied_row_get(txn, s->group, &s->row));
+    }
+    if (s->row.missing != RAFT_INTACT) {
         return ERR_DAMAGED;
     }
-    return rc ? rc : machine_export(t, &s->arc, &s->cursor, s->piece_bytes, &s->piece);
+    return machine_export(txn, &s->arc, &s->cursor, s->piece_bytes, &s->piece);
 }
 
 static void snapshot_read(struct disk_op *op, int status) {
@@ -379,7 +416,11 @@ static void snapshot_begin(struct snapshot_out *s) {
         give_up_later(s); /* A corrupt page could still hide rows, and the receiver would not notice. */
         return;
     }
-    s->view = r ? disk_view_open(s->groups->params.disk, DISK_META) : NULL;
+    if (!r) {
+        finish(s, false);
+        return;
+    }
+    s->view = disk_view_open(s->groups->params.disk, DISK_META);
     if (!s->view) {
         finish(s, false);
         return;
@@ -396,9 +437,10 @@ static void snapshot_begin(struct snapshot_out *s) {
 uint64_t snapshot_send_keeps(const struct replica *r) {
     uint64_t index = UINT64_MAX;
     const struct snapshot_out *s;
-    TAILQ_FOREACH(s, &r->groups->snapshots, link) {
-        if (s->group == r->group && s->from == r->id && s->view && !s->overtaken && s->index != 0 && s->index < index) {
-            index = s->index;
+    TAILQ_FOREACH(s, &r->groups->snapshots.running, link) {
+        bool is_own = s->group == r->group && s->from == r->id && !s->overtaken;
+        if (is_own && s->view && s->index != 0) {
+            index = MIN(index, s->index);
         }
     }
     return index;
@@ -407,13 +449,18 @@ uint64_t snapshot_send_keeps(const struct replica *r) {
 /* The follower may have more entries than its match index shows, so any backlog is tried first. */
 static void transfer_begin(struct snapshot_out *s) {
     const struct replica *r = sender_of(s);
-    const struct raft_progress p = r ? receiver_of(s, r) : (struct raft_progress){0};
     s->acked_ms = now_of(s);
-    s->commit = r ? r->commit : 0;
     s->fullness = receiver_fullness(s);
-    if (r && p.snapshot && p.missing == RAFT_INTACT && groups_has_feature(s->groups, FEATURE_BACKLOG) &&
-        backlog_base(r) < r->base) {
-        s->index = p.match;
+    if (!r) {
+        snapshot_begin(s); /* Ends the transfer. */
+        return;
+    }
+    s->commit = r->commit;
+
+    const struct raft_progress progress = receiver_of(s, r);
+    const bool has_backlog = groups_has_feature(s->groups, FEATURE_BACKLOG) && backlog_base(r) < r->base;
+    if (progress.snapshot && progress.missing == RAFT_INTACT && has_backlog) {
+        s->index = progress.match;
         backlog_poll(s);
     } else {
         snapshot_begin(s);
@@ -422,12 +469,14 @@ static void transfer_begin(struct snapshot_out *s) {
 
 /* Starts queued transfers, up to snapshots_max. */
 void snapshot_send_flush(struct groups *g) {
-    struct snapshot_out *s;
-    while (!g->stopped && g->snapshots_sending < g->params.tuning.snapshots_max &&
-           (s = TAILQ_FIRST(&g->snapshots_waiting))) {
-        TAILQ_REMOVE(&g->snapshots_waiting, s, link);
-        TAILQ_INSERT_TAIL(&g->snapshots, s, link);
-        g->snapshots_sending++;
+    while (!g->stopped && g->snapshots.sending < g->params.tuning.snapshots_max) {
+        struct snapshot_out *s = TAILQ_FIRST(&g->snapshots.waiting);
+        if (!s) {
+            return;
+        }
+        TAILQ_REMOVE(&g->snapshots.waiting, s, link);
+        TAILQ_INSERT_TAIL(&g->snapshots.running, s, link);
+        g->snapshots.sending++;
         s->counted = true;
         transfer_begin(s);
     }
@@ -444,6 +493,6 @@ static void release_list(struct snapshot_list *list) {
 }
 
 void snapshot_send_release(struct groups *g) {
-    release_list(&g->snapshots);
-    release_list(&g->snapshots_waiting);
+    release_list(&g->snapshots.running);
+    release_list(&g->snapshots.waiting);
 }

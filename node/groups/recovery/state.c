@@ -2,13 +2,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/groups/internal.h"
 
 /* ---- replacing --------------------------------------------------------------------------------------------------- */
 
 /* Ends a disk operation of the replica. Returns whether the replica is still in use. */
 static bool op_ends(struct replica *r) {
-    bool in_use = !r->dead && !r->groups->stopped;
+    bool in_use = r->role != REPLICA_REMOVED && !r->groups->stopped;
     replica_op_done(r);
     return in_use;
 }
@@ -47,10 +48,9 @@ static void install_done(const struct state_job *job) {
     if (!op_ends(r)) {
         return;
     }
-    CHECK(r->installing && r->holding);
     take_row(r, &job->row);
     r->base = job->row.index;
-    r->holding = false;
+    replica_set_install(r, INSTALL_LOG);
     persist_held(r, false);
     if (job->failed) {
         report_missing(r, RAFT_EMPTY);
@@ -82,10 +82,10 @@ static void restore_done(const struct state_job *job) {
     if (!op_ends(r)) {
         return;
     }
-    CHECK(r->installing && !r->holding);
-    r->installing = false;
+    CHECK(r->install == INSTALL_RESTORE);
+    replica_set_install(r, INSTALL_NONE);
     /* Entries up to here may be applied a second time. */
-    r->recovered = r->recovered > r->applied ? r->recovered : r->applied;
+    r->recovered = MAX(r->recovered, r->applied);
     take_row(r, &job->row);
     if (job->failed) {
         report_missing(r, RAFT_EMPTY);
@@ -97,7 +97,7 @@ static void restore_done(const struct state_job *job) {
 
 void state_replace(struct replica *r) {
     const struct snapshot_in *in = r->in;
-    CHECK(in && r->installing);
+    CHECK(in && r->install != INSTALL_NONE);
     r->ops++;
     state_job_start(&(const struct state_job){.groups = r->groups,
                                               .group = r->group,
@@ -109,7 +109,7 @@ void state_replace(struct replica *r) {
                                                       .stamp_ms = in->time.stamp_ms,
                                                       .wall_ms = in->time.wall_ms,
                                                       .config = in->config},
-                                              .done = r->holding ? install_done : restore_done,
+                                              .done = r->install == INSTALL_STATE ? install_done : restore_done,
                                               .ctx = r});
 }
 
@@ -134,27 +134,28 @@ static struct state_op *state_op_new(struct replica *r) {
 
 /* Updates the stored row, which already reflects all applies queued before this operation. If the row is unreadable,
  * the whole state counts as lost. */
-static int mark_run(struct txn *t, struct disk_op *op) {
+static int mark_run(struct txn *txn, struct disk_op *op) {
     struct state_op *s = (struct state_op *)op;
     struct applied_row row;
-    int rc = applied_row_get(t, s->group, &row);
+    int rc = applied_row_get(txn, s->group, &row);
     if (rc == ERR_NOT_FOUND || state_is_corruption(rc)) {
         s->row.missing = RAFT_EMPTY;
-        return applied_row_put(t, s->group, &s->row);
+        return applied_row_put(txn, s->group, &s->row);
     }
     if (rc || row.replica != s->row.replica) {
         return rc;
     }
-    row.missing = row.missing > s->row.missing ? row.missing : s->row.missing;
+    row.missing = MAX(row.missing, s->row.missing);
     s->row = row;
-    return applied_row_put(t, s->group, &row);
+    return applied_row_put(txn, s->group, &row);
 }
 
 static void mark_done(struct disk_op *op, int status) {
     struct state_op *s = (struct state_op *)op;
     struct replica *r = s->replica;
     CHECK(status == 0);
-    if (op_ends(r) && !r->installing && r->missing != RAFT_INTACT && s->row.missing > r->missing) {
+    const bool in_use = op_ends(r);
+    if (in_use && r->install == INSTALL_NONE && r->missing != RAFT_INTACT && s->row.missing > r->missing) {
         report_missing(r, s->row.missing);
     }
     free(s);
@@ -172,40 +173,45 @@ void state_mark(struct replica *r) {
     disk_write(r->groups->params.disk, DISK_META, &s->op);
 }
 
-static int settle_run(struct txn *t, struct disk_op *op) {
+static int settle_run(struct txn *txn, struct disk_op *op) {
     struct state_op *s = (struct state_op *)op;
-    int rc = applied_row_get(t, s->group, &s->row);
+    int rc = applied_row_get(txn, s->group, &s->row);
     s->failed = state_is_corruption(rc) || (rc == 0 && s->row.missing == RAFT_EMPTY);
-    if (rc || s->failed) {
-        return s->failed ? 0 : rc;
+    if (s->failed) {
+        return 0;
+    }
+    if (rc) {
+        return rc;
     }
     s->row.missing = RAFT_INTACT;
-    return applied_row_put(t, s->group, &s->row);
+    return applied_row_put(txn, s->group, &s->row);
 }
 
 static void settle_done(struct disk_op *op, int status) {
     struct state_op *s = (struct state_op *)op;
     struct replica *r = s->replica;
     CHECK(status == 0);
-    if (op_ends(r)) {
-        CHECK(r->installing && !r->holding);
-        r->installing = false;
-        if (s->failed) {
-            report_missing(r, RAFT_EMPTY);
-            state_mark(r);
-        } else {
-            take_row(r, &s->row);
-            report_missing(r, RAFT_INTACT);
-            restored(r);
-        }
+    if (!op_ends(r)) {
+        goto done;
     }
+    CHECK(r->install == INSTALL_RESTORE);
+    replica_set_install(r, INSTALL_NONE);
+    if (s->failed) {
+        report_missing(r, RAFT_EMPTY);
+        state_mark(r);
+    } else {
+        take_row(r, &s->row);
+        report_missing(r, RAFT_INTACT);
+        restored(r);
+    }
+done:
     free(s);
 }
 
 void state_resume_corrupt(struct replica *r) {
     struct state_op *s = state_op_new(r);
-    CHECK(r->missing == RAFT_CORRUPT && !r->installing);
-    r->installing = true;
+    CHECK(r->missing == RAFT_CORRUPT && r->install == INSTALL_NONE);
+    replica_set_install(r, INSTALL_RESTORE);
     s->op.run = settle_run;
     s->op.done = settle_done;
     disk_write(r->groups->params.disk, DISK_META, &s->op);
@@ -220,8 +226,12 @@ static void wipe_done(const struct state_job *job) {
 /* Leaves an APPLIED row with the replica's id. If a crash comes before the tombstone is durable, that row shows that
  * the replica was removed. */
 static void wipe(struct groups *g, uint32_t group, struct replica *r, uint64_t id) {
-    state_job_start(&(const struct state_job){
-        .groups = g, .group = group, .left = MACHINE_WIPE, .row.replica = id, .done = r ? wipe_done : NULL, .ctx = r});
+    struct state_job job = {.groups = g, .group = group, .left = MACHINE_WIPE, .row.replica = id};
+    if (r) {
+        job.done = wipe_done;
+        job.ctx = r;
+    }
+    state_job_start(&job);
 }
 
 void state_wipe(struct replica *r) {

@@ -24,14 +24,14 @@ bool state_is_corruption(int status) {
 }
 
 /* The staged rows are read again, and may have become corrupt. The replica is then left without any state. */
-static int step_run(struct txn *t, struct disk_op *op) {
+static int step_run(struct txn *txn, struct disk_op *op) {
     const struct step_op *s = (const struct step_op *)op;
     struct state_job *job = s->job;
-    int rc = machine_job_step(t, job->group, &s->arc, s->budget, &job->left);
+    int rc = machine_job_step(txn, job->group, &s->arc, s->budget, &job->left);
     if (state_is_corruption(rc) && job->left == MACHINE_MOVE) {
         job->failed = true;
         job->left = MACHINE_WIPE;
-        rc = machine_job_step(t, job->group, &s->arc, s->budget, &job->left);
+        rc = machine_job_step(txn, job->group, &s->arc, s->budget, &job->left);
     }
     if (rc || !job->changes_state) {
         return rc;
@@ -40,7 +40,7 @@ static int step_run(struct txn *t, struct disk_op *op) {
     if (row.index > 0 && (job->failed || job->left != MACHINE_DONE)) {
         row.missing = RAFT_EMPTY;
     }
-    return applied_row_put(t, job->group, &row);
+    return applied_row_put(txn, job->group, &row);
 }
 
 static void finish(struct state_job *job) {
@@ -49,14 +49,21 @@ static void finish(struct state_job *job) {
     if (disk->job == job) {
         disk->job = NULL;
     }
-    g->states_changed += job->changes_state;
+    if (job->changes_state) {
+        g->states_changed++;
+    }
     if (job->done) {
         job->done(job);
     }
+
     while (!TAILQ_EMPTY(&job->reads)) {
-        struct read *rd = TAILQ_FIRST(&job->reads);
-        TAILQ_REMOVE(&job->reads, rd, link);
-        (g->stopped ? read_free : read_submit)(rd);
+        struct read *read = TAILQ_FIRST(&job->reads);
+        TAILQ_REMOVE(&job->reads, read, link);
+        if (g->stopped) {
+            read_free(read);
+        } else {
+            read_submit(read);
+        }
     }
     free(job);
 }
@@ -115,16 +122,16 @@ bool state_is_changing(const struct groups *g, uint32_t group) {
     return g->disks[group].job && g->disks[group].job->changes_state;
 }
 
-bool state_job_repeats(struct read *rd) {
-    struct group_disk *disk = &rd->groups->disks[rd->group];
-    if (state_is_changing(rd->groups, rd->group)) {
-        buf_clear(&rd->response);
-        TAILQ_INSERT_TAIL(&disk->job->reads, rd, link);
+bool state_job_repeats(struct read *read) {
+    struct group_disk *disk = &read->groups->disks[read->group];
+    if (state_is_changing(read->groups, read->group)) {
+        buf_clear(&read->response);
+        TAILQ_INSERT_TAIL(&disk->job->reads, read, link);
         return true;
     }
-    if (rd->states_changed != rd->groups->states_changed) {
-        buf_clear(&rd->response);
-        read_submit(rd);
+    if (read->states_changed != read->groups->states_changed) {
+        buf_clear(&read->response);
+        read_submit(read);
         return true;
     }
     return false;

@@ -9,9 +9,10 @@
  *      └ deadline: ERR_UNAVAILABLE */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/base/container.h"
-#include "node/groups/requests/idempotency.h"
 #include "node/groups/internal.h"
+#include "node/groups/requests/idempotency.h"
 
 #define WAIT_BACKOFF_MAX_MS 160
 #define SHORT_SESSION_KEYS 1024 /* A session that ends within this many keys may have left more rows than it swept. */
@@ -42,17 +43,23 @@ struct group_call {
 static void deliver_result(struct group_call *c, int status, const struct raft_config *config, const uint8_t *result,
                            size_t size) {
     struct command_result r = {0};
-    int rc = status ? status : command_result_decode(result, size, &r);
-    c->command_cb(c->ctx, rc ? rc : r.status, config, &r);
+    if (status == 0) {
+        status = command_result_decode(result, size, &r);
+    }
+    if (status) {
+        c->command_cb(c->ctx, status, config, &r);
+        return;
+    }
+    c->command_cb(c->ctx, r.status, config, &r);
 }
 
 static void call_finish(struct group_call *c, int status, const struct raft_config *config, const uint8_t *result,
                         size_t size) {
     struct groups *g = c->groups;
-    CHECK(!c->querying && g->call_count > 0);
+    CHECK(!c->querying && g->calls.count > 0);
     timer_stop(g->params.timers, &c->timer);
-    TAILQ_REMOVE(&g->calls, c, link);
-    g->call_count--;
+    TAILQ_REMOVE(&g->calls.list, c, link);
+    g->calls.count--;
     if (c->seq != 0) {
         groups_sequence_done(g, c->seq);
     }
@@ -75,9 +82,12 @@ static uint32_t candidate(struct group_call *c) {
     if (route->leader && peers_reaches(g->params.peers, route->leader)) {
         return route->leader;
     }
+
     unsigned placed_count = groups_placed(g, c->group, &placed);
     size_t total = (size_t)route->count + placed_count;
-    total = total ? total : g->members ? members_count(g->members) : 0;
+    if (total == 0 && g->members) {
+        total = members_count(g->members);
+    }
     for (size_t i = 0; i < total; i++) {
         size_t k = (c->attempts + i) % total;
         uint32_t node;
@@ -107,7 +117,7 @@ static void call_pause(struct group_call *c) {
 
 /* Pauses briefly. The leader is known and the conflict ends soon, so a long backoff would only add latency. */
 static void call_wait(struct group_call *c) {
-    c->backoff_ms = c->backoff_ms < WAIT_BACKOFF_MAX_MS ? c->backoff_ms : WAIT_BACKOFF_MAX_MS;
+    c->backoff_ms = MIN(c->backoff_ms, WAIT_BACKOFF_MAX_MS);
     call_pause(c);
 }
 
@@ -115,10 +125,14 @@ static void call_wait(struct group_call *c) {
  * Commands that belong to such a transaction are excluded, because their coordinator resolves the conflict. */
 static bool is_to_wait(const struct group_call *c, const struct propose_reply *reply) {
     struct group_request req;
-    struct command_result r;
-    return command_result_decode(reply->result, reply->result_size, &r) == 0 && r.status == ERR_BUSY &&
-           group_request_decode(c->body.bytes, c->body.size, &req) == 0 &&
-           (command_traits(req.bytes, req.size) & COMMAND_OF_TXN) == 0;
+    struct command_result result;
+    if (command_result_decode(reply->result, reply->result_size, &result) != 0 || result.status != ERR_BUSY) {
+        return false;
+    }
+    if (group_request_decode(c->body.bytes, c->body.size, &req) != 0) {
+        return false;
+    }
+    return (command_traits(req.bytes, req.size) & COMMAND_OF_TXN) == 0;
 }
 
 static void finish_propose(struct group_call *c, const uint8_t *body, size_t size) {
@@ -170,6 +184,7 @@ static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) 
         }
         return;
     }
+
     switch (status) {
     case ERR_NOT_LEADER:
     case ERR_MOVED:
@@ -178,18 +193,27 @@ static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) 
     case ERR_UNREACHABLE:
     case ERR_TIMEOUT:
     case ERR_CLOSED:
-        c->unsure = c->unsure || status != ERR_UNREACHABLE;
+        if (status != ERR_UNREACHABLE) {
+            c->unsure = true;
+        }
         forget_tried(c);
         call_pause(c);
         break;
     case ERR_BUSY:
-        (c->op == OP_QUERY ? call_wait : call_pause)(c);
+        if (c->op == OP_QUERY) {
+            call_wait(c);
+        } else {
+            call_pause(c);
+        }
         break;
     case ERR_NOMEM:
         call_pause(c);
         break;
     default:
-        call_finish(c, c->unsure && c->op == OP_PROPOSE ? ERR_UNAVAILABLE : status, NULL, NULL, 0);
+        if (c->unsure && c->op == OP_PROPOSE) {
+            status = ERR_UNAVAILABLE;
+        }
+        call_finish(c, status, NULL, NULL, 0);
     }
 }
 
@@ -207,18 +231,26 @@ static void mark_as_retry(struct group_call *c) {
     group_request_encode(&req, &body);
     buf_release(&c->body);
     c->body = body;
-    c->status = body.error && c->unsure ? ERR_UNAVAILABLE : body.error;
+    c->status = body.error;
+    if (body.error && c->unsure) {
+        c->status = ERR_UNAVAILABLE;
+    }
 }
 
-static void call_fire(struct timer *t) {
-    struct group_call *c = CONTAINER(t, struct group_call, timer);
+static void call_fire(struct timer *timer) {
+    struct group_call *c = CONTAINER(timer, struct group_call, timer);
     struct groups *g = c->groups;
     uint64_t now = clock_now_ms(g->params.clock);
     CHECK(!c->querying);
-    if (c->status || now >= c->deadline_ms) {
-        call_finish(c, c->status ? c->status : ERR_UNAVAILABLE, NULL, NULL, 0);
+    if (c->status) {
+        call_finish(c, c->status, NULL, NULL, 0);
         return;
     }
+    if (now >= c->deadline_ms) {
+        call_finish(c, ERR_UNAVAILABLE, NULL, NULL, 0);
+        return;
+    }
+
     const struct route *route = routes_get(g->routes, c->group);
     uint32_t node = candidate(c);
     if (c->attempts > 0 && c->op == OP_PROPOSE) {
@@ -230,12 +262,13 @@ static void call_fire(struct timer *t) {
         call_pause(c);
         return;
     }
+
     uint64_t left = c->deadline_ms - now;
     c->tried = node;
     c->tried_term = route->leader == node ? route->term : 0;
     c->querying = true;
-    c->request = peers_request(g->params.peers, node, LANE_CONTROL, c->op, &c->body,
-                               left < GROUPS_ATTEMPT_MS ? left : GROUPS_ATTEMPT_MS, call_reply, c);
+    c->request = peers_request(g->params.peers, node, LANE_CONTROL, c->op, &c->body, MIN(left, GROUPS_ATTEMPT_MS),
+                               call_reply, c);
 }
 
 static struct group_call *call_begin(struct groups *g, enum peer_op op, uint32_t group, const struct buf *bytes,
@@ -256,15 +289,18 @@ static struct group_call *call_begin(struct groups *g, enum peer_op op, uint32_t
     /* A leader of release 0.4.0 acknowledges a first attempt even if an encrypted bucket will refuse it. */
     req.again = op == OP_PROPOSE && groups_has_feature(g, FEATURE_ENCRYPTION) && !groups_has_feature(g, FEATURE_KINDS);
     group_request_encode(&req, &c->body);
-    c->status = bytes->error ? bytes->error : c->body.error;
+    c->status = c->body.error;
+    if (bytes->error) {
+        c->status = bytes->error;
+    }
     if (op == OP_PROPOSE && bytes->size > RAFT_ENTRY_MAX - STAMP_SIZE) {
         c->status = ERR_TOO_LARGE;
     }
-    if (g->call_count >= GROUPS_CALLS_MAX) {
+    if (g->calls.count >= GROUPS_CALLS_MAX) {
         c->status = ERR_BUSY;
     }
-    g->call_count++;
-    TAILQ_INSERT_TAIL(&g->calls, c, link);
+    g->calls.count++;
+    TAILQ_INSERT_TAIL(&g->calls.list, c, link);
     timer_start(g->params.timers, &c->timer, now);
     return c;
 }
@@ -274,20 +310,20 @@ void groups_propose(struct groups *g, uint32_t group, const struct buf *command,
     (void)call_begin(g, OP_PROPOSE, group, command, timeout_ms, cb, ctx);
 }
 
-static struct group_call *command_begin(struct groups *g, uint32_t group, const struct command *c, uint64_t timeout_ms,
-                                        groups_command_cb *cb, void *ctx) {
+static struct group_call *command_begin(struct groups *g, uint32_t group, const struct command *command,
+                                        uint64_t timeout_ms, groups_command_cb *cb, void *ctx) {
     struct buf b;
     buf_init(&b, PEER_BODY_MAX);
-    command_encode(c, &b);
+    command_encode(command, &b);
     struct group_call *call = call_begin(g, OP_PROPOSE, group, &b, timeout_ms, NULL, ctx);
     call->command_cb = cb;
     buf_release(&b);
     return call;
 }
 
-void groups_command(struct groups *g, uint32_t group, const struct command *c, uint64_t timeout_ms,
+void groups_command(struct groups *g, uint32_t group, const struct command *command, uint64_t timeout_ms,
                     groups_command_cb *cb, void *ctx) {
-    (void)command_begin(g, group, c, timeout_ms, cb, ctx);
+    (void)command_begin(g, group, command, timeout_ms, cb, ctx);
 }
 
 void groups_query(struct groups *g, uint32_t group, const struct query *query, uint64_t timeout_ms, groups_cb *cb,
@@ -312,7 +348,7 @@ static void call_again(struct group_call *c) {
 
 void calls_peer_suspected(struct groups *g, uint32_t node) {
     struct group_call *c;
-    TAILQ_FOREACH(c, &g->calls, link) {
+    TAILQ_FOREACH(c, &g->calls.list, link) {
         if (c->querying && c->tried == node) {
             forget_tried(c);
             call_again(c);
@@ -322,8 +358,8 @@ void calls_peer_suspected(struct groups *g, uint32_t node) {
 
 void calls_reconsider(struct groups *g) {
     struct group_call *c;
-    g->routes_changed = false;
-    TAILQ_FOREACH(c, &g->calls, link) {
+    g->routing.changed = false;
+    TAILQ_FOREACH(c, &g->calls.list, link) {
         const struct route *route = routes_get(g->routes, c->group);
         bool other = route->leader != c->tried && route->term >= c->tried_term;
         bool again = !c->querying && route->term > c->tried_term;
@@ -339,9 +375,9 @@ void calls_reconsider(struct groups *g) {
 }
 
 void calls_release(struct groups *g) {
-    while (!TAILQ_EMPTY(&g->calls)) {
-        struct group_call *c = TAILQ_FIRST(&g->calls);
-        TAILQ_REMOVE(&g->calls, c, link);
+    while (!TAILQ_EMPTY(&g->calls.list)) {
+        struct group_call *c = TAILQ_FIRST(&g->calls.list);
+        TAILQ_REMOVE(&g->calls.list, c, link);
         timer_stop(g->params.timers, &c->timer);
         buf_release(&c->body);
         free(c);
@@ -350,34 +386,36 @@ void calls_release(struct groups *g) {
 
 /* ---- exactly once ----------------------------------------------------------------------------------------------- */
 
-void groups_sequence(struct groups *g, struct command *c) {
+void groups_sequence(struct groups *g, struct command *command) {
     struct open_seq *s = calloc(1, sizeof(*s));
     CHECK(s);
-    s->seq = g->next_seq++;
-    HASH_ADD(hh, g->open_seqs, seq, sizeof(s->seq), s);
-    TAILQ_INSERT_TAIL(&g->open_seq_order, s, link);
-    c->client = g->client;
-    c->seq = s->seq;
-    c->ack_below = TAILQ_FIRST(&g->open_seq_order)->seq;
+    s->seq = g->calls.next_seq++;
+    HASH_ADD(hh, g->calls.open_seqs, seq, sizeof(s->seq), s);
+    TAILQ_INSERT_TAIL(&g->calls.open_seq_order, s, link);
+    command->client = g->calls.client;
+    command->seq = s->seq;
+    command->ack_below = TAILQ_FIRST(&g->calls.open_seq_order)->seq;
 }
 
 void groups_sequence_done(struct groups *g, uint64_t seq) {
     struct open_seq *s;
-    HASH_FIND(hh, g->open_seqs, &seq, sizeof(seq), s);
+    HASH_FIND(hh, g->calls.open_seqs, &seq, sizeof(seq), s);
     CHECK(s);
-    HASH_DEL(g->open_seqs, s);
-    TAILQ_REMOVE(&g->open_seq_order, s, link);
+    HASH_DEL(g->calls.open_seqs, s);
+    TAILQ_REMOVE(&g->calls.open_seq_order, s, link);
     free(s);
 }
 
-static bool adds_bytes(const struct command *c, int *ret_error) {
+static int adds_bytes(const struct command *command, bool *ret_adds) {
     struct buf b;
     buf_init(&b, PEER_BODY_MAX);
-    command_encode(c, &b);
-    bool adds = !b.error && (command_traits(b.bytes, b.size) & COMMAND_ADDS_BYTES) != 0;
-    *ret_error = b.error;
+    command_encode(command, &b);
+    int rc = b.error;
+    if (rc == 0) {
+        *ret_adds = (command_traits(b.bytes, b.size) & COMMAND_ADDS_BYTES) != 0;
+    }
     buf_release(&b);
-    return adds;
+    return rc;
 }
 
 /* Every release applies these numbers alike (machine/clients.c), and a retry must get the same ones from any release.
@@ -385,30 +423,39 @@ static bool adds_bytes(const struct command *c, int *ret_error) {
  * A session leaves a row in each group that it writes to, and only later commands sweep idle rows. So every command
  * here looks at one row. The first commands of a session use an even client, which looks at four; but not a transaction
  * that frees space, because a full disk refuses every transaction of an even client. */
-static int number_by_key(struct command *c, const struct idempotency_key *key) {
-    int rc = 0;
+static int number_by_key(struct command *command, const struct idempotency_key *key) {
     CHECK(key->floor <= key->key);
-    c->client = key->session | 3;
-    c->seq = key->key * SEQ_PER_KEY;
-    c->ack_below = key->floor * SEQ_PER_KEY;
-    if (key->key <= SHORT_SESSION_KEYS && (c->kind != COMMAND_SPACE_TXN || adds_bytes(c, &rc))) {
-        c->client--;
+    command->client = key->session | 3;
+    command->seq = key->key * SEQ_PER_KEY;
+    command->ack_below = key->floor * SEQ_PER_KEY;
+    if (key->key > SHORT_SESSION_KEYS) {
+        return 0;
     }
-    return rc;
+
+    bool use_even = true;
+    if (command->kind == COMMAND_SPACE_TXN) {
+        TRY(adds_bytes(command, &use_even));
+    }
+    if (use_even) {
+        command->client--;
+    }
+    return 0;
 }
 
-struct group_call *groups_command_once(struct groups *g, uint32_t group, struct command *c,
+struct group_call *groups_command_once(struct groups *g, uint32_t group, struct command *command,
                                        const struct idempotency_key *key, uint64_t timeout_ms, groups_command_cb *cb,
                                        void *ctx) {
     if (key->key == 0) {
-        groups_sequence(g, c);
-        struct group_call *call = command_begin(g, group, c, timeout_ms, cb, ctx);
-        call->seq = c->seq;
+        groups_sequence(g, command);
+        struct group_call *call = command_begin(g, group, command, timeout_ms, cb, ctx);
+        call->seq = command->seq;
         return call;
     }
-    int rc = number_by_key(c, key);
-    struct group_call *call = command_begin(g, group, c, timeout_ms, cb, ctx);
-    call->status = rc ? rc : call->status; /* with other numbers, a retry could be applied twice */
+    int rc = number_by_key(command, key);
+    struct group_call *call = command_begin(g, group, command, timeout_ms, cb, ctx);
+    if (rc) {
+        call->status = rc; /* With other numbers, a retry could be applied twice. */
+    }
     if (key->retry && call->status == 0) {
         mark_as_retry(call);
     }
@@ -423,6 +470,8 @@ void groups_call_hold(struct group_call *call) {
 void groups_call_resume(void *call, int status) {
     struct group_call *c = call;
     CHECK(c->attempts == 0 && c->timer.slot == 0);
-    c->status = c->status ? c->status : status;
+    if (c->status == 0) {
+        c->status = status;
+    }
     timer_start(c->groups->params.timers, &c->timer, clock_now_ms(c->groups->params.clock));
 }

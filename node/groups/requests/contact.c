@@ -3,16 +3,24 @@
 #include "node/groups/internal.h"
 
 static uint64_t idle_ms(const struct groups *g, uint32_t node) {
-    struct peers_connection way;
-    return node == g->self ? 0 : peers_connection_to(g->params.peers, node, &way) ? way.silent_ms : UINT64_MAX;
+    struct peers_connection connection;
+    if (node == g->self) {
+        return 0;
+    }
+    if (!peers_connection_to(g->params.peers, node, &connection)) {
+        return UINT64_MAX;
+    }
+    return connection.silent_ms;
 }
 
-static bool majority_within(const struct groups *g, const struct raft_config *c, uint64_t age_ms) {
+static bool majority_within(const struct groups *g, const struct raft_config *config, uint64_t age_ms) {
     uint32_t voters = 0, reachable = 0;
-    for (uint32_t i = 0; i < c->count; i++) {
-        if (c->replicas[i].flags & RAFT_VOTER) {
+    for (uint32_t i = 0; i < config->count; i++) {
+        if (config->replicas[i].flags & RAFT_VOTER) {
             voters++;
-            reachable += idle_ms(g, c->replicas[i].node) <= age_ms;
+            if (idle_ms(g, config->replicas[i].node) <= age_ms) {
+                reachable++;
+            }
         }
     }
     return 2 * reachable > voters;
@@ -21,16 +29,18 @@ static bool majority_within(const struct groups *g, const struct raft_config *c,
 uint64_t groups_contact_age_ms(const struct groups *g, uint32_t group) {
     CHECK(group < g->count && g->replicas[group]);
     const struct replica *r = g->replicas[group];
-    const struct raft_config *c = raft_config(r->raft);
-    struct raft_status st;
+    const struct raft_config *config = raft_config(r->raft);
+    struct raft_status status;
     uint64_t least_ms = UINT64_MAX;
-    raft_status(r->raft, &st);
-    if (!r->leading && st.leader_node != 0) {
-        return idle_ms(g, st.leader_node);
+    raft_status(r->raft, &status);
+    if (!replica_is_leader(r) && status.leader_node != 0) {
+        return idle_ms(g, status.leader_node);
     }
-    for (uint32_t i = 0; i < c->count; i++) {
-        uint64_t age_ms = idle_ms(g, c->replicas[i].node);
-        least_ms = age_ms < least_ms && majority_within(g, c, age_ms) ? age_ms : least_ms;
+    for (uint32_t i = 0; i < config->count; i++) {
+        uint64_t age_ms = idle_ms(g, config->replicas[i].node);
+        if (age_ms < least_ms && majority_within(g, config, age_ms)) {
+            least_ms = age_ms;
+        }
     }
     return least_ms;
 }

@@ -5,6 +5,7 @@
  * a time server the chance to correct it. If it persists, the logs were ahead, and the swarm follows the clocks. */
 #include "node/groups/requests/dates.h"
 
+#include "crypto/minmax.h"
 #include "node/base/clock_jumps.h"
 #include "node/groups/internal.h"
 
@@ -22,7 +23,8 @@ void dates_loaded(struct groups *g, uint64_t wall_ms) {
 
 /* A node that was down for long has outdated logs. The others may know a later date, or have accepted the clocks. */
 void dates_appended(struct groups *g, uint64_t wall_ms) {
-    const uint64_t behind_ms = groups_clocks_behind_ms(g), estimate_ms = dates_estimate_ms(g);
+    const uint64_t behind_ms = groups_clocks_behind_ms(g);
+    const uint64_t estimate_ms = dates_estimate_ms(g);
     if (behind_ms == 0) {
         return;
     }
@@ -33,7 +35,7 @@ void dates_appended(struct groups *g, uint64_t wall_ms) {
 }
 
 uint64_t dates_estimate_ms(const struct groups *g) {
-    return (g->dates.logged_ms > DATE_EARLIEST_MS ? g->dates.logged_ms : DATE_EARLIEST_MS) + uptime_ms(g);
+    return MAX(g->dates.logged_ms, DATE_EARLIEST_MS) + uptime_ms(g);
 }
 
 uint64_t groups_clocks_behind_ms(const struct groups *g) {
@@ -41,7 +43,10 @@ uint64_t groups_clocks_behind_ms(const struct groups *g) {
     const uint64_t wall_ms = peers_wall_ms(g->params.peers, &sure);
     const bool is_unset = wall_ms < DATE_EARLIEST_MS;
     const bool precedes_logs = wall_ms + DATES_BEHIND_MS < g->dates.logged_ms && uptime_ms(g) < DOUBT_MS;
-    return is_unset || precedes_logs ? dates_estimate_ms(g) - wall_ms : 0;
+    if (!is_unset && !precedes_logs) {
+        return 0;
+    }
+    return dates_estimate_ms(g) - wall_ms;
 }
 
 void dates_report(struct groups *g) {

@@ -15,7 +15,7 @@ struct idempotency_key {
 /* Like groups_command, but sets the command's client and sequence number: from the key if there is one, and otherwise
  * from this node's own sequence. If the group has already applied a command with this key, `cb` gets that result. The
  * group keeps it for a day after the session's last command. */
-struct group_call *groups_command_once(struct groups *g, uint32_t group, struct command *c,
+struct group_call *groups_command_once(struct groups *g, uint32_t group, struct command *command,
                                        const struct idempotency_key *key, uint64_t timeout_ms, groups_command_cb *cb,
                                        void *ctx);
 /* Keeps the call that groups_command_once has just returned from being sent, until groups_call_resume. With a status

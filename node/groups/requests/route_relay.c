@@ -21,11 +21,11 @@ struct relayed_route {
 
 static struct relayed_route *relayed_of(struct groups *g, uint32_t group) {
     CHECK(group < g->count);
-    if (!g->relayed) {
-        g->relayed = calloc(g->count, sizeof(*g->relayed));
-        CHECK(g->relayed);
+    if (!g->routing.relayed) {
+        g->routing.relayed = calloc(g->count, sizeof(*g->routing.relayed));
+        CHECK(g->routing.relayed);
     }
-    return &g->relayed[group];
+    return &g->routing.relayed[group];
 }
 
 static bool relays(const struct groups *g, uint32_t node) {
@@ -40,18 +40,21 @@ static struct route voters_of(const struct route *route) {
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
-static void add_voters(const struct groups *g, uint32_t group, struct routes_writer *w) {
+static void add_voters(const struct groups *g, uint32_t group, struct routes_writer *writer) {
     if (routes_get(g->routes, group)->count > 0) {
-        routes_writer_add(w, &(const struct group_route){group, voters_of(routes_get(g->routes, group))});
+        routes_writer_add(writer, &(const struct group_route){group, voters_of(routes_get(g->routes, group))});
     }
 }
 
 void route_relay_send_all(struct groups *g, uint32_t node) {
-    struct routes_writer w = {.out = relays(g, g->self) ? peers_control(g->params.peers, node) : NULL};
-    for (uint32_t i = 0; w.out && i < g->count; i++) {
-        add_voters(g, i, &w);
+    struct routes_writer writer = {0};
+    if (relays(g, g->self)) {
+        writer.out = peers_control(g->params.peers, node);
     }
-    routes_writer_end(&w);
+    for (uint32_t i = 0; writer.out && i < g->count; i++) {
+        add_voters(g, i, &writer);
+    }
+    routes_writer_end(&writer);
 }
 
 static void request(struct groups *g, uint32_t node) {
@@ -72,61 +75,67 @@ void route_relay_request(struct groups *g, uint32_t node) {
 /* Without observers, only the leaders can repeat their routes. */
 void route_relay_request_missing(struct groups *g) {
     const bool has_observers = peers_has_feature(g->params.peers, FEATURE_NEIGHBOURS);
-    if (!g->running || g->routes_requested) {
+    if (!g->running || g->routing.requested) {
         return;
     }
-    g->routes_requested = true;
+    g->routing.requested = true;
     for (size_t i = 0; i < members_count(g->members); i++) {
-        (has_observers ? route_relay_request : request)(g, members_at(g->members, i)->node);
+        const uint32_t node = members_at(g->members, i)->node;
+        if (!has_observers || relays(g, node)) {
+            request(g, node);
+        }
     }
 }
 
 void route_relay_changed(struct groups *g) {
-    if (g->relay_timer.slot == 0 && !g->stopped && relays(g, g->self)) {
-        timer_start(g->params.timers, &g->relay_timer, clock_now_ms(g->params.clock) + RELAY_DELAY_MS);
+    if (g->routing.relay_timer.slot == 0 && !g->stopped && relays(g, g->self)) {
+        timer_start(g->params.timers, &g->routing.relay_timer, clock_now_ms(g->params.clock) + RELAY_DELAY_MS);
     }
 }
 
-void route_relay_fire(struct timer *t) {
-    struct groups *g = CONTAINER(t, struct groups, relay_timer);
+void route_relay_fire(struct timer *timer) {
+    struct groups *g = CONTAINER(timer, struct groups, routing.relay_timer);
     struct buf frames;
     buf_init(&frames, PEERS_CONTROL_UNSENT_MAX);
-    struct routes_writer w = {.out = &frames};
+    struct routes_writer writer = {.out = &frames};
     for (uint32_t i = 0; i < g->count && frames.size < FRAME_MAX; i++) {
         if (relayed_of(g, i)->sent_config != routes_get(g->routes, i)->config) {
             relayed_of(g, i)->sent_config = routes_get(g->routes, i)->config;
-            add_voters(g, i, &w);
+            add_voters(g, i, &writer);
         }
     }
     if (frames.size >= FRAME_MAX) {
         route_relay_changed(g);
     }
-    routes_writer_end(&w);
+    routes_writer_end(&writer);
     peers_broadcast(g->params.peers, &frames);
     buf_release(&frames);
 }
 
 /* ---- receiving --------------------------------------------------------------------------------------------------- */
 
-static bool seconds(const struct route *first, const struct route *reported, uint32_t from) {
+static bool is_repeated_by(const struct route *first, const struct route *reported, uint32_t from) {
     return first->leader != from && first->config == reported->config && first->count == reported->count &&
            memcmp(first->nodes, reported->nodes, first->count * sizeof(first->nodes[0])) == 0;
 }
 
 bool route_relay_confirms(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
     const uint32_t *nodes = NULL;
-    if (reported->leader != 0 || reported->term != 0 || reported->config <= routes_get(g->routes, group)->config ||
-        !relays(g, from)) {
+    const bool only_voters = reported->leader == 0 && reported->term == 0;
+    if (!only_voters || reported->config <= routes_get(g->routes, group)->config || !relays(g, from)) {
         return false;
     }
-    struct route *r = relayed_of(g, group)->reports;
-    if (seconds(&r[0], reported, from) || seconds(&r[1], reported, from) ||
+    struct route *reports = relayed_of(g, group)->reports;
+    if (is_repeated_by(&reports[0], reported, from) || is_repeated_by(&reports[1], reported, from) ||
         groups_placed(g, GROUPS_ROOT, &nodes) == 1) {
         return true;
     }
     /* A report replaces that of the same node, or else the older one. */
-    r += r[0].leader != from && (r[1].leader == from || r[1].config < r[0].config);
-    *r = voters_of(reported);
-    r->leader = from;
+    struct route *slot = &reports[0];
+    if (reports[0].leader != from && (reports[1].leader == from || reports[1].config < reports[0].config)) {
+        slot = &reports[1];
+    }
+    *slot = voters_of(reported);
+    slot->leader = from;
     return false;
 }

@@ -8,11 +8,15 @@
 
 static bool may_report_route(const struct groups *g, uint32_t group, uint32_t node) {
     const struct route *route = routes_get(g->routes, group);
-    bool serves = node == g->self || groups_places(g, group, node);
-    for (unsigned i = 0; i < route->count; i++) {
-        serves = serves || route->nodes[i] == node;
+    if (node == g->self || groups_places(g, group, node)) {
+        return true;
     }
-    return serves;
+    for (unsigned i = 0; i < route->count; i++) {
+        if (route->nodes[i] == node) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool leads_here(const struct groups *g, const struct route *reported) {
@@ -21,8 +25,8 @@ static bool leads_here(const struct groups *g, const struct route *reported) {
 
 static void adopt(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
     if (routes_learn(g->routes, group, reported)) {
-        g->route_from[group] = from;
-        g->routes_changed = true;
+        g->routing.from[group] = from;
+        g->routing.changed = true;
         defer_flush(g);
         route_relay_changed(g);
     }
@@ -33,8 +37,8 @@ void groups_learn_route(struct groups *g, uint32_t group, const struct route *re
     if (!may_report_route(g, group, from) || reported->term > ROUTE_TERM_MAX || reported->config > ROUTE_CONFIG_MAX) {
         return;
     }
-    if (from == g->self && g->route_from[group] != g->self && leads_here(g, reported) &&
-        (reported->term < own->term || reported->config < own->config)) {
+    bool older = reported->term < own->term || reported->config < own->config;
+    if (older && from == g->self && g->routing.from[group] != g->self && leads_here(g, reported)) {
         routes_forget(g->routes, group); /* The local replica's view wins, even with lower numbers. */
     }
     adopt(g, group, reported, from);
@@ -43,19 +47,19 @@ void groups_learn_route(struct groups *g, uint32_t group, const struct route *re
 void groups_deny_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
     const struct route *own = routes_get(g->routes, group);
     bool older = reported->term < own->term || reported->config < own->config;
-    if (older && g->route_from[group] == from && may_report_route(g, group, from)) {
+    if (older && g->routing.from[group] == from && may_report_route(g, group, from)) {
         routes_forget(g->routes, group); /* The route's own source contradicts it. */
-        g->route_from[group] = 0;
+        g->routing.from[group] = 0;
     }
 }
 
 /* Forgets the routes reported by members that are gone. */
 void groups_forget_gone(struct groups *g) {
     for (uint32_t i = 0; g->running && i < g->count; i++) {
-        if (g->route_from[i] != 0 && groups_is_gone(g, g->route_from[i])) {
+        if (g->routing.from[i] != 0 && groups_is_gone(g, g->routing.from[i])) {
             routes_forget(g->routes, i);
-            g->route_from[i] = 0;
-            g->routes_requested = false;
+            g->routing.from[i] = 0;
+            g->routing.requested = false;
         }
     }
 }
@@ -64,6 +68,24 @@ void groups_led_elsewhere(struct groups *g, uint32_t group, uint32_t node) {
     struct replica *r = g->replicas[group];
     if (r && node != 0 && node != g->self) {
         r->led_elsewhere = true;
+    }
+}
+
+static void receive_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
+    if (group >= g->count || (reported->leader != 0 && reported->leader != from)) {
+        return;
+    }
+    if (reported->leader == from && !may_report_route(g, group, from)) {
+        g->routing.requested = false; /* The local table may be outdated, and the leader does not repeat it. */
+    }
+    groups_led_elsewhere(g, group, reported->leader);
+    groups_learn_route(g, group, reported, from);
+
+    if (reported->config > ROUTE_CONFIG_MAX) {
+        return;
+    }
+    if (route_relay_confirms(g, group, reported, from)) {
+        adopt(g, group, reported, from);
     }
 }
 
@@ -78,17 +100,7 @@ void groups_routes(struct groups *g, uint32_t from, const uint8_t *frame, size_t
         route_relay_send_all(g, from);
     }
     while (rows_next(&reader, &reported) == 0) {
-        if (reported.group < g->count && (reported.route.leader == 0 || reported.route.leader == from)) {
-            if (reported.route.leader == from && !may_report_route(g, reported.group, from)) {
-                g->routes_requested = false; /* The local table may be outdated, and the leader does not repeat it. */
-            }
-            groups_led_elsewhere(g, reported.group, reported.route.leader);
-            groups_learn_route(g, reported.group, &reported.route, from);
-            if (reported.route.config <= ROUTE_CONFIG_MAX &&
-                route_relay_confirms(g, reported.group, &reported.route, from)) {
-                adopt(g, reported.group, &reported.route, from);
-            }
-        }
+        receive_route(g, reported.group, &reported.route, from);
     }
 }
 
@@ -110,9 +122,9 @@ const struct route *groups_route(const struct groups *g, uint32_t group) {
 /* Falls back on the local replica. A route forgets its leader when a request fails, and no redirect restores it as long
  * as the first candidate happens to be the leader. */
 uint32_t groups_known_leader(const struct groups *g, uint32_t group) {
-    struct raft_status st = {.leader_node = groups_route(g, group)->leader};
-    if (st.leader_node == 0 && g->replicas[group]) {
-        raft_status(g->replicas[group]->raft, &st);
+    struct raft_status status = {.leader_node = groups_route(g, group)->leader};
+    if (status.leader_node == 0 && g->replicas[group]) {
+        raft_status(g->replicas[group]->raft, &status);
     }
-    return st.leader_node;
+    return status.leader_node;
 }

@@ -9,7 +9,10 @@
  * response is ERR_DAMAGED for a state that is entirely lost, and ERR_BUSY for one that is about to return to
  * service. */
 static void serve_missing(struct replica *r, struct peers_call *call) {
-    int rc = !rebuild_is_last_copy(r) ? ERR_NOT_LEADER : r->missing == RAFT_EMPTY ? ERR_DAMAGED : ERR_BUSY;
+    int rc = ERR_NOT_LEADER;
+    if (rebuild_is_last_copy(r)) {
+        rc = r->missing == RAFT_EMPTY ? ERR_DAMAGED : ERR_BUSY;
+    }
     groups_reply_route(r->groups, call, rc, r->group);
     defer_balance(r->groups);
 }
@@ -21,11 +24,15 @@ static struct replica *serving(struct groups *g, struct peers_call *call, uint32
         return NULL;
     }
     struct replica *r = g->replicas[group];
-    if (r && !r->leading) {
+    if (!r) {
+        groups_reply_route(g, call, ERR_MOVED, group);
+        return NULL;
+    }
+    if (!replica_is_leader(r)) {
         liveness_wanted(r);
     }
-    if (!r || !r->leading) {
-        groups_reply_route(g, call, r ? ERR_NOT_LEADER : ERR_MOVED, group);
+    if (!replica_is_leader(r)) { /* The notification may have won an election. */
+        groups_reply_route(g, call, ERR_NOT_LEADER, group);
         return NULL;
     }
     if (r->missing != RAFT_INTACT) {
@@ -49,123 +56,151 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
         refuse(g, call, ERR_INVALID, r->group); /* In the log, an empty command would be a comparison entry. */
         return;
     }
+
     enum disk_env full = admission_full_env(r, req->bytes, req->size);
     if (full != DISK_ENVS) {
         g->params.metrics->disk_refusals[full]++;
         /* Refuse now, because a disk commit that runs out of space stops the node. */
-        refuse(g, call, balance_give_up(r) ? ERR_BUSY : ERR_NO_SPACE, r->group);
+        const bool hands_over = balance_give_up(r);
+        refuse(g, call, hands_over ? ERR_BUSY : ERR_NO_SPACE, r->group);
         return;
     }
     if (replica_backpressured(r) || replica_held_up(r)) {
         refuse(g, call, ERR_BUSY, r->group);
         return;
     }
-    struct pending *p = calloc(1, sizeof(*p));
+
+    struct pending *pending = calloc(1, sizeof(*pending));
     struct buf data;
     uint8_t head[STAMP_SIZE];
     struct machine_time at = stamps_next(r, head);
     buf_init(&data, RAFT_ENTRY_MAX);
     buf_append(&data, head, sizeof(head));
     buf_append(&data, req->bytes, req->size);
-    if (!p || data.error) {
-        refuse(g, call, data.error ? data.error : ERR_NOMEM, r->group);
+    if (data.error) {
+        refuse(g, call, data.error, r->group);
         goto done;
     }
-    p->call = call;
-    p->size = data.size;
-    p->since_us = clock_exact_us(g->params.clock);
+    if (!pending) {
+        refuse(g, call, ERR_NOMEM, r->group);
+        goto done;
+    }
+
+    pending->call = call;
+    pending->size = data.size;
+    pending->since_us = clock_exact_us(g->params.clock);
     struct raft_event ev = {.kind = RAFT_EV_PROPOSE, .propose = {.data = data.bytes, .size = data.size}};
     int rc = replica_step(r, &ev);
     if (rc) {
         refuse(g, call, rc, r->group);
         goto done;
     }
-    p->index = g->update.ret_index;
-    p->term = g->update.ret_term;
-    CHECK(p->index > r->applied);
-    early_proposed(r, p, req, at);
-    CHECK(TAILQ_EMPTY(&r->pending) || TAILQ_LAST(&r->pending, pending_list)->index < p->index);
-    TAILQ_INSERT_TAIL(&r->pending, p, link);
-    p = NULL;
+
+    pending->index = g->step.update.ret_index;
+    pending->term = g->step.update.ret_term;
+    CHECK(pending->index > r->applied);
+    early_proposed(r, pending, req, at);
+    CHECK(TAILQ_EMPTY(&r->pending) || TAILQ_LAST(&r->pending, pending_list)->index < pending->index);
+    TAILQ_INSERT_TAIL(&r->pending, pending, link);
+    pending = NULL;
     pending_response_known(r); /* A sole voter may have committed it in the same step. */
 done:
-    if (p) {
-        pending_free(r, p);
+    if (pending) {
+        pending_free(r, pending);
     }
     buf_release(&data);
 }
 
 /* ---- queries --------------------------------------------------------------------------------------------------- */
 
-static int query_run(struct txn *t, struct disk_op *op) {
-    struct read *rd = (struct read *)op;
-    int rc = rd->call ? machine_query_waits(t, &rd->arc, rd->query.bytes, rd->query.size) : 0;
-    rc = rc ? rc : machine_query_at(t, &rd->arc, rd->applied, rd->query.bytes, rd->query.size, &rd->response);
-    return rc ? rc : rd->response.error;
+static int query_run(struct txn *txn, struct disk_op *op) {
+    struct read *read = (struct read *)op;
+    if (read->call) {
+        TRY(machine_query_waits(txn, &read->arc, read->query.bytes, read->query.size));
+    }
+    TRY(machine_query_at(txn, &read->arc, read->applied, read->query.bytes, read->query.size, &read->response));
+    return read->response.error;
 }
 
 /* Returns whether the queried replica still exists. If it was removed, the query may have run after its rows were
  * wiped, and the result is meaningless. While it exists, no wipe has been submitted. */
-static bool still_here(const struct read *rd) {
-    const struct replica *r = rd->groups->replicas[rd->group];
-    return r && r->id == rd->replica;
+static bool still_here(const struct read *read) {
+    const struct replica *r = read->groups->replicas[read->group];
+    return r && r->id == read->replica;
 }
 
 /* Returns the status for a finished query. Once any reader has found corruption, the replica serves nothing, including
  * queries that were already running and succeeded. */
-static int judge(const struct read *rd, int status) {
-    struct replica *r = rd->groups->replicas[rd->group];
-    if (r && state_is_corruption(status) &&
-        !rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while serving a query")) {
-        return ERR_DAMAGED; /* No other replica is intact. */
+static int judge(const struct read *read, int status) {
+    struct replica *r = read->groups->replicas[read->group];
+    if (!r) {
+        return status;
     }
-    if (r && r->missing != RAFT_INTACT) {
-        return rd->call ? ERR_NOT_LEADER : ERR_DAMAGED;
+    if (state_is_corruption(status)) {
+        if (!rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while serving a query")) {
+            return ERR_DAMAGED; /* No other replica is intact. */
+        }
+    }
+    if (r->missing != RAFT_INTACT) {
+        return read->call ? ERR_NOT_LEADER : ERR_DAMAGED;
     }
     return status;
 }
 
-static void query_done(struct disk_op *op, int status) {
-    struct read *rd = (struct read *)op;
-    liveness_watch_end(rd->groups, rd->watch);
-    if (!rd->groups->stopped) {
-        bool moved = rd->call && !still_here(rd);
-        if (!moved && state_job_repeats(rd)) {
-            return;
-        }
-        status = moved ? ERR_MOVED : judge(rd, status);
-        if (rd->call && (status == ERR_MOVED || status == ERR_NOT_LEADER)) {
-            groups_reply_route(rd->groups, rd->call, status, rd->group);
-        } else if (rd->call) {
-            peers_reply(rd->call, status, rd->response.bytes, status ? 0 : rd->response.size);
-        } else {
-            rd->cb(rd->ctx, status, NULL, rd->response.bytes, status ? 0 : rd->response.size);
-        }
+static void query_respond(struct read *read, int status) {
+    const size_t size = status == 0 ? read->response.size : 0;
+    if (!read->call) {
+        read->cb(read->ctx, status, NULL, read->response.bytes, size);
+    } else if (status == ERR_MOVED || status == ERR_NOT_LEADER) {
+        groups_reply_route(read->groups, read->call, status, read->group);
+    } else {
+        peers_reply(read->call, status, read->response.bytes, size);
     }
-    read_free(rd);
+}
+
+static void query_done(struct disk_op *op, int status) {
+    struct read *read = (struct read *)op;
+    liveness_watch_end(read->groups, read->watch);
+    if (read->groups->stopped) {
+        goto done;
+    }
+    if (read->call && !still_here(read)) {
+        query_respond(read, ERR_MOVED);
+        goto done;
+    }
+    if (state_job_repeats(read)) {
+        return;
+    }
+    query_respond(read, judge(read, status));
+done:
+    read_free(read);
 }
 
 static struct read *read_new(struct groups *g, uint32_t group) {
-    struct read *rd = calloc(1, sizeof(*rd));
-    if (rd) {
-        rd->op.run = query_run;
-        rd->op.done = query_done;
-        rd->groups = g;
-        rd->group = group;
-        groups_arc(g, group, &rd->arc);
-        rd->applied = g->replicas[group] ? g->replicas[group]->applied_time : (struct machine_time){0};
-        buf_init(&rd->query, PEER_BODY_MAX);
-        buf_init(&rd->response, QUERY_RESPONSE_MAX);
+    struct read *read = calloc(1, sizeof(*read));
+    if (!read) {
+        return NULL;
     }
-    return rd;
+    read->op.run = query_run;
+    read->op.done = query_done;
+    read->groups = g;
+    read->group = group;
+    groups_arc(g, group, &read->arc);
+    if (g->replicas[group]) {
+        read->applied = g->replicas[group]->applied_time;
+    }
+    buf_init(&read->query, PEER_BODY_MAX);
+    buf_init(&read->response, QUERY_RESPONSE_MAX);
+    return read;
 }
 
 /* Passes the lease renewals that a query carries, if any, to the `renewed` hook. */
 static int receive_query(struct groups *g, const struct group_request *req) {
     struct space_bytes leases;
-    return query_renews(req->bytes, req->size, &leases)
-               ? g->params.hooks.renewed(g->params.hooks.ctx, req->group, leases)
-               : 0;
+    if (!query_renews(req->bytes, req->size, &leases)) {
+        return 0;
+    }
+    return g->params.hooks.renewed(g->params.hooks.ctx, req->group, leases);
 }
 
 void serve_query(struct groups *g, struct peers_call *call, const struct group_request *req) {
@@ -178,30 +213,35 @@ void serve_query(struct groups *g, struct peers_call *call, const struct group_r
         peers_reply(call, status, NULL, 0);
         return;
     }
-    struct read *rd = read_new(g, r->group);
-    if (!rd) {
+
+    struct read *read = read_new(g, r->group);
+    if (!read) {
         peers_reply(call, ERR_NOMEM, NULL, 0);
         return;
     }
-    buf_append(&rd->query, req->bytes, req->size);
-    rd->replica = r->id;
-    rd->call = call;
-    TAILQ_INSERT_TAIL(&r->reads, rd, link);
-    struct raft_event ev = {.kind = RAFT_EV_READ, .read = (uint64_t)(uintptr_t)rd};
+    buf_append(&read->query, req->bytes, req->size);
+    read->replica = r->id;
+    read->call = call;
+    TAILQ_INSERT_TAIL(&r->reads, read, link);
+    struct raft_event ev = {.kind = RAFT_EV_READ, .read = (uint64_t)(uintptr_t)read};
     ev.read_by_quorum = query_needs_quorum(req->bytes, req->size);
-    int rc = rd->query.error ? rd->query.error : replica_step(r, &ev);
+    if (read->query.error) {
+        read_fail(r, read, read->query.error);
+        return;
+    }
+    int rc = replica_step(r, &ev);
     if (rc) {
-        read_fail(r, rd, rc);
+        read_fail(r, read, rc);
     }
 }
 
 void groups_query_local(struct groups *g, uint32_t group, const struct query *query, groups_cb *cb, void *ctx) {
     CHECK(group < g->count);
-    struct read *rd = read_new(g, group);
-    CHECK(rd);
-    query_encode(query, &rd->query);
-    CHECK(!rd->query.error);
-    rd->cb = cb;
-    rd->ctx = ctx;
-    read_submit(rd);
+    struct read *read = read_new(g, group);
+    CHECK(read);
+    query_encode(query, &read->query);
+    CHECK(!read->query.error);
+    read->cb = cb;
+    read->ctx = ctx;
+    read_submit(read);
 }

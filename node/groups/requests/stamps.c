@@ -10,6 +10,7 @@
  *
  * The wall time gives dates. It is the time on which a majority of clocks agree (node/peers/clocks.h). Until there is
  * such a majority, and while dates.c distrusts it, it is the last wall time in the logs plus the elapsed time. */
+#include "crypto/minmax.h"
 #include "node/base/clock_jumps.h"
 #include "node/groups/internal.h"
 #include "node/groups/requests/dates.h"
@@ -23,21 +24,21 @@
 /* This one marks a stamp that leaves out downtime. Only such entries record jumps (FEATURE_CLOCK_JUMPS). */
 #define STAMP_MEASURED (UINT64_C(1) << 62)
 
-bool stamp_guessed(const struct raft_entry *e) {
-    return e->size >= STAMP_SIZE && (get_u64(e->data + sizeof(uint64_t)) & STAMP_GUESSED) != 0;
+bool stamp_guessed(const struct raft_entry *entry) {
+    return entry->size >= STAMP_SIZE && (get_u64(entry->data + sizeof(uint64_t)) & STAMP_GUESSED) != 0;
 }
 
-bool stamp_measured(const struct raft_entry *e) {
-    return e->size >= STAMP_SIZE && (get_u64(e->data + sizeof(uint64_t)) & STAMP_MEASURED) != 0;
+bool stamp_measured(const struct raft_entry *entry) {
+    return entry->size >= STAMP_SIZE && (get_u64(entry->data + sizeof(uint64_t)) & STAMP_MEASURED) != 0;
 }
 
-static struct machine_time entry_time(const struct raft_entry *e) {
+static struct machine_time entry_time(const struct raft_entry *entry) {
     struct machine_time at = {0};
-    if (e->kind == RAFT_ENTRY_COMMAND && e->size >= STAMP_SIZE) {
-        at.stamp_ms = get_u64(e->data);
-        at.wall_ms = get_u64(e->data + sizeof(at.stamp_ms)) & ~(STAMP_GUESSED | STAMP_MEASURED);
+    if (entry->kind == RAFT_ENTRY_COMMAND && entry->size >= STAMP_SIZE) {
+        at.stamp_ms = get_u64(entry->data);
+        at.wall_ms = get_u64(entry->data + sizeof(at.stamp_ms)) & ~(STAMP_GUESSED | STAMP_MEASURED);
         /* A snapshot cannot carry a higher value. */
-        at.wall_ms = at.wall_ms < PEER_WALL_MAX ? at.wall_ms : PEER_WALL_MAX;
+        at.wall_ms = MIN(at.wall_ms, PEER_WALL_MAX);
     }
     return at;
 }
@@ -46,9 +47,9 @@ bool stamp_follows(uint64_t last_ms, uint64_t next_ms) {
     return next_ms >= last_ms && next_ms - last_ms <= STAMP_STEP_MAX;
 }
 
-uint32_t stamp_read(const struct raft_entry *e, struct machine_time *out) {
-    *out = entry_time(e);
-    return e->size < STAMP_SIZE ? e->size : STAMP_SIZE;
+uint32_t stamp_read(const struct raft_entry *entry, struct machine_time *out) {
+    *out = entry_time(entry);
+    return MIN(entry->size, STAMP_SIZE);
 }
 
 /* Records a stamp from the log or the state. `timed` means that it arrived just now; at startup its age is unknown. */
@@ -68,13 +69,13 @@ void stamps_loaded(struct replica *r, struct machine_time applied) {
     r->time = (struct replica_time){.last = applied, .at_ms = clock_now_ms(r->groups->params.clock)};
     uint64_t base, term;
     const struct raft_config *config;
-    struct raft_status st;
+    struct raft_status status;
     raft_base(r->raft, &base, &term, &config);
-    raft_status(r->raft, &st);
-    for (uint64_t i = base + 1; i <= st.last; i++) {
-        const struct raft_entry *e = raft_entry_at(r->raft, i);
-        if (e) {
-            learn(r, entry_time(e), false);
+    raft_status(r->raft, &status);
+    for (uint64_t i = base + 1; i <= status.last; i++) {
+        const struct raft_entry *entry = raft_entry_at(r->raft, i);
+        if (entry) {
+            learn(r, entry_time(entry), false);
         }
     }
     dates_loaded(r->groups, r->time.last.wall_ms);
@@ -83,9 +84,9 @@ void stamps_loaded(struct replica *r, struct machine_time applied) {
 /* Stamps only rise, so the last appended command suffices. */
 void stamps_appended(struct replica *r, uint64_t from, uint64_t to) {
     for (uint64_t i = to; i >= from; i--) {
-        const struct raft_entry *e = raft_entry_at(r->raft, i);
-        if (e && e->kind == RAFT_ENTRY_COMMAND) {
-            learn(r, entry_time(e), true);
+        const struct raft_entry *entry = raft_entry_at(r->raft, i);
+        if (entry && entry->kind == RAFT_ENTRY_COMMAND) {
+            learn(r, entry_time(entry), true);
             dates_appended(r->groups, r->time.last.wall_ms);
             return;
         }
@@ -96,12 +97,8 @@ void stamps_installed(struct replica *r, struct machine_time at) {
     learn(r, at, true);
 }
 
-static uint64_t add(uint64_t a, uint64_t b) {
+static uint64_t add_saturating(uint64_t a, uint64_t b) {
     return a < UINT64_MAX - b ? a + b : UINT64_MAX;
-}
-
-static uint64_t later(uint64_t a_ms, uint64_t b_ms) {
-    return a_ms > b_ms ? a_ms : b_ms;
 }
 
 /* A group's first stamp has nothing to measure from. */
@@ -115,18 +112,22 @@ struct machine_time stamps_now(const struct replica *r) {
     uint64_t wall_ms = peers_wall_ms(r->groups->params.peers, &sure);
     /* After a restart, this is only a lower bound. */
     uint64_t passed_ms = clock_now_ms(r->groups->params.clock) - t->at_ms;
-    if (!t->timed && sure && !leaves_out_downtime(r) && wall_ms > add(t->last.wall_ms, passed_ms)) {
+    if (!t->timed && sure && !leaves_out_downtime(r) && wall_ms > add_saturating(t->last.wall_ms, passed_ms)) {
         passed_ms = wall_ms - t->last.wall_ms;
     }
+
     bool known = peers_clocks(r->groups->params.peers)->was_sure || t->last.wall_ms == 0;
-    const uint64_t by_group_ms = add(t->last.wall_ms, passed_ms);
+    const uint64_t by_group_ms = add_saturating(t->last.wall_ms, passed_ms);
     if (!groups_has_feature(r->groups, FEATURE_CLOCK_JUMPS)) {
         /* No jump is recorded, so a date that was once ahead in another group would end this group's object locks. */
-        wall_ms = known && wall_ms >= DATE_EARLIEST_MS ? wall_ms : later(by_group_ms, DATE_EARLIEST_MS);
+        if (!known || wall_ms < DATE_EARLIEST_MS) {
+            wall_ms = MAX(by_group_ms, DATE_EARLIEST_MS);
+        }
     } else if (!known || groups_clocks_behind_ms(r->groups) > 0) {
-        wall_ms = later(by_group_ms, dates_estimate_ms(r->groups));
+        const uint64_t by_logs_ms = dates_estimate_ms(r->groups);
+        wall_ms = MAX(by_group_ms, by_logs_ms);
     }
-    return (struct machine_time){.stamp_ms = add(t->last.stamp_ms, passed_ms), .wall_ms = wall_ms};
+    return (struct machine_time){.stamp_ms = add_saturating(t->last.stamp_ms, passed_ms), .wall_ms = wall_ms};
 }
 
 struct machine_time stamps_next(struct replica *r, uint8_t out[STAMP_SIZE]) {
@@ -147,5 +148,8 @@ bool groups_is_timed(const struct groups *g, uint32_t group) {
 uint64_t groups_stamp_ms(const struct groups *g, uint32_t group) {
     CHECK(group < g->count);
     const struct replica *r = g->replicas[group];
-    return r ? stamps_now(r).stamp_ms : 0;
+    if (!r) {
+        return 0;
+    }
+    return stamps_now(r).stamp_ms;
 }

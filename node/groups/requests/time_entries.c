@@ -22,7 +22,7 @@ static void begin_round_if_due(struct groups *g) {
 
 /* A date in the future is replaced at once, because it would make the next start distrust correct clocks. */
 static bool needs_entry(const struct replica *r) {
-    if (!r || !r->leading || r->missing != RAFT_INTACT || r->time.last.wall_ms == 0 || replica_backpressured(r)) {
+    if (!replica_is_leader(r) || r->missing != RAFT_INTACT || r->time.last.wall_ms == 0 || replica_backpressured(r)) {
         return false;
     }
     return r->time.at_ms < r->groups->dates.round_ms || r->time.last.wall_ms > stamps_now(r).wall_ms + DATES_BEHIND_MS;
@@ -48,8 +48,8 @@ static void append_entries(struct groups *g) {
     }
 }
 
-static void check_fire(struct timer *t) {
-    struct groups *g = CONTAINER(t, struct groups, dates.timer);
+static void check_fire(struct timer *timer) {
+    struct groups *g = CONTAINER(timer, struct groups, dates.timer);
     dates_report(g);
     begin_round_if_due(g);
     if (groups_has_feature(g, FEATURE_CLOCK_JUMPS)) {

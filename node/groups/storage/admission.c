@@ -58,7 +58,7 @@ enum disk_env admission_full_env(const struct replica *r, const uint8_t *command
         return DISK_LOG;
     }
     /* Entries that are in the logs but not yet applied will also need space in the state. */
-    if (adds && !disk_has_space(d, DISK_META, space + SPACE_OF_STATE * g->log_excess)) {
+    if (adds && !disk_has_space(d, DISK_META, space + SPACE_OF_STATE * g->log.excess)) {
         return DISK_META;
     }
     if (quorum_is_full(r, RAFT_VOTER, level) || quorum_is_full(r, RAFT_VOTER_OLD, level)) {
@@ -107,13 +107,13 @@ bool admission_is_indispensable(const struct replica *r) {
             others += node != g->self && peers_alive(g->params.peers, node);
         }
     }
-    return voters > 0 && 2 * others <= voters && disk_level(g->params.disk, g->log_excess) < DISK_LEVEL_ONLY_PURGES;
+    return voters > 0 && 2 * others <= voters && disk_level(g->params.disk, g->log.excess) < DISK_LEVEL_ONLY_PURGES;
 }
 
 uint32_t admission_entries(struct replica *r, const struct raft_message *m) {
     const struct disk *d = r->groups->params.disk;
     const enum disk_level level = disk_level(d, 0);
-    uint64_t pending_bytes = r->groups->log_excess;
+    uint64_t pending_bytes = r->groups->log.excess;
     if (level == DISK_LEVEL_NORMAL || admission_is_indispensable(r)) {
         return m->entry_count;
     }

@@ -11,6 +11,7 @@
  * A backlog is an optimization: it is discarded when it does not fit, and the replica then gets a snapshot. */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/groups/internal.h"
 
 #define FREE_SHARE 16 /* All backlogs may take this fraction of the free space, or twice that during a transfer. */
@@ -39,7 +40,7 @@ static struct backlog *backlog_new(struct groups *g, uint32_t group, const struc
     struct backlog *b = calloc(1, sizeof(*b));
     CHECK(b && !g->disks[group].backlog);
     b->span = *span;
-    g->backlog_bytes += span->bytes;
+    g->log.backlog_bytes += span->bytes;
     g->disks[group].backlog = b;
     return b;
 }
@@ -56,16 +57,19 @@ void backlog_adopt(struct groups *g, uint32_t group, const struct backlog_span *
 /* Whether the replica has a backlog that reaches its retained log. */
 static bool is_usable(const struct replica *r) {
     const struct backlog *b = backlog_of(r);
-    return b && b->span.replica == r->id && b->span.last >= r->base && !r->installing;
+    return b && b->span.replica == r->id && b->span.last >= r->base && r->install == INSTALL_NONE;
 }
 
 uint64_t backlog_base(const struct replica *r) {
-    return is_usable(r) && backlog_of(r)->span.base < r->base ? backlog_of(r)->span.base : r->base;
+    if (!is_usable(r)) {
+        return r->base;
+    }
+    return MIN(backlog_of(r)->span.base, r->base);
 }
 
 static bool fits(const struct replica *r, uint64_t share) {
     const struct groups *g = r->groups;
-    return disk_has_space(g->params.disk, DISK_META, share * (g->backlog_bytes + r->log_bytes));
+    return disk_has_space(g->params.disk, DISK_META, share * (g->log.backlog_bytes + r->log_bytes));
 }
 
 /* ---- the floor --------------------------------------------------------------------------------------------------- */
@@ -73,36 +77,54 @@ static bool fits(const struct replica *r, uint64_t share) {
 /* Returns the running transfer to replica `to`. If that is 0, returns the one with the lowest index. */
 static const struct snapshot_out *transfer_to(const struct replica *r, uint64_t to) {
     const struct snapshot_out *s, *found = NULL;
-    TAILQ_FOREACH(s, &r->groups->snapshots, link) {
-        if (s->group == r->group && s->from == r->id && (to == 0 || s->to == to) && s->counted && !s->overtaken) {
-            found = found && found->index <= s->index ? found : s;
+    TAILQ_FOREACH(s, &r->groups->snapshots.running, link) {
+        bool is_own = s->group == r->group && s->from == r->id;
+        bool is_running = s->counted && !s->overtaken;
+        if (!is_own || !is_running || (to != 0 && s->to != to)) {
+            continue;
+        }
+        if (!found || s->index < found->index) {
+            found = s;
         }
     }
     return found;
 }
 
 /* Returns the index after which the follower needs entries. */
-static uint64_t position_of(const struct replica *r, const struct raft_progress *p, uint64_t base) {
-    const struct snapshot_out *s = transfer_to(r, p->id);
-    const uint64_t known = s && s->index > p->match ? s->index : p->match;
-    return known < base && p->match == 0 && p->missing == RAFT_INTACT ? r->move.floor : known;
+static uint64_t position_of(const struct replica *r, const struct raft_progress *progress, uint64_t base) {
+    const struct snapshot_out *s = transfer_to(r, progress->id);
+    uint64_t known = progress->match;
+    if (s) {
+        known = MAX(known, s->index);
+    }
+    if (known < base && progress->match == 0 && progress->missing == RAFT_INTACT) {
+        return r->move.floor;
+    }
+    return known;
 }
 
 /* A follower that is behind even the backlog needs a snapshot, and counts only once that has begun. Above the budget,
  * the entries before all running transfers are given up. */
 uint64_t backlog_update_floor(struct replica *r) {
-    const struct snapshot_out *lowest = is_usable(r) ? transfer_to(r, 0) : NULL;
-    const uint64_t base = backlog_base(r), kept = lowest && !fits(r, FREE_SHARE) ? lowest->index : 0;
-    struct raft_status st;
-    raft_status(r->raft, &st);
-    r->floor = st.last;
-    for (uint32_t i = 0; i < st.progress_count; i++) {
-        const uint64_t position = position_of(r, &st.progress[i], base);
+    const uint64_t base = backlog_base(r);
+    uint64_t kept = 0;
+    if (backlog_is_over_budget(r)) {
+        kept = transfer_to(r, 0)->index;
+    }
+
+    struct raft_status status;
+    raft_status(r->raft, &status);
+    r->floor = status.last;
+    for (uint32_t i = 0; i < status.progress_count; i++) {
+        const uint64_t position = position_of(r, &status.progress[i], base);
         if (position >= base && position >= kept && position < r->floor) {
             r->floor = position;
         }
     }
-    return groups_has_feature(r->groups, FEATURE_BACKLOG) ? r->floor : 0;
+    if (!groups_has_feature(r->groups, FEATURE_BACKLOG)) {
+        return 0;
+    }
+    return r->floor;
 }
 
 /* ---- the budget -------------------------------------------------------------------------------------------------- */
@@ -113,7 +135,7 @@ static bool is_affordable(const struct replica *r) {
     if (transfer_to(r, 0)) {
         return fits(r, FREE_SHARE / 2);
     }
-    return fits(r, FREE_SHARE) && 2 * g->backlog_bytes <= disk_used_bytes(g->params.disk);
+    return fits(r, FREE_SHARE) && 2 * g->log.backlog_bytes <= disk_used_bytes(g->params.disk);
 }
 
 bool backlog_is_over_budget(const struct replica *r) {
@@ -122,10 +144,10 @@ bool backlog_is_over_budget(const struct replica *r) {
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
-static int write_run(struct txn *t, struct disk_op *op) {
+static int write_run(struct txn *txn, struct disk_op *op) {
     struct backlog_op *w = (struct backlog_op *)op;
-    int rc = backlog_rows_trim(t, w->group, &w->span, w->floor);
-    return rc ? rc : backlog_rows_append(t, w->group, &w->span, w->term, w->entries, w->count, w->row_bytes);
+    TRY(backlog_rows_trim(txn, w->group, &w->span, w->floor));
+    return backlog_rows_append(txn, w->group, &w->span, w->term, w->entries, w->count, w->row_bytes);
 }
 
 static void write_ran(struct disk_op *op) {
@@ -137,13 +159,14 @@ static void write_done(struct disk_op *op, int status) {
     struct groups *g = w->groups;
     const uint32_t group = w->group;
     struct backlog *b = g->disks[group].backlog;
-    CHECK(status == 0 && b && b->writing && g->backlog_bytes >= b->span.bytes);
-    g->backlog_bytes += w->span.bytes - b->span.bytes;
+    CHECK(status == 0 && b && b->writing && g->log.backlog_bytes >= b->span.bytes);
+    g->log.backlog_bytes += w->span.bytes - b->span.bytes;
     w->span.replica = b->span.replica;
     *b = (struct backlog){.span = w->span};
     for (size_t i = 0; i < w->count; i++) {
         raft_entry_unref(w->entries[i]);
     }
+
     free(w);
     if (b->span.bytes == 0) {
         g->disks[group].backlog = NULL;
@@ -153,7 +176,7 @@ static void write_done(struct disk_op *op, int status) {
         return;
     }
     if (g->replicas[group] && !g->stopped) {
-        g->backlog_written(g->replicas[group]);
+        replica_compact(g->replicas[group]);
     }
 }
 
@@ -174,31 +197,32 @@ static struct backlog_op *write_new(struct groups *g, uint32_t group, uint64_t f
 
 void backlog_discard(struct groups *g, uint32_t group) {
     struct backlog *b = g->disks[group].backlog;
-    if (b) {
-        b->span.replica = 0;
+    if (!b) {
+        return;
     }
-    if (b && !b->writing) {
-        disk_write_lazy(g->params.disk, DISK_META, &write_new(g, group, UINT64_MAX, 0)->op);
+    b->span.replica = 0;
+    if (!b->writing) {
+        struct backlog_op *w = write_new(g, group, UINT64_MAX, 0);
+        disk_write_lazy(g->params.disk, DISK_META, &w->op);
     }
 }
 
 /* Deletes rows up to the floor, and stores the entries (from, upto]. */
 static void write_entries(struct replica *r, uint64_t from, uint64_t upto) {
-    struct backlog_op *w = write_new(r->groups, r->group, r->floor, upto > from ? (size_t)(upto - from) : 0);
+    const size_t count = upto > from ? (size_t)(upto - from) : 0;
+    struct backlog_op *w = write_new(r->groups, r->group, r->floor, count);
     const struct raft_entry *previous = raft_entry_at(r->raft, from);
     const struct raft_config *config;
     uint64_t base;
     raft_base(r->raft, &base, &w->term, &config);
     CHECK(w->count == 0 || ((previous || from == base) && upto <= r->saved));
-    w->term = previous ? previous->term : w->term;
+    if (previous) {
+        w->term = previous->term;
+    }
     for (size_t i = 0; i < w->count; i++) {
         w->entries[i] = raft_entry_ref(raft_entry_at(r->raft, from + 1 + i));
     }
     disk_write_lazy(r->groups->params.disk, DISK_META, &w->op);
-}
-
-static uint64_t least(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
 }
 
 uint64_t backlog_keep(struct replica *r, uint64_t upto) {
@@ -207,17 +231,23 @@ uint64_t backlog_keep(struct replica *r, uint64_t upto) {
     if (!b && r->floor >= upto) {
         return upto;
     }
+
     const bool wanted = groups_has_feature(g, FEATURE_BACKLOG) && r->floor >= backlog_base(r) && is_affordable(r);
-    if (!wanted || (b && !is_usable(r))) {
+    if (!wanted) {
         backlog_discard(g, r->group);
-        return wanted ? least(upto, r->floor) : upto;
+        return upto;
+    }
+    if (b && !is_usable(r)) {
+        backlog_discard(g, r->group);
+        return MIN(upto, r->floor);
     }
     if (!b) {
         b = backlog_new(g, r->group, &(const struct backlog_span){r->id, r->floor, r->floor, r->floor, 0});
     }
-    const uint64_t from = r->floor > b->span.last ? r->floor : b->span.last;
+
+    const uint64_t from = MAX(r->floor, b->span.last);
     if (!b->writing && (upto > from || r->floor >= b->span.oldest_last)) {
         write_entries(r, from, upto);
     }
-    return least(upto, b->span.last);
+    return MIN(upto, b->span.last);
 }

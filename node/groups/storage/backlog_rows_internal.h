@@ -18,15 +18,15 @@ struct backlog_span {
     uint64_t bytes;
 };
 
-int backlog_rows_load(struct txn *t, uint32_t group, struct backlog_span *out);
+int backlog_rows_load(struct txn *txn, uint32_t group, struct backlog_span *out);
 /* Appends consecutive entries in rows of about `row_bytes`. `term` is that of the entry before them. */
-int backlog_rows_append(struct txn *t, uint32_t group, struct backlog_span *span, uint64_t term,
+int backlog_rows_append(struct txn *txn, uint32_t group, struct backlog_span *span, uint64_t term,
                         struct raft_entry *const *entries, size_t count, size_t row_bytes);
 /* Deletes the oldest rows that hold no entry after `floor`, but only a limited number. */
-int backlog_rows_trim(struct txn *t, uint32_t group, struct backlog_span *span, uint64_t floor);
+int backlog_rows_trim(struct txn *txn, uint32_t group, struct backlog_span *span, uint64_t floor);
 /* Appends about `max_bytes` of the rows with entries after index `after` to `out`. Returns ERR_NOT_FOUND if there are
  * none. */
-int backlog_rows_read(struct txn *t, uint32_t group, uint64_t replica, uint64_t after, size_t max_bytes,
+int backlog_rows_read(struct txn *txn, uint32_t group, uint64_t replica, uint64_t after, size_t max_bytes,
                       struct buf *out, uint64_t *ret_last);
 
 #endif

@@ -14,20 +14,31 @@ bool groups_disk_stuck(const struct groups *g) {
         [WATCH_LOG] = GROUPS_STUCK_MS, [WATCH_STATE] = GROUPS_STATE_STUCK_MS, [WATCH_READS] = GROUPS_STATE_STUCK_MS};
     uint64_t now = clock_now_ms(g->params.clock);
     /* A store is lost if its files were deleted or replaced while open. Writes to it do not survive a restart. */
-    bool stuck = disk_lost(g->params.disk, DISK_LOG) || disk_lost(g->params.disk, DISK_META);
+    if (disk_lost(g->params.disk, DISK_LOG) || disk_lost(g->params.disk, DISK_META)) {
+        return true;
+    }
     for (int kind = 0; kind < WATCHES; kind++) {
         const struct watch *w = &g->watches[kind];
-        stuck = stuck || (w->under_way > 0 && now > w->ms + limit_ms[kind]);
+        if (w->under_way > 0 && now > w->ms + limit_ms[kind]) {
+            return true;
+        }
     }
-    return stuck;
+    return false;
 }
 
 enum disk_state groups_disk_state(const struct groups *g) {
-    const struct disk *d = g->params.disk;
-    enum disk_state state = disk_full(d) || disk_level(d, 0) != DISK_LEVEL_NORMAL ? DISK_FULL : DISK_WORKS;
-    for (enum disk_env env = 0; env < DISK_ENVS && state != DISK_LOST; env++) {
-        state = disk_stalled_ms(d, env) >= DISK_HUNG_MS ? DISK_HUNG : state;
-        state = disk_lost(d, env) ? DISK_LOST : state;
+    const struct disk *disk = g->params.disk;
+    enum disk_state state = DISK_WORKS;
+    if (disk_full(disk) || disk_level(disk, 0) != DISK_LEVEL_NORMAL) {
+        state = DISK_FULL;
+    }
+    for (enum disk_env env = 0; env < DISK_ENVS; env++) {
+        if (disk_stalled_ms(disk, env) >= DISK_HUNG_MS) {
+            state = DISK_HUNG;
+        }
+        if (disk_lost(disk, env)) {
+            return DISK_LOST;
+        }
     }
     return state;
 }

@@ -12,6 +12,6 @@ struct full_stores {
     bool blocks_removals; /* Removals fail too, so only deleting other programs' files can help. */
 };
 
-struct full_stores full_stores_of(const struct disk *d);
+struct full_stores full_stores_of(const struct disk *disk);
 
 #endif

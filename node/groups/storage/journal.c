@@ -6,6 +6,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 
 #define KEY_SIZE 10
@@ -24,12 +25,12 @@ void journal_init(struct journal *j) {
 }
 
 void journal_drop_oldest(struct journal *j) {
-    struct journal_batch *b = STAILQ_FIRST(&j->batches);
-    CHECK(b && j->bytes >= b->bytes);
+    struct journal_batch *batch = STAILQ_FIRST(&j->batches);
+    CHECK(batch && j->bytes >= batch->bytes);
     STAILQ_REMOVE_HEAD(&j->batches, link);
-    j->bytes -= b->bytes;
-    free(b->runs);
-    free(b);
+    j->bytes -= batch->bytes;
+    free(batch->runs);
+    free(batch);
 }
 
 void journal_release(struct journal *j) {
@@ -39,28 +40,28 @@ void journal_release(struct journal *j) {
 }
 
 struct journal_batch *journal_add(struct journal *j, uint64_t number) {
-    struct journal_batch *b = calloc(1, sizeof(*b));
-    CHECK(b && number >= j->next);
-    b->number = number;
+    struct journal_batch *batch = calloc(1, sizeof(*batch));
+    CHECK(batch && number >= j->next);
+    batch->number = number;
     j->next = number + 1;
-    STAILQ_INSERT_TAIL(&j->batches, b, link);
-    return b;
+    STAILQ_INSERT_TAIL(&j->batches, batch, link);
+    return batch;
 }
 
-void journal_add_run(struct journal *j, struct journal_batch *b, const struct journal_run *run, uint64_t bytes) {
+void journal_add_run(struct journal *j, struct journal_batch *batch, const struct journal_run *run, uint64_t bytes) {
     CHECK(run->last + 1 >= run->first);
-    if (b->count == b->capacity) {
-        b->capacity = b->capacity ? b->capacity * 2 : RUNS_MIN;
-        b->runs = realloc(b->runs, b->capacity * sizeof(b->runs[0]));
-        CHECK(b->runs); /* A batch with unknown contents could never be deleted. */
+    if (batch->count == batch->capacity) {
+        batch->capacity = batch->capacity ? batch->capacity * 2 : RUNS_MIN;
+        batch->runs = realloc(batch->runs, batch->capacity * sizeof(batch->runs[0]));
+        CHECK(batch->runs); /* A batch with unknown contents could never be deleted. */
     }
-    b->runs[b->count++] = *run;
-    b->bytes += bytes;
+    batch->runs[batch->count++] = *run;
+    batch->bytes += bytes;
     j->bytes += bytes;
 }
 
 void journal_earn(struct journal *j, uint64_t bytes) {
-    j->credit = bytes < JOURNAL_KEEP_BYTES - j->credit ? j->credit + bytes : JOURNAL_KEEP_BYTES;
+    j->credit += MIN(bytes, JOURNAL_KEEP_BYTES - j->credit);
 }
 
 bool journal_is_sparse(const struct journal *j, uint64_t needed, uint64_t slack) {
@@ -92,9 +93,11 @@ static struct slice key_of(uint8_t key[KEY_SIZE], uint64_t batch, uint16_t part)
     return (struct slice){.bytes = key, .size = KEY_SIZE};
 }
 
-void journal_write_begin(struct journal_writer *w, struct txn *t, uint64_t batch) {
-    *w = (struct journal_writer){.txn = t, .batch = batch, .bytes = malloc(JOURNAL_PART)};
-    w->error = w->bytes ? 0 : ERR_NOMEM;
+void journal_write_begin(struct journal_writer *w, struct txn *txn, uint64_t batch) {
+    *w = (struct journal_writer){.txn = txn, .batch = batch, .bytes = malloc(JOURNAL_PART)};
+    if (!w->bytes) {
+        w->error = ERR_NOMEM;
+    }
 }
 
 static void flush_part(struct journal_writer *w) {
@@ -109,7 +112,7 @@ static void flush_part(struct journal_writer *w) {
 static void put(struct journal_writer *w, const uint8_t *bytes, size_t size) {
     while (size > 0 && !w->error) {
         size_t free_space = JOURNAL_PART - w->used;
-        size_t n = size < free_space ? size : free_space;
+        size_t n = MIN(size, free_space);
         memcpy(w->bytes + w->used, bytes, n);
         w->used += (uint32_t)n;
         bytes += n;
@@ -150,11 +153,11 @@ int journal_write_end(struct journal_writer *w) {
     return w->error;
 }
 
-int journal_delete(struct txn *t, uint64_t first_batch, uint64_t last_batch) {
+int journal_delete(struct txn *txn, uint64_t first_batch, uint64_t last_batch) {
     uint8_t first[KEY_SIZE], last[KEY_SIZE];
     size_t deleted;
     CHECK(first_batch <= last_batch);
-    return txn_del_range(t, TABLE_LOG, key_of(first, first_batch, 0), key_of(last, last_batch, UINT16_MAX), SIZE_MAX,
+    return txn_del_range(txn, TABLE_LOG, key_of(first, first_batch, 0), key_of(last, last_batch, UINT16_MAX), SIZE_MAX,
                          &deleted);
 }
 
@@ -178,12 +181,15 @@ static int read_entry(const struct reading *r, const struct journal_run *run, ui
     if (p[8] > RAFT_ENTRY_CONFIG || size > RAFT_ENTRY_MAX || size > r->bytes.size - *at - ENTRY_HEAD) {
         return ERR_CORRUPT;
     }
-    struct raft_entry *e = raft_entry_new(index, get_u64(p), (enum raft_entry_kind)p[8], p + ENTRY_HEAD, size);
+    struct raft_entry *entry = raft_entry_new(index, get_u64(p), (enum raft_entry_kind)p[8], p + ENTRY_HEAD, size);
     *at += ENTRY_HEAD + size;
-    return e ? r->visitor->entry(r->visitor->ctx, run, e) : ERR_NOMEM;
+    if (!entry) {
+        return ERR_NOMEM;
+    }
+    return r->visitor->entry(r->visitor->ctx, run, entry);
 }
 
-static int read_run(const struct reading *r, struct journal_batch *b, size_t *at) {
+static int read_run(const struct reading *r, struct journal_batch *batch, size_t *at) {
     const uint8_t *p = r->bytes.bytes + *at;
     size_t begin = *at;
     if (r->bytes.size - begin < RUN_HEAD) {
@@ -197,29 +203,29 @@ static int read_run(const struct reading *r, struct journal_batch *b, size_t *at
     }
     run.last = run.first + count - 1;
     *at += RUN_HEAD;
-    int rc = r->visitor->run(r->visitor->ctx, &run, cut);
-    for (uint32_t i = 0; i < count && !rc; i++) {
-        rc = read_entry(r, &run, run.first + i, at);
+    TRY(r->visitor->run(r->visitor->ctx, &run, cut));
+    for (uint32_t i = 0; i < count; i++) {
+        TRY(read_entry(r, &run, run.first + i, at));
     }
-    if (!rc) {
-        journal_add_run(r->journal, b, &run, *at - begin);
-    }
-    return rc;
+    journal_add_run(r->journal, batch, &run, *at - begin);
+    return 0;
 }
 
 static int read_batch(struct reading *r) {
     if (r->parts == 0) {
         return 0;
     }
-    struct journal_batch *b = journal_add(r->journal, r->batch);
+    struct journal_batch *batch = journal_add(r->journal, r->batch);
     size_t at = 0;
-    int rc = r->bytes.error;
-    while (!rc && at < r->bytes.size) {
-        rc = read_run(r, b, &at);
+    if (r->bytes.error) {
+        return r->bytes.error;
+    }
+    while (at < r->bytes.size) {
+        TRY(read_run(r, batch, &at));
     }
     buf_clear(&r->bytes);
     r->parts = 0;
-    return rc;
+    return 0;
 }
 
 /* Indexes a corrupt batch without runs, so that it will be deleted. */
@@ -239,15 +245,15 @@ static int read_part(struct reading *r, struct slice key, const struct slice *pa
     }
     uint64_t batch = get_u64(key.bytes);
     if (r->parts > 0 && batch != r->batch) {
-        int rc = read_batch(r);
-        if (rc) {
-            return rc;
-        }
+        TRY(read_batch(r));
     }
-    r->batch_lost = r->batch_lost && batch == r->batch;
+    if (batch != r->batch) {
+        r->batch_lost = false;
+    }
     if (batch == UINT64_MAX || (!r->batch_lost && batch < r->journal->next)) {
         return ERR_CORRUPT;
     }
+
     r->batch = batch;
     if (r->batch_lost || !part || get_u16(key.bytes + 8) != r->parts) {
         lose_batch(r);
@@ -258,20 +264,25 @@ static int read_part(struct reading *r, struct slice key, const struct slice *pa
     return r->bytes.error;
 }
 
-int journal_load(struct txn *t, struct journal *j, const struct journal_visitor *visitor) {
-    struct reading r = {.journal = j, .visitor = visitor};
+static int read_parts(struct txn *txn, struct reading *r) {
     uint8_t last[KEY_SIZE];
     struct slice key, value;
-    buf_init(&r.bytes, BATCH_READ_MAX);
-    int rc = txn_seek(t, TABLE_LOG, key_of(last, j->next, 0), &key, &value);
-    while (!rc || rc == ERR_DAMAGED) {
-        rc = read_part(&r, key, rc ? NULL : &value);
-        if (!rc) {
-            memcpy(last, key.bytes, KEY_SIZE);
-            rc = txn_next(t, TABLE_LOG, (struct slice){last, KEY_SIZE}, &key, &value);
-        }
+    int rc = txn_seek(txn, TABLE_LOG, key_of(last, r->journal->next, 0), &key, &value);
+    while (rc == 0 || rc == ERR_DAMAGED) {
+        TRY(read_part(r, key, rc == 0 ? &value : NULL));
+        memcpy(last, key.bytes, KEY_SIZE);
+        rc = txn_next(txn, TABLE_LOG, (struct slice){last, KEY_SIZE}, &key, &value);
     }
-    rc = rc == ERR_NOT_FOUND ? read_batch(&r) : rc;
+    if (rc != ERR_NOT_FOUND) {
+        return rc;
+    }
+    return read_batch(r);
+}
+
+int journal_load(struct txn *txn, struct journal *j, const struct journal_visitor *visitor) {
+    struct reading r = {.journal = j, .visitor = visitor};
+    buf_init(&r.bytes, BATCH_READ_MAX);
+    int rc = read_parts(txn, &r);
     buf_release(&r.bytes);
     return rc;
 }

@@ -56,7 +56,7 @@ void journal_init(struct journal *j);
 void journal_release(struct journal *j);
 /* Appends an empty batch to the index. */
 struct journal_batch *journal_add(struct journal *j, uint64_t number);
-void journal_add_run(struct journal *j, struct journal_batch *b, const struct journal_run *run, uint64_t bytes);
+void journal_add_run(struct journal *j, struct journal_batch *batch, const struct journal_run *run, uint64_t bytes);
 void journal_drop_oldest(struct journal *j);
 /* Adds rewrite credit for `bytes` of new entries. */
 void journal_earn(struct journal *j, uint64_t bytes);
@@ -78,12 +78,12 @@ struct journal_writer {
     uint8_t *bytes;
 };
 
-void journal_write_begin(struct journal_writer *w, struct txn *t, uint64_t batch);
+void journal_write_begin(struct journal_writer *w, struct txn *txn, uint64_t batch);
 void journal_write_run(struct journal_writer *w, uint32_t group, uint64_t replica, uint64_t cut, uint64_t first,
                        struct raft_entry *const *entries, uint32_t count);
 int journal_write_end(struct journal_writer *w);
 
-int journal_delete(struct txn *t, uint64_t first_batch, uint64_t last_batch);
+int journal_delete(struct txn *txn, uint64_t first_batch, uint64_t last_batch);
 
 struct journal_visitor {
     /* Called at the start of each run, before its entries. An error from either callback stops the load. */
@@ -93,6 +93,6 @@ struct journal_visitor {
 };
 /* Reads the batches from j->next on, and adds them to `j`. A batch with a corrupt or missing part is skipped and sets
  * j->lost. Returns ERR_CORRUPT for a malformed batch. */
-int journal_load(struct txn *t, struct journal *j, const struct journal_visitor *visitor);
+int journal_load(struct txn *txn, struct journal *j, const struct journal_visitor *visitor);
 
 #endif

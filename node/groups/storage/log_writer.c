@@ -2,6 +2,7 @@
  * one journal batch. Once it is durable, notifies the replicas and responds to the waiting requests. */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/groups/internal.h"
 
 #define BATCH_PADDING 4096 /* A synced write takes whole blocks of this size. */
@@ -16,205 +17,220 @@ struct log_op {
     struct persist_list items;
 };
 
-static bool in_journal(const struct persist_item *it) {
-    return it->count > 0 || it->cut > 0;
+static bool in_journal(const struct persist_item *item) {
+    return item->count > 0 || item->cut > 0;
 }
 
 /* ---- on the writer thread ---------------------------------------------------------------------------------------- */
 
-static int write_batch(struct txn *t, const struct log_op *p) {
+static int write_batch(struct txn *txn, const struct log_op *write) {
     struct journal_writer w;
-    const struct persist_item *it;
-    journal_write_begin(&w, t, p->batch);
-    STAILQ_FOREACH(it, &p->items, link) {
-        if (in_journal(it)) {
-            journal_write_run(&w, it->group, it->id, it->cut, it->first, it->entries, it->count);
+    const struct persist_item *item;
+    journal_write_begin(&w, txn, write->batch);
+    STAILQ_FOREACH(item, &write->items, link) {
+        if (in_journal(item)) {
+            journal_write_run(&w, item->group, item->id, item->cut, item->first, item->entries, item->count);
         }
     }
     return journal_write_end(&w);
 }
 
-static int log_op_run(struct txn *t, struct disk_op *op) {
-    struct log_op *p = (struct log_op *)op;
-    const struct persist_item *it;
-    int rc = record_number_put(t, p->record);
-    STAILQ_FOREACH(it, &p->items, link) {
-        if (!rc && it->write_hard) {
-            rc = hard_row_put(t, it->group, &it->hard);
+static int log_op_run(struct txn *txn, struct disk_op *op) {
+    struct log_op *write = (struct log_op *)op;
+    const struct persist_item *item;
+    TRY(record_number_put(txn, write->record));
+    STAILQ_FOREACH(item, &write->items, link) {
+        if (item->write_hard) {
+            TRY(hard_row_put(txn, item->group, &item->hard));
         }
     }
-    if (!rc && p->batch) {
-        rc = write_batch(t, p);
+    if (write->batch) {
+        TRY(write_batch(txn, write));
     }
-    if (!rc && p->drop_first) {
-        rc = journal_delete(t, p->drop_first, p->drop_last);
+    if (write->drop_first) {
+        TRY(journal_delete(txn, write->drop_first, write->drop_last));
     }
-    return rc;
+    return 0;
 }
 
 /* ---- when durable ------------------------------------------------------------------------------------------------ */
 
-static void item_done(struct groups *g, struct persist_item *it) {
-    struct replica *r = it->replica;
-    bool dead = r && r->dead;
-    if (it->call && !g->stopped) {
-        peers_reply(it->call, 0, NULL, 0);
+static void item_done(struct groups *g, struct persist_item *item) {
+    struct replica *r = item->replica;
+    bool dead = r && r->role == REPLICA_REMOVED;
+    if (item->call && !g->stopped) {
+        peers_reply(item->call, 0, NULL, 0);
     }
-    if (r) {
-        replica_op_done(r);
-    }
-    if (!r || dead || g->stopped) {
+    if (!r) {
         return;
     }
-    if (it->install) {
-        CHECK(r->installing && !r->holding); /* The installed state became durable first. */
-        r->installing = false;
-        CHECK(r->applied == it->hard.base_index);
+
+    replica_op_done(r);
+    if (dead || g->stopped) {
+        return;
+    }
+    if (item->install) {
+        CHECK(r->install == INSTALL_LOG); /* The installed state became durable first. */
+        replica_set_install(r, INSTALL_NONE);
+        CHECK(r->applied == item->hard.base_index);
         state_report_replaced(r);
     }
-    if (it->seq) {
-        struct raft_event ev = {.kind = RAFT_EV_PERSISTED, .seq = it->seq};
+    if (item->seq) {
+        struct raft_event ev = {.kind = RAFT_EV_PERSISTED, .seq = item->seq};
         (void)replica_step(r, &ev);
         read_ready(r);
     }
 }
 
 static void log_op_done(struct disk_op *op, int status) {
-    struct log_op *p = (struct log_op *)op;
+    struct log_op *write = (struct log_op *)op;
     CHECK(status == 0); /* A failed write stops the node without calling back. */
-    liveness_watch_end(p->groups, WATCH_LOG);
+    liveness_watch_end(write->groups, WATCH_LOG);
     /* Peers must get the record number before any vote or acknowledgement that it covers. */
-    peers_set_record(p->groups->params.peers, p->record);
-    while (!STAILQ_EMPTY(&p->items)) {
-        struct persist_item *it = STAILQ_FIRST(&p->items);
-        STAILQ_REMOVE_HEAD(&p->items, link);
-        item_done(p->groups, it);
-        persist_item_free(it);
+    peers_set_record(write->groups->params.peers, write->record);
+    while (!STAILQ_EMPTY(&write->items)) {
+        struct persist_item *item = STAILQ_FIRST(&write->items);
+        STAILQ_REMOVE_HEAD(&write->items, link);
+        item_done(write->groups, item);
+        persist_item_free(item);
     }
-    free(p);
+    free(write);
 }
 
 /* ---- trimming the journal ---------------------------------------------------------------------------------------- */
 
 /* Returns whether the run still holds live entries, and their range. */
 static bool run_needed(const struct groups *g, const struct journal_run *run, uint64_t *ret_first, uint64_t *ret_last) {
-    const struct replica *r = run->group < g->count ? g->replicas[run->group] : NULL;
+    const struct replica *r = groups_replica(g, run->group);
     if (!r || r->id != run->replica) {
         return false;
     }
-    *ret_first = run->first > r->base ? run->first : r->base + 1;
-    *ret_last = run->last < r->stored_last ? run->last : r->stored_last;
+    *ret_first = MAX(run->first, r->base + 1);
+    *ret_last = MIN(run->last, r->stored_last);
     return *ret_first <= *ret_last;
 }
 
-static bool batch_needed(const struct groups *g, struct journal_batch *b) {
+static bool batch_needed(const struct groups *g, struct journal_batch *batch) {
     uint64_t first, last;
-    while (b->dead < b->count && !run_needed(g, &b->runs[b->dead], &first, &last)) {
-        b->dead++;
+    while (batch->dead < batch->count && !run_needed(g, &batch->runs[batch->dead], &first, &last)) {
+        batch->dead++;
     }
-    return b->dead < b->count;
+    return batch->dead < batch->count;
 }
 
-/* Adds the run's live entries to `p` for rewriting. Returns false if they are currently unavailable, or exceed the
+/* Adds the run's live entries to `write` for rewriting. Returns false if they are currently unavailable, or exceed the
  * rewrite credit. */
-static bool write_again(struct groups *g, struct log_op *p, const struct journal_run *run) {
+static bool write_again(struct groups *g, struct log_op *write, const struct journal_run *run) {
     uint64_t first, last;
     bool needed = run_needed(g, run, &first, &last);
     CHECK(needed);
     struct replica *r = g->replicas[run->group];
     r->pins_journal = true;
-    struct persist_item *it = persist_item_new(r->group, (uint32_t)(last - first + 1));
-    it->id = r->id;
-    it->first = first;
-    bool whole = !r->installing;
-    for (it->count = 0; whole && first + it->count <= last;) {
-        struct raft_entry *e = raft_entry_at(r->raft, first + it->count);
-        whole = e != NULL;
-        if (e) {
-            it->entries[it->count++] = raft_entry_ref(e);
+    struct persist_item *item = persist_item_new(r->group, (uint32_t)(last - first + 1));
+    item->id = r->id;
+    item->first = first;
+    item->count = 0;
+    if (r->install != INSTALL_NONE) {
+        goto fail;
+    }
+    for (uint64_t index = first; index <= last; index++) {
+        struct raft_entry *entry = raft_entry_at(r->raft, index);
+        if (!entry) {
+            goto fail;
         }
+        item->entries[item->count++] = raft_entry_ref(entry);
     }
-    if (!whole || !journal_spend(&g->journal, journal_run_bytes(it->entries, it->count))) {
-        persist_item_free(it);
-        return false;
+    if (!journal_spend(&g->log.journal, journal_run_bytes(item->entries, item->count))) {
+        goto fail;
     }
-    STAILQ_INSERT_TAIL(&p->items, it, link);
+    STAILQ_INSERT_TAIL(&write->items, item, link);
     return true;
+
+fail:
+    persist_item_free(item);
+    return false;
 }
 
 /* On a small disk, the obsolete batches must fit into the reserve (I21). Small batches are mostly padding. */
 static bool is_sparse(const struct groups *g) {
-    const struct journal *j = &g->journal;
+    const struct journal *j = &g->log.journal;
     const uint32_t share = g->params.tuning.logs_bytes_max / 4;
-    const uint64_t slack = share < JOURNAL_KEEP_BYTES ? share : JOURNAL_KEEP_BYTES;
+    const uint64_t slack = MIN(share, JOURNAL_KEEP_BYTES);
     const uint64_t padding = (j->next - STAILQ_FIRST(&j->batches)->number) * BATCH_PADDING;
-    return journal_is_sparse(j, g->log_bytes, slack) || padding > slack + 2 * g->log_bytes;
+    return journal_is_sparse(j, g->log.bytes, slack) || padding > slack + 2 * g->log.bytes;
 }
 
 /* Deletes obsolete batches. They are deleted in order, so a few entries of idle groups can pin all later batches. When
  * the journal becomes sparse, those entries are rewritten run by run, because a whole batch may exceed the credit. The
  * credit comes from new writes, so rewriting at most doubles the bytes written. */
-static void trim(struct groups *g, struct log_op *p) {
-    struct journal *j = &g->journal;
-    struct journal_batch *b;
-    while ((b = STAILQ_FIRST(&j->batches)) != NULL) {
-        while (batch_needed(g, b)) {
-            if (!is_sparse(g) || !write_again(g, p, &b->runs[b->dead])) {
+static void trim(struct groups *g, struct log_op *write) {
+    struct journal *j = &g->log.journal;
+    struct journal_batch *batch;
+    while ((batch = STAILQ_FIRST(&j->batches)) != NULL) {
+        while (batch_needed(g, batch)) {
+            if (!is_sparse(g)) {
                 return;
             }
-            p->batch = j->next;
-            b->dead++;
+            if (!write_again(g, write, &batch->runs[batch->dead])) {
+                return;
+            }
+            write->batch = j->next;
+            batch->dead++;
         }
-        p->drop_first = p->drop_first ? p->drop_first : b->number;
-        p->drop_last = b->number;
+        if (write->drop_first == 0) {
+            write->drop_first = batch->number;
+        }
+        write->drop_last = batch->number;
         journal_drop_oldest(j);
     }
 }
 
-static void note_batch(struct groups *g, struct log_op *p) {
-    struct journal *j = &g->journal;
-    struct journal_batch *b = journal_add(j, p->batch);
-    const struct persist_item *it;
-    STAILQ_FOREACH(it, &p->items, link) {
-        if (in_journal(it)) {
+static void note_batch(struct groups *g, struct log_op *write) {
+    struct journal *j = &g->log.journal;
+    struct journal_batch *batch = journal_add(j, write->batch);
+    const struct persist_item *item;
+    STAILQ_FOREACH(item, &write->items, link) {
+        if (in_journal(item)) {
             struct journal_run run = {
-                .group = it->group, .replica = it->id, .first = it->first, .last = it->first + it->count - 1};
-            journal_add_run(j, b, &run, journal_run_bytes(it->entries, it->count));
+                .group = item->group, .replica = item->id, .first = item->first, .last = item->first + item->count - 1};
+            journal_add_run(j, batch, &run, journal_run_bytes(item->entries, item->count));
         }
     }
 }
 
 /* Takes up to one batch of the collected writes. */
 static struct log_op *take_gathered(struct groups *g) {
-    struct log_op *p = calloc(1, sizeof(*p));
-    struct persist_item *it;
-    CHECK(p); /* A node that cannot persist its log must not continue. */
-    p->groups = g;
-    p->op.run = log_op_run;
-    p->op.done = log_op_done;
-    STAILQ_INIT(&p->items);
-    while (p->bytes < JOURNAL_BATCH_BYTES && (it = STAILQ_FIRST(&g->gathered))) {
-        STAILQ_REMOVE_HEAD(&g->gathered, link);
-        STAILQ_INSERT_TAIL(&p->items, it, link);
-        p->bytes += in_journal(it) ? journal_run_bytes(it->entries, it->count) : 0;
+    struct log_op *write = calloc(1, sizeof(*write));
+    CHECK(write); /* A node that cannot persist its log must not continue. */
+    write->groups = g;
+    write->op.run = log_op_run;
+    write->op.done = log_op_done;
+    STAILQ_INIT(&write->items);
+    while (write->bytes < JOURNAL_BATCH_BYTES && !STAILQ_EMPTY(&g->log.gathered)) {
+        struct persist_item *item = STAILQ_FIRST(&g->log.gathered);
+        STAILQ_REMOVE_HEAD(&g->log.gathered, link);
+        STAILQ_INSERT_TAIL(&write->items, item, link);
+        if (in_journal(item)) {
+            write->bytes += journal_run_bytes(item->entries, item->count);
+        }
     }
-    return p;
+    return write;
 }
 
 void log_writer_flush(struct groups *g) {
-    while (!STAILQ_EMPTY(&g->gathered)) {
-        struct log_op *p = take_gathered(g);
-        p->record = ++g->record;
-        p->batch = p->bytes > 0 ? g->journal.next : 0;
+    while (!STAILQ_EMPTY(&g->log.gathered)) {
+        struct log_op *write = take_gathered(g);
+        write->record = ++g->log.record;
+        write->batch = write->bytes > 0 ? g->log.journal.next : 0;
         /* Trim only with the last batch: the replicas' state already reflects all collected writes. */
-        if (STAILQ_EMPTY(&g->gathered)) {
-            trim(g, p);
+        if (STAILQ_EMPTY(&g->log.gathered)) {
+            trim(g, write);
         }
-        if (p->batch) {
-            note_batch(g, p);
-            journal_earn(&g->journal, p->bytes + BATCH_PADDING);
+        if (write->batch) {
+            note_batch(g, write);
+            journal_earn(&g->log.journal, write->bytes + BATCH_PADDING);
         }
         watch_begin(g, WATCH_LOG);
-        disk_write(g->params.disk, DISK_LOG, &p->op);
+        disk_write(g->params.disk, DISK_LOG, &write->op);
     }
 }

@@ -1,161 +1,165 @@
 /* Collects the replicas' writes to the log store during one loop iteration. log_writer.c writes them together. */
 #include <stdlib.h>
 
+#include "crypto/minmax.h"
 #include "node/groups/internal.h"
 
-void persist_item_free(struct persist_item *it) {
-    for (uint32_t i = 0; i < it->count; i++) {
-        raft_entry_unref(it->entries[i]);
+void persist_item_free(struct persist_item *item) {
+    for (uint32_t i = 0; i < item->count; i++) {
+        raft_entry_unref(item->entries[i]);
     }
-    free(it);
+    free(item);
 }
 
 struct persist_item *persist_item_new(uint32_t group, uint32_t count) {
-    struct persist_item *it = calloc(1, sizeof(*it) + count * sizeof(it->entries[0]));
-    CHECK(it);
-    it->group = group;
-    it->count = count;
-    return it;
+    struct persist_item *item = calloc(1, sizeof(*item) + count * sizeof(item->entries[0]));
+    CHECK(item);
+    item->group = group;
+    item->count = count;
+    return item;
 }
 
 static struct persist_item *item_new(struct replica *r, uint32_t count) {
-    struct persist_item *it = persist_item_new(r->group, count);
-    it->replica = r;
-    it->id = r->id;
+    struct persist_item *item = persist_item_new(r->group, count);
+    item->replica = r;
+    item->id = r->id;
     r->ops++;
-    return it;
+    return item;
 }
 
-static void submit(struct groups *g, struct persist_item *it) {
-    STAILQ_INSERT_TAIL(&g->gathered, it, link);
+static void submit(struct groups *g, struct persist_item *item) {
+    STAILQ_INSERT_TAIL(&g->log.gathered, item, link);
     defer_flush(g);
 }
 
 /* Holds the item back while a snapshot is being installed: entries that follow it must not be durable before it. */
-static void submit_in_turn(struct replica *r, struct persist_item *it) {
-    if (r->holding) {
-        STAILQ_INSERT_TAIL(&r->held, it, link);
+static void submit_in_turn(struct replica *r, struct persist_item *item) {
+    if (r->install == INSTALL_STATE) {
+        STAILQ_INSERT_TAIL(&r->held, item, link);
     } else {
-        submit(r->groups, it);
+        submit(r->groups, item);
     }
 }
 
 void persist_held(struct replica *r, bool drop) {
-    CHECK(drop || !r->holding);
+    CHECK(drop || r->install != INSTALL_STATE);
     while (!STAILQ_EMPTY(&r->held)) {
-        struct persist_item *it = STAILQ_FIRST(&r->held);
+        struct persist_item *item = STAILQ_FIRST(&r->held);
         STAILQ_REMOVE_HEAD(&r->held, link);
         if (!drop) {
-            submit(r->groups, it);
+            submit(r->groups, item);
             continue;
         }
-        if (it->call && !r->groups->stopped) {
-            peers_reply(it->call, ERR_MOVED, NULL, 0);
+        if (item->call && !r->groups->stopped) {
+            peers_reply(item->call, ERR_MOVED, NULL, 0);
         }
         CHECK(r->ops > 0);
         r->ops--;
-        persist_item_free(it);
+        persist_item_free(item);
     }
 }
 
-static void fill_hard(struct replica *r, struct persist_item *it) {
+static void fill_hard(struct replica *r, struct persist_item *item) {
     const struct raft_config *config;
-    it->write_hard = true;
-    it->hard.replica = r->id;
-    it->hard.tombstone = r->groups->tombstones[r->group];
-    it->hard.hard = raft_hard(r->raft);
-    raft_base(r->raft, &it->hard.base_index, &it->hard.base_term, &config);
-    it->hard.config = *config;
+    item->write_hard = true;
+    item->hard.replica = r->id;
+    item->hard.tombstone = r->groups->tombstones[r->group];
+    item->hard.hard = raft_hard(r->raft);
+    raft_base(r->raft, &item->hard.base_index, &item->hard.base_term, &config);
+    item->hard.config = *config;
 }
 
-void persist_update(struct replica *r, const struct raft_update *u) {
-    uint32_t count =
-        u->append_from && u->append_to >= u->append_from ? (uint32_t)(u->append_to - u->append_from + 1) : 0;
-    struct persist_item *it = item_new(r, count);
-    it->seq = u->persist_seq;
-    it->first = u->append_from ? u->append_from : 1;
-    if (u->hard_changed || u->install) {
-        fill_hard(r, it);
+void persist_update(struct replica *r, const struct raft_update *update) {
+    uint32_t count = 0;
+    if (update->append_from && update->append_to >= update->append_from) {
+        count = (uint32_t)(update->append_to - update->append_from + 1);
     }
+    struct persist_item *item = item_new(r, count);
+    item->seq = update->persist_seq;
+    item->first = MAX(update->append_from, 1);
+    if (update->hard_changed || update->install) {
+        fill_hard(r, item);
+    }
+
     for (uint32_t i = 0; i < count; i++) {
-        struct raft_entry *e = raft_entry_at(r->raft, u->append_from + i);
-        CHECK(e && e->index == u->append_from + i);
-        it->entries[i] = raft_entry_ref(e);
+        struct raft_entry *entry = raft_entry_at(r->raft, update->append_from + i);
+        CHECK(entry && entry->index == update->append_from + i);
+        item->entries[i] = raft_entry_ref(entry);
     }
-    if (u->install) {
-        it->cut = 1;
-        it->install = true;
-        r->stored_last = it->hard.base_index;
-        r->recovered = r->recovered < r->stored_last ? r->recovered : r->stored_last;
-        r->installing = r->holding = true;
-    } else if (u->append_from && u->append_from <= r->stored_last) {
-        it->cut = u->append_from;
-        r->recovered = r->recovered < it->cut ? r->recovered : it->cut - 1;
+    if (update->install) {
+        item->cut = 1;
+        item->install = true;
+        r->stored_last = item->hard.base_index;
+        r->recovered = MIN(r->recovered, r->stored_last);
+        replica_set_install(r, INSTALL_STATE);
+    } else if (update->append_from && update->append_from <= r->stored_last) {
+        item->cut = update->append_from;
+        r->recovered = MIN(r->recovered, item->cut - 1);
     }
-    if (u->append_from) {
-        CHECK(u->append_from <= r->stored_last + 1); /* The stored log has no gap. */
-        r->stored_last = u->append_to;
+    if (update->append_from) {
+        CHECK(update->append_from <= r->stored_last + 1); /* The stored log has no gap. */
+        r->stored_last = update->append_to;
     }
-    submit_in_turn(r, it);
+    submit_in_turn(r, item);
 }
 
 /* Compaction is not urgent, so this schedules no flush and goes out with the next write. */
 void persist_compact(struct replica *r) {
-    struct persist_item *it = item_new(r, 0);
-    CHECK(!r->installing);
-    fill_hard(r, it);
-    CHECK(it->hard.base_index <= r->saved);
-    STAILQ_INSERT_TAIL(&r->groups->gathered, it, link);
-    r->base = it->hard.base_index;
+    struct persist_item *item = item_new(r, 0);
+    CHECK(r->install == INSTALL_NONE);
+    fill_hard(r, item);
+    CHECK(item->hard.base_index <= r->saved);
+    STAILQ_INSERT_TAIL(&r->groups->log.gathered, item, link);
+    r->base = item->hard.base_index;
 }
 
 void persist_rebase(struct replica *r) {
     CHECK(r->stored_last >= r->base);
-    struct persist_item *it = item_new(r, (uint32_t)(r->stored_last - r->base));
-    fill_hard(r, it);
-    it->first = r->base + 1;
-    it->cut = 1;
-    for (uint32_t i = 0; i < it->count; i++) {
-        struct raft_entry *e = raft_entry_at(r->raft, it->first + i);
-        CHECK(e);
-        it->entries[i] = raft_entry_ref(e);
+    struct persist_item *item = item_new(r, (uint32_t)(r->stored_last - r->base));
+    fill_hard(r, item);
+    item->first = r->base + 1;
+    item->cut = 1;
+    for (uint32_t i = 0; i < item->count; i++) {
+        struct raft_entry *entry = raft_entry_at(r->raft, item->first + i);
+        CHECK(entry);
+        item->entries[i] = raft_entry_ref(entry);
     }
-    submit(r->groups, it);
+    submit(r->groups, item);
 }
 
 void persist_create(struct replica *r, struct peers_call *call) {
-    struct persist_item *it = item_new(r, 0);
-    fill_hard(r, it);
-    it->call = call;
-    submit_in_turn(r, it);
+    struct persist_item *item = item_new(r, 0);
+    fill_hard(r, item);
+    item->call = call;
+    submit_in_turn(r, item);
 }
 
-static void tombstone(struct groups *g, struct persist_item *it) {
-    it->write_hard = true;
-    it->hard = (struct hard_row){.tombstone = g->tombstones[it->group]};
+static void tombstone(struct groups *g, struct persist_item *item) {
+    item->write_hard = true;
+    item->hard = (struct hard_row){.tombstone = g->tombstones[item->group]};
 }
 
 /* Replaces the HARD row with a permanent tombstone, so that no later message can recreate the replica id. Its entries
  * in the journal become garbage. */
 void persist_remove(struct replica *r, struct peers_call *call) {
     persist_held(r, true);
-    struct persist_item *it = item_new(r, 0);
-    tombstone(r->groups, it);
-    it->call = call;
-    submit(r->groups, it);
+    struct persist_item *item = item_new(r, 0);
+    tombstone(r->groups, item);
+    item->call = call;
+    submit(r->groups, item);
 }
 
 void persist_tombstone(struct groups *g, uint32_t group, struct peers_call *call) {
-    struct persist_item *it = persist_item_new(group, 0);
-    tombstone(g, it);
-    it->call = call;
-    submit(g, it);
+    struct persist_item *item = persist_item_new(group, 0);
+    tombstone(g, item);
+    item->call = call;
+    submit(g, item);
 }
 
 void persist_release(struct groups *g) {
-    while (!STAILQ_EMPTY(&g->gathered)) {
-        struct persist_item *it = STAILQ_FIRST(&g->gathered);
-        STAILQ_REMOVE_HEAD(&g->gathered, link);
-        persist_item_free(it);
+    while (!STAILQ_EMPTY(&g->log.gathered)) {
+        struct persist_item *item = STAILQ_FIRST(&g->log.gathered);
+        STAILQ_REMOVE_HEAD(&g->log.gathered, link);
+        persist_item_free(item);
     }
 }

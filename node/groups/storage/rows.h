@@ -29,11 +29,11 @@ struct applied_row {
     enum raft_missing missing; /* Unless RAFT_INTACT, the stored state is unusable and must be rebuilt. */
 };
 
-int hard_row_put(struct txn *t, uint32_t group, const struct hard_row *row);
-int hard_row_get(struct txn *t, uint32_t group, struct hard_row *out); /* ERR_NOT_FOUND, ERR_CORRUPT */
-int record_number_put(struct txn *t, uint64_t count);
-int record_number_get(struct txn *t, uint64_t *ret_count); /* The count is 0 if the row is missing or corrupt. */
-int applied_row_put(struct txn *t, uint32_t group, const struct applied_row *row);
-int applied_row_get(struct txn *t, uint32_t group, struct applied_row *out);
+int hard_row_put(struct txn *txn, uint32_t group, const struct hard_row *row);
+int hard_row_get(struct txn *txn, uint32_t group, struct hard_row *out); /* ERR_NOT_FOUND, ERR_CORRUPT */
+int record_number_put(struct txn *txn, uint64_t count);
+int record_number_get(struct txn *txn, uint64_t *ret_count); /* The count is 0 if the row is missing or corrupt. */
+int applied_row_put(struct txn *txn, uint32_t group, const struct applied_row *row);
+int applied_row_get(struct txn *txn, uint32_t group, struct applied_row *out);
 
 #endif

@@ -21,17 +21,17 @@ struct groups_row {
 };
 /* Reads one row for each group. The rows are valid until `done` returns. On ERR_NOMEM, `done` is not called. */
 typedef void groups_survey_cb(void *ctx, int status, const struct groups_row *rows, uint32_t count);
-int groups_survey(struct disk *d, unsigned bits, groups_survey_cb *done, void *ctx);
+int groups_survey(struct disk *disk, unsigned bits, groups_survey_cb *done, void *ctx);
 /* Create an empty, single-voter replica for each group that has none in `rows`. Write the state to DISK_META first.
  * Once that is durable, write the term and configuration to DISK_LOG. */
-int groups_replace_state(struct txn *t, unsigned bits, uint32_t self, const struct groups_row *rows);
-int groups_replace_logs(struct txn *t, unsigned bits, uint32_t self, const struct groups_row *rows);
+int groups_replace_state(struct txn *txn, unsigned bits, uint32_t self, const struct groups_row *rows);
+int groups_replace_logs(struct txn *txn, unsigned bits, uint32_t self, const struct groups_row *rows);
 
 /* Applies the unapplied entries of a replica, committed or not, to a copy of its state. */
-int groups_replay(struct txn *t, const struct machine_arc *arc, const struct groups_row *row);
+int groups_replay(struct txn *txn, const struct machine_arc *arc, const struct groups_row *row);
 /* Makes that copy a new replica that votes alone and continues after the last entry. If `row` is NULL, the replica is
  * empty. The order is that of groups_replace_state and groups_replace_logs. */
-int groups_adopt_state(struct txn *t, uint32_t group, uint32_t self, const struct groups_row *row);
-int groups_adopt_log(struct txn *t, uint32_t group, uint32_t self, const struct groups_row *row);
+int groups_adopt_state(struct txn *txn, uint32_t group, uint32_t self, const struct groups_row *row);
+int groups_adopt_log(struct txn *txn, uint32_t group, uint32_t self, const struct groups_row *row);
 
 #endif
