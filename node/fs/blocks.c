@@ -1,6 +1,6 @@
 /* Reads a block, and stores one as a chunk.
  *
- *   FS_READ                wait for a turn ──▶ read the row ──▶ fetch its chunk ──▶ respond
+ *   FS_READ                wait for a slot ──▶ read the row ──▶ fetch its chunk ──▶ respond
  *   FS_STORE               the same, then add the given patches ──▶ store a chunk ──▶ respond
  *   FS_STORE, FS_WHOLE                                              store a chunk ──▶ respond
  *
@@ -11,6 +11,7 @@
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/fs/internal.h"
+#include "crypto/minmax.h"
 
 #define READS_MAX 24 /* on the node; each holds a chunk */
 #define ATTEMPTS_MAX 16
@@ -18,14 +19,14 @@
 
 static void read_row(struct fs_call *call);
 
-/* ---- turns ---- */
+/* ---- the wait queue ---- */
 
-static void take_turns(struct fs *fs) {
+static void start_reads(struct fs *fs) {
     while (fs->reading < READS_MAX && !TAILQ_EMPTY(&fs->waiting)) {
         struct fs_call *call = TAILQ_FIRST(&fs->waiting);
         TAILQ_REMOVE(&fs->waiting, call, wait_link);
-        call->waits = false;
-        call->reads = true;
+        CHECK(call->slot == FS_SLOT_AWAITED);
+        call->slot = FS_SLOT_HELD;
         fs->reading++;
         read_row(call);
     }
@@ -33,11 +34,14 @@ static void take_turns(struct fs *fs) {
 
 static void finish(struct fs_call *call, int status, const struct fs_response *response) {
     struct fs *fs = call->fs;
-    CHECK(!call->reads || fs->reading > 0);
-    fs->reading -= call->reads;
-    call->reads = false;
+    CHECK(call->slot != FS_SLOT_AWAITED);
+    if (call->slot == FS_SLOT_HELD) {
+        CHECK(fs->reading > 0);
+        fs->reading--;
+        call->slot = FS_SLOT_NONE;
+    }
     fs_call_end(call, status, response);
-    take_turns(fs);
+    start_reads(fs);
 }
 
 /* ---- storing ---- */
@@ -45,14 +49,16 @@ static void finish(struct fs_call *call, int status, const struct fs_response *r
 static void chunk_stored(void *ctx, const struct files_result *result) {
     struct fs_call *call = ctx;
     struct buf data;
-    buf_init(&data, FS_DATA_MAX);
-    if (result->status == 0) {
-        call->stored.chunk.size = (uint32_t)result->size;
-        call->stored.chunk.digest = result->chunk;
-        call->stored.since_ms = result->modified_ms;
-        schema_encode(&fs_extent_schema, &call->stored, &data);
+    if (result->status != 0) {
+        finish(call, result->status, NULL);
+        return;
     }
-    finish(call, result->status ? result->status : data.error, &(const struct fs_response){.data = fs_bytes_of(&data)});
+    buf_init(&data, FS_DATA_MAX);
+    call->stored.chunk.size = (uint32_t)result->size;
+    call->stored.chunk.digest = result->chunk;
+    call->stored.since_ms = result->modified_ms;
+    schema_encode(&fs_extent_schema, &call->stored, &data);
+    finish(call, data.error, &(const struct fs_response){.data = fs_bytes_of(&data)});
     buf_release(&data);
 }
 
@@ -72,12 +78,15 @@ static void store(struct fs_call *call, struct space_bytes patches, uint64_t rev
     fs_reference_id(&call->name, &call->stored.chunk, params.chunk_version.bytes);
     struct files_put *put = files_put_begin(fs->files, &params);
     uint32_t at = 0;
-    for (struct fs_patch p; fs_patches_next(&patches, &p); at += p.size) {
-        for (uint32_t size; at < p.offset; at += size) {
-            size = p.offset - at < sizeof(zeros) ? p.offset - at : sizeof(zeros);
+    struct fs_patch patch;
+    while (fs_patches_next(&patches, &patch)) {
+        while (at < patch.offset) {
+            const uint32_t size = (uint32_t)MIN(patch.offset - at, sizeof(zeros));
             files_put_data(put, zeros, size);
+            at += size;
         }
-        files_put_data(put, p.bytes, p.size);
+        files_put_data(put, patch.bytes, patch.size);
+        at += patch.size;
     }
     files_put_end(put);
 }
@@ -109,9 +118,9 @@ static void chunk_missed(struct fs_call *call, bool is_lost) {
     if (is_lost && call->attempts < ATTEMPTS_MAX) {
         call->attempts = ATTEMPTS_MAX - 1; /* it fails unless the row has changed */
     }
+    const uint64_t delay_ms = is_lost || call->attempts == 0 ? 0 : RETRY_MS;
     call->timer.fire = retry_due;
-    timer_start(fs->params.timers, &call->timer,
-                clock_now_ms(fs->params.clock) + (is_lost || call->attempts == 0 ? 0 : RETRY_MS));
+    timer_start(fs->params.timers, &call->timer, clock_now_ms(fs->params.clock) + delay_ms);
     call->attempts++;
 }
 
@@ -119,8 +128,12 @@ static void chunk_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     struct fs_call *call = ctx;
     if (status == ERR_NOT_FOUND || status == ERR_CORRUPT) {
         chunk_missed(call, fetch_reported_lost(call->fetch));
-    } else if (status != 0 || size != CHUNK_HEADER_SIZE + call->block.chunk.size) {
-        finish(call, status == 0 ? ERR_CORRUPT : status == ERR_NOMEM ? status : ERR_UNAVAILABLE, NULL);
+    } else if (status == ERR_NOMEM) {
+        finish(call, status, NULL);
+    } else if (status != 0) {
+        finish(call, ERR_UNAVAILABLE, NULL);
+    } else if (size != CHUNK_HEADER_SIZE + call->block.chunk.size) {
+        finish(call, ERR_CORRUPT, NULL);
     } else {
         content_read(call, stored + CHUNK_HEADER_SIZE);
     }
@@ -133,8 +146,11 @@ static void fetch_chunk(struct fs_call *call) {
 
 static void reference_checked(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                               size_t size) {
-    int rc = status ? status : machine_status_response(result, size);
+    int rc = status;
     (void)config;
+    if (rc == 0) {
+        rc = machine_status_response(result, size);
+    }
     if (rc == 0) {
         fetch_chunk(ctx);
     } else if (rc == ERR_NOT_FOUND) {
@@ -146,24 +162,38 @@ static void reference_checked(void *ctx, int status, const struct raft_config *c
 
 /* A client can write any digest into a row, but only a FS_STORE in this bucket creates the reference. */
 static void check_reference(struct fs_call *call) {
-    const struct files_params *p = &call->fs->params;
-    struct query q = {.kind = QUERY_REF, .digest = call->block.chunk.digest};
-    fs_reference_id(&call->name, &call->block.chunk, q.version.bytes);
-    groups_query(p->groups, chunks_group_of(p->chunks, &q.digest), &q, FILES_TIMEOUT_MS, reference_checked, call);
+    const struct files_params *params = &call->fs->params;
+    struct query query = {.kind = QUERY_REF, .digest = call->block.chunk.digest};
+    fs_reference_id(&call->name, &call->block.chunk, query.version.bytes);
+    groups_query(params->groups, chunks_group_of(params->chunks, &query.digest), &query, FILES_TIMEOUT_MS,
+                 reference_checked, call);
+}
+
+static int decode_row(const uint8_t *result, size_t size, struct fs_response *ret_response,
+                      struct fs_block *ret_block) {
+    TRY(schema_decode(&fs_response_schema, result, size, ret_response));
+    if (ret_response->refusal != FS_OK) {
+        return 0;
+    }
+    return schema_decode(&fs_block_schema, ret_response->data.bytes, ret_response->data.size, ret_block);
 }
 
 static void row_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct fs_call *call = ctx;
-    struct fs_response r = {0};
+    struct fs_response response = {0};
     const uint64_t missed_revision = call->block.revision;
-    int rc = status ? status : schema_decode(&fs_response_schema, result, size, &r);
     (void)config;
-    rc = rc || r.refusal ? rc : schema_decode(&fs_block_schema, r.data.bytes, r.data.size, &call->block);
-    if (rc != 0 || r.refusal != FS_OK) {
-        finish(call, rc, &r);
+    CHECK(call->slot == FS_SLOT_HELD);
+    if (status != 0) {
+        finish(call, status, NULL);
         return;
     }
-    call->inode = r.inode;
+    const int rc = decode_row(result, size, &response, &call->block);
+    if (rc != 0 || response.refusal != FS_OK) {
+        finish(call, rc, &response);
+        return;
+    }
+    call->inode = response.inode;
     buf_clear(&call->patches);
     buf_append(&call->patches, call->block.patches.bytes, call->block.patches.size);
     call->block.patches = (struct space_bytes){0};
@@ -173,25 +203,27 @@ static void row_read(void *ctx, int status, const struct raft_config *config, co
         content_read(call, NULL);
     } else if (call->attempts >= ATTEMPTS_MAX) {
         finish(call, call->block.revision == missed_revision ? ERR_CORRUPT : ERR_BUSY, NULL);
+    } else if (call->params.is_limited) {
+        check_reference(call);
     } else {
-        (call->params.is_limited ? check_reference : fetch_chunk)(call);
+        fetch_chunk(call);
     }
 }
 
 static void read_row(struct fs_call *call) {
-    struct groups *g = call->fs->params.groups;
-    struct query q = {.kind = QUERY_FS, .name = call->name, .fs = call->request};
-    q.fs.op = FS_BLOCK_ROW;
-    groups_query(g, groups_of(g, name_position(&call->name)), &q, FILES_TIMEOUT_MS, row_read, call);
+    struct groups *groups = call->fs->params.groups;
+    struct query query = {.kind = QUERY_FS, .name = call->name, .fs = call->request};
+    query.fs.op = FS_BLOCK_ROW;
+    groups_query(groups, groups_of(groups, name_position(&call->name)), &query, FILES_TIMEOUT_MS, row_read, call);
 }
 
 void fs_blocks_begin(struct fs_call *call, struct space_bytes patches) {
-    const struct fs_request *q = &call->request;
-    if (q->offset >= FS_SIZE_MAX / FS_BLOCK || (q->op == FS_STORE && q->snapshot != 0)) {
+    const struct fs_request *request = &call->request;
+    if (request->offset >= FS_SIZE_MAX / FS_BLOCK || (request->op == FS_STORE && request->snapshot != 0)) {
         fs_call_fail_soon(call, ERR_INVALID);
         return;
     }
-    if (q->op == FS_STORE && (q->flags & FS_WHOLE)) {
+    if (request->op == FS_STORE && (request->flags & FS_WHOLE)) {
         store(call, patches, FS_ANY_REVISION);
         return;
     }
@@ -203,7 +235,8 @@ void fs_blocks_begin(struct fs_call *call, struct space_bytes patches) {
         fs_call_fail_soon(call, call->given.error);
         return;
     }
-    call->waits = true;
+    CHECK(call->slot == FS_SLOT_NONE);
+    call->slot = FS_SLOT_AWAITED;
     TAILQ_INSERT_TAIL(&call->fs->waiting, call, wait_link);
-    take_turns(call->fs);
+    start_reads(call->fs);
 }

@@ -7,7 +7,7 @@
 
 void fs_call_free(struct fs_call *call) {
     struct fs *fs = call->fs;
-    if (call->waits) {
+    if (call->slot == FS_SLOT_AWAITED) {
         TAILQ_REMOVE(&fs->waiting, call, wait_link);
     }
     TAILQ_REMOVE(&fs->calls, call, link);
@@ -18,7 +18,8 @@ void fs_call_free(struct fs_call *call) {
 }
 
 void fs_call_end(struct fs_call *call, int status, const struct fs_response *response) {
-    CHECK(!call->reads && (status != 0 || response));
+    CHECK(call->slot != FS_SLOT_HELD);
+    CHECK(status != 0 || response);
     files_stored(call->fs->files, call->given.size);
     if (call->params.done) {
         call->params.done(call->params.ctx, status, status ? NULL : response);

@@ -7,6 +7,7 @@
 #include "node/fs/fs.h"
 #include "node/groups/leader_task.h"
 #include "node/wire/fs_patches.h"
+#include "crypto/errors.h"
 
 struct fs {
     struct files_params params;
@@ -14,8 +15,18 @@ struct fs {
     struct spaces *spaces;
     struct leader_task *reaper;
     TAILQ_HEAD(, fs_call) calls;
-    TAILQ_HEAD(, fs_call) waiting; /* reads that wait for their turn */
+    TAILQ_HEAD(, fs_call) waiting; /* reads that wait for a slot */
     uint32_t reading;
+};
+
+/* The node reads a limited number of blocks at once.
+ *
+ *   NONE ──▶ AWAITED ──▶ HELD ──▶ NONE
+ *               └──▶ freed by fs_forget */
+enum fs_slot {
+    FS_SLOT_NONE,
+    FS_SLOT_AWAITED, /* the call is in `waiting` */
+    FS_SLOT_HELD     /* it counts in `reading` */
 };
 
 struct fs_call {
@@ -28,7 +39,7 @@ struct fs_call {
     int status; /* that the timer reports */
 
     /* FS_READ and FS_STORE */
-    bool waits, reads;
+    enum fs_slot slot;
     uint32_t attempts;
     struct buf given;      /* the patches of a FS_STORE, which count as bytes that the node is storing */
     struct buf patches;    /* of the block's row */

@@ -19,39 +19,46 @@ static bool has_feature(void *ctx, uint32_t group) {
     return groups_has_feature(((const struct fs *)ctx)->params.groups, FEATURE_FS);
 }
 
-static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
-    const struct groups *g = ((const struct fs *)ctx)->params.groups;
+static void build_query(void *ctx, const struct leader_task_page *page, struct query *out) {
+    const struct groups *groups = ((const struct fs *)ctx)->params.groups;
     out->kind = QUERY_FS_DUE;
-    out->before_ms = groups_stamp_ms(g, p->group);
-    out->no_room = groups_free_space_low(g);
-    out->name = p->name;
+    out->before_ms = groups_stamp_ms(groups, page->group);
+    out->no_room = groups_free_space_low(groups);
+    out->name = page->name;
 }
 
-static int read_row(void *ctx, struct leader_task_page *p) {
-    bool due = false;
-    int rc = page_fs_due_next(&p->rows, &p->name, &due);
-    struct reaped_tree *tree = rc == 0 && due ? calloc(1, sizeof(*tree)) : NULL;
-    p->is_urgent |= rc == 0 && groups_free_space_low(((const struct fs *)ctx)->params.groups);
-    if (tree) {
-        tree->name = p->name;
-        TAILQ_INSERT_TAIL(&p->items, &tree->item, link);
+static int read_row(void *ctx, struct leader_task_page *page) {
+    const struct fs *fs = ctx;
+    bool due;
+    TRY(page_fs_due_next(&page->rows, &page->name, &due));
+    if (groups_free_space_low(fs->params.groups)) {
+        page->is_urgent = true;
     }
-    return rc == 0 && due && !tree ? ERR_NOMEM : rc;
+    if (!due) {
+        return 0;
+    }
+    struct reaped_tree *tree = calloc(1, sizeof(*tree));
+    if (!tree) {
+        return ERR_NOMEM;
+    }
+    tree->name = page->name;
+    TAILQ_INSERT_TAIL(&page->items, &tree->item, link);
+    return 0;
 }
 
-static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
-    const struct reaped_tree *tree = (struct reaped_tree *)i;
+static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
+    const struct reaped_tree *tree = (struct reaped_tree *)item;
     const bool is_low = groups_free_space_low(((const struct fs *)ctx)->params.groups);
-    *group = i->page->group;
+    *group = item->page->group;
     out->kind = COMMAND_FS;
     out->u.fs.name = tree->name;
     out->u.fs.request = (struct fs_request){.op = FS_REAP, .flags = is_low ? FS_LOW_SPACE : 0};
-    return !tree->is_done && i->waiting == 0;
+    return !tree->is_done && item->waiting == 0;
 }
 
-static void on_result(void *ctx, struct leader_task_item *i, const struct command_result *result) {
+static void on_result(void *ctx, struct leader_task_item *item, const struct command_result *result) {
     (void)ctx;
-    ((struct reaped_tree *)i)->is_done = !result->live;
+    ((struct reaped_tree *)item)->is_done = !result->live;
 }
 
 int fs_reaper_new(struct fs *fs) {

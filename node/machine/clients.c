@@ -3,6 +3,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/apply_internal.h"
+#include "crypto/minmax.h"
 
 #define CLIENT_IDLE_MS (24ull * 60 * 60 * 1000) /* The rows of a client that is idle for longer may be deleted. */
 #define RESPONSES_DROP_MAX 1024 /* Limit on the results that one command deletes; later commands delete the rest. */
@@ -11,19 +12,19 @@
 #define SWEEP_ONCE 4            /* Number of clients that each command of a short-lived client checks. */
 
 /* An unknown client has acknowledged nothing. */
-static int client_get(struct apply_context *a, uint64_t client, struct client_value *out) {
+static int client_get(struct apply_context *context, uint64_t client, struct client_value *out) {
     struct row_key key;
     struct slice value;
     *out = (struct client_value){0};
-    row_key_client(a->arc, client, &key);
-    int rc = apply_get_row(a, row_client_table(a->arc), &key, &value);
-    if (rc == ERR_NOT_FOUND) {
-        return 0;
+    row_key_client(context->arc, client, &key);
+    int rc = apply_get_row(context, row_client_table(context->arc), &key, &value);
+    if (rc != 0) {
+        return ignore_not_found(rc);
     }
-    if (rc == 0 && client_value_decode(value, out) != 0) {
-        rc = ERR_CORRUPT;
+    if (client_value_decode(value, out) != 0) {
+        return ERR_CORRUPT;
     }
-    return rc;
+    return 0;
 }
 
 static int response_stale(struct buf *result) {
@@ -31,54 +32,52 @@ static int response_stale(struct buf *result) {
     return result->error;
 }
 
-int machine_client_recall(struct apply_context *a, const struct command *c, struct buf *result, bool *ret_known) {
+int machine_client_recall(struct apply_context *context, const struct command *command, struct buf *result,
+                          bool *ret_known) {
     struct row_key key;
     struct slice response;
-    CHECK(c->client != 0);
+    CHECK(command->client != 0);
     *ret_known = true;
-    int rc = client_get(a, c->client, &a->client);
-    if (rc != 0) {
-        return rc;
-    }
-    if (c->seq < a->client.ack_below) {
+    TRY(client_get(context, command->client, &context->client));
+    if (command->seq < context->client.ack_below) {
         return response_stale(result);
     }
-    row_key_result(a->arc, c->client, c->seq, &key);
-    rc = apply_get_row(a, row_client_table(a->arc), &key, &response);
+    row_key_result(context->arc, command->client, command->seq, &key);
+    int rc = apply_get_row(context, row_client_table(context->arc), &key, &response);
     if (rc == ERR_NOT_FOUND) {
         *ret_known = false;
         return 0;
     }
-    if (rc == 0) {
-        buf_append(result, response.bytes, response.size);
-        rc = result->error;
+    if (rc != 0) {
+        return rc;
     }
-    return rc;
+    buf_append(result, response.bytes, response.size);
+    return result->error;
 }
 
 /* Deletes a batch of the client's results with a seq in [0, last]. Sets *ret_left if some may remain. */
-static int responses_drop(struct apply_context *a, uint64_t client, uint64_t last, bool *ret_left) {
+static int responses_drop(struct apply_context *context, uint64_t client, uint64_t last, bool *ret_left) {
     struct row_key from, to;
     size_t deleted = 0;
-    row_key_result(a->arc, client, 0, &from);
-    row_key_result(a->arc, client, last, &to);
-    int rc = txn_del_range(a->t, row_client_table(a->arc), row_key_slice(&from), row_key_slice(&to), RESPONSES_DROP_MAX,
-                           &deleted);
-    CHECK(rc != 0 || deleted <= RESPONSES_DROP_MAX);
+    row_key_result(context->arc, client, 0, &from);
+    row_key_result(context->arc, client, last, &to);
+    TRY(txn_del_range(context->txn, row_client_table(context->arc), row_key_slice(&from), row_key_slice(&to),
+                      RESPONSES_DROP_MAX, &deleted));
+    CHECK(deleted <= RESPONSES_DROP_MAX);
     *ret_left = deleted == RESPONSES_DROP_MAX;
-    return rc;
+    return 0;
 }
 
 /* Finds the client after `client`, wrapping around at the end of the table. It may be the same one. */
-static int client_after(struct apply_context *a, uint64_t client, uint64_t *ret_client) {
+static int client_after(struct apply_context *context, uint64_t client, uint64_t *ret_client) {
     struct row_key all, last;
     struct slice key;
-    enum txn_table table = row_client_table(a->arc);
-    row_key_clients(a->arc, &all);
-    row_key_result(a->arc, client, UINT64_MAX, &last);
-    int rc = txn_next(a->t, table, row_key_slice(&last), &key, NULL);
+    enum txn_table table = row_client_table(context->arc);
+    row_key_clients(context->arc, &all);
+    row_key_result(context->arc, client, UINT64_MAX, &last);
+    int rc = txn_next(context->txn, table, row_key_slice(&last), &key, NULL);
     if (rc == ERR_NOT_FOUND || (rc == 0 && !slice_starts(key, row_key_slice(&all)))) {
-        rc = txn_next(a->t, table, row_key_slice(&all), &key, NULL); /* `all` itself is the key of jumps.h. */
+        rc = txn_next(context->txn, table, row_key_slice(&all), &key, NULL); /* `all` itself is the key of jumps.h. */
     }
     if (rc != 0) {
         return rc;
@@ -92,58 +91,60 @@ static int client_after(struct apply_context *a, uint64_t client, uint64_t *ret_
 
 /* Deletes the next client in the table if it is idle; the next sweep then sees the one after it. Idle clients thus
  * disappear without a full scan, and at the same entry on every replica. */
-static int client_sweep(struct apply_context *a, uint64_t client, uint64_t *ret_neighbour) {
+static int client_sweep(struct apply_context *context, uint64_t client, uint64_t *ret_neighbour) {
     uint64_t neighbour = 0;
     struct client_value value;
     bool left = true;
-    int rc = client_after(a, client, &neighbour);
+    struct row_key key;
+    TRY(client_after(context, client, &neighbour));
     *ret_neighbour = neighbour;
-    if (rc != 0 || neighbour == client) {
-        return rc;
+    if (neighbour == client) {
+        return 0;
     }
-    rc = client_get(a, neighbour, &value);
-    if (rc != 0 || a->stamp_ms <= value.stamp_ms || a->stamp_ms - value.stamp_ms <= CLIENT_IDLE_MS) {
-        return rc;
+    TRY(client_get(context, neighbour, &value));
+    if (saturating_sub(context->stamp_ms, value.stamp_ms) <= CLIENT_IDLE_MS) {
+        return 0;
     }
-    rc = responses_drop(a, neighbour, UINT64_MAX, &left);
-    if (rc == 0 && !left) {
-        struct row_key key;
-        row_key_client(a->arc, neighbour, &key);
-        rc = apply_del_row(a, row_client_table(a->arc), &key);
+    TRY(responses_drop(context, neighbour, UINT64_MAX, &left));
+    if (left) {
+        return 0;
     }
-    return rc;
+    row_key_client(context->arc, neighbour, &key);
+    return apply_del_row(context, row_client_table(context->arc), &key);
 }
 
 /* Short-lived clients never return to sweep, so each of their commands checks several neighbours. That keeps the idle
  * clients from outnumbering the others. Their ids are digests, so the sweeps cover the whole table. */
-static int client_sweep_some(struct apply_context *a, uint64_t client, int count) {
+static int client_sweep_some(struct apply_context *context, uint64_t client, int count) {
     uint64_t at = client;
-    int rc = 0;
-    for (int i = 0; i < count && rc == 0; i++) {
-        rc = client_sweep(a, at, &at);
+    for (int i = 0; i < count; i++) {
+        TRY(client_sweep(context, at, &at));
     }
-    return rc;
+    return 0;
 }
 
-int machine_client_record(struct apply_context *a, const struct command *c, struct slice response) {
-    struct client_value client = a->client;
+int machine_client_record(struct apply_context *context, const struct command *command, struct slice response) {
+    struct client_value client = context->client;
     uint64_t before = client.ack_below;
     struct row_key key;
     bool left = false;
-    CHECK(c->ack_below <= c->seq);
-    row_key_result(a->arc, c->client, c->seq, &key);
-    int rc = txn_put(a->t, row_client_table(a->arc), row_key_slice(&key), response);
-    if (rc != 0) {
-        return rc;
+    CHECK(command->ack_below <= command->seq);
+    row_key_result(context->arc, command->client, command->seq, &key);
+    TRY(txn_put(context->txn, row_client_table(context->arc), row_key_slice(&key), response));
+    client.ack_below = MAX(command->ack_below, client.ack_below);
+    client.stamp_ms = context->stamp_ms;
+    client_value_encode(&client, &context->row);
+    row_key_client(context->arc, command->client, &key);
+    TRY(apply_put_row(context, row_client_table(context->arc), &key));
+
+    if (client.ack_below / RESPONSES_DROP_EVERY > before / RESPONSES_DROP_EVERY) {
+        TRY(responses_drop(context, command->client, client.ack_below - 1, &left));
     }
-    client.ack_below = c->ack_below > client.ack_below ? c->ack_below : client.ack_below;
-    client.stamp_ms = a->stamp_ms;
-    client_value_encode(&client, &a->row);
-    row_key_client(a->arc, c->client, &key);
-    rc = apply_put_row(a, row_client_table(a->arc), &key);
-    if (rc == 0 && client.ack_below / RESPONSES_DROP_EVERY > before / RESPONSES_DROP_EVERY) {
-        rc = responses_drop(a, c->client, client.ack_below - 1, &left);
+    if (command_is_once(command)) {
+        return client_sweep_some(context, command->client, SWEEP_ONCE);
     }
-    bool looks = command_is_once(c) || c->seq % SWEEP_EVERY == 0;
-    return rc == 0 && looks ? client_sweep_some(a, c->client, command_is_once(c) ? SWEEP_ONCE : 1) : rc;
+    if (command->seq % SWEEP_EVERY == 0) {
+        return client_sweep_some(context, command->client, 1);
+    }
+    return 0;
 }

@@ -339,17 +339,17 @@ struct command {
         } rescue;
     } u;
 };
-static inline bool command_is_once(const struct command *c) {
-    return c->client != 0 && c->client % 2 == 0;
+static inline bool command_is_once(const struct command *command) {
+    return command->client != 0 && command->client % 2 == 0;
 }
 
 /* command_decode reads chunk lists into the caller's `space`, which holds COMMAND_CHUNKS_MAX entries. */
-void command_encode(const struct command *c, struct buf *out);
+void command_encode(const struct command *command, struct buf *out);
 int command_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct command *out);
 
 /* Returns false if the command cannot be part of a cross-group transaction. Otherwise reports its ring position, and
  * whether it writes. */
-bool txn_part_of(const struct command *c, uint64_t *ret_position, bool *ret_changes);
+bool txn_part_of(const struct command *command, uint64_t *ret_position, bool *ret_changes);
 
 /* Traits: the properties of a command that matter to code that routes it without interpreting it. */
 #define COMMAND_ADDS_BYTES 1u /* It stores data, so it is refused when the disk is nearly full. */
@@ -384,7 +384,7 @@ struct command_result {
     struct space_bytes response; /* SPACE_TXN: for space_response_decode. FS: an fs_response. Points into the input. */
     uint8_t flags;               /* With as_object: the flags of the version's system part. */
 };
-void command_result_encode(const struct command_result *r, struct buf *out);
+void command_result_encode(const struct command_result *result, struct buf *out);
 int command_result_decode(const uint8_t *bytes, size_t size, struct command_result *out);
 
 /* ---- queries ---------------------------------------------------------------------------------------------------- */
@@ -470,7 +470,7 @@ struct query {
     struct fs_request fs; /* with `name` from fs_name_of */
     bool plain_only; /* A read of a bucket's names fails with ERR_ENCRYPTED if it has a key id (FEATURE_ENCRYPTION). */
 };
-void query_encode(const struct query *q, struct buf *out);
+void query_encode(const struct query *query, struct buf *out);
 int query_decode(const uint8_t *bytes, size_t size, struct query *out);
 bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases); /* Whether it is a QUERY_RENEW. */
 /* Returns whether a lock or a deletion may depend on the result. The leader's read lease, which trusts clocks, must not
@@ -530,8 +530,8 @@ struct page_reader {
 };
 /* Returns ERR_PROTOCOL, or the page's status. */
 int page_open(const uint8_t *bytes, size_t size, struct page_reader *out);
-int page_list_next(struct page_reader *p, struct list_entry *out); /* ERR_NOT_FOUND at the end */
-int page_entry_next(struct page_reader *p, struct list_entry *out);
+int page_list_next(struct page_reader *page, struct list_entry *out); /* ERR_NOT_FOUND at the end */
+int page_entry_next(struct page_reader *page, struct list_entry *out);
 
 struct ref_row {
     struct digest digest;
@@ -543,7 +543,7 @@ struct ref_row {
     bool coded; /* It needs no whole copies. */
     uint8_t k;  /* The k of the chunk's mark; 0 if it has none. */
 };
-int page_ref_next(struct page_reader *p, struct ref_row *out);
+int page_ref_next(struct page_reader *page, struct ref_row *out);
 
 struct outbox_row {
     uint64_t position;
@@ -553,13 +553,13 @@ struct outbox_row {
     struct chunk_ref *chunks; /* Points into the caller's array of COMMAND_CHUNKS_MAX entries. */
     uint64_t pinned_until_ms; /* A stamp; 0 if it has no pin. */
 };
-int page_outbox_next(struct page_reader *p, struct chunk_ref *space, struct outbox_row *out);
+int page_outbox_next(struct page_reader *page, struct chunk_ref *space, struct outbox_row *out);
 
 struct old_version_row {
     struct name name;
     bool over;
 };
-int page_old_version_next(struct page_reader *p, struct old_version_row *out);
+int page_old_version_next(struct page_reader *page, struct old_version_row *out);
 
 /* The usage of one bucket partition. */
 struct bucket_count {
@@ -568,7 +568,7 @@ struct bucket_count {
     uint64_t retained, retained_bytes; /* The subset that versioning retains, including markers. */
 };
 /* Returns whether the quota allows `bytes` more, and another name if `one_more` is set. */
-bool bucket_within_quota(const struct bucket_settings *s, const struct bucket_count *held, bool one_more,
+bool bucket_within_quota(const struct bucket_settings *settings, const struct bucket_count *held, bool one_more,
                          uint64_t bytes);
 struct bucket_row {
     char bucket[NAME_BUCKET_MAX + 1];
@@ -580,21 +580,21 @@ struct bucket_row {
     struct storage_policy storage;
     struct bucket_kind kind; /* Only the response to QUERY_BUCKET has the layout. */
 };
-int page_bucket_next(struct page_reader *p, struct bucket_row *out);
+int page_bucket_next(struct page_reader *page, struct bucket_row *out);
 
 struct space_entry {
     char name[SPACE_NAME_MAX + 1];
     size_t name_size;
     struct space_state state;
 };
-int page_space_next(struct page_reader *p, struct space_entry *out);
+int page_space_next(struct page_reader *page, struct space_entry *out);
 
 struct lease_entry {
     struct lease_name name;
     uint64_t lasts_ms;
     uint64_t doubted_ms; /* Stamp since which no renewal is known; 0 if the leader tracks the renewals. */
 };
-int page_lease_next(struct page_reader *p, struct lease_entry *out);
+int page_lease_next(struct page_reader *page, struct lease_entry *out);
 
 /* A row of TXNS. A page omits the command and the claims. */
 struct txn_row {
@@ -605,11 +605,11 @@ struct txn_row {
     struct space_bytes command; /* For an intent: the prepared command. */
     struct space_bytes claims;  /* For an intent: the encoded claims. */
 };
-int page_txn_next(struct page_reader *p, struct txn_row *out);
+int page_txn_next(struct page_reader *page, struct txn_row *out);
 
 /* The page of QUERY_ROOT has the settings as its first row, followed by the members. */
-int page_root_settings(struct page_reader *p, struct swarm_settings *out, uint64_t *ret_epoch);
-int page_member_next(struct page_reader *p, struct member *out);
+int page_root_settings(struct page_reader *page, struct swarm_settings *out, uint64_t *ret_epoch);
+int page_member_next(struct page_reader *page, struct member *out);
 
 /* A ticket's row. */
 struct ticket_value {
@@ -630,16 +630,16 @@ struct ticket_row {
     uint8_t id[TICKET_ID_SIZE];
     struct ticket_value value;
 };
-int page_ticket_next(struct page_reader *p, struct ticket_row *out);
+int page_ticket_next(struct page_reader *page, struct ticket_row *out);
 
 /* The QUERY_FENCES whose page begins with the fence of this name, if it has one. The query points into `after`. */
-struct query query_fence_of(const struct name *n, uint8_t after[FENCE_ID_MAX]);
-bool page_has_fence_of(struct page_reader *p, const struct name *n);
-int page_fence_next(struct page_reader *p, struct fence_entry *out); /* The id points into the input. */
-int page_feed_state(struct page_reader *p, struct feed_state *out);
-int page_feed_next(struct page_reader *p, struct feed_change *out);                /* It points into the input. */
-int page_fs_due_next(struct page_reader *p, struct name *ret_name, bool *ret_due); /* due: FS_REAP has work */
-int page_number_next(struct page_reader *p, uint64_t *ret_number);
-int page_access_next(struct page_reader *p, struct access_record *out);
+struct query query_fence_of(const struct name *name, uint8_t after[FENCE_ID_MAX]);
+bool page_has_fence_of(struct page_reader *page, const struct name *name);
+int page_fence_next(struct page_reader *page, struct fence_entry *out); /* The id points into the input. */
+int page_feed_state(struct page_reader *page, struct feed_state *out);
+int page_feed_next(struct page_reader *page, struct feed_change *out);                /* It points into the input. */
+int page_fs_due_next(struct page_reader *page, struct name *ret_name, bool *ret_due); /* due: FS_REAP has work */
+int page_number_next(struct page_reader *page, uint64_t *ret_number);
+int page_access_next(struct page_reader *page, struct access_record *out);
 
 #endif

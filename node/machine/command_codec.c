@@ -1,5 +1,6 @@
 /* Encodes and decodes any command through its row (command_row_internal.h), and computes its traits. */
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
 
 #define HEAD_FIELDS 4 /* kind, client, seq, ack_below */
@@ -26,93 +27,113 @@ static struct schema later_schema(const struct command_optional *later) {
     return (struct schema){.fields = &later->field, .count = 1};
 }
 
-static bool later_is_set(const struct command_optional *later, const struct command *c) {
+static bool later_is_set(const struct command_optional *later, const struct command *command) {
     const struct schema schema = later_schema(later);
-    return later->is_set ? later->is_set(c) : !schema_is_blank(&schema, c);
+    if (later->is_set) {
+        return later->is_set(command);
+    }
+    return !schema_is_blank(&schema, command);
 }
 
 static unsigned fixed_items(const struct command_row *row) {
     CHECK(!row->put != !row->schema.fields && row->schema.later == 0);
-    return HEAD_FIELDS + (row->put ? row->items : schema_items(&row->schema));
+    if (row->put) {
+        return HEAD_FIELDS + row->items;
+    }
+    return HEAD_FIELDS + schema_items(&row->schema);
 }
 
-void command_encode(const struct command *c, struct buf *out) {
-    const struct command_row *row = command_row(c->kind);
+void command_encode(const struct command *command, struct buf *out) {
+    const struct command_row *row = command_row(command->kind);
     unsigned later_fields = later_fields_of(row);
-    while (later_fields > 0 && !later_is_set(&row->later[later_fields - 1], c)) {
+    while (later_fields > 0 && !later_is_set(&row->later[later_fields - 1], command)) {
         later_fields--;
     }
     cbor_put_array(out, fixed_items(row) + later_fields);
-    cbor_put_uint(out, c->kind);
-    cbor_put_uint(out, c->client);
-    cbor_put_uint(out, c->seq);
-    cbor_put_uint(out, c->ack_below);
+    cbor_put_uint(out, command->kind);
+    cbor_put_uint(out, command->client);
+    cbor_put_uint(out, command->seq);
+    cbor_put_uint(out, command->ack_below);
     if (row->put) {
-        row->put(c, out);
+        row->put(command, out);
     } else {
-        schema_put(&row->schema, c, out);
+        schema_put(&row->schema, command, out);
     }
     for (unsigned i = 0; i < later_fields; i++) {
         const struct schema schema = later_schema(&row->later[i]);
-        schema_put(&schema, c, out);
+        schema_put(&schema, command, out);
     }
 }
 
 int command_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct command *out) {
-    struct cbor_reader r;
-    struct command c = {0};
+    struct cbor_reader reader;
+    struct command command = {0};
     CHECK(space);
-    cbor_reader_init(&r, bytes, size);
-    uint64_t count = cbor_get_array(&r, UINT8_MAX);
-    c.kind = (enum command_kind)cbor_get_uint(&r, COMMAND_KINDS - 1);
-    const struct command_row *row = command_row(c.kind);
+    cbor_reader_init(&reader, bytes, size);
+    uint64_t count = cbor_get_array(&reader, UINT8_MAX);
+    command.kind = (enum command_kind)cbor_get_uint(&reader, COMMAND_KINDS - 1);
+    const struct command_row *row = command_row(command.kind);
     const uint64_t fields = fixed_items(row);
-    const uint64_t later_fields = count > fields ? count - fields : 0;
-    cbor_require(&r, count >= fields && later_fields <= later_fields_of(row));
-    c.client = cbor_get_uint(&r, UINT64_MAX);
-    c.seq = cbor_get_uint(&r, UINT64_MAX);
-    c.ack_below = cbor_get_uint(&r, UINT64_MAX);
+    const uint64_t later_fields = saturating_sub(count, fields);
+    cbor_require(&reader, count >= fields && later_fields <= later_fields_of(row));
+    command.client = cbor_get_uint(&reader, UINT64_MAX);
+    command.seq = cbor_get_uint(&reader, UINT64_MAX);
+    command.ack_below = cbor_get_uint(&reader, UINT64_MAX);
     if (row->get) {
-        row->get(&r, space, &c);
+        row->get(&reader, space, &command);
     } else {
-        schema_get(&row->schema, &r, &c);
+        schema_get(&row->schema, &reader, &command);
     }
-    for (uint64_t i = 0; i < later_fields && !r.error; i++) {
+    for (uint64_t i = 0; i < later_fields && !reader.error; i++) {
         const struct schema schema = later_schema(&row->later[i]);
-        schema_get(&schema, &r, &c);
-        cbor_require(&r, i + 1 < later_fields || later_is_set(&row->later[i], &c));
+        schema_get(&schema, &reader, &command);
+        cbor_require(&reader, i + 1 < later_fields || later_is_set(&row->later[i], &command));
     }
-    cbor_require(&r, !r.error && (!row->valid || row->valid(&c)));
-    int rc = cbor_finish(&r);
-    if (rc == 0) {
-        *out = c;
-    }
-    return rc;
+    cbor_require(&reader, !reader.error && (!row->valid || row->valid(&command)));
+    TRY(cbor_finish(&reader));
+    *out = command;
+    return 0;
 }
 
 static const struct command_row *row_of(const uint8_t *bytes, size_t size) {
-    struct cbor_reader r;
-    cbor_reader_init(&r, bytes, size);
-    (void)cbor_get_array(&r, UINT8_MAX);
-    enum command_kind kind = (enum command_kind)cbor_get_uint(&r, COMMAND_KINDS - 1);
-    return r.error ? NULL : command_row(kind);
+    struct cbor_reader reader;
+    cbor_reader_init(&reader, bytes, size);
+    (void)cbor_get_array(&reader, UINT8_MAX);
+    enum command_kind kind = (enum command_kind)cbor_get_uint(&reader, COMMAND_KINDS - 1);
+    if (reader.error) {
+        return NULL;
+    }
+    return command_row(kind);
 }
 
 unsigned command_traits(const uint8_t *bytes, size_t size) {
     struct chunk_ref none[1]; /* The commands that are decoded here have no chunks. */
-    struct command c;
+    struct command command;
     const struct command_row *row = row_of(bytes, size);
-    unsigned traits = row ? row->traits : 0;
-    if (row && row->carries && command_decode(bytes, size, none, &c) == 0) {
-        bytes = c.u.txn.command.bytes;
-        size = c.u.txn.command.size;
-        row = row_of(bytes, size);
-        traits |= row && row->claims ? row->traits & COMMAND_ADDS_BYTES : 0;
+    if (!row) {
+        return 0;
     }
-    if (!row || (!row->adds_bytes && !row->keeps_bytes) || command_decode(bytes, size, none, &c) != 0) {
+    unsigned traits = row->traits;
+    if (row->carries && command_decode(bytes, size, none, &command) == 0) {
+        bytes = command.u.txn.command.bytes;
+        size = command.u.txn.command.size;
+        row = row_of(bytes, size);
+        if (!row) {
+            return traits;
+        }
+        if (row->claims) {
+            traits |= row->traits & COMMAND_ADDS_BYTES;
+        }
+    }
+    const bool depends_on_fields = row->adds_bytes || row->keeps_bytes;
+    if (!depends_on_fields || command_decode(bytes, size, none, &command) != 0) {
         return traits;
     }
-    traits |= row->adds_bytes && row->adds_bytes(&c) ? COMMAND_ADDS_BYTES : 0;
-    traits |= row->keeps_bytes && row->keeps_bytes(&c) ? COMMAND_KEEPS_BYTES : 0;
+    if (row->adds_bytes && row->adds_bytes(&command)) {
+        traits |= COMMAND_ADDS_BYTES;
+    }
+    if (row->keeps_bytes && row->keeps_bytes(&command)) {
+        traits |= COMMAND_KEEPS_BYTES;
+    }
     return traits;
 }

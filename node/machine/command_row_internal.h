@@ -9,7 +9,7 @@
  * are omitted. An older command therefore still decodes, and encodes to the same bytes. */
 struct command_optional {
     struct field field;
-    bool (*is_set)(const struct command *c); /* If NULL, the item is set unless its field is blank. */
+    bool (*is_set)(const struct command *command); /* If NULL, the item is set unless its field is blank. */
 };
 #define COMMAND_LATER_END \
     { {0}, NULL }
@@ -24,7 +24,7 @@ struct claims {
         bool changes;
     } of[SPACE_STEPS_MAX];
 };
-void claims_name(const struct name *n, bool changes, struct claims *out); /* `out` points into the name. */
+void claims_name(const struct name *name, bool changes, struct claims *out); /* `out` points into the name. */
 /* A change of the bucket's record conflicts with every name in the partition, and a read of it with none. */
 void claims_bucket(const struct name *bucket, unsigned partition, bool changes, struct claims *out);
 
@@ -32,24 +32,24 @@ struct command_row {
     struct schema schema; /* The fixed items after the head; see COMMAND_FIELDS. */
     /* A command with a chunk list has these three instead of a schema, because it decodes into the caller's array. */
     uint8_t items;
-    void (*put)(const struct command *c, struct buf *out);
-    void (*get)(struct cbor_reader *r, struct chunk_ref *space, struct command *out);
+    void (*put)(const struct command *command, struct buf *out);
+    void (*get)(struct cbor_reader *reader, struct chunk_ref *space, struct command *out);
     const struct command_optional *later; /* Optional items, up to COMMAND_LATER_END; may be NULL. */
     /* Further conditions, which only the decoder checks; may be NULL. Limit a number from a client, a peer or the disk
      * here, because the encoder asserts the ranges in the schema. */
-    bool (*valid)(const struct command *c);
+    bool (*valid)(const struct command *command);
     /* Whether the command is for this arc; a pure function of the two. NULL for a command of the root group. */
-    bool (*belongs)(const struct machine_arc *arc, const struct command *c);
+    bool (*belongs)(const struct machine_arc *arc, const struct command *command);
     machine_handler *apply;
-    unsigned traits;                              /* See command.h. */
-    bool (*adds_bytes)(const struct command *c);  /* Decides COMMAND_ADDS_BYTES for each command; may be NULL. */
-    bool (*keeps_bytes)(const struct command *c); /* The same for COMMAND_KEEPS_BYTES. */
-    bool carries;                                 /* It embeds a command, and adds bytes if that one does. */
+    unsigned traits;                                    /* See command.h. */
+    bool (*adds_bytes)(const struct command *command);  /* Decides COMMAND_ADDS_BYTES for each command; may be NULL. */
+    bool (*keeps_bytes)(const struct command *command); /* The same for COMMAND_KEEPS_BYTES. */
+    bool carries;                                       /* It embeds a command, and adds bytes if that one does. */
     /* Whether the command has a likeness, and the version in its result. NULL means never. */
-    bool (*likeness)(const struct command *c, struct machine_likeness *ret_likeness, struct version *ret_version);
+    bool (*likeness)(const struct command *command, struct machine_likeness *ret_likeness, struct version *ret_version);
     /* A command with claims may be part of a cross-group transaction, and is blocked by conflicting ones. May be
      * NULL. */
-    void (*claims)(const struct command *c, struct claims *out);
+    void (*claims)(const struct command *command, struct claims *out);
 };
 
 #define COMMAND_FIELDS(list) .schema = {SCHEMA(struct command, list)}
@@ -61,8 +61,8 @@ COMMANDS(COMMAND_ROW_DECLARE)
 const struct command_row *command_row(enum command_kind kind);
 
 /* The `valid` function of the commands that need a version in u.version. */
-static inline bool command_has_version(const struct command *c) {
-    return !version_is_zero(&c->u.version.version);
+static inline bool command_has_version(const struct command *command) {
+    return !version_is_zero(&command->u.version.version);
 }
 
 #endif

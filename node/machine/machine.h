@@ -79,7 +79,7 @@ struct machine_effects {
     bool generalizes;             /* Input: the next command may get VERDICT_GENERAL, which takes more reads. */
     enum machine_verdict verdict; /* Of the last command. */
 };
-void machine_effects_release(struct machine_effects *e);
+void machine_effects_release(struct machine_effects *effects);
 
 /* The time of a command, which its leader wrote into the entry (node/groups/requests/stamps.c). Lifetimes and expiry
  * use the stamp. The wall time may jump, and serves for dates and object locks. */
@@ -95,13 +95,13 @@ struct machine_time {
  * ERR_DAMAGED, or ERR_CORRUPT for a row, means that a needed row is corrupt. The command may then be partly applied,
  * and may be applied again. If effects->alone is set, corruption is not an error: a command that fully replaces the
  * corrupt row succeeds, and any other gets the result ERR_DAMAGED. */
-int machine_apply(struct txn *t, const struct machine_arc *arc, struct machine_time at, struct machine_place in,
+int machine_apply(struct txn *txn, const struct machine_arc *arc, struct machine_time at, struct machine_place in,
                   const uint8_t *command, size_t size, struct buf *result, struct machine_effects *effects);
 /* Restarts the time of all doubted leases, so that none expires early. Call it before a command whose leader had to
  * estimate the time since the previous one. Errors are as for machine_apply; with `alone`, corrupt rows are skipped. */
-int machine_restamp(struct txn *t, const struct machine_arc *arc, uint64_t stamp_ms, bool alone);
+int machine_restamp(struct txn *txn, const struct machine_arc *arc, uint64_t stamp_ms, bool alone);
 
-/* Puts of one likeness differ only in ways that the rules of a put either ignore or declare (names.c). It has no
+/* Puts of one likeness differ only in ways that the rules of a put either ignore or declare (name_put.c). It has no
  * padding. */
 struct machine_likeness {
     char bucket[NAME_BUCKET_MAX + 1];
@@ -114,14 +114,14 @@ bool machine_expected_result(const struct machine_arc *arc, struct machine_time 
 
 /* Runs a query, and appends the response to `out`. Returns ERR_INVALID if the query is malformed or outside the arc, or
  * a storage error. Outcomes such as ERR_NOT_FOUND are inside the response, as its status. */
-int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *query, size_t size, struct buf *out);
+int machine_query(struct txn *txn, const struct machine_arc *arc, const uint8_t *query, size_t size, struct buf *out);
 /* Like machine_query, for a replica whose last applied entry has the time `applied`. Only QUERY_VERSION_TIMES needs
  * that, to convert the group's time to the wall clock. */
-int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
+int machine_query_at(struct txn *txn, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
                      size_t size, struct buf *out);
 /* Returns ERR_BUSY if a prepared transaction writes data that the query reads. That transaction may already have
  * committed, so the current data would not be a linearizable response. */
-int machine_query_waits(struct txn *t, const struct machine_arc *arc, const uint8_t *query, size_t size);
+int machine_query_waits(struct txn *txn, const struct machine_arc *arc, const uint8_t *query, size_t size);
 /* Decodes the [status, row?] of QUERY_NAME. Returns the status, and fills `out` if that is 0. */
 int machine_name_response(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out);
 /* Decodes the [status] of QUERY_REF and QUERY_USED. Returns that status, or ERR_PROTOCOL. */
@@ -137,19 +137,19 @@ struct machine_cursor {
     size_t key_size; /* Size of the last key exported; 0 at the start of a table. */
     bool started, done;
 };
-void machine_cursor_init(struct machine_cursor *c);
-/* Appends about max_bytes of rows to `out`, and sets c->done after the last one. */
-int machine_export(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c, size_t max_bytes,
+void machine_cursor_init(struct machine_cursor *cursor);
+/* Appends about max_bytes of rows to `out`, and sets cursor->done after the last one. */
+int machine_export(struct txn *txn, const struct machine_arc *arc, struct machine_cursor *cursor, size_t max_bytes,
                    struct buf *out);
 /* Moves the cursor past the row at which machine_export returned ERR_DAMAGED. */
-int machine_export_skip(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c);
+int machine_export_skip(struct txn *txn, const struct machine_arc *arc, struct machine_cursor *cursor);
 /* Writes a piece from a peer to the STAGE rows of `group`. Returns ERR_PROTOCOL for a row that is malformed or outside
  * the arc; the caller must then discard the stage. */
-int machine_stage(struct txn *t, uint32_t group, const struct machine_arc *arc, const uint8_t *piece, size_t size);
-int machine_stage_clear(struct txn *t, uint32_t group);
+int machine_stage(struct txn *txn, uint32_t group, const struct machine_arc *arc, const uint8_t *piece, size_t size);
+int machine_stage_clear(struct txn *txn, uint32_t group);
 /* Replaces the arc's state with the staged rows, and clears the stage, in this one transaction. */
-int machine_install(struct txn *t, uint32_t group, const struct machine_arc *arc);
-int machine_wipe(struct txn *t, const struct machine_arc *arc);
+int machine_install(struct txn *txn, uint32_t group, const struct machine_arc *arc);
+int machine_wipe(struct txn *txn, const struct machine_arc *arc);
 
 /* The remaining work of an operation on a whole state. The numbers are stored. */
 enum machine_job {
@@ -161,15 +161,15 @@ enum machine_job {
 };
 /* Does about `budget` bytes of the job, and updates *job. An unfinished job is stored with the staged rows, so that it
  * can be resumed. Returns ERR_DAMAGED or ERR_CORRUPT for a corrupt staged row. */
-int machine_job_step(struct txn *t, uint32_t group, const struct machine_arc *arc, size_t budget,
+int machine_job_step(struct txn *txn, uint32_t group, const struct machine_arc *arc, size_t budget,
                      enum machine_job *job);
 /* Reads the stored job. Staged rows without one give MACHINE_DISCARD, and a corrupt job gives MACHINE_WIPE. */
-int machine_job_get(struct txn *t, uint32_t group, enum machine_job *ret_job);
+int machine_job_get(struct txn *txn, uint32_t group, enum machine_job *ret_job);
 /* Computes machine_digest incrementally: adds about max_bytes of rows after the cursor to `sum`, which starts as zeros.
- * The digest is complete when c->done is set. */
-int machine_digest_some(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c, size_t max_bytes,
+ * The digest is complete when cursor->done is set. */
+int machine_digest_some(struct txn *txn, const struct machine_arc *arc, struct machine_cursor *cursor, size_t max_bytes,
                         struct digest *sum);
 /* Computes the digest of all rows of the arc, in the order of tables and keys. */
-int machine_digest(struct txn *t, const struct machine_arc *arc, struct digest *out);
+int machine_digest(struct txn *txn, const struct machine_arc *arc, struct digest *out);
 
 #endif

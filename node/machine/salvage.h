@@ -36,29 +36,29 @@ struct salvage_ref {
 };
 
 /* Each reads the next intact row and moves the cursor to it. ERR_NOT_FOUND after the last one. */
-int salvage_next_file(struct txn *t, struct salvage_cursor *cursor, struct salvage_file *out);
-int salvage_next_ref(struct txn *t, struct salvage_cursor *cursor, struct salvage_ref *out);
+int salvage_next_file(struct txn *txn, struct salvage_cursor *cursor, struct salvage_file *out);
+int salvage_next_ref(struct txn *txn, struct salvage_cursor *cursor, struct salvage_ref *out);
 
 /* fs/salvage_tree.c. The first decodes a row of TABLE_FS_IN_HARD for salvage_next_file. The second returns false unless
  * the label is that of a block. Its query tells the third whether a file with a name still has that block. */
-bool salvage_tree_row(struct txn *t, struct slice key, struct slice value, struct salvage_file *out);
+bool salvage_tree_row(struct txn *txn, struct slice key, struct slice value, struct salvage_file *out);
 bool salvage_label_query(const struct salvage_label *label, struct query *out);
 bool salvage_label_is_gone(const struct salvage_label *label, int status, const uint8_t *result, size_t size);
 
 /* Makes every reference of the arc pending, so that its leader checks it against the file's group. Each one needs
  * whole copies afterwards. */
-int salvage_doubt_refs(struct txn *t, const struct machine_arc *arc);
+int salvage_doubt_refs(struct txn *txn, const struct machine_arc *arc);
 /* Removes the marks of the arc's chunks, which described the replicas of the old swarm. */
-int salvage_remove_marks(struct txn *t, const struct machine_arc *arc);
+int salvage_remove_marks(struct txn *txn, const struct machine_arc *arc);
 /* Rebuilds the index of the arc's retained versions. A version whose entry was lost would be settled as dead, and an
  * entry whose row was lost would look like corruption. */
-int salvage_index_retained(struct txn *t, const struct machine_arc *arc);
+int salvage_index_retained(struct txn *txn, const struct machine_arc *arc);
 /* Aborts the multipart uploads of the arc, whose parts may have lost chunks. The leader then releases them. */
-int salvage_abort_uploads(struct txn *t, const struct machine_arc *arc);
+int salvage_abort_uploads(struct txn *txn, const struct machine_arc *arc);
 /* Writes a confirmed reference. size_bytes is that of the chunk's own content. */
-int salvage_put_ref(struct txn *t, const struct salvage_ref *ref, uint32_t size_bytes);
-int salvage_delete_ref(struct txn *t, const struct salvage_ref *ref);
+int salvage_put_ref(struct txn *txn, const struct salvage_ref *ref, uint32_t size_bytes);
+int salvage_delete_ref(struct txn *txn, const struct salvage_ref *ref);
 /* Raises *number to the next member number of the root group, or to the era of an arc (space_era.c). */
-int salvage_raise_number(struct txn *t, const struct machine_arc *arc, uint32_t *number);
+int salvage_raise_number(struct txn *txn, const struct machine_arc *arc, uint32_t *number);
 
 #endif

@@ -7,6 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/rows/rows_internal.h"
+#include "crypto/minmax.h"
 
 #define PIECE_ROW_FIELDS 3 /* table, key, value */
 #define PIECE_ROW_HEADS 16 /* Upper bound on the CBOR overhead of one row. */
@@ -19,8 +20,8 @@
 
 /* ---- walking an arc ---- */
 
-void machine_cursor_init(struct machine_cursor *c) {
-    *c = (struct machine_cursor){.table = TABLE_COUNT};
+void machine_cursor_init(struct machine_cursor *cursor) {
+    *cursor = (struct machine_cursor){.table = TABLE_COUNT};
 }
 
 static enum txn_table table_at(const struct machine_arc *arc, size_t i) {
@@ -45,95 +46,97 @@ static bool in_range(const struct machine_arc *arc, struct slice key) {
 }
 
 /* Reads the row after the cursor in its table. Returns ERR_NOT_FOUND after the arc's last row. */
-static int cursor_peek(struct txn *t, const struct machine_arc *arc, const struct machine_cursor *c, struct slice *key,
-                       struct slice *value) {
+static int cursor_peek(struct txn *txn, const struct machine_arc *arc, const struct machine_cursor *cursor,
+                       struct slice *key, struct slice *value) {
     struct row_key first, last;
     int rc = 0;
-    if (c->key_size > 0) {
-        rc = txn_next(t, c->table, (struct slice){c->key, c->key_size}, key, value);
+    if (cursor->key_size > 0) {
+        rc = txn_next(txn, cursor->table, (struct slice){cursor->key, cursor->key_size}, key, value);
     } else {
         machine_range(arc, &first, &last);
-        rc = txn_seek(t, c->table, row_key_slice(&first), key, value);
+        rc = txn_seek(txn, cursor->table, row_key_slice(&first), key, value);
     }
-    bool row = rc == 0 || rc == ERR_DAMAGED; /* A corrupt row of the next arc is ignored too. */
-    return row && !in_range(arc, *key) ? ERR_NOT_FOUND : rc;
-}
-
-/* Reads the arc's next row in any table; cursor_take then moves past it. After the last row, sets c->done and returns
- * ERR_NOT_FOUND. */
-static int cursor_next(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c, struct slice *key,
-                       struct slice *value) {
-    if (!c->started) {
-        c->started = true;
-        c->table = table_at(arc, 0);
-    }
-    int rc = ERR_NOT_FOUND;
-    while (!c->done && rc == ERR_NOT_FOUND) {
-        rc = cursor_peek(t, arc, c, key, value);
-        if (rc == ERR_NOT_FOUND) {
-            c->table = table_after(arc, c->table);
-            c->key_size = 0;
-            c->done = c->table == TABLE_COUNT;
-        }
+    if (seek_has_row(rc) && !in_range(arc, *key)) { /* A corrupt row of the next arc is ignored too. */
+        return ERR_NOT_FOUND;
     }
     return rc;
 }
 
-static void cursor_take(struct machine_cursor *c, struct slice key) {
+/* Reads the arc's next row in any table; cursor_take then moves past it. After the last row, sets cursor->done and
+ * returns ERR_NOT_FOUND. */
+static int cursor_next(struct txn *txn, const struct machine_arc *arc, struct machine_cursor *cursor, struct slice *key,
+                       struct slice *value) {
+    if (!cursor->started) {
+        cursor->started = true;
+        cursor->table = table_at(arc, 0);
+    }
+    while (!cursor->done) {
+        const int rc = cursor_peek(txn, arc, cursor, key, value);
+        if (rc != ERR_NOT_FOUND) {
+            return rc;
+        }
+        cursor->table = table_after(arc, cursor->table);
+        cursor->key_size = 0;
+        cursor->done = cursor->table == TABLE_COUNT;
+    }
+    return ERR_NOT_FOUND;
+}
+
+static void cursor_take(struct machine_cursor *cursor, struct slice key) {
     CHECK(key.size > 0 && key.size <= TXN_KEY_MAX);
-    memcpy(c->key, key.bytes, key.size);
-    c->key_size = key.size;
+    memcpy(cursor->key, key.bytes, key.size);
+    cursor->key_size = key.size;
 }
 
 /* ---- export and digest ---- */
 
-int machine_export(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c, size_t max_bytes,
+int machine_export(struct txn *txn, const struct machine_arc *arc, struct machine_cursor *cursor, size_t max_bytes,
                    struct buf *out) {
     size_t mark = out->size;
     CHECK(max_bytes > 0 && max_bytes <= MACHINE_PIECE_MAX);
-    while (!c->done) {
+    while (!cursor->done) {
         struct slice key, value;
-        int rc = cursor_next(t, arc, c, &key, &value);
+        int rc = cursor_next(txn, arc, cursor, &key, &value);
         if (rc != 0) {
-            return rc == ERR_NOT_FOUND ? 0 : rc;
+            return ignore_not_found(rc);
         }
         size_t size = out->size - mark;
         if (size > 0 && size + key.size + value.size + PIECE_ROW_HEADS > max_bytes) {
             return 0;
         }
         cbor_put_array(out, PIECE_ROW_FIELDS);
-        cbor_put_uint(out, c->table);
+        cbor_put_uint(out, cursor->table);
         cbor_put_bytes(out, key.bytes, key.size);
         cbor_put_bytes(out, value.bytes, value.size);
         if (out->error) {
             return out->error;
         }
-        cursor_take(c, key);
+        cursor_take(cursor, key);
     }
     return 0;
 }
 
-int machine_export_skip(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c) {
+int machine_export_skip(struct txn *txn, const struct machine_arc *arc, struct machine_cursor *cursor) {
     struct slice key = {0}, value;
-    int rc = cursor_next(t, arc, c, &key, &value);
+    int rc = cursor_next(txn, arc, cursor, &key, &value);
     if (rc == ERR_DAMAGED) {
-        cursor_take(c, key);
+        cursor_take(cursor, key);
     }
-    return rc == ERR_DAMAGED || rc == ERR_NOT_FOUND ? 0 : rc;
+    return scan_end(rc);
 }
 
-int machine_digest_some(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c, size_t max_bytes,
+int machine_digest_some(struct txn *txn, const struct machine_arc *arc, struct machine_cursor *cursor, size_t max_bytes,
                         struct digest *sum) {
     struct slice key, value;
     size_t bytes = 0;
-    int rc = 0;
     CHECK(max_bytes > 0);
-    while (rc == 0 && bytes < max_bytes) {
-        rc = cursor_next(t, arc, c, &key, &value);
+    while (bytes < max_bytes) {
+        const int rc = cursor_next(txn, arc, cursor, &key, &value);
         if (rc != 0) {
-            break;
+            CHECK(rc != ERR_NOT_FOUND || cursor->done);
+            return ignore_not_found(rc);
         }
-        uint8_t table = (uint8_t)c->table;
+        uint8_t table = (uint8_t)cursor->table;
         const struct digest_part parts[] = {
             {sum->bytes, sizeof(sum->bytes)},
             {&table, sizeof(table)},
@@ -144,52 +147,48 @@ int machine_digest_some(struct txn *t, const struct machine_arc *arc, struct mac
         digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &next);
         *sum = next;
         bytes += key.size + value.size;
-        cursor_take(c, key);
+        cursor_take(cursor, key);
     }
-    CHECK(rc != ERR_NOT_FOUND || c->done);
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return 0;
 }
 
-int machine_digest(struct txn *t, const struct machine_arc *arc, struct digest *out) {
-    struct machine_cursor c;
+int machine_digest(struct txn *txn, const struct machine_arc *arc, struct digest *out) {
+    struct machine_cursor cursor;
     struct digest sum = {{0}};
-    machine_cursor_init(&c);
-    int rc = machine_digest_some(t, arc, &c, SIZE_MAX, &sum);
-    if (rc == 0) {
-        CHECK(c.done);
-        *out = sum;
-    }
-    return rc;
+    machine_cursor_init(&cursor);
+    TRY(machine_digest_some(txn, arc, &cursor, SIZE_MAX, &sum));
+    CHECK(cursor.done);
+    *out = sum;
+    return 0;
 }
 
 /* ---- wiping ---- */
 
 /* The functions with a `budget` subtract their work from it, in bytes. They have finished if any of it remains. */
 
-static int delete_range(struct txn *t, enum txn_table table, const struct row_key *first, const struct row_key *last,
+static int delete_range(struct txn *txn, enum txn_table table, const struct row_key *first, const struct row_key *last,
                         size_t *budget) {
     const size_t most = *budget / ROW_COST + 1;
     size_t deleted = 0;
-    int rc = txn_del_range(t, table, row_key_slice(first), row_key_slice(last), most, &deleted);
+    TRY(txn_del_range(txn, table, row_key_slice(first), row_key_slice(last), most, &deleted));
     *budget = deleted == most ? 0 : *budget - deleted * ROW_COST;
-    return rc;
+    return 0;
 }
 
-static int wipe_some(struct txn *t, const struct machine_arc *arc, size_t *budget) {
+static int wipe_some(struct txn *txn, const struct machine_arc *arc, size_t *budget) {
     struct row_key first, last;
     size_t count = 0;
-    int rc = 0;
     const enum txn_table *tables = machine_tables(arc, &count);
     machine_range(arc, &first, &last);
-    for (size_t i = 0; i < count && rc == 0 && *budget > 0; i++) {
-        rc = delete_range(t, tables[i], &first, &last, budget);
+    for (size_t i = 0; i<count && * budget> 0; i++) {
+        TRY(delete_range(txn, tables[i], &first, &last, budget));
     }
-    return rc;
+    return 0;
 }
 
-int machine_wipe(struct txn *t, const struct machine_arc *arc) {
+int machine_wipe(struct txn *txn, const struct machine_arc *arc) {
     size_t budget = SIZE_MAX;
-    return wipe_some(t, arc, &budget);
+    return wipe_some(txn, arc, &budget);
 }
 
 /* ---- staging and installing ---- */
@@ -200,25 +199,25 @@ static void stage_group(uint32_t group, struct row_key *out) {
     out->size = STAGE_GROUP_SIZE;
 }
 
-static int discard_some(struct txn *t, uint32_t group, size_t *budget) {
+static int discard_some(struct txn *txn, uint32_t group, size_t *budget) {
     struct row_key at;
     stage_group(group, &at);
-    return delete_range(t, TABLE_STAGE, &at, &at, budget);
+    return delete_range(txn, TABLE_STAGE, &at, &at, budget);
 }
 
-int machine_stage_clear(struct txn *t, uint32_t group) {
+int machine_stage_clear(struct txn *txn, uint32_t group) {
     size_t budget = SIZE_MAX;
-    return discard_some(t, group, &budget);
+    return discard_some(txn, group, &budget);
 }
 
-static int stage_row(struct txn *t, uint32_t group, unsigned table, struct slice key, struct slice value) {
+static int stage_row(struct txn *txn, uint32_t group, unsigned table, struct slice key, struct slice value) {
     struct row_key staged;
     CHECK(key.size <= TXN_KEY_MAX - STAGE_HEAD_SIZE);
     stage_group(group, &staged);
     staged.bytes[STAGE_GROUP_SIZE] = (uint8_t)table;
     memcpy(staged.bytes + STAGE_HEAD_SIZE, key.bytes, key.size);
     staged.size = STAGE_HEAD_SIZE + key.size;
-    return txn_put(t, TABLE_STAGE, row_key_slice(&staged), value);
+    return txn_put(txn, TABLE_STAGE, row_key_slice(&staged), value);
 }
 
 static bool is_before(struct slice key, struct slice end) {
@@ -226,109 +225,121 @@ static bool is_before(struct slice key, struct slice end) {
 }
 
 /* Stages a gap if the state has rows between the cursor and `end`. */
-static int stage_gap(struct txn *t, uint32_t group, const struct machine_arc *arc, const struct machine_cursor *after,
+static int stage_gap(struct txn *txn, uint32_t group, const struct machine_arc *arc, const struct machine_cursor *after,
                      struct slice end) {
     struct slice key, value;
-    int rc = cursor_peek(t, arc, after, &key, &value);
+    int rc = cursor_peek(txn, arc, after, &key, &value);
     if (rc != 0) {
-        return rc == ERR_NOT_FOUND ? 0 : rc;
+        return ignore_not_found(rc);
     }
     if (key.size > TXN_KEY_MAX - STAGE_HEAD_SIZE) {
         return ERR_CORRUPT;
     }
-    return is_before(key, end) ? stage_row(t, group, after->table | STAGE_GAP, key, end) : 0;
+    if (!is_before(key, end)) {
+        return 0;
+    }
+    return stage_row(txn, group, after->table | STAGE_GAP, key, end);
 }
 
-static int diff_end_table(struct txn *t, uint32_t group, const struct machine_arc *arc,
+static int diff_end_table(struct txn *txn, uint32_t group, const struct machine_arc *arc,
                           const struct machine_diff *diff) {
-    return diff->last.started ? stage_gap(t, group, arc, &diff->last, (struct slice){0}) : 0;
+    if (!diff->last.started) {
+        return 0;
+    }
+    return stage_gap(txn, group, arc, &diff->last, (struct slice){0});
 }
 
-static int diff_row(struct txn *t, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
+static int diff_row(struct txn *txn, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
                     enum txn_table table, struct slice key, struct slice value) {
     struct machine_cursor *last = &diff->last;
     struct slice old;
     if (!diff->has_rows[table]) {
-        TRY(diff_end_table(t, group, arc, diff));
+        TRY(diff_end_table(txn, group, arc, diff));
         *last = (struct machine_cursor){.table = table, .started = true};
         diff->has_rows[table] = true;
     }
     if (table != last->table || slice_compare(key, (struct slice){last->key, last->key_size}) <= 0) {
         return ERR_PROTOCOL;
     }
-    TRY(stage_gap(t, group, arc, last, key));
+    TRY(stage_gap(txn, group, arc, last, key));
     cursor_take(last, key);
-    int rc = txn_get(t, table, key, &old);
+    int rc = txn_get(txn, table, key, &old);
     if (rc == ERR_NOT_FOUND || (rc == 0 && !slice_equal(old, value))) {
-        return stage_row(t, group, table, key, value);
+        return stage_row(txn, group, table, key, value);
     }
     diff->equal_bytes += key.size + value.size;
     return rc;
 }
 
-int machine_diff_finish(struct txn *t, uint32_t group, const struct machine_arc *arc, const struct machine_diff *diff) {
+int machine_diff_finish(struct txn *txn, uint32_t group, const struct machine_arc *arc,
+                        const struct machine_diff *diff) {
     size_t count = 0;
     const enum txn_table *tables = machine_tables(arc, &count);
     for (size_t i = 0; i < count; i++) {
         const struct machine_cursor start = {.table = tables[i]};
         if (!diff->has_rows[tables[i]]) {
-            TRY(stage_gap(t, group, arc, &start, (struct slice){0}));
+            TRY(stage_gap(txn, group, arc, &start, (struct slice){0}));
         }
     }
-    return diff_end_table(t, group, arc, diff);
+    return diff_end_table(txn, group, arc, diff);
 }
 
 /* Stages every row if `diff` is NULL. */
-static int stage_rows(struct txn *t, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
-                      struct cbor_reader *r, struct chunk_ref *space) {
-    int rc = 0;
-    while (rc == 0 && r->offset < r->size) {
+static int stage_rows(struct txn *txn, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
+                      struct cbor_reader *reader, struct chunk_ref *space) {
+    while (reader->offset < reader->size) {
         struct slice key = {0}, value = {0};
-        cbor_expect_array(r, PIECE_ROW_FIELDS);
-        enum txn_table table = (enum txn_table)cbor_get_uint(r, TABLE_COUNT - 1);
-        key.bytes = cbor_get_bytes(r, TXN_KEY_MAX - STAGE_HEAD_SIZE, &key.size);
-        value.bytes = cbor_get_bytes(r, MACHINE_ROW_MAX, &value.size);
-        rc = r->error ? r->error : machine_row_check(arc, table, key, value, space);
-        if (rc == 0) {
-            rc = diff ? diff_row(t, group, arc, diff, table, key, value) : stage_row(t, group, table, key, value);
+        cbor_expect_array(reader, PIECE_ROW_FIELDS);
+        enum txn_table table = (enum txn_table)cbor_get_uint(reader, TABLE_COUNT - 1);
+        key.bytes = cbor_get_bytes(reader, TXN_KEY_MAX - STAGE_HEAD_SIZE, &key.size);
+        value.bytes = cbor_get_bytes(reader, MACHINE_ROW_MAX, &value.size);
+        TRY(reader->error);
+        TRY(machine_row_check(arc, table, key, value, space));
+        if (diff) {
+            TRY(diff_row(txn, group, arc, diff, table, key, value));
+        } else {
+            TRY(stage_row(txn, group, table, key, value));
         }
     }
-    return rc;
+    return 0;
 }
 
-int machine_diff_stage(struct txn *t, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
+int machine_diff_stage(struct txn *txn, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
                        const uint8_t *piece, size_t size) {
-    struct cbor_reader r;
+    struct cbor_reader reader;
     CHECK(piece || size == 0);
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
     if (!space) {
         return ERR_NOMEM;
     }
-    cbor_reader_init(&r, piece, size);
-    int rc = stage_rows(t, group, arc, diff, &r, space);
+    cbor_reader_init(&reader, piece, size);
+    int rc = stage_rows(txn, group, arc, diff, &reader, space);
     free(space);
     return rc;
 }
 
-int machine_stage(struct txn *t, uint32_t group, const struct machine_arc *arc, const uint8_t *piece, size_t size) {
-    return machine_diff_stage(t, group, arc, NULL, piece, size);
+int machine_stage(struct txn *txn, uint32_t group, const struct machine_arc *arc, const uint8_t *piece, size_t size) {
+    return machine_diff_stage(txn, group, arc, NULL, piece, size);
 }
 
 /* Deletes the first row of a gap. Returns ERR_NOT_FOUND if none is left. */
-static int shrink_gap(struct txn *t, const struct machine_arc *arc, enum txn_table table, struct slice first,
+static int shrink_gap(struct txn *txn, const struct machine_arc *arc, enum txn_table table, struct slice first,
                       struct slice end) {
     struct slice key;
-    TRY(txn_seek(t, table, first, &key, NULL));
+    TRY(txn_seek(txn, table, first, &key, NULL));
     if (!in_range(arc, key) || !is_before(key, end)) {
         return ERR_NOT_FOUND;
     }
-    int rc = txn_del(t, table, key);
-    return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc;
+    int rc = txn_del(txn, table, key);
+    if (rc == ERR_NOT_FOUND) {
+        return ERR_CORRUPT;
+    }
+    return rc;
 }
 
 /* Moves a staged row into the state. A gap stays staged until it is empty. Copies the value first, because a write may
  * move the page that holds it. */
-static int install_row(struct txn *t, const struct machine_arc *arc, const struct row_key *staged, struct slice value,
+static int install_row(struct txn *txn, const struct machine_arc *arc, const struct row_key *staged, struct slice value,
                        struct buf *copy) {
     const struct slice key = {staged->bytes + STAGE_HEAD_SIZE, staged->size - STAGE_HEAD_SIZE};
     enum txn_table table = (enum txn_table)(staged->bytes[STAGE_GROUP_SIZE] & ~STAGE_GAP);
@@ -337,14 +348,14 @@ static int install_row(struct txn *t, const struct machine_arc *arc, const struc
     TRY(copy->error);
     value.bytes = copy->bytes;
     if (staged->bytes[STAGE_GROUP_SIZE] & STAGE_GAP) {
-        int rc = shrink_gap(t, arc, table, key, value);
+        int rc = shrink_gap(txn, arc, table, key, value);
         if (rc != ERR_NOT_FOUND) {
             return rc;
         }
     } else {
-        TRY(txn_put(t, table, key, value));
+        TRY(txn_put(txn, table, key, value));
     }
-    return txn_del(t, TABLE_STAGE, row_key_slice(staged));
+    return txn_del(txn, TABLE_STAGE, row_key_slice(staged));
 }
 
 /* Returns whether a staged row belongs to this arc. It was checked on arrival, but has been on disk since. */
@@ -363,34 +374,40 @@ static bool staged_for(const struct machine_arc *arc, struct slice key) {
     return false;
 }
 
-static int move_some(struct txn *t, uint32_t group, const struct machine_arc *arc, size_t *budget) {
+/* Returns ERR_NOT_FOUND once the group has no staged row left. */
+static int move_rows(struct txn *txn, uint32_t group, const struct machine_arc *arc, struct buf *copy, size_t *budget) {
     struct row_key at, all;
-    struct slice key, value;
-    struct buf copy;
-    int rc = 0;
     stage_group(group, &all);
-    buf_init(&copy, MACHINE_ROW_MAX);
-    while (rc == 0 && *budget > 0) {
-        rc = txn_seek(t, TABLE_STAGE, row_key_slice(&all), &key, &value);
-        if ((rc == 0 || rc == ERR_DAMAGED) && !slice_starts(key, row_key_slice(&all))) {
-            rc = ERR_NOT_FOUND;
-        } else if (rc == 0 && !staged_for(arc, key)) {
-            rc = ERR_CORRUPT;
-        } else if (rc == 0) {
-            const size_t cost = ROW_COST + value.size;
-            *budget -= cost < *budget ? cost : *budget;
-            memcpy(at.bytes, key.bytes, key.size);
-            at.size = key.size;
-            rc = install_row(t, arc, &at, value, &copy);
+    while (*budget > 0) {
+        struct slice key, value;
+        const int rc = txn_seek(txn, TABLE_STAGE, row_key_slice(&all), &key, &value);
+        if (seek_has_row(rc) && !slice_starts(key, row_key_slice(&all))) {
+            return ERR_NOT_FOUND;
         }
+        if (rc != 0) {
+            return rc;
+        }
+        if (!staged_for(arc, key)) {
+            return ERR_CORRUPT;
+        }
+        *budget -= MIN(*budget, ROW_COST + value.size);
+        row_key_set(&at, key);
+        TRY(install_row(txn, arc, &at, value, copy));
     }
+    return 0;
+}
+
+static int move_some(struct txn *txn, uint32_t group, const struct machine_arc *arc, size_t *budget) {
+    struct buf copy;
+    buf_init(&copy, MACHINE_ROW_MAX);
+    const int rc = move_rows(txn, group, arc, &copy, budget);
     buf_release(&copy);
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return ignore_not_found(rc);
 }
 
 /* ---- jobs ---- */
 
-int machine_job_step(struct txn *t, uint32_t group, const struct machine_arc *arc, size_t budget,
+int machine_job_step(struct txn *txn, uint32_t group, const struct machine_arc *arc, size_t budget,
                      enum machine_job *job) {
     static const enum machine_job next[] = {[MACHINE_DISCARD] = MACHINE_DONE,
                                             [MACHINE_WIPE] = MACHINE_DISCARD,
@@ -399,27 +416,31 @@ int machine_job_step(struct txn *t, uint32_t group, const struct machine_arc *ar
     struct row_key key;
     CHECK(budget > 0);
     stage_group(group, &key);
-    int rc = txn_del(t, TABLE_STAGE, row_key_slice(&key));
-    rc = rc == ERR_NOT_FOUND ? 0 : rc;
-    while (rc == 0 && budget > 0 && *job != MACHINE_DONE) {
+    TRY(ignore_not_found(txn_del(txn, TABLE_STAGE, row_key_slice(&key))));
+    while (budget > 0 && *job != MACHINE_DONE) {
         if (*job == MACHINE_DISCARD) {
-            rc = discard_some(t, group, &budget);
+            TRY(discard_some(txn, group, &budget));
         } else if (*job == MACHINE_MOVE) {
-            rc = move_some(t, group, arc, &budget);
+            TRY(move_some(txn, group, arc, &budget));
         } else {
-            rc = wipe_some(t, arc, &budget);
+            TRY(wipe_some(txn, arc, &budget));
         }
-        *job = rc == 0 && budget > 0 ? next[*job] : *job;
+        if (budget > 0) {
+            *job = next[*job];
+        }
+    }
+    if (*job == MACHINE_DONE) {
+        return 0;
     }
     const uint8_t stored = (uint8_t)*job;
-    return rc || *job == MACHINE_DONE ? rc : txn_put(t, TABLE_STAGE, row_key_slice(&key), (struct slice){&stored, 1});
+    return txn_put(txn, TABLE_STAGE, row_key_slice(&key), (struct slice){&stored, 1});
 }
 
-int machine_job_get(struct txn *t, uint32_t group, enum machine_job *ret_job) {
+int machine_job_get(struct txn *txn, uint32_t group, enum machine_job *ret_job) {
     struct row_key key;
     struct slice found, value;
     stage_group(group, &key);
-    int rc = txn_seek(t, TABLE_STAGE, row_key_slice(&key), &found, &value);
+    int rc = txn_seek(txn, TABLE_STAGE, row_key_slice(&key), &found, &value);
     if (rc != 0 && rc != ERR_DAMAGED && rc != ERR_NOT_FOUND) {
         return rc;
     }
@@ -434,7 +455,7 @@ int machine_job_get(struct txn *t, uint32_t group, enum machine_job *ret_job) {
     return 0;
 }
 
-int machine_install(struct txn *t, uint32_t group, const struct machine_arc *arc) {
+int machine_install(struct txn *txn, uint32_t group, const struct machine_arc *arc) {
     enum machine_job job = MACHINE_REPLACE;
-    return machine_job_step(t, group, arc, SIZE_MAX, &job);
+    return machine_job_step(txn, group, arc, SIZE_MAX, &job);
 }

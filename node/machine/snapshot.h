@@ -14,9 +14,10 @@ struct machine_diff {
 
 /* Like machine_stage. Also returns ERR_PROTOCOL for rows out of order, and ERR_DAMAGED or ERR_CORRUPT for a corrupt
  * local row. */
-int machine_diff_stage(struct txn *t, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
+int machine_diff_stage(struct txn *txn, uint32_t group, const struct machine_arc *arc, struct machine_diff *diff,
                        const uint8_t *piece, size_t size);
 /* Completes the stage after the last piece. */
-int machine_diff_finish(struct txn *t, uint32_t group, const struct machine_arc *arc, const struct machine_diff *diff);
+int machine_diff_finish(struct txn *txn, uint32_t group, const struct machine_arc *arc,
+                        const struct machine_diff *diff);
 
 #endif

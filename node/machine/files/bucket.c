@@ -10,146 +10,150 @@
 #include "node/machine/fs/layout_internal.h"
 
 void machine_count_subtract(uint64_t *count, uint64_t by) {
-    *count -= by < *count ? by : *count;
+    *count = saturating_sub(*count, by);
 }
 
-static void count_row(struct bucket_count *c, enum txn_table table, struct slice key, uint64_t size) {
+static void count_row(struct bucket_count *count, enum txn_table table, struct slice key, uint64_t size) {
     if (row_key_region(key) == REGION_PARTS) {
-        c->bytes += get_u32(key.bytes + key.size - PART_NUMBER_SIZE) == UPLOAD_STATE_PART ? 0 : size;
+        if (get_u32(key.bytes + key.size - PART_NUMBER_SIZE) != UPLOAD_STATE_PART) {
+            count->bytes += size;
+        }
         return;
     }
     if (table == TABLE_NAMES) {
-        c->names++;
-        c->bytes += size;
+        count->names++;
+        count->bytes += size;
         return;
     }
-    c->old_versions++;
-    c->old_bytes += size;
+    count->old_versions++;
+    count->old_bytes += size;
     if (old_version_key_is_retained(key)) {
-        c->retained++;
-        c->retained_bytes += size;
+        count->retained++;
+        count->retained_bytes += size;
     }
 }
 
-static int count_rows(struct apply_context *a, enum txn_table table, const struct row_key *partition,
-                      struct bucket_count *c) {
+static int count_rows(struct apply_context *context, enum txn_table table, const struct row_key *partition,
+                      struct bucket_count *count) {
     struct slice key, value;
-    int rc = txn_seek(a->t, table, row_key_slice(partition), &key, &value);
-    while ((rc == 0 || rc == ERR_DAMAGED) && slice_starts(key, row_key_slice(partition))) {
+    int rc = txn_seek(context->txn, table, row_key_slice(partition), &key, &value);
+    while (seek_has_row(rc) && slice_starts(key, row_key_slice(partition))) {
         struct name_head head = {0};
         if (rc == 0 && name_head_decode(value, &head) != 0) {
             rc = ERR_CORRUPT;
         }
-        if (rc != 0 && !apply_tolerates_corruption(a, rc)) {
-            return rc;
-        }
-        count_row(c, table, key, head.size);
-        txn_forget(a->t);
-        rc = txn_next(a->t, table, key, &key, &value);
+        TRY(apply_ignore_corruption(context, rc));
+        count_row(count, table, key, head.size);
+        txn_forget(context->txn);
+        rc = txn_next(context->txn, table, key, &key, &value);
     }
-    return rc == ERR_DAMAGED || rc == ERR_NOT_FOUND ? 0 : rc;
+    return scan_end(rc);
 }
 
-static int recount(struct apply_context *a, struct bucket_partition *s) {
-    struct bucket_count *c = &s->value.count;
-    *c = (struct bucket_count){0};
-    struct row_key parts = s->key;
+static int recount(struct apply_context *context, struct bucket_partition *partition) {
+    struct bucket_count *count = &partition->value.count;
+    *count = (struct bucket_count){0};
+    struct row_key parts = partition->key;
     parts.bytes[sizeof(uint64_t)] |= REGION_PARTS;
-    int rc = count_rows(a, TABLE_NAMES, &s->key, c);
-    rc = rc ? rc : count_rows(a, TABLE_NAMES, &parts, c);
-    return rc == 0 ? count_rows(a, TABLE_OLD_VERSIONS, &s->key, c) : rc;
+    TRY(count_rows(context, TABLE_NAMES, &partition->key, count));
+    TRY(count_rows(context, TABLE_NAMES, &parts, count));
+    return count_rows(context, TABLE_OLD_VERSIONS, &partition->key, count);
 }
 
-int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned partition,
+int machine_partition_get(struct apply_context *context, const char *bucket, size_t size, unsigned partition,
                           struct bucket_partition *out) {
-    struct slice value;
+    CHECK(partition < NAME_PARTITIONS);
     *out = (struct bucket_partition){0};
     row_key_bucket(bucket, size, partition, &out->key);
-    int rc = apply_get_row(a, TABLE_BUCKETS, &out->key, &value);
-    if (rc == 0 && bucket_value_decode(value, &out->value) != 0) {
-        rc = ERR_CORRUPT;
-    }
-    if (rc == ERR_NOT_FOUND || apply_tolerates_corruption(a, rc)) {
+    const int rc = bucket_value_get(context->txn, row_key_slice(&out->key), &out->value);
+    if (rc != 0) {
         out->value = (struct bucket_value){.partition = partition, .settings = BUCKET_SETTINGS_DEFAULT};
-        out->value.settings = rc == ERR_NOT_FOUND ? out->value.settings : undo_settings_if_corrupt;
-        rc = recount(a, out);
+        if (rc != ERR_NOT_FOUND) {
+            TRY(apply_ignore_corruption(context, rc));
+            out->value.settings = undo_settings_if_corrupt;
+        }
+        TRY(recount(context, out));
     }
-    if (rc != 0) {
-        return rc;
-    }
-    return machine_layout_get(a->t, &out->key, &out->value.kind);
+    return machine_layout_get(context->txn, &out->key, &out->value.kind);
 }
 
-int machine_partition_of(struct apply_context *a, const struct name *n, struct bucket_partition *out) {
-    TRY(machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), out));
-    return feed_open(a, n, out);
+int machine_partition_of(struct apply_context *context, const struct name *name, struct bucket_partition *out) {
+    TRY(machine_partition_get(context, name->bucket, name->bucket_size, name_partition(name), out));
+    return feed_open(context, name, out);
 }
 
-int machine_partition_put(struct apply_context *a, struct bucket_partition *s) {
-    const struct bucket_value *v = &s->value;
-    int rc = s->unsure ? recount(a, s) : 0;
-    if (rc != 0) {
-        return rc;
+int machine_partition_put(struct apply_context *context, struct bucket_partition *partition) {
+    const struct bucket_value *bucket = &partition->value;
+    if (partition->unsure) {
+        TRY(recount(context, partition));
     }
-    if (v->settings.changed_ms == 0 && v->storage.changed_ms == 0 && v->record.created_ms == 0 && v->count.names == 0 &&
-        v->count.bytes == 0 && v->count.old_versions == 0) {
-        return apply_del_row(a, TABLE_BUCKETS, &s->key);
+    const bool is_configured =
+        bucket->settings.changed_ms != 0 || bucket->storage.changed_ms != 0 || bucket->record.created_ms != 0;
+    const bool is_empty = bucket->count.names == 0 && bucket->count.bytes == 0 && bucket->count.old_versions == 0;
+    if (is_empty && !is_configured) {
+        return apply_del_row(context, TABLE_BUCKETS, &partition->key);
     }
-    bucket_value_encode(v, &a->row);
-    return apply_put_row(a, TABLE_BUCKETS, &s->key);
+    bucket_value_encode(bucket, &context->row);
+    return apply_put_row(context, TABLE_BUCKETS, &partition->key);
 }
 
 /* A change that is older than the stored one has no effect. It succeeds if both are equal, because a client's retry
  * through a node with a slower clock is older than its first attempt. */
 static int status_of_older(bool is_equal) {
-    return is_equal ? 0 : ERR_STALE;
+    if (!is_equal) {
+        return ERR_STALE;
+    }
+    return 0;
 }
 
-static int bucket_set(struct apply_context *a, const struct command *c, struct command_result *r) {
-    const struct name *n = &c->u.bucket.bucket;
-    const struct bucket_settings *to = &c->u.bucket.settings;
-    struct bucket_partition s;
-    CHECK(c->kind == COMMAND_BUCKET_SET);
-    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.partition, &s);
-    if (rc != 0) {
-        return rc;
-    }
+static int bucket_set(struct apply_context *context, const struct command *command, struct command_result *result) {
+    const struct name *name = &command->u.bucket.bucket;
+    const struct bucket_settings *to = &command->u.bucket.settings;
+    struct bucket_partition partition;
+    CHECK(command->kind == COMMAND_BUCKET_SET);
+    TRY(machine_partition_get(context, name->bucket, name->bucket_size, command->u.bucket.partition, &partition));
     bool forgets = to->changed_ms == 0;
-    const struct bucket_settings *has = &s.value.settings;
+    const struct bucket_settings *has = &partition.value.settings;
     if (!forgets && to->changed_ms < has->changed_ms) {
-        r->status = status_of_older(to->versions == has->versions && to->lasts_ms == has->lasts_ms &&
-                                    to->names_max == has->names_max && to->bytes_max == has->bytes_max);
+        result->status = status_of_older(to->versions == has->versions && to->lasts_ms == has->lasts_ms &&
+                                         to->names_max == has->names_max && to->bytes_max == has->bytes_max);
         return 0;
     }
-    s.value.settings = forgets ? BUCKET_SETTINGS_DEFAULT : *to;
-    s.value.storage = forgets ? (struct storage_policy){0} : s.value.storage;
-    return machine_partition_put(a, &s);
+    if (forgets) {
+        partition.value.settings = BUCKET_SETTINGS_DEFAULT;
+        partition.value.storage = (struct storage_policy){0};
+    } else {
+        partition.value.settings = *to;
+    }
+    return machine_partition_put(context, &partition);
 }
 
-static int bucket_storage(struct apply_context *a, const struct command *c, struct command_result *r) {
-    const struct name *n = &c->u.bucket.bucket;
-    struct bucket_partition s;
-    CHECK(c->kind == COMMAND_BUCKET_STORAGE);
-    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.partition, &s);
-    if (rc != 0) {
-        return rc;
-    }
-    const struct storage_policy *to = &c->u.bucket.storage, *has = &s.value.storage;
+static int bucket_storage(struct apply_context *context, const struct command *command, struct command_result *result) {
+    const struct name *name = &command->u.bucket.bucket;
+    struct bucket_partition partition;
+    CHECK(command->kind == COMMAND_BUCKET_STORAGE);
+    TRY(machine_partition_get(context, name->bucket, name->bucket_size, command->u.bucket.partition, &partition));
+    const struct storage_policy *to = &command->u.bucket.storage, *has = &partition.value.storage;
     if (to->changed_ms < has->changed_ms) {
-        r->status = status_of_older(to->storage_class == has->storage_class && to->after_ms == has->after_ms &&
-                                    to->compression == has->compression);
+        result->status = status_of_older(to->storage_class == has->storage_class && to->after_ms == has->after_ms &&
+                                         to->compression == has->compression);
         return 0;
     }
-    s.value.storage = *to;
-    return machine_partition_put(a, &s);
+    partition.value.storage = *to;
+    return machine_partition_put(context, &partition);
 }
 
 /* ---- the record ---- */
 
 static int apply_modes(const struct bucket_record *to, struct bucket_record *record) {
-    record->versioning = to->versioning != VERSIONING_OFF ? to->versioning : record->versioning;
+    if (to->versioning != VERSIONING_OFF) {
+        record->versioning = to->versioning;
+    }
     if (record->versioning != VERSIONING_ENABLED && (record->object_lock || to->object_lock)) {
-        return record->object_lock ? ERR_LOCKED : ERR_PRECONDITION;
+        if (record->object_lock) {
+            return ERR_LOCKED;
+        }
+        return ERR_PRECONDITION;
     }
     if (to->object_lock) {
         record->object_lock = true;
@@ -162,76 +166,82 @@ static int apply_modes(const struct bucket_record *to, struct bucket_record *rec
 
 /* Returns the command's status. A partition may have lost its copy of the record to corruption or in a rescue, so a
  * deletion accepts a missing one. */
-static int change_record(const struct bucket_change *change, struct bucket_value *v) {
-    struct bucket_record *record = &v->record;
-    bool exists = record->created_ms != 0, empty = v->count.names == 0 && v->count.retained == 0;
+static int change_record(const struct bucket_change *change, struct bucket_value *bucket) {
+    struct bucket_record *record = &bucket->record;
+    bool exists = record->created_ms != 0, empty = bucket->count.names == 0 && bucket->count.retained == 0;
     if (change->action == BUCKET_CREATE && (exists || !(empty || change->adopt))) {
         return ERR_EXISTS;
     }
     if (change->action == BUCKET_CREATE && bucket_key_id_is_set(change->kind.key_id) &&
-        (!empty || v->count.old_versions > 0)) {
+        (!empty || bucket->count.old_versions > 0)) {
         return ERR_EXISTS; /* plain files would remain */
     }
-    if (exists ? change->if_created_ms != 0 && change->if_created_ms != record->created_ms
-               : change->action == BUCKET_UPDATE && !change->adopt) {
+    if (exists && change->if_created_ms != 0 && change->if_created_ms != record->created_ms) {
+        return ERR_NO_BUCKET;
+    }
+    if (!exists && change->action == BUCKET_UPDATE && !change->adopt) {
         return ERR_NO_BUCKET;
     }
     if (change->action == BUCKET_DELETE) {
         *record = (struct bucket_record){0};
-        v->kind = (struct bucket_kind){0};
-        return empty ? 0 : ERR_IN_USE;
+        bucket->kind = (struct bucket_kind){0};
+        if (!empty) {
+            return ERR_IN_USE;
+        }
+        return 0;
     }
     if (!exists) {
         record->created_ms = change->record.created_ms;
         memcpy(record->owner, change->record.owner, sizeof(record->owner));
-        memcpy(v->kind.key_id, change->kind.key_id, sizeof(v->kind.key_id));
+        memcpy(bucket->kind.key_id, change->kind.key_id, sizeof(bucket->kind.key_id));
     }
     if (!exists || change->sets_sse) {
-        v->kind.sse = change->kind.sse;
+        bucket->kind.sse = change->kind.sse;
     }
     TRY(apply_modes(&change->record, record));
     if (change->kind.layout == LAYOUT_FS) {
-        if (v->kind.layout != LAYOUT_FS && !empty) {
+        if (bucket->kind.layout != LAYOUT_FS && !empty) {
             return ERR_EXISTS; /* the tree would hide the files */
         }
-        v->kind.layout = LAYOUT_FS;
+        bucket->kind.layout = LAYOUT_FS;
     }
     if (record->versioning != VERSIONING_OFF) {
-        TRY(bucket_kind_refusal(&v->kind, BUCKET_OP_VERSIONING));
+        TRY(bucket_kind_refusal(&bucket->kind, BUCKET_OP_VERSIONING));
     }
-    return bucket_kind_refusal(&v->kind, BUCKET_OP_EXIST);
+    return bucket_kind_refusal(&bucket->kind, BUCKET_OP_EXIST);
 }
 
 /* The claim keeps the partition unchanged between the two phases, so a prepared change cannot be refused later. */
-static int bucket_change(struct apply_context *a, const struct command *c, struct command_result *r) {
-    const struct name *n = &c->u.bucket.bucket;
-    struct bucket_partition s;
-    CHECK(c->kind == COMMAND_BUCKET_CHANGE);
-    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.partition, &s);
-    if (rc != 0) {
-        return rc;
+static int bucket_change(struct apply_context *context, const struct command *command, struct command_result *result) {
+    const struct name *name = &command->u.bucket.bucket;
+    struct bucket_partition partition;
+    CHECK(command->kind == COMMAND_BUCKET_CHANGE);
+    TRY(machine_partition_get(context, name->bucket, name->bucket_size, command->u.bucket.partition, &partition));
+    result->modified_ms = partition.value.record.created_ms;
+    result->status = change_record(&command->u.bucket.change, &partition.value);
+    if (result->status == 0) {
+        TRY(fs_layout_check(context, command, &partition, result));
     }
-    r->modified_ms = s.value.record.created_ms;
-    r->status = change_record(&c->u.bucket.change, &s.value);
-    rc = r->status ? 0 : fs_layout_check(a, c, &s, r);
-    if (rc != 0 || r->status != 0 || a->prepares) {
-        return rc;
+    if (result->status != 0 || context->phase == APPLY_PREPARE) {
+        return 0;
     }
-    rc = fs_layout_apply(a, c, &s);
-    return rc ? rc : machine_partition_put(a, &s);
+    TRY(fs_layout_apply(context, command, &partition));
+    return machine_partition_put(context, &partition);
 }
 
-bool bucket_within_quota(const struct bucket_settings *s, const struct bucket_count *held, bool one_more,
+bool bucket_within_quota(const struct bucket_settings *settings, const struct bucket_count *held, bool one_more,
                          uint64_t bytes) {
-    bool names = !one_more || s->names_max == 0 || held->names < s->names_max;
-    return names &&
-           (bytes == 0 || s->bytes_max == 0 || (held->bytes < s->bytes_max && bytes <= s->bytes_max - held->bytes));
+    if (one_more && settings->names_max != 0 && held->names >= settings->names_max) {
+        return false;
+    }
+    return settings->bytes_max == 0 || bytes <= saturating_sub(settings->bytes_max, held->bytes);
 }
 
 /* ---- queries ---- */
 
 static int add_bucket(struct page *page, struct slice key, struct slice value) {
-    size_t size = key.size > sizeof(uint64_t) ? key.bytes[sizeof(uint64_t)] : 0;
+    CHECK(key.size > sizeof(uint64_t));
+    const size_t size = key.bytes[sizeof(uint64_t)];
     if (size == 0 || key.size != sizeof(uint64_t) + 1 + size) {
         return ERR_CORRUPT;
     }
@@ -239,46 +249,53 @@ static int add_bucket(struct page *page, struct slice key, struct slice value) {
     return 0;
 }
 
-int machine_bucket(struct txn *t, const struct query *q, struct page *page) {
+int machine_bucket(struct txn *txn, const struct query *query, struct page *page) {
     struct row_key key;
     struct slice value;
-    row_key_bucket(q->name.bucket, q->name.bucket_size, q->partition, &key);
+    row_key_bucket(query->name.bucket, query->name.bucket_size, query->partition, &key);
     struct bucket_kind kind;
-    TRY(machine_layout_get(t, &key, &kind));
-    const int rc = txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
-    if (rc == 0 && kind.layout == LAYOUT_FS && page_has_space(page)) {
-        page_put_fs_bucket(page, (struct slice){(const uint8_t *)q->name.bucket, q->name.bucket_size}, value);
+    TRY(machine_layout_get(txn, &key, &kind));
+    TRY(txn_get(txn, TABLE_BUCKETS, row_key_slice(&key), &value));
+    if (!page_has_space(page)) {
         return 0;
     }
-    return rc == 0 && page_has_space(page) ? add_bucket(page, row_key_slice(&key), value) : rc;
+    if (kind.layout == LAYOUT_FS) {
+        page_put_fs_bucket(page, (struct slice){(const uint8_t *)query->name.bucket, query->name.bucket_size}, value);
+        return 0;
+    }
+    return add_bucket(page, row_key_slice(&key), value);
 }
 
 /* Moves past the rows of feeds, if the last read has found one. `rc` is the result of that read. */
-static int skip_feeds(struct txn *t, const struct machine_arc *arc, int rc, struct slice *key, struct slice *value) {
+static int skip_feeds(struct txn *txn, const struct machine_arc *arc, int rc, struct slice *key, struct slice *value) {
     struct row_key behind;
-    if ((rc != 0 && rc != ERR_DAMAGED) || !feed_is_key(*key) || get_u64(key->bytes) != arc->first) {
+    if (!seek_has_row(rc) || !feed_is_key(*key) || get_u64(key->bytes) != arc->first) {
         return rc;
     }
     feed_key_behind(arc, &behind);
-    return txn_seek(t, TABLE_BUCKETS, row_key_slice(&behind), key, value);
+    return txn_seek(txn, TABLE_BUCKETS, row_key_slice(&behind), key, value);
 }
 
-int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
+int machine_buckets(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page) {
     struct row_key at, last;
     struct slice key, value;
-    machine_range(arc, &at, &last);
-    if (!q->from_start) {
-        row_key_bucket(q->name.bucket, q->name.bucket_size, q->partition, &at);
+    int rc;
+    if (query->from_start) {
+        machine_range(arc, &at, &last);
+        rc = txn_seek(txn, TABLE_BUCKETS, row_key_slice(&at), &key, &value);
+    } else {
+        row_key_bucket(query->name.bucket, query->name.bucket_size, query->partition, &at);
+        rc = txn_next(txn, TABLE_BUCKETS, row_key_slice(&at), &key, &value);
     }
-    int rc = q->from_start ? txn_seek(t, TABLE_BUCKETS, row_key_slice(&at), &key, &value)
-                           : txn_next(t, TABLE_BUCKETS, row_key_slice(&at), &key, &value);
-    rc = skip_feeds(t, arc, rc, &key, &value);
-    while (rc == 0 && key.size > sizeof(uint64_t) && machine_arc_holds(arc, get_u64(key.bytes)) &&
-           page_has_space(page)) {
-        rc = add_bucket(page, key, value);
-        rc = rc ? rc : skip_feeds(t, arc, txn_next(t, TABLE_BUCKETS, key, &key, &value), &key, &value);
+    for (;;) {
+        TRY(skip_feeds(txn, arc, rc, &key, &value));
+        const bool is_in_arc = key.size > sizeof(uint64_t) && machine_arc_holds(arc, get_u64(key.bytes));
+        if (!is_in_arc || !page_has_space(page)) {
+            return 0;
+        }
+        TRY(add_bucket(page, key, value));
+        rc = txn_next(txn, TABLE_BUCKETS, key, &key, &value);
     }
-    return rc;
 }
 
 /* ---- encodings and command rows ---- */
@@ -293,29 +310,35 @@ static const struct field change_fields[] = {F_OWN(struct command, u.bucket.buck
                                              F_RANGE(struct command, u.bucket.partition, 0, NAME_PARTITIONS - 1),
                                              F_STRUCT(struct command, u.bucket.change, bucket_change_schema)};
 
-static bool storage_valid(const struct command *c) {
-    return c->u.bucket.storage.changed_ms != 0;
+static bool storage_valid(const struct command *command) {
+    return command->u.bucket.storage.changed_ms != 0;
 }
 
-static bool change_valid(const struct command *c) {
-    const struct bucket_change *change = &c->u.bucket.change;
-    return change->record.created_ms != 0 && bucket_record_valid(&change->record) &&
-           (change->kind.layout == LAYOUT_FLAT || change->action == BUCKET_CREATE) &&
-           (!bucket_key_id_is_set(change->kind.key_id) ||
-            ((change->action == BUCKET_CREATE || change->adopt) && change->kind.layout == LAYOUT_FLAT));
+static bool change_valid(const struct command *command) {
+    const struct bucket_change *change = &command->u.bucket.change;
+    const bool creates = change->action == BUCKET_CREATE;
+    const bool is_flat = change->kind.layout == LAYOUT_FLAT;
+    if (change->record.created_ms == 0 || !bucket_record_valid(&change->record)) {
+        return false;
+    }
+    if (bucket_key_id_is_set(change->kind.key_id)) {
+        return is_flat && (creates || change->adopt);
+    }
+    return is_flat || creates;
 }
 
-static void claim_change(const struct command *c, struct claims *out) {
-    claims_bucket(&c->u.bucket.bucket, c->u.bucket.partition, true, out);
+static void claim_change(const struct command *command, struct claims *out) {
+    claims_bucket(&command->u.bucket.bucket, command->u.bucket.partition, true, out);
 }
 
-static bool change_adds_bytes(const struct command *c) {
-    return c->u.bucket.change.action == BUCKET_CREATE;
+static bool change_adds_bytes(const struct command *command) {
+    return command->u.bucket.change.action == BUCKET_CREATE;
 }
 
-static bool set_belongs(const struct machine_arc *arc, const struct command *c) {
-    const struct name *n = &c->u.bucket.bucket;
-    return machine_arc_holds(arc, name_partition_position(n->bucket, n->bucket_size, c->u.bucket.partition));
+static bool set_belongs(const struct machine_arc *arc, const struct command *command) {
+    const struct name *name = &command->u.bucket.bucket;
+    return machine_arc_holds(arc,
+                             name_partition_position(name->bucket, name->bucket_size, command->u.bucket.partition));
 }
 
 const struct command_row command_bucket_set = {COMMAND_FIELDS(set_fields), .belongs = set_belongs, .apply = bucket_set};

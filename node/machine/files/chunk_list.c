@@ -32,16 +32,16 @@ void chunk_list_encode(const struct chunk_ref *chunks, uint32_t count, struct bu
 
 int chunk_list_decode(const struct chunk_ref *ref, const uint8_t *stored, size_t stored_size, struct chunk_ref *space,
                       uint32_t *ret_count) {
-    struct cbor_reader r;
+    struct cbor_reader reader;
     uint32_t flags = 0;
     uint64_t size = 0;
     if (chunk_header_decode(stored, stored_size, &flags, &size) || flags != CHUNK_IS_LIST ||
         size != stored_size - CHUNK_HEADER_SIZE) {
         return ERR_CORRUPT;
     }
-    cbor_reader_init(&r, stored + CHUNK_HEADER_SIZE, stored_size - CHUNK_HEADER_SIZE);
-    uint32_t count = fields_get_chunks(&r, ref->size, space);
-    if (cbor_finish(&r) || count == 0) {
+    cbor_reader_init(&reader, stored + CHUNK_HEADER_SIZE, stored_size - CHUNK_HEADER_SIZE);
+    uint32_t count = fields_get_chunks(&reader, ref->size, space);
+    if (cbor_finish(&reader) || count == 0) {
         return ERR_CORRUPT;
     }
     *ret_count = count;

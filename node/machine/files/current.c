@@ -3,31 +3,28 @@
 #include "crypto/errors.h"
 #include "node/machine/files/current_internal.h"
 
-int current_get(struct apply_context *a, const struct name *n, struct row_key *ret_key, struct current *out) {
+int current_get(struct apply_context *context, const struct name *name, struct row_key *ret_key, struct current *out) {
     *out = (struct current){0};
-    row_key_name(n, ret_key);
-    int rc = apply_get_row(a, TABLE_NAMES, ret_key, &out->row);
+    row_key_name(name, ret_key);
+    const int rc = name_head_get(context->txn, TABLE_NAMES, row_key_slice(ret_key), &out->row, &out->head);
     if (rc == ERR_NOT_FOUND) {
         return 0;
     }
-    if (rc == 0 && name_head_decode(out->row, &out->head) != 0) {
-        rc = ERR_CORRUPT;
-    }
-    out->corrupt = apply_tolerates_corruption(a, rc);
-    rc = out->corrupt ? 0 : rc;
-    out->exists = rc == 0;
-    return rc;
+    TRY(apply_ignore_corruption(context, rc));
+    out->exists = true;
+    out->corrupt = rc != 0;
+    return 0;
 }
 
-void current_report(const struct current *now, struct command_result *r) {
+void current_report(const struct current *now, struct command_result *result) {
     if (now->exists && !now->corrupt) {
-        r->version = now->head.version;
-        r->modified_ms = now->head.modified_ms;
+        result->version = now->head.version;
+        result->modified_ms = now->head.modified_ms;
     }
 }
 
-bool current_is(const struct current *now, const struct version *v) {
-    return now->exists && !now->corrupt && version_equal(&now->head.version, v);
+bool current_is(const struct current *now, const struct version *version) {
+    return now->exists && !now->corrupt && version_equal(&now->head.version, version);
 }
 
 /* A corrupt row can only be replaced or removed without a condition. */
@@ -38,81 +35,110 @@ int current_refusal(const struct current *now, enum name_condition condition, co
     if (now->corrupt) {
         return ERR_DAMAGED;
     }
-    bool holds = condition == CONDITION_ABSENT ? !now->exists : current_is(now, match);
-    return holds ? 0 : ERR_PRECONDITION;
+    if (condition == CONDITION_ABSENT && now->exists) {
+        return ERR_PRECONDITION;
+    }
+    if (condition != CONDITION_ABSENT && !current_is(now, match)) {
+        return ERR_PRECONDITION;
+    }
+    return 0;
 }
 
 /* The row's own flags count too, so a locked version stays protected in a partition that has lost its bucket record. */
-bool current_is_retained(const struct current *now, const struct bucket_partition *s) {
+bool current_is_retained(const struct current *now, const struct bucket_partition *partition) {
     const struct system_part *system = &now->head.attributes.system;
-    return s->value.record.versioning == VERSIONING_ENABLED || (system->flags & SYSTEM_VERSIONED) ||
+    return partition->value.record.versioning == VERSIONING_ENABLED || (system->flags & SYSTEM_VERSIONED) ||
            object_lock_is_set(&system->lock);
 }
 
 /* ---- ending a version ---- */
 
 /* Returns whether there is a row to keep. The chunks of a corrupt row are unknown, so they stay. */
-static bool uncount(const struct current *now, struct bucket_partition *s) {
+static bool uncount(const struct current *now, struct bucket_partition *partition) {
+    CHECK(now->exists || !now->corrupt);
     if (now->exists) {
-        machine_count_subtract(&s->value.count.names, 1);
-        machine_count_subtract(&s->value.count.bytes, now->head.size);
-        s->unsure = s->unsure || now->corrupt;
+        machine_count_subtract(&partition->value.count.names, 1);
+        machine_count_subtract(&partition->value.count.bytes, now->head.size);
+        partition->unsure = partition->unsure || now->corrupt;
     }
     return now->exists && !now->corrupt;
 }
 
-int current_retain(struct apply_context *a, const struct name *n, const struct current *now,
-                   struct bucket_partition *s) {
-    return uncount(now, s) ? retained_add(a, n, &now->head, s) : 0;
-}
-
-int current_discard(struct apply_context *a, const struct name *n, const struct current *now,
-                    struct bucket_partition *s) {
-    return uncount(now, s) && !now->head.is_inline ? machine_outbox_add(a, n, &now->head.version, now->head.chunks) : 0;
-}
-
-int current_retire(struct apply_context *a, const struct name *n, const struct current *now,
-                   struct bucket_partition *s) {
-    if (current_is_retained(now, s)) {
-        return current_retain(a, n, now, s);
+int current_retain(struct apply_context *context, const struct name *name, const struct current *now,
+                   struct bucket_partition *partition) {
+    if (!uncount(now, partition)) {
+        return 0;
     }
-    return uncount(now, s) ? machine_old_versions_add(a, n, now->row, &now->head, s) : 0;
+    return retained_add(context, name, &now->head, partition);
 }
 
-int current_drop(struct apply_context *a, const struct name *n, const struct current *now, bool all,
-                 struct bucket_partition *s) {
-    int rc = all ? machine_old_versions_check(a, n, s) : 0;
-    if (rc == 0) {
-        rc = current_is_retained(now, s) ? current_retain(a, n, now, s) : current_discard(a, n, now, s);
+int current_discard(struct apply_context *context, const struct name *name, const struct current *now,
+                    struct bucket_partition *partition) {
+    const bool has_row = uncount(now, partition);
+    if (!has_row || now->head.is_inline) {
+        return 0;
     }
-    return rc == 0 && all ? machine_old_versions_clear(a, n, s) : rc;
+    return machine_outbox_add(context, name, &now->head.version, now->head.chunks);
+}
+
+int current_retire(struct apply_context *context, const struct name *name, const struct current *now,
+                   struct bucket_partition *partition) {
+    if (current_is_retained(now, partition)) {
+        return current_retain(context, name, now, partition);
+    }
+    if (!uncount(now, partition)) {
+        return 0;
+    }
+    return machine_old_versions_add(context, name, now->row, &now->head, partition);
+}
+
+int current_drop(struct apply_context *context, const struct name *name, const struct current *now, bool all,
+                 struct bucket_partition *partition) {
+    if (all) {
+        TRY(machine_old_versions_check(context, name, partition));
+    }
+    if (current_is_retained(now, partition)) {
+        TRY(current_retain(context, name, now, partition));
+    } else {
+        TRY(current_discard(context, name, now, partition));
+    }
+    if (all) {
+        TRY(machine_old_versions_clear(context, name, partition));
+    }
+    return 0;
 }
 
 /* With default settings, a short-lived version is not kept if an older undo version exists. For a file that is
  * rewritten rapidly, the version from before the burst is the more useful one. */
-int current_replace(struct apply_context *a, const struct name *n, const struct current *now,
-                    struct bucket_partition *s) {
-    bool brief = now->exists && !undo_is_configured(&s->value.settings) && a->wall_ms >= now->head.modified_ms &&
-                 a->wall_ms - now->head.modified_ms < UNDO_BRIEF_MS;
+int current_replace(struct apply_context *context, const struct name *name, const struct current *now,
+                    struct bucket_partition *partition) {
+    bool brief = now->exists && !undo_is_configured(&partition->value.settings) &&
+                 context->wall_ms >= now->head.modified_ms && context->wall_ms - now->head.modified_ms < UNDO_BRIEF_MS;
     bool has = false;
-    int rc = brief ? machine_old_versions_holds(a, n, s, &has) : 0;
-    return rc ? rc : has ? current_drop(a, n, now, false, s) : current_retire(a, n, now, s);
+    if (brief) {
+        TRY(machine_old_versions_holds(context, name, partition, &has));
+    }
+    if (has) {
+        return current_drop(context, name, now, false, partition);
+    }
+    return current_retire(context, name, now, partition);
 }
 
-int current_set(struct apply_context *a, const struct command *c, const struct name *n, const struct buf *row,
-                uint8_t flags, struct bucket_partition *s, struct command_result *r) {
+int current_set(struct apply_context *context, const struct command *command, const struct name *name,
+                const struct buf *row, uint8_t flags, struct bucket_partition *partition,
+                struct command_result *result) {
     struct name_head head;
     struct row_key key;
     CHECK(name_head_decode((struct slice){row->bytes, row->size}, &head) == 0);
     head.attributes.system.flags |= flags;
-    if (c->counts_return) {
+    if (command->counts_return) {
         head.attributes.system.revision = (head.attributes.system.revision | (SYSTEM_RETURN_STEP - 1)) + 1;
     }
-    s->value.count.names++;
-    s->value.count.bytes += head.size;
-    r->version = head.version;
-    r->modified_ms = head.modified_ms;
-    row_key_name(n, &key);
-    name_head_encode(&head, &a->row);
-    return apply_put_row(a, TABLE_NAMES, &key);
+    partition->value.count.names++;
+    partition->value.count.bytes += head.size;
+    result->version = head.version;
+    result->modified_ms = head.modified_ms;
+    row_key_name(name, &key);
+    name_head_encode(&head, &context->row);
+    return apply_put_row(context, TABLE_NAMES, &key);
 }

@@ -29,21 +29,21 @@ static void key_of_tag(const struct machine_arc *arc, enum feed_tag tag, struct 
     out->size = TAG_AT + 1;
 }
 
-static void key_of(const struct machine_arc *arc, enum feed_tag tag, const struct feed_request *q,
+static void key_of(const struct machine_arc *arc, enum feed_tag tag, const struct feed_request *feed,
                    struct row_key *out) {
-    const size_t size = strlen(q->bucket);
+    const size_t size = strlen(feed->bucket);
     key_of_tag(arc, tag, out);
     uint8_t *at = out->bytes + out->size;
-    at[0] = q->partition;
+    at[0] = feed->partition;
     at[1] = (uint8_t)size;
-    memcpy(at + 2, q->bucket, size);
-    put_u64(at + 2 + size, q->created_ms);
+    memcpy(at + 2, feed->bucket, size);
+    put_u64(at + 2 + size, feed->created_ms);
     out->size = KEY_FIXED_SIZE + size;
 }
 
-static void key_of_change(const struct machine_arc *arc, const struct feed_request *q, uint64_t sequence,
+static void key_of_change(const struct machine_arc *arc, const struct feed_request *feed, uint64_t sequence,
                           struct row_key *out) {
-    key_of(arc, TAG_CHANGE, q, out);
+    key_of(arc, TAG_CHANGE, feed, out);
     put_u64(out->bytes + out->size, sequence);
     out->size += sizeof(sequence);
 }
@@ -64,191 +64,214 @@ int feed_row_check(const struct machine_arc *arc, struct slice key, struct slice
     }
     const size_t size = KEY_FIXED_SIZE + key.bytes[TAG_AT + 2];
     if (key.bytes[TAG_AT] != TAG_CHANGE) {
-        return key.size == size ? stamp_value_decode(value, &number) : ERR_PROTOCOL;
+        if (key.size != size) {
+            return ERR_PROTOCOL;
+        }
+        return stamp_value_decode(value, &number);
     }
-    bool valid = key.size == size + sizeof(number) &&
-                 schema_decode(&feed_change_schema, value.bytes, value.size, &change) == 0 &&
-                 change.sequence == get_u64(key.bytes + size);
-    return valid ? 0 : ERR_PROTOCOL;
+    if (key.size != size + sizeof(number) ||
+        schema_decode(&feed_change_schema, value.bytes, value.size, &change) != 0) {
+        return ERR_PROTOCOL;
+    }
+    if (change.sequence != get_u64(key.bytes + size)) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 /* The number is 0 after any error, and for a missing row. */
-static int number_get(struct txn *t, const struct machine_arc *arc, enum feed_tag tag, const struct feed_request *q,
-                      uint64_t *ret_number, bool *ret_exists) {
+static int number_get(struct txn *txn, const struct machine_arc *arc, enum feed_tag tag,
+                      const struct feed_request *feed, uint64_t *ret_number, bool *ret_exists) {
     struct row_key key;
     struct slice value;
-    key_of(arc, tag, q, &key);
-    int rc = txn_get(t, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&key), &value);
-    rc = rc == 0 && stamp_value_decode(value, ret_number) != 0 ? ERR_CORRUPT : rc;
-    *ret_number = rc == 0 ? *ret_number : 0;
+    uint64_t number;
+    CHECK(tag == TAG_SERIAL || tag == TAG_COUNT);
+    key_of(arc, tag, feed, &key);
+    const int rc = txn_get(txn, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&key), &value);
     *ret_exists = rc != ERR_NOT_FOUND;
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    *ret_number = 0;
+    if (rc != 0) {
+        return ignore_not_found(rc);
+    }
+    if (stamp_value_decode(value, &number) != 0) {
+        return ERR_CORRUPT;
+    }
+    *ret_number = number;
+    return 0;
 }
 
 /* For a command. A corrupt number without another copy counts as 0. */
-static int number_load(struct apply_context *a, enum feed_tag tag, const struct feed_request *q, uint64_t *ret_number,
-                       bool *ret_exists) {
-    int rc = number_get(a->t, a->arc, tag, q, ret_number, ret_exists);
-    return apply_tolerates_corruption(a, rc) ? 0 : rc;
+static int number_load(struct apply_context *context, enum feed_tag tag, const struct feed_request *feed,
+                       uint64_t *ret_number, bool *ret_exists) {
+    return apply_ignore_corruption(context, number_get(context->txn, context->arc, tag, feed, ret_number, ret_exists));
 }
 
-static int number_put(struct apply_context *a, enum feed_tag tag, const struct feed_request *q, uint64_t number) {
+static int number_put(struct apply_context *context, enum feed_tag tag, const struct feed_request *feed,
+                      uint64_t number) {
     struct row_key key;
-    key_of(a->arc, tag, q, &key);
-    stamp_value_encode(number, &a->row);
-    return apply_put_row(a, TABLE_FEEDS_IN_BUCKETS, &key);
+    key_of(context->arc, tag, feed, &key);
+    stamp_value_encode(number, &context->row);
+    return apply_put_row(context, TABLE_FEEDS_IN_BUCKETS, &key);
 }
 
 /* ---- recording ---- */
 
-static struct feed_request feed_of(const struct name *n, const struct bucket_partition *s) {
-    struct feed_request q = {.created_ms = s->value.record.created_ms, .partition = (uint8_t)name_partition(n)};
-    memcpy(q.bucket, n->bucket, n->bucket_size);
-    return q;
+static struct feed_request feed_of(const struct name *name, const struct bucket_partition *partition) {
+    struct feed_request feed = {.created_ms = partition->value.record.created_ms,
+                                .partition = (uint8_t)name_partition(name)};
+    memcpy(feed.bucket, name->bucket, name->bucket_size);
+    return feed;
 }
 
-int feed_open(struct apply_context *a, const struct name *n, struct bucket_partition *s) {
-    if (s->value.record.created_ms == 0) {
+int feed_open(struct apply_context *context, const struct name *name, struct bucket_partition *partition) {
+    if (partition->value.record.created_ms == 0) {
         return 0;
     }
-    const struct feed_request q = feed_of(n, s);
-    int rc = number_load(a, TAG_COUNT, &q, &s->feed.count, &s->feed.started);
-    return rc == 0 && s->feed.started ? space_revision_load(a) : rc;
+    const struct feed_request feed = feed_of(name, partition);
+    TRY(number_load(context, TAG_COUNT, &feed, &partition->feed.count, &partition->feed.started));
+    if (!partition->feed.started) {
+        return 0;
+    }
+    return space_revision_load(context);
 }
 
 /* A prepared command must succeed, so the feed can exceed its limit by the transactions in progress. */
-int feed_refusal(const struct apply_context *a, const struct bucket_partition *s) {
-    return s->feed.count >= FEED_CHANGES_MAX && !a->decided ? ERR_FULL : 0;
+int feed_refusal(const struct apply_context *context, const struct bucket_partition *partition) {
+    if (partition->feed.count >= FEED_CHANGES_MAX && context->phase != APPLY_COMMIT) {
+        return ERR_FULL;
+    }
+    return 0;
 }
 
-static int add(struct apply_context *a, const struct name *n, struct feed_change *change,
-               const struct bucket_partition *s) {
-    const struct feed_request q = feed_of(n, s);
+static int add(struct apply_context *context, const struct name *name, struct feed_change *change,
+               const struct bucket_partition *partition) {
+    const struct feed_request feed = feed_of(name, partition);
     struct row_key key;
-    CHECK(s->feed.started && !a->prepares);
-    change->sequence = a->revision;
-    change->time_ms = a->wall_ms;
-    change->key = (struct space_text){n->key, n->key_size};
-    key_of_change(a->arc, &q, change->sequence, &key);
-    schema_encode(&feed_change_schema, change, &a->row);
-    int rc = apply_put_row(a, TABLE_FEEDS_IN_BUCKETS, &key);
-    return rc ? rc : number_put(a, TAG_COUNT, &q, s->feed.count + 1);
+    CHECK(partition->feed.started && context->phase != APPLY_PREPARE);
+    change->sequence = context->revision;
+    change->time_ms = context->wall_ms;
+    change->key = (struct space_text){name->key, name->key_size};
+    key_of_change(context->arc, &feed, change->sequence, &key);
+    schema_encode(&feed_change_schema, change, &context->row);
+    TRY(apply_put_row(context, TABLE_FEEDS_IN_BUCKETS, &key));
+    return number_put(context, TAG_COUNT, &feed, partition->feed.count + 1);
 }
 
-int feed_add_current(struct apply_context *a, const struct name *n, enum feed_kind kind,
-                     const struct bucket_partition *s) {
+int feed_add_current(struct apply_context *context, const struct name *name, enum feed_kind kind,
+                     const struct bucket_partition *partition) {
     struct row_key key;
     struct slice row;
     struct name_head head;
-    if (!s->feed.started) {
+    if (!partition->feed.started) {
         return 0;
     }
-    row_key_name(n, &key);
-    int rc = apply_get_row(a, TABLE_NAMES, &key, &row);
-    if (rc != 0 || name_head_decode(row, &head) != 0) {
-        return rc ? rc : ERR_CORRUPT;
-    }
+    row_key_name(name, &key);
+    TRY(name_head_get(context->txn, TABLE_NAMES, row_key_slice(&key), &row, &head));
     struct feed_change change = {
         .kind = (uint8_t)kind, .size = head.size, .digest = head.digest, .attributes = head.attributes};
     memcpy(change.version, head.version.bytes, sizeof(change.version));
-    return add(a, n, &change, s);
+    return add(context, name, &change, partition);
 }
 
-int feed_add_removal(struct apply_context *a, const struct name *n, enum feed_kind kind, const struct version *v,
-                     bool is_versioned, const struct bucket_partition *s) {
+int feed_add_removal(struct apply_context *context, const struct name *name, enum feed_kind kind,
+                     const struct version *version, bool is_versioned, const struct bucket_partition *partition) {
     struct feed_change change = {.kind = (uint8_t)kind, .attributes.system.flags = is_versioned ? SYSTEM_VERSIONED : 0};
-    memcpy(change.version, v->bytes, sizeof(change.version));
-    return s->feed.started ? add(a, n, &change, s) : 0;
+    memcpy(change.version, version->bytes, sizeof(change.version));
+    if (!partition->feed.started) {
+        return 0;
+    }
+    return add(context, name, &change, partition);
 }
 
 /* ---- queries ---- */
 
-static int state_get(struct txn *t, const struct machine_arc *arc, const struct feed_request *q,
+static int state_get(struct txn *txn, const struct machine_arc *arc, const struct feed_request *feed,
                      struct feed_state *out) {
     struct bucket_value bucket = {0};
     struct row_key key;
-    struct slice value;
     bool has_serial;
-    row_key_bucket(q->bucket, strlen(q->bucket), q->partition, &key);
-    int rc = txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
-    rc = rc == 0 && bucket_value_decode(value, &bucket) != 0 ? ERR_CORRUPT : rc;
-    out->ended = bucket.record.created_ms != q->created_ms;
-    rc = rc && rc != ERR_NOT_FOUND ? rc : number_get(t, arc, TAG_SERIAL, q, &out->serial, &has_serial);
-    return rc ? rc : number_get(t, arc, TAG_COUNT, q, &out->count, &out->started);
+    row_key_bucket(feed->bucket, strlen(feed->bucket), feed->partition, &key);
+    TRY(ignore_not_found(bucket_value_get(txn, row_key_slice(&key), &bucket)));
+    out->ended = bucket.record.created_ms != feed->created_ms;
+    TRY(number_get(txn, arc, TAG_SERIAL, feed, &out->serial, &has_serial));
+    return number_get(txn, arc, TAG_COUNT, feed, &out->count, &out->started);
 }
 
-int feed_fill_page(struct txn *t, const struct machine_arc *arc, const struct feed_request *q, struct page *page) {
+int feed_fill_page(struct txn *txn, const struct machine_arc *arc, const struct feed_request *feed, struct page *page) {
     struct feed_state state = {0};
     struct row_key changes, after;
     struct slice key = {0}, value;
-    int rc = state_get(t, arc, q, &state);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(state_get(txn, arc, feed, &state));
     page_put_feed_state(page, &state);
-    key_of(arc, TAG_CHANGE, q, &changes);
-    key_of_change(arc, q, q->sequence, &after);
-    rc = txn_next(t, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&after), &key, &value);
+    key_of(arc, TAG_CHANGE, feed, &changes);
+    key_of_change(arc, feed, feed->sequence, &after);
+    int rc = txn_next(txn, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&after), &key, &value);
     while (rc == 0 && slice_starts(key, row_key_slice(&changes)) && page_has_space(page)) {
         page_put_encoded(page, value);
-        rc = txn_next(t, TABLE_FEEDS_IN_BUCKETS, key, &key, &value);
+        rc = txn_next(txn, TABLE_FEEDS_IN_BUCKETS, key, &key, &value);
     }
-    return rc == ERR_DAMAGED && !slice_starts(key, row_key_slice(&changes)) ? 0 : rc;
+    if (rc == ERR_DAMAGED && !slice_starts(key, row_key_slice(&changes))) {
+        return 0;
+    }
+    return rc;
 }
 
 /* ---- the command ---- */
 
 /* A feed that is stopping records until it is empty, so its count is right if the stop is never finished. */
-static int trim(struct apply_context *a, const struct feed_request *q, uint64_t count, struct command_result *r) {
+static int trim(struct apply_context *context, const struct feed_request *feed, uint64_t count,
+                struct command_result *result) {
     struct row_key first, last;
     size_t deleted = 0;
-    key_of(a->arc, TAG_CHANGE, q, &first);
-    key_of_change(a->arc, q, q->action == FEED_STOP ? UINT64_MAX : q->sequence, &last);
-    int rc = txn_del_range(a->t, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&first), row_key_slice(&last), TRIM_ROWS_MAX,
-                           &deleted);
-    if (rc != 0) {
-        return rc;
+    key_of(context->arc, TAG_CHANGE, feed, &first);
+    key_of_change(context->arc, feed, feed->action == FEED_STOP ? UINT64_MAX : feed->sequence, &last);
+    TRY(txn_del_range(context->txn, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&first), row_key_slice(&last), TRIM_ROWS_MAX,
+                      &deleted));
+    result->live = deleted == TRIM_ROWS_MAX;
+    if (feed->action == FEED_STOP && !result->live) {
+        key_of(context->arc, TAG_COUNT, feed, &first);
+        return apply_del_row(context, TABLE_FEEDS_IN_BUCKETS, &first);
     }
-    r->live = deleted == TRIM_ROWS_MAX;
-    if (q->action == FEED_STOP && !r->live) {
-        key_of(a->arc, TAG_COUNT, q, &first);
-        return apply_del_row(a, TABLE_FEEDS_IN_BUCKETS, &first);
-    }
-    return number_put(a, TAG_COUNT, q, count > deleted ? count - deleted : 0);
+    return number_put(context, TAG_COUNT, feed, saturating_sub(count, deleted));
 }
 
-static int feed_apply(struct apply_context *a, const struct command *c, struct command_result *r) {
-    const struct feed_request *q = &c->u.feed;
+static int feed_apply(struct apply_context *context, const struct command *command, struct command_result *result) {
+    const struct feed_request *feed = &command->u.feed;
     uint64_t serial = 0, count = 0;
     bool has_serial = false, started = false;
-    CHECK(c->kind == COMMAND_FEED);
-    TRY(number_load(a, TAG_SERIAL, q, &serial, &has_serial));
-    TRY(number_load(a, TAG_COUNT, q, &count, &started));
-    if (q->serial < serial) {
-        r->status = ERR_STALE;
-    } else if (q->action == FEED_START) {
+    CHECK(command->kind == COMMAND_FEED);
+    TRY(number_load(context, TAG_SERIAL, feed, &serial, &has_serial));
+    TRY(number_load(context, TAG_COUNT, feed, &count, &started));
+    if (feed->serial < serial) {
+        result->status = ERR_STALE;
+    } else if (feed->action == FEED_START) {
         struct bucket_kind kind;
-        TRY(machine_kind_get(a->t, q->bucket, strlen(q->bucket), q->partition, &kind));
-        r->status = bucket_kind_refusal(&kind, BUCKET_OP_FEED);
+        TRY(machine_kind_get(context->txn, feed->bucket, strlen(feed->bucket), feed->partition, &kind));
+        result->status = bucket_kind_refusal(&kind, BUCKET_OP_FEED);
     }
-    if (r->status != 0) {
+    if (result->status != 0) {
         return 0;
     }
-    const int rc = q->action == FEED_TRIM ? 0 : number_put(a, TAG_SERIAL, q, q->serial);
-    if (rc == 0 && q->action == FEED_START) {
-        return number_put(a, TAG_COUNT, q, count);
+    if (feed->action != FEED_TRIM) {
+        TRY(number_put(context, TAG_SERIAL, feed, feed->serial));
     }
-    return rc == 0 && started ? trim(a, q, count, r) : rc;
+    if (feed->action == FEED_START) {
+        return number_put(context, TAG_COUNT, feed, count);
+    }
+    if (!started) {
+        return 0;
+    }
+    return trim(context, feed, count, result);
 }
 
 static const struct field fields[] = {F_PART(struct command, u.feed, feed_request_schema)};
 
-static bool valid(const struct command *c) {
-    return c->u.feed.action != FEED_READ && feed_request_valid(&c->u.feed);
+static bool valid(const struct command *command) {
+    return command->u.feed.action != FEED_READ && feed_request_valid(&command->u.feed);
 }
 
-static bool belongs(const struct machine_arc *arc, const struct command *c) {
-    return machine_arc_holds(arc, feed_request_position(&c->u.feed));
+static bool belongs(const struct machine_arc *arc, const struct command *command) {
+    return machine_arc_holds(arc, feed_request_position(&command->u.feed));
 }
 
 const struct command_row command_feed = {COMMAND_FIELDS(fields), .valid = valid, .belongs = belongs,

@@ -5,18 +5,18 @@
 #include "node/machine/apply_internal.h"
 #include "node/machine/page_internal.h"
 
-/* Sets s->feed, for machine_partition_of. */
-int feed_open(struct apply_context *a, const struct name *n, struct bucket_partition *s);
+/* Sets partition->feed, for machine_partition_of. */
+int feed_open(struct apply_context *context, const struct name *name, struct bucket_partition *partition);
 /* Returns ERR_FULL if the feed cannot take the command's change, and otherwise 0. */
-int feed_refusal(const struct apply_context *a, const struct bucket_partition *s);
+int feed_refusal(const struct apply_context *context, const struct bucket_partition *partition);
 /* A command calls at most one of these two, after its change. They do nothing unless the feed is started. */
-int feed_add_current(struct apply_context *a, const struct name *n, enum feed_kind kind,
-                     const struct bucket_partition *s);
-int feed_add_removal(struct apply_context *a, const struct name *n, enum feed_kind kind, const struct version *v,
-                     bool is_versioned, const struct bucket_partition *s);
+int feed_add_current(struct apply_context *context, const struct name *name, enum feed_kind kind,
+                     const struct bucket_partition *partition);
+int feed_add_removal(struct apply_context *context, const struct name *name, enum feed_kind kind,
+                     const struct version *version, bool is_versioned, const struct bucket_partition *partition);
 
 /* QUERY_FEED */
-int feed_fill_page(struct txn *t, const struct machine_arc *arc, const struct feed_request *q, struct page *page);
+int feed_fill_page(struct txn *txn, const struct machine_arc *arc, const struct feed_request *feed, struct page *page);
 
 /* Whether a row of BUCKETS belongs to a feed. */
 bool feed_is_key(struct slice key);

@@ -23,79 +23,98 @@ static const struct field value_fields[] = {F_PART(struct fence_value, fence, fe
 static const struct schema value_schema = {SCHEMA(struct fence_value, value_fields)};
 
 static int decode(struct slice value, struct fence_value *out) {
-    return schema_decode(&value_schema, value.bytes, value.size, out) == 0 ? 0 : ERR_CORRUPT;
+    if (schema_decode(&value_schema, value.bytes, value.size, out) != 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
-static int check_row(struct apply_context *a, const struct row_key *key, const struct fence *f, int *ret_status) {
+static int check_row(struct apply_context *context, const struct row_key *key, const struct fence *fence,
+                     int *ret_status) {
     struct slice value;
     struct fence_value seen;
     *ret_status = 0;
-    if (f->token == FENCE_NONE) {
+    if (fence->token == FENCE_NONE) {
         return 0;
     }
-    int rc = apply_get_row(a, TABLE_FENCES, key, &value);
+    int rc = apply_get_row(context, TABLE_FENCES, key, &value);
     if (rc != 0) {
-        return rc == ERR_NOT_FOUND ? 0 : rc;
+        return ignore_not_found(rc);
     }
     if (decode(value, &seen) != 0) {
         return ERR_CORRUPT;
     }
-    if (f->token == 0) {
+    if (fence->token == 0) {
         *ret_status = ERR_REFUSED;
-    } else if (memcmp(&seen.fence.lock, &f->lock, sizeof(f->lock)) != 0) {
+    } else if (memcmp(&seen.fence.lock, &fence->lock, sizeof(fence->lock)) != 0) {
         *ret_status = ERR_IN_USE;
-    } else if (f->token < seen.fence.token) {
+    } else if (fence->token < seen.fence.token) {
         *ret_status = ERR_STALE;
     }
     return 0;
 }
 
-int machine_fence_check(struct apply_context *a, const struct name *n, const struct fence *f, int *ret_status) {
+int machine_fence_check(struct apply_context *context, const struct name *name, const struct fence *fence,
+                        int *ret_status) {
     struct row_key key;
-    row_key_name(n, &key);
-    return check_row(a, &key, f, ret_status);
+    row_key_name(name, &key);
+    return check_row(context, &key, fence, ret_status);
 }
 
-static int put_row(struct apply_context *a, const struct row_key *key, const struct fence *f) {
-    schema_encode(&value_schema, &(const struct fence_value){.fence = *f, .stamp_ms = a->stamp_ms}, &a->row);
-    return apply_put_row(a, TABLE_FENCES, key);
+static int put_row(struct apply_context *context, const struct row_key *key, const struct fence *fence) {
+    CHECK(fence->token != 0 && fence->token != FENCE_NONE);
+    schema_encode(&value_schema, &(const struct fence_value){.fence = *fence, .stamp_ms = context->stamp_ms},
+                  &context->row);
+    return apply_put_row(context, TABLE_FENCES, key);
 }
 
-int machine_fence_see(struct apply_context *a, const struct name *n, const struct fence *f) {
+int machine_fence_see(struct apply_context *context, const struct name *name, const struct fence *fence) {
     struct row_key key;
-    if (f->token == 0) {
+    if (fence->token == 0) {
         return 0;
     }
-    row_key_name(n, &key);
-    return f->token == FENCE_NONE ? apply_del_row(a, TABLE_FENCES, &key) : put_row(a, &key, f);
+    row_key_name(name, &key);
+    if (fence->token == FENCE_NONE) {
+        return apply_del_row(context, TABLE_FENCES, &key);
+    }
+    return put_row(context, &key, fence);
 }
 
 int fence_row_check(struct slice value) {
     struct fence_value v;
-    return decode(value, &v) == 0 ? 0 : ERR_PROTOCOL;
+    if (decode(value, &v) != 0) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 /* ---- the command ---- */
 
-static int name_fence(struct apply_context *a, const struct command *c, struct command_result *r) {
-    int rc = machine_flat_check(a->t, &c->u.fence.name, &r->status);
-    rc = rc || r->status ? rc : machine_fence_check(a, &c->u.fence.name, &c->u.fence.fence, &r->status);
-    return rc == 0 && r->status == 0 ? machine_fence_see(a, &c->u.fence.name, &c->u.fence.fence) : rc;
+static int name_fence(struct apply_context *context, const struct command *command, struct command_result *result) {
+    TRY(machine_flat_check(context->txn, &command->u.fence.name, &result->status));
+    if (result->status != 0) {
+        return 0;
+    }
+    TRY(machine_fence_check(context, &command->u.fence.name, &command->u.fence.fence, &result->status));
+    if (result->status != 0) {
+        return 0;
+    }
+    return machine_fence_see(context, &command->u.fence.name, &command->u.fence.fence);
 }
 
 static const struct field fence_fields[] = {F_OWN(struct command, u.fence.name, field_name),
                                             F_STRUCT(struct command, u.fence.fence, fence_schema)};
 
-static bool fence_valid(const struct command *c) {
-    return c->u.fence.fence.token > 0;
+static bool fence_valid(const struct command *command) {
+    return command->u.fence.fence.token > 0;
 }
 
-static bool fence_belongs(const struct machine_arc *arc, const struct command *c) {
-    return machine_arc_holds(arc, name_position(&c->u.fence.name));
+static bool fence_belongs(const struct machine_arc *arc, const struct command *command) {
+    return machine_arc_holds(arc, name_position(&command->u.fence.name));
 }
 
-static void claim_fence(const struct command *c, struct claims *out) {
-    claims_name(&c->u.fence.name, true, out);
+static void claim_fence(const struct command *command, struct claims *out) {
+    claims_name(&command->u.fence.name, true, out);
 }
 
 const struct command_row command_name_fence = {COMMAND_FIELDS(fence_fields), .valid = fence_valid,
@@ -104,9 +123,9 @@ const struct command_row command_name_fence = {COMMAND_FIELDS(fence_fields), .va
 /* ---- the fence of one name ---- */
 
 /* The query starts after the greatest id that sorts before the name's. */
-struct query query_fence_of(const struct name *n, uint8_t after[FENCE_ID_MAX]) {
+struct query query_fence_of(const struct name *name, uint8_t after[FENCE_ID_MAX]) {
     struct row_key key;
-    row_key_name(n, &key);
+    row_key_name(name, &key);
     CHECK(key.size > FENCE_ID_MIN && key.size <= FENCE_ID_MAX);
     const size_t last = key.size - 1;
     memset(after, UINT8_MAX, FENCE_ID_MAX);
@@ -118,57 +137,63 @@ struct query query_fence_of(const struct name *n, uint8_t after[FENCE_ID_MAX]) {
     return (struct query){.kind = QUERY_FENCES, .after_fence = {after, FENCE_ID_MAX}};
 }
 
-bool page_has_fence_of(struct page_reader *p, const struct name *n) {
+bool page_has_fence_of(struct page_reader *page, const struct name *name) {
     struct fence_entry first;
     struct row_key key;
-    if (p->left == 0 || page_fence_next(p, &first) != 0) {
+    if (page->left == 0 || page_fence_next(page, &first) != 0) {
         return false;
     }
-    row_key_name(n, &key);
+    row_key_name(name, &key);
     return first.id.size == key.size && memcmp(first.id.bytes, key.bytes, key.size) == 0;
 }
 
 /* ---- backup and restore ---- */
 
-int machine_fences(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
+int machine_fences(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page) {
     struct row_key at, last;
     struct slice key = {0}, value;
     struct fence_value seen;
     machine_range(arc, &at, &last);
-    if (q->after_fence.size > 0) {
-        row_key_set(&at, (struct slice){q->after_fence.bytes, q->after_fence.size});
+    if (query->after_fence.size > 0) {
+        row_key_set(&at, (struct slice){query->after_fence.bytes, query->after_fence.size});
     }
-    int rc = txn_next(t, TABLE_FENCES, row_key_slice(&at), &key, &value);
-    while (rc == 0 || rc == ERR_DAMAGED) {
+    int rc = txn_next(txn, TABLE_FENCES, row_key_slice(&at), &key, &value);
+    while (seek_has_row(rc)) {
         if (key.size >= FENCE_ID_MIN && !machine_arc_holds(arc, get_u64(key.bytes))) {
             return 0;
         }
-        if (rc != 0 || !page_has_space(page)) {
+        if (rc != 0) {
             return rc;
+        }
+        if (!page_has_space(page)) {
+            return 0;
         }
         if (key.size < FENCE_ID_MIN || key.size > FENCE_ID_MAX || decode(value, &seen) != 0) {
             return ERR_CORRUPT;
         }
         page_put_fence(page, &(const struct fence_entry){{key.bytes, key.size}, seen.fence});
-        rc = txn_next(t, TABLE_FENCES, key, &key, &value);
+        rc = txn_next(txn, TABLE_FENCES, key, &key, &value);
     }
     return rc;
 }
 
-static int fence_load(struct apply_context *a, const struct command *c, struct command_result *r) {
-    const struct fence_entry *e = &c->u.loaded;
+static int fence_load(struct apply_context *context, const struct command *command, struct command_result *result) {
+    const struct fence_entry *entry = &command->u.loaded;
     struct row_key key;
-    row_key_set(&key, (struct slice){e->id.bytes, e->id.size});
-    int rc = check_row(a, &key, &e->fence, &r->status);
-    return rc == 0 && r->status == 0 ? put_row(a, &key, &e->fence) : rc;
+    row_key_set(&key, (struct slice){entry->id.bytes, entry->id.size});
+    TRY(check_row(context, &key, &entry->fence, &result->status));
+    if (result->status != 0) {
+        return 0;
+    }
+    return put_row(context, &key, &entry->fence);
 }
 
 static const struct field load_fields[] = {F_PART(struct command, u.loaded, fence_entry_schema)};
 
-static bool loaded_belongs(const struct machine_arc *arc, const struct command *c) {
-    const struct fence_entry *e = &c->u.loaded;
-    return e->id.size > FENCE_ID_MIN && machine_arc_holds(arc, get_u64(e->id.bytes)) && e->fence.token != 0 &&
-           e->fence.token != FENCE_NONE;
+static bool loaded_belongs(const struct machine_arc *arc, const struct command *command) {
+    const struct fence_entry *entry = &command->u.loaded;
+    return entry->id.size > FENCE_ID_MIN && machine_arc_holds(arc, get_u64(entry->id.bytes)) &&
+           entry->fence.token != 0 && entry->fence.token != FENCE_NONE;
 }
 
 const struct command_row command_fence_load = {COMMAND_FIELDS(load_fields), .belongs = loaded_belongs,

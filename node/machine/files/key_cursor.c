@@ -6,6 +6,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define SKIPPED_MAX 4096 /* Number of keys that one query skips before it pauses. */
 
@@ -24,16 +25,16 @@ static void set_key(struct cursor_key *out, struct slice key, size_t folder_size
     out->bytes[out->size] = '\0';
 }
 
-static size_t folder_size(const struct key_cursor *c, struct slice key) {
-    return key_filter_folder_size(c->filter, (const char *)key.bytes, key.size);
+static size_t folder_size(const struct key_cursor *cursor, struct slice key) {
+    return key_filter_folder_size(cursor->filter, (const char *)key.bytes, key.size);
 }
 
 static struct slice head_of(struct slice s, size_t size_max) {
-    return (struct slice){s.bytes, s.size < size_max ? s.size : size_max};
+    return (struct slice){s.bytes, MIN(s.size, size_max)};
 }
 
-static struct slice prefix_of(const struct key_cursor *c) {
-    return (struct slice){(const uint8_t *)c->filter->prefix.bytes, c->filter->prefix.size};
+static struct slice prefix_of(const struct key_cursor *cursor) {
+    return (struct slice){(const uint8_t *)cursor->filter->prefix.bytes, cursor->filter->prefix.size};
 }
 
 /* ---- rows ---- */
@@ -45,20 +46,23 @@ struct cursor_row {
 
 /* Reads the first row from `at` on. Returns ERR_NOT_FOUND beyond the rows that begin with `within`. The row after those
  * is verified too, since the corruption may be in its key, unless it belongs to another partition. */
-static int read_row(const struct key_cursor *c, const struct row_key *at, const struct row_key *within,
+static int read_row(const struct key_cursor *cursor, const struct row_key *at, const struct row_key *within,
                     struct cursor_row *out) {
     struct slice value;
     struct name_head head;
     *out = (struct cursor_row){0};
-    txn_forget(c->t);
-    int rc = txn_seek(c->t, c->table, row_key_slice(at), &out->row_key, &value);
-    if (rc == ERR_DAMAGED && !slice_starts(out->row_key, row_key_slice(&c->base))) {
+    txn_forget(cursor->txn);
+    int rc = txn_seek(cursor->txn, cursor->table, row_key_slice(at), &out->row_key, &value);
+    if (rc == ERR_DAMAGED && !slice_starts(out->row_key, row_key_slice(&cursor->base))) {
         return ERR_NOT_FOUND;
     }
-    if (rc != 0 || !slice_starts(out->row_key, row_key_slice(within))) {
-        return rc ? rc : ERR_NOT_FOUND;
+    if (rc != 0) {
+        return rc;
     }
-    if (out->row_key.size <= c->base.size + c->tail || name_head_decode(value, &head) != 0) {
+    if (!slice_starts(out->row_key, row_key_slice(within))) {
+        return ERR_NOT_FOUND;
+    }
+    if (out->row_key.size <= cursor->base.size + cursor->tail || name_head_decode(value, &head) != 0) {
         return ERR_CORRUPT;
     }
     out->key = (struct slice){(const uint8_t *)head.key, head.key_size};
@@ -66,14 +70,14 @@ static int read_row(const struct key_cursor *c, const struct row_key *at, const 
     return 0;
 }
 
-static bool is_in_run(const struct key_cursor *c, const struct cursor_row *row) {
-    return row->row_key.size - c->base.size - c->tail > c->indexed + (c->tail > 0);
+static bool is_in_run(const struct key_cursor *cursor, const struct cursor_row *row) {
+    return row->row_key.size - cursor->base.size - cursor->tail > cursor->indexed + (cursor->tail > 0);
 }
 
 /* The smallest row key after all rows of this key. */
-static void row_after(const struct key_cursor *c, const struct cursor_row *row, struct row_key *out) {
-    row_key_set(out, head_of(row->row_key, row->row_key.size - c->tail));
-    if (c->tail > 0) {
+static void row_after(const struct key_cursor *cursor, const struct cursor_row *row, struct row_key *out) {
+    row_key_set(out, head_of(row->row_key, row->row_key.size - cursor->tail));
+    if (cursor->tail > 0) {
         out->bytes[out->size - 1] = 1;
     } else {
         CHECK(out->size < sizeof(out->bytes));
@@ -81,25 +85,25 @@ static void row_after(const struct key_cursor *c, const struct cursor_row *row, 
     }
 }
 
-static void row_from(const struct key_cursor *c, struct slice key, struct row_key *out) {
-    const struct slice indexed = head_of(key, c->indexed);
-    *out = c->base;
+static void row_from(const struct key_cursor *cursor, struct slice key, struct row_key *out) {
+    const struct slice indexed = head_of(key, cursor->indexed);
+    *out = cursor->base;
     if (indexed.size > 0) {
         memcpy(out->bytes + out->size, indexed.bytes, indexed.size);
     }
     out->size += indexed.size;
 }
 
-static bool is_wanted(const struct key_cursor *c, const struct cursor_row *row, struct slice from) {
-    return slice_compare(row->key, from) >= 0 && slice_starts(row->key, prefix_of(c)) &&
-           (!c->is_listed || c->is_listed(row->row_key));
+static bool is_wanted(const struct key_cursor *cursor, const struct cursor_row *row, struct slice from) {
+    return slice_compare(row->key, from) >= 0 && slice_starts(row->key, prefix_of(cursor)) &&
+           (!cursor->is_listed || cursor->is_listed(row->row_key));
 }
 
 /* ---- runs ---- */
 
-static void run_add(struct key_cursor *c, struct slice key) {
-    struct key_run *run = c->run;
-    const size_t folder = folder_size(c, key);
+static void run_add(struct key_cursor *cursor, struct slice key) {
+    struct key_run *run = cursor->run;
+    const size_t folder = folder_size(cursor, key);
     const struct slice entry = head_of(key, folder > 0 ? folder : key.size);
     size_t low = 0, high = run->count;
     while (low < high) {
@@ -108,135 +112,158 @@ static void run_add(struct key_cursor *c, struct slice key) {
         if (order == 0) {
             return;
         }
-        low = order < 0 ? middle + 1 : low;
-        high = order < 0 ? high : middle;
+        if (order < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
     }
-    const bool full = run->count == c->run_max;
-    if (low == c->run_max) {
+
+    if (low == cursor->run_max) {
         return;
     }
-    struct cursor_key *slot = full ? run->order[run->count - 1] : &run->keys[run->count];
-    run->count += !full;
+    if (run->count < cursor->run_max) {
+        run->order[run->count] = &run->keys[run->count];
+        run->count++;
+    }
+    CHECK(low < run->count);
+    struct cursor_key *slot = run->order[run->count - 1]; /* A full run drops its greatest key. */
     memmove(run->order + low + 1, run->order + low, (run->count - 1 - low) * sizeof(struct cursor_key *));
     run->order[low] = slot;
     set_key(slot, key, folder);
 }
 
-static int run_new(struct key_cursor *c) {
-    CHECK(c->run_max > 0);
-    c->run = calloc(1, sizeof(*c->run) + c->run_max * sizeof(struct cursor_key));
-    if (c->run) {
-        c->run->order = calloc(c->run_max, sizeof(struct cursor_key *));
+static int run_new(struct key_cursor *cursor) {
+    CHECK(cursor->run_max > 0);
+    cursor->run = calloc(1, sizeof(*cursor->run) + cursor->run_max * sizeof(struct cursor_key));
+    if (!cursor->run) {
+        return ERR_NOMEM;
     }
-    return c->run && c->run->order ? 0 : ERR_NOMEM;
+    cursor->run->order = calloc(cursor->run_max, sizeof(struct cursor_key *));
+    if (!cursor->run->order) {
+        return ERR_NOMEM;
+    }
+    return 0;
 }
 
 /* Reads the run that begins with `row`, and leaves `at` after it. */
-static int run_read(struct key_cursor *c, struct slice from, struct cursor_row *row, struct row_key *at) {
-    int rc = c->run ? 0 : run_new(c);
-    if (rc != 0) {
-        return rc;
+static int run_read(struct key_cursor *cursor, struct slice from, struct cursor_row *row, struct row_key *at) {
+    if (!cursor->run) {
+        TRY(run_new(cursor));
     }
-    struct key_run *run = c->run;
+    struct key_run *run = cursor->run;
     run->count = run->next = 0;
-    row_key_set(&run->shared, head_of(row->row_key, c->base.size + c->indexed));
-    while (rc == 0) {
-        if (is_wanted(c, row, from)) {
-            run_add(c, row->key);
+    row_key_set(&run->shared, head_of(row->row_key, cursor->base.size + cursor->indexed));
+    for (;;) {
+        if (is_wanted(cursor, row, from)) {
+            run_add(cursor, row->key);
         }
-        row_after(c, row, at);
-        rc = read_row(c, at, &run->shared, row);
+        row_after(cursor, row, at);
+        const int rc = read_row(cursor, at, &run->shared, row);
+        if (rc != 0) {
+            return ignore_not_found(rc);
+        }
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
 /* Takes the next key from the last run that was read. Returns false if no key is left of those that were kept. */
-static bool run_take(struct key_cursor *c, struct slice from) {
-    struct key_run *run = c->run;
-    while (run && run->next < run->count && slice_compare(cursor_key_slice(run->order[run->next]), from) < 0) {
-        run->next++;
+static bool run_take(struct key_cursor *cursor, struct slice from) {
+    struct key_run *run = cursor->run;
+    if (!run) {
+        return false;
     }
-    if (run && run->next < run->count) {
-        c->key = *run->order[run->next];
+    for (; run->next < run->count; run->next++) {
+        if (slice_compare(cursor_key_slice(run->order[run->next]), from) >= 0) {
+            cursor->key = *run->order[run->next];
+            return true;
+        }
     }
-    return run && run->next < run->count;
+    return false;
 }
 
 /* ---- the cursor ---- */
 
 /* Finds a folder without reading any value. Verifying a key's checksum would need its value, which may be large; two
  * row keys that agree on the folder are sufficient evidence instead. */
-static bool find_full_folder(struct key_cursor *c, const struct row_key *at, const struct row_key *within) {
+static bool find_full_folder(struct key_cursor *cursor, const struct row_key *at, const struct row_key *within) {
     struct slice first = {0}, second = {0};
-    if (txn_seek(c->t, c->table, row_key_slice(at), &first, NULL) != 0 || !slice_starts(first, row_key_slice(within))) {
+    if (txn_seek(cursor->txn, cursor->table, row_key_slice(at), &first, NULL) != 0 ||
+        !slice_starts(first, row_key_slice(within))) {
         return false;
     }
     const struct slice indexed =
-        head_of((struct slice){first.bytes + c->base.size, first.size - c->base.size}, c->indexed);
-    const size_t folder = folder_size(c, indexed);
+        head_of((struct slice){first.bytes + cursor->base.size, first.size - cursor->base.size}, cursor->indexed);
+    const size_t folder = folder_size(cursor, indexed);
     if (folder == 0) {
         return false;
     }
     struct row_key shared;
-    row_key_set(&shared, head_of(first, c->base.size + folder));
-    set_key(&c->key, indexed, folder);
-    return txn_next(c->t, c->table, first, &second, NULL) == 0 && slice_starts(second, row_key_slice(&shared));
+    row_key_set(&shared, head_of(first, cursor->base.size + folder));
+    set_key(&cursor->key, indexed, folder);
+    return txn_next(cursor->txn, cursor->table, first, &second, NULL) == 0 &&
+           slice_starts(second, row_key_slice(&shared));
 }
 
-static int find_key(struct key_cursor *c, struct slice from) {
+static int find_key(struct key_cursor *cursor, struct slice from) {
     struct row_key at, within;
     struct cursor_row row;
-    row_from(c, from, &at);
-    row_from(c, prefix_of(c), &within);
-    if (c->tail == 0 && c->filter->delimiter.size > 0 && from.size <= c->indexed && prefix_of(c).size <= c->indexed &&
-        find_full_folder(c, &at, &within)) {
+    row_from(cursor, from, &at);
+    row_from(cursor, prefix_of(cursor), &within);
+    const bool is_indexed = from.size <= cursor->indexed && prefix_of(cursor).size <= cursor->indexed;
+    const bool may_skip_values = is_indexed && cursor->tail == 0 && cursor->filter->delimiter.size > 0;
+    if (may_skip_values && find_full_folder(cursor, &at, &within)) {
         return 0;
     }
     for (;;) {
-        int rc = read_row(c, &at, &within, &row);
-        if (rc != 0) {
-            return rc;
-        }
-        const size_t folder = folder_size(c, row.key);
-        const bool is_ordered = !is_in_run(c, &row) || (folder > 0 && folder <= c->indexed);
-        if (is_ordered && is_wanted(c, &row, from)) {
-            set_key(&c->key, row.key, folder);
-            c->value = row.value;
+        TRY(read_row(cursor, &at, &within, &row));
+        const size_t folder = folder_size(cursor, row.key);
+        const bool is_ordered = !is_in_run(cursor, &row) || (folder > 0 && folder <= cursor->indexed);
+        if (is_ordered && is_wanted(cursor, &row, from)) {
+            set_key(&cursor->key, row.key, folder);
+            cursor->value = row.value;
             return 0;
         }
-        const struct slice indexed = head_of(row.key, c->indexed);
-        if (c->is_listed && ++c->skipped > SKIPPED_MAX && slice_compare(indexed, from) > 0) {
-            set_key(&c->key, indexed, 0);
-            c->state = CURSOR_PAUSED;
+        const struct slice indexed = head_of(row.key, cursor->indexed);
+        if (cursor->is_listed) {
+            cursor->skipped++;
+        }
+        if (cursor->skipped > SKIPPED_MAX && slice_compare(indexed, from) > 0) {
+            set_key(&cursor->key, indexed, 0);
+            cursor->state = CURSOR_PAUSED;
             return 0;
         }
-        if (!is_in_run(c, &row)) {
-            row_after(c, &row, &at);
+        if (!is_in_run(cursor, &row)) {
+            row_after(cursor, &row, &at);
             continue;
         }
-        rc = run_read(c, from, &row, &at);
-        if (rc == 0 && c->run->count > 0) {
-            c->key = *c->run->order[0];
-        }
-        if (rc != 0 || c->run->count > 0) {
-            return rc;
+        TRY(run_read(cursor, from, &row, &at));
+        if (cursor->run->count > 0) {
+            cursor->key = *cursor->run->order[0];
+            return 0;
         }
     }
 }
 
-int key_cursor_seek(struct key_cursor *c, struct slice from) {
-    from = slice_compare(from, prefix_of(c)) > 0 ? from : prefix_of(c);
-    c->state = CURSOR_AT_KEY;
-    c->value = (struct slice){0};
-    int rc = run_take(c, from) ? 0 : find_key(c, from);
-    c->state = rc != 0 ? CURSOR_AT_END : c->state;
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+int key_cursor_seek(struct key_cursor *cursor, struct slice from) {
+    if (slice_compare(from, prefix_of(cursor)) <= 0) {
+        from = prefix_of(cursor);
+    }
+    cursor->state = CURSOR_AT_KEY;
+    cursor->value = (struct slice){0};
+    if (run_take(cursor, from)) {
+        return 0;
+    }
+    const int rc = find_key(cursor, from);
+    if (rc != 0) {
+        cursor->state = CURSOR_AT_END;
+    }
+    return ignore_not_found(rc);
 }
 
-void key_cursor_release(struct key_cursor *c) {
-    if (c->run) {
-        free(c->run->order);
+void key_cursor_release(struct key_cursor *cursor) {
+    if (cursor->run) {
+        free(cursor->run->order);
     }
-    free(c->run);
-    c->run = NULL;
+    free(cursor->run);
+    cursor->run = NULL;
 }

@@ -18,7 +18,7 @@ static inline struct slice cursor_key_slice(const struct cursor_key *k) {
 
 /* The caller sets the members up to `run_max`, and zeroes the others. */
 struct key_cursor {
-    struct txn *t;
+    struct txn *txn;
     enum txn_table table;
     struct row_key base; /* The common prefix of all row keys. */
     size_t indexed;      /* Number of bytes of a long key that its row key holds. */
@@ -37,7 +37,7 @@ struct key_cursor {
 
 /* Moves to the first key that is at least `from`, or to its folder. `from` must not decrease between calls. Returns 0
  * or a storage error. */
-int key_cursor_seek(struct key_cursor *c, struct slice from);
-void key_cursor_release(struct key_cursor *c);
+int key_cursor_seek(struct key_cursor *cursor, struct slice from);
+void key_cursor_release(struct key_cursor *cursor);
 
 #endif

@@ -6,14 +6,15 @@
 #include "crypto/errors.h"
 #include "node/machine/files/key_cursor_internal.h"
 #include "node/machine/files/old_versions_internal.h"
+#include "crypto/minmax.h"
 
 /* More than the keys of one run that fit in a page. */
 #define RUN_KEYS_MAX (PAGE_BYTES_MAX / NAME_OLD_VERSION_KEY + 2)
 #define CURSORS_MAX 2
 
 struct listing {
-    struct txn *t;
-    const struct query *q;
+    struct txn *txn;
+    const struct query *query;
     struct page *page;
     struct key_filter filter;
     struct row_key base;
@@ -21,231 +22,263 @@ struct listing {
     size_t cursor_count;
     struct cursor_key key; /* The key that is being listed. */
     struct version last;   /* Its last version in the page, or the version to start after; zeros if none. */
-    int (*list_key)(struct listing *l);
+    int (*list_key)(struct listing *listing);
 };
 
-void list_entry_set(struct list_entry *e, const struct name_head *h) {
-    CHECK(h->key_size <= NAME_KEY_MAX);
-    memcpy(e->key, h->key, h->key_size);
-    e->key[h->key_size] = 0;
-    e->key_size = h->key_size;
-    e->version = h->version;
-    e->size = h->size;
-    e->modified_ms = h->modified_ms;
-    e->digest = h->digest;
-    e->ended_ms = 0;
-    e->kind = ENTRY_CURRENT;
-    e->part = 0;
-    e->attributes = (struct attributes){
-        .mode = h->attributes.mode, .changed_ns = h->attributes.changed_ns, .system = h->attributes.system};
-    e->attributes.system.details = NULL;
-    e->attributes.system.details_size = 0;
+void list_entry_set(struct list_entry *entry, const struct name_head *head) {
+    CHECK(head->key_size <= NAME_KEY_MAX);
+    memcpy(entry->key, head->key, head->key_size);
+    entry->key[head->key_size] = 0;
+    entry->key_size = head->key_size;
+    entry->version = head->version;
+    entry->size = head->size;
+    entry->modified_ms = head->modified_ms;
+    entry->digest = head->digest;
+    entry->ended_ms = 0;
+    entry->kind = ENTRY_CURRENT;
+    entry->part = 0;
+    entry->attributes = (struct attributes){
+        .mode = head->attributes.mode, .changed_ns = head->attributes.changed_ns, .system = head->attributes.system};
+    entry->attributes.system.details = NULL;
+    entry->attributes.system.details_size = 0;
 }
 
 /* ---- the page ---- */
 
-static void put_key(struct listing *l, enum entry_kind kind) {
-    struct list_entry e = {.kind = kind, .key_size = l->key.size, .version = l->last};
-    memcpy(e.key, l->key.bytes, l->key.size);
-    page_put_entry(l->page, &e);
+static void put_key(struct listing *listing, enum entry_kind kind) {
+    struct list_entry entry = {.kind = kind, .key_size = listing->key.size, .version = listing->last};
+    memcpy(entry.key, listing->key.bytes, listing->key.size);
+    page_put_entry(listing->page, &entry);
 }
 
-static void end_page(struct listing *l) {
-    put_key(l, ENTRY_RESUME);
-    l->page->more = true;
+static void end_page(struct listing *listing) {
+    put_key(listing, ENTRY_RESUME);
+    listing->page->more = true;
 }
 
 /* The last row of a page of QUERY_ENTRIES is reserved for its ENTRY_RESUME. */
-static bool has_space(struct listing *l) {
-    if (l->q->kind == QUERY_LIST) {
-        return page_has_space(l->page);
+static bool has_space(struct listing *listing) {
+    if (listing->query->kind == QUERY_LIST) {
+        return page_has_space(listing->page);
     }
-    if (!l->page->more && page_is_nearly_full(l->page)) {
-        end_page(l);
+    if (!listing->page->more && page_is_nearly_full(listing->page)) {
+        end_page(listing);
     }
-    return !l->page->more;
+    return !listing->page->more;
 }
 
-static void put_row(struct listing *l, enum entry_kind kind, const struct name_head *head) {
-    struct list_entry e;
-    if (has_space(l)) {
-        list_entry_set(&e, head);
-        e.kind = kind;
-        (l->q->kind == QUERY_LIST ? page_put_list : page_put_entry)(l->page, &e);
-        l->last = head->version;
+static void put_row(struct listing *listing, enum entry_kind kind, const struct name_head *head) {
+    struct list_entry entry;
+    if (!has_space(listing)) {
+        return;
     }
+    list_entry_set(&entry, head);
+    entry.kind = kind;
+    if (listing->query->kind == QUERY_LIST) {
+        page_put_list(listing->page, &entry);
+    } else {
+        page_put_entry(listing->page, &entry);
+    }
+    listing->last = head->version;
 }
 
 /* ---- the rows of one key ---- */
 
-static int read_current(const struct listing *l, struct name_head *out) {
-    struct row_key key = l->base;
+static int read_current(const struct listing *listing, struct name_head *out) {
+    struct row_key key = listing->base;
     struct slice value;
-    row_key_name_in(cursor_key_slice(&l->key), &key);
-    int rc = txn_get(l->t, TABLE_NAMES, row_key_slice(&key), &value);
-    return rc == 0 && name_head_decode(value, out) != 0 ? ERR_CORRUPT : rc;
+    row_key_name_in(cursor_key_slice(&listing->key), &key);
+    return name_head_get(listing->txn, TABLE_NAMES, row_key_slice(&key), &value, out);
 }
 
-static int list_file(struct listing *l) {
+static int list_file(struct listing *listing) {
     struct name_head head;
-    const struct slice value = l->cursors[0].value;
-    int rc = value.size > 0 ? name_head_decode(value, &head) : read_current(l, &head);
-    if (rc == 0) {
-        put_row(l, ENTRY_CURRENT, &head);
+    const struct slice value = listing->cursors[0].value;
+    if (value.size > 0) {
+        TRY(name_head_decode(value, &head));
+    } else {
+        const int rc = read_current(listing, &head);
+        if (rc == ERR_NOT_FOUND) {
+            return ERR_CORRUPT; /* The cursor found this key under a wrong row key. */
+        }
+        if (rc != 0) {
+            return rc;
+        }
     }
-    return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc; /* The cursor found this key under a wrong row key. */
+    put_row(listing, ENTRY_CURRENT, &head);
+    return 0;
 }
 
 /* Lists the rows after `at` that belong to the key and pass the cursor's test. */
-static int list_rows(struct listing *l, const struct key_cursor *c, struct row_key at, enum entry_kind first,
+static int list_rows(struct listing *listing, const struct key_cursor *cursor, struct row_key at, enum entry_kind first,
                      enum entry_kind others) {
-    struct row_key name = c->base;
+    struct row_key name = cursor->base;
     struct slice key = {0}, value;
     struct name_head head;
-    row_key_old_version_in(cursor_key_slice(&l->key), &name);
-    for (enum entry_kind kind = first; !l->page->more; kind = others) {
-        txn_forget(l->t);
-        int rc = txn_next(l->t, c->table, row_key_slice(&at), &key, &value);
-        if ((rc == 0 || rc == ERR_DAMAGED) && !slice_starts(key, row_key_slice(&name))) {
+    row_key_old_version_in(cursor_key_slice(&listing->key), &name);
+    for (enum entry_kind kind = first; !listing->page->more; kind = others) {
+        txn_forget(listing->txn);
+        int rc = txn_next(listing->txn, cursor->table, row_key_slice(&at), &key, &value);
+        if (seek_has_row(rc) && !slice_starts(key, row_key_slice(&name))) {
             return 0;
         }
         if (rc != 0) {
-            return rc == ERR_NOT_FOUND ? 0 : rc;
+            return ignore_not_found(rc);
         }
-        if (key.size != name.size + c->tail || name_head_decode(value, &head) != 0) {
+        if (key.size != name.size + cursor->tail || name_head_decode(value, &head) != 0) {
             return ERR_CORRUPT;
         }
-        if (c->is_listed && !c->is_listed(key)) {
+        if (cursor->is_listed && !cursor->is_listed(key)) {
             return 0;
         }
         row_key_set(&at, key);
-        put_row(l, kind, &head);
+        put_row(listing, kind, &head);
     }
     return 0;
 }
 
-static int find_retained(const struct listing *l, struct row_key *ret_key) {
-    struct name name = l->q->name;
-    int rc = version_is_zero(&l->last) || name_set_key(&name, l->key.bytes, l->key.size) != 0 ? ERR_NOT_FOUND : 0;
-    return rc ? rc : machine_retained_find(l->t, &name, &l->last, ret_key);
+static int find_retained(const struct listing *listing, struct row_key *ret_key) {
+    struct name name = listing->query->name;
+    if (version_is_zero(&listing->last) || name_set_key(&name, listing->key.bytes, listing->key.size) != 0) {
+        return ERR_NOT_FOUND;
+    }
+    return machine_retained_find(listing->txn, &name, &listing->last, ret_key);
 }
 
 /* If the version to begin after is gone, the key is listed from its start: a client that deletes each page before it
  * requests the next one must not miss the remaining versions. cli/lib/core/list.c drops the repeated ones. */
-static int list_versions(struct listing *l) {
-    const struct key_cursor *retained = &l->cursors[1];
+static int list_versions(struct listing *listing) {
+    const struct key_cursor *retained = &listing->cursors[1];
     struct row_key at;
     struct name_head head;
-    int rc = find_retained(l, &at);
-    if (rc != ERR_NOT_FOUND) {
-        return rc ? rc : list_rows(l, retained, at, ENTRY_OLD, ENTRY_OLD);
+    CHECK(listing->cursor_count == 2);
+    int rc = find_retained(listing, &at);
+    TRY(ignore_not_found(rc));
+    if (rc == 0) {
+        return list_rows(listing, retained, at, ENTRY_OLD, ENTRY_OLD);
     }
-    rc = read_current(l, &head);
-    if (rc != 0 && rc != ERR_NOT_FOUND) {
-        return rc;
+    rc = read_current(listing, &head);
+    TRY(ignore_not_found(rc));
+    if (rc == 0 && !name_head_is(&head, &listing->last)) {
+        put_row(listing, ENTRY_CURRENT, &head);
     }
-    if (rc == 0 && !name_head_is(&head, &l->last)) {
-        put_row(l, ENTRY_CURRENT, &head);
-    }
-    at = l->base;
-    row_key_old_version_in(cursor_key_slice(&l->key), &at);
-    return list_rows(l, retained, at, rc == 0 ? ENTRY_OLD : ENTRY_CURRENT, ENTRY_OLD);
+    at = listing->base;
+    row_key_old_version_in(cursor_key_slice(&listing->key), &at);
+    return list_rows(listing, retained, at, rc == 0 ? ENTRY_OLD : ENTRY_CURRENT, ENTRY_OLD);
 }
 
-static int list_uploads(struct listing *l) {
-    struct row_key at = l->base;
-    row_key_upload_in(cursor_key_slice(&l->key), l->last.bytes, &at);
-    return list_rows(l, &l->cursors[0], at, ENTRY_CURRENT, ENTRY_CURRENT);
+static int list_uploads(struct listing *listing) {
+    struct row_key at = listing->base;
+    row_key_upload_in(cursor_key_slice(&listing->key), listing->last.bytes, &at);
+    return list_rows(listing, &listing->cursors[0], at, ENTRY_CURRENT, ENTRY_CURRENT);
 }
 
 /* ---- keys in order ---- */
 
-static const struct key_cursor *smallest(const struct listing *l) {
+static const struct key_cursor *smallest(const struct listing *listing) {
     const struct key_cursor *found = NULL;
-    for (size_t i = 0; i < l->cursor_count; i++) {
-        const struct key_cursor *c = &l->cursors[i];
-        int order = found ? slice_compare(cursor_key_slice(&c->key), cursor_key_slice(&found->key)) : -1;
-        if (c->state != CURSOR_AT_END && (order < 0 || (order == 0 && c->state == CURSOR_PAUSED))) {
-            found = c;
+    for (size_t i = 0; i < listing->cursor_count; i++) {
+        const struct key_cursor *cursor = &listing->cursors[i];
+        if (cursor->state == CURSOR_AT_END) {
+            continue;
+        }
+        if (!found) {
+            found = cursor;
+            continue;
+        }
+        const int order = slice_compare(cursor_key_slice(&cursor->key), cursor_key_slice(&found->key));
+        if (order < 0 || (order == 0 && cursor->state == CURSOR_PAUSED)) {
+            found = cursor;
         }
     }
     return found;
 }
 
-static int seek_all(struct listing *l, const struct key_bound *bound, bool is_first) {
+static int seek_all(struct listing *listing, const struct key_bound *bound, bool is_first) {
     const struct slice from = {(const uint8_t *)bound->bytes, bound->size};
-    int rc = 0;
-    for (size_t i = 0; i < l->cursor_count && rc == 0; i++) {
-        struct key_cursor *c = &l->cursors[i];
-        if (is_first || (c->state != CURSOR_AT_END && slice_compare(cursor_key_slice(&c->key), from) < 0)) {
-            rc = key_cursor_seek(c, from);
+    for (size_t i = 0; i < listing->cursor_count; i++) {
+        struct key_cursor *cursor = &listing->cursors[i];
+        if (is_first || (cursor->state != CURSOR_AT_END && slice_compare(cursor_key_slice(&cursor->key), from) < 0)) {
+            TRY(key_cursor_seek(cursor, from));
         }
+    }
+    return 0;
+}
+
+static int list_keys(struct listing *listing, struct key_bound bound, const struct version *after) {
+    for (bool is_first = true; !listing->page->more; is_first = false) {
+        TRY(seek_all(listing, &bound, is_first));
+        const struct key_cursor *cursor = smallest(listing);
+        if (!cursor) {
+            break;
+        }
+        listing->key = cursor->key;
+        listing->last = (struct version){0};
+        if (is_first && after && name_key_order(listing->key.bytes, listing->key.size, bound.bytes, bound.size) == 0) {
+            listing->last = *after;
+        }
+        if (cursor->state == CURSOR_PAUSED) {
+            end_page(listing);
+        } else if (!listing->key.is_folder) {
+            TRY(listing->list_key(listing));
+        } else if (has_space(listing)) {
+            put_key(listing, ENTRY_FOLDER);
+        }
+        key_bound_after(&listing->filter, (struct key_bytes){listing->key.bytes, listing->key.size}, &bound);
+    }
+    return 0;
+}
+
+static int list_from(struct listing *listing, struct key_bound bound, const struct version *after) {
+    const int rc = list_keys(listing, bound, after);
+    for (size_t i = 0; i < listing->cursor_count; i++) {
+        key_cursor_release(&listing->cursors[i]);
     }
     return rc;
 }
 
-static int list_from(struct listing *l, struct key_bound bound, const struct version *after) {
-    const struct key_cursor *c;
-    int rc = seek_all(l, &bound, true);
-    for (; rc == 0 && !l->page->more && (c = smallest(l)) != NULL; after = NULL) {
-        l->key = c->key;
-        bool resumes = after && name_key_order(l->key.bytes, l->key.size, bound.bytes, bound.size) == 0;
-        l->last = resumes ? *after : (struct version){0};
-        if (c->state == CURSOR_PAUSED) {
-            end_page(l);
-        } else if (!l->key.is_folder) {
-            rc = l->list_key(l);
-        } else if (has_space(l)) {
-            put_key(l, ENTRY_FOLDER);
-        }
-        key_bound_after(&l->filter, (struct key_bytes){l->key.bytes, l->key.size}, &bound);
-        rc = rc || l->page->more ? rc : seek_all(l, &bound, false);
-    }
-    for (size_t i = 0; i < l->cursor_count; i++) {
-        key_cursor_release(&l->cursors[i]);
-    }
-    return rc;
+static struct key_cursor *add_cursor(struct listing *listing, enum txn_table table, size_t indexed, size_t tail) {
+    CHECK(listing->cursor_count < CURSORS_MAX);
+    struct key_cursor *cursor = &listing->cursors[listing->cursor_count++];
+    *cursor = (struct key_cursor){.txn = listing->txn,
+                                  .table = table,
+                                  .base = listing->base,
+                                  .indexed = indexed,
+                                  .tail = tail,
+                                  .filter = &listing->filter,
+                                  .run_max = MIN(listing->page->count_max, RUN_KEYS_MAX - 1) + 1};
+    return cursor;
 }
 
-static struct key_cursor *add_cursor(struct listing *l, enum txn_table table, size_t indexed, size_t tail) {
-    CHECK(l->cursor_count < CURSORS_MAX);
-    struct key_cursor *c = &l->cursors[l->cursor_count++];
-    *c = (struct key_cursor){.t = l->t,
-                             .table = table,
-                             .base = l->base,
-                             .indexed = indexed,
-                             .tail = tail,
-                             .filter = &l->filter,
-                             .run_max = l->page->count_max < RUN_KEYS_MAX ? l->page->count_max + 1 : RUN_KEYS_MAX};
-    return c;
-}
-
-int machine_list(struct txn *t, const struct query *q, struct page *page) {
-    struct listing l = {
-        .t = t, .q = q, .page = page, .filter.prefix = {q->name.key, q->name.key_size}, .list_key = list_file};
+int machine_list(struct txn *txn, const struct query *query, struct page *page) {
+    struct listing listing = {.txn = txn,
+                              .query = query,
+                              .page = page,
+                              .filter.prefix = {query->name.key, query->name.key_size},
+                              .list_key = list_file};
     struct key_bound bound;
-    row_key_bucket(q->name.bucket, q->name.bucket_size, q->partition, &l.base);
-    (void)add_cursor(&l, TABLE_NAMES, NAME_INDEX_KEY, 0);
-    key_bound_after(&l.filter, (struct key_bytes){q->after, q->after_size}, &bound);
-    return list_from(&l, bound, NULL);
+    row_key_bucket(query->name.bucket, query->name.bucket_size, query->partition, &listing.base);
+    (void)add_cursor(&listing, TABLE_NAMES, NAME_INDEX_KEY, 0);
+    key_bound_after(&listing.filter, (struct key_bytes){query->after, query->after_size}, &bound);
+    return list_from(&listing, bound, NULL);
 }
 
-int machine_entries(struct txn *t, const struct query *q, struct page *page) {
-    struct listing l = {.t = t, .q = q, .page = page, .filter = q->filter};
+int machine_entries(struct txn *txn, const struct query *query, struct page *page) {
+    struct listing listing = {.txn = txn, .query = query, .page = page, .filter = query->filter};
     struct key_bound bound;
-    if (q->scope == LISTING_UPLOADS) {
-        row_key_uploads(q->name.bucket, q->name.bucket_size, q->partition, &l.base);
-        (void)add_cursor(&l, TABLE_NAMES, NAME_OLD_VERSION_KEY, UPLOAD_ID_SIZE);
-        l.list_key = list_uploads;
+    if (query->scope == LISTING_UPLOADS) {
+        row_key_uploads(query->name.bucket, query->name.bucket_size, query->partition, &listing.base);
+        (void)add_cursor(&listing, TABLE_NAMES, NAME_OLD_VERSION_KEY, UPLOAD_ID_SIZE);
+        listing.list_key = list_uploads;
     } else {
-        row_key_bucket(q->name.bucket, q->name.bucket_size, q->partition, &l.base);
-        (void)add_cursor(&l, TABLE_NAMES, NAME_INDEX_KEY, 0);
-        l.list_key = q->scope == LISTING_VERSIONS ? list_versions : list_file;
+        row_key_bucket(query->name.bucket, query->name.bucket_size, query->partition, &listing.base);
+        (void)add_cursor(&listing, TABLE_NAMES, NAME_INDEX_KEY, 0);
+        listing.list_key = query->scope == LISTING_VERSIONS ? list_versions : list_file;
     }
-    if (q->scope == LISTING_VERSIONS) {
-        add_cursor(&l, TABLE_OLD_VERSIONS, NAME_OLD_VERSION_KEY, OLD_VERSIONS_TAIL)->is_listed =
+    if (query->scope == LISTING_VERSIONS) {
+        add_cursor(&listing, TABLE_OLD_VERSIONS, NAME_OLD_VERSION_KEY, OLD_VERSIONS_TAIL)->is_listed =
             old_version_key_is_retained;
     }
-    key_bound_at(q->from, &bound);
-    return list_from(&l, bound, &q->version);
+    key_bound_at(query->from, &bound);
+    return list_from(&listing, bound, &query->version);
 }

@@ -18,8 +18,8 @@ struct mark_counts {
 };
 
 /* These read a transaction of DISK_META, and return only storage errors. */
-int machine_chunk_mark(struct txn *t, const struct digest *digest, uint8_t *ret_k);
-int machine_marks(struct txn *t, const struct machine_arc *arc, struct mark_counts *out);
+int machine_chunk_mark(struct txn *txn, const struct digest *digest, uint8_t *ret_k);
+int machine_marks(struct txn *txn, const struct machine_arc *arc, struct mark_counts *out);
 
 /* These decode the responses to QUERY_MARK and QUERY_MARKS: 0 or ERR_PROTOCOL. */
 int machine_mark_response(const uint8_t *bytes, size_t size, struct chunk_mark *out);

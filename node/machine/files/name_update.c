@@ -10,107 +10,105 @@ struct updated_row {
     struct name_head head;
 };
 
-static int find_row(struct apply_context *a, const struct name *n, const struct version *v, struct updated_row *out) {
+static int find_row(struct apply_context *context, const struct name *name, const struct version *version,
+                    struct updated_row *out) {
     struct current now;
     struct slice value;
-    int rc = current_get(a, n, &out->key, &now);
-    if (rc != 0 || now.corrupt) {
-        return rc ? rc : ERR_DAMAGED;
+    TRY(current_get(context, name, &out->key, &now));
+    if (now.corrupt) {
+        return ERR_DAMAGED;
     }
-    if (now.exists && (version_is_zero(v) || name_head_is(&now.head, v))) {
+    if (now.exists && (version_is_zero(version) || name_head_is(&now.head, version))) {
         out->table = TABLE_NAMES;
         out->head = now.head;
         return 0;
     }
     out->table = TABLE_OLD_VERSIONS;
-    rc = machine_retained_find(a->t, n, v, &out->key);
-    if (rc != 0) {
-        return rc;
+    TRY(machine_retained_find(context->txn, name, version, &out->key));
+    TRY(name_head_get(context->txn, TABLE_OLD_VERSIONS, row_key_slice(&out->key), &value, &out->head));
+    if (out->head.attributes.system.flags & SYSTEM_MARKER) {
+        return ERR_NOT_FOUND;
     }
-    rc = apply_get_row(a, TABLE_OLD_VERSIONS, &out->key, &value);
-    if (rc != 0) {
-        return rc;
-    }
-    if (name_head_decode(value, &out->head) != 0) {
-        return ERR_CORRUPT;
-    }
-    return out->head.attributes.system.flags & SYSTEM_MARKER ? ERR_NOT_FOUND : 0;
+    return 0;
 }
 
-static int refusal(uint64_t date_ms, const struct attributes_update *u, const struct system_part *has,
+static int refusal(uint64_t date_ms, const struct attributes_update *update, const struct system_part *has,
                    const struct bucket_record *record) {
-    if (u->if_revision && has->revision != u->to.system.revision) {
+    if (update->if_revision && has->revision != update->to.system.revision) {
         return ERR_PRECONDITION;
     }
-    if ((u->parts & (UPDATE_RETENTION | UPDATE_LEGAL_HOLD)) && !record->object_lock) {
+    if ((update->parts & (UPDATE_RETENTION | UPDATE_LEGAL_HOLD)) && !record->object_lock) {
         return ERR_INVALID;
     }
-    bool allowed = object_lock_allows(&has->lock, &u->to.system.lock, date_ms, u->bypass_governance);
-    return (u->parts & UPDATE_RETENTION) && !allowed ? ERR_LOCKED : 0;
+    bool allowed = object_lock_allows(&has->lock, &update->to.system.lock, date_ms, update->bypass_governance);
+    if ((update->parts & UPDATE_RETENTION) && !allowed) {
+        return ERR_LOCKED;
+    }
+    return 0;
 }
 
-static void merge(const struct attributes_update *u, struct attributes *attributes) {
+static void merge(const struct attributes_update *update, struct attributes *attributes) {
     struct system_part system = attributes->system;
-    const struct system_part *to = &u->to.system;
-    if (u->parts & UPDATE_SYSTEM) {
+    const struct system_part *to = &update->to.system;
+    if (update->parts & UPDATE_SYSTEM) {
         system.summary = to->summary;
         system.summary_size = to->summary_size;
         system.details = to->details;
         system.details_size = to->details_size;
     }
-    if (u->parts & UPDATE_RETENTION) {
+    if (update->parts & UPDATE_RETENTION) {
         system.lock.retention = to->lock.retention;
         system.lock.until_ms = to->lock.until_ms;
     }
-    if (u->parts & UPDATE_LEGAL_HOLD) {
+    if (update->parts & UPDATE_LEGAL_HOLD) {
         system.lock.legal_hold = to->lock.legal_hold;
     }
-    if (u->parts & UPDATE_ATTRIBUTES) {
-        *attributes = u->to;
+    if (update->parts & UPDATE_ATTRIBUTES) {
+        *attributes = update->to;
     }
     system.revision++;
     attributes->system = system;
 }
 
-static int name_update(struct apply_context *a, const struct command *c, struct command_result *r) {
-    const struct name *n = &c->u.update.name;
-    struct bucket_partition s;
+static int name_update(struct apply_context *context, const struct command *command, struct command_result *result) {
+    const struct name *name = &command->u.update.name;
+    struct bucket_partition partition;
     struct updated_row row;
-    CHECK(c->kind == COMMAND_NAME_UPDATE);
-    TRY(machine_partition_of(a, n, &s));
-    r->status = bucket_kind_refusal(&s.value.kind, BUCKET_OP_FLAT_NAMES);
-    if (c->u.update.as_object && s.value.record.created_ms == 0) {
-        r->status = ERR_NO_BUCKET;
+    CHECK(command->kind == COMMAND_NAME_UPDATE);
+    TRY(machine_partition_of(context, name, &partition));
+    result->status = bucket_kind_refusal(&partition.value.kind, BUCKET_OP_FLAT_NAMES);
+    if (command->u.update.as_object && partition.value.record.created_ms == 0) {
+        result->status = ERR_NO_BUCKET;
     }
-    if (r->status != 0) {
+    if (result->status != 0) {
         return 0;
     }
-    const int rc = find_row(a, n, &c->u.update.version, &row);
+    const int rc = find_row(context, name, &command->u.update.version, &row);
     if (rc == ERR_NOT_FOUND) {
-        r->status = rc;
+        result->status = rc;
         return 0;
     }
     if (rc != 0) {
         return rc;
     }
     uint64_t date_ms;
-    TRY(machine_lock_date(a, &row.head.attributes.system.lock, row.head.modified_ms, &date_ms));
-    r->version = row.head.version;
-    r->modified_ms = row.head.modified_ms;
-    r->flags = row.head.attributes.system.flags;
-    r->status = refusal(date_ms, &c->u.update.change, &row.head.attributes.system, &s.value.record);
-    if (r->status == 0 && (c->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM))) {
-        r->status = bucket_kind_refusal(&s.value.kind, BUCKET_OP_UPDATE);
-        if (r->status == 0) {
-            TRY(machine_fence_check(a, n, &(const struct fence){0}, &r->status));
+    TRY(machine_lock_date(context, &row.head.attributes.system.lock, row.head.modified_ms, &date_ms));
+    result->version = row.head.version;
+    result->modified_ms = row.head.modified_ms;
+    result->flags = row.head.attributes.system.flags;
+    result->status = refusal(date_ms, &command->u.update.change, &row.head.attributes.system, &partition.value.record);
+    if (result->status == 0 && (command->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM))) {
+        result->status = bucket_kind_refusal(&partition.value.kind, BUCKET_OP_UPDATE);
+        if (result->status == 0) {
+            TRY(machine_fence_check(context, name, &(const struct fence){0}, &result->status));
         }
     }
-    if (r->status != 0 || a->prepares) {
+    if (result->status != 0 || context->phase == APPLY_PREPARE) {
         return 0;
     }
-    merge(&c->u.update.change, &row.head.attributes);
-    name_head_encode(&row.head, &a->row);
-    return apply_put_row(a, row.table, &row.key);
+    merge(&command->u.update.change, &row.head.attributes);
+    name_head_encode(&row.head, &context->row);
+    return apply_put_row(context, row.table, &row.key);
 }
 
 /* ---- the command's row ---- */
@@ -119,17 +117,17 @@ static const struct field update_fields[] = {
     F_OWN(struct command, u.update.name, field_name), F_FIXED(struct command, u.update.version),
     F_BOOL(struct command, u.update.as_object), F_STRUCT(struct command, u.update.change, attributes_update_schema)};
 
-static bool update_belongs(const struct machine_arc *arc, const struct command *c) {
-    return machine_arc_holds(arc, name_position(&c->u.update.name));
+static bool update_belongs(const struct machine_arc *arc, const struct command *command) {
+    return machine_arc_holds(arc, name_position(&command->u.update.name));
 }
 
 /* A lock can be changed on a full disk, because lifting one may be the only way to free space. */
-static bool update_adds_bytes(const struct command *c) {
-    return (c->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM)) != 0;
+static bool update_adds_bytes(const struct command *command) {
+    return (command->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM)) != 0;
 }
 
-static void claim_update(const struct command *c, struct claims *out) {
-    claims_name(&c->u.update.name, true, out);
+static void claim_update(const struct command *command, struct claims *out) {
+    claims_name(&command->u.update.name, true, out);
 }
 
 const struct command_row command_name_update = {COMMAND_FIELDS(update_fields), .belongs = update_belongs,

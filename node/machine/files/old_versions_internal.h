@@ -7,7 +7,7 @@
 /* Settings for a bucket whose row is corrupt. They keep as much as possible until an operator sets them again. */
 extern const struct bucket_settings undo_settings_if_corrupt;
 /* Returns whether the bucket's undo settings differ from the defaults. */
-bool undo_is_configured(const struct bucket_settings *s);
+bool undo_is_configured(const struct bucket_settings *settings);
 
 struct expiry_rules {
     struct bucket_settings settings;
@@ -15,14 +15,14 @@ struct expiry_rules {
     bool no_room;
 };
 /* Returns whether an undo version has expired. `nth` is the number of newer undo versions of its name. */
-bool old_version_is_expired(const struct expiry_rules *j, uint32_t nth, uint64_t ended_ms);
+bool old_version_is_expired(const struct expiry_rules *rules, uint32_t nth, uint64_t ended_ms);
 
 /* Recovers the full name from a row. Returns 0 or ERR_CORRUPT. */
 int old_version_name_of(struct slice key, struct slice value, struct name *out);
 
 /* Iterates over an arc's rows in PAST. The caller sets the first five members, and zeroes the others. */
 struct old_versions_walk {
-    struct txn *t;
+    struct txn *txn;
     const struct machine_arc *arc;
     uint64_t now_ms;
     bool no_room;
@@ -34,32 +34,36 @@ struct old_versions_walk {
     struct bucket_settings settings;
 };
 /* These return ERR_NOT_FOUND at the end, or a storage error. The caller may delete the current row. */
-int old_versions_walk_first(struct old_versions_walk *w);
-int old_versions_walk_from(struct old_versions_walk *w,
-                           const struct name *n); /* Starts at the name's first row, or the next row. */
-int old_versions_walk_behind(struct old_versions_walk *w,
-                             const struct name *n); /* Starts after all rows of the name. */
-int old_versions_walk_next(struct old_versions_walk *w);
+int old_versions_walk_first(struct old_versions_walk *walk);
+/* Starts at the name's first row, or the next row. */
+int old_versions_walk_from(struct old_versions_walk *walk, const struct name *name);
+/* Starts after all rows of the name. */
+int old_versions_walk_behind(struct old_versions_walk *walk, const struct name *name);
+int old_versions_walk_next(struct old_versions_walk *walk);
 
 /* QUERY_OLD_VERSIONS, QUERY_EXPIRED */
-int machine_old_versions_list(struct txn *t, const struct machine_arc *arc, struct machine_time applied,
-                              const struct query *q, struct page *page);
-int machine_old_versions_expired(struct txn *t, const struct machine_arc *arc, const struct query *q,
+int machine_old_versions_list(struct txn *txn, const struct machine_arc *arc, struct machine_time applied,
+                              const struct query *query, struct page *page);
+int machine_old_versions_expired(struct txn *txn, const struct machine_arc *arc, const struct query *query,
                                  struct page *page);
 
 /* version_find.c. Each returns ERR_NOT_FOUND if the name has no such version. */
-/* Finds the key in PAST of a retained version or marker. `v` may be VERSION_NULL. */
-int machine_retained_find(struct txn *t, const struct name *n, const struct version *v, struct row_key *ret_key);
+/* Finds the key in PAST of a retained version or marker. `version` may be VERSION_NULL. */
+int machine_retained_find(struct txn *txn, const struct name *name, const struct version *version,
+                          struct row_key *ret_key);
 /* Finds the newest retained row, or with `after` the next older one. `after` may be `ret_key`. */
-int machine_retained_next(struct txn *t, const struct name *n, const struct row_key *after, struct row_key *ret_key);
+int machine_retained_next(struct txn *txn, const struct name *file, const struct row_key *after,
+                          struct row_key *ret_key);
 /* Finds the key of an undo version. A version of zeros selects the newest. */
-int machine_undo_find(struct txn *t, const struct name *n, const struct version *v, struct row_key *ret_key);
-/* Whether a row is the version `v`, which may be VERSION_NULL. */
-bool name_head_is(const struct name_head *head, const struct version *v);
+int machine_undo_find(struct txn *txn, const struct name *file, const struct version *version, struct row_key *ret_key);
+/* Whether a row is the version `version`, which may be VERSION_NULL. */
+bool name_head_is(const struct name_head *head, const struct version *version);
 /* QUERY_VERSION: the value of a row of NAMES or PAST, but never a marker. */
-int machine_version_find(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value);
+int machine_version_find(struct txn *txn, const struct name *name, const struct version *version,
+                         struct slice *ret_value);
 /* QUERY_OBJECT: also a marker, but no undo version. Returns ERR_NO_BUCKET in place of ERR_NOT_FOUND without a record.
  */
-int machine_object_find(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value);
+int machine_object_find(struct txn *txn, const struct name *name, const struct version *version,
+                        struct slice *ret_value);
 
 #endif

@@ -5,11 +5,12 @@
 #include "crypto/errors.h"
 #include "node/machine/files/old_versions_internal.h"
 #include "node/machine/jumps.h"
+#include "crypto/minmax.h"
 
 /* ---- listing ---- */
 
 struct old_versions_listing {
-    struct txn *t;
+    struct txn *txn;
     struct machine_time applied;
     bool with_times;
     struct clock_jumps jumps;
@@ -21,109 +22,130 @@ struct old_versions_listing {
 
 /* The first row after (after, version), or for a version of zeros after all rows of the name. If the version is gone,
  * its position is unknown, so the name is listed from its start: a repeated version is better than a missing one. */
-static int behind(const struct old_versions_listing *l, const struct query *q, struct slice *ret_key) {
-    struct row_key start = l->partition, from;
-    struct name after = q->name;
-    row_key_old_version_in((struct slice){(const uint8_t *)q->after, q->after_size}, &start);
-    if (version_is_zero(&q->version) || name_set_key(&after, q->after, q->after_size) != 0 ||
-        name_partition(&after) != q->partition) {
+static int behind(const struct old_versions_listing *listing, const struct query *query, struct slice *ret_key) {
+    struct row_key start = listing->partition, from;
+    struct name after = query->name;
+    row_key_old_version_in((struct slice){(const uint8_t *)query->after, query->after_size}, &start);
+    if (version_is_zero(&query->version) || name_set_key(&after, query->after, query->after_size) != 0 ||
+        name_partition(&after) != query->partition) {
         start.bytes[start.size - 1] = 1;
-        return txn_seek(l->t, TABLE_OLD_VERSIONS, row_key_slice(&start), ret_key, NULL);
+        return txn_seek(listing->txn, TABLE_OLD_VERSIONS, row_key_slice(&start), ret_key, NULL);
     }
-    int rc = machine_undo_find(l->t, &after, &q->version, &from);
-    rc = rc == ERR_NOT_FOUND ? machine_retained_find(l->t, &after, &q->version, &from) : rc;
+    int rc = machine_undo_find(listing->txn, &after, &query->version, &from);
     if (rc == ERR_NOT_FOUND) {
-        return txn_seek(l->t, TABLE_OLD_VERSIONS, row_key_slice(&start), ret_key, NULL);
+        rc = machine_retained_find(listing->txn, &after, &query->version, &from);
     }
-    return rc ? rc : txn_next(l->t, TABLE_OLD_VERSIONS, row_key_slice(&from), ret_key, NULL);
+    if (rc == ERR_NOT_FOUND) {
+        return txn_seek(listing->txn, TABLE_OLD_VERSIONS, row_key_slice(&start), ret_key, NULL);
+    }
+    if (rc != 0) {
+        return rc;
+    }
+    return txn_next(listing->txn, TABLE_OLD_VERSIONS, row_key_slice(&from), ret_key, NULL);
 }
 
-static int first_listed(const struct old_versions_listing *l, const struct query *q, struct slice *ret_key) {
-    const struct slice after = {(const uint8_t *)q->after, q->after_size};
-    bool begins = after.size == 0 || slice_compare(l->prefix, after) > 0;
-    return begins ? txn_seek(l->t, TABLE_OLD_VERSIONS, row_key_slice(&l->range), ret_key, NULL) : behind(l, q, ret_key);
+static int first_listed(const struct old_versions_listing *listing, const struct query *query, struct slice *ret_key) {
+    const struct slice after = {(const uint8_t *)query->after, query->after_size};
+    bool begins = after.size == 0 || slice_compare(listing->prefix, after) > 0;
+    if (begins) {
+        return txn_seek(listing->txn, TABLE_OLD_VERSIONS, row_key_slice(&listing->range), ret_key, NULL);
+    }
+    return behind(listing, query, ret_key);
 }
 
 /* The key holds the group's stamp. */
-static uint64_t ended_wall_ms(const struct old_versions_listing *l, struct slice key, uint64_t modified_ms) {
-    uint64_t ended_ms = machine_date_at(&l->jumps, l->applied, old_version_key_ended(key));
-    return ended_ms > modified_ms ? ended_ms : modified_ms;
+static uint64_t ended_wall_ms(const struct old_versions_listing *listing, struct slice key, uint64_t modified_ms) {
+    uint64_t ended_ms = machine_date_at(&listing->jumps, listing->applied, old_version_key_ended(key));
+    return MAX(ended_ms, modified_ms);
 }
 
-static int list_row(const struct old_versions_listing *l, struct slice key) {
+static int list_row(const struct old_versions_listing *listing, struct slice key) {
     struct name_head head;
-    struct list_entry e;
+    struct list_entry entry;
     struct slice value;
-    int rc = txn_get(l->t, TABLE_OLD_VERSIONS, key, &value);
-    if (rc == 0 && name_head_decode(value, &head) != 0) {
-        rc = ERR_CORRUPT;
+    TRY(name_head_get(listing->txn, TABLE_OLD_VERSIONS, key, &value, &head));
+    if (!slice_starts((struct slice){(const uint8_t *)head.key, head.key_size}, listing->prefix)) {
+        return 0;
     }
-    if (rc == 0 && slice_starts((struct slice){(const uint8_t *)head.key, head.key_size}, l->prefix)) {
-        list_entry_set(&e, &head);
-        e.ended_ms = l->with_times ? ended_wall_ms(l, key, head.modified_ms) : 0;
-        page_put_list(l->page, &e);
+    list_entry_set(&entry, &head);
+    if (listing->with_times) {
+        entry.ended_ms = ended_wall_ms(listing, key, head.modified_ms);
     }
-    return rc;
+    page_put_list(listing->page, &entry);
+    return 0;
 }
 
-int machine_old_versions_list(struct txn *t, const struct machine_arc *arc, struct machine_time applied,
-                              const struct query *q, struct page *page) {
-    struct old_versions_listing l = {.t = t,
-                                     .applied = applied,
-                                     .with_times = q->kind == QUERY_VERSION_TIMES,
-                                     .page = page,
-                                     .prefix = {(const uint8_t *)q->name.key, q->name.key_size}};
+int machine_old_versions_list(struct txn *txn, const struct machine_arc *arc, struct machine_time applied,
+                              const struct query *query, struct page *page) {
+    struct old_versions_listing listing = {.txn = txn,
+                                           .applied = applied,
+                                           .with_times = query->kind == QUERY_VERSION_TIMES,
+                                           .page = page,
+                                           .prefix = {(const uint8_t *)query->name.key, query->name.key_size}};
     struct slice key = {0};
-    size_t indexed = l.prefix.size < NAME_OLD_VERSION_KEY ? l.prefix.size : NAME_OLD_VERSION_KEY;
-    row_key_bucket(q->name.bucket, q->name.bucket_size, q->partition, &l.partition);
-    l.range = l.partition;
-    memcpy(l.range.bytes + l.range.size, l.prefix.bytes, indexed);
-    l.range.size += indexed;
-    if (l.with_times) {
-        TRY(machine_jumps_get(t, arc, false, &l.jumps));
+    size_t indexed = MIN(listing.prefix.size, NAME_OLD_VERSION_KEY);
+    row_key_bucket(query->name.bucket, query->name.bucket_size, query->partition, &listing.partition);
+    listing.range = listing.partition;
+    memcpy(listing.range.bytes + listing.range.size, listing.prefix.bytes, indexed);
+    listing.range.size += indexed;
+    if (listing.with_times) {
+        TRY(machine_jumps_get(txn, arc, false, &listing.jumps));
     }
-    int rc = first_listed(&l, q, &key);
-    while (rc == 0 && slice_starts(key, row_key_slice(&l.range)) && page_has_space(page)) {
-        rc = list_row(&l, key);
-        txn_forget(t);
-        rc = rc ? rc : txn_next(t, TABLE_OLD_VERSIONS, key, &key, NULL);
+    int rc = first_listed(&listing, query, &key);
+    while (rc == 0 && slice_starts(key, row_key_slice(&listing.range)) && page_has_space(page)) {
+        rc = list_row(&listing, key);
+        txn_forget(txn);
+        if (rc != 0) {
+            break;
+        }
+        rc = txn_next(txn, TABLE_OLD_VERSIONS, key, &key, NULL);
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return ignore_not_found(rc);
 }
 
 /* ---- expired versions, for the leader's cleanup ---- */
 
 /* Returns false for a corrupt row, which is skipped: detecting corruption is not this query's job. */
-static bool put_name(const struct old_versions_walk *w, const struct row_key *key, bool over, struct page *page) {
+static bool put_name(const struct old_versions_walk *walk, const struct row_key *key, bool over, struct page *page) {
     struct slice value;
     struct name_head head;
-    if (txn_get(w->t, TABLE_OLD_VERSIONS, row_key_slice(key), &value) != 0 || name_head_decode(value, &head) != 0) {
+    if (name_head_get(walk->txn, TABLE_OLD_VERSIONS, row_key_slice(key), &value, &head) != 0) {
         return false;
     }
     page_put_old_version(page, (struct slice){key->bytes + sizeof(uint64_t) + 1, key->bytes[sizeof(uint64_t)]}, &head,
                          over);
-    txn_forget(w->t);
+    txn_forget(walk->txn);
     return true;
 }
 
-int machine_old_versions_expired(struct txn *t, const struct machine_arc *arc, const struct query *q,
+int machine_old_versions_expired(struct txn *txn, const struct machine_arc *arc, const struct query *query,
                                  struct page *page) {
-    struct old_versions_walk w = {.t = t, .arc = arc, .now_ms = q->before_ms, .no_room = q->no_room, .lenient = true};
+    struct old_versions_walk walk = {
+        .txn = txn, .arc = arc, .now_ms = query->before_ms, .no_room = query->no_room, .lenient = true};
     uint32_t seen = 0;
-    int rc = q->from_start ? old_versions_walk_first(&w) : old_versions_walk_behind(&w, &q->name);
+    int rc;
+    if (query->from_start) {
+        rc = old_versions_walk_first(&walk);
+    } else {
+        rc = old_versions_walk_behind(&walk, &query->name);
+    }
     while (rc == 0 && page_has_space(page)) {
-        const struct row_key first = w.key;
+        const struct row_key first = walk.key;
         bool over = false;
         do {
-            over = over || w.over;
+            over = over || walk.over;
             seen++;
-            rc = old_versions_walk_next(&w);
-        } while (rc == 0 && w.nth > 0);
+            rc = old_versions_walk_next(&walk);
+        } while (rc == 0 && walk.nth > 0);
         bool last = seen >= OLD_VERSIONS_SCAN_MAX;
-        if ((over || last) && put_name(&w, &first, over, page) && last) {
+        if (!over && !last) {
+            continue;
+        }
+        const bool is_listed = put_name(&walk, &first, over, page);
+        if (is_listed && last) {
             page->more = rc == 0;
             break;
         }
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return ignore_not_found(rc);
 }

@@ -8,15 +8,15 @@
 
 const struct bucket_settings undo_settings_if_corrupt = {.versions = BUCKET_VERSIONS_MAX};
 
-bool undo_is_configured(const struct bucket_settings *s) {
+bool undo_is_configured(const struct bucket_settings *settings) {
     const struct bucket_settings usual = BUCKET_SETTINGS_DEFAULT;
-    return s->versions != usual.versions || s->lasts_ms != usual.lasts_ms;
+    return settings->versions != usual.versions || settings->lasts_ms != usual.lasts_ms;
 }
 
-bool old_version_is_expired(const struct expiry_rules *j, uint32_t nth, uint64_t ended_ms) {
-    const struct bucket_settings *s = &j->settings;
-    bool late = s->lasts_ms > 0 && j->now_ms > ended_ms && j->now_ms - ended_ms >= s->lasts_ms;
-    return late || nth >= s->versions || (j->no_room && !undo_is_configured(s));
+bool old_version_is_expired(const struct expiry_rules *rules, uint32_t nth, uint64_t ended_ms) {
+    const struct bucket_settings *settings = &rules->settings;
+    bool late = settings->lasts_ms > 0 && saturating_sub(rules->now_ms, ended_ms) >= settings->lasts_ms;
+    return late || nth >= settings->versions || (rules->no_room && !undo_is_configured(settings));
 }
 
 static size_t partition_prefix_size(struct slice key) {
@@ -31,97 +31,99 @@ int old_version_name_of(struct slice key, struct slice value, struct name *out) 
         return ERR_CORRUPT;
     }
     const char *bucket = (const char *)key.bytes + sizeof(uint64_t) + 1;
-    bool good = name_set_bucket(out, bucket, size - sizeof(uint64_t) - 1) == 0 &&
-                name_set_key(out, head.key, head.key_size) == 0;
-    return good ? 0 : ERR_CORRUPT;
+    if (name_set_bucket(out, bucket, size - sizeof(uint64_t) - 1) != 0) {
+        return ERR_CORRUPT;
+    }
+    if (name_set_key(out, head.key, head.key_size) != 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
-static int read_settings(struct old_versions_walk *w, struct slice partition) {
-    struct slice value;
+static int read_settings(struct old_versions_walk *walk, struct slice partition) {
     struct bucket_value bucket = {.settings = BUCKET_SETTINGS_DEFAULT};
-    if (slice_equal(partition, row_key_slice(&w->partition))) {
+    if (slice_equal(partition, row_key_slice(&walk->partition))) {
         return 0;
     }
-    int rc = txn_get(w->t, TABLE_BUCKETS, partition, &value);
-    if (rc == 0 && bucket_value_decode(value, &bucket) != 0) {
-        rc = ERR_CORRUPT;
+    const int rc = bucket_value_get(walk->txn, partition, &bucket);
+    row_key_set(&walk->partition, partition);
+    if (walk->lenient && (rc == ERR_DAMAGED || rc == ERR_CORRUPT)) {
+        walk->settings = undo_settings_if_corrupt;
+        return 0;
     }
-    bool doubt = w->lenient && (rc == ERR_DAMAGED || rc == ERR_CORRUPT);
-    row_key_set(&w->partition, partition);
-    w->settings = doubt ? undo_settings_if_corrupt : bucket.settings;
-    return rc == ERR_NOT_FOUND || doubt ? 0 : rc;
+    walk->settings = bucket.settings;
+    return ignore_not_found(rc);
 }
 
 /* Retained rows never expire. The walk skips to the name's undo versions, or stops at one retained row if there are
  * none, so that it can count every name. */
-static int skip_retained(struct old_versions_walk *w, struct slice *key) {
+static int skip_retained(struct old_versions_walk *walk, struct slice *key) {
     struct row_key undo;
     struct slice found = {0};
     size_t name_size = key->size - OLD_VERSIONS_TAIL;
     row_key_set(&undo, (struct slice){key->bytes, name_size + sizeof(uint64_t)});
     put_u64(undo.bytes + name_size, OLD_VERSIONS_RETAINED);
-    int rc = txn_seek(w->t, TABLE_OLD_VERSIONS, row_key_slice(&undo), &found, NULL);
+    int rc = txn_seek(walk->txn, TABLE_OLD_VERSIONS, row_key_slice(&undo), &found, NULL);
     if (rc == 0 && slice_starts(found, (struct slice){undo.bytes, name_size})) {
         *key = found;
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return ignore_not_found(rc);
 }
 
-/* Moves the walk to `key`, which a search with result `rc` found. Returns ERR_NOT_FOUND beyond the arc. */
-static int stand_at(struct old_versions_walk *w, int rc, struct slice key) {
-    rc = rc == 0 && old_version_key_is_retained(key) ? skip_retained(w, &key) : rc;
-    if (rc != 0) {
-        return rc;
+/* Moves the walk to `key`. Returns ERR_NOT_FOUND beyond the arc. */
+static int stand_at(struct old_versions_walk *walk, struct slice key) {
+    if (old_version_key_is_retained(key)) {
+        TRY(skip_retained(walk, &key));
     }
     size_t partition = partition_prefix_size(key);
     if (key.size <= partition + OLD_VERSIONS_TAIL) {
         return ERR_CORRUPT;
     }
-    if (!machine_arc_holds(w->arc, get_u64(key.bytes))) {
+    if (!machine_arc_holds(walk->arc, get_u64(key.bytes))) {
         return ERR_NOT_FOUND;
     }
     const struct slice name = {key.bytes, key.size - OLD_VERSIONS_TAIL};
-    bool same = w->key.size == key.size && slice_starts(row_key_slice(&w->key), name);
-    w->nth = same ? w->nth + 1 : 0;
-    row_key_set(&w->key, key);
-    rc = read_settings(w, (struct slice){w->key.bytes, partition});
-    const struct expiry_rules j = {.settings = w->settings, .now_ms = w->now_ms, .no_room = w->no_room};
-    w->over = !old_version_key_is_retained(row_key_slice(&w->key)) &&
-              old_version_is_expired(&j, w->nth, old_version_key_ended(row_key_slice(&w->key)));
-    return rc;
+    bool same = walk->key.size == key.size && slice_starts(row_key_slice(&walk->key), name);
+    walk->nth = same ? walk->nth + 1 : 0;
+    row_key_set(&walk->key, key);
+    TRY(read_settings(walk, (struct slice){walk->key.bytes, partition}));
+    const struct expiry_rules rules = {.settings = walk->settings, .now_ms = walk->now_ms, .no_room = walk->no_room};
+    walk->over = !old_version_key_is_retained(row_key_slice(&walk->key)) &&
+                 old_version_is_expired(&rules, walk->nth, old_version_key_ended(row_key_slice(&walk->key)));
+    return 0;
 }
 
-static int seek(struct old_versions_walk *w, const struct row_key *from) {
+static int seek(struct old_versions_walk *walk, const struct row_key *from) {
     struct slice key = {0};
-    int rc = txn_seek(w->t, TABLE_OLD_VERSIONS, row_key_slice(from), &key, NULL);
-    return stand_at(w, rc, key);
+    TRY(txn_seek(walk->txn, TABLE_OLD_VERSIONS, row_key_slice(from), &key, NULL));
+    return stand_at(walk, key);
 }
 
-int old_versions_walk_first(struct old_versions_walk *w) {
+int old_versions_walk_first(struct old_versions_walk *walk) {
     struct row_key first, last;
-    machine_range(w->arc, &first, &last);
-    return seek(w, &first);
+    machine_range(walk->arc, &first, &last);
+    return seek(walk, &first);
 }
 
-int old_versions_walk_from(struct old_versions_walk *w, const struct name *n) {
+int old_versions_walk_from(struct old_versions_walk *walk, const struct name *name) {
     struct row_key from;
-    row_key_old_version_name(n, &from);
-    return seek(w, &from);
+    row_key_old_version_name(name, &from);
+    return seek(walk, &from);
 }
 
-int old_versions_walk_behind(struct old_versions_walk *w, const struct name *n) {
+int old_versions_walk_behind(struct old_versions_walk *walk, const struct name *name) {
     struct row_key from;
-    row_key_behind_old_versions(n, &from);
-    return seek(w, &from);
+    row_key_behind_old_versions(name, &from);
+    return seek(walk, &from);
 }
 
-int old_versions_walk_next(struct old_versions_walk *w) {
+int old_versions_walk_next(struct old_versions_walk *walk) {
     struct slice key = {0};
-    if (old_version_key_is_retained(row_key_slice(&w->key))) {
-        struct row_key behind = w->key;
+    if (old_version_key_is_retained(row_key_slice(&walk->key))) {
+        struct row_key behind = walk->key;
         memset(behind.bytes + behind.size - OLD_VERSIONS_TAIL, UINT8_MAX, OLD_VERSIONS_TAIL);
-        return seek(w, &behind);
+        return seek(walk, &behind);
     }
-    int rc = txn_next(w->t, TABLE_OLD_VERSIONS, row_key_slice(&w->key), &key, NULL);
-    return stand_at(w, rc, key);
+    TRY(txn_next(walk->txn, TABLE_OLD_VERSIONS, row_key_slice(&walk->key), &key, NULL));
+    return stand_at(walk, key);
 }

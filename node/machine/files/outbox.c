@@ -2,29 +2,31 @@
  * groups, and then deletes the row with OUTBOX_DONE. */
 #include "crypto/check.h"
 #include "node/machine/command_row_internal.h"
+#include "crypto/errors.h"
 
-int machine_outbox_add(struct apply_context *a, const struct name *n, const struct version *v, struct slice chunks) {
+int machine_outbox_add(struct apply_context *context, const struct name *name, const struct version *version,
+                       struct slice chunks) {
     struct row_key key;
     CHECK(chunks.size > 0);
-    row_key_version(name_position(n), v, &key);
-    outbox_value_encode(n, chunks, &a->row);
-    int rc = apply_put_row(a, TABLE_OUTBOX, &key);
-    return rc == 0 ? apply_add_effect(a, EFFECT_OUTBOX, NULL, v) : rc;
+    row_key_version(name_position(name), version, &key);
+    outbox_value_encode(name, chunks, &context->row);
+    TRY(apply_put_row(context, TABLE_OUTBOX, &key));
+    return apply_add_effect(context, EFFECT_OUTBOX, NULL, version);
 }
 
-static int outbox_done(struct apply_context *a, const struct command *c, struct command_result *r) {
+static int outbox_done(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct row_key key;
-    CHECK(c->kind == COMMAND_OUTBOX_DONE);
-    CHECK(r->status == 0);
-    row_key_version(name_position(&c->u.version.name), &c->u.version.version, &key);
-    int rc = machine_pins_clear(a, name_position(&c->u.version.name), &c->u.version.version);
-    return rc ? rc : apply_del_row(a, TABLE_OUTBOX, &key);
+    CHECK(command->kind == COMMAND_OUTBOX_DONE);
+    CHECK(result->status == 0);
+    row_key_version(name_position(&command->u.version.name), &command->u.version.version, &key);
+    TRY(machine_pins_clear(context, name_position(&command->u.version.name), &command->u.version.version));
+    return apply_del_row(context, TABLE_OUTBOX, &key);
 }
 
 /* ---- the command's row ---- */
 
-static bool belongs(const struct machine_arc *arc, const struct command *c) {
-    return machine_arc_holds(arc, name_position(&c->u.version.name));
+static bool belongs(const struct machine_arc *arc, const struct command *command) {
+    return machine_arc_holds(arc, name_position(&command->u.version.name));
 }
 
 static const struct field done_fields[] = {F_OWN(struct command, u.version.name, field_any_name),

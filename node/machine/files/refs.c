@@ -7,169 +7,180 @@
 #include "node/machine/files/marks_internal.h"
 #include "node/store/chunks.h"
 
-static int ref_put(struct apply_context *a, const struct row_key *key, const struct ref_value *v) {
-    ref_value_encode(v, &a->row);
-    return apply_put_row(a, TABLE_REFS, key);
+static int ref_put(struct apply_context *context, const struct row_key *key, const struct ref_value *ref) {
+    ref_value_encode(ref, &context->row);
+    return apply_put_row(context, TABLE_REFS, key);
 }
 
-static int ref_get(struct apply_context *a, const struct row_key *key, struct ref_value *out) {
+static int ref_get(struct apply_context *context, const struct row_key *key, struct ref_value *out) {
     struct slice value;
-    int rc = apply_get_row(a, TABLE_REFS, key, &value);
-    return rc == 0 && ref_value_decode(value, out) != 0 ? ERR_CORRUPT : rc;
+    TRY(apply_get_row(context, TABLE_REFS, key, &value));
+    if (ref_value_decode(value, out) != 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
-static int report_coded(struct apply_context *a, const struct digest *d, const struct ref_value *v,
-                        struct command_result *r) {
+static int report_coded(struct apply_context *context, const struct digest *digest, const struct ref_value *ref,
+                        struct command_result *result) {
     uint8_t k = 0;
-    int rc = machine_chunk_mark(a->t, d, &k);
-    r->node = k;
-    r->epoch = v->coded_index;
-    return rc;
+    TRY(machine_chunk_mark(context->txn, digest, &k));
+    result->node = k;
+    result->epoch = ref->coded_index;
+    return 0;
 }
 
 /* An existing reference does not become pending again, unless its row is corrupt: the name's group then decides whether
  * its version lives. Nor does it become coded, because this command may be a late copy of one that the writer has
  * replaced with a demand for whole copies. */
-static int ref_add(struct apply_context *a, const struct command *c, const struct chunk_ref *chunk,
-                   struct command_result *r) {
-    const bool coded = c->u.refs.coded;
+static int ref_add(struct apply_context *context, const struct command *command, const struct chunk_ref *chunk,
+                   struct command_result *result) {
+    const bool coded = command->u.refs.coded;
     struct row_key key;
-    struct ref_value v;
-    row_key_ref(&chunk->digest, &c->u.refs.version, &key);
-    int rc = ref_get(a, &key, &v);
-    if (rc == ERR_NOT_FOUND || apply_tolerates_corruption(a, rc)) {
-        v = (struct ref_value){.size = (uint32_t)chunk->size,
-                               .pending = true,
-                               .stamp_ms = a->stamp_ms,
-                               .name = c->u.refs.name,
-                               .coded_index = coded ? a->index : 0};
-        rc = ref_put(a, &key, &v);
-    } else if (rc == 0 && !coded && v.coded_index > 0) {
-        v.coded_index = 0;
-        rc = ref_put(a, &key, &v);
+    struct ref_value ref;
+    row_key_ref(&chunk->digest, &command->u.refs.version, &key);
+    int rc = ref_get(context, &key, &ref);
+    TRY(apply_ignore_corruption(context, ignore_not_found(rc)));
+    if (rc != 0) {
+        ref = (struct ref_value){.size = (uint32_t)chunk->size,
+                                 .pending = true,
+                                 .stamp_ms = context->stamp_ms,
+                                 .name = command->u.refs.name,
+                                 .coded_index = coded ? context->index : 0};
+        TRY(ref_put(context, &key, &ref));
+    } else if (!coded && ref.coded_index > 0) {
+        ref.coded_index = 0;
+        TRY(ref_put(context, &key, &ref));
     }
-    if (rc == 0) {
-        rc = v.coded_index > 0 ? report_coded(a, &chunk->digest, &v, r) : mark_remove(a, &chunk->digest, true);
+    if (ref.coded_index > 0) {
+        TRY(report_coded(context, &chunk->digest, &ref, result));
+    } else {
+        TRY(mark_remove(context, &chunk->digest, true));
     }
-    return rc == 0 ? apply_add_effect(a, EFFECT_REF_ADDED, &chunk->digest, &c->u.refs.version) : rc;
+    return apply_add_effect(context, EFFECT_REF_ADDED, &chunk->digest, &command->u.refs.version);
 }
 
-static int refs_add(struct apply_context *a, const struct command *c, struct command_result *r) {
-    CHECK(c->kind == COMMAND_REF_ADD);
-    CHECK(r->status == 0);
-    int rc = 0;
-    r->modified_ms = a->wall_ms;
-    for (uint32_t i = 0; i < c->u.refs.chunk_count && rc == 0; i++) {
-        rc = ref_add(a, c, &c->u.refs.chunks[i], r);
+static int refs_add(struct apply_context *context, const struct command *command, struct command_result *result) {
+    CHECK(command->kind == COMMAND_REF_ADD);
+    CHECK(result->status == 0);
+
+    result->modified_ms = context->wall_ms;
+    for (uint32_t i = 0; i < command->u.refs.chunk_count; i++) {
+        TRY(ref_add(context, command, &command->u.refs.chunks[i], result));
     }
-    return rc;
+    return 0;
 }
 
-static int ref_del(struct apply_context *a, const struct command *c, const struct digest *d) {
+static int ref_del(struct apply_context *context, const struct command *command, const struct digest *digest) {
     struct row_key key;
     struct slice found;
-    row_key_ref(d, &c->u.refs.version, &key);
-    int rc = apply_del_row(a, TABLE_REFS, &key);
-    if (rc != 0) {
-        return rc;
+    row_key_ref(digest, &command->u.refs.version, &key);
+    TRY(apply_del_row(context, TABLE_REFS, &key));
+    row_key_digest(digest, &key);
+    int rc = txn_seek(context->txn, TABLE_REFS, row_key_slice(&key), &found, NULL);
+    TRY(ignore_not_found(rc));
+    const bool is_referenced = rc == 0 && slice_starts(found, row_key_slice(&key));
+    if (is_referenced) {
+        return 0;
     }
-    row_key_digest(d, &key);
-    rc = txn_seek(a->t, TABLE_REFS, row_key_slice(&key), &found, NULL);
-    if (rc == ERR_NOT_FOUND || (rc == 0 && !slice_starts(found, row_key_slice(&key)))) {
-        rc = mark_remove(a, d, false);
-        rc = rc ? rc : apply_add_effect(a, EFFECT_CHUNK_DROPPED, d, NULL);
-    }
-    return rc;
+    TRY(mark_remove(context, digest, false));
+    return apply_add_effect(context, EFFECT_CHUNK_DROPPED, digest, NULL);
 }
 
-static int refs_del(struct apply_context *a, const struct command *c, struct command_result *r) {
-    CHECK(c->kind == COMMAND_REF_DEL);
-    CHECK(r->status == 0);
-    int rc = 0;
-    for (uint32_t i = 0; i < c->u.refs.chunk_count && rc == 0; i++) {
-        rc = ref_del(a, c, &c->u.refs.chunks[i].digest);
+static int refs_del(struct apply_context *context, const struct command *command, struct command_result *result) {
+    CHECK(command->kind == COMMAND_REF_DEL);
+    CHECK(result->status == 0);
+
+    for (uint32_t i = 0; i < command->u.refs.chunk_count; i++) {
+        TRY(ref_del(context, command, &command->u.refs.chunks[i].digest));
     }
-    return rc;
+    return 0;
 }
 
-static int ref_confirm(struct apply_context *a, const struct command *c, const struct digest *d) {
+static int ref_confirm(struct apply_context *context, const struct command *command, const struct digest *digest) {
     struct row_key key;
-    struct ref_value v;
-    row_key_ref(d, &c->u.refs.version, &key);
-    int rc = ref_get(a, &key, &v);
+    struct ref_value ref;
+    row_key_ref(digest, &command->u.refs.version, &key);
+    int rc = ref_get(context, &key, &ref);
     if (rc == ERR_NOT_FOUND) {
         return 0; /* Already deleted: a version may be replaced before its confirmation arrives. */
     }
-    if (rc != 0 || !v.pending) {
+    if (rc != 0) {
         return rc;
     }
-    v.pending = false;
-    return ref_put(a, &key, &v);
-}
-
-static int refs_confirm(struct apply_context *a, const struct command *c, struct command_result *r) {
-    CHECK(c->kind == COMMAND_REF_CONFIRM);
-    CHECK(r->status == 0);
-    int rc = 0;
-    for (uint32_t i = 0; i < c->u.refs.chunk_count && rc == 0; i++) {
-        rc = ref_confirm(a, c, &c->u.refs.chunks[i].digest);
+    if (!ref.pending) {
+        return 0;
     }
-    return rc;
+    ref.pending = false;
+    return ref_put(context, &key, &ref);
 }
 
-static int ref_class(struct apply_context *a, const struct command *c, const struct digest *d) {
+static int refs_confirm(struct apply_context *context, const struct command *command, struct command_result *result) {
+    CHECK(command->kind == COMMAND_REF_CONFIRM);
+    CHECK(result->status == 0);
+
+    for (uint32_t i = 0; i < command->u.refs.chunk_count; i++) {
+        TRY(ref_confirm(context, command, &command->u.refs.chunks[i].digest));
+    }
+    return 0;
+}
+
+static int ref_class(struct apply_context *context, const struct command *command, const struct digest *digest) {
     struct row_key key;
-    struct ref_value v;
-    row_key_ref(d, &c->u.refs.version, &key);
-    int rc = ref_get(a, &key, &v);
-    if (rc != 0 || (v.coded_index > 0) == c->u.refs.coded) {
-        return rc == ERR_NOT_FOUND ? 0 : rc;
+    struct ref_value ref;
+    row_key_ref(digest, &command->u.refs.version, &key);
+    int rc = ref_get(context, &key, &ref);
+    if (rc != 0 || (ref.coded_index > 0) == command->u.refs.coded) {
+        return ignore_not_found(rc);
     }
-    v.coded_index = c->u.refs.coded ? a->index : 0;
-    rc = ref_put(a, &key, &v);
-    return rc || c->u.refs.coded ? rc : mark_remove(a, d, true);
+    ref.coded_index = command->u.refs.coded ? context->index : 0;
+    TRY(ref_put(context, &key, &ref));
+    if (command->u.refs.coded) {
+        return 0;
+    }
+    return mark_remove(context, digest, true);
 }
 
-static int refs_class(struct apply_context *a, const struct command *c, struct command_result *r) {
-    CHECK(c->kind == COMMAND_REF_CLASS);
-    CHECK(r->status == 0);
-    int rc = 0;
-    for (uint32_t i = 0; i < c->u.refs.chunk_count && rc == 0; i++) {
-        rc = ref_class(a, c, &c->u.refs.chunks[i].digest);
+static int refs_class(struct apply_context *context, const struct command *command, struct command_result *result) {
+    CHECK(command->kind == COMMAND_REF_CLASS);
+    CHECK(result->status == 0);
+
+    for (uint32_t i = 0; i < command->u.refs.chunk_count; i++) {
+        TRY(ref_class(context, command, &command->u.refs.chunks[i].digest));
     }
-    return rc;
+    return 0;
 }
 
 /* ---- encodings and command rows ---- */
 
-static void put_refs(const struct command *c, struct buf *out) {
-    fields_put_version(out, &c->u.refs.version);
-    fields_put_chunks(out, c->u.refs.chunks, c->u.refs.chunk_count);
-    if (c->kind == COMMAND_REF_ADD) {
-        fields_put_name(out, &c->u.refs.name);
+static void put_refs(const struct command *command, struct buf *out) {
+    fields_put_version(out, &command->u.refs.version);
+    fields_put_chunks(out, command->u.refs.chunks, command->u.refs.chunk_count);
+    if (command->kind == COMMAND_REF_ADD) {
+        fields_put_name(out, &command->u.refs.name);
     }
 }
 
-static void get_refs(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    fields_get_version(r, &out->u.refs.version);
-    cbor_require(r, !version_is_zero(&out->u.refs.version));
-    out->u.refs.chunk_count = fields_get_chunks(r, FIELDS_ANY_SIZE, space);
-    cbor_require(r, out->u.refs.chunk_count > 0);
+static void get_refs(struct cbor_reader *reader, struct chunk_ref *space, struct command *out) {
+    fields_get_version(reader, &out->u.refs.version);
+    cbor_require(reader, !version_is_zero(&out->u.refs.version));
+    out->u.refs.chunk_count = fields_get_chunks(reader, FIELDS_ANY_SIZE, space);
+    cbor_require(reader, out->u.refs.chunk_count > 0);
     for (uint32_t i = 0; i < out->u.refs.chunk_count; i++) {
-        cbor_require(r, space[i].size <= CHUNK_PLAIN_MAX);
+        cbor_require(reader, space[i].size <= CHUNK_PLAIN_MAX);
     }
     out->u.refs.chunks = space;
     if (out->kind == COMMAND_REF_ADD) {
-        fields_get_any_name(r, &out->u.refs.name);
+        fields_get_any_name(reader, &out->u.refs.name);
     }
 }
 
 static const struct command_optional coded_later_fields[] = {{F_BOOL(struct command, u.refs.coded), NULL},
                                                              COMMAND_LATER_END};
 
-static bool refs_belong(const struct machine_arc *arc, const struct command *c) {
-    for (uint32_t i = 0; i < c->u.refs.chunk_count; i++) {
-        if (!machine_arc_holds(arc, ring_position(&c->u.refs.chunks[i].digest))) {
+static bool refs_belong(const struct machine_arc *arc, const struct command *command) {
+    for (uint32_t i = 0; i < command->u.refs.chunk_count; i++) {
+        if (!machine_arc_holds(arc, ring_position(&command->u.refs.chunks[i].digest))) {
             return false;
         }
     }

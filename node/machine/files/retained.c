@@ -5,196 +5,226 @@
 #include "crypto/errors.h"
 #include "node/machine/files/retained_internal.h"
 #include "node/machine/jumps.h"
+#include "crypto/minmax.h"
 
 /* ---- reading ---- */
 
 /* The index is written with its row, so a missing row is corruption. */
-static int read_row(struct apply_context *a, const struct row_key *key, struct slice *ret_value,
+static int read_row(struct apply_context *context, const struct row_key *key, struct slice *ret_value,
                     struct name_head *ret_head) {
-    int rc = apply_get_row(a, TABLE_OLD_VERSIONS, key, ret_value);
-    return rc == ERR_NOT_FOUND || (rc == 0 && name_head_decode(*ret_value, ret_head) != 0) ? ERR_CORRUPT : rc;
+    const int rc = name_head_get(context->txn, TABLE_OLD_VERSIONS, row_key_slice(key), ret_value, ret_head);
+    if (rc == ERR_NOT_FOUND) {
+        return ERR_CORRUPT;
+    }
+    return rc;
 }
 
 /* `rc` is the result of the search for `key`. */
-static int describe(struct apply_context *a, int rc, const struct row_key *key, struct retained *out) {
+static int describe(struct apply_context *context, int rc, const struct row_key *key, struct retained *out) {
     struct slice value;
     struct name_head head = {0};
     *out = (struct retained){0};
     if (rc != 0) {
-        return rc == ERR_NOT_FOUND ? 0 : rc;
+        return ignore_not_found(rc);
     }
-    rc = read_row(a, key, &value, &head);
+    rc = read_row(context, key, &value, &head);
+    TRY(apply_ignore_corruption(context, rc));
     *out = (struct retained){.exists = true,
-                             .corrupt = apply_tolerates_corruption(a, rc),
+                             .corrupt = rc != 0,
                              .key = *key,
                              .size = head.size,
                              .modified_ms = head.modified_ms,
                              .flags = head.attributes.system.flags,
                              .lock = head.attributes.system.lock};
     memcpy(out->version.bytes, key->bytes + key->size - VERSION_SIZE, VERSION_SIZE);
-    if (rc != 0 && !out->corrupt) {
-        return rc;
-    }
-    return machine_lock_date(a, &out->lock, out->modified_ms, &out->lock_date_ms);
+    return machine_lock_date(context, &out->lock, out->modified_ms, &out->lock_date_ms);
 }
 
-int retained_get(struct apply_context *a, const struct name *n, const struct version *v, struct retained *out) {
+int retained_get(struct apply_context *context, const struct name *name, const struct version *version,
+                 struct retained *out) {
     struct row_key key;
-    return describe(a, machine_retained_find(a->t, n, v, &key), &key, out);
+    return describe(context, machine_retained_find(context->txn, name, version, &key), &key, out);
 }
 
-int retained_next(struct apply_context *a, const struct name *n, const struct retained *after, struct retained *out) {
+int retained_next(struct apply_context *context, const struct name *name, const struct retained *after,
+                  struct retained *out) {
     struct row_key key;
-    return describe(a, machine_retained_next(a->t, n, after ? &after->key : NULL, &key), &key, out);
+    return describe(context, machine_retained_next(context->txn, name, after ? &after->key : NULL, &key), &key, out);
 }
 
-int retained_refusal(const struct retained *row, const struct bucket_partition *s, bool bypass) {
-    if (row->corrupt && s->value.record.object_lock) {
+int retained_refusal(const struct retained *row, const struct bucket_partition *partition, bool bypass) {
+    if (row->corrupt && partition->value.record.object_lock) {
         return ERR_DAMAGED;
     }
-    return object_lock_protects(&row->lock, row->lock_date_ms, bypass) ? ERR_LOCKED : 0;
+    if (object_lock_protects(&row->lock, row->lock_date_ms, bypass)) {
+        return ERR_LOCKED;
+    }
+    return 0;
 }
 
-int retained_check_all(struct apply_context *a, const struct name *n, const struct bucket_partition *s, bool bypass,
-                       int *ret_status) {
+int retained_check_all(struct apply_context *context, const struct name *name, const struct bucket_partition *partition,
+                       bool bypass, int *ret_status) {
     struct retained row;
-    int rc = retained_next(a, n, NULL, &row);
     *ret_status = 0;
-    for (uint32_t count = 0; rc == 0 && row.exists && *ret_status == 0; count++) {
-        *ret_status = count < PURGE_VERSIONS_MAX ? retained_refusal(&row, s, bypass) : ERR_TOO_LARGE;
-        rc = retained_next(a, n, &row, &row);
+    TRY(retained_next(context, name, NULL, &row));
+    for (uint32_t count = 0; row.exists && *ret_status == 0; count++) {
+        if (count < PURGE_VERSIONS_MAX) {
+            *ret_status = retained_refusal(&row, partition, bypass);
+        } else {
+            *ret_status = ERR_TOO_LARGE;
+        }
+        TRY(retained_next(context, name, &row, &row));
     }
-    return rc;
+    return 0;
+}
+
+int retained_find_replaced(struct apply_context *context, const struct name *name,
+                           const struct bucket_partition *partition, struct retained *out) {
+    *out = (struct retained){0};
+    if (partition->value.record.versioning != VERSIONING_SUSPENDED) {
+        return 0;
+    }
+    TRY(retained_get(context, name, &VERSION_NULL, out));
+    if (retained_refusal(out, partition, false) != 0) {
+        out->exists = false;
+    }
+    return 0;
 }
 
 /* ---- adding ---- */
 
-static int index_put(struct apply_context *a, const struct name *n, const struct version *v,
+static int index_put(struct apply_context *context, const struct name *name, const struct version *version,
                      const struct retained_value *entry) {
     struct row_key key;
-    row_key_retained(n, v, &key);
-    schema_encode(&retained_value_schema, entry, &a->row);
-    return apply_put_row(a, TABLE_ABORTED, &key);
+    row_key_retained(name, version, &key);
+    schema_encode(&retained_value_schema, entry, &context->row);
+    return apply_put_row(context, TABLE_ABORTED, &key);
 }
 
 /* The result is above that of every retained row of the name. */
-static int next_ended(struct apply_context *a, const struct name *n, uint64_t *ret_ended) {
+static int next_ended(struct apply_context *context, const struct name *name, uint64_t *ret_ended) {
     struct row_key newest;
-    int rc = machine_retained_next(a->t, n, NULL, &newest);
-    uint64_t last = rc == 0 ? old_version_key_ended(row_key_slice(&newest)) : 0;
-    *ret_ended = a->stamp_ms > last ? a->stamp_ms : last + 1;
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    int rc = machine_retained_next(context->txn, name, NULL, &newest);
+    uint64_t last = 0;
+    if (rc == 0) {
+        last = old_version_key_ended(row_key_slice(&newest));
+    }
+    *ret_ended = MAX(context->stamp_ms, last + 1);
+    return ignore_not_found(rc);
 }
 
-int retained_add(struct apply_context *a, const struct name *n, const struct name_head *head,
-                 struct bucket_partition *s) {
-    struct bucket_count *count = &s->value.count;
+int retained_add(struct apply_context *context, const struct name *name, const struct name_head *head,
+                 struct bucket_partition *partition) {
+    struct bucket_count *count = &partition->value.count;
     struct retained_value entry = {.version = head->version};
     struct row_key key;
     bool is_null = name_head_is(head, &VERSION_NULL);
-    int rc = next_ended(a, n, &entry.ended);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(next_ended(context, name, &entry.ended));
     count->old_versions++;
     count->retained++;
     count->old_bytes += head->size;
     count->retained_bytes += head->size;
-    row_key_old_version(n, entry.ended | OLD_VERSIONS_RETAINED, &entry.version, &key);
-    name_head_encode(head, &a->row);
-    rc = apply_put_row(a, TABLE_OLD_VERSIONS, &key);
-    rc = rc ? rc : index_put(a, n, &entry.version, &entry);
-    return rc == 0 && is_null ? index_put(a, n, &VERSION_NULL, &entry) : rc;
+    row_key_old_version(name, entry.ended | OLD_VERSIONS_RETAINED, &entry.version, &key);
+    name_head_encode(head, &context->row);
+    TRY(apply_put_row(context, TABLE_OLD_VERSIONS, &key));
+    TRY(index_put(context, name, &entry.version, &entry));
+    if (!is_null) {
+        return 0;
+    }
+    return index_put(context, name, &VERSION_NULL, &entry);
 }
 
 /* Every replica must derive the same id, and the removal commands of older clients bring none. */
-static void marker_id(const struct apply_context *a, const struct name *n, struct version *out) {
+static void marker_id(const struct apply_context *context, const struct name *name, struct version *out) {
     uint8_t place[3 * sizeof(uint64_t)];
-    const struct digest_part parts[] = {{place, sizeof(place)}, {n->key, n->key_size}};
-    struct digest d;
-    put_u64(place, name_position(n));
-    put_u64(place + sizeof(uint64_t), a->index);
-    put_u64(place + 2 * sizeof(uint64_t), a->wall_ms);
-    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &d);
-    memcpy(out->bytes, d.bytes, sizeof(out->bytes));
+    const struct digest_part parts[] = {{place, sizeof(place)}, {name->key, name->key_size}};
+    struct digest digest;
+    put_u64(place, name_position(name));
+    put_u64(place + sizeof(uint64_t), context->index);
+    put_u64(place + 2 * sizeof(uint64_t), context->wall_ms);
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
+    memcpy(out->bytes, digest.bytes, sizeof(out->bytes));
 }
 
-int retained_add_marker(struct apply_context *a, const struct name *n, struct bucket_partition *s,
+int retained_add_marker(struct apply_context *context, const struct name *name, struct bucket_partition *partition,
                         struct version *ret_version) {
     static const uint8_t empty[] = {0xf5, 0x40}; /* Encoded content: inline, with no bytes. */
-    bool enabled = s->value.record.versioning == VERSIONING_ENABLED;
-    struct name_head head = {.key = n->key,
-                             .key_size = n->key_size,
-                             .modified_ms = a->wall_ms,
-                             .attributes.system.flags = SYSTEM_MARKER | (enabled ? SYSTEM_VERSIONED : 0),
+    struct name_head head = {.key = name->key,
+                             .key_size = name->key_size,
+                             .modified_ms = context->wall_ms,
+                             .attributes.system.flags = SYSTEM_MARKER | versioning_flags(&partition->value.record),
                              .content = {empty, sizeof(empty)}};
-    marker_id(a, n, &head.version);
+    marker_id(context, name, &head.version);
     file_digest_inline(NULL, 0, &head.digest);
     *ret_version = head.version;
-    return retained_add(a, n, &head, s);
+    return retained_add(context, name, &head, partition);
 }
 
 /* ---- removing ---- */
 
-static int index_del(struct apply_context *a, const struct name *n, const struct version *v) {
+static int index_del(struct apply_context *context, const struct name *name, const struct version *version) {
     struct row_key key;
-    row_key_retained(n, v, &key);
-    return apply_del_row(a, TABLE_ABORTED, &key);
+    row_key_retained(name, version, &key);
+    return apply_del_row(context, TABLE_ABORTED, &key);
 }
 
-static bool is_null(struct apply_context *a, const struct name *n, const struct retained *row) {
+static bool is_null(struct apply_context *context, const struct name *name, const struct retained *row) {
     struct row_key key;
     if (!row->corrupt) {
         return !(row->flags & SYSTEM_VERSIONED);
     }
-    return machine_retained_find(a->t, n, &VERSION_NULL, &key) == 0 &&
+    return machine_retained_find(context->txn, name, &VERSION_NULL, &key) == 0 &&
            slice_equal(row_key_slice(&key), row_key_slice(&row->key));
 }
 
-static int remove_row(struct apply_context *a, const struct name *n, const struct retained *row,
-                      struct bucket_partition *s) {
-    struct bucket_count *count = &s->value.count;
+static int remove_row(struct apply_context *context, const struct name *name, const struct retained *row,
+                      struct bucket_partition *partition) {
+    struct bucket_count *count = &partition->value.count;
     CHECK(row->exists);
     machine_count_subtract(&count->old_versions, 1);
     machine_count_subtract(&count->retained, 1);
     machine_count_subtract(&count->old_bytes, row->size);
     machine_count_subtract(&count->retained_bytes, row->size);
-    s->unsure = s->unsure || row->corrupt;
-    int rc = is_null(a, n, row) ? index_del(a, n, &VERSION_NULL) : 0;
-    rc = rc ? rc : index_del(a, n, &row->version);
-    return rc ? rc : apply_del_row(a, TABLE_OLD_VERSIONS, &row->key);
+    partition->unsure = partition->unsure || row->corrupt;
+    if (is_null(context, name, row)) {
+        TRY(index_del(context, name, &VERSION_NULL));
+    }
+    TRY(index_del(context, name, &row->version));
+    return apply_del_row(context, TABLE_OLD_VERSIONS, &row->key);
 }
 
 /* The chunks of a corrupt row are unknown, so they stay. */
-int retained_drop(struct apply_context *a, const struct name *n, const struct retained *row,
-                  struct bucket_partition *s) {
-    struct slice value;
-    struct name_head head = {.is_inline = true};
-    int rc = row->corrupt ? 0 : read_row(a, &row->key, &value, &head);
-    if (rc == 0 && !head.is_inline) {
-        rc = machine_outbox_add(a, n, &head.version, head.chunks);
-    }
-    return rc ? rc : remove_row(a, n, row, s);
-}
-
-int retained_drop_all(struct apply_context *a, const struct name *n, struct bucket_partition *s) {
-    struct retained row;
-    int rc = retained_next(a, n, NULL, &row);
-    while (rc == 0 && row.exists) {
-        rc = retained_drop(a, n, &row, s);
-        rc = rc ? rc : retained_next(a, n, NULL, &row);
-    }
-    return rc;
-}
-
-int retained_take(struct apply_context *a, const struct name *n, const struct retained *row, struct bucket_partition *s,
-                  struct buf *ret_value) {
+int retained_drop(struct apply_context *context, const struct name *name, const struct retained *row,
+                  struct bucket_partition *partition) {
     struct slice value;
     struct name_head head;
-    int rc = read_row(a, &row->key, &value, &head);
-    if (rc != 0) {
-        return rc;
+    if (row->corrupt) {
+        return remove_row(context, name, row, partition);
     }
+    TRY(read_row(context, &row->key, &value, &head));
+    if (!head.is_inline) {
+        TRY(machine_outbox_add(context, name, &head.version, head.chunks));
+    }
+    return remove_row(context, name, row, partition);
+}
+
+int retained_drop_all(struct apply_context *context, const struct name *name, struct bucket_partition *partition) {
+    for (;;) {
+        struct retained row;
+        TRY(retained_next(context, name, NULL, &row));
+        if (!row.exists) {
+            return 0;
+        }
+        TRY(retained_drop(context, name, &row, partition));
+    }
+}
+
+int retained_take(struct apply_context *context, const struct name *name, const struct retained *row,
+                  struct bucket_partition *partition, struct buf *ret_value) {
+    struct slice value;
+    struct name_head head;
+    TRY(read_row(context, &row->key, &value, &head));
     buf_append(ret_value, value.bytes, value.size);
-    return ret_value->error ? ret_value->error : remove_row(a, n, row, s);
+    TRY(ret_value->error);
+    return remove_row(context, name, row, partition);
 }

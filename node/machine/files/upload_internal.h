@@ -16,28 +16,32 @@
 
 /* ---- upload_rows.c ---- */
 
-/* `n` names any row of the upload. Returns ERR_NOT_FOUND or a storage error. */
-int upload_state_get(struct txn *t, const struct name *n, struct upload_state *out);
-void upload_state_row(const struct name *n, const struct upload_state *state, struct row_key *ret_key, struct buf *out);
+/* `name` names any row of the upload. Returns ERR_NOT_FOUND or a storage error. */
+int upload_state_get(struct txn *txn, const struct name *name, struct upload_state *out);
+void upload_state_row(const struct name *name, const struct upload_state *state, struct row_key *ret_key,
+                      struct buf *out);
 /* The name of a record, part or state from its row: 0 or ERR_PROTOCOL. */
 int upload_name_of(struct slice key, struct slice value, struct name *out);
 /* Finds the arc's first part or state from `from` on, even if its row is corrupt. Returns ERR_NOT_FOUND if there is
  * none. */
-int upload_seek(struct txn *t, const struct machine_arc *arc, struct row_key from, struct row_key *ret_key);
+int upload_seek(struct txn *txn, const struct machine_arc *arc, struct row_key from, struct row_key *ret_key);
 
 /* QUERY_PARTS returns ERR_NOT_FOUND unless the upload is open. */
-int machine_parts(struct txn *t, const struct query *q, struct page *page);
-int machine_uploads_expired(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
+int machine_parts(struct txn *txn, const struct query *query, struct page *page);
+int machine_uploads_expired(struct txn *txn, const struct machine_arc *arc, const struct query *query,
+                            struct page *page);
 
 /* ---- upload.c: the steps of NAME_PUT that concern uploads ---- */
 
-/* Sets r->status if the command's upload is not open. Sets *ret_repeats if the same request has already completed it;
- * `r` then holds that result. Writes nothing. */
-int machine_upload_check(struct apply_context *a, const struct command *c, struct command_result *r, bool *ret_repeats);
+/* Sets result->status if the command's upload is not open. Sets *ret_repeats if the same request has already completed
+ * it; `result` then holds that result. Writes nothing. */
+int machine_upload_check(struct apply_context *context, const struct command *command, struct command_result *result,
+                         bool *ret_repeats);
 /* For a record or a part, before its row is written: releases the part that it replaces, and counts it. */
-int machine_upload_add(struct apply_context *a, const struct command *c, struct bucket_partition *s);
-/* `r` is the result of the put. */
-int machine_upload_complete(struct apply_context *a, const struct command *c, const struct command_result *r,
-                            struct bucket_partition *s);
+int machine_upload_add(struct apply_context *context, const struct command *command,
+                       struct bucket_partition *partition);
+/* `result` is the result of the put. */
+int machine_upload_complete(struct apply_context *context, const struct command *command,
+                            const struct command_result *result, struct bucket_partition *partition);
 
 #endif

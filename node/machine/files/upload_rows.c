@@ -21,50 +21,56 @@ static const struct schema state_schema = {SCHEMA(struct upload_state, state_fie
 
 int upload_state_of(const struct name_row *row, struct upload_state *out) {
     *out = (struct upload_state){0};
-    return row->is_inline ? schema_decode(&state_schema, row->bytes, (size_t)row->size, out) : ERR_PROTOCOL;
+    if (!row->is_inline) {
+        return ERR_PROTOCOL;
+    }
+    return schema_decode(&state_schema, row->bytes, (size_t)row->size, out);
 }
 
 bool upload_is_completed_by(const struct upload_state *state, const struct digest *pieces) {
     return state->phase == UPLOAD_COMPLETED && digest_equal(&state->pieces, pieces);
 }
 
-static void state_key(const struct name *n, struct row_key *out) {
-    struct name state = *n;
+static void state_key(const struct name *name, struct row_key *out) {
+    struct name state = *name;
     state.part = UPLOAD_STATE_PART;
     row_key_name(&state, out);
 }
 
-int upload_state_get(struct txn *t, const struct name *n, struct upload_state *out) {
+int upload_state_get(struct txn *txn, const struct name *name, struct upload_state *out) {
     struct row_key key;
     struct slice value;
     struct name_head head;
     struct name_row row;
-    state_key(n, &key);
-    int rc = txn_get(t, TABLE_NAMES, row_key_slice(&key), &value);
-    if (rc != 0) {
-        return rc;
-    }
+    state_key(name, &key);
+    TRY(name_head_get(txn, TABLE_NAMES, row_key_slice(&key), &value, &head));
     struct chunk_ref unused; /* An inline row has no chunks. */
-    bool valid = name_head_decode(value, &head) == 0 && head.is_inline &&
-                 name_row_decode(value.bytes, value.size, &unused, &row) == 0 && upload_state_of(&row, out) == 0;
-    return valid ? 0 : ERR_CORRUPT;
+    if (!head.is_inline || name_row_decode(value.bytes, value.size, &unused, &row) != 0) {
+        return ERR_CORRUPT;
+    }
+    if (upload_state_of(&row, out) != 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
-void upload_state_row(const struct name *n, const struct upload_state *state, struct row_key *ret_key,
+void upload_state_row(const struct name *name, const struct upload_state *state, struct row_key *ret_key,
                       struct buf *out) {
-    struct name_row row = {.key_size = n->key_size, .is_inline = true};
+    struct name_row row = {.key_size = name->key_size, .is_inline = true};
     struct buf content;
     buf_init(&content, STATE_SIZE_MAX);
     schema_encode(&state_schema, state, &content);
-    memcpy(row.key, n->key, n->key_size);
-    memcpy(row.version.bytes, n->upload, sizeof(row.version.bytes));
+    memcpy(row.key, name->key, name->key_size);
+    memcpy(row.version.bytes, name->upload, sizeof(row.version.bytes));
     row.bytes = content.bytes;
     row.size = content.size;
     file_digest_inline(content.bytes, content.size, &row.digest);
     name_row_encode(&row, out);
-    out->error = out->error ? out->error : content.error;
+    if (out->error == 0) {
+        out->error = content.error;
+    }
     buf_release(&content);
-    state_key(n, ret_key);
+    state_key(name, ret_key);
 }
 
 /* ---- names ---- */
@@ -75,28 +81,40 @@ int upload_name_of(struct slice key, struct slice value, struct name *out) {
     struct row_key expected;
     *out = (struct name){0};
     const uint8_t region = row_key_region(key);
+    if (region == REGION_FILES) {
+        return ERR_PROTOCOL;
+    }
     const size_t tail = UPLOAD_ID_SIZE + (region == REGION_PARTS ? PART_NUMBER_SIZE : 0);
     /* The byte before the bucket's name holds the region plus the size of that name. */
-    const size_t bucket_size = region == REGION_FILES ? 0 : (size_t)(key.bytes[bucket_at - 1] - region);
-    if (key.size < bucket_at + bucket_size + tail || name_head_decode(value, &head) != 0 ||
-        name_set_bucket(out, (const char *)key.bytes + bucket_at, bucket_size) != 0 ||
+    const size_t bucket_size = (size_t)(key.bytes[bucket_at - 1] - region);
+    if (key.size < bucket_at + bucket_size + tail || name_head_decode(value, &head) != 0) {
+        return ERR_PROTOCOL;
+    }
+    if (name_set_bucket(out, (const char *)key.bytes + bucket_at, bucket_size) != 0 ||
         name_set_key(out, head.key, head.key_size) != 0) {
         return ERR_PROTOCOL;
     }
     const uint8_t *id = key.bytes + key.size - tail;
-    if (name_set_upload(out, id, region == REGION_PARTS ? get_u32(id + UPLOAD_ID_SIZE) : 0) != 0) {
+    uint32_t part = 0;
+    if (region == REGION_PARTS) {
+        part = get_u32(id + UPLOAD_ID_SIZE);
+    }
+    if (name_set_upload(out, id, part) != 0) {
         return ERR_PROTOCOL;
     }
     row_key_name(out, &expected);
-    return slice_equal(key, row_key_slice(&expected)) ? 0 : ERR_PROTOCOL;
+    if (!slice_equal(key, row_key_slice(&expected))) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
-int upload_seek(struct txn *t, const struct machine_arc *arc, struct row_key from, struct row_key *ret_key) {
+int upload_seek(struct txn *txn, const struct machine_arc *arc, struct row_key from, struct row_key *ret_key) {
     for (;;) {
         struct slice key = {0};
-        int rc = txn_seek(t, TABLE_NAMES, row_key_slice(&from), &key, NULL);
-        if (rc != 0 || key.size <= sizeof(uint64_t) || !machine_arc_holds(arc, get_u64(key.bytes))) {
-            return rc ? rc : ERR_NOT_FOUND;
+        TRY(txn_seek(txn, TABLE_NAMES, row_key_slice(&from), &key, NULL));
+        if (key.size <= sizeof(uint64_t) || !machine_arc_holds(arc, get_u64(key.bytes))) {
+            return ERR_NOT_FOUND;
         }
         if (row_key_region(key) >= REGION_PARTS) {
             row_key_set(ret_key, key);
@@ -109,69 +127,71 @@ int upload_seek(struct txn *t, const struct machine_arc *arc, struct row_key fro
 
 /* ---- queries ---- */
 
-int machine_parts(struct txn *t, const struct query *q, struct page *page) {
+int machine_parts(struct txn *txn, const struct query *query, struct page *page) {
     struct upload_state state;
     struct row_key at;
-    int rc = upload_state_get(t, &q->name, &state);
-    if (rc != 0 || state.phase != UPLOAD_OPEN) {
-        return rc ? rc : ERR_NOT_FOUND;
+    TRY(upload_state_get(txn, &query->name, &state));
+    if (state.phase != UPLOAD_OPEN) {
+        return ERR_NOT_FOUND;
     }
-    row_key_part(&q->name, q->name.part, &at);
-    for (uint32_t last = q->name.part;;) {
+    row_key_part(&query->name, query->name.part, &at);
+    for (uint32_t last = query->name.part;;) {
         struct slice key = {0}, value;
         struct name_head head;
-        struct list_entry e = {.kind = ENTRY_RESUME, .part = last};
-        txn_forget(t);
-        rc = txn_next(t, TABLE_NAMES, row_key_slice(&at), &key, &value);
-        if (rc != 0 || key.size != at.size || name_head_decode(value, &head) != 0) {
-            return rc == 0 || rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc; /* The state's row must follow the parts. */
+        struct list_entry entry = {.kind = ENTRY_RESUME, .part = last};
+        txn_forget(txn);
+        const int rc = txn_next(txn, TABLE_NAMES, row_key_slice(&at), &key, &value);
+        TRY(ignore_not_found(rc));
+        if (rc == ERR_NOT_FOUND || key.size != at.size || name_head_decode(value, &head) != 0) {
+            return ERR_CORRUPT; /* The state's row must follow the parts. */
         }
         last = get_u32(key.bytes + key.size - PART_NUMBER_SIZE);
         if (last == UPLOAD_STATE_PART) {
             return 0;
         }
         if (page_is_nearly_full(page)) {
-            page_put_entry(page, &e);
+            page_put_entry(page, &entry);
             page->more = true;
             return 0;
         }
         row_key_set(&at, key);
-        list_entry_set(&e, &head);
-        e.part = last;
-        page_put_entry(page, &e);
+        list_entry_set(&entry, &head);
+        entry.part = last;
+        page_put_entry(page, &entry);
     }
 }
 
 /* Reads the upload whose first row has this key, and sets out->over if it needs an UPLOAD_END. Returns false if that
  * row cannot be read or decoded. */
-static bool judge_upload(struct txn *t, const struct row_key *key, uint64_t now_ms, struct old_version_row *out) {
+static bool judge_upload(struct txn *txn, const struct row_key *key, uint64_t now_ms, struct old_version_row *out) {
     struct upload_state state;
     struct slice value;
-    txn_forget(t);
-    if (txn_get(t, TABLE_NAMES, row_key_slice(key), &value) != 0 ||
+    txn_forget(txn);
+    if (txn_get(txn, TABLE_NAMES, row_key_slice(key), &value) != 0 ||
         upload_name_of(row_key_slice(key), value, &out->name) != 0) {
         return false;
     }
     const bool has_parts = out->name.part != UPLOAD_STATE_PART;
     out->name.part = 0;
-    out->over = upload_state_get(t, &out->name, &state) != 0 || state.deadline_ms <= now_ms ||
+    out->over = upload_state_get(txn, &out->name, &state) != 0 || state.deadline_ms <= now_ms ||
                 (state.phase != UPLOAD_OPEN && has_parts);
     return true;
 }
 
-int machine_uploads_expired(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
+int machine_uploads_expired(struct txn *txn, const struct machine_arc *arc, const struct query *query,
+                            struct page *page) {
     struct row_key at, last;
     struct old_version_row row;
     machine_range(arc, &at, &last);
-    if (!q->from_start) {
-        row_key_part(&q->name, UINT32_MAX, &at);
+    if (!query->from_start) {
+        row_key_part(&query->name, UINT32_MAX, &at);
     }
     for (uint32_t seen = 1;; seen++) {
-        int rc = upload_seek(t, arc, at, &at);
-        if (rc != 0 || !page_has_space(page)) {
-            return rc;
+        TRY(upload_seek(txn, arc, at, &at));
+        if (!page_has_space(page)) {
+            return 0;
         }
-        if (!judge_upload(t, &at, q->before_ms, &row)) {
+        if (!judge_upload(txn, &at, query->before_ms, &row)) {
             if (at.size == sizeof(at.bytes)) {
                 return ERR_CORRUPT;
             }

@@ -2,105 +2,107 @@
 #include "crypto/errors.h"
 #include "node/machine/files/old_versions_internal.h"
 
-int machine_retained_find(struct txn *t, const struct name *n, const struct version *v, struct row_key *ret_key) {
+int machine_retained_find(struct txn *txn, const struct name *name, const struct version *version,
+                          struct row_key *ret_key) {
     struct row_key key;
     struct slice value;
     struct retained_value entry;
-    row_key_retained(n, v, &key);
-    int rc = txn_get(t, TABLE_ABORTED, row_key_slice(&key), &value);
-    if (rc != 0) {
-        return rc;
-    }
+    row_key_retained(name, version, &key);
+    TRY(txn_get(txn, TABLE_ABORTED, row_key_slice(&key), &value));
     if (schema_decode(&retained_value_schema, value.bytes, value.size, &entry) != 0) {
         return ERR_CORRUPT;
     }
-    row_key_old_version(n, entry.ended | OLD_VERSIONS_RETAINED, &entry.version, ret_key);
+    row_key_old_version(name, entry.ended | OLD_VERSIONS_RETAINED, &entry.version, ret_key);
     return 0;
 }
 
-int machine_retained_next(struct txn *t, const struct name *n, const struct row_key *after, struct row_key *ret_key) {
+int machine_retained_next(struct txn *txn, const struct name *file, const struct row_key *after,
+                          struct row_key *ret_key) {
     struct row_key name;
     struct slice key = {0};
-    row_key_old_version_name(n, &name);
-    int rc = txn_next(t, TABLE_OLD_VERSIONS, row_key_slice(after ? after : &name), &key, NULL);
-    if (rc == 0 && (!slice_starts(key, row_key_slice(&name)) || !old_version_key_is_retained(key))) {
-        rc = ERR_NOT_FOUND;
+    row_key_old_version_name(file, &name);
+    TRY(txn_next(txn, TABLE_OLD_VERSIONS, row_key_slice(after ? after : &name), &key, NULL));
+    if (!slice_starts(key, row_key_slice(&name)) || !old_version_key_is_retained(key)) {
+        return ERR_NOT_FOUND;
     }
-    if (rc == 0) {
-        row_key_set(ret_key, key);
-    }
-    return rc;
+    row_key_set(ret_key, key);
+    return 0;
 }
 
 /* A name has at most BUCKET_VERSIONS_MAX undo versions. */
-int machine_undo_find(struct txn *t, const struct name *n, const struct version *v, struct row_key *ret_key) {
+int machine_undo_find(struct txn *txn, const struct name *file, const struct version *version,
+                      struct row_key *ret_key) {
     struct row_key name, from;
     struct slice key = {0};
-    row_key_old_version_name(n, &name);
-    row_key_undo(n, &from);
-    int rc = txn_seek(t, TABLE_OLD_VERSIONS, row_key_slice(&from), &key, NULL);
-    while (rc == 0 && slice_starts(key, row_key_slice(&name))) {
-        if (version_is_zero(v) || slice_ends(key, (struct slice){v->bytes, sizeof(v->bytes)})) {
+    row_key_old_version_name(file, &name);
+    row_key_undo(file, &from);
+    TRY(txn_seek(txn, TABLE_OLD_VERSIONS, row_key_slice(&from), &key, NULL));
+    while (slice_starts(key, row_key_slice(&name))) {
+        if (version_is_zero(version) || slice_ends(key, (struct slice){version->bytes, sizeof(version->bytes)})) {
             row_key_set(ret_key, key);
             return 0;
         }
-        rc = txn_next(t, TABLE_OLD_VERSIONS, key, &key, NULL);
+        TRY(txn_next(txn, TABLE_OLD_VERSIONS, key, &key, NULL));
     }
-    return rc == 0 ? ERR_NOT_FOUND : rc;
+    return ERR_NOT_FOUND;
 }
 
-bool name_head_is(const struct name_head *head, const struct version *v) {
-    return version_equal(v, &VERSION_NULL) ? !(head->attributes.system.flags & SYSTEM_VERSIONED)
-                                           : version_equal(&head->version, v);
-}
-
-static int read_row(struct txn *t, enum txn_table table, const struct row_key *key, struct slice *ret_value,
-                    struct name_head *ret_head) {
-    int rc = txn_get(t, table, row_key_slice(key), ret_value);
-    return rc == 0 && name_head_decode(*ret_value, ret_head) != 0 ? ERR_CORRUPT : rc;
+bool name_head_is(const struct name_head *head, const struct version *version) {
+    if (version_equal(version, &VERSION_NULL)) {
+        return !(head->attributes.system.flags & SYSTEM_VERSIONED);
+    }
+    return version_equal(&head->version, version);
 }
 
 /* A name without a current row has no retained row, or the newest one is a marker. */
-static int find_visible(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value,
-                        struct name_head *ret_head) {
+static int find_visible(struct txn *txn, const struct name *name, const struct version *version,
+                        struct slice *ret_value, struct name_head *ret_head) {
     struct row_key key;
-    row_key_name(n, &key);
-    int rc = read_row(t, TABLE_NAMES, &key, ret_value, ret_head);
-    if (rc == 0 ? version_is_zero(v) || name_head_is(ret_head, v) : rc != ERR_NOT_FOUND) {
-        return rc;
+    row_key_name(name, &key);
+    const int rc = name_head_get(txn, TABLE_NAMES, row_key_slice(&key), ret_value, ret_head);
+    TRY(ignore_not_found(rc));
+    if (rc == 0 && (version_is_zero(version) || name_head_is(ret_head, version))) {
+        return 0;
     }
-    rc = version_is_zero(v) ? machine_retained_next(t, n, NULL, &key) : machine_retained_find(t, n, v, &key);
-    return rc ? rc : read_row(t, TABLE_OLD_VERSIONS, &key, ret_value, ret_head);
+    if (version_is_zero(version)) {
+        TRY(machine_retained_next(txn, name, NULL, &key));
+    } else {
+        TRY(machine_retained_find(txn, name, version, &key));
+    }
+    return name_head_get(txn, TABLE_OLD_VERSIONS, row_key_slice(&key), ret_value, ret_head);
 }
 
-int machine_version_find(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value) {
+int machine_version_find(struct txn *txn, const struct name *name, const struct version *version,
+                         struct slice *ret_value) {
     struct row_key key;
     struct name_head head;
-    if (version_is_zero(v)) {
+    if (version_is_zero(version)) {
         return ERR_NOT_FOUND;
     }
-    int rc = find_visible(t, n, v, ret_value, &head);
-    if (rc != ERR_NOT_FOUND) {
-        return rc == 0 && (head.attributes.system.flags & SYSTEM_MARKER) ? ERR_NOT_FOUND : rc;
+    int rc = find_visible(txn, name, version, ret_value, &head);
+    if (rc == 0 && (head.attributes.system.flags & SYSTEM_MARKER)) {
+        return ERR_NOT_FOUND;
     }
-    rc = machine_undo_find(t, n, v, &key);
-    return rc ? rc : txn_get(t, TABLE_OLD_VERSIONS, row_key_slice(&key), ret_value);
+    if (rc != ERR_NOT_FOUND) {
+        return rc;
+    }
+    TRY(machine_undo_find(txn, name, version, &key));
+    return txn_get(txn, TABLE_OLD_VERSIONS, row_key_slice(&key), ret_value);
 }
 
-int machine_object_find(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value) {
+int machine_object_find(struct txn *txn, const struct name *name, const struct version *version,
+                        struct slice *ret_value) {
     struct row_key key;
     struct name_head head;
-    struct slice value;
     struct bucket_value bucket = {0};
-    int rc = find_visible(t, n, v, ret_value, &head);
+    int rc = find_visible(txn, name, version, ret_value, &head);
     if (rc != ERR_NOT_FOUND) {
         return rc;
     }
-    row_key_bucket(n->bucket, n->bucket_size, name_partition(n), &key);
-    rc = txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
-    rc = rc == 0 && bucket_value_decode(value, &bucket) != 0 ? ERR_CORRUPT : rc;
-    if (rc != 0 && rc != ERR_NOT_FOUND) {
-        return rc;
+    row_key_bucket(name->bucket, name->bucket_size, name_partition(name), &key);
+    TRY(ignore_not_found(bucket_value_get(txn, row_key_slice(&key), &bucket)));
+    if (bucket.record.created_ms == 0) {
+        return ERR_NO_BUCKET;
     }
-    return bucket.record.created_ms == 0 ? ERR_NO_BUCKET : ERR_NOT_FOUND;
+    return ERR_NOT_FOUND;
 }

@@ -16,163 +16,210 @@ struct version_removal {
     uint64_t lock_date_ms;     /* Of the current version; see machine_lock_date. */
 };
 
-static int find_successor(struct apply_context *a, const struct name *n, struct version_removal *x) {
-    struct retained *next = &x->successor;
-    if (!x->is_current && (x->now.exists || !x->target.exists)) {
+static int find_successor(struct apply_context *context, const struct name *name, struct version_removal *removal) {
+    struct retained *next = &removal->successor;
+    if (!removal->is_current && (removal->now.exists || !removal->target.exists)) {
         return 0;
     }
-    int rc = retained_next(a, n, NULL, next);
-    if (rc == 0 && !x->is_current && version_equal(&next->version, &x->target.version)) {
-        rc = retained_next(a, n, next, next);
+    TRY(retained_next(context, name, NULL, next));
+    if (!removal->is_current && version_equal(&next->version, &removal->target.version)) {
+        TRY(retained_next(context, name, next, next));
     }
-    next->exists = next->exists && !(next->flags & SYSTEM_MARKER);
-    return rc;
+    if (next->flags & SYSTEM_MARKER) {
+        next->exists = false;
+    }
+    return 0;
 }
 
-static int plan(struct apply_context *a, const struct name *n, const struct version *v, struct version_removal *x) {
-    *x = (struct version_removal){0};
-    int rc = machine_partition_of(a, n, &x->partition);
-    if (rc != 0) {
-        return rc;
+static int plan(struct apply_context *context, const struct name *name, const struct version *version,
+                struct version_removal *removal) {
+    *removal = (struct version_removal){0};
+    TRY(machine_partition_of(context, name, &removal->partition));
+    TRY(current_get(context, name, &removal->key, &removal->now));
+    removal->is_current = removal->now.exists && !removal->now.corrupt && name_head_is(&removal->now.head, version);
+    if (removal->is_current) {
+        TRY(machine_lock_date(context, &removal->now.head.attributes.system.lock, removal->now.head.modified_ms,
+                              &removal->lock_date_ms));
+    } else {
+        TRY(retained_get(context, name, version, &removal->target));
     }
-    rc = current_get(a, n, &x->key, &x->now);
-    if (rc != 0) {
-        return rc;
-    }
-    x->is_current = x->now.exists && !x->now.corrupt && name_head_is(&x->now.head, v);
-    rc = x->is_current
-             ? machine_lock_date(a, &x->now.head.attributes.system.lock, x->now.head.modified_ms, &x->lock_date_ms)
-             : retained_get(a, n, v, &x->target);
-    return rc ? rc : find_successor(a, n, x);
+    return find_successor(context, name, removal);
 }
 
-static int refusal(const struct command *c, const struct version_removal *x) {
-    bool bypass = c->u.rm.bypass_governance;
-    if (c->u.rm.as_object && x->partition.value.record.created_ms == 0) {
+static int refusal(const struct command *command, const struct version_removal *removal) {
+    bool bypass = command->u.rm.bypass_governance;
+    if (command->u.rm.as_object && removal->partition.value.record.created_ms == 0) {
         return ERR_NO_BUCKET;
     }
-    if (!x->is_current && !x->target.exists) {
-        return x->now.corrupt ? ERR_DAMAGED : ERR_NOT_FOUND;
+    if (!removal->is_current && !removal->target.exists) {
+        if (removal->now.corrupt) {
+            return ERR_DAMAGED;
+        }
+        return ERR_NOT_FOUND;
     }
-    int status = x->successor.corrupt ? ERR_DAMAGED : current_refusal(&x->now, c->u.rm.condition, &c->u.rm.match);
-    if (status != 0 || !x->is_current) {
-        return status ? status : retained_refusal(&x->target, &x->partition, bypass);
+    if (removal->successor.corrupt) {
+        return ERR_DAMAGED;
     }
-    return object_lock_protects(&x->now.head.attributes.system.lock, x->lock_date_ms, bypass) ? ERR_LOCKED : 0;
+    TRY(current_refusal(&removal->now, command->u.rm.condition, &command->u.rm.match));
+    if (!removal->is_current) {
+        return retained_refusal(&removal->target, &removal->partition, bypass);
+    }
+    if (object_lock_protects(&removal->now.head.attributes.system.lock, removal->lock_date_ms, bypass)) {
+        return ERR_LOCKED;
+    }
+    return 0;
 }
 
-static int promote(struct apply_context *a, const struct command *c, struct version_removal *x) {
-    const struct name *n = &c->u.rm.name;
+static int promote(struct apply_context *context, const struct command *command, struct version_removal *removal) {
+    const struct name *name = &command->u.rm.name;
     struct buf row;
     buf_init(&row, MACHINE_ROW_MAX);
-    int rc = retained_take(a, n, &x->successor, &x->partition, &row);
-    rc = rc ? rc : current_set(a, c, n, &row, 0, &x->partition, &(struct command_result){0});
+    int rc = retained_take(context, name, &removal->successor, &removal->partition, &row);
+    if (rc == 0) {
+        rc = current_set(context, command, name, &row, 0, &removal->partition, &(struct command_result){0});
+    }
     buf_release(&row);
     return rc;
 }
 
 /* Without versioning, the version can be undone like any other removal. */
-static int remove_current(struct apply_context *a, const struct command *c, struct version_removal *x) {
-    const struct name *n = &c->u.rm.name;
-    bool keeps = c->u.rm.removal == REMOVAL_KEEPS && !current_is_retained(&x->now, &x->partition);
-    int rc = keeps ? current_retire(a, n, &x->now, &x->partition) : current_discard(a, n, &x->now, &x->partition);
-    return rc ? rc : apply_del_row(a, TABLE_NAMES, &x->key);
+static int remove_current(struct apply_context *context, const struct command *command,
+                          struct version_removal *removal) {
+    const struct name *name = &command->u.rm.name;
+    bool keeps = command->u.rm.removal == REMOVAL_KEEPS && !current_is_retained(&removal->now, &removal->partition);
+    if (keeps) {
+        TRY(current_retire(context, name, &removal->now, &removal->partition));
+    } else {
+        TRY(current_discard(context, name, &removal->now, &removal->partition));
+    }
+    return apply_del_row(context, TABLE_NAMES, &removal->key);
 }
 
-static int remove_undo(struct apply_context *a, const struct command *c, struct version_removal *x,
-                       struct command_result *r) {
-    const struct name *n = &c->u.rm.name;
+static int remove_undo(struct apply_context *context, const struct command *command, struct version_removal *removal,
+                       struct command_result *result) {
+    const struct name *name = &command->u.rm.name;
     struct row_key key;
-    int rc = machine_undo_find(a->t, n, &c->u.rm.version, &key);
-    if (rc != 0 && rc != ERR_NOT_FOUND) {
-        return rc;
-    }
-    r->status = rc ? rc : current_refusal(&x->now, c->u.rm.condition, &c->u.rm.match);
-    if (r->status != 0 || a->prepares) {
+    int rc = machine_undo_find(context->txn, name, &command->u.rm.version, &key);
+    if (rc == ERR_NOT_FOUND) {
+        result->status = rc;
         return 0;
     }
-    r->version = c->u.rm.version;
-    rc = machine_old_versions_forget(a, n, &key, &x->partition);
-    return rc ? rc : machine_partition_put(a, &x->partition);
-}
-
-int machine_remove_version(struct apply_context *a, const struct command *c, struct command_result *r) {
-    const struct name *n = &c->u.rm.name;
-    struct version_removal x;
-    int rc = plan(a, n, &c->u.rm.version, &x);
     if (rc != 0) {
         return rc;
     }
-    r->status = bucket_kind_refusal(&x.partition.value.kind, BUCKET_OP_FLAT_NAMES);
-    if (r->status != 0) {
+    result->status = current_refusal(&removal->now, command->u.rm.condition, &command->u.rm.match);
+    if (result->status != 0 || context->phase == APPLY_PREPARE) {
         return 0;
     }
-    if (!x.is_current && !x.target.exists && !c->u.rm.as_object) {
-        return remove_undo(a, c, &x, r);
-    }
-    r->status = refusal(c, &x);
-    if (r->status == 0) {
-        r->status = feed_refusal(a, &x.partition);
-    }
-    bool changes_current = x.is_current || x.successor.exists;
-    if (r->status == 0 && changes_current) {
-        rc = machine_fence_check(a, n, &c->u.rm.fence, &r->status);
-    }
-    if (rc != 0 || r->status != 0) {
-        return rc;
-    }
-    r->version = x.is_current ? x.now.head.version : x.target.version;
-    r->modified_ms = x.is_current ? x.now.head.modified_ms : x.target.modified_ms;
-    r->flags = x.is_current ? x.now.head.attributes.system.flags : x.target.flags;
-    if (a->prepares) {
+    result->version = command->u.rm.version;
+    TRY(machine_old_versions_forget(context, name, &key, &removal->partition));
+    return machine_partition_put(context, &removal->partition);
+}
+
+int machine_remove_version(struct apply_context *context, const struct command *command,
+                           struct command_result *result) {
+    const struct name *name = &command->u.rm.name;
+    struct version_removal removal;
+    TRY(plan(context, name, &command->u.rm.version, &removal));
+    result->status = bucket_kind_refusal(&removal.partition.value.kind, BUCKET_OP_FLAT_NAMES);
+    if (result->status != 0) {
         return 0;
     }
-    CHECK(x.is_current || x.target.exists);
-    rc = x.is_current ? remove_current(a, c, &x) : retained_drop(a, n, &x.target, &x.partition);
-    rc = rc == 0 && x.successor.exists ? promote(a, c, &x) : rc;
-    rc = rc == 0 && changes_current ? machine_fence_see(a, n, &c->u.rm.fence) : rc;
-    rc = rc ? rc : feed_add_removal(a, n, FEED_REMOVED, &r->version, r->flags & SYSTEM_VERSIONED, &x.partition);
-    return rc ? rc : machine_partition_put(a, &x.partition);
+    if (!removal.is_current && !removal.target.exists && !command->u.rm.as_object) {
+        return remove_undo(context, command, &removal, result);
+    }
+    result->status = refusal(command, &removal);
+    if (result->status != 0) {
+        return 0;
+    }
+    result->status = feed_refusal(context, &removal.partition);
+    if (result->status != 0) {
+        return 0;
+    }
+    const bool changes_current = removal.is_current || removal.successor.exists;
+    if (changes_current) {
+        TRY(machine_fence_check(context, name, &command->u.rm.fence, &result->status));
+    }
+    if (result->status != 0) {
+        return 0;
+    }
+
+    if (removal.is_current) {
+        current_report(&removal.now, result);
+        result->flags = removal.now.head.attributes.system.flags;
+    } else {
+        result->version = removal.target.version;
+        result->modified_ms = removal.target.modified_ms;
+        result->flags = removal.target.flags;
+    }
+    if (context->phase == APPLY_PREPARE) {
+        return 0;
+    }
+    CHECK(removal.is_current || removal.target.exists);
+    if (removal.is_current) {
+        TRY(remove_current(context, command, &removal));
+    } else {
+        TRY(retained_drop(context, name, &removal.target, &removal.partition));
+    }
+    if (removal.successor.exists) {
+        TRY(promote(context, command, &removal));
+    }
+    if (changes_current) {
+        TRY(machine_fence_see(context, name, &command->u.rm.fence));
+    }
+    TRY(feed_add_removal(context, name, FEED_REMOVED, &result->version, result->flags & SYSTEM_VERSIONED,
+                         &removal.partition));
+    return machine_partition_put(context, &removal.partition);
 }
 
 /* OLD_VERSION_DROP has no claims of its own, but removing a marker can change the current version. */
-static int drop_retained(struct apply_context *a, const struct command *drop, struct command_result *r) {
-    const struct name *n = &drop->u.version.name;
-    const struct version *v = &drop->u.version.version;
-    const struct command c = {
-        .kind = COMMAND_NAME_RM, .counts_return = drop->counts_return, .u.rm = {.name = *n, .version = *v}};
+static int drop_retained(struct apply_context *context, const struct command *drop, struct command_result *result) {
+    const struct name *name = &drop->u.version.name;
+    const struct version *version = &drop->u.version.version;
+    const struct command command = {
+        .kind = COMMAND_NAME_RM, .counts_return = drop->counts_return, .u.rm = {.name = *name, .version = *version}};
     struct row_key key;
     struct claims mine;
-    int rc = machine_retained_find(a->t, n, v, &key);
+    int rc = machine_retained_find(context->txn, name, version, &key);
     if (rc == ERR_NOT_FOUND) {
-        r->status = rc;
+        result->status = rc;
         return 0;
     }
     if (rc != 0) {
         return rc;
     }
-    claims_name(n, true, &mine);
-    rc = machine_claim(a, &mine, r);
-    return rc || r->status ? rc : machine_remove_version(a, &c, r);
-}
-
-static int old_version_drop(struct apply_context *a, const struct command *c, struct command_result *r) {
-    const struct name *n = &c->u.version.name;
-    struct bucket_partition s;
-    struct row_key key;
-    CHECK(c->kind == COMMAND_OLD_VERSION_DROP);
-    int rc = machine_undo_find(a->t, n, &c->u.version.version, &key);
-    if (rc == ERR_NOT_FOUND) {
-        rc = machine_flat_check(a->t, n, &r->status);
-        return rc || r->status ? rc : drop_retained(a, c, r);
+    claims_name(name, true, &mine);
+    TRY(machine_claim(context, &mine, result));
+    if (result->status != 0) {
+        return 0;
     }
-    rc = rc ? rc : machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), &s);
-    rc = rc ? rc : machine_old_versions_forget(a, n, &key, &s);
-    return rc ? rc : machine_partition_put(a, &s);
+    return machine_remove_version(context, &command, result);
 }
 
-static bool drop_belongs(const struct machine_arc *arc, const struct command *c) {
-    return machine_arc_holds(arc, name_position(&c->u.version.name));
+static int old_version_drop(struct apply_context *context, const struct command *command,
+                            struct command_result *result) {
+    const struct name *name = &command->u.version.name;
+    struct bucket_partition partition;
+    struct row_key key;
+    CHECK(command->kind == COMMAND_OLD_VERSION_DROP);
+    int rc = machine_undo_find(context->txn, name, &command->u.version.version, &key);
+    if (rc == ERR_NOT_FOUND) {
+        TRY(machine_flat_check(context->txn, name, &result->status));
+        if (result->status != 0) {
+            return 0;
+        }
+        return drop_retained(context, command, result);
+    }
+    if (rc != 0) {
+        return rc;
+    }
+    TRY(machine_partition_get(context, name->bucket, name->bucket_size, name_partition(name), &partition));
+    TRY(machine_old_versions_forget(context, name, &key, &partition));
+    return machine_partition_put(context, &partition);
+}
+
+static bool drop_belongs(const struct machine_arc *arc, const struct command *command) {
+    return machine_arc_holds(arc, name_position(&command->u.version.name));
 }
 
 static const struct field drop_fields[] = {F_OWN(struct command, u.version.name, field_any_name),

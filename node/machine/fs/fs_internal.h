@@ -1,5 +1,5 @@
-/* The tree of a bucket with the layout `fs`; see README.md. Functions return storage errors. A handler refuses a
- * request through fs_refuse, before its first write. */
+/* The tree of a bucket with the layout `fs`; see README.md. Functions return storage errors and refusals.
+ * A handler refuses a request before its first write. */
 #ifndef SHOAL_MACHINE_FS_H
 #define SHOAL_MACHINE_FS_H
 
@@ -51,104 +51,108 @@ extern const struct schema fs_head_schema, fs_hold_schema, fs_orphan_schema;
 
 /* One request in progress. */
 struct fs_tree {
-    struct txn *t;
-    struct apply_context *a; /* NULL for a query */
-    const struct name *name; /* see fs_name_of */
+    struct txn *txn;
+    struct apply_context *context; /* NULL for a query */
+    const struct name *name;       /* see fs_name_of */
     struct row_key base;
     struct fs_head head;
     struct bucket_partition partition; /* only for a command; it counts the inodes and their bytes */
-    const struct fs_request *q;
+    const struct fs_request *request;
     struct fs_response response;
     struct buf data;    /* of the response, unless the handler sets that itself */
     struct buf patches; /* of the block that fs_block_get has read */
     uint8_t cursor[FS_NAME_MAX + 1];
 };
-typedef int fs_handler(struct fs_tree *x);
+typedef int fs_handler(struct fs_tree *tree);
 
-static inline int fs_refuse(struct fs_tree *x, enum fs_refusal refusal) {
-    x->response.refusal = x->response.refusal ? x->response.refusal : (uint8_t)refusal;
-    return 0;
-}
+/* Each refusal of node/wire/fs.h as an error. These do not leave this folder: requests.c moves them into the response,
+ * together with the fields that the handler has set. */
+enum fs_error {
+    ERR_FS_BASE = -1000,
+#define FS_ERROR_ENUM(name, error) ERR_FS_##name = ERR_FS_BASE - FS_##name,
+    FS_REFUSALS(FS_ERROR_ENUM)
+#undef FS_ERROR_ENUM
+};
 
-/* Whether the handler must return `rc` now. */
-static inline bool fs_stops(const struct fs_tree *x, int rc) {
-    return rc != 0 || x->response.refusal != FS_OK;
+static inline bool fs_is_refusal(int rc) {
+    return rc < ERR_FS_BASE;
 }
 
 /* ---- rows.c ---- */
 
-int fs_tree_init(struct fs_tree *x, struct txn *t, const struct name *name, const struct fs_request *q);
-void fs_tree_release(struct fs_tree *x);
-void fs_key(const struct fs_tree *x, enum fs_tag tag, struct row_key *out);
-void fs_key_of(const struct fs_tree *x, enum fs_tag tag, uint64_t number, struct row_key *out);
+/* Reads the head. After an error, there is nothing to release. */
+int fs_tree_init(struct fs_tree *tree, struct txn *txn, const struct name *name, const struct fs_request *request);
+void fs_tree_release(struct fs_tree *tree);
+void fs_key(const struct fs_tree *tree, enum fs_tag tag, struct row_key *out);
+void fs_key_of(const struct fs_tree *tree, enum fs_tag tag, uint64_t number, struct row_key *out);
 void fs_key_add(struct row_key *key, const void *bytes, size_t size);
 void fs_key_add_number(struct row_key *key, uint64_t number);
 
 /* Rows that snapshots do not keep. The first finds the first row at or after *at whose key begins with the first
  * `prefix_size` bytes of it, and moves *at there. Both return ERR_NOT_FOUND. */
-int fs_plain_seek(const struct fs_tree *x, size_t prefix_size, struct row_key *at, struct slice *ret_value);
-int fs_plain_get(const struct fs_tree *x, const struct row_key *key, const struct schema *s, void *out);
-int fs_plain_put(struct fs_tree *x, const struct row_key *key, const struct schema *s, const void *value);
+int fs_plain_seek(const struct fs_tree *tree, size_t prefix_size, struct row_key *at, struct slice *ret_value);
+int fs_plain_get(const struct fs_tree *tree, const struct row_key *key, const struct schema *schema, void *out);
+int fs_plain_put(struct fs_tree *tree, const struct row_key *key, const struct schema *schema, const void *value);
 
 /* Rows that snapshots keep: inodes, entries, blocks and extended attributes. A query reads them as of its snapshot.
  * fs_row_seek may then find a key for which fs_row_get returns ERR_NOT_FOUND. */
 #define FS_EPOCH_SIZE 8
 #define FS_PAST_TAIL (1 + FS_EPOCH_SIZE) /* of a past row's key: a zero, which no name contains, and the epoch */
-int fs_row_seek(const struct fs_tree *x, size_t prefix_size, struct row_key *at);
-int fs_row_get(const struct fs_tree *x, const struct row_key *key, struct slice *ret_value);
+int fs_row_seek(const struct fs_tree *tree, size_t prefix_size, struct row_key *at);
+int fs_row_get(const struct fs_tree *tree, const struct row_key *key, struct slice *ret_value);
 /* Call before a row is written or deleted. *ret_kept, unless NULL, tells whether a snapshot keeps the old value. */
-int fs_row_retire(struct fs_tree *x, const struct row_key *key, bool *ret_kept);
+int fs_row_retire(struct fs_tree *tree, const struct row_key *key, bool *ret_kept);
 /* The same for a corrupt row. The snapshots that may have seen it get `value` instead. */
-int fs_row_retire_as(struct fs_tree *x, const struct row_key *key, const struct schema *s, const void *value);
-/* Begins the new value in a->row, for apply_put_row. */
-struct buf *fs_row_begin(struct fs_tree *x);
-int fs_row_delete(struct fs_tree *x, const struct row_key *key); /* retires it too */
+int fs_row_retire_as(struct fs_tree *tree, const struct row_key *key, const struct schema *schema, const void *value);
+/* Begins the new value in context->row, for apply_put_row. */
+struct buf *fs_row_begin(struct fs_tree *tree);
+int fs_row_delete(struct fs_tree *tree, const struct row_key *key); /* retires it too */
 
 /* ---- inodes.c ---- */
 
-int fs_inode_find(const struct fs_tree *x, uint64_t number, struct fs_inode *out); /* ERR_NOT_FOUND */
-int fs_inode_get(struct fs_tree *x, uint64_t number, struct fs_inode *out);        /* refuses a missing one */
-int fs_file_get(struct fs_tree *x, uint64_t number, struct fs_inode *out);         /* also all but a regular file */
-int fs_inode_put(struct fs_tree *x, const struct fs_inode *inode);
-int fs_inode_changed(struct fs_tree *x, struct fs_inode *inode); /* counts and dates a change, and writes the row */
+int fs_inode_find(const struct fs_tree *tree, uint64_t number, struct fs_inode *out); /* ERR_NOT_FOUND */
+int fs_inode_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out);        /* refuses a missing one */
+int fs_file_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out);         /* also all but a regular file */
+int fs_inode_put(struct fs_tree *tree, const struct fs_inode *inode);
+int fs_inode_changed(struct fs_tree *tree, struct fs_inode *inode); /* counts and dates a change, and writes the row */
 static inline bool fs_is_directory(const struct fs_inode *inode) {
     return (inode->mode & FS_TYPE) == FS_DIRECTORY;
 }
 /* Refuses the request if the quota does not allow the inode to grow so much. */
-void fs_check_growth(struct fs_tree *x, const struct fs_inode *inode, uint64_t bytes);
+int fs_check_growth(const struct fs_tree *tree, const struct fs_inode *inode, uint64_t bytes);
 /* Sets `stored`, and adjusts the bucket's counts. */
-void fs_count_stored(struct fs_tree *x, struct fs_inode *inode, uint64_t stored);
+void fs_count_stored(struct fs_tree *tree, struct fs_inode *inode, uint64_t stored);
 
 /* ---- blocks.c ---- */
 
-void fs_block_key(const struct fs_tree *x, uint64_t inode, uint64_t index, struct row_key *out);
+void fs_block_key(const struct fs_tree *tree, uint64_t inode, uint64_t index, struct row_key *out);
 int fs_block_decode(struct slice value, struct fs_block *out);
-/* A hole is blank. The patches are copied to x->patches. */
-int fs_block_get(struct fs_tree *x, uint64_t inode, uint64_t index, struct fs_block *out);
+/* A hole is blank. The patches are copied to tree->patches. */
+int fs_block_get(struct fs_tree *tree, uint64_t inode, uint64_t index, struct fs_block *out);
 /* Finds the first block at or after *index. ERR_NOT_FOUND. */
-int fs_block_next(const struct fs_tree *x, uint64_t inode, uint64_t *index);
-uint32_t fs_block_end(const struct fs_block *b);
-/* Replaces a block with `b`, which may be a hole, and adjusts the holds and the inode. The caller writes the inode. */
-int fs_block_set(struct fs_tree *x, struct fs_inode *inode, uint64_t index, const struct fs_block *b);
+int fs_block_next(const struct fs_tree *tree, uint64_t inode, uint64_t *index);
+uint32_t fs_block_end(const struct fs_block *block);
+/* Replaces a block, possibly with a hole, and adjusts the holds and the inode. The caller writes the inode. */
+int fs_block_set(struct fs_tree *tree, struct fs_inode *inode, uint64_t index, const struct fs_block *block);
 /* Releases the chunk and the patches of a row that has been deleted. */
-int fs_block_release(struct fs_tree *x, const struct fs_chunk *chunk, size_t patch_bytes);
+int fs_block_release(struct fs_tree *tree, const struct fs_chunk *chunk, size_t patch_bytes);
 /* FS_LOOKUP without a directory, for lost chunks: the name is the id of a reference in hexadecimal. Finds the inode
  * that first used the chunk. Refuses with FS_NO_ENTRY without a hold, and with FS_NO_INODE if only others use it. */
-int fs_find_user(struct fs_tree *x);
-/* Refuses a chunk whose reference may have been dropped (I7). */
-int fs_chunk_check(struct fs_tree *x, const struct fs_extent *e);
+int fs_find_user(struct fs_tree *tree);
+/* Prepares the use of an extent's chunk. Sets *ret_gone if its reference may have been dropped (I7). */
+int fs_chunk_admit(struct fs_tree *tree, const struct fs_extent *extent, bool *ret_gone);
 
 /* ---- history.c ---- */
 
 /* Once true, every replica knows FEATURE_FS_HISTORY, so its rules also apply to commands without `starts_history`. */
-static inline bool fs_has_history(const struct fs_tree *x) {
-    return x->head.history_ms != 0;
+static inline bool fs_has_history(const struct fs_tree *tree) {
+    return tree->head.history_ms != 0;
 }
 /* These two move the start of the history forward: to a wall time, or to the present. */
-void fs_history_trim(struct fs_tree *x, uint64_t start_ms);
-void fs_history_restart(struct fs_tree *x);
+void fs_history_trim(struct fs_tree *tree, uint64_t start_ms);
+void fs_history_restart(struct fs_tree *tree);
 /* Restarts it for an inode that no put has stored, because any change replaces the date of such a version. */
-int fs_history_note_change(struct fs_tree *x, const struct fs_inode *inode);
+int fs_history_note_change(struct fs_tree *tree, const struct fs_inode *inode);
 
 /* ---- the handlers ---- */
 
@@ -161,50 +165,50 @@ fs_handler fs_keep, fs_reap;                                                    
 fs_handler fs_path_read, fs_path_change;                                                /* paths.c */
 
 /* namespace.c */
-int fs_entry_get(const struct fs_tree *x, const struct row_key *key, struct fs_inode *out); /* ERR_NOT_FOUND */
+int fs_entry_get(const struct fs_tree *tree, const struct row_key *key, struct fs_inode *out); /* ERR_NOT_FOUND */
+int fs_is_empty(const struct fs_tree *tree, const struct fs_inode *directory, bool *ret_empty);
+bool fs_is_link_target(struct space_bytes target);
 /* Adds the entry under a free name, and writes both inodes. The caller counts the link. */
-int fs_entry_link(struct fs_tree *x, uint64_t directory, struct space_bytes name, struct fs_inode *inode);
+int fs_entry_link(struct fs_tree *tree, uint64_t directory, struct space_bytes name, struct fs_inode *inode);
 
 /* content.c: whether a file may still consist of patches alone. */
-bool fs_takes_small_files(const struct fs_tree *x);
+bool fs_takes_small_files(const struct fs_tree *tree);
 
 /* objects.c: deletes the digest and the metadata of a put, when the content changes. The caller writes the inode. */
-int fs_description_clear(struct fs_tree *x, struct fs_inode *inode);
-/* These refuse with `refusal` if the bucket's kind lets no such file take the place of `replaced`, which may be blank.
- */
-int fs_check_replacement(struct fs_tree *x, const struct fs_inode *replaced, enum bucket_form form,
-                         enum fs_refusal refusal);
-int fs_check_replacement_by(struct fs_tree *x, const struct fs_inode *replaced, const struct fs_inode *by,
-                            enum fs_refusal refusal);
+int fs_description_clear(struct fs_tree *tree, struct fs_inode *inode);
+/* Whether the bucket's kind lets such a file take the place of `replaced`, which may be blank. */
+int fs_may_replace(const struct fs_tree *tree, const struct fs_inode *replaced, enum bucket_form form, bool *ret_may);
+int fs_may_replace_by(const struct fs_tree *tree, const struct fs_inode *replaced, const struct fs_inode *by,
+                      bool *ret_may);
 /* Makes a directory that a put has implied a key, so that copies keep its mode and owner. */
-int fs_description_adopt(struct fs_tree *x, struct fs_inode *directory);
+int fs_description_adopt(struct fs_tree *tree, struct fs_inode *directory);
 #define FS_XATTR_OVERHEAD 128 /* counts against the inode's limit, and so bounds the number of rows */
 
 /* old_names.c. *ret_key is empty if the orphan does not become an old version. */
-int fs_directory_named(struct fs_tree *x, const struct fs_inode *directory, struct space_bytes name);
-int fs_old_add(struct fs_tree *x, const struct fs_inode *inode, uint64_t directory, struct space_bytes name,
+int fs_directory_named(struct fs_tree *tree, const struct fs_inode *directory, struct space_bytes name);
+int fs_old_add(struct fs_tree *tree, const struct fs_inode *inode, uint64_t directory, struct space_bytes name,
                struct row_key *ret_key);
-int fs_old_remove(struct fs_tree *x, const struct row_key *key);
+int fs_old_remove(struct fs_tree *tree, const struct row_key *key);
 bool fs_old_row_valid(struct slice rest, struct slice value);
 
 /* locks.c */
-int fs_lease_exists(const struct fs_tree *x, uint64_t lease, bool *ret_exists);
+int fs_lease_exists(const struct fs_tree *tree, uint64_t lease, bool *ret_exists);
 int fs_locks_check(struct slice value);
 
 /* snapshots.c: deletes a batch of the rows that only removed snapshots needed. */
-int fs_sweep(struct fs_tree *x);
+int fs_sweep(struct fs_tree *tree);
 
 /* orphans.c: records that the inode has lost its last link. The caller writes the inode. */
-int fs_orphan_add(struct fs_tree *x, struct fs_inode *inode, uint64_t directory, struct space_bytes name);
+int fs_orphan_add(struct fs_tree *tree, struct fs_inode *inode, uint64_t directory, struct space_bytes name);
 /* These two write an orphan that undo cannot restore, and that therefore lasts only FS_ORPHAN_MS. */
-int fs_orphan_create(struct fs_tree *x, uint32_t mode, struct fs_inode *out);
-int fs_orphan_discard(struct fs_tree *x, struct fs_inode *inode);
+int fs_orphan_create(struct fs_tree *tree, uint32_t mode, struct fs_inode *out);
+int fs_orphan_discard(struct fs_tree *tree, struct fs_inode *inode);
 bool fs_orphan_is_discarded(const struct fs_inode *inode);
 /* Finds the directory `levels` above the orphan's last link, even if it was moved or removed. ERR_NOT_FOUND. */
-int fs_orphan_ancestor(const struct fs_tree *x, const struct fs_inode *inode, uint32_t levels, struct fs_inode *out);
+int fs_orphan_ancestor(const struct fs_tree *tree, const struct fs_inode *inode, uint32_t levels, struct fs_inode *out);
 /* Gives an orphan one link. The caller adds the entry, and writes the inode. */
-int fs_orphan_adopt(struct fs_tree *x, struct fs_inode *inode);
+int fs_orphan_adopt(struct fs_tree *tree, struct fs_inode *inode);
 /* Whether FS_REAP has work at this time. */
-int fs_reap_is_due(struct fs_tree *x, uint64_t stamp_ms, bool *ret_due);
+int fs_reap_is_due(struct fs_tree *tree, uint64_t stamp_ms, bool *ret_due);
 
 #endif

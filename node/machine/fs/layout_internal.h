@@ -5,18 +5,18 @@
 #include "node/machine/apply_internal.h"
 #include "node/machine/page_internal.h"
 
-/* The layout's part in a BUCKET_CHANGE that the record allows. The first may set r->status. */
-int fs_layout_check(struct apply_context *a, const struct command *c, const struct bucket_partition *s,
-                    struct command_result *r);
-int fs_layout_apply(struct apply_context *a, const struct command *c, struct bucket_partition *s);
+/* The layout's part in a BUCKET_CHANGE that the record allows. The first may set result->status. */
+int fs_layout_check(struct apply_context *context, const struct command *command,
+                    const struct bucket_partition *partition, struct command_result *result);
+int fs_layout_apply(struct apply_context *context, const struct command *command, struct bucket_partition *partition);
 /* Whether a block uses the reference with this id. */
-int fs_holds_reference(struct txn *t, const struct name *n, const struct version *id, bool *ret_holds);
+int fs_holds_reference(struct txn *txn, const struct name *name, const struct version *id, bool *ret_holds);
 
 /* Validates a row from a peer. ERR_PROTOCOL. */
 int fs_row_check(struct slice key, struct slice value);
 
 /* QUERY_FS and QUERY_FS_DUE */
-int fs_query(struct txn *t, const struct query *q, struct buf *out);
-int fs_fill_due(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
+int fs_query(struct txn *txn, const struct query *query, struct buf *out);
+int fs_fill_due(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page);
 
 #endif

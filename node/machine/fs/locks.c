@@ -3,23 +3,23 @@
 #include "crypto/errors.h"
 #include "node/machine/fs/fs_internal.h"
 #include "node/machine/spaces/space_internal.h"
+#include "crypto/minmax.h"
+#include "crypto/check.h"
 
-int fs_lease_exists(const struct fs_tree *x, uint64_t lease, bool *ret_exists) {
+int fs_lease_exists(const struct fs_tree *tree, uint64_t lease, bool *ret_exists) {
     struct digest space;
     struct row_key key;
-    fs_lease_space(x->name, &space);
+    fs_lease_space(tree->name, &space);
     lease_key_of(&space, lease, &key);
-    int rc = txn_get(x->t, TABLE_LEASES, row_key_slice(&key), NULL);
-    *ret_exists = rc == 0;
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return row_exists(tree->txn, TABLE_LEASES, &key, ret_exists);
 }
 
-int fs_session(struct fs_tree *x) {
+int fs_session(struct fs_tree *tree) {
     struct digest space;
-    fs_lease_space(x->name, &space);
-    int rc = space_revision_load(x->a);
-    x->response.number = x->a->revision;
-    return rc ? rc : lease_grant(x->a, &space, FS_LEASE_MS);
+    fs_lease_space(tree->name, &space);
+    TRY(space_revision_load(tree->context));
+    tree->response.number = tree->context->revision;
+    return lease_grant(tree->context, &space, FS_LEASE_MS);
 }
 
 static struct rows_reader locks_of(struct slice value) {
@@ -28,91 +28,120 @@ static struct rows_reader locks_of(struct slice value) {
 
 int fs_locks_check(struct slice value) {
     struct rows_reader rows = locks_of(value);
-    int rc = 0;
-    for (struct fs_lock l; rc == 0 && rows.offset < rows.size;) {
-        rc = rows_next(&rows, &l);
+    while (rows.offset < rows.size) {
+        struct fs_lock lock;
+        TRY(rows_next(&rows, &lock));
     }
-    return rc;
+    return 0;
 }
 
-static void add_lock(struct fs_tree *x, struct fs_lock l, uint64_t first, uint64_t last, uint32_t *count) {
-    l.first = first;
-    l.last = last;
-    schema_encode(&fs_lock_schema, &l, &x->data);
+static void add_lock(struct fs_tree *tree, struct fs_lock lock, uint64_t first, uint64_t last, uint32_t *count) {
+    lock.first = first;
+    lock.last = last;
+    schema_encode(&fs_lock_schema, &lock, &tree->data);
     ++*count;
 }
 
-/* Adds to x->data what remains of a lock beside the wanted one, which absorbs the holder's ranges of its own mode. */
-static void place_beside(struct fs_tree *x, const struct fs_lock *held, struct fs_lock *wanted, uint32_t *count) {
-    const struct fs_lock *asked = &x->q->lock;
-    const bool is_own = held->lease == asked->lease && held->owner == asked->owner;
-    const bool overlaps = held->first <= asked->last && asked->first <= held->last;
-    const bool touches =
-        overlaps || (held->last < asked->first ? asked->first - held->last : held->first - asked->last) == 1;
-    if (held->is_flock != asked->is_flock || !(is_own && held->mode == asked->mode ? touches : overlaps)) {
-        add_lock(x, *held, held->first, held->last, count);
-    } else if (!is_own) {
-        add_lock(x, *held, held->first, held->last, count);
-        if (asked->mode != FS_UNLOCKED && (held->mode == FS_EXCLUSIVE || asked->mode == FS_EXCLUSIVE)) {
-            x->response.lock = *held;
+static bool overlap(const struct fs_lock *one, const struct fs_lock *other) {
+    return one->first <= other->last && other->first <= one->last;
+}
+
+static bool are_adjacent(const struct fs_lock *one, const struct fs_lock *other) {
+    if (one->last < other->first) {
+        return other->first - one->last == 1;
+    }
+    return one->first - other->last == 1;
+}
+
+/* Adds to tree->data the remainder of a held lock. The wanted lock absorbs its owner's ranges of the same mode. */
+static void place_beside(struct fs_tree *tree, const struct fs_lock *held, struct fs_lock *wanted, uint32_t *count) {
+    const struct fs_lock *requested = &tree->request->lock;
+    const bool is_same_kind = held->is_flock == requested->is_flock;
+    const bool is_own = is_same_kind && held->lease == requested->lease && held->owner == requested->owner;
+    const bool overlaps = is_same_kind && overlap(held, requested);
+    CHECK(wanted->first <= requested->first && wanted->last >= requested->last);
+    if (is_own && held->mode == requested->mode && (overlaps || are_adjacent(held, requested))) {
+        wanted->first = MIN(wanted->first, held->first);
+        wanted->last = MAX(wanted->last, held->last);
+        return;
+    }
+    if (is_own && overlaps) {
+        if (held->first < requested->first) {
+            add_lock(tree, *held, held->first, requested->first - 1, count);
         }
-    } else if (held->mode == asked->mode) {
-        wanted->first = held->first < wanted->first ? held->first : wanted->first;
-        wanted->last = held->last > wanted->last ? held->last : wanted->last;
-    } else {
-        if (held->first < asked->first) {
-            add_lock(x, *held, held->first, asked->first - 1, count);
+        if (held->last > requested->last) {
+            add_lock(tree, *held, requested->last + 1, held->last, count);
         }
-        if (held->last > asked->last) {
-            add_lock(x, *held, asked->last + 1, held->last, count);
-        }
+        return;
+    }
+
+    add_lock(tree, *held, held->first, held->last, count);
+    const bool is_exclusive = held->mode == FS_EXCLUSIVE || requested->mode == FS_EXCLUSIVE;
+    if (overlaps && is_exclusive && requested->mode != FS_UNLOCKED) {
+        tree->response.lock = *held;
     }
 }
 
-/* Leaves the inode's locks after the request in x->data, and a conflict in the response. */
-static int place_lock(struct fs_tree *x, struct row_key *ret_key, uint32_t *ret_count) {
-    struct fs_lock wanted = x->q->lock, held;
+/* Leaves the inode's locks after the request in tree->data, and a conflict in the response. */
+static int place_lock(struct fs_tree *tree, struct row_key *ret_key, uint32_t *ret_count) {
+    struct fs_lock wanted = tree->request->lock;
     struct slice value = {0};
-    int rc = wanted.first <= wanted.last ? fs_inode_get(x, x->q->inode, &x->response.inode) : fs_refuse(x, FS_INVALID);
-    fs_key_of(x, FS_TAG_LOCKS, x->q->inode, ret_key);
-    rc = fs_stops(x, rc) ? rc : txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(ret_key), &value);
-    rc = rc == ERR_NOT_FOUND ? 0 : rc;
-    for (struct rows_reader rows = locks_of(value); rc == 0 && rows.offset < rows.size;) {
-        bool holds = false;
-        rc = rows_next(&rows, &held) != 0 ? ERR_CORRUPT : fs_lease_exists(x, held.lease, &holds);
+    CHECK(tree->data.size == 0 && *ret_count == 0);
+    if (wanted.first > wanted.last) {
+        return ERR_FS_INVALID;
+    }
+    TRY(fs_inode_get(tree, tree->request->inode, &tree->response.inode));
+    fs_key_of(tree, FS_TAG_LOCKS, tree->request->inode, ret_key);
+    TRY(ignore_not_found(txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(ret_key), &value)));
+
+    struct rows_reader rows = locks_of(value);
+    while (rows.offset < rows.size) {
+        struct fs_lock held;
+        bool holds;
+        if (rows_next(&rows, &held) != 0) {
+            return ERR_CORRUPT;
+        }
+        TRY(fs_lease_exists(tree, held.lease, &holds));
         if (holds) {
-            place_beside(x, &held, &wanted, ret_count);
+            place_beside(tree, &held, &wanted, ret_count);
         }
     }
     if (wanted.mode != FS_UNLOCKED) {
-        add_lock(x, wanted, wanted.first, wanted.last, ret_count);
+        add_lock(tree, wanted, wanted.first, wanted.last, ret_count);
     }
-    return rc ? rc : x->data.error;
+    return tree->data.error;
 }
 
-int fs_test_lock(struct fs_tree *x) {
+int fs_test_lock(struct fs_tree *tree) {
     struct row_key key;
     uint32_t count = 0;
-    int rc = place_lock(x, &key, &count);
-    buf_clear(&x->data);
+    int rc = place_lock(tree, &key, &count);
+    buf_clear(&tree->data);
     return rc;
 }
 
-int fs_lock(struct fs_tree *x) {
+static int store_lock(struct fs_tree *tree) {
     struct row_key key;
     uint32_t count = 0;
-    if (x->q->lease == 0 || x->q->lock.lease != x->q->lease) {
-        return fs_refuse(x, FS_INVALID);
+    TRY(place_lock(tree, &key, &count));
+    CHECK((count == 0) == (tree->data.size == 0));
+    if (tree->response.lock.mode != FS_UNLOCKED) {
+        return ERR_FS_LOCKED;
     }
-    int rc = place_lock(x, &key, &count);
-    if (x->response.lock.mode != FS_UNLOCKED || count > FS_LOCKS_MAX) {
-        fs_refuse(x, x->response.lock.mode != FS_UNLOCKED ? FS_LOCKED : FS_TOO_MANY_LOCKS);
+    if (count > FS_LOCKS_MAX) {
+        return ERR_FS_TOO_MANY_LOCKS;
     }
-    if (!fs_stops(x, rc)) {
-        rc = count > 0
-                 ? txn_put(x->t, TABLE_FS_IN_HARD, row_key_slice(&key), (struct slice){x->data.bytes, x->data.size})
-                 : apply_del_row(x->a, TABLE_FS_IN_HARD, &key);
+    if (count == 0) {
+        return apply_del_row(tree->context, TABLE_FS_IN_HARD, &key);
     }
-    buf_clear(&x->data);
+    return txn_put(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), (struct slice){tree->data.bytes, tree->data.size});
+}
+
+int fs_lock(struct fs_tree *tree) {
+    if (tree->request->lease == 0 || tree->request->lock.lease != tree->request->lease) {
+        return ERR_FS_INVALID;
+    }
+    const int rc = store_lock(tree);
+    buf_clear(&tree->data);
     return rc;
 }

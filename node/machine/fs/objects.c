@@ -5,6 +5,8 @@
 
 #include "crypto/errors.h"
 #include "node/machine/fs/paths_internal.h"
+#include "crypto/minmax.h"
+#include "crypto/check.h"
 
 #define DESCRIPTION_NAME "shoal.object"
 #define NS_PER_MS 1000000
@@ -26,92 +28,111 @@ static const struct field description_fields[] = {
     F_STRUCT(struct fs_description, attributes.system, system_schema)};
 static const struct schema description_schema = {SCHEMA(struct fs_description, description_fields)};
 
-static int description_row(const struct fs_tree *x, const struct fs_inode *inode, struct row_key *ret_key,
+static int description_row(const struct fs_tree *tree, const struct fs_inode *inode, struct row_key *ret_key,
                            struct slice *ret_value) {
-    fs_key_of(x, FS_TAG_XATTR, inode->number, ret_key);
+    fs_key_of(tree, FS_TAG_XATTR, inode->number, ret_key);
     fs_key_add(ret_key, DESCRIPTION_NAME, strlen(DESCRIPTION_NAME));
-    return inode->xattr_bytes > 0 ? fs_row_get(x, ret_key, ret_value) : ERR_NOT_FOUND;
+    if (inode->xattr_bytes > 0) {
+        return fs_row_get(tree, ret_key, ret_value);
+    }
+    return ERR_NOT_FOUND;
 }
 
 /* A client can set the attribute to anything, so a malformed one counts as absent. */
-int fs_description_get(const struct fs_tree *x, const struct fs_inode *inode, struct fs_description *out) {
+int fs_description_get(const struct fs_tree *tree, const struct fs_inode *inode, struct fs_description *out) {
     struct row_key key;
     struct slice value;
-    int rc = description_row(x, inode, &key, &value);
-    const bool exists = rc == 0 && schema_decode(&description_schema, value.bytes, value.size, out) == 0;
-    *out = exists ? *out : (struct fs_description){0};
-    out->exists = exists;
-    return rc == ERR_NOT_FOUND || (x->a && apply_tolerates_corruption(x->a, rc)) ? 0 : rc;
+    const int rc = description_row(tree, inode, &key, &value);
+    if (rc == 0 && schema_decode(&description_schema, value.bytes, value.size, out) == 0) {
+        out->exists = true;
+        return 0;
+    }
+    *out = (struct fs_description){0};
+    if (!tree->context) {
+        return ignore_not_found(rc);
+    }
+    return apply_ignore_corruption(tree->context, ignore_not_found(rc));
 }
 
 static uint32_t description_cost(size_t size) {
     return (uint32_t)(FS_XATTR_OVERHEAD + strlen(DESCRIPTION_NAME) + size);
 }
 
-int fs_description_clear(struct fs_tree *x, struct fs_inode *inode) {
+int fs_description_clear(struct fs_tree *tree, struct fs_inode *inode) {
     struct row_key key;
-    struct slice value = {0};
-    int rc = description_row(x, inode, &key, &value);
-    if (rc != 0 && !apply_tolerates_corruption(x->a, rc)) {
-        return rc == ERR_NOT_FOUND ? 0 : rc;
+    struct slice value;
+    const int rc = description_row(tree, inode, &key, &value);
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
     }
-    const uint32_t cost = description_cost(rc == 0 ? value.size : 0);
-    inode->xattr_bytes -= cost < inode->xattr_bytes ? cost : inode->xattr_bytes;
-    return fs_row_delete(x, &key);
+    if (rc != 0) {
+        TRY(apply_ignore_corruption(tree->context, rc));
+        value.size = 0;
+    }
+    inode->xattr_bytes = (uint32_t)saturating_sub(inode->xattr_bytes, description_cost(value.size));
+    return fs_row_delete(tree, &key);
 }
 
-int fs_description_set(struct fs_tree *x, struct fs_inode *inode, const struct fs_description *d) {
+int fs_description_set(struct fs_tree *tree, struct fs_inode *inode, const struct fs_description *description) {
     struct row_key key;
-    struct buf value; /* `d` may point into the row that is replaced. */
+    struct buf value; /* The description may point into the row that is replaced. */
     buf_init(&value, FS_XATTR_VALUE_MAX);
-    schema_encode(&description_schema, d, &value);
-    fs_key_of(x, FS_TAG_XATTR, inode->number, &key);
+    schema_encode(&description_schema, description, &value);
+    fs_key_of(tree, FS_TAG_XATTR, inode->number, &key);
     fs_key_add(&key, DESCRIPTION_NAME, strlen(DESCRIPTION_NAME));
-    int rc = value.error ? value.error : fs_description_clear(x, inode);
-    if (rc == 0) {
-        inode->xattr_bytes += description_cost(value.size);
-        buf_append(fs_row_begin(x), value.bytes, value.size);
-        rc = apply_put_row(x->a, TABLE_FS_IN_HARD, &key);
+    int rc = value.error;
+    if (rc != 0) {
+        goto done;
     }
+    rc = fs_description_clear(tree, inode);
+    if (rc != 0) {
+        goto done;
+    }
+    inode->xattr_bytes += description_cost(value.size);
+    buf_append(fs_row_begin(tree), value.bytes, value.size);
+    rc = apply_put_row(tree->context, TABLE_FS_IN_HARD, &key);
+done:
     buf_release(&value);
     return rc;
 }
 
-int fs_description_adopt(struct fs_tree *x, struct fs_inode *directory) {
-    struct fs_description d;
-    int rc = fs_description_get(x, directory, &d);
-    const bool is_named = rc != 0 || d.standing == FS_NAMED;
-    d.standing = FS_NAMED;
-    return is_named ? rc : fs_description_set(x, directory, &d);
+int fs_description_adopt(struct fs_tree *tree, struct fs_inode *directory) {
+    struct fs_description description;
+    CHECK(fs_is_directory(directory));
+    TRY(fs_description_get(tree, directory, &description));
+    if (description.standing == FS_NAMED) {
+        return 0;
+    }
+    description.standing = FS_NAMED;
+    return fs_description_set(tree, directory, &description);
 }
 
 /* ---- encryption ---- */
 
-static int form_get(const struct fs_tree *x, const struct fs_inode *inode, enum bucket_form *ret_form) {
-    struct fs_description d;
-    TRY(fs_description_get(x, inode, &d));
-    *ret_form = bucket_file_of(&d.attributes.system, inode->size).form;
+static int form_get(const struct fs_tree *tree, const struct fs_inode *inode, enum bucket_form *ret_form) {
+    struct fs_description description;
+    TRY(fs_description_get(tree, inode, &description));
+    *ret_form = bucket_file_of(&description.attributes.system, inode->size).form;
     return 0;
 }
 
-int fs_check_replacement(struct fs_tree *x, const struct fs_inode *replaced, enum bucket_form form,
-                         enum fs_refusal refusal) {
+int fs_may_replace(const struct fs_tree *tree, const struct fs_inode *replaced, enum bucket_form form, bool *ret_may) {
     enum bucket_form before;
+    CHECK(tree->context); /* Only a command loads the partition. */
     if (fs_is_directory(replaced)) {
+        *ret_may = true;
         return 0;
     }
-    TRY(form_get(x, replaced, &before));
-    if (bucket_kind_replace_refusal(&x->partition.value.kind, before, form) != 0) {
-        return fs_refuse(x, refusal);
-    }
+    TRY(form_get(tree, replaced, &before));
+    *ret_may = bucket_kind_replace_refusal(&tree->partition.value.kind, before, form) == 0;
     return 0;
 }
 
-int fs_check_replacement_by(struct fs_tree *x, const struct fs_inode *replaced, const struct fs_inode *by,
-                            enum fs_refusal refusal) {
+int fs_may_replace_by(const struct fs_tree *tree, const struct fs_inode *replaced, const struct fs_inode *by,
+                      bool *ret_may) {
     enum bucket_form form;
-    TRY(form_get(x, by, &form));
-    return fs_check_replacement(x, replaced, form, refusal);
+    TRY(form_get(tree, by, &form));
+    return fs_may_replace(tree, replaced, form, ret_may);
 }
 
 /* ---- attributes ---- */
@@ -123,37 +144,37 @@ struct owner_record {
     uint32_t uid, gid;
 };
 
-static bool owner_read(const struct attributes *a, struct owner_record *out) {
-    struct cbor_reader r;
+static bool owner_read(const struct attributes *attributes, struct owner_record *out) {
+    struct cbor_reader reader;
     size_t size = 0;
-    *out = (struct owner_record){.pairs = {a->user, a->user_size}, .items = RECORD_ITEMS};
-    if (!(a->mode & MODE_HAS_OWNER) || !(a->mode & MODE_HAS_RECORD) || a->user_size == 0) {
-        return (a->mode & (MODE_HAS_OWNER | MODE_HAS_RECORD)) == MODE_HAS_OWNER;
+    *out = (struct owner_record){.pairs = {attributes->user, attributes->user_size}, .items = RECORD_ITEMS};
+    if (!(attributes->mode & MODE_HAS_OWNER) || !(attributes->mode & MODE_HAS_RECORD) || attributes->user_size == 0) {
+        return (attributes->mode & (MODE_HAS_OWNER | MODE_HAS_RECORD)) == MODE_HAS_OWNER;
     }
-    cbor_reader_init(&r, a->user, a->user_size);
-    for (uint64_t texts = cbor_get_array(&r, ATTRIBUTES_USER_MAX); texts > 0; texts--) {
-        (void)cbor_get_text(&r, ATTRIBUTES_USER_MAX, &size);
+    cbor_reader_init(&reader, attributes->user, attributes->user_size);
+    for (uint64_t texts = cbor_get_array(&reader, ATTRIBUTES_USER_MAX); texts > 0; texts--) {
+        (void)cbor_get_text(&reader, ATTRIBUTES_USER_MAX, &size);
     }
-    out->pairs.size = r.offset;
-    out->items = cbor_get_array(&r, ATTRIBUTES_USER_MAX);
-    out->uid = (uint32_t)cbor_get_uint(&r, UINT32_MAX - 1);
-    out->gid = (uint32_t)cbor_get_uint(&r, UINT32_MAX - 1);
-    out->rest = (struct space_bytes){a->user + r.offset, a->user_size - r.offset};
-    return r.error == 0 && out->items >= RECORD_ITEMS;
+    out->pairs.size = reader.offset;
+    out->items = cbor_get_array(&reader, ATTRIBUTES_USER_MAX);
+    out->uid = (uint32_t)cbor_get_uint(&reader, UINT32_MAX - 1);
+    out->gid = (uint32_t)cbor_get_uint(&reader, UINT32_MAX - 1);
+    out->rest = (struct space_bytes){attributes->user + reader.offset, attributes->user_size - reader.offset};
+    return reader.error == 0 && out->items >= RECORD_ITEMS;
 }
 
-static void owner_write(const struct owner_record *o, const struct fs_inode *inode, struct buf *out) {
+static void owner_write(const struct owner_record *owner, const struct fs_inode *inode, struct buf *out) {
     static const uint8_t no_link[RECORD_LINK_ID_SIZE];
-    if (o->pairs.size > 0) {
-        buf_append(out, o->pairs.bytes, o->pairs.size);
+    if (owner->pairs.size > 0) {
+        buf_append(out, owner->pairs.bytes, owner->pairs.size);
     } else {
         cbor_put_array(out, 0);
     }
-    cbor_put_array(out, o->items);
+    cbor_put_array(out, owner->items);
     cbor_put_uint(out, inode->uid);
     cbor_put_uint(out, inode->gid);
-    if (o->rest.size > 0) {
-        buf_append(out, o->rest.bytes, o->rest.size);
+    if (owner->rest.size > 0) {
+        buf_append(out, owner->rest.bytes, owner->rest.size);
         return;
     }
     cbor_put_uint(out, 0);
@@ -161,48 +182,60 @@ static void owner_write(const struct owner_record *o, const struct fs_inode *ino
     cbor_put_bytes(out, no_link, 0);
 }
 
-bool fs_attributes_owner(const struct attributes *a, struct fs_inode *out) {
-    struct owner_record o;
-    const bool is_known = owner_read(a, &o);
-    out->uid = is_known ? o.uid : out->uid;
-    out->gid = is_known ? o.gid : out->gid;
-    return is_known;
+bool fs_attributes_owner(const struct attributes *attributes, struct fs_inode *out) {
+    struct owner_record owner;
+    if (!owner_read(attributes, &owner)) {
+        return false;
+    }
+    out->uid = owner.uid;
+    out->gid = owner.gid;
+    return true;
 }
 
 /* Without its owner, a set-ID program would run with the rights of the directory's owner. */
-void fs_attributes_apply(const struct attributes *a, struct fs_inode *inode) {
-    const uint32_t withheld = fs_attributes_owner(a, inode) || fs_is_directory(inode) ? 0 : SET_IDS;
-    if (a->mode & MODE_BITS) {
-        inode->mode = (inode->mode & FS_TYPE) | (a->mode & FS_PERMISSIONS & ~withheld);
+void fs_attributes_apply(const struct attributes *attributes, struct fs_inode *inode) {
+    const bool has_owner = fs_attributes_owner(attributes, inode);
+    uint32_t permissions = attributes->mode & FS_PERMISSIONS;
+    if (!has_owner && !fs_is_directory(inode)) {
+        permissions &= ~SET_IDS;
     }
-    if ((a->mode & MODE_BITS) || a->changed_ns != 0) {
-        inode->modified_ns = (int64_t)a->changed_ns;
+    if (attributes->mode & MODE_BITS) {
+        inode->mode = (inode->mode & FS_TYPE) | permissions;
+    }
+    if ((attributes->mode & MODE_BITS) || attributes->changed_ns != 0) {
+        inode->modified_ns = (int64_t)attributes->changed_ns;
     }
 }
 
 /* A directory keeps the time of its put, which the puts of its files would otherwise replace. */
-void fs_attributes_of(struct fs_tree *x, const struct fs_inode *inode, const struct fs_description *d,
+void fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
                       struct attributes *out) {
-    struct owner_record o;
-    *out = d->exists ? d->attributes : (struct attributes){.mode = MODE_HAS_OWNER | MODE_NO_XATTRS};
+    struct owner_record owner;
+    if (description->exists) {
+        *out = description->attributes;
+    } else {
+        *out = (struct attributes){.mode = MODE_HAS_OWNER | MODE_NO_XATTRS};
+    }
     const bool had_mode = out->mode & MODE_BITS;
-    if (d->exists && !had_mode && (inode->mode == FS_DEFAULT_FILE || inode->mode == FS_DEFAULT_DIRECTORY)) {
+    if (description->exists && !had_mode && (inode->mode == FS_DEFAULT_FILE || inode->mode == FS_DEFAULT_DIRECTORY)) {
         return;
     }
     out->mode = (out->mode & ~MODE_BITS) | inode->mode;
-    out->changed_ns = had_mode && fs_is_directory(inode) ? out->changed_ns : (uint64_t)inode->modified_ns;
-    if (!owner_read(out, &o) || (o.uid == inode->uid && o.gid == inode->gid)) {
+    if (!had_mode || !fs_is_directory(inode)) {
+        out->changed_ns = (uint64_t)inode->modified_ns;
+    }
+    if (!owner_read(out, &owner) || (owner.uid == inode->uid && owner.gid == inode->gid)) {
         return;
     }
-    buf_clear(&x->patches);
-    owner_write(&o, inode, &x->patches);
-    if (x->patches.error || x->patches.size > ATTRIBUTES_USER_MAX) {
+    buf_clear(&tree->patches);
+    owner_write(&owner, inode, &tree->patches);
+    if (tree->patches.error || tree->patches.size > ATTRIBUTES_USER_MAX) {
         out->mode &= ~MODE_HAS_OWNER;
         return;
     }
     out->mode |= MODE_HAS_RECORD;
-    out->user = x->patches.bytes;
-    out->user_size = x->patches.size;
+    out->user = tree->patches.bytes;
+    out->user_size = tree->patches.size;
 }
 
 /* ---- objects ---- */
@@ -210,94 +243,112 @@ void fs_attributes_of(struct fs_tree *x, const struct fs_inode *inode, const str
 /* It is a digest, because clients tell versions apart by their first bytes. */
 static struct fs_version version_of(const struct fs_inode *inode) {
     uint8_t numbers[2 * sizeof(uint64_t)];
-    struct digest d;
-    struct fs_version v;
+    struct digest digest;
+    struct fs_version version;
     put_u64(numbers, inode->number);
     put_u64(numbers + sizeof(uint64_t), fs_is_directory(inode) ? 0 : inode->content);
-    digest_of(numbers, sizeof(numbers), &d);
-    memcpy(v.bytes, d.bytes, sizeof(v.bytes));
-    return v;
+    digest_of(numbers, sizeof(numbers), &digest);
+    memcpy(version.bytes, digest.bytes, sizeof(version.bytes));
+    return version;
 }
 
-bool fs_version_is(const struct fs_version *v, const struct fs_inode *inode) {
+bool fs_version_is(const struct fs_version *version, const struct fs_inode *inode) {
     const struct fs_version own = version_of(inode);
-    return memcmp(v, &own, sizeof(own)) == 0;
+    return memcmp(version, &own, sizeof(own)) == 0;
 }
 
-bool fs_version_is_blank(const struct fs_version *v) {
-    const uint64_t first = get_u64(v->bytes);
-    return first == get_u64(v->bytes + sizeof(first)) && (first == 0 || first == UINT64_MAX);
+bool fs_version_is_blank(const struct fs_version *version) {
+    const uint64_t first = get_u64(version->bytes);
+    return first == get_u64(version->bytes + sizeof(first)) && (first == 0 || first == UINT64_MAX);
 }
 
 /* `sync` compares symbolic links by their digests. */
-static int find_digest(struct fs_tree *x, const struct fs_inode *inode, struct fs_object *o) {
-    const struct digest_part parts[] = {
-        {"shoal fs version", 16}, {&o->version, sizeof(o->version)}, {x->name->bucket, x->name->bucket_size}};
-    struct fs_block b = {0};
+static int find_digest(struct fs_tree *tree, const struct fs_inode *inode, struct fs_object *object) {
+    const struct digest_part parts[] = {{"shoal fs version", 16},
+                                        {&object->version, sizeof(object->version)},
+                                        {tree->name->bucket, tree->name->bucket_size}};
+    struct fs_block block = {0};
     struct fs_patch target = {0};
-    int rc = (inode->mode & FS_TYPE) == FS_SYMLINK ? fs_block_get(x, inode->number, 0, &b) : 0;
-    (void)fs_patches_next(&b.patches, &target);
-    o->is_composed = target.size != o->size;
-    if (o->is_composed) {
-        digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &o->digest);
+    int rc = 0;
+    if ((inode->mode & FS_TYPE) == FS_SYMLINK) {
+        rc = fs_block_get(tree, inode->number, 0, &block);
+    }
+    (void)fs_patches_next(&block.patches, &target);
+    object->is_composed = target.size != object->size;
+    if (object->is_composed) {
+        digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &object->digest);
     } else {
-        file_digest_inline(target.bytes, target.size, &o->digest);
+        file_digest_inline(target.bytes, target.size, &object->digest);
     }
     return rc;
 }
 
 /* Without a put, the date is that of the last change of the inode. Its modification time may be set to anything, and a
  * lifecycle rule must not expire a file that has just arrived. */
-int fs_object_add(struct fs_tree *x, const struct fs_inode *inode, struct fs_object o, bool is_whole) {
+int fs_object_add(struct fs_tree *tree, const struct fs_inode *inode, struct fs_object object, bool is_whole) {
     const uint32_t type = inode->mode & FS_TYPE;
-    const uint64_t changed_ms = inode->changed_ns > 0 ? (uint64_t)inode->changed_ns / NS_PER_MS : 0;
-    struct fs_description d;
-    int rc = fs_description_get(x, inode, &d);
-    o.version = version_of(inode);
-    o.inode = is_whole ? inode->number : 0;
-    o.content = is_whole ? inode->content : 0;
-    o.size = fs_is_directory(inode) ? 0 : inode->size;
-    o.modified_ms = d.exists ? d.stored_ms : changed_ms;
-    o.digest = d.digest;
-    o.is_special = type != FS_FILE && type != FS_DIRECTORY && type != FS_SYMLINK;
-    rc = rc == 0 && digest_equal(&d.digest, &(const struct digest){0}) ? find_digest(x, inode, &o) : rc;
-    fs_attributes_of(x, inode, &d, &o.attributes);
-    o.attributes.user_size = is_whole ? o.attributes.user_size : 0;
-    o.attributes.system.details_size = is_whole ? o.attributes.system.details_size : 0;
-    o.attributes.system.flags = 0;
-    o.attributes.system.lock = (struct object_lock){0};
-    schema_encode(&fs_object_schema, &o, &x->data);
-    x->response.number++;
-    return rc;
-}
-
-int fs_description_copy(struct fs_tree *x, const struct fs_inode *inode, struct buf *space,
-                        struct fs_description *out) {
-    struct fs_object o;
-    int rc = fs_description_get(x, inode, out);
-    rc = rc ? rc : fs_object_add(x, inode, (struct fs_object){0}, true);
-    buf_append(space, x->data.bytes, x->data.size);
-    rc = rc ? rc : x->data.error ? x->data.error : space->error;
-    buf_clear(&x->data);
-    rc = rc ? rc : schema_decode(&fs_object_schema, space->bytes, space->size, &o);
-    if (rc == 0) {
-        out->stored_ms = o.modified_ms;
-        out->attributes = o.attributes;
+    const uint64_t changed_ms = (uint64_t)MAX(inode->changed_ns, 0) / NS_PER_MS;
+    struct fs_description description;
+    int rc = 0;
+    CHECK(object.inode == 0 && object.content == 0);
+    TRY(fs_description_get(tree, inode, &description));
+    object.version = version_of(inode);
+    object.size = type == FS_DIRECTORY ? 0 : inode->size;
+    object.modified_ms = description.exists ? description.stored_ms : changed_ms;
+    object.digest = description.digest;
+    object.is_special = type != FS_FILE && type != FS_DIRECTORY && type != FS_SYMLINK;
+    if (digest_equal(&description.digest, &(const struct digest){0})) {
+        rc = find_digest(tree, inode, &object); /* A response with FS_CORRUPT still has the object. */
     }
+
+    fs_attributes_of(tree, inode, &description, &object.attributes);
+    object.attributes.system.flags = 0;
+    object.attributes.system.lock = (struct object_lock){0};
+    if (is_whole) {
+        object.inode = inode->number;
+        object.content = inode->content;
+    } else {
+        object.attributes.user_size = 0;
+        object.attributes.system.details_size = 0;
+    }
+    schema_encode(&fs_object_schema, &object, &tree->data);
+    tree->response.number++;
     return rc;
 }
 
-int fs_is_empty(const struct fs_tree *x, const struct fs_inode *directory, bool *ret_empty) {
-    struct row_key at;
-    fs_key_of(x, FS_TAG_ENTRY, directory->number, &at);
-    int rc = fs_row_seek(x, at.size, &at);
-    *ret_empty = rc == ERR_NOT_FOUND;
-    return *ret_empty ? 0 : rc;
+/* Encodes the inode's object into `space`, by way of the response's data. */
+static int object_copy(struct fs_tree *tree, const struct fs_inode *inode, struct buf *space) {
+    CHECK(tree->data.size == 0 && space->size == 0);
+    TRY(fs_object_add(tree, inode, (struct fs_object){0}, true));
+    TRY(tree->data.error);
+    buf_append(space, tree->data.bytes, tree->data.size);
+    return space->error;
 }
 
-int fs_is_key(const struct fs_tree *x, const struct fs_inode *inode, bool *ret_is) {
-    struct fs_description d = {0};
-    int rc = fs_is_directory(inode) ? fs_description_get(x, inode, &d) : 0;
+int fs_description_copy(struct fs_tree *tree, const struct fs_inode *inode, struct buf *space,
+                        struct fs_description *out) {
+    struct fs_object object;
+    TRY(fs_description_get(tree, inode, out));
+    const int rc = object_copy(tree, inode, space);
+    buf_clear(&tree->data);
+    if (rc != 0) {
+        return rc;
+    }
+    TRY(schema_decode(&fs_object_schema, space->bytes, space->size, &object));
+    out->stored_ms = object.modified_ms;
+    out->attributes = object.attributes;
+    return 0;
+}
+
+int fs_is_key(const struct fs_tree *tree, const struct fs_inode *inode, bool *ret_is) {
+    struct fs_description description;
     *ret_is = true;
-    return rc == 0 && d.standing != FS_NAMED ? fs_is_empty(x, inode, ret_is) : rc;
+    if (!fs_is_directory(inode)) {
+        return 0;
+    }
+    TRY(fs_description_get(tree, inode, &description));
+    if (description.standing == FS_NAMED) {
+        return 0;
+    }
+    return fs_is_empty(tree, inode, ret_is);
 }

@@ -4,16 +4,19 @@
 
 #include "crypto/errors.h"
 #include "node/machine/fs/paths_internal.h"
+#include "crypto/minmax.h"
+#include "crypto/check.h"
 
 #define PATH_BYTES_MAX (NAME_OLD_VERSION_KEY - 1) /* a longer path has no old versions */
 #define KEY_TAIL (1 + sizeof(uint64_t))           /* a zero, which no path contains, and the order */
 #define VALUE_SIZE (2 * sizeof(uint64_t))         /* the inode, and the wall time of the removal */
 
-int fs_directory_named(struct fs_tree *x, const struct fs_inode *directory, struct space_bytes name) {
+int fs_directory_named(struct fs_tree *tree, const struct fs_inode *directory, struct space_bytes name) {
     struct row_key key;
-    fs_key_of(x, FS_TAG_NAME, directory->number, &key);
-    buf_append(&x->a->row, name.bytes, name.size);
-    return apply_put_row(x->a, TABLE_FS_IN_HARD, &key);
+    CHECK(fs_is_directory(directory));
+    fs_key_of(tree, FS_TAG_NAME, directory->number, &key);
+    buf_append(&tree->context->row, name.bytes, name.size);
+    return apply_put_row(tree->context, TABLE_FS_IN_HARD, &key);
 }
 
 /* It grows towards its start. */
@@ -23,65 +26,87 @@ struct reversed_path {
 };
 
 /* ERR_NOT_FOUND if the path becomes too long. */
-static int prepend(struct reversed_path *p, const uint8_t *name, size_t size, bool of_directory) {
-    if (size + of_directory > p->start) {
+static int prepend(struct reversed_path *path, const uint8_t *name, size_t size, bool of_directory) {
+    if (size + of_directory > path->start) {
         return ERR_NOT_FOUND;
     }
-    p->start -= size + of_directory;
-    memcpy(p->bytes + p->start, name, size);
-    memset(p->bytes + p->start + size, '/', of_directory);
+    path->start -= size + of_directory;
+    memcpy(path->bytes + path->start, name, size);
+    memset(path->bytes + path->start + size, '/', of_directory);
     return 0;
 }
 
-static int prepend_parents(const struct fs_tree *x, uint64_t directory, struct reversed_path *p) {
-    int rc = 0;
-    for (struct fs_inode at = {.parent = directory}; rc == 0 && at.parent != FS_ROOT;) {
+/* Finds the path of a name in a directory. ERR_NOT_FOUND if it cannot be the key of an old version. */
+static int path_of(const struct fs_tree *tree, uint64_t directory, struct space_bytes name, bool of_directory,
+                   struct reversed_path *out) {
+    out->start = PATH_BYTES_MAX;
+    TRY(prepend(out, name.bytes, name.size, of_directory));
+    while (directory != FS_ROOT) {
         struct row_key key;
-        struct slice name;
-        fs_key_of(x, FS_TAG_NAME, at.parent, &key);
-        rc = txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(&key), &name);
-        rc = rc ? rc : prepend(p, name.bytes, name.size, true);
-        rc = rc ? rc : fs_inode_find(x, at.parent, &at);
+        struct slice component;
+        struct fs_inode inode;
+        fs_key_of(tree, FS_TAG_NAME, directory, &key);
+        TRY(txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(&key), &component));
+        TRY(prepend(out, component.bytes, component.size, true));
+        TRY(fs_inode_find(tree, directory, &inode));
+        directory = inode.parent;
     }
-    return rc;
+    if (!cbor_is_text(out->bytes + out->start, PATH_BYTES_MAX - out->start)) {
+        return ERR_NOT_FOUND;
+    }
+    return 0;
 }
 
-int fs_old_add(struct fs_tree *x, const struct fs_inode *inode, uint64_t directory, struct space_bytes name,
+int fs_old_add(struct fs_tree *tree, const struct fs_inode *inode, uint64_t directory, struct space_bytes name,
                struct row_key *ret_key) {
-    struct reversed_path p = {.start = PATH_BYTES_MAX};
-    struct fs_description d = {0};
+    struct reversed_path path;
+    struct fs_description description = {0};
     uint8_t value[VALUE_SIZE];
+    CHECK(inode->links == 0);
     ret_key->size = 0;
-    int rc = fs_is_directory(inode) ? fs_description_get(x, inode, &d) : 0;
-    if (rc != 0 || d.standing == FS_IMPLIED || x->partition.value.settings.versions == 0) {
-        return rc;
+    if (fs_is_directory(inode)) {
+        TRY(fs_description_get(tree, inode, &description));
     }
-    rc = prepend(&p, name.bytes, name.size, fs_is_directory(inode));
-    rc = rc ? rc : prepend_parents(x, directory, &p);
-    if (rc != 0 || !cbor_is_text(p.bytes + p.start, PATH_BYTES_MAX - p.start)) {
-        return rc == ERR_NOT_FOUND || apply_tolerates_corruption(x->a, rc) ? 0 : rc;
+    if (description.standing == FS_IMPLIED || tree->partition.value.settings.versions == 0) {
+        return 0;
     }
-    fs_key(x, FS_TAG_OLD, ret_key);
-    fs_key_add(ret_key, p.bytes + p.start, PATH_BYTES_MAX - p.start);
+    const int rc = path_of(tree, directory, name, fs_is_directory(inode), &path);
+    if (rc != 0) {
+        return apply_ignore_corruption(tree->context, ignore_not_found(rc));
+    }
+
+    fs_key(tree, FS_TAG_OLD, ret_key);
+    fs_key_add(ret_key, path.bytes + path.start, PATH_BYTES_MAX - path.start);
     fs_key_add(ret_key, "", 1);
-    fs_key_add_number(ret_key, ~x->head.orphanings);
+    fs_key_add_number(ret_key, ~tree->head.orphanings);
     put_u64(value, inode->number);
-    put_u64(value + sizeof(uint64_t), x->a->wall_ms);
-    buf_append(&x->a->row, value, sizeof(value));
-    return apply_put_row(x->a, TABLE_FS_IN_HARD, ret_key);
+    put_u64(value + sizeof(uint64_t), tree->context->wall_ms);
+    buf_append(&tree->context->row, value, sizeof(value));
+    return apply_put_row(tree->context, TABLE_FS_IN_HARD, ret_key);
 }
 
-int fs_old_remove(struct fs_tree *x, const struct row_key *key) {
+/* Without this old version, the history is complete only from its end on. */
+static int trim_history(struct fs_tree *tree, const struct row_key *key) {
     struct slice value;
-    const int rc = fs_has_history(x) ? txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(key), &value) : ERR_NOT_FOUND;
-    if (rc == 0 && value.size == VALUE_SIZE) {
-        fs_history_trim(x, get_u64(value.bytes + sizeof(uint64_t)));
-    } else if (rc == 0 || apply_tolerates_corruption(x->a, rc)) {
-        fs_history_restart(x);
-    } else if (rc != ERR_NOT_FOUND) {
-        return rc;
+    const int rc = txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(key), &value);
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
     }
-    return apply_del_row(x->a, TABLE_FS_IN_HARD, key);
+    TRY(apply_ignore_corruption(tree->context, rc));
+    if (rc == 0 && value.size == VALUE_SIZE) {
+        fs_history_trim(tree, get_u64(value.bytes + sizeof(uint64_t)));
+    } else {
+        fs_history_restart(tree);
+    }
+    return 0;
+}
+
+int fs_old_remove(struct fs_tree *tree, const struct row_key *key) {
+    CHECK(key->bytes[tree->base.size] == FS_TAG_OLD);
+    if (fs_has_history(tree)) {
+        TRY(trim_history(tree, key));
+    }
+    return apply_del_row(tree->context, TABLE_FS_IN_HARD, key);
 }
 
 bool fs_old_row_valid(struct slice rest, struct slice value) {
@@ -92,72 +117,94 @@ bool fs_old_row_valid(struct slice rest, struct slice value) {
 
 /* Reads the first old version at or after *at whose key begins with the first `prefix_size` bytes of it. The key in
  * *out points into *at. ERR_NOT_FOUND. */
-static int old_seek(const struct fs_tree *x, size_t prefix_size, struct row_key *at, struct fs_inode *ret_inode,
+static int old_seek(const struct fs_tree *tree, size_t prefix_size, struct row_key *at, struct fs_inode *ret_inode,
                     struct fs_object *out) {
-    const size_t base = x->base.size + 1;
+    const size_t base = tree->base.size + 1;
     for (;;) {
         struct slice value;
-        int rc = fs_plain_seek(x, prefix_size, at, &value);
-        if (rc != 0 || !fs_old_row_valid((struct slice){at->bytes + base, at->size - base}, value)) {
-            return rc ? rc : ERR_CORRUPT;
+        TRY(fs_plain_seek(tree, prefix_size, at, &value));
+        if (!fs_old_row_valid((struct slice){at->bytes + base, at->size - base}, value)) {
+            return ERR_CORRUPT;
         }
         const uint64_t number = get_u64(value.bytes);
         *out = (struct fs_object){.key = {at->bytes + base, at->size - base - KEY_TAIL},
                                   .kind = ENTRY_OLD,
                                   .ended_ms = get_u64(value.bytes + sizeof(uint64_t))};
         fs_key_add(at, "", 1); /* the least later key */
-        rc = number >= x->head.first_inode ? fs_inode_find(x, number, ret_inode) : ERR_NOT_FOUND;
-        if (rc != ERR_NOT_FOUND && (rc != 0 || ret_inode->links == 0)) {
-            return rc;
+        if (number < tree->head.first_inode) {
+            continue;
+        }
+        const int rc = fs_inode_find(tree, number, ret_inode);
+        TRY(ignore_not_found(rc));
+        if (rc == 0 && ret_inode->links == 0) {
+            return 0;
         }
     }
 }
 
-static void path_key(const struct fs_tree *x, struct space_bytes path, struct row_key *out) {
-    fs_key(x, FS_TAG_OLD, out);
-    fs_key_add(out, path.bytes, path.size <= PATH_BYTES_MAX ? path.size : PATH_BYTES_MAX + 1);
+static void path_key(const struct fs_tree *tree, struct space_bytes path, struct row_key *out) {
+    fs_key(tree, FS_TAG_OLD, out);
+    fs_key_add(out, path.bytes, MIN(path.size, PATH_BYTES_MAX + 1));
 }
 
 /* Leaves *at behind the version. */
-static int old_find(const struct fs_tree *x, struct space_bytes key, const struct fs_version *v, struct row_key *at,
-                    struct fs_inode *out) {
-    struct fs_object o;
-    path_key(x, key, at);
+static int old_find(const struct fs_tree *tree, struct space_bytes key, const struct fs_version *version,
+                    struct row_key *at, struct fs_inode *out) {
+    struct fs_object object;
+    path_key(tree, key, at);
     fs_key_add(at, "", 1);
     const size_t prefix = at->size;
     for (uint32_t rows = 0; rows < OLD_VERSIONS_SCAN_MAX; rows++) {
-        int rc = old_seek(x, prefix, at, out, &o);
-        if (rc != 0 || fs_version_is_blank(v) || fs_version_is(v, out)) {
-            return rc;
+        TRY(old_seek(tree, prefix, at, out, &object));
+        if (fs_version_is_blank(version) || fs_version_is(version, out)) {
+            return 0;
         }
     }
     return ERR_NOT_FOUND;
 }
 
-int fs_old_find(const struct fs_tree *x, struct space_bytes key, const struct fs_version *v, struct fs_inode *out) {
+int fs_old_find(const struct fs_tree *tree, struct space_bytes key, const struct fs_version *version,
+                struct fs_inode *out) {
     struct row_key at;
-    return old_find(x, key, v, &at, out);
+    return old_find(tree, key, version, &at, out);
 }
 
-int fs_old_list(struct fs_tree *x, const struct fs_path_request *p) {
-    struct row_key first, at;
-    struct fs_inode inode;
-    struct fs_object o;
-    path_key(x, (struct space_bytes){(const uint8_t *)p->filter.prefix.bytes, p->filter.prefix.size}, &first);
-    int rc = fs_version_is_blank(&p->version) ? ERR_NOT_FOUND : old_find(x, p->key, &p->version, &at, &inode);
-    if (rc == ERR_NOT_FOUND) {
-        path_key(x, p->key, &at);
-        fs_key_add(&at, "\1", 1);
-        rc = 0;
+/* A listing continues behind the request's version, or else behind all versions of its key. */
+static int find_continuation(const struct fs_tree *tree, const struct fs_path_request *request, struct row_key *out) {
+    if (!fs_version_is_blank(&request->version)) {
+        struct fs_inode inode;
+        const int rc = old_find(tree, request->key, &request->version, out, &inode);
+        if (rc != ERR_NOT_FOUND) {
+            return rc;
+        }
     }
-    if (rc == 0 && slice_compare(row_key_slice(&at), row_key_slice(&first)) < 0) {
+    path_key(tree, request->key, out);
+    fs_key_add(out, "\1", 1);
+    return 0;
+}
+
+int fs_old_list(struct fs_tree *tree, const struct fs_path_request *request) {
+    struct row_key first, at;
+    path_key(tree, (struct space_bytes){(const uint8_t *)request->filter.prefix.bytes, request->filter.prefix.size},
+             &first);
+    TRY(find_continuation(tree, request, &at));
+    if (slice_compare(row_key_slice(&at), row_key_slice(&first)) < 0) {
         at = first;
     }
-    rc = rc || slice_starts(row_key_slice(&at), row_key_slice(&first)) ? rc : ERR_NOT_FOUND;
-    while (rc == 0 && !x->response.more) {
-        rc = old_seek(x, first.size, &at, &inode, &o);
-        x->response.more = rc == 0 && (x->response.number == p->limit || x->data.size >= FS_LISTING_BYTES_MAX);
-        rc = rc || x->response.more ? rc : fs_object_add(x, &inode, o, false);
+    if (!slice_starts(row_key_slice(&at), row_key_slice(&first))) {
+        return 0;
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    for (;;) {
+        struct fs_inode inode;
+        struct fs_object object;
+        const int rc = old_seek(tree, first.size, &at, &inode, &object);
+        if (rc != 0) {
+            return ignore_not_found(rc);
+        }
+        if (tree->response.number == request->limit || tree->data.size >= FS_LISTING_BYTES_MAX) {
+            tree->response.more = true;
+            return 0;
+        }
+        TRY(fs_object_add(tree, &inode, object, false));
+    }
 }

@@ -1,20 +1,26 @@
 /* Undo gives the missing directories above a file their last modes and owners, so that no other user gains access. */
 #include "crypto/errors.h"
 #include "node/machine/fs/paths_internal.h"
+#include "crypto/check.h"
 
-static int copy_directory(struct fs_tree *x, const struct fs_inode *from, struct fs_inode *to) {
-    struct fs_description d;
+static int copy_directory(struct fs_tree *tree, const struct fs_inode *from, struct fs_inode *to) {
+    struct fs_description description;
     struct buf space;
-    buf_init(&space, FS_XATTR_VALUE_MAX);
-    int rc = fs_description_copy(x, from, &space, &d);
-    if (rc == 0) {
-        d.standing = d.standing == FS_IMPLIED ? FS_IMPLIED : FS_NAMED;
-        rc = fs_description_set(x, to, &d);
-    }
-    buf_release(&space);
+    CHECK(fs_is_directory(from) && fs_is_directory(to));
     to->mode = from->mode;
     to->uid = from->uid;
     to->gid = from->gid;
+    buf_init(&space, FS_XATTR_VALUE_MAX);
+    int rc = fs_description_copy(tree, from, &space, &description);
+    if (rc != 0) {
+        goto done;
+    }
+    if (description.standing != FS_IMPLIED) {
+        description.standing = FS_NAMED;
+    }
+    rc = fs_description_set(tree, to, &description);
+done:
+    buf_release(&space);
     return rc;
 }
 
@@ -23,36 +29,33 @@ static int accept_absence(int rc, struct fs_inode *found) {
     if (rc != 0 || !fs_is_directory(found)) {
         *found = (struct fs_inode){0};
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return ignore_not_found(rc);
 }
 
 /* The directory that held the file may have been renamed, and another one may have had its path since. The new one then
  * allows only what both have allowed. One that was only implied by a put may have left no trace. */
-static int restore_parent(struct fs_tree *x, struct fs_place *at, const struct fs_inode *old) {
+static int restore_parent(struct fs_tree *tree, struct fs_place *at, const struct fs_inode *old) {
     const struct space_bytes path = {at->key.bytes, at->rest};
     struct fs_inode holder, removed;
-    TRY(accept_absence(fs_orphan_ancestor(x, old, at->missing + 1, &holder), &holder));
-    TRY(accept_absence(fs_old_find(x, path, &(const struct fs_version){0}, &removed), &removed));
+    TRY(accept_absence(fs_orphan_ancestor(tree, old, at->missing + 1, &holder), &holder));
+    TRY(accept_absence(fs_old_find(tree, path, &(const struct fs_version){0}, &removed), &removed));
     const struct fs_inode *model = holder.number != 0 ? &holder : &removed;
     if (model->number == 0) {
         return 0;
     }
-    TRY(copy_directory(x, model, &at->directory));
+    TRY(copy_directory(tree, model, &at->directory));
     if (removed.number == model->number) {
-        TRY(fs_orphan_discard(x, &removed));
+        TRY(fs_orphan_discard(tree, &removed));
     } else if (removed.number != 0) {
         at->directory.mode &= removed.mode | ~0777u;
     }
-    return fs_inode_put(x, &at->directory);
+    return fs_inode_put(tree, &at->directory);
 }
 
-int fs_parents_restore(struct fs_tree *x, struct fs_place *at, const struct fs_inode *old) {
-    while (fs_has_history(x) && at->missing > 0) {
-        TRY(fs_place_make_one(x, at, &(const struct attributes){0}));
-        if (fs_stops(x, 0)) {
-            return 0;
-        }
-        TRY(restore_parent(x, at, old));
+int fs_parents_restore(struct fs_tree *tree, struct fs_place *at, const struct fs_inode *old) {
+    while (fs_has_history(tree) && at->missing > 0) {
+        TRY(fs_place_make_one(tree, at, &(const struct attributes){0}));
+        TRY(restore_parent(tree, at, old));
     }
     return 0;
 }

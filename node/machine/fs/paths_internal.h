@@ -27,34 +27,35 @@ struct fs_description {
 };
 
 /* The attributes point into the transaction. */
-int fs_description_get(const struct fs_tree *x, const struct fs_inode *inode, struct fs_description *out);
+int fs_description_get(const struct fs_tree *tree, const struct fs_inode *inode, struct fs_description *out);
 /* It adjusts the inode, which the caller writes. */
-int fs_description_set(struct fs_tree *x, struct fs_inode *inode, const struct fs_description *d);
+int fs_description_set(struct fs_tree *tree, struct fs_inode *inode, const struct fs_description *description);
 /* Gives the inode the permissions, the time and the owner that the attributes record. */
-void fs_attributes_apply(const struct attributes *a, struct fs_inode *inode);
-bool fs_attributes_owner(const struct attributes *a, struct fs_inode *out); /* false: they record none */
-bool fs_version_is(const struct fs_version *v, const struct fs_inode *inode);
-bool fs_version_is_blank(const struct fs_version *v);
-/* The attributes of the inode, which point into the transaction or into x->patches. */
-void fs_attributes_of(struct fs_tree *x, const struct fs_inode *inode, const struct fs_description *d,
+void fs_attributes_apply(const struct attributes *attributes, struct fs_inode *inode);
+bool fs_attributes_owner(const struct attributes *attributes, struct fs_inode *out); /* false: they record none */
+bool fs_version_is(const struct fs_version *version, const struct fs_inode *inode);
+bool fs_version_is_blank(const struct fs_version *version);
+/* The attributes of the inode, which point into the transaction or into tree->patches. */
+void fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const struct fs_description *description,
                       struct attributes *out);
 /* Completes the object from the inode, and adds it to the response. */
-int fs_object_add(struct fs_tree *x, const struct fs_inode *inode, struct fs_object o, bool is_whole);
+int fs_object_add(struct fs_tree *tree, const struct fs_inode *inode, struct fs_object object, bool is_whole);
 /* Reads the description, or makes one that shows the inode as before. Its attributes are copied to `space`. */
-int fs_description_copy(struct fs_tree *x, const struct fs_inode *inode, struct buf *space, struct fs_description *out);
-int fs_is_empty(const struct fs_tree *x, const struct fs_inode *directory, bool *ret_empty);
-int fs_is_key(const struct fs_tree *x, const struct fs_inode *inode, bool *ret_is);
+int fs_description_copy(struct fs_tree *tree, const struct fs_inode *inode, struct buf *space,
+                        struct fs_description *out);
+int fs_is_key(const struct fs_tree *tree, const struct fs_inode *inode, bool *ret_is);
 
 /* ---- old_names.c ---- */
 
 /* Finds an old version of a key, or the latest for a blank version. ERR_NOT_FOUND. */
-int fs_old_find(const struct fs_tree *x, struct space_bytes key, const struct fs_version *v, struct fs_inode *out);
-int fs_old_list(struct fs_tree *x, const struct fs_path_request *p);
+int fs_old_find(const struct fs_tree *tree, struct space_bytes key, const struct fs_version *version,
+                struct fs_inode *out);
+int fs_old_list(struct fs_tree *tree, const struct fs_path_request *request);
 
 /* ---- path_listing.c ---- */
 
 #define FS_LISTING_BYTES_MAX (256 * 1024) /* end a page */
-int fs_path_list(struct fs_tree *x, const struct fs_path_request *p);
+int fs_path_list(struct fs_tree *tree, const struct fs_path_request *request);
 
 /* ---- path_walk.c ---- */
 
@@ -63,7 +64,7 @@ struct fs_place {
     struct space_bytes key;
     struct space_bytes name;   /* its last component */
     bool of_directory;         /* it ends with a slash */
-    uint8_t obstacle;          /* the refusal for a key that cannot be created */
+    int obstacle;              /* the refusal for a key that cannot be created, or 0 */
     struct fs_inode directory; /* the deepest parent that exists */
     size_t rest;               /* the offset of the key's part below that one */
     uint32_t missing;          /* parents that do not exist */
@@ -71,23 +72,23 @@ struct fs_place {
     bool exists;               /* the inode is this key */
 };
 
-int fs_place_find(struct fs_tree *x, struct space_bytes key, struct fs_place *out);
+int fs_place_find(struct fs_tree *tree, struct space_bytes key, struct fs_place *out);
 /* These two create the missing parents, or the first of them, with the owner that the attributes record. */
-int fs_place_make(struct fs_tree *x, struct fs_place *at, const struct attributes *owner);
-int fs_place_make_one(struct fs_tree *x, struct fs_place *at, const struct attributes *owner);
+int fs_place_make(struct fs_tree *tree, struct fs_place *at, const struct attributes *owner);
+int fs_place_make_one(struct fs_tree *tree, struct fs_place *at, const struct attributes *owner);
 /* Removes the parents that have become empty, unless they are FS_NAMED. */
-int fs_place_prune(struct fs_tree *x, const struct fs_place *at);
+int fs_place_prune(struct fs_tree *tree, const struct fs_place *at);
 /* Runs the handler of a request by inode. */
-int fs_run(struct fs_tree *x, fs_handler *handler, struct fs_request q);
+int fs_run(struct fs_tree *tree, fs_handler *handler, struct fs_request request);
 
 /* ---- old_parents.c ---- */
 
 /* Creates the missing parents of an old version as they were. Before FEATURE_FS_HISTORY, it does nothing. */
-int fs_parents_restore(struct fs_tree *x, struct fs_place *at, const struct fs_inode *old);
+int fs_parents_restore(struct fs_tree *tree, struct fs_place *at, const struct fs_inode *old);
 
 /* ---- history.c ---- */
 
 /* Call before a put. Restarts the history if its directory is a key only because it is empty. */
-int fs_history_note_put(struct fs_tree *x, const struct fs_place *at);
+int fs_history_note_put(struct fs_tree *tree, const struct fs_place *at);
 
 #endif

@@ -8,25 +8,22 @@
 #include "node/machine/fs/layout_internal.h"
 #include "node/wire/fs_path.h"
 
-static int bucket_get(struct fs_tree *x) {
-    struct bucket_value *v = &x->partition.value;
-    struct slice value;
-    int rc = txn_get(x->t, TABLE_BUCKETS, row_key_slice(&x->base), &value);
-    v->settings = BUCKET_SETTINGS_DEFAULT;
-    return rc == 0 && bucket_value_decode(value, v) != 0 ? ERR_CORRUPT : rc == ERR_NOT_FOUND ? 0 : rc;
+static int bucket_get(struct fs_tree *tree) {
+    tree->partition.value.settings = BUCKET_SETTINGS_DEFAULT;
+    return ignore_not_found(bucket_value_get(tree->txn, row_key_slice(&tree->base), &tree->partition.value));
 }
 
-static int fs_usage(struct fs_tree *x) {
-    const struct bucket_value *v = &x->partition.value;
-    int rc = bucket_get(x);
-    const struct fs_usage usage = {.inodes = v->count.names,
-                                   .bytes = v->count.bytes,
-                                   .inodes_max = v->settings.names_max,
-                                   .bytes_max = v->settings.bytes_max,
-                                   .orphanings = x->head.orphanings};
-    x->response.number = x->head.history_ms;
-    schema_encode(&fs_usage_schema, &usage, &x->data);
-    return rc;
+static int fs_usage(struct fs_tree *tree) {
+    const struct bucket_value *bucket = &tree->partition.value;
+    TRY(bucket_get(tree));
+    const struct fs_usage usage = {.inodes = bucket->count.names,
+                                   .bytes = bucket->count.bytes,
+                                   .inodes_max = bucket->settings.names_max,
+                                   .bytes_max = bucket->settings.bytes_max,
+                                   .orphanings = tree->head.orphanings};
+    tree->response.number = tree->head.history_ms;
+    schema_encode(&fs_usage_schema, &usage, &tree->data);
+    return 0;
 }
 
 static const struct {
@@ -65,49 +62,81 @@ static const struct {
 };
 
 /* Returns the reason why the bucket has no tree in *ret_status. */
-static int check_layout(struct fs_tree *x, int *ret_status) {
-    int rc = txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(&x->base), NULL);
-    if (rc != ERR_NOT_FOUND || x->q->op == FS_REAP) {
-        return rc == ERR_NOT_FOUND ? 0 : rc;
+static int check_layout(struct fs_tree *tree, int *ret_status) {
+    bool is_marked;
+    TRY(row_exists(tree->txn, TABLE_FS_IN_HARD, &tree->base, &is_marked));
+    if (is_marked || tree->request->op == FS_REAP) {
+        return 0;
     }
-    rc = bucket_get(x);
-    *ret_status = x->partition.value.record.created_ms != 0 ? ERR_LAYOUT : ERR_NO_BUCKET;
-    return rc;
+    TRY(bucket_get(tree));
+    *ret_status = tree->partition.value.record.created_ms != 0 ? ERR_LAYOUT : ERR_NO_BUCKET;
+    return 0;
 }
 
-static int respond(struct fs_tree *x, struct buf *out) {
-    struct fs_response *r = &x->response;
-    r->data = r->data.bytes ? r->data : fs_bytes_of(&x->data);
-    schema_encode(&fs_response_schema, r, out);
-    return x->data.error ? x->data.error : out->error;
+/* Moves a refusal into the response. Returns any other error. */
+static int record_refusal(struct fs_tree *tree, int rc) {
+    CHECK(tree->response.refusal == FS_OK);
+    if (!fs_is_refusal(rc)) {
+        return rc;
+    }
+    CHECK(ERR_FS_BASE - rc < FS_REFUSAL_KINDS);
+    tree->response.refusal = (uint8_t)(ERR_FS_BASE - rc);
+    return 0;
+}
+
+static int respond(struct fs_tree *tree, struct buf *out) {
+    if (!tree->response.data.bytes) {
+        tree->response.data = fs_bytes_of(&tree->data);
+    }
+    schema_encode(&fs_response_schema, &tree->response, out);
+    TRY(tree->data.error);
+    return out->error;
 }
 
 /* ---- queries ---- */
 
-int fs_query(struct txn *t, const struct query *q, struct buf *out) {
-    struct fs_tree x;
-    struct row_key key;
-    int status = 0, rc = fs_tree_init(&x, t, &q->name, &q->fs);
-    rc = rc ? rc : check_layout(&x, &status);
-    if (rc == 0 && status == 0 && q->fs.snapshot != 0) {
-        fs_key_of(&x, FS_TAG_SNAPSHOT, q->fs.snapshot, &key);
-        rc = txn_get(t, TABLE_FS_IN_HARD, row_key_slice(&key), NULL);
-        rc = rc == ERR_NOT_FOUND ? fs_refuse(&x, FS_NO_INODE) : rc;
+static int run_query(struct fs_tree *tree) {
+    CHECK(fs_is_query(tree->request));
+    if (tree->request->snapshot != 0) {
+        struct row_key key;
+        bool exists;
+        fs_key_of(tree, FS_TAG_SNAPSHOT, tree->request->snapshot, &key);
+        TRY(row_exists(tree->txn, TABLE_FS_IN_HARD, &key, &exists));
+        if (!exists) {
+            return ERR_FS_NO_INODE;
+        }
     }
-    rc = fs_stops(&x, rc) || status ? rc : operations[q->fs.op].run(&x);
-    rc = rc ? rc : status ? status : respond(&x, out);
-    fs_tree_release(&x);
+    return operations[tree->request->op].run(tree);
+}
+
+static int serve_query(struct fs_tree *tree, struct buf *out) {
+    int status = 0;
+    TRY(check_layout(tree, &status));
+    if (status != 0) {
+        return status;
+    }
+    TRY(record_refusal(tree, run_query(tree)));
+    return respond(tree, out);
+}
+
+int fs_query(struct txn *txn, const struct query *query, struct buf *out) {
+    struct fs_tree tree;
+    TRY(fs_tree_init(&tree, txn, &query->name, &query->fs));
+    const int rc = serve_query(&tree, out);
+    fs_tree_release(&tree);
     return rc;
 }
 
 /* Adds the bucket of a key, and moves *at behind its rows. Only the partition with the tree can have work. */
-static int add_due(struct txn *t, const struct query *q, struct slice key, struct row_key *at, struct page *page) {
-    const size_t size = key.size > sizeof(uint64_t) ? key.bytes[sizeof(uint64_t)] : 0,
-                 base = sizeof(uint64_t) + 1 + size;
-    const struct fs_request request = {.op = FS_REAP, .flags = q->no_room ? FS_LOW_SPACE : 0};
+static int add_due(struct txn *txn, const struct query *query, struct slice key, struct row_key *at,
+                   struct page *page) {
+    const struct fs_request request = {.op = FS_REAP, .flags = query->no_room ? FS_LOW_SPACE : 0};
     struct name name;
-    struct fs_tree x;
+    struct fs_tree tree;
     bool due = false;
+    CHECK(key.size > sizeof(uint64_t));
+    const size_t size = key.bytes[sizeof(uint64_t)];
+    const size_t base = sizeof(uint64_t) + 1 + size;
     if (key.size < base || fs_name_of((const char *)key.bytes + sizeof(uint64_t) + 1, size, &name) != 0) {
         return ERR_CORRUPT;
     }
@@ -116,83 +145,118 @@ static int add_due(struct txn *t, const struct query *q, struct slice key, struc
     if (get_u64(at->bytes) != name_position(&name)) {
         return 0;
     }
-    int rc = fs_tree_init(&x, t, &name, &request);
-    rc = rc ? rc : bucket_get(&x);
-    rc = rc ? rc : fs_reap_is_due(&x, q->before_ms, &due);
-    fs_tree_release(&x);
+
+    TRY(fs_tree_init(&tree, txn, &name, &request));
+    int rc = bucket_get(&tree);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = fs_reap_is_due(&tree, query->before_ms, &due);
     page_put_fs_due(page, &name, due);
+done:
+    fs_tree_release(&tree);
     return rc;
 }
 
-int fs_fill_due(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
+int fs_fill_due(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page) {
     struct row_key at, last;
     struct slice key;
     machine_range(arc, &at, &last);
-    if (!q->from_start) {
-        row_key_bucket(q->name.bucket, q->name.bucket_size, name_partition(&q->name), &at);
+    if (!query->from_start) {
+        row_key_bucket(query->name.bucket, query->name.bucket_size, name_partition(&query->name), &at);
         at.bytes[at.size++] = FS_TAG_END;
     }
-    int rc = txn_seek(t, TABLE_FS_IN_HARD, row_key_slice(&at), &key, NULL);
-    while (rc == 0 && key.size > sizeof(uint64_t) && machine_arc_holds(arc, get_u64(key.bytes)) &&
-           page_has_space(page)) {
-        rc = add_due(t, q, key, &at, page);
-        rc = rc ? rc : txn_seek(t, TABLE_FS_IN_HARD, row_key_slice(&at), &key, NULL);
+    for (;;) {
+        TRY(txn_seek(txn, TABLE_FS_IN_HARD, row_key_slice(&at), &key, NULL));
+        const bool is_in_arc = key.size > sizeof(uint64_t) && machine_arc_holds(arc, get_u64(key.bytes));
+        if (!is_in_arc || !page_has_space(page)) {
+            return 0;
+        }
+        TRY(add_due(txn, query, key, &at, page));
     }
-    return rc;
 }
 
 /* ---- the command ---- */
 
-static void update_history(struct fs_tree *x, const struct fs_head *before) {
-    const bool is_partial = x->response.refusal == FS_CORRUPT;
-    if (x->response.refusal != FS_OK && !is_partial) {
-        x->head.history_ms = before->history_ms; /* A refusal changes nothing, so it starts no history either. */
+static void update_history(struct fs_tree *tree, const struct fs_head *before) {
+    const bool is_partial = tree->response.refusal == FS_CORRUPT;
+    if (tree->response.refusal != FS_OK && !is_partial) {
+        tree->head.history_ms = before->history_ms; /* A refusal changes nothing, so it starts no history either. */
         return;
     }
-    const bool writes_hidden_file = x->q->op == FS_WRITE && fs_orphan_is_discarded(&x->response.inode);
-    if (is_partial || !(operations[x->q->op].minds_history || writes_hidden_file)) {
-        fs_history_restart(x);
+    const bool writes_hidden_file = tree->request->op == FS_WRITE && fs_orphan_is_discarded(&tree->response.inode);
+    if (is_partial || !(operations[tree->request->op].minds_history || writes_hidden_file)) {
+        fs_history_restart(tree);
     }
 }
 
-static int run_change(struct fs_tree *x, bool starts_history) {
-    const struct fs_head head = x->head;
-    const struct bucket_count count = x->partition.value.count;
-    struct row_key key;
-    bool has_lease = true;
-    if (starts_history && !fs_has_history(x)) {
-        x->head.history_ms = x->a->wall_ms;
+static int run_under_lease(struct fs_tree *tree) {
+    CHECK(fs_is_change(tree->request));
+    if (tree->request->lease != 0) {
+        bool exists;
+        TRY(fs_lease_exists(tree, tree->request->lease, &exists));
+        if (!exists) {
+            return ERR_FS_LEASE_ENDED;
+        }
     }
-    int rc = x->q->lease != 0 ? fs_lease_exists(x, x->q->lease, &has_lease) : 0;
-    rc = rc ? rc : has_lease ? operations[x->q->op].run(x) : fs_refuse(x, FS_LEASE_ENDED);
-    if (apply_tolerates_corruption(x->a, rc)) { /* Earlier writes of the command stay, so the head must follow them. */
-        buf_clear(&x->a->row);
-        rc = 0;
-        x->response = (struct fs_response){.refusal = FS_CORRUPT};
-    }
-    update_history(x, &head);
-    fs_key(x, FS_TAG_HEAD, &key);
-    rc = rc == 0 && memcmp(&head, &x->head, sizeof(head)) != 0 ? fs_plain_put(x, &key, &fs_head_schema, &x->head) : rc;
-    const bool has_counted = memcmp(&count, &x->partition.value.count, sizeof(count)) != 0;
-    return rc == 0 && has_counted ? machine_partition_put(x->a, &x->partition) : rc;
+    return operations[tree->request->op].run(tree);
 }
 
-static int fs_apply(struct apply_context *a, const struct command *c, struct command_result *r) {
-    const struct name *n = &c->u.fs.name;
-    struct fs_tree x;
-    CHECK(c->kind == COMMAND_FS);
-    int rc = fs_tree_init(&x, a->t, n, &c->u.fs.request);
-    x.a = a;
-    r->status = a->embedded ? ERR_INVALID : 0;
-    rc = rc ? rc : check_layout(&x, &r->status);
-    if (rc == 0 && r->status == 0) {
-        rc = machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), &x.partition);
-        rc = rc ? rc : run_change(&x, c->u.fs.starts_history);
-        rc = rc ? rc : respond(&x, &a->row);
-        r->response = fs_bytes_of(&a->row); /* The caller encodes it before a->row is reused. */
-        r->live = x.response.more;
+static int run_change(struct fs_tree *tree, bool starts_history) {
+    const struct fs_head head = tree->head;
+    const struct bucket_count count = tree->partition.value.count;
+    if (starts_history && !fs_has_history(tree)) {
+        tree->head.history_ms = tree->context->wall_ms;
     }
-    fs_tree_release(&x);
+    const int rc = run_under_lease(tree);
+    if (apply_tolerates_corruption(tree->context,
+                                   rc)) { /* Earlier writes of the command stay, so the head must follow them. */
+        buf_clear(&tree->context->row);
+        tree->response = (struct fs_response){.refusal = FS_CORRUPT};
+    } else {
+        TRY(record_refusal(tree, rc));
+    }
+    update_history(tree, &head);
+
+    const bool head_changed = memcmp(&head, &tree->head, sizeof(head)) != 0;
+    const bool count_changed = memcmp(&count, &tree->partition.value.count, sizeof(count)) != 0;
+    /* A change by path runs several handlers, and inconsistent rows can make a later one refuse. */
+    if (fs_is_refusal(rc) && tree->request->op != FS_PATH_CHANGE) {
+        CHECK(!head_changed && !count_changed);
+    }
+    if (head_changed) {
+        struct row_key key;
+        fs_key(tree, FS_TAG_HEAD, &key);
+        TRY(fs_plain_put(tree, &key, &fs_head_schema, &tree->head));
+    }
+    if (count_changed) {
+        TRY(machine_partition_put(tree->context, &tree->partition));
+    }
+    return 0;
+}
+
+static int serve_change(struct fs_tree *tree, bool starts_history, struct command_result *result) {
+    const struct name *name = tree->name;
+    TRY(check_layout(tree, &result->status));
+    if (result->status != 0) {
+        return 0;
+    }
+    TRY(machine_partition_get(tree->context, name->bucket, name->bucket_size, name_partition(name), &tree->partition));
+    TRY(run_change(tree, starts_history));
+    TRY(respond(tree, &tree->context->row));
+    result->response = fs_bytes_of(&tree->context->row); /* The caller encodes it before the buffer is reused. */
+    result->live = tree->response.more;
+    return 0;
+}
+
+static int fs_apply(struct apply_context *context, const struct command *command, struct command_result *result) {
+    struct fs_tree tree;
+    CHECK(command->kind == COMMAND_FS);
+    result->status = context->phase != APPLY_STANDALONE ? ERR_INVALID : 0;
+    TRY(fs_tree_init(&tree, context->txn, &command->u.fs.name, &command->u.fs.request));
+    tree.context = context;
+    const int rc = serve_change(&tree, command->u.fs.starts_history, result);
+    fs_tree_release(&tree);
     return rc;
 }
 
@@ -201,36 +265,39 @@ static const struct field fields[] = {F_OWN(struct command, u.fs.name, field_nam
 static const struct command_optional later_fields[] = {{F_BOOL(struct command, u.fs.starts_history), NULL},
                                                        COMMAND_LATER_END};
 
-static bool valid(const struct command *c) {
-    return fs_is_change(&c->u.fs.request) && c->u.fs.request.snapshot == 0 && fs_is_name_of_blocks(&c->u.fs.name);
+static bool valid(const struct command *command) {
+    return fs_is_change(&command->u.fs.request) && command->u.fs.request.snapshot == 0 &&
+           fs_is_name_of_blocks(&command->u.fs.name);
 }
 
-static bool belongs(const struct machine_arc *arc, const struct command *c) {
-    return machine_arc_holds(arc, name_position(&c->u.fs.name));
+static bool belongs(const struct machine_arc *arc, const struct command *command) {
+    return machine_arc_holds(arc, name_position(&command->u.fs.name));
 }
 
-static bool adds_bytes(const struct command *c) {
-    const struct fs_request *q = &c->u.fs.request;
-    struct fs_path_request p;
-    if (q->op == FS_PATH_CHANGE && schema_decode(&fs_path_request_schema, q->data.bytes, q->data.size, &p) == 0) {
-        return p.action == FS_PATH_BEGIN || p.action == FS_PATH_PUT;
+static bool adds_bytes(const struct command *command) {
+    const struct fs_request *request = &command->u.fs.request;
+    struct fs_path_request by_path;
+    if (request->op == FS_PATH_CHANGE &&
+        schema_decode(&fs_path_request_schema, request->data.bytes, request->data.size, &by_path) == 0) {
+        return by_path.action == FS_PATH_BEGIN || by_path.action == FS_PATH_PUT;
     }
-    return operations[q->op].adds_bytes;
+    return operations[request->op].adds_bytes;
 }
 
-static bool keeps_bytes(const struct command *c) {
-    const struct fs_request *q = &c->u.fs.request;
-    struct fs_path_request p;
-    if (q->op == FS_PATH_CHANGE && schema_decode(&fs_path_request_schema, q->data.bytes, q->data.size, &p) == 0) {
-        const bool has_version = memcmp(&p.version, &(const struct fs_version){0}, sizeof(p.version)) != 0;
-        return p.action != FS_PATH_REMOVE || !(p.is_final || has_version);
+static bool keeps_bytes(const struct command *command) {
+    const struct fs_request *request = &command->u.fs.request;
+    struct fs_path_request by_path;
+    if (request->op == FS_PATH_CHANGE &&
+        schema_decode(&fs_path_request_schema, request->data.bytes, request->data.size, &by_path) == 0) {
+        const bool has_version = memcmp(&by_path.version, &(const struct fs_version){0}, sizeof(by_path.version)) != 0;
+        return by_path.action != FS_PATH_REMOVE || !(by_path.is_final || has_version);
     }
-    return operations[q->op].keeps_bytes;
+    return operations[request->op].keeps_bytes;
 }
 
 /* The tree must not change while the deletion of its bucket is prepared. */
-static void claim(const struct command *c, struct claims *out) {
-    claims_bucket(&c->u.fs.name, name_partition(&c->u.fs.name), false, out);
+static void claim(const struct command *command, struct claims *out) {
+    claims_bucket(&command->u.fs.name, name_partition(&command->u.fs.name), false, out);
 }
 
 const struct command_row command_fs = {

@@ -40,155 +40,200 @@ void fs_key_add_number(struct row_key *key, uint64_t number) {
     fs_key_add(key, bytes, sizeof(bytes));
 }
 
-void fs_key(const struct fs_tree *x, enum fs_tag tag, struct row_key *out) {
-    row_key_set(out, row_key_slice(&x->base));
+void fs_key(const struct fs_tree *tree, enum fs_tag tag, struct row_key *out) {
+    row_key_set(out, row_key_slice(&tree->base));
     out->bytes[out->size++] = (uint8_t)tag;
 }
 
-void fs_key_of(const struct fs_tree *x, enum fs_tag tag, uint64_t number, struct row_key *out) {
-    fs_key(x, tag, out);
+void fs_key_of(const struct fs_tree *tree, enum fs_tag tag, uint64_t number, struct row_key *out) {
+    fs_key(tree, tag, out);
     fs_key_add_number(out, number);
 }
 
 /* The common prefix of the past rows of `key`, without the zero. */
-static void past_key(const struct fs_tree *x, const struct row_key *key, struct row_key *out) {
-    fs_key(x, FS_TAG_PAST, out);
-    fs_key_add(out, key->bytes + x->base.size, key->size - x->base.size);
+static void past_key(const struct fs_tree *tree, const struct row_key *key, struct row_key *out) {
+    fs_key(tree, FS_TAG_PAST, out);
+    fs_key_add(out, key->bytes + tree->base.size, key->size - tree->base.size);
 }
 
-static void past_key_until(const struct fs_tree *x, const struct row_key *key, uint64_t epoch, struct row_key *out) {
-    past_key(x, key, out);
+static void past_key_until(const struct fs_tree *tree, const struct row_key *key, uint64_t epoch, struct row_key *out) {
+    past_key(tree, key, out);
     fs_key_add(out, "", 1);
     fs_key_add_number(out, epoch);
 }
 
 /* ---- the request ---- */
 
-int fs_tree_init(struct fs_tree *x, struct txn *t, const struct name *name, const struct fs_request *q) {
+int fs_tree_init(struct fs_tree *tree, struct txn *txn, const struct name *name, const struct fs_request *request) {
     struct row_key key;
-    *x = (struct fs_tree){.t = t, .name = name, .q = q};
-    buf_init(&x->data, MACHINE_ROW_MAX);
-    buf_init(&x->patches, FS_PATCHES_SIZE_MAX);
-    put_u64(x->base.bytes, name_position(name));
-    x->base.bytes[sizeof(uint64_t)] = (uint8_t)name->bucket_size;
-    x->base.size = sizeof(uint64_t) + 1;
-    fs_key_add(&x->base, name->bucket, name->bucket_size);
-    fs_key(x, FS_TAG_HEAD, &key);
-    int rc = fs_plain_get(x, &key, &fs_head_schema, &x->head);
+    *tree = (struct fs_tree){.txn = txn, .name = name, .request = request};
+    buf_init(&tree->data, MACHINE_ROW_MAX);
+    buf_init(&tree->patches, FS_PATCHES_SIZE_MAX);
+    put_u64(tree->base.bytes, name_position(name));
+    tree->base.bytes[sizeof(uint64_t)] = (uint8_t)name->bucket_size;
+    tree->base.size = sizeof(uint64_t) + 1;
+    fs_key_add(&tree->base, name->bucket, name->bucket_size);
+    fs_key(tree, FS_TAG_HEAD, &key);
+    int rc = fs_plain_get(tree, &key, &fs_head_schema, &tree->head);
     if (rc == ERR_NOT_FOUND) {
-        x->head = (struct fs_head){.next_inode = FS_ROOT + 1, .epoch = 1};
+        tree->head = (struct fs_head){.next_inode = FS_ROOT + 1, .epoch = 1};
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return ignore_not_found(rc);
 }
 
-void fs_tree_release(struct fs_tree *x) {
-    buf_release(&x->data);
-    buf_release(&x->patches);
+void fs_tree_release(struct fs_tree *tree) {
+    buf_release(&tree->data);
+    buf_release(&tree->patches);
 }
 
 /* ---- plain rows ---- */
 
-int fs_plain_seek(const struct fs_tree *x, size_t prefix_size, struct row_key *at, struct slice *ret_value) {
+int fs_plain_seek(const struct fs_tree *tree, size_t prefix_size, struct row_key *at, struct slice *ret_value) {
     struct slice key;
-    int rc = txn_seek(x->t, TABLE_FS_IN_HARD, row_key_slice(at), &key, NULL);
-    if (rc != 0 || !slice_starts(key, (struct slice){at->bytes, prefix_size})) {
-        return rc ? rc : ERR_NOT_FOUND;
+    CHECK(prefix_size > tree->base.size && prefix_size <= at->size);
+    TRY(txn_seek(tree->txn, TABLE_FS_IN_HARD, row_key_slice(at), &key, NULL));
+    if (!slice_starts(key, (struct slice){at->bytes, prefix_size})) {
+        return ERR_NOT_FOUND;
     }
     row_key_set(at, key);
-    return ret_value ? txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(at), ret_value) : 0;
+    if (!ret_value) {
+        return 0;
+    }
+    return txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(at), ret_value);
 }
 
-int fs_plain_get(const struct fs_tree *x, const struct row_key *key, const struct schema *s, void *out) {
+int fs_plain_get(const struct fs_tree *tree, const struct row_key *key, const struct schema *schema, void *out) {
     struct slice value;
-    int rc = txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(key), &value);
-    return rc == 0 && schema_decode(s, value.bytes, value.size, out) != 0 ? ERR_CORRUPT : rc;
+    TRY(txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(key), &value));
+    if (schema_decode(schema, value.bytes, value.size, out) != 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
-int fs_plain_put(struct fs_tree *x, const struct row_key *key, const struct schema *s, const void *value) {
-    schema_encode(s, value, &x->a->row);
-    return apply_put_row(x->a, TABLE_FS_IN_HARD, key);
+int fs_plain_put(struct fs_tree *tree, const struct row_key *key, const struct schema *schema, const void *value) {
+    CHECK(tree->context);
+    schema_encode(schema, value, &tree->context->row);
+    return apply_put_row(tree->context, TABLE_FS_IN_HARD, key);
 }
 
 /* ---- rows that snapshots keep ---- */
 
-int fs_row_seek(const struct fs_tree *x, size_t prefix_size, struct row_key *at) {
-    struct row_key past, found;
-    if (x->q->snapshot == 0) {
-        return fs_plain_seek(x, prefix_size, at, NULL);
+static bool is_kept_by_snapshots(const struct fs_tree *tree, const struct row_key *key) {
+    CHECK(key->size > tree->base.size);
+    const uint8_t tag = key->bytes[tree->base.size];
+    return tag == FS_TAG_INODE || tag == FS_TAG_ENTRY || tag == FS_TAG_BLOCK || tag == FS_TAG_XATTR;
+}
+
+int fs_row_seek(const struct fs_tree *tree, size_t prefix_size, struct row_key *at) {
+    struct row_key past;
+    CHECK(is_kept_by_snapshots(tree, at));
+    if (tree->request->snapshot == 0) {
+        return fs_plain_seek(tree, prefix_size, at, NULL);
     }
-    past_key(x, at, &past);
-    int rc = fs_plain_seek(x, prefix_size, at, NULL), past_rc = fs_plain_seek(x, prefix_size + 1, &past, NULL);
-    if (past_rc == ERR_NOT_FOUND || (rc != 0 && rc != ERR_NOT_FOUND)) {
-        return rc;
+    past_key(tree, at, &past);
+    const int current_rc = fs_plain_seek(tree, prefix_size, at, NULL);
+    const int past_rc = fs_plain_seek(tree, prefix_size + 1, &past, NULL);
+    TRY(ignore_not_found(current_rc));
+    TRY(ignore_not_found(past_rc));
+    if (past_rc == ERR_NOT_FOUND) {
+        return current_rc;
     }
-    if (past_rc != 0 || past.size < prefix_size + 1 + FS_PAST_TAIL) {
-        return past_rc ? past_rc : ERR_CORRUPT;
+    if (past.size < prefix_size + 1 + FS_PAST_TAIL) {
+        return ERR_CORRUPT;
     }
-    found = x->base;
-    fs_key_add(&found, past.bytes + x->base.size + 1, past.size - x->base.size - 1 - FS_PAST_TAIL);
-    if (rc == ERR_NOT_FOUND || slice_compare(row_key_slice(&found), row_key_slice(at)) < 0) {
+
+    struct row_key found = tree->base;
+    fs_key_add(&found, past.bytes + tree->base.size + 1, past.size - tree->base.size - 1 - FS_PAST_TAIL);
+    if (current_rc == ERR_NOT_FOUND || slice_compare(row_key_slice(&found), row_key_slice(at)) < 0) {
         *at = found;
     }
     return 0;
 }
 
-/* `rc` is the result of reading the row. Returns ERR_NOT_FOUND if it was written after the request's snapshot. */
-static int strip_epoch(const struct fs_tree *x, int rc, struct slice *value) {
-    if (rc != 0 || value->size < FS_EPOCH_SIZE) {
-        return rc ? rc : ERR_CORRUPT;
+/* Returns ERR_NOT_FOUND if the row was written after the request's snapshot. */
+static int strip_epoch(const struct fs_tree *tree, struct slice *value) {
+    if (value->size < FS_EPOCH_SIZE) {
+        return ERR_CORRUPT;
     }
-    const bool is_later = x->q->snapshot != 0 && get_u64(value->bytes) > x->q->snapshot;
+    const bool is_later = tree->request->snapshot != 0 && get_u64(value->bytes) > tree->request->snapshot;
     *value = (struct slice){value->bytes + FS_EPOCH_SIZE, value->size - FS_EPOCH_SIZE};
-    return is_later ? ERR_NOT_FOUND : 0;
+    if (is_later) {
+        return ERR_NOT_FOUND;
+    }
+    return 0;
 }
 
-int fs_row_get(const struct fs_tree *x, const struct row_key *key, struct slice *ret_value) {
+static int current_get(const struct fs_tree *tree, const struct row_key *key, struct slice *ret_value) {
+    TRY(txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(key), ret_value));
+    return strip_epoch(tree, ret_value);
+}
+
+int fs_row_get(const struct fs_tree *tree, const struct row_key *key, struct slice *ret_value) {
     struct row_key past;
-    int rc = strip_epoch(x, txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(key), ret_value), ret_value);
-    if (rc != ERR_NOT_FOUND || x->q->snapshot == 0) {
+    CHECK(is_kept_by_snapshots(tree, key));
+    const int rc = current_get(tree, key, ret_value);
+    if (rc != ERR_NOT_FOUND || tree->request->snapshot == 0) {
         return rc;
     }
-    past_key_until(x, key, x->q->snapshot + 1, &past);
-    return strip_epoch(x, fs_plain_seek(x, past.size - FS_EPOCH_SIZE, &past, ret_value), ret_value);
+    past_key_until(tree, key, tree->request->snapshot + 1, &past);
+    TRY(fs_plain_seek(tree, past.size - FS_EPOCH_SIZE, &past, ret_value));
+    return strip_epoch(tree, ret_value);
 }
 
-int fs_row_retire(struct fs_tree *x, const struct row_key *key, bool *ret_kept) {
+int fs_row_retire(struct fs_tree *tree, const struct row_key *key, bool *ret_kept) {
     struct row_key past;
-    struct slice value = {0};
-    int rc = x->head.newest_snapshot ? txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(key), &value) : ERR_NOT_FOUND;
-    const bool kept = rc == 0 && value.size >= FS_EPOCH_SIZE && get_u64(value.bytes) <= x->head.newest_snapshot;
+    struct slice value;
+    CHECK(tree->context && tree->request->snapshot == 0);
+    CHECK(is_kept_by_snapshots(tree, key));
     if (ret_kept) {
-        *ret_kept = kept;
+        *ret_kept = false;
     }
-    if (!kept) {
-        return rc == ERR_NOT_FOUND || apply_tolerates_corruption(x->a, rc) ? 0 : rc;
+    if (tree->head.newest_snapshot == 0) {
+        return 0;
     }
-    past_key_until(x, key, x->head.epoch, &past);
-    buf_append(&x->a->row, value.bytes, value.size);
-    return apply_put_row(x->a, TABLE_FS_IN_HARD, &past);
+    const int rc = txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(key), &value);
+    if (rc != 0) {
+        return apply_ignore_corruption(tree->context, ignore_not_found(rc));
+    }
+    if (value.size < FS_EPOCH_SIZE || get_u64(value.bytes) > tree->head.newest_snapshot) {
+        return 0;
+    }
+
+    if (ret_kept) {
+        *ret_kept = true;
+    }
+    past_key_until(tree, key, tree->head.epoch, &past);
+    buf_append(&tree->context->row, value.bytes, value.size);
+    return apply_put_row(tree->context, TABLE_FS_IN_HARD, &past);
 }
 
-int fs_row_retire_as(struct fs_tree *x, const struct row_key *key, const struct schema *s, const void *value) {
+int fs_row_retire_as(struct fs_tree *tree, const struct row_key *key, const struct schema *schema, const void *value) {
     static const uint8_t first_epoch[FS_EPOCH_SIZE];
     struct row_key past;
-    past_key_until(x, key, x->head.epoch, &past);
-    int rc = x->head.newest_snapshot ? txn_get(x->t, TABLE_FS_IN_HARD, row_key_slice(&past), NULL) : 0;
-    if (rc != ERR_NOT_FOUND) {
-        return rc;
+    bool is_retired;
+    CHECK(is_kept_by_snapshots(tree, key));
+    if (tree->head.newest_snapshot == 0) {
+        return 0;
     }
-    buf_append(&x->a->row, first_epoch, sizeof(first_epoch));
-    return fs_plain_put(x, &past, s, value);
+    past_key_until(tree, key, tree->head.epoch, &past);
+    TRY(row_exists(tree->txn, TABLE_FS_IN_HARD, &past, &is_retired));
+    if (is_retired) {
+        return 0;
+    }
+    buf_append(&tree->context->row, first_epoch, sizeof(first_epoch));
+    return fs_plain_put(tree, &past, schema, value);
 }
 
-struct buf *fs_row_begin(struct fs_tree *x) {
+struct buf *fs_row_begin(struct fs_tree *tree) {
     uint8_t epoch[FS_EPOCH_SIZE];
-    CHECK(x->a->row.size == 0);
-    put_u64(epoch, x->head.epoch);
-    buf_append(&x->a->row, epoch, sizeof(epoch));
-    return &x->a->row;
+    CHECK(tree->context->row.size == 0);
+    put_u64(epoch, tree->head.epoch);
+    buf_append(&tree->context->row, epoch, sizeof(epoch));
+    return &tree->context->row;
 }
 
-int fs_row_delete(struct fs_tree *x, const struct row_key *key) {
-    int rc = fs_row_retire(x, key, NULL);
-    return rc ? rc : apply_del_row(x->a, TABLE_FS_IN_HARD, key);
+int fs_row_delete(struct fs_tree *tree, const struct row_key *key) {
+    TRY(fs_row_retire(tree, key, NULL));
+    return apply_del_row(tree->context, TABLE_FS_IN_HARD, key);
 }

@@ -19,8 +19,8 @@ static bool make_label(const struct name *tree, uint64_t inode, uint64_t index, 
     char key[sizeof(LABEL_START "18446744073709551615)")], text[NAME_TEXT_MAX + 1];
     struct digest check;
     out->name = *tree;
-    const bool is_valid =
-        name_set_key(&out->name, key, (size_t)snprintf(key, sizeof(key), LABEL_START "%" PRIu64 ")", inode)) == 0;
+    const int size = snprintf(key, sizeof(key), LABEL_START "%" PRIu64 ")", inode);
+    const bool is_valid = name_set_key(&out->name, key, (size_t)size) == 0;
     digest_of(text, name_text(&out->name, text), &check);
     put_u64(out->version.bytes, index);
     memcpy(out->version.bytes, check.bytes, INDEX_AT);
@@ -28,32 +28,40 @@ static bool make_label(const struct name *tree, uint64_t inode, uint64_t index, 
     return is_valid;
 }
 
-static bool is_linked(struct txn *t, const struct name *tree, uint64_t number) {
-    struct fs_tree x;
+static bool is_linked(struct txn *txn, const struct name *name, uint64_t number) {
+    struct fs_tree tree;
     struct fs_inode inode = {0};
-    (void)fs_tree_init(&x, t, tree, &(const struct fs_request){0}); /* an inode is found without the head */
-    const bool is_found = fs_inode_find(&x, number, &inode) == 0;
-    fs_tree_release(&x);
+    (void)fs_tree_init(&tree, txn, name, &(const struct fs_request){0}); /* an inode is found without the head */
+    const bool is_found = fs_inode_find(&tree, number, &inode) == 0;
+    fs_tree_release(&tree);
     return is_found && inode.links > 0;
 }
 
 /* `rest` is the key after the tag of the block. */
-static void take_block(struct txn *t, const uint8_t *rest, bool is_past, struct slice value, struct salvage_file *out) {
+static void take_block(struct txn *txn, const uint8_t *rest, bool is_past, struct slice value,
+                       struct salvage_file *out) {
     const uint64_t inode = get_u64(rest), index = get_u64(rest + sizeof(inode));
-    struct fs_block b;
-    if (fs_block_decode(value, &b) == 0 && b.chunk.size > 0 &&
-        make_label(&out->name, inode, index, &b.chunk, &out->label)) {
-        fs_reference_id(&out->name, &b.chunk, out->version.bytes);
-        out->chunks[0] = (struct chunk_ref){b.chunk.digest, b.chunk.size};
-        out->chunk_count = 1;
-        out->is_block = true;
-        out->is_current = !is_past && is_linked(t, &out->name, inode);
+    struct fs_block block;
+    if (fs_block_decode(value, &block) != 0 || block.chunk.size == 0) {
+        return;
     }
+    if (!make_label(&out->name, inode, index, &block.chunk, &out->label)) {
+        return;
+    }
+    fs_reference_id(&out->name, &block.chunk, out->version.bytes);
+    out->chunks[0] = (struct chunk_ref){block.chunk.digest, block.chunk.size};
+    out->chunk_count = 1;
+    out->is_block = true;
+    out->is_current = !is_past && is_linked(txn, &out->name, inode);
 }
 
-bool salvage_tree_row(struct txn *t, struct slice key, struct slice value, struct salvage_file *out) {
-    const size_t number = sizeof(uint64_t), base = key.size > number ? number + 1 + key.bytes[number] : SIZE_MAX;
+bool salvage_tree_row(struct txn *txn, struct slice key, struct slice value, struct salvage_file *out) {
+    const size_t number = sizeof(uint64_t);
     struct fs_inode inode;
+    if (key.size <= number) {
+        return false;
+    }
+    const size_t base = number + 1 + key.bytes[number];
     if (key.size <= base || fs_name_of((const char *)key.bytes + number + 1, key.bytes[number], &out->name) != 0) {
         return false;
     }
@@ -66,7 +74,7 @@ bool salvage_tree_row(struct txn *t, struct slice key, struct slice value, struc
     }
     value = (struct slice){value.bytes + FS_EPOCH_SIZE, value.size - FS_EPOCH_SIZE};
     if (key.size > tag_at + 2 * number && key.bytes[tag_at] == FS_TAG_BLOCK) {
-        take_block(t, key.bytes + tag_at + 1, is_past, value, out);
+        take_block(txn, key.bytes + tag_at + 1, is_past, value, out);
     } else if (key.bytes[base] == FS_TAG_INODE &&
                schema_decode(&fs_inode_schema, value.bytes, value.size, &inode) == 0) {
         out->is_current = inode.links > 0 && (inode.mode & FS_TYPE) == FS_FILE;
@@ -83,19 +91,27 @@ bool salvage_label_query(const struct salvage_label *label, struct query *out) {
                           .fs = {.op = FS_BLOCK_ROW,
                                  .inode = strtoull(label->name.key + strlen(LABEL_START), NULL, 10),
                                  .offset = get_u64(label->version.bytes) & UINT32_MAX}};
-    return fs_name_of(label->name.bucket, label->name.bucket_size, &out->name) == 0 &&
-           make_label(&out->name, out->fs.inode, 0, &(const struct fs_chunk){0}, &expected) &&
-           memcmp(expected.version.bytes, label->version.bytes, INDEX_AT) == 0;
+    if (fs_name_of(label->name.bucket, label->name.bucket_size, &out->name) != 0) {
+        return false;
+    }
+    if (!make_label(&out->name, out->fs.inode, 0, &(const struct fs_chunk){0}, &expected)) {
+        return false;
+    }
+    return memcmp(expected.version.bytes, label->version.bytes, INDEX_AT) == 0;
 }
 
 bool salvage_label_is_gone(const struct salvage_label *label, int status, const uint8_t *result, size_t size) {
-    struct fs_response r;
-    struct fs_block b;
-    if (status != 0 || schema_decode(&fs_response_schema, result, size, &r) != 0) {
+    struct fs_response response;
+    struct fs_block block;
+    if (status != 0 || schema_decode(&fs_response_schema, result, size, &response) != 0) {
         return status == ERR_NO_BUCKET || status == ERR_LAYOUT;
     }
-    return r.refusal == FS_NO_INODE ||
-           (r.refusal == FS_OK && fs_block_decode((struct slice){r.data.bytes, r.data.size}, &b) == 0 &&
-            (r.inode.links == 0 ||
-             memcmp(b.chunk.nonce, label->version.bytes + NONCE_AT, VERSION_SIZE - NONCE_AT) != 0));
+    if (response.refusal != FS_OK) {
+        return response.refusal == FS_NO_INODE;
+    }
+    if (fs_block_decode((struct slice){response.data.bytes, response.data.size}, &block) != 0) {
+        return false;
+    }
+    const bool is_replaced = memcmp(block.chunk.nonce, label->version.bytes + NONCE_AT, VERSION_SIZE - NONCE_AT) != 0;
+    return response.inode.links == 0 || is_replaced;
 }

@@ -5,7 +5,7 @@
 
 #define COUNTER_MAX (UINT64_MAX / 2) /* of the counters that must never wrap to 0 */
 
-static int check_value(const struct schema *s, bool key_fits, struct slice value) {
+static int check_value(const struct schema *schema, bool key_fits, struct slice value) {
     union {
         struct fs_head head;
         struct fs_hold hold;
@@ -14,11 +14,17 @@ static int check_value(const struct schema *s, bool key_fits, struct slice value
         struct fs_inode inode;
         struct fs_block block;
     } any;
-    int rc = key_fits ? schema_decode(s, value.bytes, value.size, &any) : ERR_PROTOCOL;
-    if (rc == 0 && s == &fs_head_schema) {
-        return any.head.next_inode <= COUNTER_MAX && any.head.epoch <= COUNTER_MAX ? 0 : ERR_PROTOCOL;
+    if (!key_fits) {
+        return ERR_PROTOCOL;
     }
-    return rc == 0 && s == &fs_hold_schema && any.hold.blocks > COUNTER_MAX ? ERR_PROTOCOL : rc;
+    TRY(schema_decode(schema, value.bytes, value.size, &any));
+    if (schema == &fs_head_schema && (any.head.next_inode > COUNTER_MAX || any.head.epoch > COUNTER_MAX)) {
+        return ERR_PROTOCOL;
+    }
+    if (schema == &fs_hold_schema && any.hold.blocks > COUNTER_MAX) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 /* `rest` is the key after its tag. */
@@ -35,18 +41,30 @@ static int check_kept_row(uint8_t tag, struct slice rest, struct slice value) {
     case FS_TAG_BLOCK:
         return check_value(&fs_block_schema, name.size == number, value);
     case FS_TAG_ENTRY:
-        name.size -= name.size > 0 && name.bytes[name.size - 1] == '/';
-        return fs_name_valid(name) && value.size == number ? 0 : ERR_PROTOCOL;
+        if (name.size > 0 && name.bytes[name.size - 1] == '/') {
+            name.size--;
+        }
+        if (!fs_name_valid(name) || value.size != number) {
+            return ERR_PROTOCOL;
+        }
+        return 0;
     case FS_TAG_XATTR:
-        return name.size > 0 && name.size <= FS_NAME_MAX && value.size <= FS_XATTR_VALUE_MAX ? 0 : ERR_PROTOCOL;
+        if (name.size == 0 || name.size > FS_NAME_MAX || value.size > FS_XATTR_VALUE_MAX) {
+            return ERR_PROTOCOL;
+        }
+        return 0;
     default:
         return ERR_PROTOCOL;
     }
 }
 
 int fs_row_check(struct slice key, struct slice value) {
-    const size_t number = sizeof(uint64_t), base = key.size > number ? number + 1 + key.bytes[number] : SIZE_MAX;
+    const size_t number = sizeof(uint64_t);
     struct name name;
+    if (key.size <= number) {
+        return ERR_PROTOCOL;
+    }
+    const size_t base = number + 1 + key.bytes[number];
     if (key.size < base || name_set_bucket(&name, (const char *)key.bytes + number + 1, key.bytes[number]) != 0) {
         return ERR_PROTOCOL;
     }
@@ -64,17 +82,30 @@ int fs_row_check(struct slice key, struct slice value) {
     case FS_TAG_SNAPSHOT:
         return check_value(&fs_snapshot_schema, rest.size == number, value);
     case FS_TAG_LOCKS:
-        return rest.size == number ? fs_locks_check(value) : ERR_PROTOCOL;
+        if (rest.size != number) {
+            return ERR_PROTOCOL;
+        }
+        return fs_locks_check(value);
     case FS_TAG_NAME:
-        return rest.size == number && fs_name_valid((struct space_bytes){value.bytes, value.size}) ? 0 : ERR_PROTOCOL;
+        if (rest.size != number || !fs_name_valid((struct space_bytes){value.bytes, value.size})) {
+            return ERR_PROTOCOL;
+        }
+        return 0;
     case FS_TAG_OLD:
-        return fs_old_row_valid(rest, value) ? 0 : ERR_PROTOCOL;
+        if (!fs_old_row_valid(rest, value)) {
+            return ERR_PROTOCOL;
+        }
+        return 0;
     case FS_TAG_SWEEP:
-        return rest.size == 0 && value.size <= TXN_KEY_MAX - base ? 0 : ERR_PROTOCOL;
+        if (rest.size != 0 || value.size > TXN_KEY_MAX - base) {
+            return ERR_PROTOCOL;
+        }
+        return 0;
     case FS_TAG_PAST:
-        return rest.size > 1 + FS_PAST_TAIL
-                   ? check_kept_row(rest.bytes[0], (struct slice){rest.bytes + 1, rest.size - 1 - FS_PAST_TAIL}, value)
-                   : ERR_PROTOCOL;
+        if (rest.size <= 1 + FS_PAST_TAIL) {
+            return ERR_PROTOCOL;
+        }
+        return check_kept_row(rest.bytes[0], (struct slice){rest.bytes + 1, rest.size - 1 - FS_PAST_TAIL}, value);
     default:
         return check_kept_row(key.bytes[base], rest, value);
     }

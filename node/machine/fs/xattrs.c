@@ -3,93 +3,110 @@
 
 #include "crypto/errors.h"
 #include "node/machine/fs/fs_internal.h"
+#include "crypto/check.h"
 
 #define LIST_ROWS_MAX 65536 /* a snapshot's list skips the attributes that were added later */
 
-static uint32_t cost_of(const struct fs_request *q, size_t value_size) {
-    return (uint32_t)(FS_XATTR_OVERHEAD + q->name.size + value_size);
+static uint32_t cost_of(const struct fs_request *request, size_t value_size) {
+    return (uint32_t)(FS_XATTR_OVERHEAD + request->name.size + value_size);
 }
 
 /* Reads the inode and the attribute. A missing attribute has a value without bytes. */
-static int xattr_get(struct fs_tree *x, struct row_key *ret_key, struct slice *ret_value) {
-    const struct space_bytes name = x->q->name;
-    *ret_value = (struct slice){0};
+static int xattr_get(struct fs_tree *tree, struct row_key *ret_key, struct slice *ret_value) {
+    const struct space_bytes name = tree->request->name;
     if (name.size == 0 || name.size > FS_NAME_MAX || memchr(name.bytes, 0, name.size)) {
-        return fs_refuse(x, FS_INVALID);
+        return ERR_FS_INVALID;
     }
-    fs_key_of(x, FS_TAG_XATTR, x->q->inode, ret_key);
+    TRY(fs_inode_get(tree, tree->request->inode, &tree->response.inode));
+    fs_key_of(tree, FS_TAG_XATTR, tree->request->inode, ret_key);
     fs_key_add(ret_key, name.bytes, name.size);
-    int rc = fs_inode_get(x, x->q->inode, &x->response.inode);
-    rc = fs_stops(x, rc) ? rc : fs_row_get(x, ret_key, ret_value);
-    *ret_value = rc == 0 ? *ret_value : (struct slice){0};
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    const int rc = fs_row_get(tree, ret_key, ret_value);
+    if (rc != 0) {
+        *ret_value = (struct slice){0};
+        return ignore_not_found(rc);
+    }
+    CHECK(ret_value->bytes); /* Even an empty value must differ from a missing one. */
+    return 0;
 }
 
-int fs_getxattr(struct fs_tree *x) {
+int fs_getxattr(struct fs_tree *tree) {
     struct row_key key;
     struct slice value;
-    int rc = xattr_get(x, &key, &value);
-    x->response.data = (struct space_bytes){value.bytes, value.size};
-    return rc == 0 && !value.bytes ? fs_refuse(x, FS_NO_XATTR) : rc;
+    TRY(xattr_get(tree, &key, &value));
+    if (!value.bytes) {
+        return ERR_FS_NO_XATTR;
+    }
+    tree->response.data = (struct space_bytes){value.bytes, value.size};
+    return 0;
 }
 
-int fs_listxattr(struct fs_tree *x) {
+int fs_listxattr(struct fs_tree *tree) {
     struct row_key at;
     struct slice value;
-    int rc = fs_inode_get(x, x->q->inode, &x->response.inode);
-    fs_key_of(x, FS_TAG_XATTR, x->q->inode, &at);
+    TRY(fs_inode_get(tree, tree->request->inode, &tree->response.inode));
+    fs_key_of(tree, FS_TAG_XATTR, tree->request->inode, &at);
     const size_t prefix = at.size;
-    for (uint32_t rows = 0; !fs_stops(x, rc); rows++) {
+    for (uint32_t rows = 0; rows < LIST_ROWS_MAX; rows++) {
         fs_key_add(&at, "\1", 1); /* the least later name */
-        rc = rows < LIST_ROWS_MAX ? fs_row_seek(x, prefix, &at) : fs_refuse(x, FS_TOO_LARGE);
-        if (fs_stops(x, rc) || at.size - prefix > FS_NAME_MAX) {
-            return rc == ERR_NOT_FOUND ? 0 : fs_stops(x, rc) ? rc : ERR_CORRUPT;
+        int rc = fs_row_seek(tree, prefix, &at);
+        if (rc != 0) {
+            return ignore_not_found(rc);
         }
-        rc = fs_row_get(x, &at, &value);
-        if (rc == 0) {
-            buf_append(&x->data, at.bytes + prefix, at.size - prefix);
-            buf_append(&x->data, "", 1);
+        if (at.size - prefix > FS_NAME_MAX) {
+            return ERR_CORRUPT;
         }
-        rc = rc == ERR_NOT_FOUND ? 0 : rc;
+        rc = fs_row_get(tree, &at, &value);
+        if (rc == ERR_NOT_FOUND) {
+            continue;
+        }
+        if (rc != 0) {
+            return rc;
+        }
+        buf_append(&tree->data, at.bytes + prefix, at.size - prefix);
+        buf_append(&tree->data, "", 1);
     }
-    return rc;
+    return ERR_FS_TOO_LARGE;
 }
 
-static uint32_t bytes_without(const struct fs_tree *x, struct slice value) {
-    const uint32_t bytes = x->response.inode.xattr_bytes, cost = value.bytes ? cost_of(x->q, value.size) : 0;
-    return bytes > cost ? bytes - cost : 0;
+static uint32_t bytes_without(const struct fs_tree *tree, struct slice value) {
+    const uint32_t bytes = tree->response.inode.xattr_bytes;
+    if (!value.bytes) {
+        return bytes;
+    }
+    return (uint32_t)saturating_sub(bytes, cost_of(tree->request, value.size));
 }
 
-int fs_setxattr(struct fs_tree *x) {
-    const struct fs_request *q = x->q;
+int fs_setxattr(struct fs_tree *tree) {
+    const struct fs_request *request = tree->request;
     struct row_key key;
     struct slice old;
-    int rc = xattr_get(x, &key, &old);
-    if (fs_stops(x, rc) || (q->flags & (old.bytes ? FS_NO_REPLACE : FS_MUST_EXIST))) {
-        return rc ? rc : fs_refuse(x, old.bytes ? FS_EXISTS : FS_NO_XATTR);
+    TRY(xattr_get(tree, &key, &old));
+    if (old.bytes && (request->flags & FS_NO_REPLACE)) {
+        return ERR_FS_EXISTS;
     }
-    const uint64_t bytes = (uint64_t)bytes_without(x, old) + cost_of(q, q->data.size);
-    if (q->data.size > FS_XATTR_VALUE_MAX || bytes > FS_XATTR_BYTES_MAX) {
-        return fs_refuse(x, FS_NO_SPACE);
+    if (!old.bytes && (request->flags & FS_MUST_EXIST)) {
+        return ERR_FS_NO_XATTR;
     }
-    rc = fs_row_retire(x, &key, NULL);
-    if (rc != 0) {
-        return rc;
+    const uint64_t bytes = (uint64_t)bytes_without(tree, old) + cost_of(request, request->data.size);
+    if (request->data.size > FS_XATTR_VALUE_MAX || bytes > FS_XATTR_BYTES_MAX) {
+        return ERR_FS_NO_SPACE;
     }
-    buf_append(fs_row_begin(x), q->data.bytes, q->data.size);
-    rc = apply_put_row(x->a, TABLE_FS_IN_HARD, &key);
-    x->response.inode.xattr_bytes = (uint32_t)bytes;
-    return rc ? rc : fs_inode_changed(x, &x->response.inode);
+
+    TRY(fs_row_retire(tree, &key, NULL));
+    buf_append(fs_row_begin(tree), request->data.bytes, request->data.size);
+    TRY(apply_put_row(tree->context, TABLE_FS_IN_HARD, &key));
+    tree->response.inode.xattr_bytes = (uint32_t)bytes;
+    return fs_inode_changed(tree, &tree->response.inode);
 }
 
-int fs_removexattr(struct fs_tree *x) {
+int fs_removexattr(struct fs_tree *tree) {
     struct row_key key;
     struct slice old;
-    int rc = xattr_get(x, &key, &old);
-    if (fs_stops(x, rc) || !old.bytes) {
-        return rc ? rc : fs_refuse(x, FS_NO_XATTR);
+    TRY(xattr_get(tree, &key, &old));
+    if (!old.bytes) {
+        return ERR_FS_NO_XATTR;
     }
-    x->response.inode.xattr_bytes = bytes_without(x, old);
-    rc = fs_row_delete(x, &key);
-    return rc ? rc : fs_inode_changed(x, &x->response.inode);
+    tree->response.inode.xattr_bytes = bytes_without(tree, old);
+    TRY(fs_row_delete(tree, &key));
+    return fs_inode_changed(tree, &tree->response.inode);
 }

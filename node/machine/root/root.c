@@ -6,70 +6,72 @@
 
 #define FOUNDER 1 /* The first member number. */
 
-int machine_root_get(struct apply_context *a, struct root_value *out) {
+int machine_root_get(struct apply_context *context, struct root_value *out) {
     struct row_key key;
     struct slice value;
-    CHECK(a->arc->root);
+    CHECK(context->arc->root);
     row_key_root(ROOT_SETTINGS, NULL, 0, &key);
-    int rc = apply_get_row(a, TABLE_ROOT, &key, &value);
-    if (rc == 0 && root_value_decode(value, out) != 0) {
-        rc = ERR_CORRUPT;
+    TRY(apply_get_row(context, TABLE_ROOT, &key, &value));
+    if (root_value_decode(value, out) != 0) {
+        return ERR_CORRUPT;
     }
-    return rc;
+    return 0;
 }
 
-int machine_root_begin(struct apply_context *a, struct root_value *out, struct command_result *r) {
-    CHECK(r->status == 0);
-    int rc = machine_root_get(a, out);
+int machine_root_begin(struct apply_context *context, struct root_value *out, struct command_result *result) {
+    CHECK(result->status == 0);
+    int rc = machine_root_get(context, out);
     if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_NOT_FOUND;
+        result->status = ERR_NOT_FOUND;
         return 0;
     }
-    if (rc == 0) {
-        r->epoch = out->epoch;
+    if (rc != 0) {
+        return rc;
     }
-    return rc;
+    result->epoch = out->epoch;
+    return 0;
 }
 
-int machine_root_put(struct apply_context *a, const struct root_value *v) {
+int machine_root_put(struct apply_context *context, const struct root_value *root) {
     struct row_key key;
-    CHECK(a->arc->root);
+    CHECK(context->arc->root);
     row_key_root(ROOT_SETTINGS, NULL, 0, &key);
-    root_value_encode(v, &a->row);
-    return apply_put_row(a, TABLE_ROOT, &key);
+    root_value_encode(root, &context->row);
+    return apply_put_row(context, TABLE_ROOT, &key);
 }
 
-int machine_member_get(struct apply_context *a, uint32_t node, struct member *out) {
+int machine_member_get(struct apply_context *context, uint32_t node, struct member *out) {
     struct row_key key;
     struct slice value;
     uint8_t number[4];
     put_u32(number, node);
     row_key_root(ROOT_MEMBER, number, sizeof(number), &key);
-    int rc = apply_get_row(a, TABLE_ROOT, &key, &value);
-    if (rc == 0 && member_row_decode(value.bytes, value.size, out) != 0) {
-        rc = ERR_CORRUPT;
+    TRY(apply_get_row(context, TABLE_ROOT, &key, &value));
+    if (member_row_decode(value.bytes, value.size, out) != 0) {
+        return ERR_CORRUPT;
     }
-    return rc;
+    return 0;
 }
 
-int machine_members_walk(struct apply_context *a, bool (*goes_on)(void *ctx, const struct member *row), void *ctx) {
+int machine_members_walk(struct apply_context *context, bool (*goes_on)(void *ctx, const struct member *row),
+                         void *ctx) {
     struct row_key tag;
     struct slice key, value;
     struct member row;
     bool more = true;
     row_key_root(ROOT_MEMBER, NULL, 0, &tag);
-    int rc = txn_seek(a->t, TABLE_ROOT, row_key_slice(&tag), &key, &value);
+    int rc = txn_seek(context->txn, TABLE_ROOT, row_key_slice(&tag), &key, &value);
     while (rc == 0 && more && slice_starts(key, row_key_slice(&tag))) {
         if (member_row_decode(value.bytes, value.size, &row) != 0) {
             return ERR_CORRUPT;
         }
         more = goes_on(ctx, &row);
-        rc = txn_next(a->t, TABLE_ROOT, key, &key, &value);
+        rc = txn_next(context->txn, TABLE_ROOT, key, &key, &value);
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return ignore_not_found(rc);
 }
 
-int machine_member_put(struct apply_context *a, struct root_value *root, struct member *row) {
+int machine_member_put(struct apply_context *context, struct root_value *root, struct member *row) {
     struct row_key key;
     uint8_t number[4];
     CHECK(row->node > 0 && row->node < root->next_node);
@@ -77,62 +79,60 @@ int machine_member_put(struct apply_context *a, struct root_value *root, struct 
     row->changed = root->epoch;
     put_u32(number, row->node);
     row_key_root(ROOT_MEMBER, number, sizeof(number), &key);
-    member_row_encode(row, &a->row);
-    int rc = apply_put_row(a, TABLE_ROOT, &key);
-    if (rc == 0) {
-        rc = machine_root_put(a, root);
-    }
-    if (rc == 0 && row->state != MEMBER_JOINING) {
+    member_row_encode(row, &context->row);
+    TRY(apply_put_row(context, TABLE_ROOT, &key));
+    TRY(machine_root_put(context, root));
+    if (row->state != MEMBER_JOINING) {
         row_key_root(ROOT_JOINED, number, sizeof(number), &key);
-        rc = apply_del_row(a, TABLE_ROOT, &key);
+        TRY(apply_del_row(context, TABLE_ROOT, &key));
     }
-    return rc == 0 ? apply_add_effect(a, EFFECT_ROOT, NULL, NULL) : rc;
+    return apply_add_effect(context, EFFECT_ROOT, NULL, NULL);
 }
 
-int machine_joined_put(struct apply_context *a, uint32_t node) {
+int machine_joined_put(struct apply_context *context, uint32_t node) {
     struct row_key key;
     uint8_t number[4];
     put_u32(number, node);
     row_key_root(ROOT_JOINED, number, sizeof(number), &key);
-    stamp_value_encode(a->stamp_ms, &a->row);
-    return apply_put_row(a, TABLE_ROOT, &key);
+    stamp_value_encode(context->stamp_ms, &context->row);
+    return apply_put_row(context, TABLE_ROOT, &key);
 }
 
-int machine_joined_get(struct apply_context *a, uint32_t node, uint64_t *ret_stamp_ms) {
+int machine_joined_get(struct apply_context *context, uint32_t node, uint64_t *ret_stamp_ms) {
     struct row_key key;
     struct slice value;
     uint8_t number[4];
     put_u32(number, node);
     row_key_root(ROOT_JOINED, number, sizeof(number), &key);
-    int rc = apply_get_row(a, TABLE_ROOT, &key, &value);
-    if (rc == 0 && stamp_value_decode(value, ret_stamp_ms) != 0) {
-        rc = ERR_CORRUPT;
+    TRY(apply_get_row(context, TABLE_ROOT, &key, &value));
+    if (stamp_value_decode(value, ret_stamp_ms) != 0) {
+        return ERR_CORRUPT;
     }
-    return rc;
+    return 0;
 }
 
-static int root_init(struct apply_context *a, const struct command *c, struct command_result *r) {
+static int root_init(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct root_value root;
-    struct member founder = c->u.init.founder;
-    CHECK(c->kind == COMMAND_ROOT_INIT);
-    int rc = machine_root_get(a, &root);
+    struct member founder = command->u.init.founder;
+    CHECK(command->kind == COMMAND_ROOT_INIT);
+    int rc = machine_root_get(context, &root);
     if (rc == 0) {
-        r->status = ERR_EXISTS;
-        r->epoch = root.epoch;
+        result->status = ERR_EXISTS;
+        result->epoch = root.epoch;
         return 0;
     }
     if (rc != ERR_NOT_FOUND) {
         return rc;
     }
     if (founder.node != FOUNDER || founder.state == MEMBER_GONE || member_check(&founder) != 0) {
-        r->status = ERR_INVALID;
+        result->status = ERR_INVALID;
         return 0;
     }
-    root = (struct root_value){.settings = c->u.init.settings, .next_node = FOUNDER + 1};
-    rc = machine_member_put(a, &root, &founder);
-    r->node = founder.node;
-    r->epoch = root.epoch;
-    return rc;
+    root = (struct root_value){.settings = command->u.init.settings, .next_node = FOUNDER + 1};
+    TRY(machine_member_put(context, &root, &founder));
+    result->node = founder.node;
+    result->epoch = root.epoch;
+    return 0;
 }
 
 /* ---- encoding and command row ---- */

@@ -15,104 +15,107 @@ struct known {
 };
 
 static bool is_unknown(void *ctx, const struct member *row) {
-    struct known *k = ctx;
-    bool id = memcmp(row->id, k->joiner->id, sizeof(row->id)) == 0;
-    bool dh = memcmp(row->dh, k->joiner->dh, sizeof(row->dh)) == 0;
-    k->found = id || dh;
-    k->same = id && dh;
-    k->row = *row;
-    return !k->found;
+    struct known *known = ctx;
+    bool id = memcmp(row->id, known->joiner->id, sizeof(row->id)) == 0;
+    bool dh = memcmp(row->dh, known->joiner->dh, sizeof(row->dh)) == 0;
+    known->found = id || dh;
+    known->same = id && dh;
+    known->row = *row;
+    return !known->found;
 }
 
-static bool join_proved(const struct command *c, const struct ticket_value *ticket) {
-    return !ticket->for_client && ticket_proves(ticket->key, c->u.join.handshake, c->u.join.proof);
+static bool join_proved(const struct command *command, const struct ticket_value *ticket) {
+    return !ticket->for_client && ticket_proves(ticket->key, command->u.join.handshake, command->u.join.proof);
 }
 
-static int join_usable(struct apply_context *a, const struct ticket_value *ticket) {
-    if (ticket->expires_ms <= a->stamp_ms) {
+static int join_usable(struct apply_context *context, const struct ticket_value *ticket) {
+    if (ticket->expires_ms <= context->stamp_ms) {
         return ERR_EXPIRED;
     }
-    return ticket->uses == 0 ? ERR_USED_UP : 0;
+    if (ticket->uses == 0) {
+        return ERR_USED_UP;
+    }
+    return 0;
 }
 
-static int admit(struct apply_context *a, const struct command *c, struct root_value *root, struct ticket_value *ticket,
-                 struct command_result *r) {
-    struct member row = c->u.join.row;
+static int admit(struct apply_context *context, const struct command *command, struct root_value *root,
+                 struct ticket_value *ticket, struct command_result *result) {
+    struct member row = command->u.join.row;
     CHECK(ticket->uses > 0);
     if (root->next_node > MEMBERS_MAX) {
-        r->status = ERR_REFUSED;
+        result->status = ERR_REFUSED;
         return 0;
     }
     row.node = root->next_node;
     row.state = MEMBER_JOINING;
     row.replicas = (struct replica_setting){0};
     if (member_check(&row) != 0) {
-        r->status = ERR_INVALID;
+        result->status = ERR_INVALID;
         return 0;
     }
     ticket->uses--;
     root->next_node++;
-    int rc = machine_ticket_put(a, c->u.join.ticket, ticket);
-    if (rc == 0) {
-        rc = machine_joined_put(a, row.node);
-    }
-    if (rc == 0) {
-        rc = machine_member_put(a, root, &row);
-    }
-    r->node = row.node;
-    r->epoch = root->epoch;
-    return rc;
+    TRY(machine_ticket_put(context, command->u.join.ticket, ticket));
+    TRY(machine_joined_put(context, row.node));
+    TRY(machine_member_put(context, root, &row));
+    result->node = row.node;
+    result->epoch = root->epoch;
+    return 0;
 }
 
 /* The proof is checked first, so an unauthenticated node learns nothing about tickets or members. A known node with a
  * valid proof is retrying after a lost response. It gets the same result, without another use of the ticket. */
-static int join_decide(struct apply_context *a, const struct command *c, struct root_value *root,
-                       struct command_result *r) {
+static int join_decide(struct apply_context *context, const struct command *command, struct root_value *root,
+                       struct command_result *result) {
     struct ticket_value ticket;
-    struct known known = {.joiner = &c->u.join.row};
-    int rc = machine_ticket_get(a, c->u.join.ticket, &ticket);
-    if (rc == ERR_NOT_FOUND || (rc == 0 && !join_proved(c, &ticket))) {
-        r->status = ERR_AUTH;
+    struct known known = {.joiner = &command->u.join.row};
+    int rc = machine_ticket_get(context, command->u.join.ticket, &ticket);
+    TRY(ignore_not_found(rc));
+    if (rc == ERR_NOT_FOUND || !join_proved(command, &ticket)) {
+        result->status = ERR_AUTH;
         return 0;
     }
-    if (rc == 0 && c->u.join.protocol_newest < root->settings.protocol) {
-        r->status = ERR_VERSION;
+    if (command->u.join.protocol_newest < root->settings.protocol) {
+        result->status = ERR_VERSION;
         return 0;
     }
-    if (rc == 0) {
-        rc = machine_members_walk(a, is_unknown, &known);
-    }
-    if (rc != 0) {
-        return rc;
+    TRY(machine_members_walk(context, is_unknown, &known));
+    if (known.same && known.row.state != MEMBER_GONE) {
+        result->node = known.row.node;
+        return 0;
     }
     if (known.found) {
-        bool again = known.same && known.row.state != MEMBER_GONE;
-        r->status = again ? 0 : ERR_REFUSED;
-        r->node = again ? known.row.node : 0;
+        result->status = ERR_REFUSED;
         return 0;
     }
     bool taken = false;
-    if (c->u.join.row.name[0] != '\0') {
-        rc = machine_name_taken(a, c->u.join.row.name, 0, &taken);
+    if (command->u.join.row.name[0] != '\0') {
+        TRY(machine_name_taken(context, command->u.join.row.name, 0, &taken));
     }
-    r->status = join_usable(a, &ticket);
-    r->status = r->status == 0 && taken ? ERR_EXISTS : r->status;
-    return rc == 0 && r->status == 0 ? admit(a, c, root, &ticket, r) : rc;
+    result->status = join_usable(context, &ticket);
+    if (result->status != 0) {
+        return 0;
+    }
+    if (taken) {
+        result->status = ERR_EXISTS;
+        return 0;
+    }
+    return admit(context, command, root, &ticket, result);
 }
 
-static int member_join(struct apply_context *a, const struct command *c, struct command_result *r) {
+static int member_join(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct root_value root;
-    CHECK(c->kind == COMMAND_MEMBER_JOIN);
-    int rc = machine_root_get(a, &root);
+    CHECK(command->kind == COMMAND_MEMBER_JOIN);
+    int rc = machine_root_get(context, &root);
     if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_AUTH; /* Without a swarm there are no tickets. */
+        result->status = ERR_AUTH; /* Without a swarm there are no tickets. */
         return 0;
     }
     if (rc != 0) {
         return rc;
     }
-    r->epoch = root.epoch;
-    return join_decide(a, c, &root, r);
+    result->epoch = root.epoch;
+    return join_decide(context, command, &root, result);
 }
 
 /* A member can change its own state only by coming up. Any other state that it reports is ignored, because it may not
@@ -127,44 +130,45 @@ static bool may_set(const struct member *now, const struct member *row) {
     return identity && now->state != MEMBER_GONE;
 }
 
-static int set_known(struct apply_context *a, const struct command *c, struct root_value *root,
-                     struct command_result *r) {
+static int set_known(struct apply_context *context, const struct command *command, struct root_value *root,
+                     struct command_result *result) {
     struct member now;
-    struct member row = c->u.member;
-    int rc = machine_member_get(a, row.node, &now);
+    struct member row = command->u.member;
+    int rc = machine_member_get(context, row.node, &now);
     if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_NOT_FOUND;
+        result->status = ERR_NOT_FOUND;
         return 0;
     }
     if (rc != 0) {
         return rc;
     }
-    r->node = now.node;
+    result->node = now.node;
     if (!may_set(&now, &row)) {
-        r->status = ERR_REFUSED;
+        result->status = ERR_REFUSED;
         return 0;
     }
     row.state = set_state(now.state, row.state);
-    rc = machine_settings_keep(a, &now, &row);
-    if (rc == 0 && !member_fields_equal(&now, &row)) {
-        rc = machine_member_put(a, root, &row);
-        r->epoch = root->epoch;
-    }
-    return rc;
-}
-
-static int member_set(struct apply_context *a, const struct command *c, struct command_result *r) {
-    struct root_value root;
-    CHECK(c->kind == COMMAND_MEMBER_SET);
-    int rc = machine_root_begin(a, &root, r);
-    if (rc != 0 || r->status != 0) {
-        return rc;
-    }
-    if (member_check(&c->u.member) != 0) {
-        r->status = ERR_INVALID;
+    TRY(machine_settings_keep(context, &now, &row));
+    if (member_fields_equal(&now, &row)) {
         return 0;
     }
-    return set_known(a, c, &root, r);
+    TRY(machine_member_put(context, root, &row));
+    result->epoch = root->epoch;
+    return 0;
+}
+
+static int member_set(struct apply_context *context, const struct command *command, struct command_result *result) {
+    struct root_value root;
+    CHECK(command->kind == COMMAND_MEMBER_SET);
+    TRY(machine_root_begin(context, &root, result));
+    if (result->status != 0) {
+        return 0;
+    }
+    if (member_check(&command->u.member) != 0) {
+        result->status = ERR_INVALID;
+        return 0;
+    }
+    return set_known(context, command, &root, result);
 }
 
 /* ---- encodings and command rows ---- */
@@ -179,10 +183,10 @@ static void put_joiner(const void *member, struct buf *out) {
     member_row_encode(&row, out);
 }
 
-static void get_joiner(struct cbor_reader *r, void *member) {
+static void get_joiner(struct cbor_reader *reader, void *member) {
     struct member *row = member;
-    schema_get_array(&member_row_schema, r, row);
-    cbor_require(r, row->node == 0 && row->state == MEMBER_JOINING && row->changed == 0 && row->away_for_ms == 0);
+    schema_get_array(&member_row_schema, reader, row);
+    cbor_require(reader, row->node == 0 && row->state == MEMBER_JOINING && row->changed == 0 && row->away_for_ms == 0);
 }
 
 static const struct field_codec joiner_codec = {"member", 1, put_joiner, get_joiner};

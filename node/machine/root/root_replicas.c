@@ -5,28 +5,30 @@
 #include "dht/placement.h"
 #include "node/machine/command_row_internal.h"
 
-static int root_replicas(struct apply_context *a, const struct command *c, struct command_result *r) {
+static int root_replicas(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct root_value root;
     struct member row;
-    CHECK(c->kind == COMMAND_ROOT_REPLICAS);
-    int rc = machine_root_get(a, &root);
-    rc = rc == 0 ? machine_member_get(a, c->u.replicas.node, &row) : rc;
+    CHECK(command->kind == COMMAND_ROOT_REPLICAS);
+    int rc = machine_root_get(context, &root);
+    if (rc == 0) {
+        rc = machine_member_get(context, command->u.replicas.node, &row);
+    }
     if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_NOT_FOUND;
+        result->status = ERR_NOT_FOUND;
         return 0;
     }
     if (rc != 0) {
         return rc;
     }
-    r->node = row.node;
+    result->node = row.node;
     if (row.state == MEMBER_GONE) {
-        r->status = ERR_REFUSED; /* The row of a gone member is final. */
+        result->status = ERR_REFUSED; /* The row of a gone member is final. */
     } else {
-        row.replicas = (struct replica_setting){.count = c->u.replicas.count, .epoch = root.epoch + 1};
-        rc = machine_member_put(a, &root, &row);
+        row.replicas = (struct replica_setting){.count = command->u.replicas.count, .epoch = root.epoch + 1};
+        TRY(machine_member_put(context, &root, &row));
     }
-    r->epoch = root.epoch;
-    return rc;
+    result->epoch = root.epoch;
+    return 0;
 }
 
 static const struct field replicas_fields[] = {F_UINT(struct command, u.replicas.node),

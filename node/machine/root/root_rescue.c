@@ -7,14 +7,15 @@
 #include "node/machine/command_row_internal.h"
 #include "node/machine/root/root_clients_internal.h"
 #include "node/wire/peer.h"
+#include "crypto/minmax.h"
 
 /* Marks the member at `at` as gone. The row gets a new epoch even if it was gone before, because this node's stored
  * copy of the table starts afresh. A corrupt row, passed without a value, is deleted, since no other copy exists. */
-static int dismiss(struct apply_context *a, struct root_value *root, const struct row_key *at, struct slice value,
+static int dismiss(struct apply_context *context, struct root_value *root, const struct row_key *at, struct slice value,
                    uint32_t except) {
     struct member row;
     if (!value.bytes) {
-        return apply_del_row(a, TABLE_ROOT, at);
+        return apply_del_row(context, TABLE_ROOT, at);
     }
     if (member_row_decode(value.bytes, value.size, &row) != 0 || row.node > MEMBERS_MAX) {
         return ERR_CORRUPT;
@@ -23,55 +24,60 @@ static int dismiss(struct apply_context *a, struct root_value *root, const struc
         return 0;
     }
     row.state = MEMBER_GONE;
-    root->next_node = row.node < root->next_node ? root->next_node : row.node + 1;
-    return machine_member_put(a, root, &row);
+    root->next_node = MAX(root->next_node, row.node + 1);
+    return machine_member_put(context, root, &row);
 }
 
-static int dismiss_others(struct apply_context *a, struct root_value *root, uint32_t except) {
+static int dismiss_others(struct apply_context *context, struct root_value *root, uint32_t except) {
     struct row_key at, tag;
     struct slice key = {0}, value;
     row_key_root(ROOT_MEMBER, NULL, 0, &tag);
-    int rc = txn_seek(a->t, TABLE_ROOT, row_key_slice(&tag), &key, &value);
-    while ((rc == 0 || apply_tolerates_corruption(a, rc)) && slice_starts(key, row_key_slice(&tag))) {
-        at = tag;
-        CHECK(key.size <= sizeof(at.bytes));
-        memcpy(at.bytes, key.bytes, key.size);
-        at.size = key.size;
-        rc = dismiss(a, root, &at, rc == 0 ? value : (struct slice){0}, except);
-        rc = rc == 0 ? txn_next(a->t, TABLE_ROOT, row_key_slice(&at), &key, &value) : rc;
+    int rc = txn_seek(context->txn, TABLE_ROOT, row_key_slice(&tag), &key, &value);
+    while ((rc == 0 || apply_tolerates_corruption(context, rc)) && slice_starts(key, row_key_slice(&tag))) {
+        row_key_set(&at, key);
+        if (rc != 0) {
+            value = (struct slice){0};
+        }
+        rc = dismiss(context, root, &at, value, except);
+        if (rc == 0) {
+            rc = txn_next(context->txn, TABLE_ROOT, row_key_slice(&at), &key, &value);
+        }
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* Here, a corrupt row is beyond the members. */
+    return scan_end(rc); /* Here, a corrupt row is beyond the members. */
 }
 
 /* Starts a new table if the old one is lost. A repeat after an interrupted startup finds the new swarm id, and does
  * nothing. */
-static int root_rescue(struct apply_context *a, const struct command *c, struct command_result *r) {
+static int root_rescue(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct root_value root = {.next_node = 1};
-    struct member self = c->u.rescue.self;
-    CHECK(c->kind == COMMAND_ROOT_RESCUE);
-    int rc = machine_root_get(a, &root);
-    bool done = rc == 0 && memcmp(root.settings.swarm, c->u.rescue.settings.swarm, sizeof(root.settings.swarm)) == 0;
-    r->node = self.node;
-    r->epoch = root.epoch;
-    if (done || (rc != 0 && rc != ERR_NOT_FOUND && !apply_tolerates_corruption(a, rc))) {
-        return rc;
+    struct member self = command->u.rescue.self;
+    CHECK(command->kind == COMMAND_ROOT_RESCUE);
+    int rc = machine_root_get(context, &root);
+    bool done =
+        rc == 0 && memcmp(root.settings.swarm, command->u.rescue.settings.swarm, sizeof(root.settings.swarm)) == 0;
+    result->node = self.node;
+    result->epoch = root.epoch;
+    if (done) {
+        return 0;
     }
-    if (member_check(&self) != 0 || self.node >= c->u.rescue.next_node || c->u.rescue.next_node > MEMBERS_MAX + 1) {
-        r->status = ERR_INVALID;
+    TRY(apply_ignore_corruption(context, ignore_not_found(rc)));
+    if (member_check(&self) != 0 || self.node >= command->u.rescue.next_node ||
+        command->u.rescue.next_node > MEMBERS_MAX + 1) {
+        result->status = ERR_INVALID;
         return 0;
     }
     uint32_t protocol = root.settings.protocol;
-    root.settings = c->u.rescue.settings;
-    root.settings.protocol = protocol > root.settings.protocol ? protocol : root.settings.protocol;
-    root.epoch = root.epoch > c->u.rescue.epoch ? root.epoch : c->u.rescue.epoch;
-    root.next_node = root.next_node > c->u.rescue.next_node ? root.next_node : c->u.rescue.next_node;
+    root.settings = command->u.rescue.settings;
+    root.settings.protocol = MAX(protocol, root.settings.protocol);
+    root.epoch = MAX(root.epoch, command->u.rescue.epoch);
+    root.next_node = MAX(root.next_node, command->u.rescue.next_node);
     self.state = MEMBER_UP;
-    rc = dismiss_others(a, &root, self.node);
-    rc = rc == 0 ? machine_tickets_clear(a) : rc;
-    rc = rc == 0 ? machine_clients_clear(a) : rc; /* This replica may have missed a revocation. */
-    rc = rc == 0 ? machine_member_put(a, &root, &self) : rc;
-    r->epoch = root.epoch;
-    return rc;
+    TRY(dismiss_others(context, &root, self.node));
+    TRY(machine_tickets_clear(context));
+    TRY(machine_clients_clear(context)); /* This replica may have missed a revocation. */
+    TRY(machine_member_put(context, &root, &self));
+    result->epoch = root.epoch;
+    return 0;
 }
 
 /* ---- encoding and command row ---- */

@@ -14,20 +14,20 @@ struct others {
 };
 
 static bool count_other(void *ctx, const struct member *row) {
-    struct others *o = ctx;
-    if (row->node != o->except) {
-        o->up += row->state == MEMBER_UP;
-        o->in += row->state == MEMBER_UP || row->state == MEMBER_DRAINING;
-        o->out += row->state == MEMBER_OUT;
+    struct others *others = ctx;
+    if (row->node != others->except) {
+        others->up += row->state == MEMBER_UP;
+        others->in += row->state == MEMBER_UP || row->state == MEMBER_DRAINING;
+        others->out += row->state == MEMBER_OUT;
     }
     return true;
 }
 
 /* A member may leave only if another one stays up. A majority must also remain after marking a member out: if most
  * members seem unreachable, the fault may be on this side of a network partition. */
-static int step_decide(const struct member *now, const struct command *c, const struct others *others) {
-    enum member_state to = c->u.state.to;
-    if (now->changed != c->u.state.seen) {
+static int step_decide(const struct member *now, const struct command *command, const struct others *others) {
+    enum member_state to = command->u.state.to;
+    if (now->changed != command->u.state.seen) {
         return ERR_STALE;
     }
     if (!member_transition_allowed(now->state, to)) {
@@ -42,72 +42,79 @@ static int step_decide(const struct member *now, const struct command *c, const 
     return 0;
 }
 
-static int step(struct apply_context *a, const struct command *c, struct root_value *root, struct command_result *r) {
+static int step(struct apply_context *context, const struct command *command, struct root_value *root,
+                struct command_result *result) {
     struct member row;
-    struct others others = {.except = c->u.state.node};
-    int rc = machine_member_get(a, c->u.state.node, &row);
+    struct others others = {.except = command->u.state.node};
+    int rc = machine_member_get(context, command->u.state.node, &row);
     if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_NOT_FOUND;
+        result->status = ERR_NOT_FOUND;
         return 0;
     }
-    rc = rc == 0 ? machine_members_walk(a, count_other, &others) : rc;
     if (rc != 0) {
         return rc;
     }
-    r->node = row.node;
-    if (row.state == c->u.state.to) {
+    TRY(machine_members_walk(context, count_other, &others));
+    result->node = row.node;
+    if (row.state == command->u.state.to) {
         return 0; /* A retry, or another node made the same change first. */
     }
-    r->status = step_decide(&row, c, &others);
-    if (r->status == 0) {
-        row.state = c->u.state.to;
-        row.away_for_ms = row.away_until_ms = 0; /* Only a member that is up can be in maintenance. */
-        rc = machine_member_put(a, root, &row);
-        r->epoch = root->epoch;
-        if (rc == 0 && row.state == MEMBER_GONE && c->u.state.revokes) {
-            rc = machine_tickets_revoke(a, row.node);
-        }
+    result->status = step_decide(&row, command, &others);
+    if (result->status != 0) {
+        return 0;
     }
-    return rc;
+    row.state = command->u.state.to;
+    row.away_for_ms = row.away_until_ms = 0; /* Only a member that is up can be in maintenance. */
+    TRY(machine_member_put(context, root, &row));
+    result->epoch = root->epoch;
+    if (row.state == MEMBER_GONE && command->u.state.revokes) {
+        TRY(machine_tickets_revoke(context, row.node));
+    }
+    return 0;
+}
+
+static int joiner_get(struct apply_context *context, uint32_t node, struct root_value *ret_root, struct member *ret_row,
+                      uint64_t *ret_joined_ms) {
+    TRY(machine_root_get(context, ret_root));
+    TRY(machine_member_get(context, node, ret_row));
+    return machine_joined_get(context, node, ret_joined_ms);
 }
 
 /* Removes a member that did not come up in time; it can join again with a new ticket. It has never served data, so
  * nothing depends on it. */
-static int join_expire(struct apply_context *a, const struct command *c, struct command_result *r) {
+static int join_expire(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct root_value root;
     struct member row;
     uint64_t joined_ms = 0;
-    CHECK(c->kind == COMMAND_JOIN_EXPIRE);
-    int rc = machine_root_get(a, &root);
-    rc = rc == 0 ? machine_member_get(a, c->u.expire.node, &row) : rc;
-    rc = rc == 0 ? machine_joined_get(a, c->u.expire.node, &joined_ms) : rc;
+    CHECK(command->kind == COMMAND_JOIN_EXPIRE);
+    const int rc = joiner_get(context, command->u.expire.node, &root, &row, &joined_ms);
     if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_NOT_FOUND; /* The member is unknown, or no longer joining. */
+        result->status = ERR_NOT_FOUND; /* The member is unknown, or no longer joining. */
         return 0;
     }
     if (rc != 0) {
         return rc;
     }
-    r->epoch = root.epoch;
-    r->node = row.node;
-    if (row.state != MEMBER_JOINING || a->stamp_ms - joined_ms < c->u.expire.lasts_ms) {
-        r->status = ERR_PRECONDITION;
+    result->epoch = root.epoch;
+    result->node = row.node;
+    if (row.state != MEMBER_JOINING || context->stamp_ms - joined_ms < command->u.expire.lasts_ms) {
+        result->status = ERR_PRECONDITION;
         return 0;
     }
     row.state = MEMBER_GONE;
-    rc = machine_member_put(a, &root, &row);
-    r->epoch = root.epoch;
-    return rc;
+    TRY(machine_member_put(context, &root, &row));
+    result->epoch = root.epoch;
+    return 0;
 }
 
-static int member_state(struct apply_context *a, const struct command *c, struct command_result *r) {
+static int member_state(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct root_value root;
-    CHECK(c->kind == COMMAND_MEMBER_STATE);
-    int rc = machine_root_begin(a, &root, r);
-    if (rc != 0 || r->status != 0) {
-        return rc;
+    CHECK(command->kind == COMMAND_MEMBER_STATE);
+    TRY(machine_root_begin(context, &root, result));
+    if (result->status != 0) {
+        return 0;
     }
-    return step(a, c, &root, r);
+    return step(context, command, &root, result);
 }
 
 /* ---- encodings and command rows ---- */

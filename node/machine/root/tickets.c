@@ -14,181 +14,186 @@ static void ticket_row_key(const uint8_t id[TICKET_ID_SIZE], struct row_key *out
     row_key_root(ROOT_TICKET, id, TICKET_ID_SIZE, out);
 }
 
-int machine_ticket_get(struct apply_context *a, const uint8_t id[TICKET_ID_SIZE], struct ticket_value *out) {
+int machine_ticket_get(struct apply_context *context, const uint8_t id[TICKET_ID_SIZE], struct ticket_value *out) {
     struct row_key key;
     struct slice value;
-    CHECK(a->arc->root);
+    CHECK(context->arc->root);
     ticket_row_key(id, &key);
-    int rc = apply_get_row(a, TABLE_ROOT, &key, &value);
-    if (rc == 0 && ticket_value_decode(value, out) != 0) {
-        rc = ERR_CORRUPT;
+    TRY(apply_get_row(context, TABLE_ROOT, &key, &value));
+    if (ticket_value_decode(value, out) != 0) {
+        return ERR_CORRUPT;
     }
-    return rc;
+    return 0;
 }
 
-int machine_ticket_put(struct apply_context *a, const uint8_t id[TICKET_ID_SIZE], const struct ticket_value *v) {
+int machine_ticket_put(struct apply_context *context, const uint8_t id[TICKET_ID_SIZE],
+                       const struct ticket_value *ticket) {
     struct row_key key;
-    CHECK(a->arc->root);
+    CHECK(context->arc->root);
     ticket_row_key(id, &key);
-    ticket_value_encode(v, &a->row);
-    return apply_put_row(a, TABLE_ROOT, &key);
+    ticket_value_encode(ticket, &context->row);
+    return apply_put_row(context, TABLE_ROOT, &key);
 }
 
-typedef bool unwanted(const struct apply_context *a, const struct ticket_value *v, const void *by);
+typedef bool unwanted(const struct apply_context *context, const struct ticket_value *ticket, const void *by);
 
-static bool is_expired(const struct apply_context *a, const struct ticket_value *v, const void *by) {
+static bool is_expired(const struct apply_context *context, const struct ticket_value *ticket, const void *by) {
     (void)by;
-    return v->expires_ms <= a->stamp_ms;
+    return ticket->expires_ms <= context->stamp_ms;
 }
 
-static bool is_made_by(const struct apply_context *a, const struct ticket_value *v, const void *by) {
-    (void)a;
-    return v->by == *(const uint32_t *)by;
+static bool is_made_by(const struct apply_context *context, const struct ticket_value *ticket, const void *by) {
+    (void)context;
+    return ticket->by == *(const uint32_t *)by;
 }
 
-static bool is_made_by_client(const struct apply_context *a, const struct ticket_value *v, const void *by) {
-    (void)a;
-    return memcmp(v->creator, by, sizeof(v->creator)) == 0;
+static bool is_made_by_client(const struct apply_context *context, const struct ticket_value *ticket, const void *by) {
+    (void)context;
+    return memcmp(ticket->creator, by, sizeof(ticket->creator)) == 0;
 }
 
 /* Deletes the tickets that match `drop`, and counts the others; there are at most TICKETS_MAX. A corrupt ticket without
  * another copy is deleted too. It admits nobody, and would otherwise block the creation of new tickets. */
-static int tickets_drop(struct apply_context *a, unwanted *drop, const void *by, size_t *ret_count) {
+static int tickets_drop(struct apply_context *context, unwanted *drop, const void *by, size_t *ret_count) {
     struct row_key at, tag;
     struct slice key = {0}, value;
     row_key_root(ROOT_TICKET, NULL, 0, &tag);
-    at = tag;
     *ret_count = 0;
-    int rc = txn_seek(a->t, TABLE_ROOT, row_key_slice(&tag), &key, &value);
-    while ((rc == 0 || rc == ERR_DAMAGED) && slice_starts(key, row_key_slice(&tag))) {
+    int rc = txn_seek(context->txn, TABLE_ROOT, row_key_slice(&tag), &key, &value);
+    while (seek_has_row(rc) && slice_starts(key, row_key_slice(&tag))) {
         struct ticket_value ticket;
-        bool corrupt = apply_tolerates_corruption(a, rc);
-        if (rc != 0 && !corrupt) {
-            return rc;
-        }
+        TRY(apply_ignore_corruption(context, rc));
+        const bool corrupt = rc != 0;
         if (key.size != 1 + TICKET_ID_SIZE || (!corrupt && ticket_value_decode(value, &ticket) != 0)) {
             return ERR_CORRUPT;
         }
-        memcpy(at.bytes, key.bytes, key.size);
-        at.size = key.size;
-        bool drops = corrupt || drop(a, &ticket, by);
-        *ret_count += !drops;
-        rc = drops ? apply_del_row(a, TABLE_ROOT, &at) : 0;
-        if (rc != 0) {
-            return rc;
+        row_key_set(&at, key);
+        if (corrupt || drop(context, &ticket, by)) {
+            TRY(apply_del_row(context, TABLE_ROOT, &at));
+        } else {
+            ++*ret_count;
         }
-        rc = txn_next(a->t, TABLE_ROOT, row_key_slice(&at), &key, &value);
+        rc = txn_next(context->txn, TABLE_ROOT, row_key_slice(&at), &key, &value);
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* Here, a corrupt row is beyond the tickets. */
+    return scan_end(rc); /* Here, a corrupt row is beyond the tickets. */
 }
 
-int machine_tickets_revoke(struct apply_context *a, uint32_t by) {
+int machine_tickets_revoke(struct apply_context *context, uint32_t by) {
     size_t left;
-    return tickets_drop(a, is_made_by, &by, &left);
+    return tickets_drop(context, is_made_by, &by, &left);
 }
 
-int machine_tickets_revoke_of_client(struct apply_context *a, const uint8_t creator[ACCESS_KEY_SIZE]) {
+int machine_tickets_revoke_of_client(struct apply_context *context, const uint8_t creator[ACCESS_KEY_SIZE]) {
     size_t left;
-    return tickets_drop(a, is_made_by_client, creator, &left);
+    return tickets_drop(context, is_made_by_client, creator, &left);
 }
 
-static bool is_any(const struct apply_context *a, const struct ticket_value *v, const void *by) {
-    (void)a;
-    (void)v;
+static bool is_any(const struct apply_context *context, const struct ticket_value *ticket, const void *by) {
+    (void)context;
+    (void)ticket;
     (void)by;
     return true;
 }
 
-int machine_tickets_clear(struct apply_context *a) {
+int machine_tickets_clear(struct apply_context *context) {
     size_t left;
-    return tickets_drop(a, is_any, NULL, &left);
+    return tickets_drop(context, is_any, NULL, &left);
 }
 
-static int grant_decide(struct apply_context *a, const struct access_grant *grant, int *ret_status) {
+static int grant_decide(struct apply_context *context, const struct access_grant *grant, int *ret_status) {
     bool named = grant->name[0] != '\0', taken = false;
     if (!access_rights_valid(&grant->rights) || (named && !access_name_valid(grant->name))) {
         *ret_status = ERR_INVALID;
         return 0;
     }
-    int rc = named ? machine_client_name_taken(a, grant->name, &taken) : 0;
+    if (named) {
+        TRY(machine_client_name_taken(context, grant->name, &taken));
+    }
     *ret_status = taken ? ERR_IN_USE : 0;
-    return rc;
+    return 0;
 }
 
-static int ticket_decide(struct apply_context *a, const struct command *c, int *ret_status) {
+static int ticket_decide(struct apply_context *context, const struct command *command, int *ret_status) {
     struct ticket_value known;
     size_t count = 0;
-    int rc = machine_ticket_get(a, c->u.ticket.id, &known);
+    int rc = machine_ticket_get(context, command->u.ticket.id, &known);
     if (rc == 0) {
         *ret_status = ERR_EXISTS;
+        return 0;
     }
     if (rc != ERR_NOT_FOUND) {
         return rc;
     }
-    if (c->u.ticket.uses == 0 || c->u.ticket.lasts_ms == 0 || c->u.ticket.lasts_ms > TICKET_LASTS_MAX_MS) {
+    if (command->u.ticket.uses == 0 || command->u.ticket.lasts_ms == 0 ||
+        command->u.ticket.lasts_ms > TICKET_LASTS_MAX_MS) {
         *ret_status = ERR_INVALID;
         return 0;
     }
-    rc = c->u.ticket.for_client ? grant_decide(a, &c->u.ticket.grant, ret_status) : 0;
-    if (rc != 0 || *ret_status != 0) {
-        return rc;
+    if (command->u.ticket.for_client) {
+        TRY(grant_decide(context, &command->u.ticket.grant, ret_status));
     }
-    rc = tickets_drop(a, is_expired, NULL, &count);
-    *ret_status = count < TICKETS_MAX ? 0 : ERR_REFUSED;
-    return rc;
-}
-
-static int ticket_add(struct apply_context *a, const struct command *c, struct command_result *r) {
-    struct root_value root;
-    CHECK(c->kind == COMMAND_TICKET_ADD);
-    int rc = machine_root_begin(a, &root, r);
-    if (rc != 0 || r->status != 0) {
-        return rc;
-    }
-    rc = ticket_decide(a, c, &r->status);
-    if (rc != 0 || r->status != 0) {
-        return rc;
-    }
-    struct ticket_value v = {.by = c->u.ticket.by,
-                             .made_ms = a->wall_ms,
-                             .lasts_ms = c->u.ticket.lasts_ms,
-                             .expires_ms = a->stamp_ms + c->u.ticket.lasts_ms,
-                             .uses = c->u.ticket.uses,
-                             .for_client = c->u.ticket.for_client,
-                             .grant = c->u.ticket.grant};
-    memcpy(v.creator, c->u.ticket.creator, sizeof(v.creator));
-    memcpy(v.key, c->u.ticket.key, sizeof(v.key));
-    return machine_ticket_put(a, c->u.ticket.id, &v);
-}
-
-static int ticket_del(struct apply_context *a, const struct command *c, struct command_result *r) {
-    struct ticket_value known;
-    struct row_key key;
-    CHECK(c->kind == COMMAND_TICKET_DEL);
-    int rc = machine_ticket_get(a, c->u.ticket.id, &known);
-    if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_NOT_FOUND;
+    if (*ret_status != 0) {
         return 0;
     }
-    ticket_row_key(c->u.ticket.id, &key);
-    return rc == 0 || apply_tolerates_corruption(a, rc) ? apply_del_row(a, TABLE_ROOT, &key) : rc;
+    TRY(tickets_drop(context, is_expired, NULL, &count));
+    if (count >= TICKETS_MAX) {
+        *ret_status = ERR_REFUSED;
+    }
+    return 0;
+}
+
+static int ticket_add(struct apply_context *context, const struct command *command, struct command_result *result) {
+    struct root_value root;
+    CHECK(command->kind == COMMAND_TICKET_ADD);
+    TRY(machine_root_begin(context, &root, result));
+    if (result->status != 0) {
+        return 0;
+    }
+    TRY(ticket_decide(context, command, &result->status));
+    if (result->status != 0) {
+        return 0;
+    }
+    struct ticket_value ticket = {.by = command->u.ticket.by,
+                                  .made_ms = context->wall_ms,
+                                  .lasts_ms = command->u.ticket.lasts_ms,
+                                  .expires_ms = context->stamp_ms + command->u.ticket.lasts_ms,
+                                  .uses = command->u.ticket.uses,
+                                  .for_client = command->u.ticket.for_client,
+                                  .grant = command->u.ticket.grant};
+    memcpy(ticket.creator, command->u.ticket.creator, sizeof(ticket.creator));
+    memcpy(ticket.key, command->u.ticket.key, sizeof(ticket.key));
+    return machine_ticket_put(context, command->u.ticket.id, &ticket);
+}
+
+static int ticket_del(struct apply_context *context, const struct command *command, struct command_result *result) {
+    struct ticket_value known;
+    struct row_key key;
+    CHECK(command->kind == COMMAND_TICKET_DEL);
+    int rc = machine_ticket_get(context, command->u.ticket.id, &known);
+    if (rc == ERR_NOT_FOUND) {
+        result->status = ERR_NOT_FOUND;
+        return 0;
+    }
+    TRY(apply_ignore_corruption(context, rc));
+    ticket_row_key(command->u.ticket.id, &key);
+    return apply_del_row(context, TABLE_ROOT, &key);
 }
 
 /* ---- encodings and command rows ---- */
 
-static bool has_grant(const struct command *c) {
-    return c->u.ticket.for_client;
+static bool has_grant(const struct command *command) {
+    return command->u.ticket.for_client;
 }
 
 static void put_grant(const void *value, struct buf *out) {
-    const struct command *c = value;
-    schema_encode(&access_grant_schema, &c->u.ticket.grant, out);
+    const struct command *command = value;
+    schema_encode(&access_grant_schema, &command->u.ticket.grant, out);
 }
 
-static void get_grant(struct cbor_reader *r, void *value) {
+static void get_grant(struct cbor_reader *reader, void *value) {
     struct command *out = value;
     out->u.ticket.for_client = true;
-    schema_get_array(&access_grant_schema, r, &out->u.ticket.grant);
+    schema_get_array(&access_grant_schema, reader, &out->u.ticket.grant);
 }
 
 static const struct field_codec grant_codec = {"grant", 1, put_grant, get_grant};

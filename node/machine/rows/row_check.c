@@ -23,11 +23,17 @@
 
 /* Reads the bucket that follows the position in a row key. */
 static int bucket_of(struct slice key, struct name *out) {
-    size_t size = key.size > POSITION_SIZE ? key.bytes[POSITION_SIZE] : 0;
+    if (key.size <= POSITION_SIZE) {
+        return ERR_PROTOCOL;
+    }
+    const size_t size = key.bytes[POSITION_SIZE];
     if (size > NAME_BUCKET_MAX || key.size < POSITION_SIZE + 1 + size) {
         return ERR_PROTOCOL;
     }
-    return name_set_bucket(out, (const char *)key.bytes + POSITION_SIZE + 1, size) != 0 ? ERR_PROTOCOL : 0;
+    if (name_set_bucket(out, (const char *)key.bytes + POSITION_SIZE + 1, size) != 0) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 /* Checks a row of NAMES or PAST. */
@@ -35,12 +41,17 @@ static int check_name(enum txn_table table, struct slice key, struct slice value
     struct name_row row;
     struct name name = {0};
     struct row_key expected;
-    int rc = name_row_decode(value.bytes, value.size, space, &row);
-    if (rc == 0 && table == TABLE_NAMES && row_key_region(key) != REGION_FILES) {
-        return row.attributes.system.flags == 0 ? upload_name_of(key, value, &name) : ERR_PROTOCOL;
+    if (name_row_decode(value.bytes, value.size, space, &row) != 0) {
+        return ERR_PROTOCOL;
     }
-    rc = rc ? rc : bucket_of(key, &name);
-    if (rc != 0 || name_set_key(&name, row.key, row.key_size) != 0) {
+    if (table == TABLE_NAMES && row_key_region(key) != REGION_FILES) {
+        if (row.attributes.system.flags != 0) {
+            return ERR_PROTOCOL;
+        }
+        return upload_name_of(key, value, &name);
+    }
+    TRY(bucket_of(key, &name));
+    if (name_set_key(&name, row.key, row.key_size) != 0) {
         return ERR_PROTOCOL;
     }
     bool retained = table == TABLE_OLD_VERSIONS && old_version_key_is_retained(key);
@@ -56,18 +67,24 @@ static int check_name(enum txn_table table, struct slice key, struct slice value
     } else {
         row_key_name(&name, &expected);
     }
-    return slice_equal(key, row_key_slice(&expected)) ? 0 : ERR_PROTOCOL;
+    if (!slice_equal(key, row_key_slice(&expected))) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 static int check_bucket(struct slice key, struct slice value) {
-    struct bucket_value v;
+    struct bucket_value bucket;
     struct name name = {0};
     struct row_key expected;
-    if (bucket_value_decode(value, &v) != 0 || bucket_of(key, &name) != 0) {
+    if (bucket_value_decode(value, &bucket) != 0 || bucket_of(key, &name) != 0) {
         return ERR_PROTOCOL;
     }
-    row_key_bucket(name.bucket, name.bucket_size, v.partition, &expected);
-    return slice_equal(key, row_key_slice(&expected)) ? 0 : ERR_PROTOCOL;
+    row_key_bucket(name.bucket, name.bucket_size, bucket.partition, &expected);
+    if (!slice_equal(key, row_key_slice(&expected))) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 static int check_outbox(struct slice key, struct slice value, struct chunk_ref *space) {
@@ -76,11 +93,11 @@ static int check_outbox(struct slice key, struct slice value, struct chunk_ref *
     if (key.size != POSITION_SIZE + VERSION_SIZE) {
         return ERR_PROTOCOL;
     }
-    int rc = outbox_value_decode(value, space, &name, &count);
-    if (rc == 0 && name_position(&name) != get_u64(key.bytes)) {
-        rc = ERR_PROTOCOL;
+    TRY(outbox_value_decode(value, space, &name, &count));
+    if (name_position(&name) != get_u64(key.bytes)) {
+        return ERR_PROTOCOL;
     }
-    return rc;
+    return 0;
 }
 
 static int check_version(struct slice key, struct slice value) {
@@ -90,7 +107,10 @@ static int check_version(struct slice key, struct slice value) {
         return schema_decode(&retained_value_schema, value.bytes, value.size, &retained);
     }
     bool is_pin = key.size == POSITION_SIZE + VERSION_SIZE + PIN_READER_SIZE;
-    return is_pin || key.size == POSITION_SIZE + VERSION_SIZE ? version_value_decode(value, &version) : ERR_PROTOCOL;
+    if (!is_pin && key.size != POSITION_SIZE + VERSION_SIZE) {
+        return ERR_PROTOCOL;
+    }
+    return version_value_decode(value, &version);
 }
 
 /* Checks a client's row or one of its results. The key's length after `head` distinguishes them. */
@@ -111,11 +131,11 @@ static int check_member(struct slice key, struct slice value) {
     if (key.size != 1 + NODE_SIZE) {
         return ERR_PROTOCOL;
     }
-    int rc = member_row_decode(value.bytes, value.size, &row);
-    if (rc == 0 && (row.node == 0 || row.node != get_u32(key.bytes + 1))) {
-        rc = ERR_PROTOCOL;
+    TRY(member_row_decode(value.bytes, value.size, &row));
+    if (row.node == 0 || row.node != get_u32(key.bytes + 1)) {
+        return ERR_PROTOCOL;
     }
-    return rc;
+    return 0;
 }
 
 static int check_root(struct slice key, struct slice value) {
@@ -130,15 +150,27 @@ static int check_root(struct slice key, struct slice value) {
     case ROOT_MEMBER:
         return check_member(key, value);
     case ROOT_SETTINGS:
-        return key.size == 1 ? root_value_decode(value, &root) : ERR_PROTOCOL;
+        if (key.size != 1) {
+            return ERR_PROTOCOL;
+        }
+        return root_value_decode(value, &root);
     case ROOT_JOINED:
-        return key.size == 1 + NODE_SIZE ? stamp_value_decode(value, &stamp_ms) : ERR_PROTOCOL;
+        if (key.size != 1 + NODE_SIZE) {
+            return ERR_PROTOCOL;
+        }
+        return stamp_value_decode(value, &stamp_ms);
     case ROOT_ACCESS:
         return access_row_decode(key, value, &record);
     case ROOT_REVOCATION:
-        return key.size == 1 ? stamp_value_decode(value, &stamp_ms) : ERR_PROTOCOL;
+        if (key.size != 1) {
+            return ERR_PROTOCOL;
+        }
+        return stamp_value_decode(value, &stamp_ms);
     case ROOT_TICKET:
-        return key.size == 1 + TICKET_ID_SIZE ? ticket_value_decode(value, &ticket) : ERR_PROTOCOL;
+        if (key.size != 1 + TICKET_ID_SIZE) {
+            return ERR_PROTOCOL;
+        }
+        return ticket_value_decode(value, &ticket);
     default:
         return ERR_PROTOCOL;
     }
@@ -157,10 +189,15 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
     case TABLE_OLD_VERSIONS:
         return check_name(table, key, value, space);
     case TABLE_BUCKETS:
-        return feed_is_key(key) ? feed_row_check(arc, key, value) : check_bucket(key, value);
+        if (feed_is_key(key)) {
+            return feed_row_check(arc, key, value);
+        }
+        return check_bucket(key, value);
     case TABLE_SPACES:
-        return key.size == POSITION_SIZE && get_u64(key.bytes) == arc->first ? space_era_decode(value, &era)
-                                                                             : space_row_check(key, value);
+        if (key.size == POSITION_SIZE && get_u64(key.bytes) == arc->first) {
+            return space_era_decode(value, &era);
+        }
+        return space_row_check(key, value);
     case TABLE_FENCES:
         return fence_row_check(value);
     case TABLE_FS_IN_HARD:
@@ -170,17 +207,25 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
     case TABLE_LEASES:
         return lease_row_check(key, value);
     case TABLE_REFS:
-        return key.size == DIGEST_SIZE + VERSION_SIZE ? ref_value_decode(value, &ref) : ERR_PROTOCOL;
+        if (key.size != DIGEST_SIZE + VERSION_SIZE) {
+            return ERR_PROTOCOL;
+        }
+        return ref_value_decode(value, &ref);
     case TABLE_OUTBOX:
         return check_outbox(key, value, space);
     case TABLE_ABORTED:
-        return mark_is_key(key) ? mark_row_check(arc, key, value) : check_version(key, value);
+        if (mark_is_key(key)) {
+            return mark_row_check(arc, key, value);
+        }
+        return check_version(key, value);
     case TABLE_CLIENTS:
         if (get_u64(key.bytes) != arc->first) {
             return ERR_PROTOCOL;
         }
-        return key.size == POSITION_SIZE ? machine_jumps_decode(value, &jumps)
-                                         : check_client(key, POSITION_SIZE, value);
+        if (key.size == POSITION_SIZE) {
+            return machine_jumps_decode(value, &jumps);
+        }
+        return check_client(key, POSITION_SIZE, value);
     default:
         return ERR_PROTOCOL;
     }
@@ -193,7 +238,10 @@ int machine_row_check(const struct machine_arc *arc, enum txn_table table, struc
         return ERR_PROTOCOL;
     }
     if (arc->root) {
-        return table == TABLE_ROOT ? check_root(key, value) : ERR_PROTOCOL;
+        if (table != TABLE_ROOT) {
+            return ERR_PROTOCOL;
+        }
+        return check_root(key, value);
     }
     return check_arc_row(arc, table, key, value, space);
 }

@@ -5,6 +5,7 @@
 #include "dht/ring.h"
 #include "node/machine/rows/rows_internal.h"
 #include "node/machine/tables.h"
+#include "crypto/minmax.h"
 
 #define POSITION_SIZE 8
 
@@ -27,15 +28,20 @@ bool slice_ends(struct slice s, struct slice end) {
 }
 
 int slice_compare(struct slice a, struct slice b) {
-    size_t common = a.size < b.size ? a.size : b.size;
-    int order = common > 0 ? memcmp(a.bytes, b.bytes, common) : 0;
-    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
+    size_t common = MIN(a.size, b.size);
+    if (common > 0) {
+        const int order = memcmp(a.bytes, b.bytes, common);
+        if (order != 0) {
+            return order;
+        }
+    }
+    return (a.size > b.size) - (a.size < b.size);
 }
 
-void row_key_set(struct row_key *k, struct slice bytes) {
-    CHECK(bytes.size <= sizeof(k->bytes));
-    memcpy(k->bytes, bytes.bytes, bytes.size);
-    k->size = bytes.size;
+void row_key_set(struct row_key *key, struct slice bytes) {
+    CHECK(bytes.size <= sizeof(key->bytes));
+    memcpy(key->bytes, bytes.bytes, bytes.size);
+    key->size = bytes.size;
 }
 
 bool machine_arc_holds(const struct machine_arc *arc, uint64_t position) {
@@ -43,20 +49,20 @@ bool machine_arc_holds(const struct machine_arc *arc, uint64_t position) {
     return !arc->root && position >= arc->first && position <= arc->last;
 }
 
-static void add_bytes(struct row_key *k, const void *bytes, size_t size) {
-    CHECK(size <= sizeof(k->bytes) - k->size);
-    memcpy(k->bytes + k->size, bytes, size);
-    k->size += size;
+static void add_bytes(struct row_key *key, const void *bytes, size_t size) {
+    CHECK(size <= sizeof(key->bytes) - key->size);
+    memcpy(key->bytes + key->size, bytes, size);
+    key->size += size;
 }
 
-static void add_u8(struct row_key *k, uint8_t v) {
-    add_bytes(k, &v, sizeof(v));
+static void add_u8(struct row_key *key, uint8_t v) {
+    add_bytes(key, &v, sizeof(v));
 }
 
-static void add_u64(struct row_key *k, uint64_t v) {
+static void add_u64(struct row_key *key, uint64_t v) {
     uint8_t bytes[8];
     put_u64(bytes, v);
-    add_bytes(k, bytes, sizeof(bytes));
+    add_bytes(key, bytes, sizeof(bytes));
 }
 
 static void key_bucket(uint64_t position, const char *bucket, size_t bucket_size, struct row_key *out) {
@@ -77,29 +83,32 @@ void row_key_name_in(struct slice key, struct row_key *out) {
         add_bytes(out, key.bytes, key.size);
         return;
     }
-    struct digest d;
-    digest_of(key.bytes, key.size, &d);
+    struct digest digest;
+    digest_of(key.bytes, key.size, &digest);
     add_bytes(out, key.bytes, NAME_INDEX_KEY);
-    add_bytes(out, d.bytes, sizeof(d.bytes));
+    add_bytes(out, digest.bytes, sizeof(digest.bytes));
 }
 
-void row_key_name(const struct name *n, struct row_key *out) {
-    const struct slice key = {(const uint8_t *)n->key, n->key_size};
-    key_bucket(name_position(n), n->bucket, n->bucket_size, out);
-    if (!name_is_upload(n)) {
+void row_key_name(const struct name *name, struct row_key *out) {
+    const struct slice key = {(const uint8_t *)name->key, name->key_size};
+    key_bucket(name_position(name), name->bucket, name->bucket_size, out);
+    if (!name_is_upload(name)) {
         row_key_name_in(key, out);
-    } else if (n->part == 0) {
+    } else if (name->part == 0) {
         out->bytes[POSITION_SIZE] |= REGION_UPLOADS;
-        row_key_upload_in(key, n->upload, out);
+        row_key_upload_in(key, name->upload, out);
     } else {
-        row_key_part(n, n->part, out);
+        row_key_part(name, name->part, out);
     }
 }
 
 _Static_assert(NAME_BUCKET_MAX < REGION_UPLOADS, "a region leaves the length of the bucket intact");
 
 uint8_t row_key_region(struct slice key) {
-    return key.size > POSITION_SIZE ? key.bytes[POSITION_SIZE] & (REGION_UPLOADS | REGION_PARTS) : REGION_FILES;
+    if (key.size <= POSITION_SIZE) {
+        return REGION_FILES;
+    }
+    return key.bytes[POSITION_SIZE] & (REGION_UPLOADS | REGION_PARTS);
 }
 
 void row_key_uploads(const char *bucket, size_t bucket_size, unsigned partition, struct row_key *out) {
@@ -114,13 +123,13 @@ void row_key_upload_in(struct slice key, const uint8_t id[UPLOAD_ID_SIZE], struc
 
 /* With the digest, an id gives no access to the upload of another key. */
 void row_key_part(const struct name *upload, uint32_t part, struct row_key *out) {
-    struct digest d;
+    struct digest digest;
     uint8_t number[PART_NUMBER_SIZE];
-    digest_of(upload->key, upload->key_size, &d);
+    digest_of(upload->key, upload->key_size, &digest);
     put_u32(number, part);
     key_bucket(name_position(upload), upload->bucket, upload->bucket_size, out);
     out->bytes[POSITION_SIZE] |= REGION_PARTS;
-    add_bytes(out, d.bytes, sizeof(d.bytes));
+    add_bytes(out, digest.bytes, sizeof(digest.bytes));
     add_bytes(out, upload->upload, sizeof(upload->upload));
     add_bytes(out, number, sizeof(number));
 }
@@ -128,31 +137,30 @@ void row_key_part(const struct name *upload, uint32_t part, struct row_key *out)
 /* No name contains a zero byte, so the terminator keeps one name's prefix from matching another name's rows. */
 void row_key_old_version_in(struct slice key, struct row_key *out) {
     CHECK(key.size > 0 && key.size <= NAME_KEY_MAX);
-    bool whole = key.size < NAME_OLD_VERSION_KEY;
-    add_bytes(out, key.bytes, whole ? key.size : NAME_OLD_VERSION_KEY);
-    if (!whole) {
-        struct digest d;
-        digest_of(key.bytes, key.size, &d);
-        add_bytes(out, d.bytes, sizeof(d.bytes));
+    add_bytes(out, key.bytes, MIN(key.size, NAME_OLD_VERSION_KEY));
+    if (key.size >= NAME_OLD_VERSION_KEY) {
+        struct digest digest;
+        digest_of(key.bytes, key.size, &digest);
+        add_bytes(out, digest.bytes, sizeof(digest.bytes));
     }
     add_u8(out, 0);
 }
 
-void row_key_old_version_name(const struct name *n, struct row_key *out) {
-    key_bucket(name_position(n), n->bucket, n->bucket_size, out);
-    row_key_old_version_in((struct slice){(const uint8_t *)n->key, n->key_size}, out);
+void row_key_old_version_name(const struct name *name, struct row_key *out) {
+    key_bucket(name_position(name), name->bucket, name->bucket_size, out);
+    row_key_old_version_in((struct slice){(const uint8_t *)name->key, name->key_size}, out);
 }
 
 /* The rows of a key that continues with this byte sort after it. */
-void row_key_behind_old_versions(const struct name *n, struct row_key *out) {
-    row_key_old_version_name(n, out);
+void row_key_behind_old_versions(const struct name *name, struct row_key *out) {
+    row_key_old_version_name(name, out);
     out->bytes[out->size - 1] = 1;
 }
 
-void row_key_old_version(const struct name *n, uint64_t ended, const struct version *v, struct row_key *out) {
-    row_key_old_version_name(n, out);
+void row_key_old_version(const struct name *name, uint64_t ended, const struct version *version, struct row_key *out) {
+    row_key_old_version_name(name, out);
     add_u64(out, UINT64_MAX - ended);
-    add_bytes(out, v->bytes, sizeof(v->bytes));
+    add_bytes(out, version->bytes, sizeof(version->bytes));
 }
 
 uint64_t old_version_key_ended(struct slice key) {
@@ -165,34 +173,36 @@ bool old_version_key_is_retained(struct slice key) {
            (get_u64(key.bytes + key.size - OLD_VERSIONS_TAIL) & OLD_VERSIONS_RETAINED) == 0;
 }
 
-void row_key_undo(const struct name *n, struct row_key *out) {
-    row_key_old_version_name(n, out);
+void row_key_undo(const struct name *name, struct row_key *out) {
+    row_key_old_version_name(name, out);
     add_u64(out, OLD_VERSIONS_RETAINED);
 }
 
-void row_key_retained(const struct name *n, const struct version *v, struct row_key *out) {
-    const struct digest_part parts[] = {
-        {v->bytes, sizeof(v->bytes)}, {n->bucket, n->bucket_size}, {"/", 1}, {n->key, n->key_size}};
-    struct digest d;
-    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &d);
-    row_key_version(name_position(n), &VERSION_NULL, out);
-    add_bytes(out, d.bytes, sizeof(d.bytes));
+void row_key_retained(const struct name *name, const struct version *version, struct row_key *out) {
+    const struct digest_part parts[] = {{version->bytes, sizeof(version->bytes)},
+                                        {name->bucket, name->bucket_size},
+                                        {"/", 1},
+                                        {name->key, name->key_size}};
+    struct digest digest;
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
+    row_key_version(name_position(name), &VERSION_NULL, out);
+    add_bytes(out, digest.bytes, sizeof(digest.bytes));
 }
 
-void row_key_digest(const struct digest *d, struct row_key *out) {
+void row_key_digest(const struct digest *digest, struct row_key *out) {
     out->size = 0;
-    add_bytes(out, d->bytes, sizeof(d->bytes));
+    add_bytes(out, digest->bytes, sizeof(digest->bytes));
 }
 
-void row_key_ref(const struct digest *d, const struct version *v, struct row_key *out) {
-    row_key_digest(d, out);
-    add_bytes(out, v->bytes, sizeof(v->bytes));
+void row_key_ref(const struct digest *digest, const struct version *version, struct row_key *out) {
+    row_key_digest(digest, out);
+    add_bytes(out, version->bytes, sizeof(version->bytes));
 }
 
-void row_key_version(uint64_t position, const struct version *v, struct row_key *out) {
+void row_key_version(uint64_t position, const struct version *version, struct row_key *out) {
     out->size = 0;
     add_u64(out, position);
-    add_bytes(out, v->bytes, sizeof(v->bytes));
+    add_bytes(out, version->bytes, sizeof(version->bytes));
 }
 
 enum txn_table row_client_table(const struct machine_arc *arc) {
@@ -231,8 +241,12 @@ const enum txn_table *machine_tables(const struct machine_arc *arc, size_t *ret_
     static const enum txn_table of_arc[] = {ARC_TABLES(ARC_TABLE)};
 #undef ARC_TABLE
     static const enum txn_table of_root[] = {TABLE_ROOT};
-    *ret_count = arc->root ? sizeof(of_root) / sizeof(of_root[0]) : sizeof(of_arc) / sizeof(of_arc[0]);
-    return arc->root ? of_root : of_arc;
+    if (arc->root) {
+        *ret_count = sizeof(of_root) / sizeof(of_root[0]);
+        return of_root;
+    }
+    *ret_count = sizeof(of_arc) / sizeof(of_arc[0]);
+    return of_arc;
 }
 
 void machine_range(const struct machine_arc *arc, struct row_key *ret_first, struct row_key *ret_last) {

@@ -16,64 +16,63 @@
 #define TICKET_FIELDS 6
 
 static struct cbor_reader reader_of(struct slice value) {
-    struct cbor_reader r;
-    cbor_reader_init(&r, value.bytes, value.size);
-    return r;
+    struct cbor_reader reader;
+    cbor_reader_init(&reader, value.bytes, value.size);
+    return reader;
 }
 
 /* Leaves `out` unchanged on failure. */
-static int decode(const struct schema *s, struct slice value, void *out) {
+static int decode(const struct schema *schema, struct slice value, void *out) {
     union {
         struct ref_value ref;
         struct client_value client;
         struct root_value root;
     } v;
-    CHECK(s->size <= sizeof(v));
-    memset(&v, 0, s->size);
-    int rc = schema_decode(s, value.bytes, value.size, &v);
-    if (rc == 0) {
-        memcpy(out, &v, s->size);
-    }
-    return rc;
+    CHECK(schema->size <= sizeof(v));
+    memset(&v, 0, schema->size);
+    TRY(schema_decode(schema, value.bytes, value.size, &v));
+    memcpy(out, &v, schema->size);
+    return 0;
 }
 
 /* ---- NAMES ---- */
 
 static void put_head(const struct name_head *head, struct buf *out) {
-    unsigned optional = !system_is_blank(&head->attributes.system) ? 2 : attributes_are_known(&head->attributes);
+    const bool has_system = !system_is_blank(&head->attributes.system);
+    const bool has_attributes = has_system || attributes_are_known(&head->attributes);
     CHECK(head->key_size > 0 && head->key_size <= NAME_KEY_MAX);
-    cbor_put_array(out, NAME_ROW_FIELDS + optional);
+    cbor_put_array(out, (uint64_t)NAME_ROW_FIELDS + has_attributes + has_system);
     cbor_put_text(out, head->key, head->key_size);
     fields_put_version(out, &head->version);
     cbor_put_uint(out, head->size);
     cbor_put_uint(out, head->modified_ms);
     fields_put_digest(out, &head->digest);
-    if (optional > 0) {
+    if (has_attributes) {
         fields_put_attributes(out, &head->attributes);
     }
-    if (optional > 1) {
+    if (has_system) {
         schema_encode(&system_schema, &head->attributes.system, out);
     }
 }
 
 /* Reads up to the content. */
-static void get_head(struct cbor_reader *r, struct name_head *out) {
-    uint64_t fields = cbor_get_array(r, NAME_ROW_FIELDS + 2);
-    cbor_require(r, fields >= NAME_ROW_FIELDS);
+static void get_head(struct cbor_reader *reader, struct name_head *out) {
+    uint64_t fields = cbor_get_array(reader, NAME_ROW_FIELDS + 2);
+    cbor_require(reader, fields >= NAME_ROW_FIELDS);
     *out = (struct name_head){0};
-    out->key = cbor_get_text(r, NAME_KEY_MAX, &out->key_size);
-    cbor_require(r, out->key_size > 0);
-    fields_get_version(r, &out->version);
-    out->size = cbor_get_uint(r, UINT64_MAX);
-    out->modified_ms = cbor_get_uint(r, UINT64_MAX);
-    fields_get_digest(r, &out->digest);
+    out->key = cbor_get_text(reader, NAME_KEY_MAX, &out->key_size);
+    cbor_require(reader, out->key_size > 0);
+    fields_get_version(reader, &out->version);
+    out->size = cbor_get_uint(reader, UINT64_MAX);
+    out->modified_ms = cbor_get_uint(reader, UINT64_MAX);
+    fields_get_digest(reader, &out->digest);
     if (fields > NAME_ROW_FIELDS) {
-        fields_get_attributes(r, &out->attributes);
+        fields_get_attributes(reader, &out->attributes);
     }
     if (fields > NAME_ROW_FIELDS + 1) {
-        fields_get_system(r, &out->attributes.system);
+        fields_get_system(reader, &out->attributes.system);
     }
-    cbor_require(r, fields != NAME_ROW_FIELDS + 1 || attributes_are_known(&out->attributes));
+    cbor_require(reader, fields != NAME_ROW_FIELDS + 1 || attributes_are_known(&out->attributes));
 }
 
 void name_row_encode(const struct name_row *row, struct buf *out) {
@@ -97,26 +96,24 @@ void name_row_encode(const struct name_row *row, struct buf *out) {
 int name_row_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out) {
     struct name_head head;
     struct content content;
-    struct cbor_reader r;
+    struct cbor_reader reader;
     CHECK(space);
-    cbor_reader_init(&r, bytes, size);
-    get_head(&r, &head);
-    fields_get_content(&r, head.size, space, &content);
-    int rc = cbor_finish(&r);
-    if (rc == 0) {
-        *out = (struct name_row){.key_size = head.key_size,
-                                 .version = head.version,
-                                 .size = head.size,
-                                 .modified_ms = head.modified_ms,
-                                 .digest = head.digest,
-                                 .is_inline = content.is_inline,
-                                 .bytes = content.bytes,
-                                 .chunk_count = content.chunk_count,
-                                 .chunks = content.chunks,
-                                 .attributes = head.attributes};
-        memcpy(out->key, head.key, head.key_size);
-    }
-    return rc;
+    cbor_reader_init(&reader, bytes, size);
+    get_head(&reader, &head);
+    fields_get_content(&reader, head.size, space, &content);
+    TRY(cbor_finish(&reader));
+    *out = (struct name_row){.key_size = head.key_size,
+                             .version = head.version,
+                             .size = head.size,
+                             .modified_ms = head.modified_ms,
+                             .digest = head.digest,
+                             .is_inline = content.is_inline,
+                             .bytes = content.bytes,
+                             .chunk_count = content.chunk_count,
+                             .chunks = content.chunks,
+                             .attributes = head.attributes};
+    memcpy(out->key, head.key, head.key_size);
+    return 0;
 }
 
 void name_head_encode(const struct name_head *head, struct buf *out) {
@@ -126,17 +123,17 @@ void name_head_encode(const struct name_head *head, struct buf *out) {
 
 int name_head_decode(struct slice value, struct name_head *out) {
     struct name_head head;
-    struct cbor_reader r = reader_of(value);
-    get_head(&r, &head);
-    size_t content_at = r.offset;
-    head.is_inline = cbor_get_bool(&r);
-    cbor_require(&r, r.offset < r.size);
-    if (r.error) {
-        return r.error;
+    struct cbor_reader reader = reader_of(value);
+    get_head(&reader, &head);
+    size_t content_at = reader.offset;
+    head.is_inline = cbor_get_bool(&reader);
+    cbor_require(&reader, reader.offset < reader.size);
+    if (reader.error) {
+        return reader.error;
     }
     head.content = (struct slice){value.bytes + content_at, value.size - content_at};
     if (!head.is_inline) {
-        head.chunks = (struct slice){value.bytes + r.offset, value.size - r.offset};
+        head.chunks = (struct slice){value.bytes + reader.offset, value.size - reader.offset};
     }
     *out = head;
     return 0;
@@ -149,8 +146,8 @@ static const struct field ref_fields[] = {
     F_OWN(struct ref_value, name, field_any_name), F_UINT(struct ref_value, coded_index)};
 static const struct schema ref_schema = {SCHEMA(struct ref_value, ref_fields), .later = 1};
 
-void ref_value_encode(const struct ref_value *v, struct buf *out) {
-    schema_encode(&ref_schema, v, out);
+void ref_value_encode(const struct ref_value *ref, struct buf *out) {
+    schema_encode(&ref_schema, ref, out);
 }
 
 int ref_value_decode(struct slice value, struct ref_value *out) {
@@ -159,32 +156,31 @@ int ref_value_decode(struct slice value, struct ref_value *out) {
 
 /* ---- OUTBOX, ABORTED ---- */
 
-void outbox_value_encode(const struct name *n, struct slice chunks, struct buf *out) {
+void outbox_value_encode(const struct name *name, struct slice chunks, struct buf *out) {
     CHECK(chunks.size > 0);
     cbor_put_array(out, OUTBOX_FIELDS);
-    fields_put_name(out, n);
+    fields_put_name(out, name);
     buf_append(out, chunks.bytes, chunks.size);
 }
 
-void outbox_value_read(struct cbor_reader *r, struct chunk_ref *space, struct name *ret_name, uint32_t *ret_count) {
+void outbox_value_read(struct cbor_reader *reader, struct chunk_ref *space, struct name *ret_name,
+                       uint32_t *ret_count) {
     CHECK(space);
-    cbor_expect_array(r, OUTBOX_FIELDS);
-    fields_get_any_name(r, ret_name);
-    *ret_count = fields_get_chunks(r, FIELDS_ANY_SIZE, space);
-    cbor_require(r, *ret_count > 0);
+    cbor_expect_array(reader, OUTBOX_FIELDS);
+    fields_get_any_name(reader, ret_name);
+    *ret_count = fields_get_chunks(reader, FIELDS_ANY_SIZE, space);
+    cbor_require(reader, *ret_count > 0);
 }
 
 int outbox_value_decode(struct slice value, struct chunk_ref *space, struct name *ret_name, uint32_t *ret_count) {
     struct name name;
     uint32_t count = 0;
-    struct cbor_reader r = reader_of(value);
-    outbox_value_read(&r, space, &name, &count);
-    int rc = cbor_finish(&r);
-    if (rc == 0) {
-        *ret_name = name;
-        *ret_count = count;
-    }
-    return rc;
+    struct cbor_reader reader = reader_of(value);
+    outbox_value_read(&reader, space, &name, &count);
+    TRY(cbor_finish(&reader));
+    *ret_name = name;
+    *ret_count = count;
+    return 0;
 }
 
 void stamp_value_encode(uint64_t stamp_ms, struct buf *out) {
@@ -192,33 +188,31 @@ void stamp_value_encode(uint64_t stamp_ms, struct buf *out) {
 }
 
 int stamp_value_decode(struct slice value, uint64_t *ret_stamp_ms) {
-    struct cbor_reader r = reader_of(value);
-    uint64_t stamp_ms = cbor_get_uint(&r, UINT64_MAX);
-    int rc = cbor_finish(&r);
-    if (rc == 0) {
-        *ret_stamp_ms = stamp_ms;
-    }
-    return rc;
+    struct cbor_reader reader = reader_of(value);
+    uint64_t stamp_ms = cbor_get_uint(&reader, UINT64_MAX);
+    TRY(cbor_finish(&reader));
+    *ret_stamp_ms = stamp_ms;
+    return 0;
 }
 
 /* An aborted version is a bare stamp, and a kept one is a stamp in an array. */
-void version_value_encode(const struct version_value *v, struct buf *out) {
-    if (v->kept) {
+void version_value_encode(const struct version_value *value, struct buf *out) {
+    if (value->kept) {
         cbor_put_array(out, 1);
     }
-    cbor_put_uint(out, v->stamp_ms);
+    cbor_put_uint(out, value->stamp_ms);
 }
 
 int version_value_decode(struct slice value, struct version_value *out) {
-    struct cbor_reader r = reader_of(value);
+    struct cbor_reader reader = reader_of(value);
     if (stamp_value_decode(value, &out->stamp_ms) == 0) {
         out->kept = false;
         return 0;
     }
-    cbor_expect_array(&r, 1);
+    cbor_expect_array(&reader, 1);
     out->kept = true;
-    out->stamp_ms = cbor_get_uint(&r, UINT64_MAX);
-    return cbor_finish(&r);
+    out->stamp_ms = cbor_get_uint(&reader, UINT64_MAX);
+    return cbor_finish(&reader);
 }
 
 static const struct field retained_fields[] = {F_RANGE(struct retained_value, ended, 1, OLD_VERSIONS_ENDED_MAX),
@@ -227,78 +221,79 @@ const struct schema retained_value_schema = {SCHEMA(struct retained_value, retai
 
 /* ---- BUCKETS ---- */
 
-static unsigned bucket_fields(const struct bucket_value *v) {
-    if (v->kind.sse != BUCKET_SSE_OFF) {
+static unsigned bucket_fields(const struct bucket_value *bucket) {
+    if (bucket->kind.sse != BUCKET_SSE_OFF) {
         return BUCKET_SSE_FIELDS;
     }
-    if (bucket_key_id_is_set(v->kind.key_id)) {
+    if (bucket_key_id_is_set(bucket->kind.key_id)) {
         return BUCKET_KEY_FIELDS;
     }
-    if (v->storage.changed_ms != 0) {
+    if (bucket->storage.changed_ms != 0) {
         return BUCKET_STORAGE_FIELDS;
     }
-    return v->record.created_ms != 0 || v->count.retained != 0 ? BUCKET_RECORD_FIELDS : BUCKET_FIELDS;
+    if (bucket->record.created_ms != 0 || bucket->count.retained != 0) {
+        return BUCKET_RECORD_FIELDS;
+    }
+    return BUCKET_FIELDS;
 }
 
-void bucket_value_encode(const struct bucket_value *v, struct buf *out) {
-    cbor_put_array(out, bucket_fields(v));
-    cbor_put_uint(out, v->partition);
-    schema_encode(&bucket_settings_schema, &v->settings, out);
-    cbor_put_uint(out, v->count.names);
-    cbor_put_uint(out, v->count.bytes);
-    cbor_put_uint(out, v->count.old_versions);
-    cbor_put_uint(out, v->count.old_bytes);
-    if (bucket_fields(v) >= BUCKET_RECORD_FIELDS) {
-        cbor_put_uint(out, v->count.retained);
-        cbor_put_uint(out, v->count.retained_bytes);
-        schema_encode(&bucket_record_schema, &v->record, out);
+void bucket_value_encode(const struct bucket_value *bucket, struct buf *out) {
+    cbor_put_array(out, bucket_fields(bucket));
+    cbor_put_uint(out, bucket->partition);
+    schema_encode(&bucket_settings_schema, &bucket->settings, out);
+    cbor_put_uint(out, bucket->count.names);
+    cbor_put_uint(out, bucket->count.bytes);
+    cbor_put_uint(out, bucket->count.old_versions);
+    cbor_put_uint(out, bucket->count.old_bytes);
+    if (bucket_fields(bucket) >= BUCKET_RECORD_FIELDS) {
+        cbor_put_uint(out, bucket->count.retained);
+        cbor_put_uint(out, bucket->count.retained_bytes);
+        schema_encode(&bucket_record_schema, &bucket->record, out);
     }
-    if (bucket_fields(v) >= BUCKET_STORAGE_FIELDS) {
-        schema_encode(&storage_policy_schema, &v->storage, out);
+    if (bucket_fields(bucket) >= BUCKET_STORAGE_FIELDS) {
+        schema_encode(&storage_policy_schema, &bucket->storage, out);
     }
-    if (bucket_fields(v) >= BUCKET_KEY_FIELDS) {
-        cbor_put_bytes(out, v->kind.key_id, sizeof(v->kind.key_id));
+    if (bucket_fields(bucket) >= BUCKET_KEY_FIELDS) {
+        cbor_put_bytes(out, bucket->kind.key_id, sizeof(bucket->kind.key_id));
     }
-    if (bucket_fields(v) >= BUCKET_SSE_FIELDS) {
-        cbor_put_uint(out, v->kind.sse);
+    if (bucket_fields(bucket) >= BUCKET_SSE_FIELDS) {
+        cbor_put_uint(out, bucket->kind.sse);
     }
 }
 
-void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
-    uint64_t fields = cbor_get_array(r, BUCKET_SSE_FIELDS);
+void bucket_value_read(struct cbor_reader *reader, struct bucket_value *out) {
+    uint64_t fields = cbor_get_array(reader, BUCKET_SSE_FIELDS);
     *out = (struct bucket_value){0};
-    out->partition = (unsigned)cbor_get_uint(r, NAME_PARTITIONS - 1);
-    schema_get_array(&bucket_settings_schema, r, &out->settings);
-    out->count.names = cbor_get_uint(r, UINT64_MAX);
-    out->count.bytes = cbor_get_uint(r, UINT64_MAX);
-    out->count.old_versions = cbor_get_uint(r, UINT64_MAX);
-    out->count.old_bytes = cbor_get_uint(r, UINT64_MAX);
+    out->partition = (unsigned)cbor_get_uint(reader, NAME_PARTITIONS - 1);
+    schema_get_array(&bucket_settings_schema, reader, &out->settings);
+    out->count.names = cbor_get_uint(reader, UINT64_MAX);
+    out->count.bytes = cbor_get_uint(reader, UINT64_MAX);
+    out->count.old_versions = cbor_get_uint(reader, UINT64_MAX);
+    out->count.old_bytes = cbor_get_uint(reader, UINT64_MAX);
     if (fields > BUCKET_FIELDS) {
-        out->count.retained = cbor_get_uint(r, UINT64_MAX);
-        out->count.retained_bytes = cbor_get_uint(r, UINT64_MAX);
-        schema_get_array(&bucket_record_schema, r, &out->record);
+        out->count.retained = cbor_get_uint(reader, UINT64_MAX);
+        out->count.retained_bytes = cbor_get_uint(reader, UINT64_MAX);
+        schema_get_array(&bucket_record_schema, reader, &out->record);
     }
     if (fields > BUCKET_RECORD_FIELDS) {
-        schema_get_array(&storage_policy_schema, r, &out->storage);
+        schema_get_array(&storage_policy_schema, reader, &out->storage);
     }
     if (fields > BUCKET_STORAGE_FIELDS) {
-        cbor_get_fixed(r, out->kind.key_id, sizeof(out->kind.key_id));
+        cbor_get_fixed(reader, out->kind.key_id, sizeof(out->kind.key_id));
     }
     if (fields > BUCKET_KEY_FIELDS) {
-        out->kind.sse = (uint8_t)cbor_get_uint(r, BUCKET_SSE_REQUIRED);
+        out->kind.sse = (uint8_t)cbor_get_uint(reader, BUCKET_SSE_REQUIRED);
     }
-    cbor_require(r, fields == bucket_fields(out));
+    cbor_require(reader, fields == bucket_fields(out));
 }
 
 int bucket_value_decode(struct slice value, struct bucket_value *out) {
-    struct bucket_value v;
-    struct cbor_reader r = reader_of(value);
-    bucket_value_read(&r, &v);
-    int rc = cbor_finish(&r);
-    if (rc == 0) {
-        *out = v;
-    }
-    return rc;
+    struct bucket_value bucket;
+    struct cbor_reader reader = reader_of(value);
+    bucket_value_read(&reader, &bucket);
+    TRY(cbor_finish(&reader));
+    *out = bucket;
+    return 0;
 }
 
 /* ---- CLIENTS ---- */
@@ -307,8 +302,8 @@ static const struct field client_fields[] = {F_UINT(struct client_value, ack_bel
                                              F_UINT(struct client_value, stamp_ms)};
 static const struct schema client_schema = {SCHEMA(struct client_value, client_fields)};
 
-void client_value_encode(const struct client_value *v, struct buf *out) {
-    schema_encode(&client_schema, v, out);
+void client_value_encode(const struct client_value *client, struct buf *out) {
+    schema_encode(&client_schema, client, out);
 }
 
 int client_value_decode(struct slice value, struct client_value *out) {
@@ -322,8 +317,8 @@ static const struct field root_fields[] = {F_PART(struct root_value, settings, s
                                            F_PROTOCOL(struct root_value, settings.protocol)};
 static const struct schema root_schema = {SCHEMA(struct root_value, root_fields), .later = 1};
 
-void root_value_encode(const struct root_value *v, struct buf *out) {
-    schema_encode(&root_schema, v, out);
+void root_value_encode(const struct root_value *root, struct buf *out) {
+    schema_encode(&root_schema, root, out);
 }
 
 int root_value_decode(struct slice value, struct root_value *out) {
@@ -335,49 +330,68 @@ static bool ticket_has_creator(const uint8_t creator[ACCESS_KEY_SIZE]) {
     return memcmp(creator, none, sizeof(none)) != 0;
 }
 
-void ticket_value_encode(const struct ticket_value *v, struct buf *out) {
-    bool extended = v->for_client || ticket_has_creator(v->creator);
-    cbor_put_array(out, TICKET_FIELDS + extended + v->for_client);
-    cbor_put_bytes(out, v->key, sizeof(v->key));
-    cbor_put_uint(out, v->by);
-    cbor_put_uint(out, v->made_ms);
-    cbor_put_uint(out, v->lasts_ms);
-    cbor_put_uint(out, v->expires_ms);
-    cbor_put_uint(out, v->uses);
+void ticket_value_encode(const struct ticket_value *ticket, struct buf *out) {
+    bool extended = ticket->for_client || ticket_has_creator(ticket->creator);
+    cbor_put_array(out, TICKET_FIELDS + extended + ticket->for_client);
+    cbor_put_bytes(out, ticket->key, sizeof(ticket->key));
+    cbor_put_uint(out, ticket->by);
+    cbor_put_uint(out, ticket->made_ms);
+    cbor_put_uint(out, ticket->lasts_ms);
+    cbor_put_uint(out, ticket->expires_ms);
+    cbor_put_uint(out, ticket->uses);
     if (extended) {
-        cbor_put_bytes(out, v->creator, sizeof(v->creator));
+        cbor_put_bytes(out, ticket->creator, sizeof(ticket->creator));
     }
-    if (v->for_client) {
-        schema_encode(&access_grant_schema, &v->grant, out);
+    if (ticket->for_client) {
+        schema_encode(&access_grant_schema, &ticket->grant, out);
     }
 }
 
-void ticket_value_read(struct cbor_reader *r, struct ticket_value *out) {
-    uint64_t fields = cbor_get_array(r, TICKET_FIELDS + 2);
-    cbor_require(r, fields >= TICKET_FIELDS);
+void ticket_value_read(struct cbor_reader *reader, struct ticket_value *out) {
+    uint64_t fields = cbor_get_array(reader, TICKET_FIELDS + 2);
+    cbor_require(reader, fields >= TICKET_FIELDS);
     *out = (struct ticket_value){.for_client = fields == TICKET_FIELDS + 2};
-    cbor_get_fixed(r, out->key, sizeof(out->key));
-    out->by = field_get_u32(r);
-    out->made_ms = cbor_get_uint(r, UINT64_MAX);
-    out->lasts_ms = cbor_get_uint(r, UINT64_MAX);
-    out->expires_ms = cbor_get_uint(r, UINT64_MAX);
-    out->uses = field_get_u32(r);
+    cbor_get_fixed(reader, out->key, sizeof(out->key));
+    out->by = field_get_u32(reader);
+    out->made_ms = cbor_get_uint(reader, UINT64_MAX);
+    out->lasts_ms = cbor_get_uint(reader, UINT64_MAX);
+    out->expires_ms = cbor_get_uint(reader, UINT64_MAX);
+    out->uses = field_get_u32(reader);
     if (fields > TICKET_FIELDS) {
-        cbor_get_fixed(r, out->creator, sizeof(out->creator));
-        cbor_require(r, out->for_client || ticket_has_creator(out->creator));
+        cbor_get_fixed(reader, out->creator, sizeof(out->creator));
+        cbor_require(reader, out->for_client || ticket_has_creator(out->creator));
     }
     if (out->for_client) {
-        schema_get_array(&access_grant_schema, r, &out->grant);
+        schema_get_array(&access_grant_schema, reader, &out->grant);
     }
 }
 
 int ticket_value_decode(struct slice value, struct ticket_value *out) {
-    struct ticket_value v;
-    struct cbor_reader r = reader_of(value);
-    ticket_value_read(&r, &v);
-    int rc = cbor_finish(&r);
-    if (rc == 0) {
-        *out = v;
+    struct ticket_value ticket;
+    struct cbor_reader reader = reader_of(value);
+    ticket_value_read(&reader, &ticket);
+    TRY(cbor_finish(&reader));
+    *out = ticket;
+    return 0;
+}
+
+/* ---- reading ---- */
+
+int name_head_get(struct txn *txn, enum txn_table table, struct slice key, struct slice *ret_value,
+                  struct name_head *ret_head) {
+    CHECK(table == TABLE_NAMES || table == TABLE_OLD_VERSIONS);
+    TRY(txn_get(txn, table, key, ret_value));
+    if (name_head_decode(*ret_value, ret_head) != 0) {
+        return ERR_CORRUPT;
     }
-    return rc;
+    return 0;
+}
+
+int bucket_value_get(struct txn *txn, struct slice key, struct bucket_value *out) {
+    struct slice value;
+    TRY(txn_get(txn, TABLE_BUCKETS, key, &value));
+    if (bucket_value_decode(value, out) != 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }

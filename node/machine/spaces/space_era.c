@@ -13,84 +13,81 @@
 #define ERA_MAX (MEMBERS_MAX + 1)
 
 int space_era_decode(struct slice value, uint64_t *ret_era) {
-    struct cbor_reader r;
-    cbor_reader_init(&r, value.bytes, value.size);
-    *ret_era = cbor_get_uint(&r, ERA_MAX);
-    return cbor_finish(&r);
+    struct cbor_reader reader;
+    cbor_reader_init(&reader, value.bytes, value.size);
+    *ret_era = cbor_get_uint(&reader, ERA_MAX);
+    return cbor_finish(&reader);
 }
 
-int space_revision_load(struct apply_context *a) {
-    struct row_key key, last;
-    struct slice value;
-    uint64_t era = 0;
-    machine_range(a->arc, &key, &last);
-    int rc = apply_get_row(a, TABLE_SPACES, &key, &value);
-    if (rc == 0 && space_era_decode(value, &era) != 0) {
-        return ERR_CORRUPT;
-    }
-    a->revision = (era << ERA_SHIFT) + a->index;
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+int space_revision_load(struct apply_context *context) {
+    uint64_t era;
+    TRY(space_era_get(context->txn, context->arc, &era));
+    context->revision = (era << ERA_SHIFT) + context->index;
+    return 0;
 }
 
-int space_era_get(struct txn *t, const struct machine_arc *arc, uint64_t *ret_era) {
+int space_era_get(struct txn *txn, const struct machine_arc *arc, uint64_t *ret_era) {
     struct row_key key, last;
     struct slice value;
     *ret_era = 0;
     machine_range(arc, &key, &last);
-    int rc = txn_get(t, TABLE_SPACES, row_key_slice(&key), &value);
+    int rc = txn_get(txn, TABLE_SPACES, row_key_slice(&key), &value);
     if (rc == 0 && space_era_decode(value, ret_era) != 0) {
         return ERR_CORRUPT;
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return ignore_not_found(rc);
 }
 
 /* A corrupt head is left unchanged: no other copy exists, and its space stays unreadable. */
-static int reincarnate(struct apply_context *a, const struct digest *id) {
+static int reincarnate(struct apply_context *context, const struct digest *id) {
     struct space_head head;
     struct row_key key;
-    int rc = space_head_get(a->t, id, &head);
+    int rc = space_head_get(context->txn, id, &head);
     if (rc != 0) {
-        return rc == ERR_NOT_FOUND || apply_tolerates_corruption(a, rc) ? 0 : rc;
+        return apply_ignore_corruption(context, ignore_not_found(rc));
     }
-    head.state.incarnation = head.state.revision = a->revision;
-    schema_encode(&space_head_schema, &head, &a->row);
+    head.state.incarnation = head.state.revision = context->revision;
+    schema_encode(&space_head_schema, &head, &context->row);
     space_key_of(id, SPACE_TAG_HEAD, &key);
-    return apply_put_row(a, TABLE_SPACES, &key);
+    return apply_put_row(context, TABLE_SPACES, &key);
 }
 
 /* A repeat after an interrupted startup assigns new incarnations again. */
-static int space_era(struct apply_context *a, const struct command *c, struct command_result *r) {
+static int space_era(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct row_key at, last;
     struct slice row;
     struct digest id;
-    (void)r;
-    machine_range(a->arc, &at, &last);
-    cbor_put_uint(&a->row, c->u.era);
-    int rc = apply_put_row(a, TABLE_SPACES, &at);
-    rc = rc ? rc : space_revision_load(a);
-    rc = rc ? rc : txn_next(a->t, TABLE_SPACES, row_key_slice(&at), &row, NULL);
-    while (rc == 0 && row.size > sizeof(id.bytes) && machine_arc_holds(a->arc, get_u64(row.bytes))) {
+    (void)result;
+    machine_range(context->arc, &at, &last);
+    cbor_put_uint(&context->row, command->u.era);
+    TRY(apply_put_row(context, TABLE_SPACES, &at));
+    TRY(space_revision_load(context));
+    int rc = txn_next(context->txn, TABLE_SPACES, row_key_slice(&at), &row, NULL);
+    while (rc == 0 && row.size > sizeof(id.bytes) && machine_arc_holds(context->arc, get_u64(row.bytes))) {
         memcpy(id.bytes, row.bytes, sizeof(id.bytes));
         space_key_of(&id, SPACE_TAG_END, &at);
-        rc = reincarnate(a, &id);
-        rc = rc ? rc : txn_seek(a->t, TABLE_SPACES, row_key_slice(&at), &row, NULL);
+        TRY(reincarnate(context, &id));
+        rc = txn_seek(context->txn, TABLE_SPACES, row_key_slice(&at), &row, NULL);
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return ignore_not_found(rc);
 }
 
-static int era_raise(struct apply_context *a, const struct command *c, struct command_result *r) {
-    int rc = space_revision_load(a);
-    return rc == 0 && c->u.era > (a->revision - a->index) >> ERA_SHIFT ? space_era(a, c, r) : rc;
+static int era_raise(struct apply_context *context, const struct command *command, struct command_result *result) {
+    TRY(space_revision_load(context));
+    if (command->u.era <= (context->revision - context->index) >> ERA_SHIFT) {
+        return 0;
+    }
+    return space_era(context, command, result);
 }
 
 static const struct field era_fields[] = {F_UINT(struct command, u.era)};
 
-static bool era_valid(const struct command *c) {
-    return c->u.era <= ERA_MAX;
+static bool era_valid(const struct command *command) {
+    return command->u.era <= ERA_MAX;
 }
 
-static bool era_belongs(const struct machine_arc *arc, const struct command *c) {
-    (void)c;
+static bool era_belongs(const struct machine_arc *arc, const struct command *command) {
+    (void)command;
     return !arc->root;
 }
 

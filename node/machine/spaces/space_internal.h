@@ -29,9 +29,10 @@ struct space_head {
 extern const struct schema space_head_schema;
 
 /* space_era.c. A rescued or restored arc has one more row in SPACES, under its first position, which holds its era. */
-int space_era_get(struct txn *t, const struct machine_arc *arc, uint64_t *ret_era); /* The era is 0 without that row. */
-int space_era_decode(struct slice value, uint64_t *ret_era);                        /* ERR_PROTOCOL */
-int space_revision_load(struct apply_context *a); /* Sets a->revision from the era and the entry's index. */
+int space_era_get(struct txn *txn, const struct machine_arc *arc,
+                  uint64_t *ret_era);                        /* The era is 0 without that row. */
+int space_era_decode(struct slice value, uint64_t *ret_era); /* ERR_PROTOCOL */
+int space_revision_load(struct apply_context *context); /* Sets context->revision from the era and the entry's index. */
 
 struct space_item {
     struct space_bytes value;
@@ -60,19 +61,19 @@ struct space_text space_key_text(enum space_tag tag, struct slice row);
 uint64_t space_cost(struct space_text key, size_t value);
 
 /* These return ERR_NOT_FOUND, ERR_CORRUPT or a storage error. The outputs point into the transaction. */
-int space_head_get(struct txn *t, const struct digest *id, struct space_head *out);
-int space_item_get(struct txn *t, const struct row_key *key, struct space_item *out);
+int space_head_get(struct txn *txn, const struct digest *id, struct space_head *out);
+int space_item_get(struct txn *txn, const struct row_key *key, struct space_item *out);
 
 /* Iterates over the current keys of a space that match `keys`, in order. */
 struct space_walk {
-    struct txn *t;
+    struct txn *txn;
     const struct digest *id;
     const struct space_keys *keys;
     struct row_key at; /* Row key of the last item returned. */
     bool begun;
 };
 /* Returns ERR_NOT_FOUND after the last key. *ret_key points into the walk. `out` may be NULL. */
-int space_walk_next(struct space_walk *w, struct space_text *ret_key, struct space_item *out);
+int space_walk_next(struct space_walk *walk, struct space_text *ret_key, struct space_item *out);
 
 int space_row_check(struct slice key, struct slice value);
 
@@ -87,27 +88,29 @@ extern const struct schema lease_value_schema;
 
 int lease_row_check(struct slice key, struct slice value);
 void lease_key_of(const struct digest *space, uint64_t lease, struct row_key *out);
-int lease_get(struct apply_context *a, const struct digest *space, uint64_t lease, struct lease_value *out);
-int lease_put(struct apply_context *a, const struct digest *space, uint64_t lease, const struct lease_value *v);
-int lease_grant(struct apply_context *a, const struct digest *space, uint64_t lasts_ms);
-/* Emits EFFECT_LEASE, so that the leader tracks the lease. `v` is NULL if it has ended. */
-int lease_add_effect(struct apply_context *a, const struct digest *space, uint64_t lease, const struct lease_value *v);
+int lease_get(struct apply_context *context, const struct digest *space, uint64_t lease, struct lease_value *out);
+int lease_put(struct apply_context *context, const struct digest *space, uint64_t lease,
+              const struct lease_value *value);
+int lease_grant(struct apply_context *context, const struct digest *space, uint64_t lasts_ms);
+/* Emits EFFECT_LEASE, so that the leader tracks the lease. `value` is NULL if it has ended. */
+int lease_add_effect(struct apply_context *context, const struct digest *space, uint64_t lease,
+                     const struct lease_value *value);
 /* Attaches a key to the lease, or detaches it. */
-int lease_hold(struct apply_context *a, const struct digest *space, uint64_t lease, struct space_text key, bool held);
+int lease_hold(struct apply_context *context, const struct digest *space, uint64_t lease, struct space_text key,
+               bool held);
 /* Finds the first attached key, or returns ERR_NOT_FOUND. *ret_key points into `at`. */
-int lease_first_key(struct apply_context *a, const struct digest *space, uint64_t lease, struct row_key *at,
+int lease_first_key(struct apply_context *context, const struct digest *space, uint64_t lease, struct row_key *at,
                     struct space_text *ret_key);
 /* Deletes a lease that has no keys left. */
-int lease_end(struct apply_context *a, const struct digest *space, uint64_t lease);
+int lease_end(struct apply_context *context, const struct digest *space, uint64_t lease);
 /* space_txn.c: ends a lease, and deletes its keys. */
-int machine_lease_expire(struct apply_context *a, const struct digest *space, uint64_t lease, bool late);
+int machine_lease_expire(struct apply_context *context, const struct digest *space, uint64_t lease, bool late);
 
 /* space_query.c */
-int machine_space_keys(struct txn *t, const struct query *q, struct buf *out);
-int machine_space_changes(struct txn *t, const struct query *q, struct buf *out);
+int machine_space_read(struct txn *txn, const struct query *query, struct buf *out);
 bool machine_leases_belong(const struct machine_arc *arc, struct space_bytes leases);
-int machine_leases(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
-int machine_leases_left(struct txn *t, const struct query *q, struct buf *out);
-int machine_spaces(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
+int machine_leases(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page);
+int machine_leases_left(struct txn *txn, const struct query *query, struct buf *out);
+int machine_spaces(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page);
 
 #endif

@@ -45,18 +45,18 @@ uint64_t space_cost(struct space_text key, size_t value) {
 
 /* ---- keys ---- */
 
-static void add(struct row_key *k, const void *bytes, size_t size) {
-    CHECK(size <= sizeof(k->bytes) - k->size);
+static void add(struct row_key *key, const void *bytes, size_t size) {
+    CHECK(size <= sizeof(key->bytes) - key->size);
     if (size > 0) {
-        memcpy(k->bytes + k->size, bytes, size);
+        memcpy(key->bytes + key->size, bytes, size);
     }
-    k->size += size;
+    key->size += size;
 }
 
-static void add_revision(struct row_key *k, uint64_t revision) {
+static void add_revision(struct row_key *key, uint64_t revision) {
     uint8_t bytes[REVISION_SIZE];
     put_u64(bytes, revision);
-    add(k, bytes, sizeof(bytes));
+    add(key, bytes, sizeof(bytes));
 }
 
 void space_key_of(const struct digest *id, enum space_tag tag, struct row_key *out) {
@@ -100,48 +100,66 @@ void lease_key_of(const struct digest *space, uint64_t lease, struct row_key *ou
 
 /* ---- reading ---- */
 
-static int decode(const struct schema *s, struct slice value, void *out) {
-    return schema_decode(s, value.bytes, value.size, out) == 0 ? 0 : ERR_CORRUPT;
+static int decode(const struct schema *schema, struct slice value, void *out) {
+    if (schema_decode(schema, value.bytes, value.size, out) != 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
-int space_head_get(struct txn *t, const struct digest *id, struct space_head *out) {
+int space_head_get(struct txn *txn, const struct digest *id, struct space_head *out) {
     struct row_key key;
     struct slice value;
     space_key_of(id, SPACE_TAG_HEAD, &key);
-    int rc = txn_get(t, TABLE_SPACES, row_key_slice(&key), &value);
-    return rc ? rc : decode(&space_head_schema, value, out);
+    TRY(txn_get(txn, TABLE_SPACES, row_key_slice(&key), &value));
+    return decode(&space_head_schema, value, out);
 }
 
-int space_item_get(struct txn *t, const struct row_key *key, struct space_item *out) {
+int space_item_get(struct txn *txn, const struct row_key *key, struct space_item *out) {
     struct slice value;
-    int rc = txn_get(t, TABLE_SPACES, row_key_slice(key), &value);
-    return rc ? rc : decode(&space_item_schema, value, out);
+    TRY(txn_get(txn, TABLE_SPACES, row_key_slice(key), &value));
+    return decode(&space_item_schema, value, out);
 }
 
-int space_walk_next(struct space_walk *w, struct space_text *ret_key, struct space_item *out) {
+int space_walk_next(struct space_walk *walk, struct space_text *ret_key, struct space_item *out) {
     struct row_key all;
     struct slice row, value;
-    if (!w->begun) {
-        space_key_item(w->id, w->keys->key, &w->at);
+    struct slice *wanted_value = out ? &value : NULL;
+    int rc;
+    if (walk->begun) {
+        rc = txn_next(walk->txn, TABLE_SPACES, row_key_slice(&walk->at), &row, wanted_value);
+    } else {
+        space_key_item(walk->id, walk->keys->key, &walk->at);
+        rc = txn_seek(walk->txn, TABLE_SPACES, row_key_slice(&walk->at), &row, wanted_value);
     }
-    int rc = w->begun ? txn_next(w->t, TABLE_SPACES, row_key_slice(&w->at), &row, out ? &value : NULL)
-                      : txn_seek(w->t, TABLE_SPACES, row_key_slice(&w->at), &row, out ? &value : NULL);
-    space_key_of(w->id, SPACE_TAG_KEY, &all);
-    bool is_key = (rc == 0 || rc == ERR_DAMAGED) && row.size > KEY_AT && slice_starts(row, row_key_slice(&all));
-    if (!is_key || !space_keys_contain(w->keys, space_key_text(SPACE_TAG_KEY, row))) {
-        return rc == 0 || rc == ERR_DAMAGED ? ERR_NOT_FOUND : rc;
+    if (!seek_has_row(rc)) {
+        return rc;
     }
-    w->begun = true;
-    row_key_set(&w->at, row);
-    *ret_key = space_key_text(SPACE_TAG_KEY, row_key_slice(&w->at));
-    return rc == 0 && out ? decode(&space_item_schema, value, out) : rc;
+    space_key_of(walk->id, SPACE_TAG_KEY, &all);
+    const bool is_key = row.size > KEY_AT && slice_starts(row, row_key_slice(&all));
+    if (!is_key || !space_keys_contain(walk->keys, space_key_text(SPACE_TAG_KEY, row))) {
+        return ERR_NOT_FOUND;
+    }
+    walk->begun = true;
+    row_key_set(&walk->at, row);
+    *ret_key = space_key_text(SPACE_TAG_KEY, row_key_slice(&walk->at));
+    if (rc != 0) {
+        return rc;
+    }
+    if (!out) {
+        return 0;
+    }
+    return decode(&space_item_schema, value, out);
 }
 
 /* ---- rows that a peer sends ---- */
 
 static int check_change(struct slice key, struct slice value) {
-    struct space_change c;
-    return key.size == KEY_AT + REVISION_SIZE + NUMBER_SIZE ? decode(&space_change_schema, value, &c) : ERR_PROTOCOL;
+    struct space_change change;
+    if (key.size != KEY_AT + REVISION_SIZE + NUMBER_SIZE || decode(&space_change_schema, value, &change) != 0) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 static int check_head(struct slice key, struct slice value) {
@@ -151,49 +169,53 @@ static int check_head(struct slice key, struct slice value) {
         return ERR_PROTOCOL;
     }
     space_id_of(head.name, &id);
-    return memcmp(id.bytes, key.bytes, sizeof(id.bytes)) == 0 ? 0 : ERR_PROTOCOL;
+    if (memcmp(id.bytes, key.bytes, sizeof(id.bytes)) != 0) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 static int check_item(struct slice key, struct slice value, size_t tail) {
     struct space_item item;
     bool fits = key.size > KEY_AT + tail && key.size <= KEY_AT + SPACE_KEY_MAX + tail;
-    return fits && cbor_is_text(key.bytes + KEY_AT, key.size - KEY_AT - tail) &&
-                   decode(&space_item_schema, value, &item) == 0 && (item.until != 0) == (tail > 0)
-               ? 0
-               : ERR_PROTOCOL;
+    if (!fits || !cbor_is_text(key.bytes + KEY_AT, key.size - KEY_AT - tail)) {
+        return ERR_PROTOCOL;
+    }
+    if (decode(&space_item_schema, value, &item) != 0 || (item.until != 0) != (tail > 0)) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 int space_row_check(struct slice key, struct slice value) {
-    int rc = ERR_PROTOCOL;
-    if (key.size >= KEY_AT) {
-        switch (key.bytes[TAG_AT]) {
-        case SPACE_TAG_HEAD:
-            rc = check_head(key, value);
-            break;
-        case SPACE_TAG_HISTORY:
-            rc = check_change(key, value);
-            break;
-        case SPACE_TAG_KEY:
-            rc = check_item(key, value, 0);
-            break;
-        case SPACE_TAG_OLD_VERSION:
-            rc = check_item(key, value, 1 + REVISION_SIZE);
-            break;
-        default:
-            break;
-        }
+    if (key.size < KEY_AT) {
+        return ERR_PROTOCOL;
     }
-    return rc == 0 ? 0 : ERR_PROTOCOL;
+    switch (key.bytes[TAG_AT]) {
+    case SPACE_TAG_HEAD:
+        return check_head(key, value);
+    case SPACE_TAG_HISTORY:
+        return check_change(key, value);
+    case SPACE_TAG_KEY:
+        return check_item(key, value, 0);
+    case SPACE_TAG_OLD_VERSION:
+        return check_item(key, value, 1 + REVISION_SIZE);
+    default:
+        return ERR_PROTOCOL;
+    }
 }
 
 int lease_row_check(struct slice key, struct slice value) {
-    struct lease_value v;
-    struct cbor_reader r;
+    struct lease_value lease;
+    struct cbor_reader reader;
     size_t head = sizeof(struct digest) + sizeof(uint64_t);
     if (key.size == head) {
-        return schema_decode(&lease_value_schema, value.bytes, value.size, &v);
+        return schema_decode(&lease_value_schema, value.bytes, value.size, &lease);
     }
-    cbor_reader_init(&r, value.bytes, value.size);
-    cbor_require(&r, cbor_get_bool(&r));
-    return key.size > head && cbor_is_text(key.bytes + head, key.size - head) ? cbor_finish(&r) : ERR_PROTOCOL;
+    cbor_reader_init(&reader, value.bytes, value.size);
+    cbor_require(&reader, cbor_get_bool(&reader));
+    if (key.size <= head || !cbor_is_text(key.bytes + head, key.size - head)) {
+        return ERR_PROTOCOL;
+    }
+    return cbor_finish(&reader);
 }

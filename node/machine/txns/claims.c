@@ -6,10 +6,10 @@
 #include "node/machine/spaces/space_internal.h"
 #include "node/machine/txns/txns_internal.h"
 
-void claims_name(const struct name *n, bool changes, struct claims *out) {
-    out->position = name_position(n);
+void claims_name(const struct name *name, bool changes, struct claims *out) {
+    out->position = name_position(name);
     out->count = 1;
-    out->of[0] = (struct claim){.keys = {.span = SPACE_ONE, .key = {n->key, n->key_size}}, .changes = changes};
+    out->of[0] = (struct claim){.keys = {.span = SPACE_ONE, .key = {name->key, name->key_size}}, .changes = changes};
 }
 
 void claims_bucket(const struct name *bucket, unsigned partition, bool changes, struct claims *out) {
@@ -36,38 +36,39 @@ static const struct field claim_fields[] = {
     F_TEXT(struct claim, keys.last, NAME_KEY_MAX), F_BOOL(struct claim, changes)};
 static const struct schema claim_schema = {SCHEMA(struct claim, claim_fields)};
 
-void claims_encode(const struct claims *c, struct buf *out) {
-    schema_encode_list(&claim_schema, c->of, c->count, out);
+void claims_encode(const struct claims *claims, struct buf *out) {
+    schema_encode_list(&claim_schema, claims->of, claims->count, out);
 }
 
 static int claims_of_row(const struct txn_row *row, struct claims *out) {
-    return schema_decode_list(&claim_schema, row->claims.bytes, row->claims.size, SPACE_STEPS_MAX, out->of,
-                              &out->count) == 0
-               ? 0
-               : ERR_CORRUPT;
+    const struct space_bytes encoded = row->claims;
+    if (schema_decode_list(&claim_schema, encoded.bytes, encoded.size, SPACE_STEPS_MAX, out->of, &out->count) != 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
-int machine_find_holder(struct txn *t, const struct claims *mine, struct txn_intent *out, bool *ret_held) {
+int machine_find_holder(struct txn *txn, const struct claims *mine, struct txn_intent *out, bool *ret_held) {
     struct claims theirs;
     struct txn_row row;
     struct row_key all;
     struct slice key, value;
     txn_key_of(mine->position, TXN_TAG_INTENT, &all);
-    int rc = txn_seek(t, TABLE_TXNS, row_key_slice(&all), &key, &value);
+    int rc = txn_seek(txn, TABLE_TXNS, row_key_slice(&all), &key, &value);
     while (rc == 0 && slice_starts(key, row_key_slice(&all))) {
-        rc = txn_row_get(value, &row);
-        rc = rc ? rc : claims_of_row(&row, &theirs);
-        if (rc != 0 || conflict(mine, &theirs)) {
-            *ret_held = rc == 0;
+        TRY(txn_row_get(value, &row));
+        TRY(claims_of_row(&row, &theirs));
+        if (conflict(mine, &theirs)) {
+            *ret_held = true;
             *out = row.intent;
-            return rc;
+            return 0;
         }
-        rc = txn_next(t, TABLE_TXNS, key, &key, &value);
+        rc = txn_next(txn, TABLE_TXNS, key, &key, &value);
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return ignore_not_found(rc);
 }
 
-int machine_has_rows(struct txn *t, const struct machine_arc *arc, enum txn_table table, bool *ret_has) {
+int machine_has_rows(struct txn *txn, const struct machine_arc *arc, enum txn_table table, bool *ret_has) {
     struct row_key first, last;
     struct slice key;
     *ret_has = false;
@@ -75,48 +76,60 @@ int machine_has_rows(struct txn *t, const struct machine_arc *arc, enum txn_tabl
         return 0;
     }
     machine_range(arc, &first, &last);
-    int rc = txn_seek(t, table, row_key_slice(&first), &key, NULL);
+    int rc = txn_seek(txn, table, row_key_slice(&first), &key, NULL);
     *ret_has = rc == 0 && machine_arc_holds(arc, get_u64(key.bytes));
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return ignore_not_found(rc);
 }
 
-int machine_claim(struct apply_context *a, const struct claims *mine, struct command_result *r) {
+int machine_claim(struct apply_context *context, const struct claims *mine, struct command_result *result) {
     struct txn_intent holder;
     bool held = false;
-    int rc = machine_find_holder(a->t, mine, &holder, &held);
-    if (rc == 0 && held) {
-        buf_clear(&a->row);
-        schema_encode(&txn_intent_schema, &holder, &a->row);
-        r->status = ERR_BUSY;
-        r->response = (struct space_bytes){a->row.bytes, a->row.size};
-        rc = a->row.error;
+    TRY(machine_find_holder(context->txn, mine, &holder, &held));
+    if (!held) {
+        return 0;
     }
-    return rc;
+    buf_clear(&context->row);
+    schema_encode(&txn_intent_schema, &holder, &context->row);
+    result->status = ERR_BUSY;
+    result->response = (struct space_bytes){context->row.bytes, context->row.size};
+    return context->row.error;
 }
 
-int machine_claim_lease(struct apply_context *a, const struct digest *space, uint64_t lease, bool *ret_held) {
+/* Fills `mine` with claims on the lease's keys after *row. Returns ERR_NOT_FOUND after its last key. */
+static int claim_lease_keys(struct txn *txn, const struct row_key *lease, struct slice *row, struct claims *mine) {
+    while (mine->count < SPACE_STEPS_MAX) {
+        TRY(txn_next(txn, TABLE_LEASES, *row, row, NULL));
+        if (!slice_starts(*row, row_key_slice(lease))) {
+            return ERR_NOT_FOUND;
+        }
+        const struct space_text key = {(const char *)row->bytes + lease->size, row->size - lease->size};
+        mine->of[mine->count++] = (struct claim){.keys.key = key, .changes = true};
+    }
+    return 0;
+}
+
+int machine_claim_lease(struct apply_context *context, const struct digest *space, uint64_t lease, bool *ret_held) {
     struct txn_intent holder;
     struct row_key all;
     struct slice row;
     /* The first claim, on the empty key, stands for the lease itself. No real key is empty, so it conflicts with a
      * transaction that grants a lease or attaches a key to one, which claims the whole space. */
     struct claims mine = {.position = ring_position(space), .count = 1, .of = {{.changes = true}}};
-    int rc = machine_has_rows(a->t, a->arc, TABLE_TXNS, ret_held), more = 0;
-    if (rc != 0 || !*ret_held) {
-        return rc;
-    }
+    bool has_transactions;
     *ret_held = false;
+    TRY(machine_has_rows(context->txn, context->arc, TABLE_TXNS, &has_transactions));
+    if (!has_transactions) {
+        return 0;
+    }
     lease_key_of(space, lease, &all);
     row = row_key_slice(&all);
-    while (rc == 0 && more == 0 && !*ret_held) {
-        while (mine.count < SPACE_STEPS_MAX && (more = txn_next(a->t, TABLE_LEASES, row, &row, NULL)) == 0 &&
-               slice_starts(row, row_key_slice(&all))) {
-            const struct space_text key = {(const char *)row.bytes + all.size, row.size - all.size};
-            mine.of[mine.count++] = (struct claim){.keys.key = key, .changes = true};
+    while (!*ret_held) {
+        const int rc = claim_lease_keys(context->txn, &all, &row, &mine);
+        TRY(machine_find_holder(context->txn, &mine, &holder, ret_held));
+        if (rc != 0) {
+            return ignore_not_found(rc);
         }
-        more = mine.count < SPACE_STEPS_MAX && more == 0 ? ERR_NOT_FOUND : more;
-        rc = machine_find_holder(a->t, &mine, &holder, ret_held);
         mine.count = 0;
     }
-    return rc || more == ERR_NOT_FOUND ? rc : more;
+    return 0;
 }

@@ -48,14 +48,17 @@ static void key_row(uint64_t position, enum txn_tag tag, const struct txn_id *id
     out->size += 20;
 }
 
-void txn_key_intent(const struct txn_intent *i, struct row_key *out) {
-    key_row(i->part.position, TXN_TAG_INTENT, &i->id, i->part.number, out);
+void txn_key_intent(const struct txn_intent *intent, struct row_key *out) {
+    key_row(intent->part.position, TXN_TAG_INTENT, &intent->id, intent->part.number, out);
 }
 
-void txn_key_decision(const struct txn_intent *i, struct row_key *out) {
-    key_row(i->home, TXN_TAG_DECISION, &i->id, 0, out);
+void txn_key_decision(const struct txn_intent *intent, struct row_key *out) {
+    key_row(intent->home, TXN_TAG_DECISION, &intent->id, 0, out);
 }
 
 int txn_row_get(struct slice value, struct txn_row *out) {
-    return schema_decode(&txn_row_schema, value.bytes, value.size, out) == 0 ? 0 : ERR_CORRUPT;
+    if (schema_decode(&txn_row_schema, value.bytes, value.size, out) != 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }

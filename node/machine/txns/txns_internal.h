@@ -14,14 +14,14 @@ extern const struct schema txn_row_schema, txn_intent_schema;
 
 /* The common prefix of all rows with that position and tag. */
 void txn_key_of(uint64_t position, enum txn_tag tag, struct row_key *out);
-void txn_key_intent(const struct txn_intent *i, struct row_key *out);
-void txn_key_decision(const struct txn_intent *i, struct row_key *out);
+void txn_key_intent(const struct txn_intent *intent, struct row_key *out);
+void txn_key_decision(const struct txn_intent *intent, struct row_key *out);
 int txn_row_get(struct slice value, struct txn_row *out); /* ERR_CORRUPT */
 int txn_row_check(struct slice key, struct slice value);  /* participant.c */
 /* Finds the first intent that conflicts with the claims. */
-int machine_find_holder(struct txn *t, const struct claims *mine, struct txn_intent *out, bool *ret_held);
-void claims_encode(const struct claims *c, struct buf *out);
+int machine_find_holder(struct txn *txn, const struct claims *mine, struct txn_intent *out, bool *ret_held);
+void claims_encode(const struct claims *claims, struct buf *out);
 
-int machine_txns(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
+int machine_txns(struct txn *txn, const struct machine_arc *arc, const struct query *query, struct page *page);
 
 #endif
