@@ -75,7 +75,7 @@ static void print_counts(const struct run_result *r) {
            m->raft_commits, m->snapshots_installed, m->chunks_repaired);
     printf(" coded=written:%" PRIu64 ",swapped:%" PRIu64 ",decoded:%" PRIu64, m->chunks_coded_written,
            m->chunks_swapped, m->chunks_decoded);
-    printf(" lost=%" PRIu32, r->lost_files);
+    printf(" lost=%" PRIu32 " clock_boots=%" PRIu32, r->lost_files, r->clock_boots);
     printf(" transactions=%" PRIu64 " changes=%" PRIu64 " turns=%" PRIu64 " trades=%" PRIu64, r->transactions,
            r->revisions, r->turns, r->trades);
     printf(" passages=%" PRIu64 " deliveries=%" PRIu64 " registrations=%" PRIu64, r->passages, r->deliveries,

@@ -76,6 +76,9 @@ void fault_end(struct plan_fault *f) {
     if (f->kind == PLAN_TURNOVER) {
         fault_end_turnover(f);
     }
+    if (f->kind == PLAN_CLOCK_BOOT) {
+        fault_end_clock_boot(f);
+    }
     if (f->slow_envs != 0) {
         f->slow_envs = 0;
         fault_set_pace(f->plan);

@@ -19,8 +19,13 @@
 #define FAULT_SLICE_US_MAX (300 * SIM_MS) /* Time with the CPU. */
 #define FAULT_WALL_MS_MAX 20000
 #define FAULT_WALL_FAR_MS_MAX 180000
-#define FAULT_WALL_YEARS_MS_MAX (3ll * 366 * 24 * 3600 * 1000)
-#define FAULT_LOSE_US (60 * SIM_SECOND)    /* How long a fault waits until it is safe to inject. */
+#define FAULT_YEAR_MS (366ll * 24 * 3600 * 1000)
+#define FAULT_WALL_YEARS_MS_MAX (3 * FAULT_YEAR_MS)
+#define FAULT_1970_OFF_MS (60000 - (int64_t)SIM_WALL_START_MS) /* The minute keeps slow clocks above 0. */
+#define FAULT_CLOCK_BOOT_US (60 * SIM_SECOND)
+#define FAULT_CLOCK_BOOT_DOWN_US (3 * SIM_SECOND)
+#define FAULT_CLOCK_CORRECTION_US (2 * SIM_SECOND) /* Mean interval between the corrections of two hosts. */
+#define FAULT_LOSE_US (60 * SIM_SECOND)            /* How long a fault waits until it is safe to inject. */
 #define FAULT_COPY_US_MIN (3 * SIM_SECOND) /* The peers may not have stored any progress since a younger copy. */
 #define FAULT_COPY_US_MAX (40 * SIM_SECOND)
 #define FAULT_TURNOVER_US (45 * SIM_SECOND)
@@ -33,6 +38,9 @@ uint64_t fault_keeps_us(const struct plan_fault *f) {
     }
     if (f->kind == PLAN_OLD_COPY || f->kind == PLAN_RECORDS) {
         return FAULT_COPY_US_MAX + FAULT_LOSE_US;
+    }
+    if (f->kind == PLAN_CLOCK_BOOT) {
+        return FAULT_CLOCK_BOOT_US;
     }
     if (f->kind == PLAN_TURNOVER) {
         return FAULT_TURNOVER_US;
@@ -189,14 +197,60 @@ static bool may_be_years(const struct plan_fault *f) {
     return true;
 }
 
+static void set_clock(struct plan *p, uint32_t number, int64_t off_ms) {
+    struct plan_host *host = &p->hosts[number - 1];
+    sim_host_step_wall(plan_host(p, number), off_ms - host->stepped_ms);
+    host->stepped_ms = off_ms;
+}
+
 void begin_wall(struct plan_fault *f) {
     int64_t to_ms = draw_off_ms(f, may_be_years(f));
-    int64_t *stepped_ms = &f->plan->hosts[f->host - 1].stepped_ms;
-    int64_t by_ms = to_ms - *stepped_ms;
-    *stepped_ms = to_ms;
-    sim_host_step_wall(plan_host(f->plan, f->host), by_ms);
+    set_clock(f->plan, f->host, to_ms);
     plan_describe(f, "clock of node %" PRIu32 " is set to be off by %+.3f s", f->host, (double)to_ms / 1e3);
     f->until_us = 0;
+}
+
+/* A clock that a later fault has set stays as it is. */
+static void correct_clock(struct plan_fault *f, uint32_t number) {
+    if (f->plan->hosts[number - 1].stepped_ms == f->clock_off_ms) {
+        set_clock(f->plan, number, 0);
+    }
+}
+
+static void correction_step(struct plan_fault *f) {
+    const uint32_t number = 1 + (f->host + f->turn++) % f->plan->swarm->count;
+    correct_clock(f, number);
+    plan_describe(f, "ends for node %" PRIu32, number);
+    plan_publish(f);
+    if (f->turn < f->plan->swarm->count) {
+        fault_step_after(f, correction_step, prng_exponential(&f->prng, FAULT_CLOCK_CORRECTION_US));
+    }
+}
+
+/* After a power cut, all hosts boot in 1970 or years ahead. A time server later corrects one after the other.
+ * A swarm of mixed versions never boots ahead: before protocol 11, that expires histories and versions. */
+void begin_clock_boot(struct plan_fault *f) {
+    struct plan *p = f->plan;
+    if (prng_chance(&f->prng, PRNG_MILLION / 3) || p->swarm->mixed) {
+        f->clock_off_ms = FAULT_1970_OFF_MS;
+        plan_describe(f, "in 1970");
+    } else {
+        const int64_t years = (int64_t)prng_range(&f->prng, 2, 10);
+        f->clock_off_ms = years * FAULT_YEAR_MS;
+        sim_allow_wall_clocks_ahead(fault_sim(f), (uint64_t)f->clock_off_ms);
+        plan_describe(f, "%" PRId64 " years ahead", years);
+    }
+    for (uint32_t number = 1; number <= p->swarm->count; number++) {
+        plan_crash(f, number, SIM_CRASH_POWER, prng_range(&f->prng, 50 * SIM_MS, FAULT_CLOCK_BOOT_DOWN_US));
+        set_clock(p, number, f->clock_off_ms);
+    }
+    fault_step_after(f, correction_step, prng_range(&f->prng, FAULT_CLOCK_BOOT_DOWN_US, FAULT_CLOCK_BOOT_US / 2));
+}
+
+void fault_end_clock_boot(struct plan_fault *f) {
+    for (uint32_t number = 1; number <= f->plan->swarm->count; number++) {
+        correct_clock(f, number);
+    }
 }
 
 void begin_rate(struct plan_fault *f) {

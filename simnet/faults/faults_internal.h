@@ -26,6 +26,7 @@ void fault_set_speed(struct plan *p);
 void fault_end_full(struct plan_fault *f);
 void fault_set_misreads(struct plan *p, uint32_t host);
 void fault_end_parts(struct plan_fault *f);
+void fault_end_clock_boot(struct plan_fault *f);
 void fault_end_turnover(struct plan_fault *f);
 
 #endif

@@ -13,8 +13,9 @@
 
 #define PLAN_WATCH_US (500 * SIM_MS)
 #define PLAN_HASTENED_US SIM_SECOND
-#define PLAN_INTENSE 120000 /* Chance, in millionths, that a seed has faults in rapid succession. */
-#define PLAN_LATE_MAX 2     /* Most hosts that join after the faults have begun. */
+#define PLAN_INTENSE 120000     /* Chance, in millionths, that a seed has faults in rapid succession. */
+#define PLAN_LATE_MAX 2         /* Most hosts that join after the faults have begun. */
+#define PLAN_CLOCK_BOOTS 250000 /* Chance that a seed has boots with a wrong clock. */
 #define PLAN_LINE_SIZE (PLAN_TEXT_SIZE + 80)
 
 /* Random streams of the purpose PRNG_SCENARIO + 1. Stream 0 draws the seed's profile. */
@@ -139,6 +140,9 @@ static uint32_t draw_host(struct plan_fault *f) {
 }
 
 static enum plan_kind draw_kind(struct plan_fault *f) {
+    if (f->number == f->plan->clock_boot_number) {
+        return PLAN_CLOCK_BOOT;
+    }
     const uint32_t *weights = f->plan->weights;
     uint64_t sum = 0;
     for (int i = 0; i < PLAN_KINDS; i++) {
@@ -228,11 +232,22 @@ static void draw_founders(struct plan *p, struct prng *prng) {
     }
 }
 
+/* Such a boot weakens the check of dates for the rest of a run. Few seeds therefore have any, but those have one early.
+ */
+static void draw_clock_boots(struct plan *p, struct prng *prng) {
+    if (prng_chance(prng, PLAN_CLOCK_BOOTS)) {
+        p->weights[PLAN_CLOCK_BOOT] = fault_weight(PLAN_CLOCK_BOOT);
+        p->clock_boot_number = (uint32_t)prng_range(prng, 2, 4);
+    }
+}
+
 static void draw_profile(struct plan *p) {
     struct prng prng;
     draw_stream(p, 0, &prng);
     for (int i = 0; i < PLAN_KINDS; i++) {
-        p->weights[i] = prng_chance(&prng, 700000) ? fault_weight((enum plan_kind)i) : 0;
+        if (i != PLAN_CLOCK_BOOT && prng_chance(&prng, 700000)) {
+            p->weights[i] = fault_weight((enum plan_kind)i);
+        }
     }
     p->weights[PLAN_KILL]++; /* Keeps the sum of the weights above 0. */
     bool intense = prng_chance(&prng, PLAN_INTENSE);
@@ -240,6 +255,7 @@ static void draw_profile(struct plan *p) {
         intense ? prng_range(&prng, 300 * SIM_MS, 2 * SIM_SECOND) : prng_range(&prng, 2 * SIM_SECOND, 20 * SIM_SECOND);
     p->lasting_us = prng_range(&prng, 1 * SIM_SECOND, 12 * SIM_SECOND);
     draw_founders(p, &prng);
+    draw_clock_boots(p, &prng);
 }
 
 void plan_init(struct plan *p, struct swarm *w) {

@@ -158,6 +158,7 @@ void run_seed(const struct run_options *options, struct run_result *result) {
     result->events = sim_events_count(r->stage.swarm.sim);
     result->calls = r->stage.load.calls;
     result->bytes_put = r->stage.load.bytes_put;
+    result->clock_boots = r->plan.counts[PLAN_CLOCK_BOOT];
     report_spaces(r, result);
     for (uint32_t i = 0; i < r->stage.swarm.doomed_count; i++) {
         result->lost_files += r->stage.swarm.doomed[i].lost;

@@ -19,6 +19,7 @@
 #define INSTANCES_MAX 3
 #define SUSPEND_MAX_MS 12000
 #define CUT_CHANCE_MAX 50000
+#define BATCH_LIFETIME_MS (UINT64_C(20) * 365 * 24 * 3600 * 1000) /* A batch expires by date, also by a wrong one. */
 
 enum { PLAIN_SERVICE, EXCLUSIVE_SERVICE, PERIODIC_JOB, FIRST_BATCH };
 
@@ -43,6 +44,7 @@ static void add_batch(struct submitters *s, struct prng *p) {
     struct sim_job job = {.count = (uint32_t)prng_range(p, 1, TASKS_MAX),
                           .tries = prng_chance(p, PRNG_MILLION / 3) ? 1 : 3,
                           .has_output = true,
+                          .lifetime_ms = BATCH_LIFETIME_MS,
                           .run_ms = prng_range(p, 1, 3000)};
     job.failures = job.tries > 1 ? (uint32_t)prng_below(p, job.tries) : 0;
     job.movable = job.tries > 1 && prng_chance(p, PRNG_MILLION / 3);

@@ -51,6 +51,9 @@ void task_group_fail(struct task_group *g, const char *format, ...) {
 }
 
 void task_expect_fault(struct task *t, int status) {
+    if (status == ERR_ABORTED && sim_wall_clocks_were_ahead(sim_of(t->process))) {
+        return; /* A put during which the date jumps seems to exceed VERSION_LATE_MS. */
+    }
     if (status != ERR_UNSURE && status != ERR_UNAVAILABLE && status != ERR_BUSY && status != ERR_TIMEOUT &&
         status != ERR_UNREACHABLE && status != ERR_CLOSED && status != ERR_NO_SPACE) {
         task_group_fail(t->group, "no fault explains %s: %s", err_name(status), t->op ? client_op_error(t->op) : "");

@@ -12,7 +12,9 @@
 #define CHUNKED_SIZE 40000
 #define BUCKET "vault"
 #define NAMES 2
-#define UNTIL_MS (UINT64_MAX / 2)
+#define FOREVER_MS (UINT64_MAX / 2)
+#define NEXT_MONTH_MS (SIM_WALL_START_MS + UINT64_C(30) * 24 * 3600 * 1000)
+#define YEAR_2000_MS UINT64_C(946684800000)
 
 static const char *const names[NAMES] = {BUCKET "/a", BUCKET "/b"};
 
@@ -37,7 +39,8 @@ struct archived {
     uint32_t name;
     uint64_t tag; /* Its summary, and the start of its content. */
     bool locked;
-    bool targeted; /* A removal was sent, which may be applied at any later time. */
+    uint64_t until_ms; /* The end of its lock, or 0. */
+    bool targeted;     /* A removal was sent, which may be applied at any later time. */
     bool removed;
     uint32_t updates; /* Acknowledged updates. */
 };
@@ -75,6 +78,13 @@ static struct client_op *change_bucket(struct client *c, enum versioning version
         NULL);
 }
 
+/* Returns a date for a lock that must hold throughout the run. If possible, a boot with a wrong clock will pass it.
+ * Older protocols do not record such a jump. */
+static uint64_t lasting_lock_ms(const struct task *t) {
+    const struct swarm *w = t->group->pool->swarm;
+    return !w->mixed && sim_wall_latest_ms(w->sim) < NEXT_MONTH_MS ? NEXT_MONTH_MS : FOREVER_MS;
+}
+
 static struct client_op *put_version(struct versioning_client *x, struct client *c) {
     struct prng *p = &x->task.prng;
     uint8_t content[CHUNKED_SIZE] = {0};
@@ -88,7 +98,8 @@ static struct client_op *put_version(struct versioning_client *x, struct client 
         .u.put = {.name = client_text_of(names[x->before.name]), .size = body.size, .as_object = true}};
     m.u.put.attributes.system = (struct system_part){.summary = content, .summary_size = sizeof(uint64_t)};
     if (x->before.locked) {
-        m.u.put.attributes.system.lock = (struct object_lock){RETENTION_COMPLIANCE, UNTIL_MS, false};
+        x->before.until_ms = lasting_lock_ms(&x->task);
+        m.u.put.attributes.system.lock = (struct object_lock){RETENTION_COMPLIANCE, x->before.until_ms, false};
     }
     return client_file_request(c, NULL, &m, &body);
 }
@@ -176,11 +187,24 @@ static void check_read(const struct versioning_client *x) {
     const struct system_part *s = &head->u.head.attributes.system;
     if (x->before.removed) {
         task_group_fail(x->task.group, "a removed version has returned");
-    } else if (!system_is_blank(s) &&
-               (s->summary_size != sizeof(uint64_t) || get_u64(s->summary) != x->before.tag ||
-                s->revision < x->before.updates || (s->lock.until_ms == UNTIL_MS) != x->before.locked)) {
+    } else if (!system_is_blank(s) && (s->summary_size != sizeof(uint64_t) || get_u64(s->summary) != x->before.tag ||
+                                       s->revision < x->before.updates || s->lock.until_ms != x->before.until_ms)) {
         task_group_fail(x->task.group, "a version has lost its system part, its lock or a change in place");
     }
+}
+
+static void version_stored(struct versioning_client *x, const struct client_message *result) {
+    struct versioning_workload *a = versioning_workload_of(&x->task);
+    const uint64_t date_ms = result->u.result.modified_ms;
+    if (date_ms != 0 && date_ms < YEAR_2000_MS) {
+        task_group_fail(&a->group, "a version is dated by a clock that was not set");
+    }
+    if (x->before.locked && x->before.until_ms != lasting_lock_ms(&x->task)) {
+        return; /* The clocks have jumped during the put, so the version may be younger than the end of its lock. */
+    }
+    memcpy(x->before.id, result->u.result.version, sizeof(x->before.id));
+    a->versions[a->count++] = x->before;
+    a->group.completed++;
 }
 
 static void step_succeeded(struct versioning_client *x) {
@@ -190,9 +214,7 @@ static void step_succeeded(struct versioning_client *x) {
     if (x->step == ARCHIVE_CREATE) {
         a->created = true;
     } else if (x->step == ARCHIVE_PUT && client_call_next(x->task.op, &result, NULL) == 0) {
-        memcpy(x->before.id, result->u.result.version, sizeof(x->before.id));
-        a->versions[a->count++] = x->before;
-        a->group.completed++;
+        version_stored(x, result);
     } else if (x->step == ARCHIVE_READ) {
         check_read(x);
     } else if (x->step >= ARCHIVE_PURGE || (removes && x->target->locked)) {

@@ -159,7 +159,7 @@ struct sim {
     uint32_t segment_bytes;
     bool inside_event;
     bool wall_guaranteed;
-    uint64_t wall_off_ms_max;
+    uint64_t wall_off_ms_max, wall_ahead_ms;
 };
 
 /* ---- world.c ----------------------------------------------------------------------------------------------------- */

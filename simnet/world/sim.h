@@ -146,6 +146,9 @@ void sim_host_set_wall(struct sim_host *h, int64_t off_ms); /* Offset from the c
  */
 void sim_bound_wall_clocks(struct sim *s, uint64_t off_ms_max);
 uint64_t sim_wall_latest_ms(const struct sim *s);
+/* Declares that all wall clocks are this far ahead. The bound rises permanently, because files keep their dates. */
+void sim_allow_wall_clocks_ahead(struct sim *s, uint64_t ahead_ms);
+bool sim_wall_clocks_were_ahead(const struct sim *s);
 /* Sets the drift of both the monotonic and the wall clock. It persists across restarts. */
 void sim_host_set_rate(struct sim_host *h, int32_t drift_ppm);
 /* Resets all of the host's peer connections. Both ends see the error. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "crypto/errors.h"
 #include "simnet/world/internal.h"
 
@@ -355,5 +356,16 @@ void sim_bound_wall_clocks(struct sim *s, uint64_t off_ms_max) {
 }
 
 uint64_t sim_wall_latest_ms(const struct sim *s) {
-    return s->wall_guaranteed ? SIM_WALL_START_MS + s->now_us / SIM_MS + s->wall_off_ms_max : UINT64_MAX;
+    if (!s->wall_guaranteed) {
+        return UINT64_MAX;
+    }
+    return SIM_WALL_START_MS + s->now_us / SIM_MS + s->wall_off_ms_max + s->wall_ahead_ms;
+}
+
+void sim_allow_wall_clocks_ahead(struct sim *s, uint64_t ahead_ms) {
+    s->wall_ahead_ms = MAX(s->wall_ahead_ms, ahead_ms);
+}
+
+bool sim_wall_clocks_were_ahead(const struct sim *s) {
+    return s->wall_ahead_ms > 0;
 }

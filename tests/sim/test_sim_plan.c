@@ -113,7 +113,7 @@ static void play_plan(uint64_t seed, const struct selection *select, struct line
 static bool same_fault(const char *a, const char *b) {
     static const char *const finds[] = {
         " kill: ", " power: ", " blackout: ", " kill-all: ",  " rolling: ", " stumble: ",
-        " rot: ",  " join: ",  " drain: ",    " lost-disk: ", " parts: "};
+        " rot: ",  " join: ",  " drain: ",    " lost-disk: ", " parts: ",   " clock-boot: "};
     bool found = false;
     for (size_t i = 0; i < sizeof(finds) / sizeof(finds[0]); i++) {
         found = found || strstr(a, finds[i]);
