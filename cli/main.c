@@ -74,7 +74,8 @@ int main(int argc, char **argv) {
         return CLI_USAGE;
     }
     if (at >= argc) {
-        help_print_overview(stderr);
+        help_print_first_steps(stderr);
+        fputs("\nRun 'shoal help' for all commands.\n", stderr);
         return CLI_USAGE;
     }
     const struct cli_command *command = command_for(argv[at]);

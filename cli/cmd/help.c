@@ -1,7 +1,9 @@
 /* shoal help */
 #include "cli/cmd/help.h"
 
+#include <ctype.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cli/term/options.h"
 
@@ -16,6 +18,64 @@ struct help_row {
 static const struct help_row rows[] = {CLI_COMMANDS(TOPIC_ROW, COMMAND_ROW)};
 
 #define ROWS (sizeof(rows) / sizeof(rows[0]))
+#define TYPED_MAX 32 /* a longer word resembles no command */
+
+/* Counts the letters to insert, delete, replace or swap with a neighbour: the optimal string alignment distance. */
+static size_t edit_distance(const char *typed, const char *name) {
+    size_t typed_size = strnlen(typed, TYPED_MAX);
+    size_t name_size = strnlen(name, TYPED_MAX);
+    size_t edits[TYPED_MAX + 1][TYPED_MAX + 1] = {{0}}; /* between the prefixes of these lengths */
+    for (size_t i = 0; i <= TYPED_MAX; i++) {
+        edits[i][0] = i;
+        edits[0][i] = i;
+    }
+    for (size_t i = 1; i <= typed_size; i++) {
+        for (size_t j = 1; j <= name_size; j++) {
+            size_t replaced = tolower((unsigned char)typed[i - 1]) == name[j - 1] ? 0 : 1;
+            size_t fewest = MIN(edits[i - 1][j], edits[i][j - 1]) + 1;
+            fewest = MIN(fewest, edits[i - 1][j - 1] + replaced);
+            if (i > 1 && j > 1 && typed[i - 1] == name[j - 2] && typed[i - 2] == name[j - 1]) {
+                fewest = MIN(fewest, edits[i - 2][j - 2] + 1);
+            }
+            edits[i][j] = fewest;
+        }
+    }
+    return edits[typed_size][name_size];
+}
+
+/* Returns the most similar name of a command, or NULL if each needs more than one edit for three typed letters. */
+static const char *nearest_command(const char *typed) {
+    const char *nearest = NULL;
+    size_t fewest = strnlen(typed, TYPED_MAX) / 3 + 1;
+    for (size_t i = 0; i < ROWS; i++) {
+        if (!rows[i].command) {
+            continue;
+        }
+        const char *name = rows[i].command->name;
+        size_t edits = edit_distance(typed, name);
+        /* A tie goes to the longer name, so that "invit" gives "invite" and not "init". */
+        bool wins_tie = nearest && edits == fewest && strlen(name) > strlen(nearest);
+        if (edits < fewest || wins_tie) {
+            nearest = name;
+            fewest = edits;
+        }
+    }
+    return nearest;
+}
+
+static void report_unknown(const char *typed) {
+    if (strcmp(typed, "join") == 0) {
+        cli_error("unknown command 'join'; get a ticket with 'shoal invite' on a member, then run "
+                  "'shoal node --join TICKET' here, or 'sudo shoal setup --join TICKET' for a service");
+        return;
+    }
+    const char *nearest = nearest_command(typed);
+    if (nearest) {
+        cli_error("unknown command '%s'; the most similar is '%s'; see: shoal help", typed, nearest);
+        return;
+    }
+    cli_error("unknown command '%s'; see: shoal help", typed);
+}
 
 const struct cli_command *help_find_command(const char *name) {
     for (size_t i = 0; i < ROWS; i++) {
@@ -23,12 +83,26 @@ const struct cli_command *help_find_command(const char *name) {
             return rows[i].command;
         }
     }
-    cli_error("unknown command '%s'; see: shoal help", name);
+    report_unknown(name);
     return NULL;
 }
 
-void help_print_overview(FILE *out) {
-    fputs("shoal: peer-to-peer storage that keeps files available while machines come and go\n", out);
+/* The examples are indented by four, because scripts take each line that starts with "  shoal " for a command. */
+void help_print_first_steps(FILE *out) {
+    fputs("shoal: peer-to-peer storage that keeps files available while machines come and go\n"
+          "\n"
+          "First steps:\n"
+          "    shoal init && shoal node     start a swarm on the first machine\n"
+          "    shoal invite                 print a ticket for another machine\n"
+          "    shoal node --join TICKET     join the swarm from that machine\n"
+          "    shoal put report.pdf docs/   store a file\n"
+          "    shoal get docs/report.pdf    fetch it on any machine\n"
+          "    shoal status                 check the swarm\n",
+          out);
+}
+
+static void print_overview(FILE *out) {
+    help_print_first_steps(out);
     for (size_t i = 0; i < ROWS; i++) {
         if (rows[i].topic) {
             fprintf(out, "\n%s:\n", rows[i].topic);
@@ -41,7 +115,7 @@ void help_print_overview(FILE *out) {
 
 static int help_run(struct cli_args *args) {
     if (args->argc < 2) {
-        help_print_overview(stdout);
+        print_overview(stdout);
         return cli_finish_output();
     }
     const struct cli_command *command = help_find_command(args->argv[1]);

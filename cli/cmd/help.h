@@ -8,7 +8,7 @@
 
 /* Returns the command with this name. Prints an error and returns NULL if there is none. */
 const struct cli_command *help_find_command(const char *name);
-/* Prints every command with its summary, under the heading of its topic. */
-void help_print_overview(FILE *out);
+/* Prints the few commands that a new user needs. */
+void help_print_first_steps(FILE *out);
 
 #endif

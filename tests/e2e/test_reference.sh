@@ -16,6 +16,19 @@ commands=$("$SHOAL" help | sed -n 's/^  shoal \([^ ]*\).*/\1/p')
 
 # --- help -------------------------------------------------------------------------------------------------------------
 
+[ -z "$(echo "$commands" | sort | uniq -d)" ] || fail "the overview lists a command twice"
+"$SHOAL" help | head -n 10 | grep -qF 'shoal node --join TICKET' || fail "the overview does not begin with the first steps"
+expect 2 "no command" "$SHOAL"
+grep -qx 'First steps:' "$work/stderr" || fail "shoal without a command does not print the first steps"
+for pair in stauts:status STATUS:status buckets:bucket invit:invite pur:put; do
+    refused 2 "the most similar is '${pair#*:}'" "the typing error ${pair%:*}" "$SHOAL" "${pair%:*}"
+done
+for word in frobnicate x '' "status$(printf '%0100d' 0)"; do
+    refused 2 "unknown command '$word'; see" "a word that resembles no command" "$SHOAL" "$word"
+done
+refused 2 'shoal node --join TICKET' "shoal join" "$SHOAL" join ticket
+refused 2 'shoal invite' "shoal help join" "$SHOAL" help join
+
 contains() { # TEXT PART
     case $1 in *"$2"*) return 0 ;; esac
     return 1
