@@ -23,17 +23,15 @@ static struct shoal_attributes touched(struct shoal_attributes attributes) {
     return attributes;
 }
 
-/* Replaces the parts of an S3 record that describe the content. Clients do not take an ETag with a part count for an
- * MD5, so the id of the upload can serve as one. `out` points into `space`. */
+/* Replaces the parts of an S3 record that describe the content. The id of the upload serves as the ETag.
+ * `out` points into `space`. */
 static int extend_record(const struct shoal_file *base, const struct shoal_version *id, uint64_t size,
                          struct buf *space, struct shoal_system *out) {
     struct s3_record_summary summary;
     struct s3_record_details details;
     TRY(s3_record_summary_decode(base->system.summary, base->system.summary_size, &summary));
     TRY(s3_record_details_decode(base->system.details, base->system.details_size, &details));
-    summary = (struct s3_record_summary){
-        .md5 = {id->bytes, sizeof(id->bytes)}, .part_count = 1, .owner = summary.owner, .size = base->size + size};
-    details = (struct s3_record_details){.headers = details.headers, .tags = details.tags, .acl = details.acl};
+    s3_record_renew(&summary, &details, (struct s3_record_bytes){id->bytes, sizeof(id->bytes)}, base->size + size);
     s3_record_summary_encode(&summary, space);
     const size_t summary_size = space->size;
     s3_record_details_encode(&details, space);

@@ -103,6 +103,12 @@ int s3_record_details_decode(const uint8_t *bytes, size_t size, struct s3_record
     return decode(&details_schema, bytes, size, out);
 }
 
+void s3_record_renew(struct s3_record_summary *summary, struct s3_record_details *details, struct s3_record_bytes etag,
+                     uint64_t size) {
+    *summary = (struct s3_record_summary){.md5 = etag, .part_count = 1, .owner = summary->owner, .size = size};
+    *details = (struct s3_record_details){.headers = details->headers, .tags = details->tags, .acl = details->acl};
+}
+
 bool s3_record_is_encrypted(const uint8_t *summary, size_t size) {
     struct s3_record_summary s;
     return size > 0 && s3_record_summary_decode(summary, size, &s) == 0 && s.encrypted;

@@ -42,6 +42,11 @@ void s3_record_details_encode(const struct s3_record_details *details, struct bu
 int s3_record_summary_decode(const uint8_t *bytes, size_t size, struct s3_record_summary *out);
 int s3_record_details_decode(const uint8_t *bytes, size_t size, struct s3_record_details *out);
 
+/* Adapts the record of a plain object to other content. `etag` is 16 bytes that identify it; clients do not take them
+ * for an MD5, because the record gets a part count. The owner, headers, tags and ACL stay. */
+void s3_record_renew(struct s3_record_summary *summary, struct s3_record_details *details, struct s3_record_bytes etag,
+                     uint64_t size);
+
 /* Whether the stored content is the ciphertext of SSE-C or SSE-S3. The input may be empty, or any other bytes. */
 bool s3_record_is_encrypted(const uint8_t *summary, size_t size);
 #define S3_RECORD_ENCRYPTED "the object has server-side encryption; read it through an S3 gateway"

@@ -1,4 +1,4 @@
-"""Cells that are known to be wrong. They are counted, but not run."""
+"""Cells in which a released program is known to be wrong. They are counted, but not run."""
 
 import re
 
@@ -18,7 +18,6 @@ KNOWN_FAULTS = {
     "a client of 0.4.0 returns the ciphertext of SSE-C": [r"read(_range)?/sse-c/(s3/|multipart/)?0\.4\.0"],
     # With sse=off the nodes allow it, as S3 does.
     "a released client replaces an object with SSE-C by plain text": [f"replace/sse-c/{RELEASED}"],
-    "a write in a mount drops the metadata, content type and tags": ["append/fs/mount/.*"],
 }
 
 

@@ -22,7 +22,7 @@ SAMPLE_SIZE = 350
 # These cells have found faults that no other test covers, so every sample includes them.
 REGRESSIONS = """
     guarded_source/fs/move-in/command no_fence/created/write/s3 no_fence/created/write/txn
-    between/created/sse-default*/copy/s3 listing/encrypted/s3 read/encrypted/command/s3
+    between/created/sse-default*/copy/s3 listing/encrypted/s3 read/encrypted/command/s3 append/fs/mount/*
     set_lifecycle/encrypted/all set_policy/encrypted set_website/encrypted set_notification/encrypted set_notification/fs
     set_several/fs/command set_several/fs/dashboard set_contradiction/created/command
     set_versions/fs/dashboard/2 set_versions/versioned/command/2 set_keep/no-undo/command set_compressed/encrypted/command

@@ -168,6 +168,51 @@ static void random_changes_leave_no_rows_behind(void **state) {
     }
 }
 
+/* ---- changes in place ---- */
+
+static struct fs_object resize_and_stat(struct world *w, uint64_t inode, uint64_t size) {
+    (void)tree_ok(w, (struct fs_request){FS_SETATTR, .inode = inode, .set = {FS_SET_SIZE, .size = size}});
+    return path_ok(w, (struct fs_path_request){FS_PATH_STAT, .key = bytes_of("file")});
+}
+
+static void a_change_in_place_keeps_the_metadata_but_not_the_digests(void **state) {
+    struct world *w = *state;
+    const uint8_t user[] = {0x82, 0x61, 'k', 0x61, 'v'}, pairs[] = {0x82, 0x41, 'k', 0x41, 'v'}, md5[16] = {1};
+    struct s3_record_summary summary = {.md5 = {md5, sizeof(md5)}, .algorithm = 1, .checksum = {md5, 4}, .size = 4};
+    struct s3_record_details details = {.headers = {pairs, sizeof(pairs)}, .tags = {pairs, sizeof(pairs)}};
+    struct fs_path_request put = {FS_PATH_PUT, bytes_of("file"), .content = bytes_of("text"), .digest = {{1}}};
+    struct buf record;
+    buf_init(&record, SYSTEM_SUMMARY_MAX);
+    s3_record_summary_encode(&summary, &record);
+    const size_t split = record.size;
+    s3_record_details_encode(&details, &record);
+    put.attributes = (struct attributes){.user = user,
+                                         .user_size = sizeof(user),
+                                         .system = {.summary = record.bytes,
+                                                    .summary_size = split,
+                                                    .details = record.bytes + split,
+                                                    .details_size = record.size - split}};
+    (void)path_ok(w, put);
+    const uint64_t inode = path_ok(w, (struct fs_path_request){FS_PATH_STAT, .key = put.key}).inode;
+    buf_release(&record);
+
+    for (uint64_t size = 3; size <= 5; size++) {
+        const struct fs_object o = resize_and_stat(w, inode, size);
+        const struct system_part *system = &o.attributes.system;
+        assert_true(o.is_composed);
+        assert_int_equal(o.attributes.user_size, sizeof(user));
+        assert_int_equal(s3_record_summary_decode(system->summary, system->summary_size, &summary), 0);
+        assert_int_equal(summary.size, size);
+        assert_int_equal(summary.checksum.size, 0);
+        assert_memory_equal(summary.md5.bytes, o.version.bytes, sizeof(md5));
+        assert_int_equal(s3_record_details_decode(system->details, system->details_size, &details), 0);
+        assert_memory_equal(details.tags.bytes, pairs, sizeof(pairs));
+    }
+    const struct fs_object emptied = resize_and_stat(w, inode, 0);
+    assert_int_equal(emptied.attributes.user_size, 0);
+    assert_int_equal(emptied.attributes.system.summary_size, 0);
+}
+
 /* ---- the history ---- */
 
 /* Sums the keys, versions and modes of a past time, as a client selects them. With UINT64_MAX, sums the present ones.
@@ -303,6 +348,7 @@ int main(void) {
         TEST(old_versions_are_listed_in_pages),
         TEST(a_default_keeps_a_file_encrypted),
         TEST(random_changes_leave_no_rows_behind),
+        TEST(a_change_in_place_keeps_the_metadata_but_not_the_digests),
         TEST(versions_describe_every_time_of_the_history),
         TEST(undo_keeps_a_removed_directory_private),
         TEST(undo_keeps_a_renamed_directory_private),

@@ -71,12 +71,13 @@ int fs_seek(struct fs_tree *x) {
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static int content_changes(struct fs_tree *x, struct fs_inode *inode) {
-    inode->content++;
-    return fs_description_clear(x, inode);
+/* Writes an inode that has its new blocks and size. */
+static int content_changed(struct fs_tree *x, struct fs_inode *inode) {
+    TRY(fs_description_edited(x, inode));
+    return fs_inode_changed(x, inode);
 }
 
-/* As fs_file_get, but refuses a file that an S3 gateway has encrypted. A change deletes its description, and a clone
+/* As fs_file_get, but refuses a file that an S3 gateway has encrypted. A change deletes its S3 record, and a clone
  * has none, so the key would be lost and the ciphertext would pass for plain content. */
 static int plain_file_get(struct fs_tree *x, uint64_t number, struct fs_inode *out) {
     bool encrypted = false;
@@ -155,7 +156,7 @@ static int resize(struct fs_tree *x, struct fs_inode *inode, uint64_t size) {
         inode->size = size;
     }
     rc = rc == 0 && x->response.more ? find_encryption(x, inode, &encrypted) : rc;
-    return rc != 0 || encrypted ? rc : fs_description_clear(x, inode);
+    return rc != 0 || encrypted ? rc : fs_description_edited(x, inode);
 }
 
 int fs_setattr(struct fs_tree *x) {
@@ -185,10 +186,10 @@ int fs_punch(struct fs_tree *x) {
     if (fs_stops(x, rc) || q->offset % FS_BLOCK != 0 || q->length % FS_BLOCK != 0) {
         return rc ? rc : fs_refuse(x, FS_INVALID);
     }
-    rc = content_changes(x, inode);
+    inode->content++;
     inode->modified_ns = q->now_ns;
-    rc = rc ? rc : delete_blocks(x, inode, q->offset / FS_BLOCK, q->offset / FS_BLOCK + q->length / FS_BLOCK);
-    return rc ? rc : fs_inode_changed(x, inode);
+    rc = delete_blocks(x, inode, q->offset / FS_BLOCK, q->offset / FS_BLOCK + q->length / FS_BLOCK);
+    return rc ? rc : content_changed(x, inode);
 }
 
 /* ---- adding content ---- */
@@ -254,7 +255,7 @@ int fs_write(struct fs_tree *x) {
     if (fs_stops(x, rc)) {
         return rc;
     }
-    rc = content_changes(x, inode);
+    inode->content++;
     for (struct fs_extent e; rc == 0 && rows.offset < rows.size;) {
         struct fs_block b;
         uint32_t old_end = 0;
@@ -268,7 +269,7 @@ int fs_write(struct fs_tree *x) {
     }
     inode->modified_ns = x->q->now_ns;
     fs_set_apply(&x->q->set, inode);
-    return rc ? rc : fs_inode_changed(x, inode);
+    return rc ? rc : content_changed(x, inode);
 }
 
 /* Limits the clone to the blocks that one command can copy, and returns their bytes. */
@@ -312,7 +313,7 @@ int fs_clone(struct fs_tree *x) {
     if (fs_stops(x, rc) || length == 0) {
         return rc;
     }
-    rc = content_changes(x, inode);
+    inode->content++;
     for (uint64_t i = 0; rc == 0 && i * FS_BLOCK < length; i++) {
         struct fs_block b;
         rc = fs_block_get(x, q->to_inode, q->to_offset / FS_BLOCK + i, &b);
@@ -321,5 +322,5 @@ int fs_clone(struct fs_tree *x) {
     inode->size = q->offset + length > inode->size ? q->offset + length : inode->size;
     inode->modified_ns = q->now_ns;
     x->response.number = length;
-    return rc ? rc : fs_inode_changed(x, inode);
+    return rc ? rc : content_changed(x, inode);
 }

@@ -168,7 +168,10 @@ int fs_entry_link(struct fs_tree *x, uint64_t directory, struct space_bytes name
 /* content.c: whether a file may still consist of patches alone. */
 bool fs_takes_small_files(const struct fs_tree *x);
 
-/* objects.c: deletes the digest and the metadata of a put, when the content changes. The caller writes the inode. */
+/* edits.c: adapts the description to the new content and size of the inode, which the caller writes. */
+int fs_description_edited(struct fs_tree *x, struct fs_inode *inode);
+
+/* objects.c: deletes the digest and the metadata of a put. The caller writes the inode. */
 int fs_description_clear(struct fs_tree *x, struct fs_inode *inode);
 /* These refuse with `refusal` if the bucket's kind lets no such file take the place of `replaced`, which may be blank.
  */

@@ -208,7 +208,7 @@ void fs_attributes_of(struct fs_tree *x, const struct fs_inode *inode, const str
 /* ---- objects ---- */
 
 /* It is a digest, because clients tell versions apart by their first bytes. */
-static struct fs_version version_of(const struct fs_inode *inode) {
+struct fs_version fs_version_of(const struct fs_inode *inode) {
     uint8_t numbers[2 * sizeof(uint64_t)];
     struct digest d;
     struct fs_version v;
@@ -220,7 +220,7 @@ static struct fs_version version_of(const struct fs_inode *inode) {
 }
 
 bool fs_version_is(const struct fs_version *v, const struct fs_inode *inode) {
-    const struct fs_version own = version_of(inode);
+    const struct fs_version own = fs_version_of(inode);
     return memcmp(v, &own, sizeof(own)) == 0;
 }
 
@@ -253,7 +253,7 @@ int fs_object_add(struct fs_tree *x, const struct fs_inode *inode, struct fs_obj
     const uint64_t changed_ms = inode->changed_ns > 0 ? (uint64_t)inode->changed_ns / NS_PER_MS : 0;
     struct fs_description d;
     int rc = fs_description_get(x, inode, &d);
-    o.version = version_of(inode);
+    o.version = fs_version_of(inode);
     o.inode = is_whole ? inode->number : 0;
     o.content = is_whole ? inode->content : 0;
     o.size = fs_is_directory(inode) ? 0 : inode->size;

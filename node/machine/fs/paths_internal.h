@@ -33,6 +33,7 @@ int fs_description_set(struct fs_tree *x, struct fs_inode *inode, const struct f
 /* Gives the inode the permissions, the time and the owner that the attributes record. */
 void fs_attributes_apply(const struct attributes *a, struct fs_inode *inode);
 bool fs_attributes_owner(const struct attributes *a, struct fs_inode *out); /* false: they record none */
+struct fs_version fs_version_of(const struct fs_inode *inode);
 bool fs_version_is(const struct fs_version *v, const struct fs_inode *inode);
 bool fs_version_is_blank(const struct fs_version *v);
 /* The attributes of the inode, which point into the transaction or into x->patches. */
