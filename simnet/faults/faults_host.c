@@ -356,6 +356,7 @@ static bool all_know_members(const struct swarm *w) {
     return true;
 }
 
+/* This may read all data of the swarm, so callers test their other conditions first. */
 static bool may_lose(struct plan *p, uint32_t number) {
     const struct swarm_node *n = swarm_node(p->swarm, number);
     return swarm_present(p->swarm, number) && n->number != 0 && !n->leaving && !n->unfit &&
@@ -365,7 +366,7 @@ static bool may_lose(struct plan *p, uint32_t number) {
 /* Waits until the other nodes have all of the host's data, then destroys its disk. */
 static void lose_disk(struct plan_fault *f) {
     struct plan *p = f->plan;
-    if (!may_lose(p, f->host) || nat_needs(p->swarm, f->host)) {
+    if (nat_needs(p->swarm, f->host) || !may_lose(p, f->host)) {
         fault_step_after(f, lose_disk, FAULT_LOSE_AGAIN_US);
         return;
     }
@@ -422,7 +423,7 @@ static void put_copy_back(struct plan_fault *f) {
     if (!fits(f)) {
         return;
     }
-    if (!sim_host_up(plan_host(p, f->host)) || !may_lose(p, f->host) || !remembered(f) || !known(f)) {
+    if (!sim_host_up(plan_host(p, f->host)) || !known(f) || !remembered(f) || !may_lose(p, f->host)) {
         fault_step_after(f, put_copy_back, FAULT_LOSE_AGAIN_US);
         return;
     }
@@ -506,7 +507,7 @@ static void start_clone(struct plan_fault *f) {
     struct plan *p = f->plan;
     uint32_t host = vacant_host(p);
     const struct swarm_node *n = swarm_node(p->swarm, f->host);
-    if (host == 0 || !n->ready || !may_lose(p, f->host) || nat_needs(p->swarm, f->host) || fault_forging(p, f)) {
+    if (host == 0 || !n->ready || nat_needs(p->swarm, f->host) || fault_forging(p, f) || !may_lose(p, f->host)) {
         fault_step_after(f, start_clone, FAULT_LOSE_AGAIN_US);
         return;
     }

@@ -104,7 +104,7 @@ static bool chunks_spare(struct swarm *w, uint32_t host) {
  * Returns whether the group can lose this host: its configuration is not joint, and all other voters have the full log
  * and a good state, and are a majority. A voter that has lost writes does not count until it is rebuilt.
  */
-static bool group_spares(struct swarm *w, uint32_t host, uint32_t group) {
+static bool group_spares(struct swarm *w, uint32_t host, uint32_t group, bool reads_states) {
     const struct raft_config *c = checker_config(w->raft_checker, group);
     uint32_t voters = 0, whole = 0;
     bool concerned = false;
@@ -117,7 +117,7 @@ static bool group_spares(struct swarm *w, uint32_t host, uint32_t group) {
         concerned = concerned || holder == host;
         voters += voter;
         whole += voter && holder != 0 && holder != host && checker_has_committed(w->raft_checker, holder, group) &&
-                 checker_state_good(w->raft_checker, holder, group) &&
+                 (!reads_states || checker_state_good(w->raft_checker, holder, group)) &&
                  !checker_lost_writes(w->raft_checker, holder, group, c->replicas[i].id);
     }
     return !concerned || (whole > voters / 2 && whole + 1 == voters);
@@ -193,11 +193,17 @@ static bool others_are_located(const struct swarm *w, uint32_t host) {
     return true;
 }
 
-bool copies_host_expendable(struct swarm *w, uint32_t host) {
+static bool groups_spare(struct swarm *w, uint32_t host, bool reads_states) {
     for (uint32_t group = 0; group <= 1u << w->bits; group++) {
-        if (!group_spares(w, host, group) || !nothing_pends(w, group)) {
+        if (!nothing_pends(w, group) || !group_spares(w, host, group, reads_states)) {
             return false;
         }
     }
-    return others_are_located(w, host) && chunks_spare(w, host);
+    return true;
+}
+
+/* Faults poll this, so the conditions are in the order of their cost. */
+bool copies_host_expendable(struct swarm *w, uint32_t host) {
+    return others_are_located(w, host) && groups_spare(w, host, false) && chunks_spare(w, host) &&
+           groups_spare(w, host, true);
 }
