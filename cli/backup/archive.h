@@ -1,4 +1,4 @@
-/* A backup directory: its lock, its header and its snapshots. cli/manual/backup.md defines the format.
+/* A backup directory: its lock, its header and its snapshots. FORMAT.md defines the format.
  *
  * In this folder, a function that returns an int has printed its error, and returns an exit code of command.h. */
 #ifndef SHOAL_BACKUP_ARCHIVE_H
