@@ -1,25 +1,16 @@
 /* Loads libcrypto on demand, and uses it for large AES-GCM records; see libcrypto_gcm_internal.h. */
 #include "crypto/libcrypto_gcm_internal.h"
 
-#include <dlfcn.h>
-#include <openssl/evp.h>
 #include <sodium.h>
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/libcrypto.h"
 
 #define SAMPLE_SIZE 1000 /* enough for the widest loop of libcrypto, and a partial block */
-#define GCM_FUNCTIONS(X)  \
-    X(EVP_CIPHER_fetch)   \
-    X(EVP_CIPHER_CTX_new) \
-    X(EVP_CIPHER_CTX_free) X(EVP_CIPHER_CTX_ctrl) X(EVP_CipherInit_ex) X(EVP_CipherUpdate) X(EVP_CipherFinal_ex)
 
-/* Each thread resolves the functions once, and so needs no lock. The library is never unloaded. */
 static _Thread_local struct {
-#define DECLARE(name) __typeof__(name) *(name);
-    GCM_FUNCTIONS(DECLARE)
-#undef DECLARE
     EVP_CIPHER *cipher; /* fetched once, because that costs as much as a short record */
     size_t seen_bytes;  /* counts up to LIBCRYPTO_GCM_LOAD_BYTES */
     bool usable;
@@ -27,9 +18,9 @@ static _Thread_local struct {
 
 /* A context lasts for one record, so that no copy of a key outlives its session. NULL if there is no memory. */
 static EVP_CIPHER_CTX *context_new(const struct gcm_record *r, bool seals) {
-    EVP_CIPHER_CTX *context = gcm.EVP_CIPHER_CTX_new();
-    if (context && gcm.EVP_CipherInit_ex(context, gcm.cipher, NULL, r->key, r->nonce, seals) != 1) {
-        gcm.EVP_CIPHER_CTX_free(context);
+    EVP_CIPHER_CTX *context = libcrypto()->EVP_CIPHER_CTX_new();
+    if (context && libcrypto()->EVP_CipherInit_ex(context, gcm.cipher, NULL, r->key, r->nonce, seals) != 1) {
+        libcrypto()->EVP_CIPHER_CTX_free(context);
         return NULL;
     }
     return context;
@@ -38,8 +29,8 @@ static EVP_CIPHER_CTX *context_new(const struct gcm_record *r, bool seals) {
 static bool transform(EVP_CIPHER_CTX *context, const struct gcm_record *r, uint8_t *out) {
     int size = 0, rest = 0;
     CHECK(r->size <= NOISE_MESSAGE_MAX);
-    return gcm.EVP_CipherUpdate(context, out, &size, r->in, (int)r->size) == 1 && size == (int)r->size &&
-           gcm.EVP_CipherFinal_ex(context, out + size, &rest) == 1 && rest == 0;
+    return libcrypto()->EVP_CipherUpdate(context, out, &size, r->in, (int)r->size) == 1 && size == (int)r->size &&
+           libcrypto()->EVP_CipherFinal_ex(context, out + size, &rest) == 1 && rest == 0;
 }
 
 static int seal_record(const struct gcm_record *r, uint8_t *out) {
@@ -48,8 +39,8 @@ static int seal_record(const struct gcm_record *r, uint8_t *out) {
         return ERR_UNAVAILABLE;
     }
     bool sealed = transform(context, r, out) &&
-                  gcm.EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, NOISE_TAG_SIZE, out + r->size) == 1;
-    gcm.EVP_CIPHER_CTX_free(context);
+                  libcrypto()->EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, NOISE_TAG_SIZE, out + r->size) == 1;
+    libcrypto()->EVP_CIPHER_CTX_free(context);
     return sealed ? 0 : ERR_INVALID;
 }
 
@@ -60,9 +51,9 @@ static int open_record(const struct gcm_record *r, uint8_t *out) {
         return ERR_UNAVAILABLE;
     }
     memcpy(tag, r->in + r->size, sizeof(tag));
-    bool authentic =
-        gcm.EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, sizeof(tag), tag) == 1 && transform(context, r, out);
-    gcm.EVP_CIPHER_CTX_free(context);
+    bool authentic = libcrypto()->EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, sizeof(tag), tag) == 1 &&
+                     transform(context, r, out);
+    libcrypto()->EVP_CIPHER_CTX_free(context);
     if (!authentic) {
         sodium_memzero(out, r->size);
     }
@@ -81,12 +72,11 @@ static bool agrees_with_libsodium(void) {
 }
 
 static bool load(void) {
-    void *library = dlopen("libcrypto.so.3", RTLD_NOW | RTLD_NODELETE);
-    bool resolved = library != NULL;
-#define RESOLVE(name) resolved = resolved && (gcm.name = dlsym(library, #name)) != NULL;
-    GCM_FUNCTIONS(RESOLVE)
-#undef RESOLVE
-    gcm.cipher = resolved ? gcm.EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL) : NULL;
+    const char *failure = libcrypto_load();
+    if (failure) {
+        return false;
+    }
+    gcm.cipher = libcrypto()->EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL);
     return gcm.cipher && agrees_with_libsodium();
 }
 

@@ -2,30 +2,18 @@
  * has no bare AES block, so this loads libcrypto when a thread first needs it. */
 #include "crypto/name_cipher.h"
 
-#include <dlfcn.h>
-#include <openssl/evp.h>
 #include <sodium.h>
 #include <string.h>
 
 #include "crypto/base32_internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/libcrypto.h"
 
 #define BLOCK 16
 #define PART_MAX BASE32_BYTES(NAME_CIPHER_MAX)
 #define BASE32_HEX "0123456789abcdefghijklmnopqrstuv"
 #define GF_REDUCTION 0x87 /* x^7 + x^2 + x + 1 */
-#define AES_FUNCTIONS(X)  \
-    X(EVP_aes_256_ecb)    \
-    X(EVP_CIPHER_CTX_new) \
-    X(EVP_CIPHER_CTX_free) X(EVP_CIPHER_CTX_set_padding) X(EVP_CipherInit_ex) X(EVP_CipherUpdate)
-
-static _Thread_local struct {
-#define DECLARE(name) __typeof__(name) *(name);
-    AES_FUNCTIONS(DECLARE)
-#undef DECLARE
-    bool loaded;
-} aes;
 
 struct eme {
     EVP_CIPHER_CTX *context; /* it encrypts or decrypts */
@@ -33,20 +21,11 @@ struct eme {
     const uint8_t *tweak;
 };
 
-static bool load_libcrypto(void) {
-    void *library = dlopen("libcrypto.so.3", RTLD_NOW | RTLD_NODELETE);
-    bool resolved = library != NULL;
-#define RESOLVE(name) resolved = resolved && (aes.name = dlsym(library, #name)) != NULL;
-    AES_FUNCTIONS(RESOLVE)
-#undef RESOLVE
-    return resolved;
-}
-
 /* ---- EME -------------------------------------------------------------------------------------------------------- */
 
 static void cipher_blocks(const struct eme *e, uint8_t *blocks, size_t size) {
     int written = 0;
-    CHECK(aes.EVP_CipherUpdate(e->context, blocks, &written, blocks, (int)size) == 1 && written == (int)size);
+    CHECK(libcrypto()->EVP_CipherUpdate(e->context, blocks, &written, blocks, (int)size) == 1 && written == (int)size);
 }
 
 static void xor_block(uint8_t *block, const uint8_t *with) {
@@ -102,17 +81,18 @@ static void eme_transform(const struct eme *e, uint8_t *blocks, size_t size) {
 }
 
 static bool set_key(const struct eme *e, const struct bucket_key *key, bool encrypts) {
-    return aes.EVP_CipherInit_ex(e->context, aes.EVP_aes_256_ecb(), NULL, key->rclone.name, NULL, encrypts) == 1 &&
-           aes.EVP_CIPHER_CTX_set_padding(e->context, 0) == 1;
+    return libcrypto()->EVP_CipherInit_ex(e->context, libcrypto()->EVP_aes_256_ecb(), NULL, key->rclone.name, NULL,
+                                          encrypts) == 1 &&
+           libcrypto()->EVP_CIPHER_CTX_set_padding(e->context, 0) == 1;
 }
 
 static int eme_init(struct eme *e, const struct bucket_key *key, bool encrypts) {
     *e = (struct eme){.tweak = key->rclone.tweak};
-    aes.loaded = aes.loaded || load_libcrypto();
-    if (!aes.loaded) {
+    const char *failure = libcrypto_load();
+    if (failure) {
         return ERR_IO;
     }
-    e->context = aes.EVP_CIPHER_CTX_new();
+    e->context = libcrypto()->EVP_CIPHER_CTX_new();
     if (!e->context || !set_key(e, key, true)) {
         return e->context ? ERR_IO : ERR_NOMEM;
     }
@@ -123,7 +103,7 @@ static int eme_init(struct eme *e, const struct bucket_key *key, bool encrypts) 
 
 static void eme_release(struct eme *e) {
     if (e->context) {
-        aes.EVP_CIPHER_CTX_free(e->context);
+        libcrypto()->EVP_CIPHER_CTX_free(e->context);
     }
     sodium_memzero(e, sizeof(*e));
 }

@@ -1,13 +1,12 @@
 #include "crypto/sse.h"
 
-#include <dlfcn.h>
-#include <openssl/evp.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/libcrypto.h"
 
 #define TAG_SIZE (S3_SEGMENT_OVERHEAD - S3_SEGMENT_NONCE_SIZE)
 
@@ -76,62 +75,27 @@ bool sse_unwrap(const struct s3_master_key *master, const struct s3_encryption *
                                                       nonce, master->bytes) == 0;
 }
 
-/* ---- libcrypto --------------------------------------------------------------------------------------------------- */
-
-/* libsodium has no MD5, and has AES-GCM only on some processors. */
-#define LIBCRYPTO_FUNCTIONS(X) \
-    X(EVP_CIPHER_CTX_new)      \
-    X(EVP_CIPHER_CTX_free)     \
-    X(EVP_CIPHER_CTX_ctrl)     \
-    X(EVP_aes_256_gcm)         \
-    X(EVP_CipherInit_ex)       \
-    X(EVP_CipherUpdate)        \
-    X(EVP_CipherFinal_ex)      \
-    X(EVP_MD_CTX_new)          \
-    X(EVP_MD_CTX_free)         \
-    X(EVP_md5)                 \
-    X(EVP_DigestInit_ex)       \
-    X(EVP_DigestUpdate)        \
-    X(EVP_DigestFinal_ex)
-
-/* Each cipher and each digest has its own copy, because it may move between threads. */
-struct sse_libcrypto {
-#define DECLARE(name) __typeof__(name) *(name);
-    LIBCRYPTO_FUNCTIONS(DECLARE)
-#undef DECLARE
-};
-
-static bool load_libcrypto(struct sse_libcrypto *out) {
-    static _Thread_local struct sse_libcrypto lib;
-    static _Thread_local bool loaded;
-    if (!loaded) {
-        void *library = dlopen("libcrypto.so.3", RTLD_NOW | RTLD_NODELETE);
-        loaded = library != NULL;
-#define RESOLVE(name) loaded = loaded && (lib.name = dlsym(library, #name)) != NULL;
-        LIBCRYPTO_FUNCTIONS(RESOLVE)
-#undef RESOLVE
-    }
-    *out = lib;
-    return loaded;
-}
-
 /* ---- segments ---------------------------------------------------------------------------------------------------- */
 
+/* libsodium has AES-GCM only on some processors. */
 struct sse_cipher {
-    struct sse_libcrypto lib;
     EVP_CIPHER_CTX *context;
 };
 
 int sse_cipher_new(const uint8_t key[S3_KEY_SIZE], const struct s3_encryption *e, struct sse_cipher **ret_cipher) {
     uint8_t content_key[S3_KEY_SIZE];
+    const char *failure = libcrypto_load();
+    if (failure) {
+        return ERR_IO;
+    }
     struct sse_cipher *c = malloc(sizeof(*c));
     if (!c) {
         return ERR_NOMEM;
     }
     sse_derive(key, SSE_FOR_CONTENT, e->salt, content_key);
-    c->context = load_libcrypto(&c->lib) ? c->lib.EVP_CIPHER_CTX_new() : NULL;
-    const bool ready =
-        c->context && c->lib.EVP_CipherInit_ex(c->context, c->lib.EVP_aes_256_gcm(), NULL, content_key, NULL, 1) == 1;
+    c->context = libcrypto()->EVP_CIPHER_CTX_new();
+    const bool ready = c->context && libcrypto()->EVP_CipherInit_ex(c->context, libcrypto()->EVP_aes_256_gcm(), NULL,
+                                                                    content_key, NULL, 1) == 1;
     sodium_memzero(content_key, sizeof(content_key));
     if (!ready) {
         sse_cipher_free(c);
@@ -143,7 +107,7 @@ int sse_cipher_new(const uint8_t key[S3_KEY_SIZE], const struct s3_encryption *e
 
 void sse_cipher_free(struct sse_cipher *c) {
     if (c && c->context) {
-        c->lib.EVP_CIPHER_CTX_free(c->context);
+        libcrypto()->EVP_CIPHER_CTX_free(c->context);
     }
     free(c);
 }
@@ -155,12 +119,12 @@ static bool transform(struct sse_cipher *c, const struct s3_segment *segment, ui
     put_number(position, 4, segment->part);
     put_number(position + 4, 8, segment->index);
     position[12] = segment->is_last;
-    return c->lib.EVP_CipherInit_ex(c->context, NULL, NULL, NULL, bytes, encrypts) == 1 &&
-           c->lib.EVP_CipherUpdate(c->context, NULL, &size, position, sizeof(position)) == 1 &&
-           c->lib.EVP_CipherUpdate(c->context, text, &size, text, (int)segment->size) == 1 &&
-           (encrypts || c->lib.EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_SET_TAG, TAG_SIZE, tag) == 1) &&
-           c->lib.EVP_CipherFinal_ex(c->context, tag, &size) == 1 &&
-           (!encrypts || c->lib.EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_GET_TAG, TAG_SIZE, tag) == 1);
+    return libcrypto()->EVP_CipherInit_ex(c->context, NULL, NULL, NULL, bytes, encrypts) == 1 &&
+           libcrypto()->EVP_CipherUpdate(c->context, NULL, &size, position, sizeof(position)) == 1 &&
+           libcrypto()->EVP_CipherUpdate(c->context, text, &size, text, (int)segment->size) == 1 &&
+           (encrypts || libcrypto()->EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_SET_TAG, TAG_SIZE, tag) == 1) &&
+           libcrypto()->EVP_CipherFinal_ex(c->context, tag, &size) == 1 &&
+           (!encrypts || libcrypto()->EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_GET_TAG, TAG_SIZE, tag) == 1);
 }
 
 bool sse_seal(struct sse_cipher *c, const struct s3_segment *segment, uint8_t *bytes) {
@@ -184,21 +148,24 @@ uint64_t s3_unsealed_size(uint64_t stored_size) {
 /* ---- MD5 --------------------------------------------------------------------------------------------------------- */
 
 struct sse_md5 {
-    struct sse_libcrypto lib;
     EVP_MD_CTX *context;
     bool works;
 };
 
 static bool begin_md5(struct sse_md5 *m) {
-    return m->lib.EVP_DigestInit_ex(m->context, m->lib.EVP_md5(), NULL) == 1;
+    return libcrypto()->EVP_DigestInit_ex(m->context, libcrypto()->EVP_md5(), NULL) == 1;
 }
 
 int sse_md5_new(struct sse_md5 **ret_md5) {
+    const char *failure = libcrypto_load();
+    if (failure) {
+        return ERR_IO;
+    }
     struct sse_md5 *m = malloc(sizeof(*m));
     if (!m) {
         return ERR_NOMEM;
     }
-    m->context = load_libcrypto(&m->lib) ? m->lib.EVP_MD_CTX_new() : NULL;
+    m->context = libcrypto()->EVP_MD_CTX_new();
     m->works = m->context && begin_md5(m);
     if (!m->works) {
         sse_md5_free(m);
@@ -209,17 +176,17 @@ int sse_md5_new(struct sse_md5 **ret_md5) {
 }
 
 void sse_md5_add(struct sse_md5 *m, const uint8_t *bytes, size_t size) {
-    m->works = m->works && m->lib.EVP_DigestUpdate(m->context, bytes, size) == 1;
+    m->works = m->works && libcrypto()->EVP_DigestUpdate(m->context, bytes, size) == 1;
 }
 
 bool sse_md5_finish(struct sse_md5 *m, uint8_t out[SSE_MD5_SIZE]) {
-    m->works = m->works && m->lib.EVP_DigestFinal_ex(m->context, out, NULL) == 1 && begin_md5(m);
+    m->works = m->works && libcrypto()->EVP_DigestFinal_ex(m->context, out, NULL) == 1 && begin_md5(m);
     return m->works;
 }
 
 void sse_md5_free(struct sse_md5 *m) {
     if (m && m->context) {
-        m->lib.EVP_MD_CTX_free(m->context);
+        libcrypto()->EVP_MD_CTX_free(m->context);
     }
     free(m);
 }

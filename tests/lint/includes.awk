@@ -119,9 +119,8 @@ BEGIN {
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)
     foreign("^(sys|net|netinet|arpa|linux)/", world)
-    except("crypto/libcrypto_gcm.c", "dlfcn.h openssl/evp.h") # loads a faster cipher with the same output
-    except("crypto/name_cipher.c", "dlfcn.h openssl/evp.h") # loads AES, which libsodium lacks
-    except("crypto/sse.c", "dlfcn.h openssl/evp.h") # loads AES-GCM and MD5
+    except("crypto/libcrypto.c", "dlfcn.h")
+    except("crypto/libcrypto.h", "openssl/evp.h openssl/md5.h openssl/sha.h")
     except("crypto/cpu_internal.h", "sys/platform/x86.h") # processor features; no system call
 }
 

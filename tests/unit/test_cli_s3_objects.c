@@ -143,7 +143,6 @@ static void a_segment_opens_only_unchanged_and_at_its_position(void **state) {
     call->request.header_count = 3;
     memcpy(&o.encryption, bytes_of("000102030405060708090a0b0c0d0e0f8466d970170cfabdb5ec892fe8990bda"),
            S3_SALT_SIZE + S3_KEY_CHECK_SIZE);
-    assert_null(s3_hash_load());
     assert_true(s3_cipher_unlock(&call->request, &o, false, &cipher));
     for (size_t at = 0; at < none; at++) {
         assert_false(opens(cipher, (struct s3_segment){3, 7, true, 5}, at));

@@ -18,6 +18,7 @@
 #include "cli/gateways/s3/buckets/lifecycle_worker.h"
 #include "cli/term/command.h"
 #include "crypto/check.h"
+#include "crypto/libcrypto.h"
 
 #define METRICS_SIZE_MAX ((size_t)4 << 20)
 #define STOP_GRACE_MS 30000
@@ -200,7 +201,7 @@ static void serve(struct s3_gateway *g, bool tls) {
 static bool open_server(struct s3_gateway *g, const struct s3_gateway_options *options) {
     char error[HTTP_ERROR_SIZE];
     struct http_options http = options->http;
-    const char *cause = s3_hash_load();
+    const char *cause = libcrypto_load();
     if (cause) {
         cli_error("cannot load libcrypto: %s; install OpenSSL 3 (the package libssl3)", cause);
         return false;

@@ -1,12 +1,6 @@
 #include "cli/gateways/s3/body/hash.h"
 
-/* The EVP interface allocates and looks up a provider for each digest, which costs more than hashing a request. */
-#define OPENSSL_SUPPRESS_DEPRECATED
-
-#include <dlfcn.h>
 #include <isa-l/crc.h>
-#include <openssl/md5.h>
-#include <openssl/sha.h>
 #include <sodium.h>
 #include <string.h>
 #include <strings.h>
@@ -15,6 +9,7 @@
 #endif
 
 #include "crypto/check.h"
+#include "crypto/libcrypto.h"
 
 #define HMAC_BLOCK_SIZE 64
 #define CRC_STEP_MAX ((size_t)1 << 30) /* ISA-L takes an int */
@@ -48,32 +43,6 @@ enum s3_algorithm s3_checksum_named(const char *name) {
         }
     }
     return S3_NO_CHECKSUM;
-}
-
-/* ---- libcrypto -------------------------------------------------------------------------------------------------- */
-
-#define DIGEST_FUNCTIONS(X, digest) X(digest##_Init) X(digest##_Update) X(digest##_Final)
-#define CRYPTO_FUNCTIONS(X) \
-    DIGEST_FUNCTIONS(X, MD5) DIGEST_FUNCTIONS(X, SHA1) DIGEST_FUNCTIONS(X, SHA256) DIGEST_FUNCTIONS(X, SHA512)
-
-/* Linking the library would slow the start of every command. Each thread resolves it once, and so needs no lock. */
-static _Thread_local struct {
-#define DECLARE(name) __typeof__(name) *(name);
-    CRYPTO_FUNCTIONS(DECLARE)
-#undef DECLARE
-    bool loaded;
-} crypto;
-
-const char *s3_hash_load(void) {
-    if (crypto.loaded) {
-        return NULL;
-    }
-    void *library = dlopen("libcrypto.so.3", RTLD_NOW | RTLD_NODELETE);
-    crypto.loaded = library != NULL;
-#define RESOLVE(name) crypto.loaded = crypto.loaded && (crypto.name = dlsym(library, #name)) != NULL;
-    CRYPTO_FUNCTIONS(RESOLVE)
-#undef RESOLVE
-    return crypto.loaded ? NULL : dlerror();
 }
 
 /* ---- CRCs ------------------------------------------------------------------------------------------------------- */
@@ -201,23 +170,21 @@ void s3_crc_combine(enum s3_algorithm algorithm, uint8_t *crc, const uint8_t *ne
 
 void s3_hash_init(struct s3_hash *h, enum s3_algorithm algorithm) {
     void *state = h->state;
-    CHECK(!s3_hash_load());
     h->algorithm = algorithm;
     h->state[0] = 0;
     if (algorithm == S3_MD5) {
-        (void)crypto.MD5_Init(state);
+        (void)libcrypto()->MD5_Init(state);
     } else if (algorithm == S3_SHA1) {
-        (void)crypto.SHA1_Init(state);
+        (void)libcrypto()->SHA1_Init(state);
     } else if (algorithm == S3_SHA256) {
-        (void)crypto.SHA256_Init(state);
+        (void)libcrypto()->SHA256_Init(state);
     } else if (algorithm == S3_SHA512) {
-        (void)crypto.SHA512_Init(state);
+        (void)libcrypto()->SHA512_Init(state);
     }
 }
 
 void s3_hash_add(struct s3_hash *h, const void *bytes, size_t size) {
     void *state = h->state;
-    CHECK(!s3_hash_load());
     switch (size > 0 ? h->algorithm : S3_NO_CHECKSUM) {
     case S3_CRC32:
         h->state[0] = crc32_gzip_refl((uint32_t)h->state[0], bytes, size);
@@ -229,16 +196,16 @@ void s3_hash_add(struct s3_hash *h, const void *bytes, size_t size) {
         h->state[0] = crc64_nvme(h->state[0], bytes, size);
         break;
     case S3_SHA1:
-        (void)crypto.SHA1_Update(state, bytes, size);
+        (void)libcrypto()->SHA1_Update(state, bytes, size);
         break;
     case S3_SHA256:
-        (void)crypto.SHA256_Update(state, bytes, size);
+        (void)libcrypto()->SHA256_Update(state, bytes, size);
         break;
     case S3_SHA512:
-        (void)crypto.SHA512_Update(state, bytes, size);
+        (void)libcrypto()->SHA512_Update(state, bytes, size);
         break;
     case S3_MD5:
-        (void)crypto.MD5_Update(state, bytes, size);
+        (void)libcrypto()->MD5_Update(state, bytes, size);
         break;
     default:
         break;
@@ -247,15 +214,14 @@ void s3_hash_add(struct s3_hash *h, const void *bytes, size_t size) {
 
 void s3_hash_finish(struct s3_hash *h, uint8_t *out) {
     void *state = h->state;
-    CHECK(!s3_hash_load());
     if (h->algorithm == S3_MD5) {
-        (void)crypto.MD5_Final(out, state);
+        (void)libcrypto()->MD5_Final(out, state);
     } else if (h->algorithm == S3_SHA1) {
-        (void)crypto.SHA1_Final(out, state);
+        (void)libcrypto()->SHA1_Final(out, state);
     } else if (h->algorithm == S3_SHA256) {
-        (void)crypto.SHA256_Final(out, state);
+        (void)libcrypto()->SHA256_Final(out, state);
     } else if (h->algorithm == S3_SHA512) {
-        (void)crypto.SHA512_Final(out, state);
+        (void)libcrypto()->SHA512_Final(out, state);
     } else {
         store_crc(h->state[0], algorithms[h->algorithm].size, out);
     }

@@ -44,8 +44,7 @@ struct s3_hash {
     enum s3_algorithm algorithm;
     uint64_t state[27];
 };
-/* Loads libcrypto, which the functions below need. Returns NULL, or the cause of a failure. */
-const char *s3_hash_load(void);
+/* The functions below need libcrypto: call libcrypto_load first. */
 void s3_hash_init(struct s3_hash *h, enum s3_algorithm algorithm);
 void s3_hash_add(struct s3_hash *h, const void *bytes, size_t size);
 void s3_hash_finish(struct s3_hash *h, uint8_t *out);
