@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import tomllib
 from pathlib import Path
@@ -36,18 +37,20 @@ def assertions():
             yield f"SHOAL_{name} == {value}u"
         elif isinstance(value, type) and value.__module__ == _abi.__name__:
             struct = c_name(value)
-            yield f"sizeof({struct}) >= {ctypes.sizeof(value)}"  # later releases may append members
+            yield f"sizeof({struct}) == {ctypes.sizeof(value)}"
             for member, _ in value._fields_:
                 field = getattr(value, member)
                 yield f"offsetof({struct}, {member}) == {field.offset}"
                 yield f"sizeof((({struct} *)0)->{member}) == {field.size}"
-    for struct in (_abi.Step, _abi.Meta, _abi.Piece, _abi.Reason, _abi.BucketSettings):  # the elements of arrays
-        yield f"sizeof({c_name(struct)}) == {ctypes.sizeof(struct)}"
     for status in errors.BY_STATUS:
         yield f"SHOAL_ERR_{status} < 0"
 
 
 class Declarations(Case):
+    def test_generated_file_is_current(self):
+        generated = subprocess.check_output([sys.executable, TOP / "cli/python/generate_abi.py"], text=True)
+        self.assertEqual(Path(_abi.__file__).read_text(), generated, "see the first line of _abi.py")
+
     def test_structs_and_constants(self):
         checks = [f'_Static_assert({check}, "{check}");\n' for check in assertions()]
         self.assertGreater(len(checks), 300)
@@ -68,6 +71,8 @@ class Declarations(Case):
     def check_pointer(self, declaration, target):
         if "**" in declaration:
             self.assertIs(target, ctypes.c_void_p)
+        elif "char *const *" in declaration:
+            self.assertIs(target, ctypes.c_char_p)
         elif "struct" in declaration:
             self.assertIn(c_name(target) + " *", declaration)
         else:

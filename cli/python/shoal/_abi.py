@@ -1,22 +1,188 @@
-"""The constants, structs and functions of libshoal that the package uses. A test compares them with the headers."""
+"""Generated from the headers of libshoal. To update it: python3 generate_abi.py >shoal/_abi.py"""
 
-from ctypes import POINTER, Structure, c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint8, c_uint32, c_uint64, c_void_p
+# ruff: noqa: E501, I001
+from ctypes import POINTER, Structure, c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint32, c_uint64, c_uint8, c_void_p
 from typing import Any
 
 FOREVER = 2**64 - 1
-PENDING, DONE, REWIND = 1, 2, 3
-IF_VALUE, IF_CREATED, IF_REVISION, IF_VERSION, IF_LEASE, IF_FILE_VERSION, IF_FILE_ABSENT = range(1, 8)
-STEP_PUT, STEP_ADD, STEP_REMOVE, STEP_GET, STEP_APPEND, STEP_GRANT, STEP_REVOKE = range(32, 39)
-STEP_PUT_FILE, STEP_REMOVE_FILE = 39, 40
-EQUAL, NOT_EQUAL, LESS, GREATER = range(4)
-WATCH_KEY, WATCH_RESET, WATCH_PROGRESS, WATCH_CUT_OFF = range(1, 5)
-KIND_LOCK, KIND_SEMAPHORE, KIND_ELECTION = range(3)
-SSE_OFF, SSE_DEFAULT, SSE_REQUIRED = range(1, 4)
-LAYOUT_FLAT, LAYOUT_FS = range(2)
-TO_END = 2**64 - 1
 RECOVERY_KEY_SIZE = 91
+KIND_LOCK = 0
+KIND_SEMAPHORE = 1
+KIND_ELECTION = 2
+QUEUE_DONE = 0
+QUEUE_FAILED = 1
+QUEUE_ABANDONED = 2
+PENDING = 1
+REWIND = 3
+LAYOUT_FLAT = 0
+LAYOUT_FS = 1
+SSE_OFF = 1
+SSE_DEFAULT = 2
+SSE_REQUIRED = 3
 STATE_SUCCEEDED = 2
-QUEUE_DONE, QUEUE_FAILED, QUEUE_ABANDONED = range(3)
+IF_VALUE = 1
+IF_REVISION = 3
+IF_FILE_VERSION = 6
+IF_FILE_ABSENT = 7
+STEP_PUT = 32
+STEP_ADD = 33
+STEP_REMOVE = 34
+STEP_GET = 35
+STEP_PUT_FILE = 39
+STEP_REMOVE_FILE = 40
+EQUAL = 0
+NOT_EQUAL = 1
+LESS = 2
+GREATER = 3
+WATCH_KEY = 1
+WATCH_RESET = 2
+WATCH_PROGRESS = 3
+
+
+class Node(Structure):
+    _fields_ = [
+        ("number", c_uint32),
+        ("id", c_uint8 * 32),
+        ("name", c_char_p),
+        ("address", c_char_p),
+        ("zone", c_char_p),
+        ("host", c_char_p),
+        ("state", c_int),
+        ("state_name", c_char_p),
+        ("reachable", c_bool),
+        ("capacity", c_uint64),
+        ("leaders", c_uint32),
+        ("replicas", c_uint32),
+        ("maintenance_ms", c_uint64),
+        ("unreachable_ms", c_uint64),
+        ("out_after_ms", c_uint64),
+        ("disk", c_char_p),
+        ("used", c_uint64),
+        ("clock_offset_ms", c_int64),
+        ("clock_ignored", c_bool),
+        ("corruption_found", c_uint64),
+        ("corruption_repaired", c_uint64),
+        ("scrubbing", c_bool),
+        ("scrub_permille", c_uint32),
+        ("scrub_rows", c_uint64),
+        ("scrub_chunks", c_uint64),
+        ("scrub_corrupt", c_uint64),
+        ("scrubbed_ms", c_uint64),
+        ("usable", c_uint64),
+    ]
+
+
+class Reason(Structure):
+    _fields_ = [
+        ("name", c_char_p),
+        ("health", c_int),
+        ("text", c_char_p),
+        ("remedy", c_char_p),
+    ]
+
+
+class Corruption(Structure):
+    _fields_ = [
+        ("kind", c_char_p),
+        ("found", c_uint64),
+        ("repaired", c_uint64),
+    ]
+
+
+class Swarm(Structure):
+    _fields_ = [
+        ("health", c_int),
+        ("reasons", POINTER(Reason)),
+        ("reason_count", c_size_t),
+        ("id", c_uint8 * 32),
+        ("self", c_uint32),
+        ("epoch", c_uint64),
+        ("replicas", c_uint32),
+        ("arcs", c_uint32),
+        ("arcs_healthy", c_uint32),
+        ("arcs_under_replicated", c_uint32),
+        ("arcs_leaderless", c_uint32),
+        ("copies", POINTER(c_uint32)),
+        ("copies_count", c_size_t),
+        ("clocks_differ_ms", c_uint64),
+        ("corruption", POINTER(Corruption)),
+        ("corruption_count", c_size_t),
+        ("nodes", POINTER(POINTER(Node))),
+        ("node_count", c_size_t),
+        ("coded_chunks", c_uint64),
+        ("coded_bytes", c_uint64),
+        ("usable", c_uint64),
+        ("first_full", c_uint32),
+    ]
+
+
+class LockOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("ttl_ms", c_uint64),
+        ("holder", c_char_p),
+        ("shared", c_bool),
+        ("guards", POINTER(c_char_p)),
+        ("guard_count", c_size_t),
+        ("token", c_uint64),
+        ("grace_ms", c_uint64),
+    ]
+
+
+class LockEntry(Structure):
+    _fields_ = [
+        ("name", c_char_p),
+        ("holder", c_char_p),
+        ("holder_size", c_size_t),
+        ("token", c_uint64),
+        ("holds", c_bool),
+        ("shared", c_bool),
+    ]
+
+
+class QueueOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("ttl_ms", c_uint64),
+        ("holder", c_char_p),
+        ("tries", c_uint64),
+        ("retry_delay_ms", c_uint64),
+        ("by_receipt", c_bool),
+        ("failed", c_bool),
+        ("padding", c_uint8 * 6),
+        ("grace_ms", c_uint64),
+    ]
+
+
+class QueueJob(Structure):
+    _fields_ = [
+        ("space", c_char_p),
+        ("key", c_char_p),
+        ("value", c_void_p),
+        ("value_size", c_size_t),
+        ("receipt", c_uint64),
+        ("tries", c_uint64),
+    ]
+
+
+class ServiceOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("info", c_char_p),
+        ("ttl_ms", c_uint64),
+        ("persistent", c_bool),
+        ("record_revision", c_uint64),
+        ("lease", c_uint64),
+        ("known_lease", c_uint64),
+    ]
+
+
+class Instance(Structure):
+    _fields_ = [
+        ("address", c_char_p),
+        ("info", c_char_p),
+        ("lost", c_bool),
+    ]
 
 
 class OpenOptions(Structure):
@@ -29,33 +195,38 @@ class OpenOptions(Structure):
         ("swarm", c_char_p),
         ("credentials", c_char_p),
         ("remote", c_bool),
-    ]
-
-
-class StoragePolicy(Structure):
-    _fields_ = [
-        ("size", c_size_t),
-        ("changed_ms", c_uint64),
-        ("storage_class", c_int),
-        ("after_ms", c_uint64),
-        ("compression", c_int),
+        ("padding", c_uint8 * 7),
+        ("peer", c_char_p),
+        ("bandwidth", c_uint64),
     ]
 
 
 class Version(Structure):
-    _fields_ = [("bytes", c_uint8 * 16)]
-
-
-class Digest(Structure):
-    _fields_ = [("bytes", c_uint8 * 32)]
+    _fields_ = [
+        ("bytes", c_uint8 * 16),
+    ]
 
 
 class Meta(Structure):
-    _fields_ = [("key", c_char_p), ("value", c_char_p)]
+    _fields_ = [
+        ("key", c_char_p),
+        ("value", c_char_p),
+    ]
+
+
+class Digest(Structure):
+    _fields_ = [
+        ("bytes", c_uint8 * 32),
+    ]
 
 
 class Attributes(Structure):
-    _fields_ = [("mode", c_uint32), ("mtime_ns", c_uint64), ("user", POINTER(c_uint8)), ("user_size", c_size_t)]
+    _fields_ = [
+        ("mode", c_uint32),
+        ("mtime_ns", c_uint64),
+        ("user", POINTER(c_uint8)),
+        ("user_size", c_size_t),
+    ]
 
 
 class System(Structure):
@@ -68,7 +239,11 @@ class System(Structure):
 
 
 class ObjectLock(Structure):
-    _fields_ = [("retention", c_int), ("until_ms", c_uint64), ("legal_hold", c_bool)]
+    _fields_ = [
+        ("retention", c_int),
+        ("until_ms", c_uint64),
+        ("legal_hold", c_bool),
+    ]
 
 
 class File(Structure):
@@ -128,6 +303,8 @@ class ChangeOptions(Structure):
         ("bypass_governance", c_bool),
         ("upload", Version),
         ("part", c_uint32),
+        ("offer_digests", c_bool),
+        ("padding", c_uint8 * 7),
     ]
 
 
@@ -142,6 +319,17 @@ class GetOptions(Structure):
         ("window", c_uint32),
         ("raw", c_bool),
         ("hash_once", c_bool),
+        ("padding", c_uint8 * 6),
+    ]
+
+
+class Piece(Structure):
+    _fields_ = [
+        ("name", c_char_p),
+        ("version", Version),
+        ("offset", c_uint64),
+        ("length", c_uint64),
+        ("part", c_uint32),
     ]
 
 
@@ -157,8 +345,177 @@ class ListOptions(Structure):
         ("after_version", Version),
         ("as_object", c_bool),
         ("uploads", c_bool),
+        ("padding", c_uint8 * 6),
         ("after_ms", c_uint64),
         ("next_version", Version),
+    ]
+
+
+class BucketSettings(Structure):
+    _fields_ = [
+        ("changed_ms", c_uint64),
+        ("versions", c_uint32),
+        ("keep_ms", c_uint64),
+        ("files_max", c_uint64),
+        ("bytes_max", c_uint64),
+    ]
+
+
+class BucketRecord(Structure):
+    _fields_ = [
+        ("created_ms", c_uint64),
+        ("owner", c_char_p),
+        ("versioning", c_int),
+        ("object_lock", c_bool),
+        ("default_retention", c_int),
+        ("default_days", c_uint32),
+        ("default_years", c_uint32),
+    ]
+
+
+class Bucket(Structure):
+    _fields_ = [
+        ("name", c_char_p),
+        ("settings", BucketSettings),
+        ("files", c_uint64),
+        ("bytes", c_uint64),
+        ("old_versions", c_uint64),
+        ("old_bytes", c_uint64),
+        ("record", BucketRecord),
+        ("retained", c_uint64),
+    ]
+
+
+class KeyId(Structure):
+    _fields_ = [
+        ("bytes", c_uint8 * 16),
+    ]
+
+
+class BucketOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("owner", c_char_p),
+        ("created_ms", c_uint64),
+        ("adopt", c_bool),
+        ("if_created_ms", c_uint64),
+        ("versioning", c_int),
+        ("object_lock", c_bool),
+        ("default_retention", c_int),
+        ("default_days", c_uint32),
+        ("default_years", c_uint32),
+        ("padding", c_uint8 * 4),
+        ("layout", c_uint64),
+        ("key_id", KeyId),
+        ("sse", c_uint64),
+    ]
+
+
+class JobSecret(Structure):
+    _fields_ = [
+        ("bytes", c_uint8 * 32),
+    ]
+
+
+class JobPin(Structure):
+    _fields_ = [
+        ("version", Version),
+        ("digest", Digest),
+    ]
+
+
+class JobSpec(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("name", c_char_p),
+        ("kind", c_int),
+        ("command", POINTER(c_char_p)),
+        ("environment", POINTER(c_char_p)),
+        ("settings", POINTER(c_char_p)),
+        ("needs", POINTER(c_char_p)),
+        ("selector", POINTER(c_char_p)),
+        ("inputs", POINTER(c_char_p)),
+        ("outputs", POINTER(c_char_p)),
+        ("cpu_milli", c_uint32),
+        ("memory_bytes", c_uint64),
+        ("grace_ms", c_uint64),
+        ("tries", c_uint32),
+        ("movable", c_bool),
+        ("items", POINTER(c_char_p)),
+        ("item_count", c_size_t),
+        ("pins", POINTER(JobPin)),
+        ("all", c_bool),
+        ("attached", c_bool),
+        ("lifetime_ms", c_uint64),
+        ("count", c_uint32),
+        ("exclusive", c_bool),
+        ("schedule", c_char_p),
+        ("zone", c_char_p),
+        ("zone_rules", c_char_p),
+        ("healthy_ms", c_uint64),
+    ]
+
+
+class JobKey(Structure):
+    _fields_ = [
+        ("bytes", c_uint8 * 32),
+    ]
+
+
+class JobInfo(Structure):
+    _fields_ = [
+        ("spec", POINTER(JobSpec)),
+        ("state", c_int),
+        ("id", c_uint64),
+        ("generation", c_uint64),
+        ("files", c_char_p),
+        ("key", JobKey),
+        ("submitted_ms", c_uint64),
+        ("expires_ms", c_uint64),
+        ("tasks", c_uint64),
+        ("pending", c_uint64),
+        ("running", c_uint64),
+        ("ready", c_uint64),
+        ("succeeded", c_uint64),
+        ("failed", c_uint64),
+        ("lost", c_uint64),
+        ("stopped", c_uint64),
+        ("outdated", c_uint64),
+        ("next_ms", c_uint64),
+        ("skipped", c_uint64),
+        ("obstacle", c_char_p),
+        ("updating", c_bool),
+        ("rolled_back", c_bool),
+        ("update_failure", c_char_p),
+        ("opened", c_uint64),
+        ("list", c_void_p),
+        ("list_size", c_size_t),
+        ("list_file", c_char_p),
+    ]
+
+
+class TaskInfo(Structure):
+    _fields_ = [
+        ("task", c_uint64),
+        ("state", c_int),
+        ("ready", c_bool),
+        ("moving", c_bool),
+        ("agent", c_char_p),
+        ("token", c_uint64),
+        ("generation", c_uint64),
+        ("files", c_char_p),
+        ("started_ms", c_uint64),
+        ("ended_ms", c_uint64),
+        ("exit_status", c_int),
+        ("signal", c_int),
+        ("message", c_char_p),
+        ("log_size", c_uint64),
+        ("attempts", c_uint32),
+        ("failures", c_uint32),
+        ("evictions", c_uint32),
+        ("tick_ms", c_uint64),
+        ("state_token", c_uint64),
+        ("unhealthy", c_bool),
     ]
 
 
@@ -184,6 +541,7 @@ class ReadOptions(Structure):
         ("revision", c_uint64),
         ("incarnation", c_uint64),
         ("stale", c_bool),
+        ("padding", c_uint8 * 7),
     ]
 
 
@@ -196,6 +554,7 @@ class WriteOptions(Structure):
         ("lease", c_uint64),
         ("ttl_ms", c_uint64),
         ("prefix", c_bool),
+        ("padding", c_uint8 * 7),
     ]
 
 
@@ -244,379 +603,137 @@ class WatchEvent(Structure):
 
 
 class Lease(Structure):
-    _fields_ = [("id", c_uint64), ("renewed_at_ms", c_uint64), ("expires_at_ms", c_uint64), ("overdue", c_bool)]
+    _fields_ = [
+        ("id", c_uint64),
+        ("renewed_at_ms", c_uint64),
+        ("expires_at_ms", c_uint64),
+        ("overdue", c_bool),
+    ]
 
 
 class CounterOptions(Structure):
-    _fields_ = [("size", c_size_t), ("id", c_char_p), ("bounded", c_bool), ("least", c_int64), ("most", c_int64)]
-
-
-class LockOptions(Structure):
     _fields_ = [
         ("size", c_size_t),
-        ("ttl_ms", c_uint64),
-        ("holder", c_char_p),
-        ("shared", c_bool),
-        ("guards", POINTER(c_char_p)),
-        ("guard_count", c_size_t),
-        ("token", c_uint64),
+        ("id", c_char_p),
+        ("bounded", c_bool),
+        ("least", c_int64),
+        ("most", c_int64),
     ]
 
 
-class LockEntry(Structure):
-    _fields_ = [
-        ("name", c_char_p),
-        ("holder", c_char_p),
-        ("holder_size", c_size_t),
-        ("token", c_uint64),
-        ("holds", c_bool),
-        ("shared", c_bool),
-    ]
-
-
-class QueueOptions(Structure):
+class StoragePolicy(Structure):
     _fields_ = [
         ("size", c_size_t),
-        ("ttl_ms", c_uint64),
-        ("holder", c_char_p),
-        ("tries", c_uint64),
-        ("retry_delay_ms", c_uint64),
-        ("by_receipt", c_bool),
-        ("failed", c_bool),
-    ]
-
-
-class QueueJob(Structure):
-    _fields_ = [
-        ("space", c_char_p),
-        ("key", c_char_p),
-        ("value", c_void_p),
-        ("value_size", c_size_t),
-        ("receipt", c_uint64),
-        ("tries", c_uint64),
-    ]
-
-
-class ServiceOptions(Structure):
-    _fields_ = [
-        ("size", c_size_t),
-        ("info", c_char_p),
-        ("ttl_ms", c_uint64),
-        ("persistent", c_bool),
-        ("record_revision", c_uint64),
-        ("lease", c_uint64),
-        ("known_lease", c_uint64),
-    ]
-
-
-class Instance(Structure):
-    _fields_ = [("address", c_char_p), ("info", c_char_p), ("lost", c_bool)]
-
-
-class Piece(Structure):
-    _fields_ = [
-        ("name", c_char_p),
-        ("version", Version),
-        ("offset", c_uint64),
-        ("length", c_uint64),
-        ("part", c_uint32),
-    ]
-
-
-class BucketSettings(Structure):
-    _fields_ = [
         ("changed_ms", c_uint64),
-        ("versions", c_uint32),
-        ("keep_ms", c_uint64),
-        ("files_max", c_uint64),
-        ("bytes_max", c_uint64),
-    ]
-
-
-class BucketRecord(Structure):
-    _fields_ = [
-        ("created_ms", c_uint64),
-        ("owner", c_char_p),
-        ("versioning", c_int),
-        ("object_lock", c_bool),
-        ("default_retention", c_int),
-        ("default_days", c_uint32),
-        ("default_years", c_uint32),
-    ]
-
-
-class Bucket(Structure):
-    _fields_ = [
-        ("name", c_char_p),
-        ("settings", BucketSettings),
-        ("files", c_uint64),
-        ("bytes", c_uint64),
-        ("old_versions", c_uint64),
-        ("old_bytes", c_uint64),
-        ("record", BucketRecord),
-    ]
-
-
-class KeyId(Structure):
-    _fields_ = [("bytes", c_uint8 * 16)]
-
-
-class BucketOptions(Structure):
-    _fields_ = [
-        ("size", c_size_t),
-        ("owner", c_char_p),
-        ("created_ms", c_uint64),
-        ("adopt", c_bool),
-        ("if_created_ms", c_uint64),
-        ("versioning", c_int),
-        ("object_lock", c_bool),
-        ("default_retention", c_int),
-        ("default_days", c_uint32),
-        ("default_years", c_uint32),
-        ("layout", c_uint64),
-        ("key_id", KeyId),
-        ("sse", c_uint64),
-    ]
-
-
-class Reason(Structure):
-    _fields_ = [
-        ("name", c_char_p),
-        ("health", c_int),
-        ("text", c_char_p),
-        ("remedy", c_char_p),
-    ]
-
-
-class Node(Structure):
-    _fields_ = [
-        ("number", c_uint32),
-        ("id", c_uint8 * 32),
-        ("name", c_char_p),
-        ("address", c_char_p),
-        ("zone", c_char_p),
-        ("host", c_char_p),
-        ("state", c_int),
-        ("state_name", c_char_p),
-        ("reachable", c_bool),
-        ("capacity", c_uint64),
-        ("leaders", c_uint32),
-        ("replicas", c_uint32),
-        ("maintenance_ms", c_uint64),
-        ("unreachable_ms", c_uint64),
-        ("out_after_ms", c_uint64),
-        ("disk", c_char_p),
-        ("used", c_uint64),
-    ]
-
-
-class Swarm(Structure):
-    _fields_ = [
-        ("health", c_int),
-        ("reasons", POINTER(Reason)),
-        ("reason_count", c_size_t),
-        ("id", c_uint8 * 32),
-        ("self", c_uint32),
-        ("epoch", c_uint64),
-        ("replicas", c_uint32),
-        ("arcs", c_uint32),
-        ("arcs_healthy", c_uint32),
-        ("arcs_under_replicated", c_uint32),
-        ("arcs_leaderless", c_uint32),
-        ("copies", c_void_p),
-        ("copies_count", c_size_t),
-        ("clocks_differ_ms", c_uint64),
-        ("corruption", c_void_p),
-        ("corruption_count", c_size_t),
-        ("nodes", POINTER(POINTER(Node))),
-        ("node_count", c_size_t),
-    ]
-
-
-class JobSecret(Structure):
-    _fields_ = [("bytes", c_uint8 * 32)]
-
-
-class JobSpec(Structure):
-    _fields_ = [
-        ("size", c_size_t),
-        ("name", c_char_p),
-        ("kind", c_int),
-        ("command", POINTER(c_char_p)),
-        ("environment", POINTER(c_char_p)),
-        ("settings", POINTER(c_char_p)),
-        ("needs", POINTER(c_char_p)),
-        ("selector", POINTER(c_char_p)),
-        ("inputs", POINTER(c_char_p)),
-        ("outputs", POINTER(c_char_p)),
-        ("cpu_milli", c_uint32),
-        ("memory_bytes", c_uint64),
-        ("grace_ms", c_uint64),
-        ("tries", c_uint32),
-        ("movable", c_bool),
-        ("items", POINTER(c_char_p)),
-        ("item_count", c_size_t),
-    ]
-
-
-class Submission(Structure):
-    _fields_ = [
-        ("id", c_uint64),
-        ("generation", c_uint64),
-        ("revision", c_uint64),
-    ]
-
-
-class JobInfo(Structure):
-    _fields_ = [
-        ("spec", POINTER(JobSpec)),
-        ("state", c_int),
-        ("id", c_uint64),
-        ("generation", c_uint64),
-        ("files", c_char_p),
-        ("key", c_uint8 * 32),
-        ("submitted_ms", c_uint64),
-        ("expires_ms", c_uint64),
-        ("tasks", c_uint64),
-        ("pending", c_uint64),
-        ("running", c_uint64),
-        ("ready", c_uint64),
-        ("succeeded", c_uint64),
-        ("failed", c_uint64),
-        ("lost", c_uint64),
-        ("stopped", c_uint64),
-    ]
-
-
-class TaskInfo(Structure):
-    _fields_ = [
-        ("task", c_uint64),
-        ("state", c_int),
-        ("ready", c_bool),
-        ("moving", c_bool),
-        ("agent", c_char_p),
-        ("token", c_uint64),
-        ("generation", c_uint64),
-        ("files", c_char_p),
-        ("started_ms", c_uint64),
-        ("ended_ms", c_uint64),
-        ("exit_status", c_int),
-        ("signal", c_int),
-        ("message", c_char_p),
+        ("storage_class", c_int),
+        ("after_ms", c_uint64),
+        ("compression", c_int),
+        ("padding", c_uint8 * 4),
     ]
 
 
 # The type of the result, and then those of the arguments.
-FUNCTIONS: dict[str, tuple[Any, ...]] = {
-    "shoal_status_name": (c_char_p, c_int),
-    "shoal_status_is_transient": (c_bool, c_int),
-    "shoal_release": (c_char_p,),
-    "shoal_open": (c_int, POINTER(OpenOptions), POINTER(c_void_p)),
-    "shoal_close": (None, c_void_p),
-    "shoal_protect_sse": (None, c_void_p, c_bool),
-    "shoal_error": (c_char_p,),
-    "shoal_connect": (c_void_p, c_void_p),
-    "shoal_wait": (c_int, c_void_p),
-    "shoal_op_free": (None, c_void_p),
-    "shoal_op_error": (c_char_p, c_void_p),
-    "shoal_op_set_timeout": (c_void_p, c_void_p, c_uint64),
-    "shoal_op_set_wait": (c_void_p, c_void_p, c_uint64),
-    "shoal_op_notify": (c_void_p, c_void_p, c_void_p, c_void_p),
-    "shoal_run": (c_int, c_void_p, c_uint64),
-    "shoal_fd": (c_int, c_void_p),
-    "shoal_poll_timeout": (c_int, c_void_p),
-    "shoal_check_name": (c_int, c_char_p, c_size_t, c_char_p),
-    "shoal_file_info": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_put_bytes": (c_void_p, c_void_p, c_char_p, c_void_p, c_size_t, POINTER(ChangeOptions)),
-    "shoal_put": (c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)),
-    "shoal_write": (c_int, c_void_p, c_void_p, c_size_t, POINTER(c_size_t)),
-    "shoal_write_end": (c_int, c_void_p),
-    "shoal_get": (c_void_p, c_void_p, c_char_p, POINTER(GetOptions)),
-    "shoal_read": (c_int, c_void_p, POINTER(c_void_p), POINTER(c_size_t)),
-    "shoal_stat": (c_void_p, c_void_p, c_char_p, POINTER(Version)),
-    "shoal_get_have": (c_int, c_void_p, c_void_p, c_size_t),
-    "shoal_head": (c_void_p, c_void_p, c_char_p, POINTER(Version)),
-    "shoal_restore": (c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)),
-    "shoal_compose": (c_void_p, c_void_p, c_char_p, c_void_p, c_size_t, POINTER(ChangeOptions)),
-    "shoal_upload_begin": (c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)),
-    "shoal_upload_complete": (
-        c_void_p,
-        c_void_p,
-        c_char_p,
-        POINTER(Version),
-        POINTER(Piece),
-        c_size_t,
-        POINTER(ChangeOptions),
-    ),
-    "shoal_upload_append": (c_void_p, c_void_p, POINTER(File), POINTER(Version), c_uint64),
-    "shoal_upload_abort": (c_void_p, c_void_p, c_char_p, POINTER(Version)),
-    "shoal_remove": (c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)),
-    "shoal_copy": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ChangeOptions)),
-    "shoal_move": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ChangeOptions)),
-    "shoal_list": (c_void_p, c_void_p, c_char_p, POINTER(ListOptions)),
-    "shoal_file_next": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_bucket_list": (c_void_p, c_void_p, c_char_p),
-    "shoal_bucket_next": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_bucket_set": (c_void_p, c_void_p, c_char_p, POINTER(BucketSettings)),
-    "shoal_bucket_create": (c_void_p, c_void_p, c_char_p, POINTER(BucketOptions)),
-    "shoal_bucket_update": (c_void_p, c_void_p, c_char_p, POINTER(BucketOptions)),
-    "shoal_bucket_delete": (c_void_p, c_void_p, c_char_p, POINTER(BucketOptions)),
-    "shoal_bucket_key_id": (c_void_p, c_void_p, c_char_p),
-    "shoal_bucket_key_id_result": (c_int, c_void_p, POINTER(KeyId)),
-    "shoal_bucket_key_generate": (c_int, c_char_p),
-    "shoal_bucket_key_parse": (c_int, c_char_p, c_size_t, POINTER(KeyId)),
-    "shoal_bucket_key_import": (c_int, c_char_p, c_char_p, c_size_t),
-    "shoal_bucket_key_export": (c_int, c_char_p, c_char_p),
-    "shoal_bucket_key_forget": (c_int, c_char_p),
-    "shoal_status_get": (c_void_p, c_void_p, c_bool),
-    "shoal_status_result": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_health_name": (c_char_p, c_int),
-    "shoal_job_submit": (c_void_p, c_void_p, c_char_p, POINTER(JobSpec), POINTER(JobSecret)),
-    "shoal_job_submission": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_job_stop": (c_void_p, c_void_p, c_char_p, c_char_p),
-    "shoal_job_remove": (c_void_p, c_void_p, c_char_p, c_char_p),
-    "shoal_job_state_name": (c_char_p, c_int),
-    "shoal_pool_watch": (c_void_p, c_void_p, c_char_p),
-    "shoal_pool_next": (c_int, c_void_p, POINTER(c_uint64)),
-    "shoal_pool_job": (c_int, c_void_p, c_char_p, c_size_t, POINTER(c_void_p)),
-    "shoal_pool_task": (c_int, c_void_p, c_char_p, c_size_t, POINTER(c_void_p)),
-    "shoal_kv_get": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)),
-    "shoal_kv_list": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)),
-    "shoal_key_next": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_kv_put": (c_void_p, c_void_p, c_char_p, c_char_p, c_void_p, c_size_t, POINTER(WriteOptions)),
-    "shoal_kv_remove": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(WriteOptions)),
-    "shoal_txn": (c_void_p, c_void_p, c_char_p, POINTER(Step), c_size_t, c_char_p),
-    "shoal_txn_result": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_watch": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)),
-    "shoal_watch_next": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_lease_state": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_bucket_storage": (c_void_p, c_void_p, c_char_p),
-    "shoal_bucket_storage_result": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_bucket_set_storage": (c_void_p, c_void_p, c_char_p, POINTER(StoragePolicy)),
-    "shoal_stored_size": (c_void_p, c_void_p, c_char_p, POINTER(Version)),
-    "shoal_stored_size_result": (c_int, c_void_p, POINTER(c_uint64), POINTER(c_bool)),
-    "shoal_counter_get": (c_void_p, c_void_p, c_char_p),
-    "shoal_counter_add": (c_void_p, c_void_p, c_char_p, c_int64, POINTER(CounterOptions)),
-    "shoal_counter_set": (c_void_p, c_void_p, c_char_p, c_int64, POINTER(CounterOptions)),
-    "shoal_counter_value": (c_int, c_void_p, POINTER(c_int64), POINTER(c_uint64)),
-    "shoal_lock": (c_void_p, c_void_p, c_char_p, c_uint64, POINTER(LockOptions)),
-    "shoal_semaphore": (c_void_p, c_void_p, c_char_p, c_uint32, c_uint64, POINTER(LockOptions)),
-    "shoal_elect": (c_void_p, c_void_p, c_char_p, c_uint64, POINTER(LockOptions)),
-    "shoal_barrier": (c_void_p, c_void_p, c_char_p, c_uint32, c_uint64, POINTER(LockOptions)),
-    "shoal_unlock": (c_int, c_void_p),
-    "shoal_lock_list": (c_void_p, c_void_p, c_int, c_char_p),
-    "shoal_lock_next": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_queue_push": (c_void_p, c_void_p, c_char_p, c_void_p, c_size_t, c_char_p),
-    "shoal_queue_list": (c_void_p, c_void_p, c_char_p, POINTER(QueueOptions)),
-    "shoal_queue_pop": (c_void_p, c_void_p, c_char_p, c_uint64, POINTER(QueueOptions)),
-    "shoal_queue_take": (c_void_p, c_void_p, c_char_p, c_uint64, POINTER(QueueOptions)),
-    "shoal_queue_job": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_queue_finish": (c_int, c_void_p, c_int),
-    "shoal_service_register": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ServiceOptions)),
-    "shoal_service_state": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_service_update": (c_int, c_void_p, c_char_p),
-    "shoal_service_leave": (c_int, c_void_p),
-    "shoal_service_deregister": (c_void_p, c_void_p, c_char_p, c_char_p),
-    "shoal_service_list": (c_void_p, c_void_p, c_char_p),
-    "shoal_service_next": (c_int, c_void_p, POINTER(c_void_p)),
+FUNCTIONS: dict[str, list[Any]] = {
+    "shoal_health_name": [c_char_p, c_int],
+    "shoal_status_get": [c_void_p, c_void_p, c_bool],
+    "shoal_status_result": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_lock": [c_void_p, c_void_p, c_char_p, c_uint64, POINTER(LockOptions)],
+    "shoal_semaphore": [c_void_p, c_void_p, c_char_p, c_uint32, c_uint64, POINTER(LockOptions)],
+    "shoal_elect": [c_void_p, c_void_p, c_char_p, c_uint64, POINTER(LockOptions)],
+    "shoal_barrier": [c_void_p, c_void_p, c_char_p, c_uint32, c_uint64, POINTER(LockOptions)],
+    "shoal_unlock": [c_int, c_void_p],
+    "shoal_lock_list": [c_void_p, c_void_p, c_int, c_char_p],
+    "shoal_lock_next": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_queue_push": [c_void_p, c_void_p, c_char_p, c_void_p, c_size_t, c_char_p],
+    "shoal_queue_list": [c_void_p, c_void_p, c_char_p, POINTER(QueueOptions)],
+    "shoal_queue_pop": [c_void_p, c_void_p, c_char_p, c_uint64, POINTER(QueueOptions)],
+    "shoal_queue_take": [c_void_p, c_void_p, c_char_p, c_uint64, POINTER(QueueOptions)],
+    "shoal_queue_job": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_queue_finish": [c_int, c_void_p, c_int],
+    "shoal_service_register": [c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ServiceOptions)],
+    "shoal_service_state": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_service_update": [c_int, c_void_p, c_char_p],
+    "shoal_service_leave": [c_int, c_void_p],
+    "shoal_service_deregister": [c_void_p, c_void_p, c_char_p, c_char_p],
+    "shoal_service_list": [c_void_p, c_void_p, c_char_p],
+    "shoal_service_next": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_status_name": [c_char_p, c_int],
+    "shoal_status_is_transient": [c_bool, c_int],
+    "shoal_release": [c_char_p],
+    "shoal_open": [c_int, POINTER(OpenOptions), POINTER(c_void_p)],
+    "shoal_close": [None, c_void_p],
+    "shoal_error": [c_char_p],
+    "shoal_connect": [c_void_p, c_void_p],
+    "shoal_wait": [c_int, c_void_p],
+    "shoal_op_free": [None, c_void_p],
+    "shoal_op_error": [c_char_p, c_void_p],
+    "shoal_op_set_timeout": [c_void_p, c_void_p, c_uint64],
+    "shoal_op_set_wait": [c_void_p, c_void_p, c_uint64],
+    "shoal_op_notify": [c_void_p, c_void_p, c_void_p, c_void_p],
+    "shoal_run": [c_int, c_void_p, c_uint64],
+    "shoal_fd": [c_int, c_void_p],
+    "shoal_poll_timeout": [c_int, c_void_p],
+    "shoal_bucket_key_id": [c_void_p, c_void_p, c_char_p],
+    "shoal_bucket_key_id_result": [c_int, c_void_p, POINTER(KeyId)],
+    "shoal_protect_sse": [None, c_void_p, c_bool],
+    "shoal_bucket_key_generate": [c_int, c_char_p],
+    "shoal_bucket_key_parse": [c_int, c_char_p, c_size_t, POINTER(KeyId)],
+    "shoal_bucket_key_import": [c_int, c_char_p, c_char_p, c_size_t],
+    "shoal_bucket_key_export": [c_int, c_char_p, c_char_p],
+    "shoal_bucket_key_forget": [c_int, c_char_p],
+    "shoal_check_name": [c_int, c_char_p, c_size_t, c_char_p],
+    "shoal_file_info": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_put_bytes": [c_void_p, c_void_p, c_char_p, c_void_p, c_size_t, POINTER(ChangeOptions)],
+    "shoal_put": [c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)],
+    "shoal_write": [c_int, c_void_p, c_void_p, c_size_t, POINTER(c_size_t)],
+    "shoal_write_end": [c_int, c_void_p],
+    "shoal_get": [c_void_p, c_void_p, c_char_p, POINTER(GetOptions)],
+    "shoal_read": [c_int, c_void_p, POINTER(c_void_p), POINTER(c_size_t)],
+    "shoal_get_have": [c_int, c_void_p, c_void_p, c_size_t],
+    "shoal_stat": [c_void_p, c_void_p, c_char_p, POINTER(Version)],
+    "shoal_head": [c_void_p, c_void_p, c_char_p, POINTER(Version)],
+    "shoal_remove": [c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)],
+    "shoal_restore": [c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)],
+    "shoal_copy": [c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ChangeOptions)],
+    "shoal_move": [c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ChangeOptions)],
+    "shoal_compose": [c_void_p, c_void_p, c_char_p, POINTER(c_char_p), c_size_t, POINTER(ChangeOptions)],
+    "shoal_upload_begin": [c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)],
+    "shoal_upload_complete": [c_void_p, c_void_p, c_char_p, POINTER(Version), POINTER(Piece), c_size_t, POINTER(ChangeOptions)],
+    "shoal_upload_append": [c_void_p, c_void_p, POINTER(File), POINTER(Version), c_uint64],
+    "shoal_upload_abort": [c_void_p, c_void_p, c_char_p, POINTER(Version)],
+    "shoal_list": [c_void_p, c_void_p, c_char_p, POINTER(ListOptions)],
+    "shoal_file_next": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_bucket_list": [c_void_p, c_void_p, c_char_p],
+    "shoal_bucket_next": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_bucket_set": [c_void_p, c_void_p, c_char_p, POINTER(BucketSettings)],
+    "shoal_bucket_create": [c_void_p, c_void_p, c_char_p, POINTER(BucketOptions)],
+    "shoal_bucket_update": [c_void_p, c_void_p, c_char_p, POINTER(BucketOptions)],
+    "shoal_bucket_delete": [c_void_p, c_void_p, c_char_p, POINTER(BucketOptions)],
+    "shoal_job_submit": [c_void_p, c_void_p, c_char_p, POINTER(JobSpec), POINTER(JobSecret)],
+    "shoal_job_stop": [c_void_p, c_void_p, c_char_p, c_char_p],
+    "shoal_job_remove": [c_void_p, c_void_p, c_char_p, c_char_p],
+    "shoal_job_state_name": [c_char_p, c_int],
+    "shoal_pool_watch": [c_void_p, c_void_p, c_char_p],
+    "shoal_pool_next": [c_int, c_void_p, POINTER(c_uint64)],
+    "shoal_pool_job": [c_int, c_void_p, c_char_p, c_size_t, POINTER(c_void_p)],
+    "shoal_pool_task": [c_int, c_void_p, c_char_p, c_size_t, POINTER(c_void_p)],
+    "shoal_kv_get": [c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)],
+    "shoal_kv_list": [c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)],
+    "shoal_key_next": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_kv_put": [c_void_p, c_void_p, c_char_p, c_char_p, c_void_p, c_size_t, POINTER(WriteOptions)],
+    "shoal_kv_remove": [c_void_p, c_void_p, c_char_p, c_char_p, POINTER(WriteOptions)],
+    "shoal_txn": [c_void_p, c_void_p, c_char_p, POINTER(Step), c_size_t, c_char_p],
+    "shoal_txn_result": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_watch": [c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)],
+    "shoal_watch_next": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_lease_state": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_counter_get": [c_void_p, c_void_p, c_char_p],
+    "shoal_counter_add": [c_void_p, c_void_p, c_char_p, c_int64, POINTER(CounterOptions)],
+    "shoal_counter_set": [c_void_p, c_void_p, c_char_p, c_int64, POINTER(CounterOptions)],
+    "shoal_counter_value": [c_int, c_void_p, POINTER(c_int64), POINTER(c_uint64)],
+    "shoal_bucket_storage": [c_void_p, c_void_p, c_char_p],
+    "shoal_bucket_storage_result": [c_int, c_void_p, POINTER(c_void_p)],
+    "shoal_bucket_set_storage": [c_void_p, c_void_p, c_char_p, POINTER(StoragePolicy)],
+    "shoal_stored_size": [c_void_p, c_void_p, c_char_p, POINTER(Version)],
+    "shoal_stored_size_result": [c_int, c_void_p, POINTER(c_uint64), POINTER(c_bool)],
 }
