@@ -431,15 +431,25 @@ static void systemd_is_notified_by_path_and_by_abstract_name(void **state) {
     assert_notified(abstract, abstract);
 }
 
-static void notify_works_without_a_service_manager(void **state) {
-    (void)state;
+static int lowest_free_descriptor(void) {
+    int fd = dup(STDOUT_FILENO);
+    assert_true(fd >= 0);
+    close(fd);
+    return fd;
+}
+
+static void notify_leaks_no_socket_without_a_service_manager(void **state) {
+    struct fixture *f = *state;
+    const char *const paths[] = {f->path, "rubbish", ""};
+    const int free_descriptor = lowest_free_descriptor();
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        assert_int_equal(setenv("NOTIFY_SOCKET", paths[i], 1), 0);
+        notify("READY=1");
+    }
     unsetenv("NOTIFY_SOCKET");
     notify("READY=1");
-    setenv("NOTIFY_SOCKET", "/nonexistent/socket", 1);
-    notify("READY=1");
-    setenv("NOTIFY_SOCKET", "rubbish", 1);
-    notify("READY=1");
-    unsetenv("NOTIFY_SOCKET");
+    assert_int_equal(lowest_free_descriptor(), free_descriptor);
+    assert_notified(f->path, f->path); /* a manager that starts later is reached */
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -469,7 +479,7 @@ int main(void) {
         TEST(a_node_that_runs_here_is_found),
         TEST(no_node_is_listed_if_none_runs),
         TEST(systemd_is_notified_by_path_and_by_abstract_name),
-        cmocka_unit_test(notify_works_without_a_service_manager),
+        TEST(notify_leaks_no_socket_without_a_service_manager),
     };
     return crypto_init() != 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }
