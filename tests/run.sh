@@ -1,16 +1,17 @@
 #!/bin/sh
 # run.sh [STAGE...]: installs missing packages, builds and tests. It needs only a shell and apt.
 #   dev      (default) build with warnings as errors; lint, unit, simulated and the main end-to-end tests
-#   slow     the tests of that build with the label "slow"
+#   tidy     clang-tidy on the most recently changed files, and then on a sample of all
+#   slow     the tests of the dev build with the label "slow"; of the seeds and the longest tests, a sample
 #   release  build the release program and check its hardening
 #   asan     the unit tests and a sample of the others under the address and undefined-behaviour sanitizers
-#   tsan     the tests that use threads under the thread sanitizer
+#   tsan     the unit tests that use threads, and a sample of such end-to-end tests, under the thread sanitizer
 #   fuzz     every fuzzer for FUZZ_SECONDS (default 5)
-#   tidy     clang-tidy
 #   all      the stages above in this order; "rest" is all but dev
 #   coverage the unit, port and simulated tests, and then the branch coverage of each folder of node/
 # Later stages are built at the lowest priority while the tests of earlier ones run.
 # Environment: JOBS (default: the number of processors), SIM_SEEDS (24) and SIM_MINUTES (5, of simulated time).
+# The commit's hash chooses the samples. SAMPLE_KEY replaces the hash, and SAMPLE_ALL=1 runs everything.
 # The last line is "N passed, N failed, N skipped". The exit status is 0 if nothing failed.
 set -u
 cd "$(dirname "$0")/.." || exit 1
@@ -20,9 +21,10 @@ logs=$root/build/logs
 passed=0
 failed=0
 skipped=0
-export LC_ALL=C
+SAMPLE_KEY=$(sh tests/sample.sh key)
+export LC_ALL=C SAMPLE_KEY
 
-later_stages='slow release asan tsan fuzz tidy'
+later_stages='tidy slow release asan tsan fuzz'
 
 build_packages='gcc libc6-dev binutils cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev
     libc-ares-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev uthash-dev libcmocka-dev
@@ -88,15 +90,16 @@ install_clang_runtime() {
 }
 
 packages_of() { # STAGE
-    say "$build_packages"
+    say "$build_packages" ccache
     case $1 in
     dev) say "$test_packages $lint_packages" ;;
-    slow)
+    slow | asan)
         say "$test_packages $slow_packages"
+        [ "$1" = asan ] || say "$lint_packages" golang-go golang-etcd-server-dev
         # Other builds of Node.js include npm, and conflict with Debian's package of it.
         command -v npm >/dev/null 2>&1 || say npm
         ;;
-    asan | tsan) say "$test_packages" ;;
+    tsan) say "$test_packages" ;;
     coverage) say "$test_packages" gcovr ;;
     fuzz) say clang llvm ;;
     tidy) say clang clang-tidy ;;
@@ -144,12 +147,22 @@ count() { # PASSED FAILED [SKIPPED]
     failed=$((failed + $2))
 }
 
+sample_setting() {
+    say "SAMPLE_KEY=$SAMPLE_KEY${SAMPLE_ALL:+ SAMPLE_ALL=1}"
+}
+
 when_idle() {
     if chrt --idle 0 true 2>/dev/null; then
         chrt --idle 0 "$@"
     else
         nice -n 19 "$@"
     fi
+}
+
+# Clones share the cache, and so do the builds inside tests. In depend mode, a miss costs no extra preprocessor run.
+use_ccache() {
+    command -v ccache >/dev/null 2>&1 || return 0
+    export CMAKE_C_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR="$root" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
 }
 
 # configure PRESET: a tree that was copied or moved starts from nothing.
@@ -176,7 +189,7 @@ prepare() {
         release) build release shoal ;;
         tsan) build tsan threaded ;;
         fuzz) build fuzz fuzzers ;;
-        tidy) { [ -n "$dev_built" ] || configure dev; } && $priority sh tests/lint/tidy.sh . build/dev ;;
+        tidy) { [ -n "$dev_built" ] || configure dev; } && $priority sh tests/lint/tidy.sh . build/dev 100 ;;
         esac >"$logs/$stage-build.log" 2>&1
         say "$stage $? $(($(seconds) - began))"
         priority=when_idle
@@ -205,15 +218,51 @@ show_skipped() {
     done
 }
 
-# run_ctest PRESET PARALLEL [CTEST-ARGUMENT...]: runs the tests of $stage.
+list_tests() { # PRESET [CTEST-ARGUMENT...]
+    tree=build/$1
+    shift
+    ctest --test-dir "$tree" -N "$@" | sed -n 's/^ *Test *#[0-9]*: //p'
+}
+
+sample_tests() { # COUNT PRESET [CTEST-ARGUMENT...]
+    size=$1
+    shift
+    list_tests "$@" | sh tests/sample.sh pick "$size" "$*"
+}
+
+tests_of() { # STAGE
+    case $1 in
+    dev) list_tests dev -LE slow -E lint_tidy ;;
+    slow)
+        list_tests dev -L slow -LE 'long|seeds|regression'
+        sample_tests 2 dev -L long
+        sample_tests 1 dev -L seeds
+        sample_tests 2 dev -L regression
+        ;;
+    release) say lint_hardening ;;
+    asan)
+        list_tests asan -LE 'slow|e2e|scenarios'
+        sample_tests 1 asan -L scenarios
+        sample_tests 1 asan -L seeds
+        sample_tests 1 asan -L slow -LE 'e2e|scenarios|seeds|long'
+        sample_tests 8 asan -L e2e -LE slow
+        sample_tests 4 asan -L e2e -L slow
+        ;;
+    tsan)
+        list_tests tsan -L threads -LE e2e
+        sample_tests 3 tsan -L threads -L e2e
+        ;;
+    coverage) list_tests coverage -L 'unit|sim' -E sim_mutate ;;
+    esac
+}
+
+# run_ctest PRESET PARALLEL: runs the tests of $stage.
 run_ctest() {
     preset=$1
-    parallel=$2
     log=$logs/$stage-tests.log
-    shift 2
     began=$(seconds)
-    steady ctest --test-dir "build/$preset" -j "$parallel" --output-on-failure --no-tests=error --no-label-summary "$@" \
-        >"$log" 2>&1
+    steady ctest --test-dir "build/$preset" -j "$2" --output-on-failure --no-tests=error --no-label-summary \
+        -R "^($(tests_of "$stage" | paste -s -d '|'))\$" >"$log" 2>&1
     status=$?
     # "97% tests passed, 1 tests failed out of 34", where ctest counts skipped tests as passed.
     all=$(sed -n 's/.* tests failed out of \([0-9]*\)$/\1/p' "$log" | tail -n 1)
@@ -226,39 +275,30 @@ run_ctest() {
     count $((all - bad - $#)) "$bad" $#
     say "== $stage: $((all - bad - $#)) passed, $bad failed, $# skipped in $(($(seconds) - began)) s"
     show_skipped "$preset" "$@"
-    [ "$bad" -eq 0 ] || grep -vE '^ *[0-9]+/[0-9]+ Test .* Passed |^ *Start +[0-9]+:|^Internal ctest|^Test project|^Errors while' "$log"
+    [ "$bad" -gt 0 ] || return 0
+    grep -vE '^ *[0-9]+/[0-9]+ Test .* Passed |^ *Start +[0-9]+:|^Internal ctest|^Test project|^Errors while' "$log"
+    say "   to repeat one test: $(sample_setting) ctest --test-dir build/$preset --output-on-failure -R '^NAME\$'"
 }
 
 # End-to-end tests wait more than they compute, so several run on each processor.
 stage_dev() {
-    run_ctest dev $((3 * jobs)) -LE '^slow$' -E '^lint_tidy$'
+    run_ctest dev $((3 * jobs))
 }
 
 stage_slow() {
-    run_ctest dev $((2 * jobs)) -L '^slow$'
+    run_ctest dev $((2 * jobs))
 }
 
 stage_release() {
-    run_ctest release 1 -R '^lint_hardening$'
+    run_ctest release 1
 }
 
-# Every second end-to-end test, as a regular expression. The commit's hash decides which half.
-half_of_e2e() {
-    half=$(($(git rev-parse HEAD 2>/dev/null | cksum | cut -d' ' -f1) % 2))
-    printf '%s\n' tests/e2e/test_*.sh | sed 's|.*/test_||; s|\.sh$||' | awk -v half="$half" 'NR % 2 == half' | paste -s -d'|'
-}
-
-# A sanitizer's findings depend on the code that runs, not on how often it runs. So a few seeds are enough, and the
-# longest tests are left out. Half of the other end-to-end tests run for each commit, unless ASAN_ALL is set.
 stage_asan() {
-    long_sim='sim_steps|sim_mutate|test_sim_(lag|members|quiesce|repair|swarm)'
-    long_e2e='slow_.*|addresses|captured_member|compat_data|damaged_stores|founding|large_file|lives|lost_chunks|lost_disk|manual|membership|power_cuts|reference|spaces?'
-    [ -n "${ASAN_ALL:-}" ] || long_e2e="$long_e2e|$(half_of_e2e)"
-    SIM_SEEDS=8 SIM_MINUTES=2 run_ctest asan $((2 * jobs)) -E "^($long_sim|e2e_($long_e2e))\$"
+    run_ctest asan $((2 * jobs))
 }
 
 stage_tsan() {
-    run_ctest tsan "$jobs" -L threads
+    run_ctest tsan "$jobs"
 }
 
 stage_fuzz() {
@@ -284,7 +324,7 @@ stage_fuzz() {
 
 stage_coverage() {
     find build/coverage -name '*.gcda' -delete
-    SIM_SEEDS=8 SIM_MINUTES=2 run_ctest coverage "$jobs" -L '^(unit|sim|seeds)$' -E '^sim_mutate'
+    SIM_SEEDS=8 SIM_MINUTES=2 run_ctest coverage "$jobs"
     sh tests/coverage.sh build/coverage || count 0 1
 }
 
@@ -298,15 +338,17 @@ run_prepared() {
     left=$1
     while read -r stage status took; do
         left=$((left - 1))
+        failed_before=$failed
         if [ "$status" -eq 0 ]; then
             count 1 0
-            say "== $stage: prepared in $took s"
+            say "== $stage: prepared in $took s; $(sample_setting)"
             "stage_$stage" </dev/null
         else
             count 0 1
             say "== $stage: FAILED"
             grep -vE '^\[[0-9]+/[0-9]+\] |^-- ' "$logs/$stage-build.log" | tail -n 60
         fi
+        [ "$failed" -eq "$failed_before" ] || say "   to repeat the stage: $(sample_setting) sh tests/run.sh $stage"
     done
     count 0 "$left"
     say "$passed passed, $failed failed, $skipped skipped"
@@ -328,6 +370,7 @@ main() {
     set -- $stages
     install_packages "$@"
     furnish_chroot
+    use_ccache
     prepare "$@" | run_prepared $#
 }
 

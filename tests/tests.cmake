@@ -1,12 +1,16 @@
 # Every tests/unit/test_*.c is one program. Those named test_uv_* run on the real ports; those in tests/sim run whole
 # nodes on the simulated ones; those in tests/port run on either; the rest is pure and links no port at all. tests/run.sh
 # runs everything by its labels:
-#   unit, sim, lint    what the name says; seeds: the many seeded runs of shoal-simnet
+#   unit, sim, lint    what the name says
+#   scenarios, seeds   runs of shoal-simnet: the scenarios, and the seeds 1 to 24
+#   regression         a run from sim/failed_seeds.txt
 #   e2e                real nodes, as processes
 #   slow               left out of the default run; the stage "slow" runs it
+#   long               takes minutes, so the stage "slow" runs only a sample of these
 #   threads            has threads: run under the thread sanitizer too
 enable_testing()
 set(tests ${CMAKE_CURRENT_SOURCE_DIR}/tests)
+set(unsampled_timeout 7200) # for a test that takes a sample of its own, which SAMPLE_ALL turns off
 # What has threads, and nothing else, so that the thread sanitizer's build stays small.
 add_custom_target(threaded)
 
@@ -37,6 +41,8 @@ endforeach()
 add_test(NAME test_digest_many_fallback COMMAND test_digest_many)
 set_tests_properties(test_digest_many_fallback PROPERTIES LABELS unit
                      ENVIRONMENT GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX512F,-AVX2)
+add_test(NAME test_sample COMMAND sh ${tests}/unit/test_sample.sh)
+set_tests_properties(test_sample PROPERTIES LABELS unit)
 
 # What the headers of node/port promise: a suite for each port, run in each of the two worlds.
 foreach(port clock random net disk)
@@ -49,7 +55,6 @@ foreach(source ${sim_tests})
   get_filename_component(name ${source} NAME_WE)
   shoal_test(${name} ${source} shoal_scenarios sim)
 endforeach()
-set_property(TEST test_sim_members test_sim_swarm APPEND PROPERTY LABELS slow)
 # These start no node, so nothing else asks for the ports, which precede the node on the link line.
 foreach(name test_rights test_sim_slots)
   target_link_options(${name} PRIVATE LINKER:--undefined=sim_fixture_new)
@@ -61,35 +66,55 @@ if(TARGET shoal-simnet)
   foreach(part RANGE 1 ${seed_tests})
     add_test(NAME sim_seeds_${part}
              COMMAND sh ${tests}/sim/seeds.sh $<TARGET_FILE:shoal-simnet> ${part} ${seed_tests})
-    set_tests_properties(sim_seeds_${part} PROPERTIES LABELS "sim;seeds" TIMEOUT 600)
-    if(part GREATER 1)
-      set_property(TEST sim_seeds_${part} APPEND PROPERTY LABELS slow)
+    set_tests_properties(sim_seeds_${part} PROPERTIES LABELS "sim;seeds;slow" TIMEOUT 1200 COST 100)
+    if(SHOAL_SANITIZE) # Its findings depend on the code that runs, not on how often it runs.
+      set_tests_properties(sim_seeds_${part} PROPERTIES ENVIRONMENT "SIM_SEEDS=${seed_tests};SIM_MINUTES=2")
     endif()
   endforeach()
+endif()
+
+if(NOT SHOAL_SANITIZE)
+  add_test(NAME sim_short_seed COMMAND shoal-simnet --seed 1 --minutes 2 --twice)
+  set_tests_properties(sim_short_seed PROPERTIES LABELS sim TIMEOUT 600 COST 100)
+
+  foreach(number RANGE 1 4)
+    add_test(NAME sim_fresh_seed_${number} COMMAND sh ${tests}/sim/fresh_seed.sh $<TARGET_FILE:shoal-simnet> ${number})
+    set_tests_properties(sim_fresh_seed_${number} PROPERTIES LABELS slow TIMEOUT 1200 COST 50)
+  endforeach()
+
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${tests}/sim/failed_seeds.txt)
+  file(STRINGS ${tests}/sim/failed_seeds.txt failed_runs REGEX "^[^#]")
+  foreach(run ${failed_runs})
+    string(REGEX REPLACE "[^a-z0-9]+" _ name "sim_regression ${run}")
+    separate_arguments(arguments UNIX_COMMAND ${run})
+    add_test(NAME ${name} COMMAND shoal-simnet ${arguments})
+    set_tests_properties(${name} PROPERTIES LABELS "regression;slow" TIMEOUT 1800 COST 100)
+  endforeach()
+
   # Three mutations, and a sample that changes with each commit; all of them are tried by hand, see tests/README.md.
   if(CMAKE_GENERATOR STREQUAL "Ninja")
     add_test(NAME sim_mutate COMMAND sh ${tests}/sim/mutate.sh --seeds 1 --limit 1
              --only vote-forgotten,leader-counts-unsynced,commit-unverified ${CMAKE_BINARY_DIR})
-    set_tests_properties(sim_mutate PROPERTIES LABELS sim TIMEOUT 300 RESOURCE_LOCK mutants)
-    if(NOT SHOAL_SANITIZE)
-      add_test(NAME sim_mutate_sample COMMAND sh ${tests}/sim/mutate.sh --sample 10 ${CMAKE_BINARY_DIR})
-      set_tests_properties(sim_mutate_sample PROPERTIES LABELS "sim;slow" TIMEOUT 900 RESOURCE_LOCK mutants COST 100)
-    endif()
+    set_tests_properties(sim_mutate PROPERTIES LABELS sim TIMEOUT 300 RESOURCE_LOCK mutants COST 50)
+    add_test(NAME sim_mutate_sample COMMAND sh ${tests}/sim/mutate.sh --sample 25 ${CMAKE_BINARY_DIR})
+    set_tests_properties(sim_mutate_sample PROPERTIES LABELS "sim;slow" TIMEOUT ${unsampled_timeout}
+                         RESOURCE_LOCK mutants COST 100)
   endif()
 endif()
 
-# Every scenario from one seed. A sanitizer makes them several times slower, so it gets a sample.
-if(TARGET shoal-simnet)
-  if(SHOAL_SANITIZE)
-    add_test(NAME sim_scenarios COMMAND sh ${tests}/sim/scenario_sample.sh $<TARGET_FILE:shoal-simnet> 5)
-  else()
-    add_test(NAME sim_scenarios COMMAND shoal-simnet --scenarios --seed 1)
+# Every scenario from one seed. The default run has the first part.
+set(scenario_tests 10)
+foreach(part RANGE 1 ${scenario_tests})
+  add_test(NAME sim_scenarios_${part}
+           COMMAND sh ${tests}/sim/scenarios.sh $<TARGET_FILE:shoal-simnet> ${part} ${scenario_tests})
+  set_tests_properties(sim_scenarios_${part} PROPERTIES LABELS "sim;scenarios" TIMEOUT 1200 COST 50)
+  if(part GREATER 1)
+    set_property(TEST sim_scenarios_${part} APPEND PROPERTY LABELS slow)
   endif()
-  set_tests_properties(sim_scenarios PROPERTIES LABELS sim TIMEOUT 1200 COST 100)
-  # So many seeds reach each step of each operation once.
-  add_test(NAME sim_steps COMMAND sh ${tests}/sim/steps.sh $<TARGET_FILE:shoal-simnet> 1 34)
-  set_tests_properties(sim_steps PROPERTIES LABELS "sim;slow" TIMEOUT 600 COST 100)
-endif()
+endforeach()
+# So many seeds reach each step of each operation once.
+add_test(NAME sim_steps COMMAND sh ${tests}/sim/steps.sh $<TARGET_FILE:shoal-simnet> 1 34)
+set_tests_properties(sim_steps PROPERTIES LABELS "sim;slow" TIMEOUT 600 COST 100)
 
 # Each script gets the program as $SHOAL, and beside it the programs of the same folder: peers that misbehave. They wait
 # most of the time, so some run side by side; those that measure or build have the machine to themselves.
@@ -123,7 +148,7 @@ if(TARGET shoal)
     string(REGEX REPLACE "^test_" "e2e_" name ${name})
     add_test(NAME ${name} COMMAND sh ${script})
     set(labels e2e)
-    if(name MATCHES "^e2e_(slow_.*|damaged_stores|large_file|power_cuts|space)$")
+    if(name MATCHES "^e2e_slow_")
       list(APPEND labels slow)
     elseif(name MATCHES "_(bench|damaged_state|full_disk|growth|hostile|library|lives|race|scrub)$")
       list(APPEND labels threads) # together they reach what threads share
@@ -136,25 +161,54 @@ if(TARGET shoal)
     else()
       set_tests_properties(${name} PROPERTIES COST 10)
     endif()
+    if(name MATCHES "_(matrix|rolling_upgrade)$")
+      set_tests_properties(${name} PROPERTIES TIMEOUT ${unsampled_timeout})
+    elseif(SHOAL_SANITIZE)
+      set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
+    endif()
     if(name MATCHES "_(failover|quickstart)$")
       set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
     endif()
   endforeach()
 endif()
 
-if(SHOAL_FUZZ)
+# Besides test_slow_*.sh, the default run leaves out these tests, most of which take over 15 seconds.
+set_property(TEST test_sim_lag test_sim_members test_sim_moves test_sim_quiesce test_sim_repair test_sim_swarm
+             e2e_addresses e2e_bench e2e_build e2e_captured_member e2e_compat_backup_kinds e2e_compat_data e2e_crowd
+             e2e_damaged_stores e2e_founding e2e_full_disk e2e_hostile e2e_hosts e2e_large_file e2e_last_byte e2e_lives
+             e2e_lost_chunks e2e_lost_disk e2e_manual e2e_membership e2e_memory_large e2e_power_cuts e2e_recipes
+             e2e_reference e2e_renumbering e2e_s3 e2e_service_records e2e_services e2e_space e2e_spaces e2e_supervisor
+             e2e_web
+             APPEND PROPERTY LABELS slow)
+set(long_tests test_sim_members test_sim_swarm e2e_large_file e2e_slow_failover e2e_slow_package e2e_slow_python
+    e2e_slow_s3 e2e_slow_web_pages)
+set_property(TEST ${long_tests} APPEND PROPERTY LABELS long)
+set_property(TEST ${long_tests} e2e_s3 e2e_web e2e_manual PROPERTY COST 200)
+
+# Without libFuzzer, a fuzzer is a test that replays its seed inputs. The default build thus shows that each one links.
+if(SHOAL_FUZZ OR NOT SHOAL_SANITIZE)
   add_custom_target(fuzzers)
+  add_library(replay_main OBJECT ${tests}/fuzz/replay.c)
+  target_link_libraries(replay_main PRIVATE shoal_options)
   file(GLOB fuzzers CONFIGURE_DEPENDS ${tests}/fuzz/fuzz_*.c)
   foreach(source ${fuzzers})
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})
+    add_dependencies(fuzzers ${name})
     if(name MATCHES "^fuzz_s3_")
       target_link_libraries(${name} PRIVATE shoal_cli shoal_options)
     else()
       target_link_libraries(${name} PRIVATE shoal_scenarios shoal_options)
     endif()
-    target_link_options(${name} PRIVATE -fsanitize=fuzzer)
-    add_dependencies(fuzzers ${name})
+    if(SHOAL_FUZZ)
+      target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+    else()
+      target_link_libraries(${name} PRIVATE replay_main)
+      string(REGEX REPLACE "^fuzz_" "" subject ${name})
+      file(GLOB inputs CONFIGURE_DEPENDS ${tests}/fuzz/corpus/${subject}/*)
+      add_test(NAME ${name} COMMAND ${name} ${inputs})
+      set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 600)
+    endif()
   endforeach()
 endif()
 
@@ -193,6 +247,12 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   set_tests_properties(lint_format lint_sizes lint_banned lint_includes lint_dialect lint_globals
                        lint_limits lint_shell lint_hardening lint_selftest lint_tidy PROPERTIES LABELS lint TIMEOUT 600)
   set_tests_properties(lint_shell lint_format PROPERTIES COST 50)
+  # shellcheck analyses lib.sh again for each script that sources it, so the default run checks only the newest changes.
+  set_property(TEST lint_shell APPEND PROPERTY LABELS slow)
+  add_test(NAME lint_shell_changed COMMAND sh ${tests}/lint/shell.sh ${CMAKE_CURRENT_SOURCE_DIR} 8)
+  set_tests_properties(lint_shell_changed PROPERTIES LABELS lint TIMEOUT 600)
+  add_test(NAME lint_go COMMAND sh ${tests}/lint/go.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
+  set_tests_properties(lint_go PROPERTIES LABELS "lint;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
   # It installs ruff and mypy from PyPI, which the default run must not need.
   add_test(NAME lint_python COMMAND sh ${tests}/lint/python.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR}/venv)
   set_tests_properties(lint_python PROPERTIES LABELS "lint;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)

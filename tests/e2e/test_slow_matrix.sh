@@ -23,9 +23,9 @@ at_end() {
 umask 022
 expect 0 "a master key for SSE-S3" "$SHOAL" sse-key add "$work/sse.keys" first
 # With an empty environment, no client finds the user's keys, logins or proxy.
-env -i PATH="$PATH" HOME="$work" WORK="$work" MATRIX="${MATRIX:-}" AWS_EC2_METADATA_DISABLED=true \
+env -i PATH="$PATH" HOME="$work" WORK="$work" MATRIX="${MATRIX:-${SAMPLE_ALL:+all}}" AWS_EC2_METADATA_DISABLED=true \
     SHOAL="$SHOAL" SHOAL_LIBRARY="$TOOLS/libshoal.so.0" SHOAL_0_3_0="${SHOAL_0_3_0:-}" SHOAL_0_4_0="${SHOAL_0_4_0:-}" \
     PYTHONPATH="$top/cli/python:$top/tests/s3" PYTHONPYCACHEPREFIX="$s3_venv/cache" \
-    "$s3_venv/bin/python" "$top/tests/matrix/run.py" "$(git -C "$top" rev-parse HEAD 2>/dev/null)" ||
+    "$s3_venv/bin/python" "$top/tests/matrix/run.py" "$(sh "$top/tests/sample.sh" number matrix)" ||
     fail "the matrix; repeat a cell with MATRIX=NAME"
 ok "the matrix"

@@ -5,6 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 
 top=$(cd "$e2e/../.." && pwd)
+[ -z "${SANITIZE:-}" ] || skip "it builds and tests a release program of its own, which has no sanitizer"
 [ "$(id -u)" -eq 0 ] || skip "debootstrap and containers need root"
 for tool in debootstrap systemd-nspawn nsenter pgrep ip git; do
     command -v "$tool" >/dev/null || skip "$tool is not installed"

@@ -1,16 +1,19 @@
 #!/bin/sh
 # Three real nodes of an earlier release are upgraded one at a time under load, with one rollback.
 #
-# A run takes one release, 361ed56, 88d52cbb (0.3.0) or aa2a776a (0.4.0). The hash of the present commit selects it, unless
+# A run takes one release, 361ed56, 88d52cbb (0.3.0) or aa2a776a (0.4.0). tests/sample.sh selects it, unless
 # OLD_RELEASE names it or OLD_SHOAL is its program. The program is otherwise built from git history, and kept beside the new one.
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
+set -u
+if [ -z "${OLD_RELEASE:-}${OLD_SHOAL:-}" ]; then
+    for release in $(printf '%s\n' 361ed56 88d52cbb aa2a776a | sh "$(dirname "$0")/../sample.sh" pick 1 releases); do
+        OLD_RELEASE=$release sh "$0" || exit
+    done
+    exit 0
+fi
 . "$(dirname "$0")/lib.sh"
 
-case $(git -C "$e2e/../.." rev-parse HEAD 2>/dev/null) in
-*[0-3]) release=${OLD_RELEASE:-361ed56} ;;
-*[4-9]) release=${OLD_RELEASE:-aa2a776a} ;;
-*) release=${OLD_RELEASE:-88d52cbb} ;;
-esac
+release=${OLD_RELEASE:-}
 clients=9
 new=$SHOAL
 old=${OLD_SHOAL:-$TOOLS/shoal-$release}
@@ -19,8 +22,11 @@ if [ ! -x "$old" ]; then
     git -C "$e2e/../.." archive -o "$work/old.tar" "$release" 2>/dev/null || skip "commit $release is not in this checkout"
     mkdir "$work/old"
     tar -xf "$work/old.tar" -C "$work/old"
-    (cd "$work/old" && cmake --preset release && cmake --build build/release --target shoal) >"$work/build.log" 2>&1 ||
-        fail "release $release does not build"
+    (
+        export CCACHE_BASEDIR="$work/old"
+        cd "$work/old" && cmake --preset release -DCMAKE_C_FLAGS_RELEASE='-O1 -w -DNDEBUG' &&
+            cmake --build build/release --target shoal
+    ) >"$work/build.log" 2>&1 || fail "release $release does not build"
     cp "$work/old/build/release/shoal" "$old"
 fi
 case $("$old" --version 2>&1) in

@@ -1,5 +1,6 @@
 #!/bin/sh
-# shell.sh ROOT: every shell script passes shellcheck, except those in shell_exempt.txt.
+# shell.sh ROOT [COUNT]: every shell script passes shellcheck, except those in shell_exempt.txt.
+# With COUNT, only the scripts that changed.sh selects are checked.
 # A script is a file whose name ends in .sh or whose first line names sh, dash or bash.
 set -eu
 . "$(dirname "$0")/common.sh"
@@ -16,4 +17,6 @@ scripts() {
     done
 }
 
-scripts | sort | grep -vxFf "$here/shell_exempt.txt" | xargs -r shellcheck --format=gcc
+files=$(scripts | sort | grep -vxFf "$here/shell_exempt.txt" || true)
+[ $# -eq 1 ] || files=$(echo "$files" | sh "$here/changed.sh" "$2")
+echo "$files" | xargs -r shellcheck --format=gcc

@@ -1,5 +1,6 @@
 #!/bin/sh
-# tidy.sh ROOT BUILD: clang-tidy over every C file with the compile commands of BUILD, one process per processor.
+# tidy.sh ROOT BUILD [COUNT]: clang-tidy over every C file with the compile commands of BUILD, one process per processor.
+# With COUNT, it checks that many changed files first (see changed.sh), and then a sample of the same size.
 # A file that passed is not looked at again until it, a header it includes, or .clang-tidy changes: BUILD/tidy holds
 # one empty file per digest of all that.
 set -eu
@@ -12,4 +13,8 @@ need clang
 [ -e "$build/compile_commands.json" ] || { echo "lint: no compile_commands.json in $build" >&2; exit 1; }
 mkdir -p "$build/tidy"
 jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
-sources | grep '\.c$' | xargs -P "$jobs" -n 1 sh "$here/tidy_one.sh" "$build"
+files=$(sources | grep '\.c$')
+if [ $# -gt 2 ]; then
+    files=$(echo "$files" | sh "$here/changed.sh" "$3" && echo "$files" | sh "$here/../sample.sh" pick "$3" tidy)
+fi
+echo "$files" | awk '!seen[$0]++' | xargs -P "$jobs" -n 1 sh "$here/tidy_one.sh" "$build"

@@ -3,8 +3,8 @@
 # mutations.txt beside this script; writes below BUILD/mutants and nowhere else.
 #
 #   --only NAME,...   these mutations, not all
-#   --sample N        every N-th mutation whose "caught:" line is only a scenario, starting at one that the commit's
-#                     hash selects; no other scenario and no seeded run is tried
+#   --sample N        N of the mutations whose "caught:" line is only a scenario, as tests/sample.sh selects them;
+#                     no other scenario and no seeded run is tried
 #   --seeds N         bound: so many seeds of each of the runs below (40)
 #   --limit N         bound: so many seconds of those runs for one mutation (240)
 #   --plays REGEX     only scenarios with such a name
@@ -213,10 +213,8 @@ fi
 if [ -n "$only" ]; then
     names=$(printf '%s\n' "$only" | tr ',' '\n')
 elif [ -n "$sample" ]; then
-    start=$(git -C "$root" rev-parse HEAD 2>/dev/null | cksum | cut -d' ' -f1)
-    names=$(awk -v n="$sample" -v start="$start" '
-        /^= / { name = $2 }
-        /^caught: / && NF == 2 && count++ % n == start % n { print name }' "$list")
+    names=$(awk '/^= / { name = $2 } /^caught: / && NF == 2 { print name }' "$list" |
+        sh "$here/../sample.sh" pick "$sample" mutations)
 else
     names=$all
 fi
