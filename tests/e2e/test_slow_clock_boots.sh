@@ -5,6 +5,7 @@
 
 library=$(find /usr/lib* -name libfaketimeMT.so.1 2>/dev/null | head -n 1)
 [ -n "$library" ] || fail "libfaketime is not installed"
+ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0
 
 boot_all() { # OFFSET
     local real="$SHOAL" n

@@ -6,6 +6,7 @@
 
 faketime_library=$(find /usr/lib* -name libfaketimeMT.so.1 2>/dev/null | head -n 1)
 [ -n "$faketime_library" ] || fail "libfaketime is not installed"
+ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0
 
 real=$SHOAL
 cat >"$work/clocked" <<EOF
