@@ -108,7 +108,7 @@ static int give_up(struct txn *t, struct apply_op *a, const struct applied_row *
 static int apply_run(struct txn *t, struct disk_op *op) {
     struct apply_op *a = (struct apply_op *)op;
     for (uint32_t i = 0; i < a->count; i++) {
-        if (a->results.size > APPLY_RESULTS_FULL) {
+        if (a->results.size > APPLY_RESULTS_FULL || (i > 0 && txn_space_left(t) == 0)) {
             a->count = i; /* The next operation applies the rest. */
             a->compares = false;
             break;

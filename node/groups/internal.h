@@ -443,6 +443,7 @@ struct groups {
     void (*backlog_written)(struct replica *r); /* Called when a write to the replica's backlog is durable. */
     uint64_t log_bytes;                         /* Sum of all retained logs. */
     uint64_t log_excess;                        /* Sum of each log's excess over compact_bytes. */
+    uint64_t staging_bytes;                     /* Of the received snapshot pieces that are not durable yet. */
     uint32_t borrower;                          /* The group whose snapshot was the last to use the disk's reserve. */
     uint32_t compact_bytes; /* Compaction threshold of one log: the tuned value, or its share of logs_bytes_max. */
     struct replica_list apply, apply_later, needs_reconcile, announce;

@@ -164,15 +164,26 @@ int machine_digest(struct txn *t, const struct machine_arc *arc, struct digest *
 
 /* ---- wiping ---- */
 
-/* The functions with a `budget` subtract their work from it, in bytes. They have finished if any of it remains. */
+/* The functions with a `budget` subtract their work from it, in bytes. They have finished if any of it remains.
+ * A budget other than SIZE_MAX also ends with the disk space of the transaction. */
+
+static void spend(const struct txn *t, size_t cost, size_t *budget) {
+    if (*budget != SIZE_MAX) {
+        *budget = cost < *budget && txn_space_left(t) > 0 ? *budget - cost : 0;
+    }
+}
 
 static int delete_range(struct txn *t, enum txn_table table, const struct row_key *first, const struct row_key *last,
                         size_t *budget) {
-    const size_t most = *budget / ROW_COST + 1;
-    size_t deleted = 0;
-    int rc = txn_del_range(t, table, row_key_slice(first), row_key_slice(last), most, &deleted);
-    *budget = deleted == most ? 0 : *budget - deleted * ROW_COST;
-    return rc;
+    while (*budget > 0) {
+        size_t deleted = 0;
+        TRY(txn_del_range(t, table, row_key_slice(first), row_key_slice(last), 1, &deleted));
+        if (deleted == 0) {
+            break;
+        }
+        spend(t, ROW_COST, budget);
+    }
+    return 0;
 }
 
 static int wipe_some(struct txn *t, const struct machine_arc *arc, size_t *budget) {
@@ -377,8 +388,7 @@ static int move_some(struct txn *t, uint32_t group, const struct machine_arc *ar
         } else if (rc == 0 && !staged_for(arc, key)) {
             rc = ERR_CORRUPT;
         } else if (rc == 0) {
-            const size_t cost = ROW_COST + value.size;
-            *budget -= cost < *budget ? cost : *budget;
+            spend(t, ROW_COST + value.size, budget);
             memcpy(at.bytes, key.bytes, key.size);
             at.size = key.size;
             rc = install_row(t, arc, &at, value, &copy);

@@ -19,7 +19,7 @@
 #define WASTE_SHARE 32         /* of the space above the reserve */
 #define WASTE_LEAST (MIB / 4)  /* small commits then need no new blocks */
 #define RECLAIM_STEP (2 * MIB) /* other writes wait for a step */
-#define RECLAIM_FREE_STEPS 4   /* a step needs this many times its size in free space */
+#define RECLAIM_FREE_STEPS 8   /* a step also copies the pages of the rows whose values it moves */
 #define TXN_FREE_SHARE 16
 #define TXN_LEAST (MIB / 8)
 /* Space is scarce if less than this share of the capacity, up to SCARCE_MAX, is left for chunks. */
@@ -50,6 +50,7 @@
 #define FILE_MARGIN (2 * TXN_CHUNKS)
 #define FILE_MARGIN_SHARE 32
 #define SPARE_KEPT (64 * MIB)
+#define SPARE_KEPT_COW (8 * MIB) /* the pages that the last commits have freed cannot be returned anyway */
 #define SPARE_KEPT_SHARE 10
 #define RETURNED_MAX (32 * MIB)
 
@@ -84,8 +85,8 @@ uint64_t disk_budget_txn(uint64_t capacity, enum disk_use use) {
     return use == DISK_USE_CHUNKS ? TXN_CHUNKS : least(TXN, disk_budget_reserve(capacity) / TXN_RESERVE_SHARE);
 }
 
-uint64_t disk_budget_state_txn(uint64_t capacity, uint64_t free_bytes) {
-    return least(disk_budget_txn(capacity, DISK_USE_NAMES), TXN_LEAST + free_bytes / TXN_FREE_SHARE);
+uint64_t disk_budget_txn_space(uint64_t free_bytes) {
+    return TXN_LEAST + free_bytes / TXN_FREE_SHARE;
 }
 
 uint64_t disk_budget_waste(const struct disk_usage *r) {
@@ -95,8 +96,9 @@ uint64_t disk_budget_waste(const struct disk_usage *r) {
 }
 
 uint64_t disk_budget_reclaim_step(uint64_t capacity, uint64_t free_bytes) {
-    const uint64_t bytes = least(disk_budget_state_txn(capacity, free_bytes), RECLAIM_STEP);
-    return free_bytes >= RECLAIM_FREE_STEPS * bytes ? bytes : 0;
+    const uint64_t usual = least(disk_budget_txn(capacity, DISK_USE_NAMES), RECLAIM_STEP);
+    const uint64_t fitting = above(free_bytes, TXN_LEAST) / RECLAIM_FREE_STEPS;
+    return least(least(usual, disk_budget_txn_space(free_bytes)), fitting);
 }
 
 /* A write of chunks can still be refused when it does not fit, so it needs none. */
@@ -154,6 +156,10 @@ uint64_t disk_budget_file_holds(uint64_t limit_bytes) {
 uint64_t disk_budget_to_return(uint64_t used_bytes, uint64_t spare_bytes, bool all) {
     uint64_t kept = used_bytes / SPARE_KEPT_SHARE > SPARE_KEPT ? used_bytes / SPARE_KEPT_SHARE : SPARE_KEPT;
     return least(above(spare_bytes, all ? 0 : kept), RETURNED_MAX);
+}
+
+uint64_t disk_budget_to_return_cow(uint64_t used_bytes, uint64_t spare_bytes) {
+    return least(above(spare_bytes, SPARE_KEPT_COW + used_bytes / SPARE_KEPT_SHARE), RETURNED_MAX);
 }
 
 static uint64_t within_limits(const struct disk_usage *r, enum disk_use use, uint64_t free_space) {

@@ -54,6 +54,8 @@ uint64_t disk_budget_file_holds(uint64_t limit_bytes);
 /* The spare bytes of a store to return to the file system in the next step. Some stay for later writes, unless `all`.
  */
 uint64_t disk_budget_to_return(uint64_t used_bytes, uint64_t spare_bytes, bool all);
+/* The same on btrfs. A spare page saves no allocation there, and it keeps the holes in its extent from being freed. */
+uint64_t disk_budget_to_return_cow(uint64_t used_bytes, uint64_t spare_bytes);
 
 /* The configured limit (0: none), capped at the size of the file system. */
 uint64_t disk_budget_capacity(uint64_t allowed, uint64_t file_system_bytes);
@@ -68,8 +70,8 @@ uint64_t disk_budget_txn(uint64_t capacity, enum disk_use use);
 /* The disk space that a store holds in advance, in case another program fills the file system. */
 uint64_t disk_budget_headroom(uint64_t capacity, enum disk_use use);
 
-/* disk_budget_txn() for the state, whose commits must also fit into a nearly full disk. */
-uint64_t disk_budget_state_txn(uint64_t capacity, uint64_t free_bytes);
+/* The part of the free space that one transaction of the state may take. */
+uint64_t disk_budget_txn_space(uint64_t free_bytes);
 /* The garbage, and likewise the free pages, that the state may hold. Both are reclaimed beyond that. */
 uint64_t disk_budget_waste(const struct disk_usage *r);
 /* The size of a step of store_reclaim(), or 0 if none fits. */

@@ -53,7 +53,12 @@ static int open_probe(const char *dir) {
     return fd;
 }
 
+/* A probe that cannot fit would take the last blocks for a moment, and the commit of another store could fail. */
 bool file_system_accepts_writes(const char *dir) {
+    const struct file_system_space space = file_system_space(dir);
+    if (space.total_bytes > 0 && space.free_bytes < (uint64_t)PROBE_BYTES) {
+        return false;
+    }
     int fd = open_probe(dir);
     int error = fd < 0 ? errno : posix_fallocate(fd, 0, PROBE_BYTES);
     if (fd >= 0) {

@@ -63,16 +63,32 @@ void headroom_init(struct headroom *h, int fd, uint64_t wanted_bytes, uint64_t f
     }
 }
 
-/* LMDB does not reveal how many pages a commit writes, or where. */
+static uint64_t needed_bytes(const struct headroom *h, uint64_t txn_bytes) {
+    return least(txn_bytes, h->wanted_bytes / 2 * 3) + least(h->wanted_bytes / SLACK_SHARE, SLACK_MAX);
+}
+
+/* LMDB does not reveal where a commit writes its pages. */
 bool headroom_fits(struct headroom *h, uint64_t file_bytes, uint64_t txn_bytes) {
     if (h->wanted_bytes == 0) {
         return true;
     }
-    uint64_t needed = least(txn_bytes, h->wanted_bytes) / 2 * 3 + least(h->wanted_bytes / SLACK_SHARE, SLACK_MAX);
+    uint64_t needed = needed_bytes(h, txn_bytes);
     uint64_t free_bytes = refill(h, file_bytes), held = headroom_bytes(h, file_bytes);
     if (free_bytes >= needed) {
         return true;
     }
     uint64_t hole_bytes = excess(file_bytes + held, allocated_bytes(h));
     return free_bytes + held >= needed && free_bytes >= hole_bytes;
+}
+
+/* Truncating a file to its own size frees the blocks behind its end. */
+void headroom_yield(struct headroom *h, uint64_t file_bytes, uint64_t txn_bytes) {
+    struct stat st;
+    const uint64_t missing = excess(needed_bytes(h, txn_bytes), free_bytes_of(h));
+    if (missing == 0 || missing > headroom_bytes(h, file_bytes)) {
+        return;
+    }
+    if (fstat(h->fd, &st) == 0 && ftruncate(h->fd, st.st_size) == 0) {
+        atomic_store(&h->end, 0);
+    }
 }

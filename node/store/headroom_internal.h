@@ -18,7 +18,9 @@ struct headroom {
 void headroom_init(struct headroom *h, int fd, uint64_t wanted_bytes, uint64_t file_bytes);
 /* Any thread may call this. */
 uint64_t headroom_bytes(const struct headroom *h, uint64_t file_bytes);
-/* Refills the headroom if there is space, and estimates whether a transaction of store_txn_bytes() can be committed. */
+/* Refills the headroom if there is space, and estimates whether a commit with `txn_bytes` of pages fits. */
 bool headroom_fits(struct headroom *h, uint64_t file_bytes, uint64_t txn_bytes);
+/* Returns the headroom to the file system if the commit then fits. Pages in holes can use its blocks only that way. */
+void headroom_yield(struct headroom *h, uint64_t file_bytes, uint64_t txn_bytes);
 
 #endif

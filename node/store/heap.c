@@ -24,6 +24,8 @@
 #define SWEEP_MAX 1024 /* segments that one transaction examines */
 #define PARTS 1024     /* the unit of the share of garbage in a segment */
 #define SPARSE_PARTS (PARTS / 8 * 3)
+#define SPACE_OF_MOVE 8  /* moving the smallest value copies pages of this many times its size */
+#define TABLES_SHARE 256 /* the leaves of the heap's tables take about 1/N of the size of its segments */
 
 struct heap_change {
     uint64_t segment;
@@ -455,9 +457,10 @@ static int sparse(const struct heap_txn *t, const MDB_val *key, const MDB_val *u
 }
 
 /* The bytes that this transaction may compact. Deletions count too, because a full disk admits no other writes. */
-static uint64_t moves_max(const struct heap_txn *t) {
+static uint64_t moves_max(const struct heap_txn *t, uint64_t space_bytes) {
     uint64_t dropped = t->dropped < HEAP_DROPPED_MAX ? t->dropped : HEAP_DROPPED_MAX;
-    return t->appended > dropped ? t->appended : dropped;
+    uint64_t earned = t->appended > dropped ? t->appended : dropped;
+    return earned < space_bytes / SPACE_OF_MOVE ? earned : space_bytes / SPACE_OF_MOVE;
 }
 
 /* Compacts sparse segments. Each transaction continues where the previous one stopped, and wraps around. */
@@ -508,13 +511,20 @@ int heap_reclaim(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t step_b
     return rc;
 }
 
-int heap_prepare(struct heap_txn *t, MDB_cursor *const *cursors) {
+uint64_t heap_copied_bytes(const struct heap_txn *t, size_t page_size) {
+    const uint64_t scattered = (uint64_t)HASH_COUNT(t->changes) * HEAP_DBS * page_size;
+    const uint64_t all = t->heap->bytes / TABLES_SHARE;
+    return scattered < all ? scattered : all;
+}
+
+int heap_prepare(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t space_bytes) {
+    const uint64_t most = moves_max(t, space_bytes);
     struct heap *h = t->heap;
     struct heap_change *c, *next;
     int rc = 0;
     CHECK(h->live <= h->bytes);
-    if (moves_max(t) > 0 && h->bytes - h->live > h->live + HEAP_GARBAGE_MIN) {
-        rc = sweep(t, cursors, moves_max(t), SPARSE_PARTS);
+    if (most > 0 && h->bytes - h->live > h->live + HEAP_GARBAGE_MIN) {
+        rc = sweep(t, cursors, most, SPARSE_PARTS);
     }
     rc = rc ? rc : flush(t);
     HASH_ITER(hh, t->changes, c, next) {

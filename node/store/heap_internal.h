@@ -86,9 +86,12 @@ int heap_put(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_v
 int heap_forget(struct heap_txn *t, enum txn_table table, const MDB_val *key, const MDB_val *stored);
 /*
  * Call this before the commit. Compacts sparse segments, writes the segment being filled, and updates the usage table.
- * `cursors` is indexed by table, and must have a cursor for each table that the heap serves.
+ * `cursors` is indexed by table, and must have a cursor for each table that the heap serves. The compaction takes at
+ * most about `space_bytes` on disk.
  */
-int heap_prepare(struct heap_txn *t, MDB_cursor *const *cursors);
+int heap_prepare(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t space_bytes);
+/* Estimates the pages of the heap's own tables that heap_prepare() will copy, in bytes. */
+uint64_t heap_copied_bytes(const struct heap_txn *t, size_t page_size);
 /* Whether there are more than `allowed_bytes` of garbage, and heap_reclaim() may reduce them. */
 bool heap_has_garbage(const struct heap *h, uint64_t allowed_bytes);
 /* Moves about `step_bytes` out of the segments with the most garbage. Call this before heap_prepare(). */

@@ -25,8 +25,8 @@ struct holes {
 /* The bytes that the file occupies on disk. */
 uint64_t holes_allocated(MDB_env *env);
 /*
- * Punches holes into about `most` bytes. Only the writer thread may call this, between transactions, so that no page is
- * taken from the free list meanwhile. Returns true if the pass over the list is not finished.
+ * Punches holes into about `most` bytes. Only the writer thread may call this, and only while no transaction has
+ * written uncommitted pages to the file. Returns true if the pass over the list is not finished.
  */
 bool holes_punch(MDB_env *env, struct holes *h, uint64_t most);
 /* Whether a long reader keeps the pages that recent commits have freed. */

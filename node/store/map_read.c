@@ -85,6 +85,10 @@ static bool in_map(const struct map_read *r, const uint8_t *at) {
     return r->base && mdb_env_info(r->env, &info) == 0 && at >= r->base && at < r->base + info.me_mapsize;
 }
 
+bool map_is_modified(const struct map_read *r, const void *at) {
+    return r->base && !in_map(r, at);
+}
+
 static bool is_cached(const uint8_t *at) {
     const uintptr_t address = (uintptr_t)at;
     unsigned char cached = 0;

@@ -8,6 +8,7 @@
 #define SHOAL_MAP_READ_H
 
 #include <lmdb.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -35,6 +36,8 @@ int map_read(struct map_read *r, const void *at, size_t size, const uint8_t **re
 /* The same, but reads into `out` and not into a buffer of its own. */
 int map_read_into(const struct map_read *r, const void *at, size_t size, uint8_t *out, const uint8_t **ret_bytes);
 void map_read_end(struct map_read *r);
+/* Whether `at` lies in a page that this transaction has modified. False if the address of the map is unknown. */
+bool map_is_modified(const struct map_read *r, const void *at);
 /* Starts to read these bytes into the page cache, if they lie in the map. */
 void map_prefetch(const struct map_read *r, const void *at, size_t size);
 /*

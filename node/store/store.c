@@ -39,6 +39,11 @@ uint64_t store_txn_bytes(const struct txn *t) {
     return t->written_bytes;
 }
 
+void store_limit_txn(struct txn *t, uint64_t space_bytes) {
+    CHECK(t->write && space_bytes > 0);
+    t->space_bytes = space_bytes;
+}
+
 uint64_t store_used_bytes(const struct store *s) {
     return s->ops->used_bytes(s);
 }

@@ -96,6 +96,8 @@ int store_commit(struct txn *t); /* frees t, also on failure */
 void store_abort(struct txn *t); /* also ends a read transaction */
 /* Estimates the memory that a write transaction holds: the bytes written, and a share of the pages touched. */
 uint64_t store_txn_bytes(const struct txn *t);
+/* Sets the disk space from which txn_space_left() counts down. */
+void store_limit_txn(struct txn *t, uint64_t space_bytes);
 
 uint64_t store_used_bytes(const struct store *s);  /* as of the last commit; excludes free pages */
 uint64_t store_spare_bytes(const struct store *s); /* allocated but unused; mostly available for later writes */

@@ -32,6 +32,8 @@ struct txn {
     bool write;
     int error; /* the first error after which the transaction can only be aborted */
     uint64_t written_bytes;
+    uint64_t page_bytes;        /* estimate of the pages that the commit writes; 0 if the implementation has none */
+    uint64_t space_bytes;       /* see store_limit_txn(); 0: no limit */
     uint64_t ignored_positions; /* how many of the highest ones lie beyond the bound of txn_bound_scans() */
     /* The slices last returned to the caller, while they are valid. A put must not take its input from them. */
     struct slice lent_key;

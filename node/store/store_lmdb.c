@@ -34,6 +34,9 @@
 #define PREFETCH_GAP_MAX 65536           /* between two values that are still read in one request */
 #define RESTED_SLICES 4                  /* of the background check after a clean close */
 #define UNPIN_MIN ((uint64_t)256 << 10)  /* less spare space is not worth a commit */
+#define ROW_OVERHEAD 12                  /* LMDB's bytes for a row in a leaf */
+/* LMDB writes pages before the commit only if a transaction has modified 2^17 of them, which is 32 times this size. */
+#define UNSPILLED_MAX ((uint64_t)16 << 20)
 #define LOCK_NAME "exclusive.lock"
 #define FORMAT_VALUE STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT)
 #define FORMAT_VALUE_SPAN STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_SPAN)
@@ -44,6 +47,7 @@ struct lmdb_store {
     char path[PATH_SIZE];
     MDB_env *env;
     const uint8_t *map;
+    size_t page_size;
     int lock_fd;
     bool limited; /* the check at opening had limits */
     bool rested;  /* the last close was clean */
@@ -69,7 +73,9 @@ struct lmdb_txn {
     MDB_txn *txn;
     struct heap_txn heap;
     struct map_read read;
-    MDB_cursor *cursors[TABLE_COUNT]; /* opened when first needed */
+    MDB_cursor *cursors[TABLE_COUNT];      /* opened when first needed */
+    uintptr_t counted_leaves[TABLE_COUNT]; /* the last leaf of each table that count_write() has counted */
+    uint64_t counted_bytes;
 };
 
 static struct slice to_slice(MDB_val v) {
@@ -196,11 +202,36 @@ static void read_ahead(struct lmdb_txn *t, enum txn_table table, MDB_val key, MD
     mdb_cursor_close(cursor);
 }
 
+/*
+ * Call this before changing a row, to estimate the size of the commit, which LMDB does not reveal. The first change in
+ * a leaf copies it, and at times its parent or a neighbour. New bytes may leave half a leaf, or the rest of their last
+ * page, empty. A bulk store needs no estimate, because its failed commits are repeated.
+ */
+static int count_write(struct lmdb_txn *t, enum txn_table table, MDB_val key, size_t added_bytes) {
+    const size_t page_size = t->store->page_size;
+    MDB_cursor *cursor;
+    MDB_val stored;
+    if (t->store->bulk) {
+        return 0;
+    }
+    TRY(cursor_of(t, table, &cursor));
+    int rc = mdb_cursor_get(cursor, &key, &stored, MDB_SET_RANGE);
+    const uintptr_t leaf = (uintptr_t)key.mv_data / page_size;
+    if (rc == 0 && leaf != t->counted_leaves[table] && !map_is_modified(&t->read, key.mv_data)) {
+        t->counted_leaves[table] = leaf;
+        t->counted_bytes += page_size + page_size / 2;
+    }
+    t->counted_bytes += added_bytes + (added_bytes < page_size ? added_bytes : page_size);
+    t->base.page_bytes = t->counted_bytes + heap_copied_bytes(&t->heap, page_size);
+    return rc == MDB_NOTFOUND ? 0 : rc;
+}
+
 static int lmdb_txn_del(struct txn *base, enum txn_table table, struct slice key) {
     struct lmdb_txn *t = lmdb_txn_of(base);
     MDB_cursor *cursor;
     MDB_val k = to_val(key);
     MDB_val stored;
+    TRY(lmdb_env_error(count_write(t, table, k, 0)));
     int rc = cursor_of(t, table, &cursor);
     rc = rc ? rc : mdb_cursor_get(cursor, &k, &stored, MDB_SET);
     if (rc == 0 && heap_serves(table)) {
@@ -235,6 +266,7 @@ static int lmdb_txn_put(struct txn *base, enum txn_table table, struct slice key
     if (status != 0 && status != ERR_NOT_FOUND) {
         return status;
     }
+    TRY(lmdb_env_error(count_write(t, table, k, ROW_OVERHEAD + key.size + value.size + sum.size)));
     int rc = cursor_of(t, table, &cursor);
     if (rc == 0) {
         rc = heap_serves(table) ? heap_put(&t->heap, table, cursor, &k, value, sum) : put_row(cursor, &k, value, sum);
@@ -283,15 +315,31 @@ static int open_heap_cursors(struct lmdb_txn *t) {
 static int prepare(struct lmdb_txn *t) {
     t->store->unpinned = false;
     TRY(open_heap_cursors(t));
-    return heap_prepare(&t->heap, t->cursors);
+    return heap_prepare(&t->heap, t->cursors, txn_space_left(&t->base));
+}
+
+/*
+ * Only this thread can return the store's unused blocks, so it must not wait for them (I21). Punching a free page that
+ * the transaction has taken is harmless while LMDB has not written it. A store without locks allows no reader now.
+ */
+static void return_unused_blocks(const struct lmdb_txn *t) {
+    struct lmdb_store *s = t->store;
+    unsigned flags;
+    CHECK(mdb_env_get_flags(s->env, &flags) == 0);
+    if (!(flags & MDB_NOLOCK) && t->base.page_bytes <= UNSPILLED_MAX) {
+        (void)store_return_space(&s->base, true);
+    }
+    headroom_yield(&s->headroom, file_bytes(s), t->base.page_bytes);
 }
 
 /* A failed commit loses its transaction, and LMDB does not report whether a write or the sync failed. So the store
  * waits before the commit. If the owner ends the wait, the commit is attempted anyway. */
-static void wait_for_space(struct lmdb_store *s, uint64_t txn_bytes) {
-    bool waits = txn_bytes > 0;
-    while (waits) {
-        waits = !headroom_fits(&s->headroom, file_bytes(s), txn_bytes) && space_wait_pause(&s->space_wait);
+static void wait_for_space(const struct lmdb_txn *t) {
+    struct lmdb_store *s = t->store;
+    bool waits = t->base.written_bytes > 0;
+    while (waits && !headroom_fits(&s->headroom, file_bytes(s), t->base.page_bytes)) {
+        return_unused_blocks(t);
+        waits = space_wait_pause(&s->space_wait);
     }
 }
 
@@ -300,7 +348,7 @@ static int lmdb_txn_commit(struct txn *base) {
     int rc = base->write ? prepare(t) : 0;
     close_cursors(t);
     if (rc == 0) {
-        wait_for_space(t->store, base->written_bytes);
+        wait_for_space(t);
         rc = mdb_txn_commit(t->txn);
         /* LMDB reports a short write as EIO */
         rc = rc == EIO && !file_system_accepts_writes(t->store->path) ? ENOSPC : rc;
@@ -450,6 +498,8 @@ static bool lmdb_store_give_back(struct store *base, bool all) {
     uint64_t bytes = disk_budget_to_return(used, spare, all);
     if (all) {
         s->holes.rests = 0;
+    } else if (s->holes.kind == HOLES_WHOLE_EXTENTS) {
+        bytes = disk_budget_to_return_cow(used, spare);
     }
     bool corrupt = s->holes.corrupt;
     bool more = bytes > 0 && holes_punch(s->env, &s->holes, bytes);
@@ -739,6 +789,9 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, bo
         lmdb_store_close(&s->base);
         return rc;
     }
+    MDB_stat stat;
+    CHECK(mdb_env_stat(s->env, &stat) == 0);
+    s->page_size = stat.ms_psize;
     s->limited = options->timeout_ns > 0;
     atomic_store(&s->checking, options->reads_max > 0 && !suspect);
     *ret_store = &s->base;

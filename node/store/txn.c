@@ -160,6 +160,14 @@ int txn_del(struct txn *t, enum txn_table table, struct slice key) {
     return txn_result(t, t->ops->del(t, table, key));
 }
 
+uint64_t txn_space_left(const struct txn *t) {
+    const uint64_t taken = t->page_bytes > t->written_bytes ? t->page_bytes : t->written_bytes;
+    if (t->space_bytes == 0) {
+        return UINT64_MAX;
+    }
+    return t->space_bytes > taken ? t->space_bytes - taken : 0;
+}
+
 int txn_require_forms(struct txn *t) {
     CHECK(t->write);
     if (t->error || !t->ops->require_forms) {

@@ -97,6 +97,12 @@ void txn_bound_scans(struct txn *t, uint64_t last);
 int txn_del_range(struct txn *t, enum txn_table table, struct slice first, struct slice last, size_t max,
                   size_t *ret_deleted);
 
+/*
+ * The disk space that further writes of this transaction should take at most (I21). Work that can be divided stops at
+ * 0, after at least one part, and continues in a later transaction. Writes beyond it do not fail.
+ */
+uint64_t txn_space_left(const struct txn *t);
+
 /* Raises the store's format to STORE_FORMAT_FORMS, together with the other writes of the transaction. */
 int txn_require_forms(struct txn *t);
 

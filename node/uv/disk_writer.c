@@ -129,10 +129,6 @@ static void writer_count(struct writer *w, uint64_t took_ns, uint64_t bytes) {
     uv_mutex_unlock(&w->mutex);
 }
 
-static uint64_t writer_txn_bytes_max(const struct writer *w) {
-    return w->env == DISK_META ? disk_budget_state_txn(w->capacity, writer_free_bytes(w)) : w->txn_bytes_max;
-}
-
 static bool writer_needs_spare(const struct writer *w) {
     return disk_budget_needs_spare(w->disk->capacity, writer_free_bytes(w));
 }
@@ -173,9 +169,7 @@ static int writer_give_back(struct writer *w) {
     usage.spare[use] = store_spare_bytes(store);
     w->gives_more = store_return_space(store, disk_budget_returns_all(&usage, use)) || steps > 0;
     w->gave_back_ns = uv_hrtime();
-    if (w->gives_more) {
-        writer_refresh(w);
-    }
+    writer_refresh(w);
     return 0;
 }
 
@@ -239,6 +233,9 @@ static int writer_run_write(struct writer *w, struct disk_op *op) {
     if (rc != 0) {
         return rc;
     }
+    if (w->env == DISK_META) {
+        store_limit_txn(w->txn, disk_budget_txn_space(writer_free_bytes(w)));
+    }
     if (op->kind == OP_WRITE) {
         w->holds_plain = true;
         return op_run(w->txn, op);
@@ -267,7 +264,11 @@ static int writer_run(struct writer *w, struct disk_op *op) {
 
 /* Whether the open transaction has reached its limits. */
 static bool writer_full(const struct writer *w) {
-    return w->txn && (w->waiting_count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= writer_txn_bytes_max(w));
+    if (!w->txn) {
+        return false;
+    }
+    return w->waiting_count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= w->txn_bytes_max ||
+           txn_space_left(w->txn) == 0;
 }
 
 static bool writer_due(const struct writer *w) {

@@ -20,9 +20,12 @@
 #define NO_CHUNKS (150 * MIB)
 #define NO_NAMES (56 * MIB)
 #define NO_LOGS (24 * MIB)
+#define NO_PURGES (16 * MIB)
 #define SOON_MS 10000
 #define FILES_MAX 60
 #define OVERFLOW_FILES 700
+#define BURST_FILES 64
+#define BURST_SIZE 32000
 #define HEAP_FILES 300
 #define HEAP_FILE_SIZE 12000
 #define HOLES_FILES 26 /* Of 2 MiB each: fewer spare bytes than a store keeps on a disk with free space. */
@@ -417,6 +420,56 @@ void scenario_full_needed(struct script *s) {
     fixture_run_for(d, 200000); /* Longer than the pause after a refused snapshot. */
     script_expect(s, remove_one(d, leader, "a") == 0, "a put that a full follower has refused blocks a removal");
     fixture_start(d, lost);
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+/* A follower learns of many small entries at once. Each copies a version, and together they exceed its free space. */
+void scenario_removal_burst(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1, .small_disks = 3});
+    const struct bucket_settings keep = {.changed_ms = 1, .versions = BUCKET_VERSIONS_MAX};
+    char name[USER_NAME_SIZE];
+    script_require(s, fixture_bucket(d, 1, "kept", &keep) == 0, "the bucket keeps old versions");
+    for (int i = 0; i < BURST_FILES; i++) {
+        snprintf(name, sizeof(name), "kept/%d", i);
+        script_expect(s, fixture_put(d, 1, name, BURST_SIZE) == 0, "a put fails while there is free space");
+    }
+    fixture_run_for(d, SOON_MS);
+    const uint32_t group = fixture_group(d, name), leader = fixture_leader(d, group), full = leader % 3 + 1;
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, full), 3 * MIB / 2);
+    fixture_isolate(d, full, true);
+    for (int i = 0; i < BURST_FILES; i++) {
+        snprintf(name, sizeof(name), "kept/%d", i);
+        script_expect(s, fixture_remove_kept(d, leader, name) == 0, "a removal fails although a majority has space");
+    }
+    const uint64_t commit = fixture_info(d, leader, group).commit;
+    fixture_isolate(d, full, false);
+    fixture_run_for(d, 2 * SOON_MS);
+    script_expect(s, fixture_info(d, full, group).saved >= commit, "the follower cannot commit the removals");
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+/* The quorum needs both followers for more puts than they have space for. Purges in other groups must still work. */
+void scenario_put_burst(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    char name[USER_NAME_SIZE];
+    fixture_run_for(d, SOON_MS);
+    const uint32_t leader = fixture_leader(d, fixture_group(d, "burst 0"));
+    d->stage.swarm.low_on_disk = true;
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_fill(fixture_host(d, node), node == leader ? SIM_DISK_EMPTY : NO_PURGES + MIB / 4);
+    }
+    for (int i = 0; i < FILES_MAX / 2; i++) {
+        snprintf(name, sizeof(name), "burst %d", i);
+        (void)fixture_send(d, leader, USER_PUT, name, BURST_SIZE, CLIENT_ANY);
+    }
+    fixture_run_for(d, 2 * SOON_MS);
+    for (uint32_t node = 1; node <= 3; node++) {
+        script_expect(s, sim_disk_free_bytes(fixture_host(d, node)) > NO_PURGES, "puts take the space of purges");
+    }
     fill_all(d, SIM_DISK_EMPTY);
     fixture_end(d);
 }

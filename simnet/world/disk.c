@@ -136,7 +136,7 @@ static struct disk_budget_maps maps_of(const struct sim_host *h) {
 
 static uint64_t txn_bytes_max(const struct sim_host *h) {
     const uint64_t usual = h->txn_bytes ? h->txn_bytes : SIM_TXN_BYTES;
-    const uint64_t fitting = disk_budget_state_txn(h->size_bytes, sim_disk_free_bytes(h));
+    const uint64_t fitting = disk_budget_txn(h->size_bytes, DISK_USE_NAMES);
     return usual < fitting ? usual : fitting;
 }
 
@@ -305,6 +305,9 @@ static int writer_run(struct sim_writer *w, struct disk_op *op) {
         return 0;
     }
     op->status = w->txn ? 0 : store_begin(w->disk->host->stores[w->env], true, &w->txn);
+    if (op->status == 0 && w->env == DISK_META) {
+        store_limit_txn(w->txn, disk_budget_txn_space(sim_disk_free_bytes(w->disk->host)));
+    }
     if (op->status == 0) {
         op->status = sim_op_run(w->disk->host, w->txn, op);
     }
@@ -418,7 +421,8 @@ static void writer_hold(struct sim_writer *w) {
     if (w->waiting.count == 0 || w->due) {
         return;
     }
-    if (w->waiting.count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= txn_bytes_max(h)) {
+    if (w->waiting.count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= txn_bytes_max(h) ||
+        txn_space_left(w->txn) == 0) {
         events_cancel(&h->sim->events, &w->hold);
         w->due = true;
     } else if (w->hold.slot == 0) {

@@ -65,7 +65,9 @@ mkdir "$work/btrfs/node"
 ln -s btrfs/node "$work/3"
 found 3 --arcs 4
 fill_and_thin 3
-# The files take 40 MiB, the spare pages that stay 64, and the journal and btrfs itself about 20.
+# The files take 40 MiB, and the spare pages that stay 12. Split extents may hold half as much again, and more where they
+# cross the border of a region. The journal and btrfs itself take about 20 MiB.
+wait_for 60 "holes are punched on btrfs" holds_less 3 64
 wait_for 60 "btrfs frees the space" uses_less 150
 kill_nodes 3
 start 3

@@ -134,8 +134,10 @@ static unsigned carry_differences(struct world *from, struct world *to, size_t m
     if (piece.size > 0) { /* A repeated piece is out of order. */
         assert_int_equal(machine_diff_stage(t, GROUP, &to->arc, &diff, piece.bytes, piece.size), ERR_PROTOCOL);
     }
+    const bool is_disk_full = max_bytes < 1000; /* A lack of space must end a step as its budget does. */
+    store_limit_txn(t, is_disk_full ? 1 : UINT64_MAX);
     for (enum machine_job job = MACHINE_MOVE; job != MACHINE_DONE; steps++) {
-        assert_int_equal(machine_job_step(t, GROUP, &to->arc, 1, &job), 0);
+        assert_int_equal(machine_job_step(t, GROUP, &to->arc, is_disk_full ? SIZE_MAX / 2 : 1, &job), 0);
     }
     assert_int_equal(store_commit(t), 0);
     store_abort(source);

@@ -676,6 +676,35 @@ static void test_settled_gaps_do_not_hide_a_new_one(void **state) {
     open_corrupt(p->dir, 4, 6, &p->store);
 }
 
+/* The row that lists settled gaps is optional within its format: releases up to 0.4.0 settle a loss without it. */
+static void test_the_row_of_gaps_keeps_its_layout_and_may_be_missing(void **state) {
+    static const uint8_t golden[] = {0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3};
+    struct place *p = *state;
+    char path[2 * PATH_SIZE];
+    struct slice row;
+    put_one(p->store, TABLE_LOG, "first", "1");
+    for (int record = 2; record <= 4; record++) {
+        put_one(p->store, TABLE_LOG, "key", "value");
+    }
+    store_close(p->store);
+    (void)snprintf(path, sizeof(path), "%s/wal-0", p->dir);
+    blank(path, 2 * BLOCK, BLOCK);
+    blank(path, 3 * BLOCK, BLOCK);
+    open_corrupt(p->dir, 2, 3, &p->store);
+    settle_and_close(p->store);
+
+    assert_int_equal(open_lmdb(p->dir, MAP_SIZE, &p->store), 0);
+    struct txn *t = begin(p->store, true);
+    assert_int_equal(txn_get(t, TABLE_LOG, text("gaps"), &row), 0);
+    assert_int_equal(row.size, sizeof(golden));
+    assert_memory_equal(row.bytes, golden, sizeof(golden));
+    assert_int_equal(txn_del(t, TABLE_LOG, text("gaps")), 0);
+    assert_int_equal(store_commit(t), 0);
+    store_close(p->store);
+    open_corrupt(p->dir, 0, 0, &p->store);
+    expect_one(p->store, TABLE_LOG, "first", "1");
+}
+
 static void test_two_files_of_one_segment_are_reported(void **state) {
     struct place *p = *state;
     char path[2 * PATH_SIZE], twin[2 * PATH_SIZE];
@@ -920,6 +949,7 @@ int main(void) {
         TEST(test_a_missing_end_or_file_is_reported),
         TEST(test_loss_is_reported_until_it_is_settled),
         TEST(test_settled_gaps_do_not_hide_a_new_one),
+        TEST(test_the_row_of_gaps_keeps_its_layout_and_may_be_missing),
         TEST(test_two_files_of_one_segment_are_reported),
         TEST(test_the_mark_alone_reveals_a_missing_file),
         TEST(test_numbers_continue_after_lost_records),

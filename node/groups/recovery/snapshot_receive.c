@@ -144,12 +144,20 @@ static void stage_ran(struct disk_op *op) {
 static void stage_done(struct disk_op *op, int status) {
     struct stage_op *s = (struct stage_op *)op;
     CHECK(status == 0);
+    s->replica->groups->staging_bytes -= s->size;
     replica_op_done(s->replica);
     free(s);
 }
 
 static bool needs_reserve(const struct groups *g, const struct snapshot_piece *p) {
     return !disk_has_space(g->params.disk, DISK_META, 2 * (uint64_t)p->size);
+}
+
+/* The free space does not reflect the pieces that are not durable yet. If they matter, this one is judged after them.
+ */
+static bool must_await_commits(const struct groups *g, const struct snapshot_piece *p) {
+    const enum disk_level level = disk_level(g->params.disk, 2 * (g->staging_bytes + p->size));
+    return g->staging_bytes > 0 && level >= DISK_LEVEL_NO_REPLICATION;
 }
 
 /* The reserve must hold the piece and a step of the installation. It serves one snapshot at a time. */
@@ -184,6 +192,9 @@ static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_
     }
     if (needs_reserve(r->groups, p)) {
         TRY(claim_reserve(r, p));
+    }
+    if (must_await_commits(r->groups, p)) {
+        return ERR_BUSY;
     }
     if (p->number == 0) {
         free(r->in);
@@ -255,5 +266,6 @@ void snapshot_receive(struct groups *g, struct peers_call *call, const struct sn
     r->in->staging = true;
     r->in->contact_ms = clock_now_ms(g->params.clock);
     r->ops++;
+    g->staging_bytes += s->size;
     disk_write_lazy(g->params.disk, DISK_META, &s->op);
 }

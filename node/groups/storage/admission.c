@@ -69,6 +69,28 @@ enum disk_env admission_full_env(const struct replica *r, const uint8_t *command
 
 /* ---- on a follower ----------------------------------------------------------------------------------------------- */
 
+/* Returns the size of the entries that are not in the durable state yet, and may be applied to it. */
+static uint64_t unsaved_bytes(const struct replica *r) {
+    const struct raft_entry *e;
+    uint64_t bytes = 0;
+    if (!r || r->missing != RAFT_INTACT) {
+        return 0;
+    }
+    for (uint64_t index = r->saved + 1; (e = raft_entry_at(r->raft, index)) != NULL; index++) {
+        bytes += e->size;
+    }
+    return bytes;
+}
+
+/* Returns the disk space that the accepted entries and snapshot pieces of all groups may still take. */
+static uint64_t owed_bytes(const struct groups *g) {
+    uint64_t bytes = SPACE_OF_STATE * g->staging_bytes;
+    for (uint32_t i = 0; i < g->count; i++) {
+        bytes += SPACE_OF_ENTRY * unsaved_bytes(g->replicas[i]);
+    }
+    return bytes;
+}
+
 static bool is_stored(const struct replica *r, const struct raft_entry *e) {
     const struct raft_entry *own = raft_entry_at(r->raft, e->index);
     return e->index <= r->commit || (own && own->term == e->term);
@@ -76,13 +98,15 @@ static bool is_stored(const struct replica *r, const struct raft_entry *e) {
 
 /* A new leader's no-op entry is no larger than the election's own write. Without it, a swarm with full disks could not
  * serve reads after a restart. `pending_bytes` is the space that earlier entries and this one will still take. */
-static bool entry_fits(const struct disk *d, const struct raft_entry *e, uint64_t pending_bytes) {
+static bool entry_fits(const struct disk *d, const struct raft_entry *e, uint64_t pending_bytes,
+                       enum disk_level lowest) {
     if (e->kind == RAFT_ENTRY_NOOP) {
         return true;
     }
     const bool has_command = e->kind != RAFT_ENTRY_CONFIG && e->size > STAMP_SIZE;
     const unsigned traits = has_command ? command_traits(e->data + STAMP_SIZE, e->size - STAMP_SIZE) : 0;
-    return disk_level(d, traits & COMMAND_ADDS_BYTES ? pending_bytes : 0) < refusal_level(traits, false);
+    const enum disk_level level = disk_level(d, traits & COMMAND_ADDS_BYTES ? pending_bytes : 0);
+    return level < refusal_level(traits, false) || level < lowest;
 }
 
 /* The leader may have accepted entries before it learned that this disk is full. */
@@ -110,22 +134,41 @@ bool admission_is_indispensable(const struct replica *r) {
     return voters > 0 && 2 * others <= voters && disk_level(g->params.disk, g->log_excess) < DISK_LEVEL_ONLY_PURGES;
 }
 
-uint32_t admission_entries(struct replica *r, const struct raft_message *m) {
-    const struct disk *d = r->groups->params.disk;
-    const enum disk_level level = disk_level(d, 0);
-    uint64_t pending_bytes = r->groups->log_excess;
-    if (level == DISK_LEVEL_NORMAL || admission_is_indispensable(r)) {
-        return m->entry_count;
-    }
+/* Returns how many entries fit, if the follower uses its reserve at least until the level `lowest`. */
+static uint32_t count_fitting(const struct replica *r, const struct raft_message *m, enum disk_level lowest) {
+    uint64_t pending_bytes = owed_bytes(r->groups);
     for (uint32_t i = 0; i < m->entry_count; i++) {
         const struct raft_entry *e = m->entries[i];
-        pending_bytes += SPACE_OF_STATE * (uint64_t)e->size;
-        if (!entry_fits(d, e, pending_bytes) && !is_stored(r, e)) {
-            /* An append that does not continue the log is rejected anyway, and must not restart the wait. */
-            const bool is_next = m->index <= r->commit || raft_entry_at(r->raft, m->index);
-            const bool is_needed = is_next && quorum_waits_for(r, e->index, m->commit);
-            return is_needed && level < DISK_LEVEL_NO_ENTRIES ? m->entry_count : i;
+        if (is_stored(r, e)) {
+            continue;
+        }
+        pending_bytes += SPACE_OF_ENTRY * (uint64_t)e->size;
+        if (!entry_fits(r->groups->params.disk, e, pending_bytes, lowest)) {
+            return i;
         }
     }
     return m->entry_count;
+}
+
+/* A cheap test for the usual case: the entries would fit even if no entry of any log were applied yet. */
+static bool has_ample_space(const struct groups *g, const struct raft_message *m) {
+    uint64_t bytes = g->log_bytes + g->staging_bytes;
+    for (uint32_t i = 0; i < m->entry_count; i++) {
+        bytes += m->entries[i]->size;
+    }
+    return disk_level(g->params.disk, SPACE_OF_ENTRY * bytes) < DISK_LEVEL_NO_REPLICATION;
+}
+
+uint32_t admission_entries(struct replica *r, const struct raft_message *m) {
+    if (has_ample_space(r->groups, m)) {
+        return m->entry_count;
+    }
+    const enum disk_level lowest = admission_is_indispensable(r) ? DISK_LEVEL_ONLY_PURGES : DISK_LEVEL_NORMAL;
+    const uint32_t count = count_fitting(r, m, lowest);
+    /* An append that does not continue the log is rejected anyway, and must not restart the wait. */
+    const bool is_next = m->index <= r->commit || raft_entry_at(r->raft, m->index);
+    if (count < m->entry_count && is_next && quorum_waits_for(r, m->entries[count]->index, m->commit)) {
+        return count_fitting(r, m, DISK_LEVEL_NO_ENTRIES);
+    }
+    return count;
 }
