@@ -121,7 +121,7 @@ static int give_up(struct txn *txn, struct apply_op *batch, const struct applied
 static int apply_run(struct txn *txn, struct disk_op *op) {
     struct apply_op *batch = (struct apply_op *)op;
     for (uint32_t i = 0; i < batch->count; i++) {
-        if (batch->results.size > APPLY_RESULTS_FULL) {
+        if (batch->results.size > APPLY_RESULTS_FULL || (i > 0 && txn_space_left(txn) == 0)) {
             batch->count = i; /* The next operation applies the rest. */
             batch->compares = false;
             break;

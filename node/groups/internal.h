@@ -545,8 +545,9 @@ struct groups {
     /* snapshot_send.c, snapshot_receive.c */
     struct {
         struct snapshot_list running, waiting;
-        uint32_t sending;  /* Running transfers that count towards snapshots_max. */
-        uint32_t borrower; /* The group whose snapshot was the last to use the disk's reserve. */
+        uint32_t sending;       /* Running transfers that count towards snapshots_max. */
+        uint64_t staging_bytes; /* Of the received pieces that are not durable yet. */
+        uint32_t borrower;      /* The group whose snapshot was the last to use the disk's reserve. */
     } snapshots;
 
     /* compare.c */

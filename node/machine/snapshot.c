@@ -164,14 +164,30 @@ int machine_digest(struct txn *txn, const struct machine_arc *arc, struct digest
 
 /* ---- wiping ---- */
 
-/* The functions with a `budget` subtract their work from it, in bytes. They have finished if any of it remains. */
+/* The functions with a `budget` subtract their work from it, in bytes. They have finished if any of it remains.
+ * A budget other than SIZE_MAX also ends with the disk space of the transaction. */
+
+static void spend(const struct txn *txn, size_t cost, size_t *budget) {
+    if (*budget == SIZE_MAX) {
+        return;
+    }
+    if (cost < *budget && txn_space_left(txn) > 0) {
+        *budget -= cost;
+    } else {
+        *budget = 0;
+    }
+}
 
 static int delete_range(struct txn *txn, enum txn_table table, const struct row_key *first, const struct row_key *last,
                         size_t *budget) {
-    const size_t most = *budget / ROW_COST + 1;
-    size_t deleted = 0;
-    TRY(txn_del_range(txn, table, row_key_slice(first), row_key_slice(last), most, &deleted));
-    *budget = deleted == most ? 0 : *budget - deleted * ROW_COST;
+    while (*budget > 0) {
+        size_t deleted = 0;
+        TRY(txn_del_range(txn, table, row_key_slice(first), row_key_slice(last), 1, &deleted));
+        if (deleted == 0) {
+            break;
+        }
+        spend(txn, ROW_COST, budget);
+    }
     return 0;
 }
 
@@ -390,7 +406,7 @@ static int move_rows(struct txn *txn, uint32_t group, const struct machine_arc *
         if (!staged_for(arc, key)) {
             return ERR_CORRUPT;
         }
-        *budget -= MIN(*budget, ROW_COST + value.size);
+        spend(txn, ROW_COST + value.size, budget);
         row_key_set(&at, key);
         TRY(install_row(txn, arc, &at, value, copy));
     }

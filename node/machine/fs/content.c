@@ -99,14 +99,19 @@ int fs_seek(struct fs_tree *tree) {
     return 0;
 }
 
-static int content_changes(struct fs_tree *tree, struct fs_inode *inode) {
+static void edit_begin(struct fs_tree *tree, struct fs_inode *inode) {
     CHECK((inode->mode & FS_TYPE) == FS_FILE);
     inode->content++;
     inode->modified_ns = tree->request->now_ns;
-    return fs_description_clear(tree, inode);
 }
 
-/* As fs_file_get, but refuses a file that an S3 gateway has encrypted. A change deletes its description, and a clone
+/* Writes an inode that has its new blocks and size. */
+static int edit_end(struct fs_tree *tree, struct fs_inode *inode) {
+    TRY(fs_description_edited(tree, inode));
+    return fs_inode_changed(tree, inode);
+}
+
+/* As fs_file_get, but refuses a file that an S3 gateway has encrypted. A change deletes its S3 record, and a clone
  * has none, so the key would be lost and the ciphertext would pass for plain content. */
 static int plain_file_get(struct fs_tree *tree, uint64_t number, struct fs_inode *out) {
     bool encrypted = false;
@@ -205,7 +210,7 @@ static int resize(struct fs_tree *tree, struct fs_inode *inode, uint64_t size) {
     if (encrypted) {
         return 0;
     }
-    return fs_description_clear(tree, inode);
+    return fs_description_edited(tree, inode);
 }
 
 /* Reads the request's file, and refuses unless it can get this size. */
@@ -254,9 +259,9 @@ int fs_punch(struct fs_tree *tree) {
     if (request->offset % FS_BLOCK != 0 || request->length % FS_BLOCK != 0) {
         return ERR_FS_INVALID;
     }
-    TRY(content_changes(tree, inode));
+    edit_begin(tree, inode);
     TRY(delete_blocks(tree, inode, first, first + request->length / FS_BLOCK));
-    return fs_inode_changed(tree, inode);
+    return edit_end(tree, inode);
 }
 
 /* ---- adding content ---- */
@@ -344,7 +349,7 @@ int fs_write(struct fs_tree *tree) {
     TRY(plain_file_get(tree, tree->request->inode, inode));
     TRY(check_extents(tree));
 
-    TRY(content_changes(tree, inode));
+    edit_begin(tree, inode);
     while (rows.offset < rows.size) {
         struct fs_extent extent;
         struct fs_block block;
@@ -357,7 +362,7 @@ int fs_write(struct fs_tree *tree) {
         TRY(fs_block_set(tree, inode, extent.index, &block));
     }
     fs_set_apply(&tree->request->set, inode);
-    return fs_inode_changed(tree, inode);
+    return edit_end(tree, inode);
 }
 
 /* Limits the clone to the blocks that one command can copy, and returns their bytes. */
@@ -409,7 +414,7 @@ int fs_clone(struct fs_tree *tree) {
     }
     CHECK(length <= request->length && blocks_of(length) <= FS_PAGE_MAX);
 
-    TRY(content_changes(tree, inode));
+    edit_begin(tree, inode);
     for (uint64_t i = 0; i < blocks_of(length); i++) {
         struct fs_block block;
         TRY(fs_block_get(tree, request->to_inode, request->to_offset / FS_BLOCK + i, &block));
@@ -417,5 +422,5 @@ int fs_clone(struct fs_tree *tree) {
     }
     inode->size = MAX(inode->size, request->offset + length);
     tree->response.number = length;
-    return fs_inode_changed(tree, inode);
+    return edit_end(tree, inode);
 }

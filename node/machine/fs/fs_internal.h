@@ -174,7 +174,10 @@ int fs_entry_link(struct fs_tree *tree, uint64_t directory, struct space_bytes n
 /* content.c: whether a file may still consist of patches alone. */
 bool fs_takes_small_files(const struct fs_tree *tree);
 
-/* objects.c: deletes the digest and the metadata of a put, when the content changes. The caller writes the inode. */
+/* edits.c: adapts the description to the new content and size of the inode, which the caller writes. */
+int fs_description_edited(struct fs_tree *tree, struct fs_inode *inode);
+
+/* objects.c: deletes the digest and the metadata of a put. The caller writes the inode. */
 int fs_description_clear(struct fs_tree *tree, struct fs_inode *inode);
 /* Whether the bucket's kind lets such a file take the place of `replaced`, which may be blank. */
 int fs_may_replace(const struct fs_tree *tree, const struct fs_inode *replaced, enum bucket_form form, bool *ret_may);

@@ -241,7 +241,7 @@ void fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const 
 /* ---- objects ---- */
 
 /* It is a digest, because clients tell versions apart by their first bytes. */
-static struct fs_version version_of(const struct fs_inode *inode) {
+struct fs_version fs_version_of(const struct fs_inode *inode) {
     uint8_t numbers[2 * sizeof(uint64_t)];
     struct digest digest;
     struct fs_version version;
@@ -253,7 +253,7 @@ static struct fs_version version_of(const struct fs_inode *inode) {
 }
 
 bool fs_version_is(const struct fs_version *version, const struct fs_inode *inode) {
-    const struct fs_version own = version_of(inode);
+    const struct fs_version own = fs_version_of(inode);
     return memcmp(version, &own, sizeof(own)) == 0;
 }
 
@@ -292,7 +292,7 @@ int fs_object_add(struct fs_tree *tree, const struct fs_inode *inode, struct fs_
     int rc = 0;
     CHECK(object.inode == 0 && object.content == 0);
     TRY(fs_description_get(tree, inode, &description));
-    object.version = version_of(inode);
+    object.version = fs_version_of(inode);
     object.size = type == FS_DIRECTORY ? 0 : inode->size;
     object.modified_ms = description.exists ? description.stored_ms : changed_ms;
     object.digest = description.digest;
