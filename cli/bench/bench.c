@@ -150,7 +150,10 @@ static void drain(struct bench *b) {
 
 static int watch_interrupt(const struct bench *b) {
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
-    return b->params->interrupt_fd < 0 ? 0 : epoll_ctl(b->epoll, EPOLL_CTL_ADD, b->params->interrupt_fd, &event);
+    if (b->params->interrupt_fd < 0) {
+        return 0;
+    }
+    return epoll_ctl(b->epoll, EPOLL_CTL_ADD, b->params->interrupt_fd, &event);
 }
 
 static void init_content(struct bench *b) {
@@ -163,10 +166,14 @@ static int bench_init(struct bench *b, const struct bench_params *params, struct
     *b = (struct bench){.params = params, .result = out, .epoll = epoll_create1(EPOLL_CLOEXEC)};
     b->clients = calloc(params->clients, sizeof(*b->clients));
     b->content = malloc(params->size);
-    b->leases = params->mode == BENCH_LEASE ? calloc(params->keys, sizeof(*b->leases)) : NULL;
+    if (params->mode == BENCH_LEASE) {
+        b->leases = calloc(params->keys, sizeof(*b->leases));
+    }
     b->released_ns = calloc(params->clients, sizeof(*b->released_ns));
-    if (!b->clients || !b->released_ns || !b->content || (params->mode == BENCH_LEASE && !b->leases) ||
-        bench_handles_init(b) != 0) {
+    if (!b->clients || !b->released_ns || !b->content || (params->mode == BENCH_LEASE && !b->leases)) {
+        return ERR_NOMEM;
+    }
+    if (bench_handles_init(b) != 0) {
         return ERR_NOMEM;
     }
     if (b->epoll < 0 || watch_interrupt(b) != 0 || getrandom(&b->random, sizeof(b->random), 0) != sizeof(b->random)) {
@@ -181,7 +188,11 @@ static int bench_init(struct bench *b, const struct bench_params *params, struct
     b->shown_ns = bench_clock_ns();
     b->expiry_ns = params->mode == BENCH_EXPIRY ? b->shown_ns + params->duration_ns : 0;
     bool fills = params->mode == BENCH_READ || params->mode == BENCH_MIXED || b->leases || b->expiry_ns;
-    b->to_fill = params->mode == BENCH_WATCH ? params->clients - 1 : fills ? params->keys : 0;
+    if (params->mode == BENCH_WATCH) {
+        b->to_fill = params->clients - 1;
+    } else if (fills) {
+        b->to_fill = params->keys;
+    }
     return 0;
 }
 
@@ -197,6 +208,15 @@ static void bench_release(struct bench *b) {
     }
 }
 
+static int run_phases(struct bench *b) {
+    if (b->to_fill > 0) {
+        TRY(fill(b));
+    }
+    measure(b);
+    drain(b);
+    return b->fatal == ERR_ABORTED ? 0 : b->fatal;
+}
+
 int bench_run(const struct bench_params *params, struct bench_result *out) {
     struct bench b;
     CHECK(params->dir_count > 0 && params->dir_count <= BENCH_NODES_MAX);
@@ -205,13 +225,8 @@ int bench_run(const struct bench_params *params, struct bench_result *out) {
     CHECK(params->size >= BENCH_SIZE_MIN && params->size <= BENCH_SIZE_MAX);
     memset(out, 0, sizeof(*out));
     int rc = bench_init(&b, params, out);
-    if (rc == 0 && b.to_fill > 0) {
-        rc = fill(&b);
-    }
     if (rc == 0) {
-        measure(&b);
-        drain(&b);
-        rc = b.fatal == ERR_ABORTED ? 0 : b.fatal;
+        rc = run_phases(&b);
     }
     bench_release(&b);
     if (rc != 0 && out->error[0] == '\0') {

@@ -67,7 +67,7 @@ struct bench_result {
 };
 
 /* Opens a handle to one of the nodes, as cli_connect does. */
-int bench_connect(const struct bench_params *p, uint32_t node, const struct cli_connect_params *how,
+int bench_connect(const struct bench_params *params, uint32_t node, const struct cli_connect_params *how,
                   struct shoal **ret_handle);
 /*
  * Returns 0, or an error with a message in out->error. ERR_ABORTED means an interrupt: one before the measurement,

@@ -55,7 +55,9 @@ static void fail(struct bench_client *c, int status, const char *message) {
     }
     free_op(c);
     bench_ended(b, c, result);
-    c->number += strcmp(result, "unknown") == 0 ? b->params->clients : 0;
+    if (strcmp(result, "unknown") == 0) {
+        c->number += b->params->clients;
+    }
     use_next_node(c);
     rest(c, status == SHOAL_ERR_CLOSED || status == SHOAL_ERR_TIMEOUT ? 0 : PAUSE_NS);
 }
@@ -103,10 +105,16 @@ void bench_client_start(struct bench_client *c) {
         set_state(c, BENCH_PARKED);
         return;
     }
-    c->node = b->now_ns - c->strayed_ns >= AWAY_NS ? c->home : c->node;
+    if (b->now_ns - c->strayed_ns >= AWAY_NS) {
+        c->node = c->home;
+    }
     c->call_ns = b->now_ns;
     struct shoal *s = bench_handle(b, c->node, bench_client_index(c));
-    c->op = s ? shoal_op_notify(bench_workload(b->params->mode)->start(c, s), op_ready, c) : NULL;
+    if (s) {
+        c->op = shoal_op_notify(bench_workload(b->params->mode)->start(c, s), op_ready, c);
+    } else {
+        c->op = NULL;
+    }
     if (!c->op) {
         bench_abort(b, SHOAL_ERR_NOMEM, s ? shoal_op_error(NULL) : shoal_error());
     }

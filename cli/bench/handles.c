@@ -6,13 +6,13 @@
 
 #define CLIENTS_PER_HANDLE 256 /* within a node's limits for one connection */
 
-int bench_connect(const struct bench_params *p, uint32_t node, const struct cli_connect_params *how,
+int bench_connect(const struct bench_params *params, uint32_t node, const struct cli_connect_params *how,
                   struct shoal **ret_handle) {
-    struct cli_args other = {.command = p->args->command};
-    if (p->dirs[node]) {
-        (void)snprintf(other.dir, sizeof(other.dir), "%s", p->dirs[node]);
+    struct cli_args other = {.command = params->args->command};
+    if (params->dirs[node]) {
+        (void)snprintf(other.dir, sizeof(other.dir), "%s", params->dirs[node]);
     }
-    return cli_connect(p->dirs[node] ? &other : p->args, how, -1, ret_handle);
+    return cli_connect(params->dirs[node] ? &other : params->args, how, -1, ret_handle);
 }
 
 int bench_handles_init(struct bench *b) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define PER_MILLE 1000
 
@@ -48,7 +49,7 @@ uint64_t histogram_quantile(const struct histogram *h, unsigned per_mille) {
         seen += h->counts[i];
         if (seen >= rank && seen > 0) {
             uint64_t last = bucket_last(i);
-            return last < h->max ? last : h->max;
+            return MIN(last, h->max);
         }
     }
     return 0;

@@ -7,10 +7,17 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 
+static const char *operation_name(const struct bench *b, const struct bench_client *c) {
+    if (b->params->mode == BENCH_COUNTER) {
+        return "add";
+    }
+    return c->writes ? "write" : "read";
+}
+
 void bench_history_write(const struct bench *b, const struct bench_client *c, const char *result) {
     const bool adds = b->params->mode == BENCH_COUNTER, done = strcmp(result, "ok") == 0;
     const bool has_value = done || (!adds && c->writes);
-    const char *op = adds ? "add" : c->writes ? "write" : "read";
+    const char *op = operation_name(b, c);
     char key[sizeof(b->result->prefix) + sizeof("4294967295")];
     struct digest content = {0};
     CHECK(b->params->history);

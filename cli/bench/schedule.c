@@ -60,7 +60,9 @@ void bench_ended(struct bench *b, struct bench_client *c, const char *result) {
     if (b->phase == BENCH_FILLING) {
         c->refill = !done;
         b->filled += done;
-        b->progress_ns = done ? b->now_ns : b->progress_ns;
+        if (done) {
+            b->progress_ns = b->now_ns;
+        }
         return;
     }
     bool looks = b->params->mode == BENCH_EXPIRY && c == b->clients;

@@ -5,6 +5,7 @@
 
 #include "cli/bench/internal.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 
 #define LEASE_MS 60000
@@ -15,21 +16,26 @@ struct bench_name {
     char text[BENCH_PREFIX_SIZE + sizeof("4294967295")];
 };
 
-static const char *name_of(const struct bench *b, uint32_t key, struct bench_name *n) {
-    key = b->params->spaces ? key % b->params->spaces : key;
-    (void)snprintf(n->text, sizeof(n->text), "%s%0*u", b->result->prefix, BENCH_DIGITS, (unsigned)key);
-    return n->text;
+static const char *name_of(const struct bench *b, uint32_t key, struct bench_name *name) {
+    if (b->params->spaces) {
+        key = key % b->params->spaces;
+    }
+    (void)snprintf(name->text, sizeof(name->text), "%s%0*u", b->result->prefix, BENCH_DIGITS, (unsigned)key);
+    return name->text;
 }
 
 /* The name of a key within its space. */
-static const char *key_of(const struct bench *b, const char *prefix, uint32_t key, struct bench_name *n) {
-    (void)snprintf(n->text, sizeof(n->text), b->params->spaces ? "%sn%u" : "%sn", prefix, (unsigned)key);
-    return n->text;
+static const char *key_of(const struct bench *b, const char *prefix, uint32_t key, struct bench_name *name) {
+    (void)snprintf(name->text, sizeof(name->text), b->params->spaces ? "%sn%u" : "%sn", prefix, (unsigned)key);
+    return name->text;
 }
 
 static uint64_t as_lease_ms(uint64_t ns) {
     uint64_t ms = ns / BENCH_NS_PER_MS;
-    return ms < SHOAL_TTL_MIN_MS ? SHOAL_TTL_MIN_MS : ms < SHOAL_TTL_MAX_MS ? ms : SHOAL_TTL_MAX_MS;
+    if (ms < SHOAL_TTL_MIN_MS) {
+        return SHOAL_TTL_MIN_MS;
+    }
+    return MIN(ms, SHOAL_TTL_MAX_MS);
 }
 
 static int await_end(struct bench_client *c) {
@@ -59,7 +65,7 @@ static bool take_content(struct bench_client *c, const uint8_t *bytes, size_t si
         return false;
     }
     size_t stamp = c->got < BENCH_STAMP_SIZE ? BENCH_STAMP_SIZE - c->got : 0;
-    stamp = stamp < size ? stamp : size;
+    stamp = MIN(stamp, size);
     memcpy(c->stamp + (stamp > 0 ? c->got : 0), bytes, stamp);
     bool matches = memcmp(bytes + stamp, b->content + c->got + stamp, size - stamp) == 0;
     c->got += size;
@@ -98,10 +104,17 @@ static struct shoal_op *start_counter(struct bench_client *c, struct shoal *s) {
 static int advance_counter(struct bench_client *c) {
     const struct shoal_txn_result *result;
     const struct shoal_key *key;
+    c->sum = 0;
     int rc = shoal_txn_result(c->op, &result);
-    rc = rc ? rc : shoal_key_next(c->op, &key);
-    c->sum = rc == 0 ? strtoull(key->value, NULL, 10) : 0;
-    return rc;
+    if (rc != 0) {
+        return rc;
+    }
+    rc = shoal_key_next(c->op, &key);
+    if (rc != 0) {
+        return rc;
+    }
+    c->sum = strtoull(key->value, NULL, 10);
+    return 0;
 }
 
 static struct shoal_op *start_transfer(struct bench_client *c, struct shoal *s) {
@@ -132,8 +145,11 @@ static struct shoal_op *start_lock(struct bench_client *c, struct shoal *s) {
 static int advance_lock(struct bench_client *c) {
     struct bench *b = c->bench;
     const struct shoal_lease *lease;
-    int rc = c->releases ? 0 : shoal_lease_state(c->op, &lease);
-    if (rc == 0 && !c->releases) {
+    if (!c->releases) {
+        const int rc = shoal_lease_state(c->op, &lease);
+        if (rc != 0) {
+            return rc;
+        }
         if (b->params->mode == BENCH_HANDOVER && b->phase == BENCH_MEASURING && b->released_ns[c->key] > c->call_ns) {
             histogram_add(&b->result->latency, b->now_ns - b->released_ns[c->key]);
             b->result->operations++;
@@ -141,7 +157,7 @@ static int advance_lock(struct bench_client *c) {
         b->released_ns[c->key] = b->now_ns;
         c->releases = true;
     }
-    return rc ? rc : shoal_unlock(c->op);
+    return shoal_unlock(c->op);
 }
 
 /* ---- leases ----------------------------------------------------------------------------------------------------- */
@@ -158,7 +174,9 @@ static struct shoal_op *start_lease(struct bench_client *c, struct shoal *s) {
     if (b->phase == BENCH_FILLING) {
         return grant(c, s, b->params->every_ns ? as_lease_ms(BENCH_RENEWALS * b->params->every_ns) : LEASE_MS);
     }
-    c->key = b->params->every_ns ? bench_client_index(c) % b->params->keys : c->key;
+    if (b->params->every_ns) {
+        c->key = bench_client_index(c) % b->params->keys;
+    }
     return shoal_lease_renew(s, name_of(b, c->key, &name), b->leases[c->key]);
 }
 
@@ -190,8 +208,10 @@ static struct shoal_op *start_expiry(struct bench_client *c, struct shoal *s) {
         return grant_until_expiry(c, s);
     }
     name_of(c->bench, 0, &name);
-    return bench_client_index(c) > 0 ? shoal_kv_put(s, name.text, key_of(c->bench, "", c->key, &key), "", 0, NULL)
-                                     : shoal_kv_list(s, name.text, LEASED, NULL);
+    if (bench_client_index(c) > 0) {
+        return shoal_kv_put(s, name.text, key_of(c->bench, "", c->key, &key), "", 0, NULL);
+    }
+    return shoal_kv_list(s, name.text, LEASED, NULL);
 }
 
 static int advance_expiry(struct bench_client *c) {
@@ -213,8 +233,10 @@ static struct shoal_op *start_watch(struct bench_client *c, struct shoal *s) {
     c->key = c->bench->params->spaces ? bench_client_index(c) : 0;
     c->watches = bench_client_index(c) > 0;
     put_u64(now, bench_clock_ns());
-    return c->watches ? shoal_watch(s, name_of(c->bench, c->key, &name), "", NULL)
-                      : shoal_kv_put(s, name_of(c->bench, c->key, &name), "n", now, sizeof(now), NULL);
+    if (c->watches) {
+        return shoal_watch(s, name_of(c->bench, c->key, &name), "", NULL);
+    }
+    return shoal_kv_put(s, name_of(c->bench, c->key, &name), "n", now, sizeof(now), NULL);
 }
 
 static int advance_watch(struct bench_client *c) {

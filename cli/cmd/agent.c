@@ -14,6 +14,7 @@
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 
 #define SYSTEM_DIR "/var/lib/shoal-agent"
 #define DRAIN_DEFAULT_MS 30000
@@ -39,9 +40,11 @@ static bool is_name(const char *text) {
 }
 
 static int read_name(const struct cli_value *v) {
-    return is_name(v->text) ? cli_read_text(v)
-                            : cli_refuse(v->args, "agent: --%s '%s': use 1 to %d letters, digits, '.', '_' and '-'",
-                                         v->option->name, v->text, SHOAL_JOB_NAME_MAX);
+    if (!is_name(v->text)) {
+        return cli_refuse(v->args, "agent: --%s '%s': use 1 to %d letters, digits, '.', '_' and '-'", v->option->name,
+                          v->text, SHOAL_JOB_NAME_MAX);
+    }
+    return cli_read_text(v);
 }
 
 static int read_label(const struct cli_value *v) {
@@ -56,9 +59,10 @@ static int read_label(const struct cli_value *v) {
 
 static int read_duration(const struct cli_value *v) {
     *(uint64_t *)v->field = 0;
-    return strcmp(v->text, "0") == 0 || parse_duration(v->text, v->field) == 0
-               ? CLI_END
-               : cli_refuse(v->args, "agent: --%s '%s': expected a duration, such as 30s", v->option->name, v->text);
+    if (strcmp(v->text, "0") != 0 && parse_duration(v->text, v->field) != 0) {
+        return cli_refuse(v->args, "agent: --%s '%s': expected a duration, such as 30s", v->option->name, v->text);
+    }
+    return CLI_END;
 }
 
 static int read_cpus(const struct cli_value *v) {
@@ -81,23 +85,30 @@ static int read_address(const struct cli_value *v) {
     return cli_read_text(v);
 }
 
+static uint32_t count_cpus(void) {
+    cpu_set_t cpus;
+    if (sched_getaffinity(0, sizeof(cpus), &cpus) != 0) {
+        return 1;
+    }
+    return (uint32_t)CPU_COUNT(&cpus);
+}
+
 static void set_defaults(struct agent_command *c) {
     const char *home = getenv("HOME");
-    cpu_set_t cpus;
     (void)gethostname(c->host_name, sizeof(c->host_name) - 1);
     c->host_name[strcspn(c->host_name, ".")] = '\0';
     (void)snprintf(c->dir, sizeof(c->dir), "%s/.shoal-agent", home ? home : "");
     c->wait_ms = SHOAL_FOREVER;
-    c->options = (struct agent_options){
-        .args = c->args,
-        .pool = "default",
-        .name = c->host_name,
-        .dir = geteuid() == 0 ? SYSTEM_DIR : c->dir,
-        .bwrap = "bwrap",
-        .cpu_milli = MILLI * (uint32_t)(sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) : 1),
-        .memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE),
-        .drain_ms = DRAIN_DEFAULT_MS,
-        .ttl_ms = TTL_DEFAULT_MS};
+    c->options =
+        (struct agent_options){.args = c->args,
+                               .pool = "default",
+                               .name = c->host_name,
+                               .dir = geteuid() == 0 ? SYSTEM_DIR : c->dir,
+                               .bwrap = "bwrap",
+                               .cpu_milli = MILLI * count_cpus(),
+                               .memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE),
+                               .drain_ms = DRAIN_DEFAULT_MS,
+                               .ttl_ms = TTL_DEFAULT_MS};
 }
 
 static int serve(struct agent_command *c) {
@@ -116,21 +127,35 @@ static int serve(struct agent_command *c) {
 static int administer(struct agent_command *c, bool drains) {
     const bool json = cli_given(c->args, "json"), force = cli_given(c->args, "force"),
                cancel = cli_given(c->args, "cancel");
-    const char *where = !drains ? "with 'ls'" : cancel ? "with 'drain --cancel'" : "with 'drain'";
-    const char *allowed = !drains ? "pool json" : cancel ? "pool json cancel wait" : "pool json " DRAIN_OPTIONS;
+    const char *where = "with 'ls'";
+    const char *allowed = "pool json";
+    if (drains && cancel) {
+        where = "with 'drain --cancel'";
+        allowed = "pool json cancel wait";
+    } else if (drains) {
+        where = "with 'drain'";
+        allowed = "pool json " DRAIN_OPTIONS;
+    }
     struct shoal *s;
     if (cli_expect_operands(c->args, 1, drains ? 2 : 1) == CLI_STOP ||
         cli_check_options(c->args, where, cli_given_except(c->args, allowed), 0) == CLI_STOP) {
         return c->args->exit;
     }
     const char *name = c->args->operand_count > 1 ? c->args->operands[1] : c->host_name;
-    const int drain = cancel ? SHOAL_DRAIN_NONE : force ? SHOAL_DRAIN_EVICT : SHOAL_DRAIN_MOVE;
-    int exit_code = cli_connect(c->args, NULL, -1, &s);
-    if (exit_code == CLI_DONE) {
-        exit_code = drains ? agent_admin_drain(s, c->options.pool, name, drain, c->wait_ms, json)
-                           : agent_admin_list(s, c->options.pool, json);
-        shoal_close(s);
+    int drain = SHOAL_DRAIN_MOVE;
+    if (cancel) {
+        drain = SHOAL_DRAIN_NONE;
+    } else if (force) {
+        drain = SHOAL_DRAIN_EVICT;
     }
+    TRY(cli_connect(c->args, NULL, -1, &s));
+    int exit_code;
+    if (drains) {
+        exit_code = agent_admin_drain(s, c->options.pool, name, drain, c->wait_ms, json);
+    } else {
+        exit_code = agent_admin_list(s, c->options.pool, json);
+    }
+    shoal_close(s);
     return exit_code;
 }
 

@@ -14,6 +14,7 @@
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "cli/tree/node_guard.h"
+#include "crypto/errors.h"
 #include "node/system/system.h"
 
 struct backup_run {
@@ -41,7 +42,10 @@ static int check_not_restoring(struct shoal *s) {
     const struct shoal_key *key;
     struct shoal_op *op = shoal_kv_get(s, LOAD_SPACE, LOAD_KEY, NULL);
     int status = shoal_key_next(op, &key);
-    int rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+    int rc = CLI_DONE;
+    if (status != SHOAL_ERR_NOT_FOUND) {
+        rc = cli_report(op, status);
+    }
     shoal_op_free(op);
     if (status == 0) {
         cli_error("the swarm has an unfinished restore; run 'shoal restore' again to finish it");
@@ -55,43 +59,52 @@ static void load_previous(struct backup_run *b) {
     struct saved_snapshot *s = &b->snapshot, previous;
     for (size_t i = b->archive.count; i-- > 0;) {
         if (snapshot_read(&b->archive, b->archive.numbers[i], &previous) == CLI_DONE) {
-            s->keep = s->keep ? s->keep : previous.keep;
+            if (s->keep == 0) {
+                s->keep = previous.keep;
+            }
             (void)catalog_load(&b->archive, &previous, &b->previous);
             json_decref(previous.catalog);
             break;
         }
     }
-    s->keep = s->keep ? s->keep : ARCHIVE_KEEP_DEFAULT;
+    if (s->keep == 0) {
+        s->keep = ARCHIVE_KEEP_DEFAULT;
+    }
+}
+
+static int fill_catalog(struct backup_run *b, const struct cli_args *args) {
+    const struct save_params params = {
+        .args = args, .shoal = b->shoal, .archive = &b->archive, .previous = &b->previous, .full = b->full};
+    TRY(save_files(&params, &b->catalog, &b->read_bytes));
+    TRY(save_spaces(b->shoal, &b->catalog, &b->leased_keys));
+    return save_fences(b->shoal, &b->catalog);
+}
+
+static int commit_catalog(struct backup_run *b) {
+    catalog_count(&b->catalog, &b->totals);
+    b->snapshot.lost_versions = b->totals.lost_versions;
+    b->snapshot.format = b->totals.trees > 0 ? ARCHIVE_FORMAT_TREES : ARCHIVE_FORMAT_PACKS;
+    if (b->totals.sse_buckets > 0) {
+        b->snapshot.format = ARCHIVE_FORMAT_SSE;
+    }
+    TRY(catalog_store(&b->archive, &b->catalog, &b->previous, &b->snapshot.catalog));
+    return snapshot_commit(&b->archive, &b->snapshot);
 }
 
 static int take_snapshot(struct backup_run *b, const struct cli_args *args) {
-    const struct save_params params = {
-        .args = args, .shoal = b->shoal, .archive = &b->archive, .previous = &b->previous, .full = b->full};
     struct digest swarm;
     b->snapshot.began_ms = sys_wall_ms();
-    int rc = read_era(b, &swarm); /* first, because its refusal names the access that a backup needs */
-    rc = rc ? rc : check_not_restoring(b->shoal);
-    rc = rc ? rc : archive_prepare(&b->archive, &swarm);
-    if (rc != CLI_DONE) {
-        return rc;
-    }
+    TRY(read_era(b, &swarm)); /* first, because its refusal names the access that a backup needs */
+    TRY(check_not_restoring(b->shoal));
+    TRY(archive_prepare(&b->archive, &swarm));
     load_previous(b);
-    rc = save_files(&params, &b->catalog, &b->read_bytes);
-    rc = rc ? rc : save_spaces(b->shoal, &b->catalog, &b->leased_keys);
-    rc = rc ? rc : save_fences(b->shoal, &b->catalog);
+    int rc = fill_catalog(b, args);
     if (b->full) {
         catalog_clear(&b->previous); /* the catalogue is written anew */
     }
     if (rc == CLI_DONE) {
-        catalog_count(&b->catalog, &b->totals);
-        b->snapshot.lost_versions = b->totals.lost_versions;
-        b->snapshot.format = b->totals.trees > 0 ? ARCHIVE_FORMAT_TREES : ARCHIVE_FORMAT_PACKS;
-        if (b->totals.sse_buckets > 0) {
-            b->snapshot.format = ARCHIVE_FORMAT_SSE;
-        }
-        rc = catalog_store(&b->archive, &b->catalog, &b->previous, &b->snapshot.catalog);
+        rc = commit_catalog(b);
     }
-    rc = rc ? rc : snapshot_commit(&b->archive, &b->snapshot);
     if (rc != CLI_DONE) {
         cli_error("the backup is unfinished, and earlier snapshots are unchanged; run the command again to resume it");
         return rc;
@@ -124,7 +137,9 @@ static bool is_in_node(const struct cli_args *args, const char *path) {
     struct node_guard guard;
     (void)snprintf(copy, sizeof(copy), "%s", path);
     int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    fd = fd >= 0 ? fd : open(dirname(copy), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        fd = open(dirname(copy), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    }
     if (fd < 0) {
         return false;
     }
@@ -132,6 +147,12 @@ static bool is_in_node(const struct cli_args *args, const char *path) {
     const bool found = node_guard_encloses(&guard, fd);
     close(fd);
     return found;
+}
+
+static int write_archive(struct backup_run *b, const struct cli_args *args, const char *path) {
+    TRY(blocks_open(&b->archive, path, ARCHIVE_WRITE));
+    TRY(take_snapshot(b, args));
+    return print_result(b);
 }
 
 static int back_up(struct backup_run *b, const struct cli_args *args) {
@@ -150,9 +171,7 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
     }
     catalog_init(&b->previous, &b->archive);
     catalog_init(&b->catalog, &b->archive);
-    rc = blocks_open(&b->archive, path, ARCHIVE_WRITE);
-    rc = rc ? rc : take_snapshot(b, args);
-    rc = rc ? rc : print_result(b);
+    rc = write_archive(b, args, path);
     const bool is_incomplete = rc == CLI_DONE && maintain_report_lost(&b->snapshot, &b->catalog) > 0;
     if (is_incomplete) {
         cli_error("the snapshot has all other files; 'shoal restore --list --snapshot all BACKUP NAME' finds earlier "
@@ -161,8 +180,11 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
     shoal_close(b->shoal);
     catalog_clear(&b->previous);
     catalog_clear(&b->catalog);
-    if (rc == CLI_DONE && (maintain_prune(&b->archive, b->snapshot.keep) != CLI_DONE || is_incomplete)) {
-        rc = CLI_DEGRADED;
+    if (rc == CLI_DONE) {
+        const int pruned = maintain_prune(&b->archive, b->snapshot.keep);
+        if (pruned != CLI_DONE || is_incomplete) {
+            rc = CLI_DEGRADED;
+        }
     }
     json_decref(b->snapshot.catalog);
     blocks_close(&b->archive);
@@ -178,7 +200,10 @@ static int backup_run(struct cli_args *args) {
     if (verify && (b.full || b.snapshot.keep > 0)) {
         return cli_refuse(args, "backup: --verify changes nothing, so it takes neither --full nor --keep");
     }
-    return verify ? maintain_report(args->operands[0], true, b.json) : back_up(&b, args);
+    if (verify) {
+        return maintain_report(args->operands[0], true, b.json);
+    }
+    return back_up(&b, args);
 }
 
 static const struct cli_option options[] = {

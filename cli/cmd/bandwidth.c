@@ -25,9 +25,23 @@ static void print_limit(const char *name, uint64_t rate) {
     printf("%s: %s%s\n", name, rate > 0 ? text : "no limit", rate > 0 ? "/s" : "");
 }
 
+static int print_limits(struct shoal_op *op, bool json) {
+    const struct shoal_bandwidth_limits *limits;
+    const int rc = shoal_bandwidth_result(op, &limits);
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    if (json) {
+        JSON_LINE(stdout, json_uint("upload", limits->upload), json_uint("background", limits->background));
+    } else {
+        print_limit("upload", limits->upload);
+        print_limit("background", limits->background);
+    }
+    return cli_finish_output();
+}
+
 static int bandwidth_run(struct cli_args *args) {
     struct shoal_bandwidth_limits wanted = {SHOAL_BANDWIDTH_SAME, SHOAL_BANDWIDTH_SAME};
-    const struct shoal_bandwidth_limits *limits;
     struct shoal *s;
     if (cli_parse(args, &wanted) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
         return args->exit;
@@ -37,14 +51,7 @@ static int bandwidth_run(struct cli_args *args) {
         return exit_code;
     }
     struct shoal_op *op = shoal_bandwidth(s, wanted.upload, wanted.background);
-    const int rc = shoal_bandwidth_result(op, &limits);
-    if (rc == 0 && cli_given(args, "json")) {
-        JSON_LINE(stdout, json_uint("upload", limits->upload), json_uint("background", limits->background));
-    } else if (rc == 0) {
-        print_limit("upload", limits->upload);
-        print_limit("background", limits->background);
-    }
-    exit_code = rc ? cli_report(op, rc) : cli_finish_output();
+    exit_code = print_limits(op, cli_given(args, "json"));
     shoal_close(s);
     return exit_code;
 }

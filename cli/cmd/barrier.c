@@ -4,11 +4,16 @@
 
 static int barrier_run(struct cli_args *args) {
     struct lock_command c;
-    if (lock_command_parse(&c, args) == CLI_STOP || lock_command_take_name(&c, 1, 1, 0) == CLI_STOP ||
-        cli_check_options(args, "without --parties", c.limit ? 0 : cli_given(args, "wait"), 0) == CLI_STOP) {
+    if (lock_command_parse(&c, args) == CLI_STOP || lock_command_take_name(&c, 1, 1, 0) == CLI_STOP) {
         return args->exit;
     }
-    return c.limit ? lock_command_run(&c, SHOAL_KIND_BARRIER, NULL) : lock_command_list(&c, SHOAL_KIND_BARRIER, c.name);
+    if (c.limit != 0) {
+        return lock_command_run(&c, SHOAL_KIND_BARRIER, NULL);
+    }
+    if (cli_check_options(args, "without --parties", cli_given(args, "wait"), 0) == CLI_STOP) {
+        return args->exit;
+    }
+    return lock_command_list(&c, SHOAL_KIND_BARRIER, c.name);
 }
 
 static const struct cli_option options[] = {{"parties", 0, "N",

@@ -36,13 +36,13 @@ static int bench_read_node(const struct cli_value *v) {
     return CLI_END;
 }
 
-static int bench_read_mode(struct cli_args *args, struct bench_params *p) {
+static int bench_read_mode(struct cli_args *args, struct bench_params *params) {
     if (cli_expect_operands(args, 1, 1) == CLI_STOP) {
         return CLI_STOP;
     }
     for (size_t i = 0; i < BENCH_MODES; i++) {
-        p->mode = (enum bench_mode)i;
-        if (strcmp(args->operands[0], bench_mode_name(p->mode)) == 0) {
+        params->mode = (enum bench_mode)i;
+        if (strcmp(args->operands[0], bench_mode_name(params->mode)) == 0) {
             return CLI_END;
         }
     }
@@ -91,11 +91,16 @@ static int bench_read_options(struct cli_args *args, struct bench_options *o) {
     p->duration_ns = o->seconds * NS_PER_SECOND;
     p->every_ns = o->every_ms * NS_PER_MS;
     p->timeout_ns = o->timeout_ms * NS_PER_MS;
-    const char *refusal = args->swarm && o->node_count > 0 ? "-s and --node exclude each other" : bench_refusal(o);
+    if (args->swarm && o->node_count > 0) {
+        return cli_refuse(args, "bench: -s and --node exclude each other");
+    }
+    const char *refusal = bench_refusal(o);
     if (refusal) {
         return cli_refuse(args, "bench: %s", refusal);
     }
-    p->spaces = p->mode == BENCH_EXPIRY ? 1 : p->spaces;
+    if (p->mode == BENCH_EXPIRY) {
+        p->spaces = 1;
+    }
     p->args = args;
     /* The default swarm is used only if no node is named. */
     if (args->dir_given || o->node_count == 0) {
@@ -119,35 +124,36 @@ static double ms_of(uint64_t ns) {
     return (double)ns / 1e6;
 }
 
-static struct bench_figures bench_figures_of(const struct bench_params *p, const struct bench_result *r) {
-    struct bench_figures f = {.seconds = (double)r->elapsed_ns / 1e9};
-    if (r->elapsed_ns > 0) {
-        f.operations = (double)r->operations / f.seconds;
+static struct bench_figures bench_figures_of(const struct bench_params *params, const struct bench_result *result) {
+    struct bench_figures f = {.seconds = (double)result->elapsed_ns / 1e9};
+    if (result->elapsed_ns > 0) {
+        f.operations = (double)result->operations / f.seconds;
     }
-    f.mib = f.operations * p->size / (1 << 20);
-    f.p50 = ms_of(histogram_quantile(&r->latency, 500));
-    f.p95 = ms_of(histogram_quantile(&r->latency, 950));
-    f.p99 = ms_of(histogram_quantile(&r->latency, 990));
-    f.p999 = ms_of(histogram_quantile(&r->latency, 999));
-    f.max = ms_of(r->latency.max);
+    f.mib = f.operations * params->size / (1 << 20);
+    f.p50 = ms_of(histogram_quantile(&result->latency, 500));
+    f.p95 = ms_of(histogram_quantile(&result->latency, 950));
+    f.p99 = ms_of(histogram_quantile(&result->latency, 990));
+    f.p999 = ms_of(histogram_quantile(&result->latency, 999));
+    f.max = ms_of(result->latency.max);
     return f;
 }
 
-static void bench_print_prefix(FILE *out, const struct bench_result *r) {
-    fprintf(out, "names     %s, which stay\n", r->prefix);
+static void bench_print_prefix(FILE *out, const struct bench_result *result) {
+    fprintf(out, "names     %s, which stay\n", result->prefix);
 }
 
-static void bench_print_json(const struct bench_figures *f, uint64_t errors) {
+static void bench_print_json(const struct bench_figures *figures, uint64_t errors) {
     struct json_writer w = json_begin_object(stdout);
-    JSON_PUT(&w, json_fixed("ops_per_second", f->operations, 1), json_fixed("mib_per_second", f->mib, 3));
-    JSON_PUT_OBJECT(&w, "latency_ms", json_fixed("p50", f->p50, 3), json_fixed("p95", f->p95, 3),
-                    json_fixed("p99", f->p99, 3), json_fixed("p999", f->p999, 3), json_fixed("max", f->max, 3));
-    JSON_PUT(&w, json_uint("errors", errors), json_fixed("seconds", f->seconds, 3));
+    JSON_PUT(&w, json_fixed("ops_per_second", figures->operations, 1), json_fixed("mib_per_second", figures->mib, 3));
+    JSON_PUT_OBJECT(&w, "latency_ms", json_fixed("p50", figures->p50, 3), json_fixed("p95", figures->p95, 3),
+                    json_fixed("p99", figures->p99, 3), json_fixed("p999", figures->p999, 3),
+                    json_fixed("max", figures->max, 3));
+    JSON_PUT(&w, json_uint("errors", errors), json_fixed("seconds", figures->seconds, 3));
     json_end(&w);
 }
 
-static void bench_print_text(const struct bench_params *p, const struct bench_result *r,
-                             const struct bench_figures *f) {
+static void bench_print_text(const struct bench_params *params, const struct bench_result *result,
+                             const struct bench_figures *figures) {
     static const char *const what[BENCH_MODES] = {"writes",
                                                   "reads",
                                                   "reads and writes, half and half,",
@@ -158,55 +164,57 @@ static void bench_print_text(const struct bench_params *p, const struct bench_re
                                                   "changes delivered to watchers",
                                                   "locks handed over",
                                                   "writes while the leases expired"};
-    bool of_files = p->mode < BENCH_COUNTER;
+    bool of_files = params->mode < BENCH_COUNTER;
     char size[FORMAT_SIZE_MAX], mib[32] = "";
-    format_size(p->size, size);
-    (void)snprintf(mib, sizeof(mib), ", %.1f MiB/s", f->mib);
-    printf("%llu %s%s%s in %.1f s, %u client%s at %u node%s\n", (unsigned long long)r->operations, what[p->mode],
-           of_files ? " of " : "", of_files ? size : "", f->seconds, p->clients, p->clients == 1 ? "" : "s",
-           p->dir_count, p->dir_count == 1 ? "" : "s");
-    printf("rate      %.0f operations/s%s\n", f->operations, of_files ? mib : "");
-    printf("latency   p50 %.2f ms, p95 %.2f ms, p99 %.2f ms, p99.9 %.2f ms, max %.2f ms\n", f->p50, f->p95, f->p99,
-           f->p999, f->max);
-    printf("errors    %llu", (unsigned long long)r->errors);
-    if (r->errors > 0) {
-        char error[sizeof(r->error)];
-        memcpy(error, r->error, sizeof(error));
+    format_size(params->size, size);
+    (void)snprintf(mib, sizeof(mib), ", %.1f MiB/s", figures->mib);
+    printf("%llu %s%s%s in %.1f s, %u client%s at %u node%s\n", (unsigned long long)result->operations,
+           what[params->mode], of_files ? " of " : "", of_files ? size : "", figures->seconds, params->clients,
+           params->clients == 1 ? "" : "s", params->dir_count, params->dir_count == 1 ? "" : "s");
+    printf("rate      %.0f operations/s%s\n", figures->operations, of_files ? mib : "");
+    printf("latency   p50 %.2f ms, p95 %.2f ms, p99 %.2f ms, p99.9 %.2f ms, max %.2f ms\n", figures->p50, figures->p95,
+           figures->p99, figures->p999, figures->max);
+    printf("errors    %llu", (unsigned long long)result->errors);
+    if (result->errors > 0) {
+        char error[sizeof(result->error)];
+        memcpy(error, result->error, sizeof(error));
         cli_sanitise(error);
         printf(", the last: %s", error);
     }
     putchar('\n');
-    bench_print_prefix(stdout, r);
+    bench_print_prefix(stdout, result);
 }
 
-static int bench_report(const struct bench_options *o, const struct bench_result *r) {
-    struct bench_figures f = bench_figures_of(&o->params, r);
+static int bench_report(const struct bench_options *o, const struct bench_result *result) {
+    struct bench_figures f = bench_figures_of(&o->params, result);
     if (o->json) {
-        bench_print_json(&f, r->errors);
+        bench_print_json(&f, result->errors);
     } else {
-        bench_print_text(&o->params, r, &f);
+        bench_print_text(&o->params, result, &f);
     }
     int exit_code = cli_finish_output();
     if (o->json) {
-        bench_print_prefix(stderr, r);
+        bench_print_prefix(stderr, result);
     }
-    if (exit_code != CLI_DONE || r->latency.total > 0 || r->errors == 0) {
+    if (exit_code != CLI_DONE || result->latency.total > 0 || result->errors == 0) {
         return exit_code;
     }
-    cli_error("bench: no operation succeeded; the last error: %s", r->error);
-    return cli_exit_of(r->status);
+    cli_error("bench: no operation succeeded; the last error: %s", result->error);
+    return cli_exit_of(result->status);
 }
 
 /* ---- running ----------------------------------------------------------------------------------------------------- */
 
-static int bench_find_nodes(const struct bench_params *p) {
-    int exit_code = CLI_DONE;
-    for (uint32_t i = 0; i < p->dir_count && exit_code == CLI_DONE; i++) {
+static int bench_find_nodes(const struct bench_params *params) {
+    for (uint32_t i = 0; i < params->dir_count; i++) {
         struct shoal *s;
-        exit_code = bench_connect(p, i, NULL, &s);
+        const int exit_code = bench_connect(params, i, NULL, &s);
         shoal_close(s);
+        if (exit_code != CLI_DONE) {
+            return exit_code;
+        }
     }
-    return exit_code;
+    return CLI_DONE;
 }
 
 static int bench_open_history(struct bench_options *o) {
@@ -240,11 +248,11 @@ static int bench_close_history(struct bench_options *o) {
 }
 
 /* Clients fail over to another node, so a run has failed only if no node is reachable. */
-static int bench_check_nodes_left(const struct bench_params *p) {
+static int bench_check_nodes_left(const struct bench_params *params) {
     int exit_code = CLI_UNAVAILABLE;
-    for (uint32_t i = 0; i < p->dir_count && exit_code != CLI_DONE; i++) {
+    for (uint32_t i = 0; i < params->dir_count && exit_code != CLI_DONE; i++) {
         struct shoal *s;
-        exit_code = bench_connect(p, i, &(const struct cli_connect_params){.quiet = true}, &s);
+        exit_code = bench_connect(params, i, &(const struct cli_connect_params){.quiet = true}, &s);
         shoal_close(s);
     }
     if (exit_code != CLI_DONE) {
@@ -253,21 +261,26 @@ static int bench_check_nodes_left(const struct bench_params *p) {
     return exit_code;
 }
 
-static int bench_measure(struct bench_options *o, struct bench_result *r) {
+static int bench_measure(struct bench_options *o, struct bench_result *result) {
     struct interrupt in;
     interrupt_open(&in);
     o->params.interrupt_fd = in.fd;
-    int rc = bench_run(&o->params, r);
+    int rc = bench_run(&o->params, result);
     int exit_code = cli_exit_of(rc);
     if (rc == 0) {
-        exit_code = bench_report(o, r);
-        exit_code = exit_code == CLI_DONE && r->errors > 0 ? bench_check_nodes_left(&o->params) : exit_code;
+        exit_code = bench_report(o, result);
+        if (exit_code == CLI_DONE && result->errors > 0) {
+            exit_code = bench_check_nodes_left(&o->params);
+        }
     } else if (rc != ERR_ABORTED) {
-        cli_error("bench: %s", r->error);
+        cli_error("bench: %s", result->error);
     }
     int closed = bench_close_history(o);
     interrupt_close(&in);
-    return exit_code == CLI_DONE ? closed : exit_code;
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return closed;
 }
 
 static int bench_command_run(struct cli_args *args) {

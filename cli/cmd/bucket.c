@@ -14,6 +14,7 @@
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
 #include "cli/tree/stored_sum.h"
+#include "crypto/minmax.h"
 
 #define OPERANDS_MAX 13
 #define CODED_REPLICAS_MIN 3
@@ -31,25 +32,29 @@ struct bucket_command {
 
 static const struct bucket_setting *setting_of(const char *text, const char **ret_value) {
     const char *equals = strchr(text, '=');
-    *ret_value = equals ? equals + 1 : NULL;
-    return equals ? bucket_setting_named(text, (size_t)(equals - text)) : NULL;
+    if (!equals) {
+        *ret_value = NULL;
+        return NULL;
+    }
+    *ret_value = equals + 1;
+    return bucket_setting_named(text, (size_t)(equals - text));
 }
 
 /*
  * For a bucket that had neither setting: versions= alone means no time limit, and keep= alone means the maximum number
  * of versions.
  */
-static void complete(const struct bucket_command *c, struct shoal_bucket_settings *s) {
+static void complete(const struct bucket_command *c, struct shoal_bucket_settings *settings) {
     bool versions = false, keep = false;
     for (int i = 2; i < c->args->operand_count; i++) {
         versions |= strncmp(c->args->operands[i], "versions=", 9) == 0;
         keep |= strncmp(c->args->operands[i], "keep=", 5) == 0;
     }
     if (keep && !versions) {
-        s->versions = SHOAL_VERSIONS_MAX;
+        settings->versions = SHOAL_VERSIONS_MAX;
     }
     if (versions && !keep) {
-        s->keep_ms = 0;
+        settings->keep_ms = 0;
     }
 }
 
@@ -84,7 +89,7 @@ static int take_kind(struct bucket_command *c, bool creates) {
             c->record.layout = is_fs ? SHOAL_LAYOUT_FS : SHOAL_LAYOUT_FLAT;
         }
     }
-    c->args->operand_count = kept < c->args->operand_count ? kept : c->args->operand_count;
+    c->args->operand_count = MIN(kept, c->args->operand_count);
     return CLI_END;
 }
 
@@ -126,56 +131,57 @@ static int check_settings(struct bucket_command *c) {
     return CLI_END;
 }
 
-static void take_settings(const struct bucket_command *c, struct shoal_bucket_settings *s) {
+static void take_settings(const struct bucket_command *c, struct shoal_bucket_settings *settings) {
     const struct shoal_bucket_settings usual = SHOAL_BUCKET_DEFAULTS;
-    bool unsaid = s->versions == usual.versions && s->keep_ms == usual.keep_ms;
+    bool unsaid = settings->versions == usual.versions && settings->keep_ms == usual.keep_ms;
     for (int i = 2; i < c->args->operand_count; i++) {
         const char *value = NULL;
         const struct bucket_setting *setting = setting_of(c->args->operands[i], &value);
         if (setting->take) {
-            (void)setting->take(value, s);
+            (void)setting->take(value, settings);
         }
     }
     if (unsaid) {
-        complete(c, s);
+        complete(c, settings);
     }
 }
 
 /* Returns false if a delay other than 0 is given for a bucket that is not coded. */
-static bool take_storage(const struct bucket_command *c, struct shoal_storage_policy *p) {
+static bool take_storage(const struct bucket_command *c, struct shoal_storage_policy *policy) {
     bool has_delay = false;
     for (int i = 2; i < c->args->operand_count; i++) {
         const char *value = NULL;
         const struct bucket_setting *setting = setting_of(c->args->operands[i], &value);
         if (setting->take_storage) {
-            (void)setting->take_storage(value, p);
+            (void)setting->take_storage(value, policy);
         }
         has_delay |= strcmp(setting->key, "after") == 0;
     }
-    if (p->storage_class == SHOAL_CLASS_CODED) {
+    if (policy->storage_class == SHOAL_CLASS_CODED) {
         return true;
     }
-    const bool valid = !has_delay || p->after_ms == 0;
-    p->after_ms = 0;
+    const bool valid = !has_delay || policy->after_ms == 0;
+    policy->after_ms = 0;
     return valid;
 }
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
 
-static void print_record(const struct shoal_bucket_record *r) {
+static void print_record(const struct shoal_bucket_record *record) {
     char created[FORMAT_TIME_MAX];
-    const uint32_t period = r->default_days + r->default_years;
-    if (r->created_ms == 0) {
+    const uint32_t period = record->default_days + record->default_years;
+    if (record->created_ms == 0) {
         return;
     }
-    format_time(r->created_ms, created);
-    printf("created   %s%s", created, r->owner[0] ? " by " : "");
-    format_name(stdout, r->owner, strlen(r->owner));
+    format_time(record->created_ms, created);
+    printf("created   %s%s", created, record->owner[0] ? " by " : "");
+    format_name(stdout, record->owner, strlen(record->owner));
     putchar('\n');
-    if (r->default_retention != SHOAL_RETENTION_NONE) {
-        printf("locks     new versions in %s mode for %" PRIu32 " %s%s\n", bucket_retention_name(r->default_retention),
-               period, r->default_days ? "day" : "year", period == 1 ? "" : "s");
-    } else if (r->object_lock) {
+    if (record->default_retention != SHOAL_RETENTION_NONE) {
+        printf("locks     new versions in %s mode for %" PRIu32 " %s%s\n",
+               bucket_retention_name(record->default_retention), period, record->default_days ? "day" : "year",
+               period == 1 ? "" : "s");
+    } else if (record->object_lock) {
         puts("locks     versions on request (object lock without a default retention)");
     }
 }
@@ -188,10 +194,10 @@ struct bucket_details {
     uint64_t stored_bytes;
 };
 
-static void print_json(const struct bucket_command *c, const struct shoal_bucket *b,
-                       const struct shoal_storage_policy *p, const struct bucket_details *d) {
+static void print_json(const struct bucket_command *c, const struct shoal_bucket *bucket,
+                       const struct shoal_storage_policy *policy, const struct bucket_details *d) {
     struct json_writer w = json_begin_object(stdout);
-    bucket_print_members(&w, b, p);
+    bucket_print_members(&w, bucket, policy);
     if (d->layout) {
         JSON_PUT(&w, json_text("layout", d->layout));
     }
@@ -205,26 +211,31 @@ static int find_storage(struct bucket_command *c, const char *name, struct shoal
     struct shoal_op *op = shoal_bucket_storage(c->shoal, name);
     const struct shoal_storage_policy *p;
     int rc = shoal_bucket_storage_result(op, &p);
-    *out = rc == 0 ? *p : (struct shoal_storage_policy){.size = sizeof(*out)};
-    int exit_code = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, rc);
+    int exit_code = CLI_DONE;
+    *out = (struct shoal_storage_policy){.size = sizeof(*out)};
+    if (rc == 0) {
+        *out = *p;
+    } else if (rc != SHOAL_ERR_NOT_FOUND && rc != SHOAL_ERR_VERSION) {
+        exit_code = cli_report(op, rc);
+    }
     shoal_op_free(op);
     return exit_code;
 }
 
-static int print_line(struct bucket_command *c, struct json_writer *list, const struct shoal_bucket *b) {
+static int print_line(struct bucket_command *c, struct json_writer *list, const struct shoal_bucket *bucket) {
     if (c->json) {
         struct shoal_storage_policy policy;
-        int exit_code = find_storage(c, b->name, &policy);
+        int exit_code = find_storage(c, bucket->name, &policy);
         if (exit_code != CLI_DONE) {
             return exit_code;
         }
         json_open_object(list, NULL);
-        bucket_print_members(list, b, &policy);
+        bucket_print_members(list, bucket, &policy);
         json_close(list);
     } else {
         char size[FORMAT_SIZE_MAX];
-        format_size(b->bytes, size);
-        printf("%12" PRIu64 "  %10s  %s\n", b->files, size, b->name);
+        format_size(bucket->bytes, size);
+        printf("%12" PRIu64 "  %10s  %s\n", bucket->files, size, bucket->name);
     }
     return CLI_DONE;
 }
@@ -251,32 +262,41 @@ static int find(struct bucket_command *c, bool *ret_exists, struct shoal_bucket 
     struct shoal_op *op = shoal_bucket_list(c->shoal, c->bucket);
     const struct shoal_bucket *b;
     int rc = shoal_bucket_next(op, &b);
-    *out = rc == 0 ? *b : (struct shoal_bucket){.name = c->bucket, .settings = SHOAL_BUCKET_DEFAULTS};
+    if (rc == 0) {
+        *out = *b;
+    } else {
+        *out = (struct shoal_bucket){.name = c->bucket, .settings = SHOAL_BUCKET_DEFAULTS};
+    }
     if (ret_exists) {
         *ret_exists = rc == 0;
     }
-    return ret_exists && rc == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, rc);
+    if (ret_exists && rc == SHOAL_ERR_NOT_FOUND) {
+        return CLI_DONE;
+    }
+    return cli_report(op, rc);
 }
 
-static void print_kept(const struct shoal_bucket_settings *s) {
+static void print_kept(const struct shoal_bucket_settings *settings) {
     char lasts[FORMAT_DURATION_MAX];
-    format_duration(s->keep_ms, lasts);
-    if (s->versions == 0) {
+    format_duration(settings->keep_ms, lasts);
+    if (settings->versions == 0) {
         puts("keeps     no old versions");
     } else {
-        printf("keeps     the last %" PRIu32 " old version%s of a file, %s%s\n", s->versions,
-               s->versions == 1 ? "" : "s", s->keep_ms ? "each for " : "forever", s->keep_ms ? lasts : "");
+        printf("keeps     the last %" PRIu32 " old version%s of a file, %s%s\n", settings->versions,
+               settings->versions == 1 ? "" : "s", settings->keep_ms ? "each for " : "forever",
+               settings->keep_ms ? lasts : "");
     }
 }
 
-static void print_storage(const struct shoal_storage_policy *p) {
+static void print_storage(const struct shoal_storage_policy *policy) {
     char after[FORMAT_DURATION_MAX];
-    format_duration(p->after_ms, after);
-    if (p->storage_class == SHOAL_CLASS_CODED) {
-        printf("class     coded, %s%s\n", p->after_ms ? "after " : "as files are written", p->after_ms ? after : "");
+    format_duration(policy->after_ms, after);
+    if (policy->storage_class == SHOAL_CLASS_CODED) {
+        printf("class     coded, %s%s\n", policy->after_ms ? "after " : "as files are written",
+               policy->after_ms ? after : "");
     }
-    if (p->compression != SHOAL_COMPRESS_NONE) {
-        printf("compress  %s\n", bucket_compression_name(p->compression));
+    if (policy->compression != SHOAL_COMPRESS_NONE) {
+        printf("compress  %s\n", bucket_compression_name(policy->compression));
     }
 }
 
@@ -285,7 +305,10 @@ static int find_details(struct bucket_command *c, struct bucket_details *out) {
     TRY(bucket_keys_find_id(c->shoal, c->bucket, &key_id, &out->encrypted));
     TRY(bucket_sse_find(c->shoal, c->bucket, &out->sse));
     out->layout = fs_layout_name(c->shoal, c->bucket);
-    return c->stored ? stored_sum_of_bucket(c->shoal, c->bucket, &out->stored_bytes) : CLI_DONE;
+    if (!c->stored) {
+        return CLI_DONE;
+    }
+    return stored_sum_of_bucket(c->shoal, c->bucket, &out->stored_bytes);
 }
 
 static void print_kind(const struct bucket_details *d) {
@@ -322,10 +345,10 @@ static int bucket_stat(struct bucket_command *c) {
            b.old_versions == 1 ? "was" : "were", kept);
     if (b.record.versioning == SHOAL_VERSIONING_OFF) {
         print_kept(&b.settings);
+    } else if (b.record.versioning == SHOAL_VERSIONING_ENABLED) {
+        puts("keeps     all versions: versioning is enabled");
     } else {
-        puts(b.record.versioning == SHOAL_VERSIONING_ENABLED
-                 ? "keeps     all versions: versioning is enabled"
-                 : "keeps     the versions from before versioning was suspended");
+        puts("keeps     the versions from before versioning was suspended");
     }
     print_kind(&d);
     print_record(&b.record);
@@ -345,8 +368,8 @@ static int bucket_stat(struct bucket_command *c) {
 
 /* ---- changing ---------------------------------------------------------------------------------------------------- */
 
-static int send_settings(struct bucket_command *c, const struct shoal_bucket_settings *s) {
-    return cli_finish(shoal_bucket_set(c->shoal, c->bucket, s));
+static int send_settings(struct bucket_command *c, const struct shoal_bucket_settings *settings) {
+    return cli_finish(shoal_bucket_set(c->shoal, c->bucket, settings));
 }
 
 static int refuse(struct bucket_command *c, int status, const char *why) {
@@ -363,7 +386,10 @@ static bool sets_record(const struct bucket_command *c) {
 static int send_record(struct bucket_command *c, const struct shoal_bucket_record *has) {
     const struct shoal_bucket_options o = bucket_record_change(&c->record, has);
     int rc = shoal_finish(shoal_bucket_update(c->shoal, c->bucket, &o));
-    return rc == SHOAL_ERR_VERSION && !sets_record(c) ? CLI_DONE : cli_report_last(rc);
+    if (rc == SHOAL_ERR_VERSION && !sets_record(c)) {
+        return CLI_DONE;
+    }
+    return cli_report_last(rc);
 }
 
 /* An arc has no more replicas than the swarm has nodes. */
@@ -372,7 +398,7 @@ static uint32_t replicas_placed(const struct shoal_swarm *swarm) {
     for (size_t i = 0; i < swarm->node_count; i++) {
         nodes += swarm->nodes[i]->state == SHOAL_NODE_UP;
     }
-    return nodes < swarm->replicas ? nodes : swarm->replicas;
+    return MIN(nodes, swarm->replicas);
 }
 
 /* The class is already set, so a failure to read the status only makes the note more general. */
@@ -402,9 +428,9 @@ static int send_storage(struct bucket_command *c, const struct shoal_storage_pol
 }
 
 /* The settings are already stored, so a failure to read the bucket's kind only loses a warning. */
-static void warn_of_settings(struct bucket_command *c, const struct shoal_bucket *b,
+static void warn_of_settings(struct bucket_command *c, const struct shoal_bucket *bucket,
                              const struct shoal_storage_policy *policy) {
-    struct bucket_traits traits = bucket_traits_of(b, &c->record, policy);
+    struct bucket_traits traits = bucket_traits_of(bucket, &c->record, policy);
     if (c->sets_limits) {
         const char *layout = fs_layout_name(c->shoal, c->bucket);
         traits.is_fs = layout && strcmp(layout, "fs") == 0;
@@ -421,7 +447,7 @@ static void warn_of_settings(struct bucket_command *c, const struct shoal_bucket
     }
 }
 
-static int apply_settings(struct bucket_command *c, struct shoal_bucket *b, bool creates) {
+static int apply_settings(struct bucket_command *c, struct shoal_bucket *bucket, bool creates) {
     const bool creates_fs = c->record.layout == SHOAL_LAYOUT_FS;
     struct shoal_storage_policy policy = {0};
     if (c->sets_storage) {
@@ -431,7 +457,7 @@ static int apply_settings(struct bucket_command *c, struct shoal_bucket *b, bool
     if (!take_storage(c, &policy)) {
         return cli_refuse(c->args, "bucket: after= needs class=coded");
     }
-    take_settings(c, &b->settings);
+    take_settings(c, &bucket->settings);
     c->record.size = sizeof(c->record);
     if (c->encrypt) {
         TRY(bucket_keys_create(c->shoal, c->bucket));
@@ -440,38 +466,40 @@ static int apply_settings(struct bucket_command *c, struct shoal_bucket *b, bool
     if (creates_fs) {
         TRY(cli_finish(shoal_bucket_create(c->shoal, c->bucket, &c->record)));
     } else if (sets_record(c)) {
-        TRY(send_record(c, &b->record));
+        TRY(send_record(c, &bucket->record));
     }
     if (c->sets_storage) {
         TRY(send_storage(c, &policy, was_coded));
     }
     if (creates || c->sets_limits) {
-        TRY(send_settings(c, &b->settings));
+        TRY(send_settings(c, &bucket->settings));
     }
     if (creates && !creates_fs && !c->encrypt && !sets_record(c)) {
-        TRY(send_record(c, &b->record));
+        TRY(send_record(c, &bucket->record));
     }
-    warn_of_settings(c, b, &policy);
+    warn_of_settings(c, bucket, &policy);
     return CLI_DONE;
 }
 
 static int change_settings(struct bucket_command *c, bool creates) {
     struct shoal_bucket b;
     bool exists;
-    int exit_code = find(c, &exists, &b);
-    if (exit_code != CLI_DONE) {
-        return exit_code;
-    }
+    TRY(find(c, &exists, &b));
     if (exists && c->encrypt) {
+        const bool has_key = bucket_keys_print_if_used(c->shoal, c->bucket);
+        if (has_key) {
+            return refuse(c, ERR_EXISTS,
+                          "the bucket already exists, and is encrypted with this machine's key: keep a copy of that "
+                          "recovery key, and change settings with 'shoal bucket set'");
+        }
         return refuse(c, ERR_EXISTS,
-                      bucket_keys_print_if_used(c->shoal, c->bucket)
-                          ? "the bucket already exists, and is encrypted with this machine's key: keep a copy of that "
-                            "recovery key, and change settings with 'shoal bucket set'"
-                          : "the bucket already exists, and only a new one can be encrypted: choose another name");
+                      "the bucket already exists, and only a new one can be encrypted: choose another name");
     }
     if (exists == creates) {
-        return creates ? refuse(c, ERR_EXISTS, "the bucket already exists: change it with 'shoal bucket set'")
-                       : refuse(c, ERR_NOT_FOUND, "no such bucket: use 'shoal bucket create' with the same settings");
+        if (creates) {
+            return refuse(c, ERR_EXISTS, "the bucket already exists: change it with 'shoal bucket set'");
+        }
+        return refuse(c, ERR_NOT_FOUND, "no such bucket: use 'shoal bucket create' with the same settings");
     }
     return apply_settings(c, &b, creates);
 }
@@ -497,34 +525,34 @@ static int abort_uploads(struct bucket_command *c) {
             return cli_report_last(rc);
         }
     }
-    return rc == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, rc); /* an older swarm has no uploads */
+    if (rc == SHOAL_ERR_VERSION) {
+        return CLI_DONE; /* an older swarm has no uploads */
+    }
+    return cli_report(op, rc);
 }
 
 static int bucket_rm(struct bucket_command *c) {
     bool is_fs = false;
     struct shoal_bucket b;
-    int exit_code = find(c, NULL, &b);
-    if (exit_code != CLI_DONE) {
-        return exit_code;
-    }
-    exit_code = fs_check_layout(c->shoal, c->bucket, &is_fs);
-    if (exit_code != CLI_DONE) {
-        return exit_code;
-    }
+    TRY(find(c, NULL, &b));
+    TRY(fs_check_layout(c->shoal, c->bucket, &is_fs));
     if (b.files > 0) {
         return refuse(c, ERR_PRECONDITION, "there are files in it: remove them permanently with 'shoal rm -r --now'");
     }
     if (b.old_versions > 0 && !is_fs) {
         return refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'");
     }
-    const int rc = b.record.created_ms != 0 ? shoal_finish(shoal_bucket_delete(c->shoal, c->bucket, NULL)) : 0;
+    int rc = 0;
+    if (b.record.created_ms != 0) {
+        rc = shoal_finish(shoal_bucket_delete(c->shoal, c->bucket, NULL));
+    }
     if (rc == SHOAL_ERR_IN_USE && is_fs) {
         return refuse(c, ERR_PRECONDITION,
                       "it has snapshots: list them with 'shoal snapshot ls', and remove them with 'shoal snapshot rm'");
     }
-    exit_code = cli_report_last(rc);
-    exit_code = exit_code ? exit_code : abort_uploads(c);
-    return exit_code ? exit_code : send_settings(c, NULL);
+    TRY(cli_report_last(rc));
+    TRY(abort_uploads(c));
+    return send_settings(c, NULL);
 }
 
 /* ---- keys -------------------------------------------------------------------------------------------------------- */
@@ -568,9 +596,13 @@ static const struct bucket_verb *verb_of(const char *name, bool on_key) {
 
 /* Accepts the name with or without "s3://" and a final slash. */
 static int check_name(struct bucket_command *c, char name[SHOAL_BUCKET_MAX + 3]) {
-    c->args->operands[1] += strncmp(c->args->operands[1], "s3://", strlen("s3://")) == 0 ? strlen("s3://") : 0;
+    if (strncmp(c->args->operands[1], "s3://", strlen("s3://")) == 0) {
+        c->args->operands[1] += strlen("s3://");
+    }
     size_t size = strlen(c->args->operands[1]);
-    size -= size > 0 && c->args->operands[1][size - 1] == '/';
+    if (size > 0 && c->args->operands[1][size - 1] == '/') {
+        size--;
+    }
     int length = snprintf(name, SHOAL_BUCKET_MAX + 3, "%.*s/x", (int)size, c->args->operands[1]);
     if (length > SHOAL_BUCKET_MAX + 2 || shoal_check_name(name, (size_t)length, NULL) != 0 ||
         strcspn(name, "/") != size) {
@@ -607,18 +639,26 @@ static int bucket_run(struct cli_args *args) {
     if (c.stored && verb->run != bucket_stat) {
         return cli_refuse(args, "bucket: --stored applies only to stat");
     }
-    if (cli_expect_operands(args, verb->least, verb->most) == CLI_STOP ||
-        (verb->most > 1 && check_name(&c, name) == CLI_STOP) || take_kind(&c, verb->run == bucket_create) == CLI_STOP ||
-        check_settings(&c) == CLI_STOP) {
+    if (cli_expect_operands(args, verb->least, verb->most) == CLI_STOP) {
+        return args->exit;
+    }
+    if (verb->most > 1 && check_name(&c, name) == CLI_STOP) {
+        return args->exit;
+    }
+    if (take_kind(&c, verb->run == bucket_create) == CLI_STOP || check_settings(&c) == CLI_STOP) {
         return args->exit;
     }
     if (c.encrypt && c.record.layout == SHOAL_LAYOUT_FS) {
         return cli_refuse(args, "bucket: layout=fs cannot have --encrypt, because nodes must read its blocks: run "
                                 "gocryptfs over the mount");
     }
-    int exit_code = verb->offline ? CLI_DONE : cli_connect(args, NULL, -1, &c.shoal);
-    exit_code = exit_code ? exit_code : verb->run(&c);
-    exit_code = exit_code ? exit_code : cli_finish_output();
+    if (!verb->offline) {
+        TRY(cli_connect(args, NULL, -1, &c.shoal));
+    }
+    int exit_code = verb->run(&c);
+    if (exit_code == CLI_DONE) {
+        exit_code = cli_finish_output();
+    }
     shoal_close(c.shoal);
     return exit_code;
 }

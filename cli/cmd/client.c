@@ -8,13 +8,15 @@
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "cli/term/rights_args.h"
+#include "crypto/errors.h"
 
-static void print_row(const struct shoal_client *c) {
+static void print_row(const struct shoal_client *client) {
     char created[FORMAT_TIME_MAX], expires[FORMAT_TIME_MAX];
-    format_time(c->created_ms, created);
-    format_time(c->expires_ms, expires);
-    printf("%-24s  %-6s  %s  %-20s  ", c->name, client_access_name(c), created, c->expires_ms == 0 ? "never" : expires);
-    client_print_prefixes(c);
+    format_time(client->created_ms, created);
+    format_time(client->expires_ms, expires);
+    printf("%-24s  %-6s  %s  %-20s  ", client->name, client_access_name(client), created,
+           client->expires_ms == 0 ? "never" : expires);
+    client_print_prefixes(client);
     putchar('\n');
 }
 
@@ -50,28 +52,32 @@ static int show_client(struct shoal *s, const char *name, bool json) {
         cli_error("client show: there is no client named %s; see 'shoal client ls'", name);
         return CLI_NOT_FOUND;
     }
-    if (rc == 0 && json) {
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    if (json) {
         client_print_json(JSON_TO(stdout), c);
-    } else if (rc == 0) {
+    } else {
         client_print_fields(c);
     }
-    return cli_report(op, rc);
+    return CLI_DONE;
 }
 
 static int revoke_client(struct shoal *s, const char *name, bool json) {
-    int exit_code = cli_finish(shoal_client_revoke(s, name));
-    if (exit_code == CLI_DONE && json) {
+    TRY(cli_finish(shoal_client_revoke(s, name)));
+    if (json) {
         JSON_LINE(stdout, json_text("name", name), json_bool("revoked", true));
-    } else if (exit_code == CLI_DONE) {
+    } else {
         printf("client %s is revoked; all nodes disconnect it within 5 s\n", name);
     }
-    return exit_code;
+    return CLI_DONE;
 }
 
 static int set_client(struct shoal *s, const char *name, const struct rights_args *rights, bool json) {
     struct shoal_op *op = shoal_client_set(s, name, &rights->options);
-    const int rc = shoal_wait(op), exit_code = cli_report(op, rc);
+    const int rc = shoal_wait(op);
     if (rc != 0) {
+        const int exit_code = cli_report(op, rc);
         return rc == SHOAL_ERR_INVALID ? CLI_USAGE : exit_code;
     }
     rights_note_default_bucket(rights);
@@ -95,21 +101,32 @@ static int client_run(struct cli_args *args) {
     if (!lists && !shows && !sets && strcmp(verb, "revoke") != 0) {
         return cli_refuse(args, "client: expected ls, show, set or revoke");
     }
-    if (sets ? !cli_given(args, "allow") : cli_given(args, "allow prefix write-prefix")) {
-        return cli_refuse(args, sets ? "client set: give the new access with --allow"
-                                     : "--allow, --prefix and --write-prefix need 'client set'");
+    if (sets && !cli_given(args, "allow")) {
+        return cli_refuse(args, "client set: give the new access with --allow");
     }
-    if (cli_expect_operands(args, lists ? 1 : 2, lists ? 1 : 2) == CLI_STOP) {
+    if (!sets && cli_given(args, "allow prefix write-prefix")) {
+        return cli_refuse(args, "--allow, --prefix and --write-prefix need 'client set'");
+    }
+    const int operands = lists ? 1 : 2;
+    if (cli_expect_operands(args, operands, operands) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    if (exit_code == CLI_DONE) {
-        exit_code = lists  ? list_clients(s, json)
-                    : sets ? set_client(s, args->operands[1], &rights, json)
-                           : (shows ? show_client : revoke_client)(s, args->operands[1], json);
+    TRY(cli_connect(args, NULL, -1, &s));
+    int exit_code;
+    if (lists) {
+        exit_code = list_clients(s, json);
+    } else if (sets) {
+        exit_code = set_client(s, args->operands[1], &rights, json);
+    } else if (shows) {
+        exit_code = show_client(s, args->operands[1], json);
+    } else {
+        exit_code = revoke_client(s, args->operands[1], json);
     }
     shoal_close(s);
-    return exit_code ? exit_code : cli_finish_output();
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return cli_finish_output();
 }
 
 static const struct cli_option options[] = {

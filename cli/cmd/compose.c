@@ -30,7 +30,7 @@ static int compose_read(struct cli_args *args, struct compose *c, const char **r
     return meta_attach(args, &c->meta, &c->change.attributes);
 }
 
-static int compose_parts(struct cli_args *args, const char *name, const struct shoal_change_options *o) {
+static int compose_parts(struct cli_args *args, const char *name, const struct shoal_change_options *options) {
     size_t count = (size_t)args->operand_count - 1;
     char(*stored)[NAMES_TEXT_SIZE] = calloc(count, sizeof(*stored));
     const char **parts = (const char **)calloc(count, sizeof(*parts));
@@ -40,13 +40,16 @@ static int compose_parts(struct cli_args *args, const char *name, const struct s
         CHECK(names_read_stored(args, args->operands[i + 1], stored[i], &parts[i]) == CLI_END);
     }
     int exit_code = cli_connect(args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : cli_finish(shoal_compose(s, name, parts, count, o));
-    if (exit_code == CLI_DONE) {
-        names_warn_of_bucket(s, name);
+    if (exit_code != CLI_DONE) {
+        goto done;
     }
-    if (exit_code == CLI_DONE) {
-        bucket_sse_warn_if_plain(s, name);
+    exit_code = cli_finish(shoal_compose(s, name, parts, count, options));
+    if (exit_code != CLI_DONE) {
+        goto done;
     }
+    names_warn_of_bucket(s, name);
+    bucket_sse_warn_if_plain(s, name);
+done:
     shoal_close(s);
     free((void *)parts);
     free(stored);
@@ -56,7 +59,12 @@ static int compose_parts(struct cli_args *args, const char *name, const struct s
 static int compose_run(struct cli_args *args) {
     struct compose c = {.change.size = sizeof(c.change)};
     const char *name = NULL;
-    int exit_code = compose_read(args, &c, &name) == CLI_STOP ? args->exit : compose_parts(args, name, &c.change);
+    int exit_code;
+    if (compose_read(args, &c, &name) == CLI_STOP) {
+        exit_code = args->exit;
+    } else {
+        exit_code = compose_parts(args, name, &c.change);
+    }
     meta_release(&c.meta);
     return exit_code;
 }

@@ -10,6 +10,7 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
+#include "crypto/errors.h"
 
 enum counter_verb { COUNTER_ADD, COUNTER_GET, COUNTER_SET };
 
@@ -23,9 +24,14 @@ struct counter_command {
 
 static int execute(const struct counter_command *c, struct shoal *s) {
     const char *name = c->args->operands[1];
-    struct shoal_op *op = c->verb == COUNTER_GET   ? shoal_counter_get(s, name)
-                          : c->verb == COUNTER_SET ? shoal_counter_set(s, name, c->number, &c->options)
-                                                   : shoal_counter_add(s, name, c->number, &c->options);
+    struct shoal_op *op;
+    if (c->verb == COUNTER_GET) {
+        op = shoal_counter_get(s, name);
+    } else if (c->verb == COUNTER_SET) {
+        op = shoal_counter_set(s, name, c->number, &c->options);
+    } else {
+        op = shoal_counter_add(s, name, c->number, &c->options);
+    }
     int64_t value;
     uint64_t revision;
     int rc = shoal_counter_value(op, &value, &revision);
@@ -44,9 +50,10 @@ static int take_number(struct counter_command *c, const char *text, int64_t *out
     char *end;
     errno = 0;
     *out = strtoll(text, &end, 10);
-    return errno == 0 && end != text && *end == '\0'
-               ? CLI_END
-               : cli_refuse(c->args, "counter: invalid number '%s': expected a 64-bit integer", text);
+    if (errno != 0 || end == text || *end != '\0') {
+        return cli_refuse(c->args, "counter: invalid number '%s': expected a 64-bit integer", text);
+    }
+    return CLI_END;
 }
 
 static int read_bound(const struct cli_value *v) {
@@ -73,8 +80,10 @@ static int take_operands(struct counter_command *c) {
         c->verb = COUNTER_SET;
         return CLI_END;
     }
-    return strcmp(verb, "add") == 0 ? CLI_END
-                                    : cli_refuse(args, "counter: expected 'add NAME [N]', 'get NAME' or 'set NAME N'");
+    if (strcmp(verb, "add") != 0) {
+        return cli_refuse(args, "counter: expected 'add NAME [N]', 'get NAME' or 'set NAME N'");
+    }
+    return CLI_END;
 }
 
 static int counter_run(struct cli_args *args) {
@@ -87,8 +96,8 @@ static int counter_run(struct cli_args *args) {
         space_args_check_object(args, "counter", args->operands[1]) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : execute(&c, s);
+    TRY(cli_connect(args, NULL, -1, &s));
+    const int exit_code = execute(&c, s);
     shoal_close(s);
     return exit_code;
 }

@@ -7,6 +7,7 @@
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/transfer.h"
+#include "crypto/errors.h"
 
 struct copy_request {
     bool moves, if_absent;
@@ -17,23 +18,43 @@ static bool begins_with(const char *text, const char *start) {
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-static int copy_tree(struct cli_args *args, struct tree_options *o, const struct copy_request *copy) {
+static int copy_tree(struct cli_args *args, struct tree_options *options, const struct copy_request *copy) {
     char from[NAMES_TEXT_SIZE], to[NAMES_TEXT_SIZE];
     if (copy->fence.token > 0) {
-        return cli_refuse(args, "%s: --fence cannot be used with -r", o->command);
+        return cli_refuse(args, "%s: --fence cannot be used with -r", options->command);
     }
-    if ((copy->moves ? names_read_folder : names_find_folder)(args, args->operands[0], from) == CLI_STOP ||
-        names_read_folder(args, args->operands[1], to) == CLI_STOP) {
+    int rc;
+    if (copy->moves) {
+        rc = names_read_folder(args, args->operands[0], from);
+    } else {
+        rc = names_find_folder(args, args->operands[0], from);
+    }
+    if (rc == CLI_STOP || names_read_folder(args, args->operands[1], to) == CLI_STOP) {
         return args->exit;
     }
     /* Otherwise a new name could replace a file that has not been copied yet. */
     if (begins_with(from, to) || begins_with(to, from)) {
         return cli_refuse(args,
                           "%s: one of '%s' and '%s' is inside the other: use a third folder as an intermediate step",
-                          o->command, from, to);
+                          options->command, from, to);
     }
     names_warn_of_dots(to);
-    return tree_copy(o, from, to, copy->if_absent);
+    return tree_copy(options, from, to, copy->if_absent);
+}
+
+static int send_copy(struct shoal *s, const struct copy_request *copy, const char *old_name, const char *new_name) {
+    const struct shoal_change_options options = {.size = sizeof(options),
+                                                 .if_absent = copy->if_absent,
+                                                 .fence_lock = copy->fence.token ? copy->fence.lock : NULL,
+                                                 .fence_token = copy->fence.token};
+    if (!copy->moves) {
+        return cli_finish(shoal_copy(s, old_name, new_name, &options));
+    }
+    /* A writer with a stale token for one of the names must not change the other. */
+    if (options.fence_token > 0) {
+        TRY(cli_finish(shoal_guard(s, old_name, options.fence_lock, options.fence_token)));
+    }
+    return cli_finish(shoal_move(s, old_name, new_name, &options));
 }
 
 static int copy_file(struct cli_args *args, const struct copy_request *copy) {
@@ -56,22 +77,10 @@ static int copy_file(struct cli_args *args, const struct copy_request *copy) {
         return args->exit;
     }
     names_warn_of_dots(to);
-    const struct shoal_change_options options = {.size = sizeof(options),
-                                                 .if_absent = copy->if_absent,
-                                                 .fence_lock = copy->fence.token ? copy->fence.lock : NULL,
-                                                 .fence_token = copy->fence.token};
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    /* A writer with a stale token for one of the names must not change the other. */
-    if (exit_code == CLI_DONE && copy->moves && options.fence_token > 0) {
-        exit_code = cli_finish(shoal_guard(s, old_name, options.fence_lock, options.fence_token));
-    }
-    if (exit_code == CLI_DONE) {
-        exit_code = cli_finish((copy->moves ? shoal_move : shoal_copy)(s, old_name, new_name, &options));
-    }
+    TRY(cli_connect(args, NULL, -1, &s));
+    const int exit_code = send_copy(s, copy, old_name, new_name);
     if (exit_code == CLI_DONE) {
         names_warn_of_bucket(s, new_name);
-    }
-    if (exit_code == CLI_DONE) {
         bucket_sse_warn_if_plain(s, new_name);
     }
     shoal_close(s);
@@ -88,19 +97,29 @@ static int read_options(struct cli_args *args, struct copy_command *c) {
     if (cli_parse(args, c) == CLI_STOP) {
         return CLI_STOP;
     }
-    c->tree.tree_option = c->tree.json ? "json" : c->tree.tree_option;
+    if (c->tree.json) {
+        c->tree.tree_option = "json";
+    }
     if (tree_options_finish(args, &c->tree, c->recursive) == CLI_STOP || cli_expect_operands(args, 2, 2) == CLI_STOP) {
         return CLI_STOP;
     }
-    return c->recursive ? CLI_END : lock_fence_verify(args, cli_given_value(args, "fence"));
+    if (c->recursive) {
+        return CLI_END;
+    }
+    return lock_fence_verify(args, cli_given_value(args, "fence"));
 }
 
 static int copy_run(struct cli_args *args) {
     struct copy_command c = {.request.moves = args->command == &command_mv};
     tree_options_init(&c.tree, args, c.request.moves ? PLAN_MOVE : PLAN_COPY);
-    int exit_code = read_options(args, &c) == CLI_STOP ? args->exit
-                    : c.recursive                      ? copy_tree(args, &c.tree, &c.request)
-                                                       : copy_file(args, &c.request);
+    int exit_code;
+    if (read_options(args, &c) == CLI_STOP) {
+        exit_code = args->exit;
+    } else if (c.recursive) {
+        exit_code = copy_tree(args, &c.tree, &c.request);
+    } else {
+        exit_code = copy_file(args, &c.request);
+    }
     tree_options_release(&c.tree);
     return exit_code;
 }

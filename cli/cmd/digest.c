@@ -15,14 +15,18 @@ static int print_digest(const char *path) {
     struct stat st;
     struct digest digest;
     char text[HEX_SIZE(DIGEST_SIZE)];
-    int fd = strcmp(path, "-") == 0 ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
-    int rc = fd < 0 || fstat(fd, &st) != 0 ? errno : 0;
-    if (fd >= 0 && rc == 0 && S_ISCHR(st.st_mode) && fd != STDIN_FILENO) {
+    int fd = STDIN_FILENO;
+    if (strcmp(path, "-") != 0) {
+        fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    }
+    int rc;
+    if (fd < 0 || fstat(fd, &st) != 0) {
+        rc = errno;
+    } else if (S_ISCHR(st.st_mode) && fd != STDIN_FILENO) {
         cli_error("%s: a character device may never end: pipe it into 'shoal digest -'", path);
         close(fd);
         return CLI_FAILED;
-    }
-    if (fd >= 0 && rc == 0) {
+    } else {
         bool has_size = fd != STDIN_FILENO && S_ISREG(st.st_mode) && st.st_blocks > 0;
         rc = digest_file(fd, has_size ? (uint64_t)st.st_size : DIGEST_TO_END, &digest);
     }
@@ -48,10 +52,15 @@ static int digest_run(struct cli_args *args) {
     }
     for (int i = 0; i < args->operand_count; i++) {
         int failed = print_digest(args->operands[i]);
-        exit_code = exit_code ? exit_code : failed;
+        if (exit_code == CLI_DONE) {
+            exit_code = failed;
+        }
     }
     int finished = cli_finish_output();
-    return exit_code ? exit_code : finished;
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return finished;
 }
 
 const struct cli_command command_digest = {

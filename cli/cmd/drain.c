@@ -10,6 +10,8 @@
 #include "cli/term/interrupt.h"
 #include "cli/term/member_args.h"
 #include "cli/term/options.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/time_span.h"
 #include "node/system/system.h"
 
@@ -55,16 +57,16 @@ static void drain_show(struct drain *d, uint32_t left) {
 }
 
 static int drain_poll(struct drain *d) {
-    int exit_code = member_read(d->args, d->shoal, &(const struct cli_member){.number = d->node}, &d->reading);
-    d->node = exit_code == CLI_DONE ? d->reading.node->number : d->node;
-    return exit_code;
+    TRY(member_read(d->args, d->shoal, &(const struct cli_member){.number = d->node}, &d->reading));
+    d->node = d->reading.node->number;
+    return CLI_DONE;
 }
 
 /* Sets *ret_over, and then *ret_exit, once the member has left or has stopped draining. */
 static void drain_check_finished(struct drain *d, const struct shoal_node *row, bool *ret_over, int *ret_exit) {
-    d->used = row->used > d->used ? row->used : d->used;
+    d->used = MAX(row->used, d->used);
     *ret_over = row->state == SHOAL_NODE_GONE || (d->seen && row->state != SHOAL_NODE_DRAINING);
-    d->seen = d->seen || row->state == SHOAL_NODE_DRAINING;
+    d->seen |= row->state == SHOAL_NODE_DRAINING;
     if (!*ret_over) {
         drain_show(d, row->replicas);
         return;
@@ -91,7 +93,10 @@ static int drain_wait(struct drain *d) {
         bool over = false;
         int exit_code = drain_poll(d);
         if (exit_code != CLI_DONE) {
-            return interrupt_came(d->interrupt.fd) ? drain_interrupted(d) : exit_code;
+            if (interrupt_came(d->interrupt.fd)) {
+                return drain_interrupted(d);
+            }
+            return exit_code;
         }
         drain_check_finished(d, d->reading.node, &over, &exit_code);
         if (over) {
@@ -113,16 +118,13 @@ static int drain_print_state(const struct shoal_node *node) {
 }
 
 static int drain_do(struct drain *d) {
-    int exit_code = cli_connect(d->args, NULL, d->interrupt.fd, &d->shoal);
-    exit_code = exit_code ? exit_code : member_change(d->args, d->shoal, &d->member, d->action, NULL, &d->node);
-    if (exit_code != CLI_DONE || d->wait) {
-        return exit_code ? exit_code : drain_wait(d);
+    TRY(cli_connect(d->args, NULL, d->interrupt.fd, &d->shoal));
+    TRY(member_change(d->args, d->shoal, &d->member, d->action, NULL, &d->node));
+    if (d->wait) {
+        return drain_wait(d);
     }
     d->reading.with_health = d->action == SHOAL_NODE_CHECK_DRAIN;
-    exit_code = drain_poll(d);
-    if (exit_code != CLI_DONE) {
-        return exit_code;
-    }
+    TRY(drain_poll(d));
     if (d->action != SHOAL_NODE_CHECK_DRAIN) {
         return drain_print_state(d->reading.node);
     }

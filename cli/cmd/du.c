@@ -10,6 +10,7 @@
 #include "crypto/check.h"
 #include "cli/tree/snapshot_listing.h"
 #include "cli/tree/stored_sum.h"
+#include "crypto/errors.h"
 
 struct sum {
     uint64_t files, bytes, stored_bytes;
@@ -53,7 +54,9 @@ static int finish(struct du *du) {
 }
 
 static void end_folder(struct du *du) {
-    du->exit_code = du->exit_code ? du->exit_code : stored_sum_take(&du->stored, &du->now.stored_bytes);
+    if (du->exit_code == CLI_DONE) {
+        du->exit_code = stored_sum_take(&du->stored, &du->now.stored_bytes);
+    }
     du->all.stored_bytes += du->now.stored_bytes;
     if (du->folder_size > 0 && du->exit_code == CLI_DONE) {
         print(du, du->folder, du->folder_size, &du->now);
@@ -62,22 +65,22 @@ static void end_folder(struct du *du) {
     du->now = (struct sum){0};
 }
 
-static bool add(void *ctx, const struct shoal_file *e) {
+static bool add(void *ctx, const struct shoal_file *file) {
     struct du *du = ctx;
-    size_t size = names_folder_size(du->prefix, e->name);
-    bool is_directory = e->name[strlen(e->name) - 1] == '/';
-    if (size != du->folder_size || memcmp(du->folder, e->name, size) != 0) {
+    size_t size = names_folder_size(du->prefix, file->name);
+    bool is_directory = file->name[strlen(file->name) - 1] == '/';
+    if (size != du->folder_size || memcmp(du->folder, file->name, size) != 0) {
         end_folder(du);
-        memcpy(du->folder, e->name, size);
+        memcpy(du->folder, file->name, size);
         du->folder_size = size;
     }
     du->found = true;
     du->now.files += !is_directory;
-    du->now.bytes += e->size;
+    du->now.bytes += file->size;
     du->all.files += !is_directory;
-    du->all.bytes += e->size;
+    du->all.bytes += file->size;
     if (du->stored.shoal && du->exit_code == CLI_DONE) {
-        du->exit_code = stored_sum_add(&du->stored, e);
+        du->exit_code = stored_sum_add(&du->stored, file);
     }
     return du->exit_code == CLI_DONE;
 }
@@ -151,8 +154,10 @@ static int du_run(struct cli_args *args) {
     if (strcmp(du.prefix, "/") == 0) {
         return cli_refuse(args, "du: use 'shoal bucket ls' for the sizes of all buckets");
     }
-    int exit_code = cli_given(args, "stored") ? cli_connect(args, NULL, -1, &du.stored.shoal) : CLI_DONE;
-    exit_code = exit_code ? exit_code : list_folders(args, &du);
+    if (cli_given(args, "stored")) {
+        TRY(cli_connect(args, NULL, -1, &du.stored.shoal));
+    }
+    const int exit_code = list_folders(args, &du);
     shoal_close(du.stored.shoal);
     return exit_code;
 }

@@ -13,7 +13,10 @@
 static void report_state(void *ctx, enum lock_run_state state, uint64_t renewed_at_ms) {
     static const char *const names[] = {[LOCK_IS_HELD] = "held", [LOCK_IS_UNSURE] = "unsure", [LOCK_IS_LOST] = "lost"};
     const struct lock_command *c = ctx;
-    uint64_t ago_ms = state == LOCK_IS_UNSURE ? shoal_now_ms() - renewed_at_ms : 0;
+    uint64_t ago_ms = 0;
+    if (state == LOCK_IS_UNSURE) {
+        ago_ms = shoal_now_ms() - renewed_at_ms;
+    }
     char since[FORMAT_TIME_MAX];
     format_time(sys_wall_ms() - ago_ms, since);
     if (c->json) {
@@ -24,9 +27,10 @@ static void report_state(void *ctx, enum lock_run_state state, uint64_t renewed_
 }
 
 static int read_holder(const struct cli_value *v) {
-    return strlen(v->text) <= SHOAL_HOLDER_MAX && cbor_is_text((const uint8_t *)v->text, strlen(v->text))
-               ? cli_read_text(v)
-               : cli_refuse(v->args, "elect: --as takes at most %d bytes of UTF-8", SHOAL_HOLDER_MAX);
+    if (strlen(v->text) > SHOAL_HOLDER_MAX || !cbor_is_text((const uint8_t *)v->text, strlen(v->text))) {
+        return cli_refuse(v->args, "elect: --as takes at most %d bytes of UTF-8", SHOAL_HOLDER_MAX);
+    }
+    return cli_read_text(v);
 }
 
 static int elect_run(struct cli_args *args) {
@@ -35,8 +39,10 @@ static int elect_run(struct cli_args *args) {
         lock_command_check_options(&c, args->operand_count > 1) == CLI_STOP) {
         return args->exit;
     }
-    return args->operand_count > 1 ? lock_command_run(&c, SHOAL_KIND_ELECTION, report_state)
-                                   : lock_command_list(&c, SHOAL_KIND_ELECTION, c.name);
+    if (args->operand_count > 1) {
+        return lock_command_run(&c, SHOAL_KIND_ELECTION, report_state);
+    }
+    return lock_command_list(&c, SHOAL_KIND_ELECTION, c.name);
 }
 
 static const struct cli_option options[] = {

@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "cli/term/interrupt.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/name_escape.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
@@ -81,8 +83,10 @@ static int get_read_tree(struct cli_args *args, struct get *g) {
 }
 
 static int get_read_name(struct cli_args *args, struct get *g, const char *text, const char *remedy) {
-    return names_read(args, text, g->stored) == CLI_STOP ? CLI_STOP
-                                                         : names_check_file(args, g->stored, remedy, &g->name);
+    if (names_read(args, text, g->stored) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return names_check_file(args, g->stored, remedy, &g->name);
 }
 
 static int get_read_options(struct cli_args *args, struct get *g) {
@@ -98,7 +102,9 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     if (g->recursive && g->request.raw) {
         return cli_refuse(args, "get: --raw cannot be used with -r");
     }
-    g->options.tree_option = g->options.json ? "json" : g->options.tree_option;
+    if (g->options.json) {
+        g->options.tree_option = "json";
+    }
     if (tree_options_finish(args, &g->options, g->recursive) == CLI_STOP ||
         cli_expect_operands(args, 1, 2) == CLI_STOP) {
         return CLI_STOP;
@@ -116,7 +122,9 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     if (!has_base && args->operand_count == 1) {
         return cli_refuse(args, "get: cannot name a local file after '%s': give FILE", g->name);
     }
-    g->base = has_base ? g->base : "";
+    if (!has_base) {
+        g->base = "";
+    }
     g->path = args->operand_count == 2 ? args->operands[1] : g->base;
     return CLI_END;
 }
@@ -131,7 +139,10 @@ static int get_report(struct get *g, const struct shoal_op *op, int rc) {
                   g->name, g->output.part);
         return CLI_FAILED;
     }
-    return rc == SHOAL_ERR_ABORTED ? CLI_FAILED : cli_report(op, rc);
+    if (rc == SHOAL_ERR_ABORTED) {
+        return CLI_FAILED;
+    }
+    return cli_report(op, rc);
 }
 
 static int get_take(struct get *g) {
@@ -157,12 +168,22 @@ static int get_add_part(struct get *g) {
     uint8_t *bytes = malloc(UPLOAD_BLOCK);
     int rc = 0;
     CHECK(bytes);
+    uint64_t left = g->had;
     ssize_t got = 1;
-    for (uint64_t left = g->had; left > 0 && got > 0 && rc == 0; left -= got > 0 ? (uint64_t)got : 0) {
-        got = read(g->output.fd, bytes, left < UPLOAD_BLOCK ? (size_t)left : UPLOAD_BLOCK);
-        if (got > 0) {
-            rc = interrupt_came(g->interrupt_fd) ? SHOAL_ERR_ABORTED : shoal_get_have(g->op, bytes, (size_t)got);
+    while (left > 0) {
+        got = read(g->output.fd, bytes, (size_t)MIN(left, UPLOAD_BLOCK));
+        if (got <= 0) {
+            break;
         }
+        if (interrupt_came(g->interrupt_fd)) {
+            rc = SHOAL_ERR_ABORTED;
+            break;
+        }
+        rc = shoal_get_have(g->op, bytes, (size_t)got);
+        if (rc != 0) {
+            break;
+        }
+        left -= (uint64_t)got;
     }
     free(bytes);
     if (got > 0) {
@@ -181,17 +202,24 @@ static void get_give_up(struct get *g) {
 
 static int get_into_output(struct get *g, const struct shoal_file *stored, struct file_metadata *metadata) {
     uint64_t size = stored->size - g->request.offset;
-    size = g->request.length > 0 && g->request.length < size ? g->request.length : size;
+    if (g->request.length > 0) {
+        size = MIN(size, g->request.length);
+    }
     g->output.sparse = stored->attributes.mode & METADATA_SPARSE;
     progress_init(&g->progress, g->name, g->had + size);
     g->progress.moved = g->progress.before = g->had;
     int exit_code = get_add_part(g);
-    exit_code = exit_code ? exit_code : get_take(g);
+    if (exit_code == CLI_DONE) {
+        exit_code = get_take(g);
+    }
     if (exit_code != CLI_DONE) {
         get_give_up(g);
         return exit_code;
     }
-    struct metadata_failure failure = g->partial ? (struct metadata_failure){0} : output_restore(&g->output, metadata);
+    struct metadata_failure failure = {0};
+    if (!g->partial) {
+        failure = output_restore(&g->output, metadata);
+    }
     if (output_commit(&g->output) != 0) {
         cli_error("%s", g->output.error);
         return CLI_FAILED;
@@ -226,9 +254,10 @@ static int get_find_part(struct get *g, const struct node_guard *guard, struct s
         cli_error("%s", g->output.error);
         return CLI_FAILED;
     }
-    bool unsure =
-        stored->composed && (g->request.raw || !stored->has_sse); /* its digest cannot verify the partial file */
-    if (g->had > (g->request.raw ? stored->raw_size : stored->size) || unsure) {
+    /* The digest of a composed file cannot verify the partial file. */
+    const bool unsure = stored->composed && (g->request.raw || !stored->has_sse);
+    const uint64_t size = g->request.raw ? stored->raw_size : stored->size;
+    if (g->had > size || unsure) {
         if (ftruncate(g->output.fd, 0) != 0) {
             cli_error("%s: %s", g->output.part, strerror(errno));
             return CLI_FAILED;
@@ -243,15 +272,16 @@ static int get_find_part(struct get *g, const struct node_guard *guard, struct s
 
 static int get_open(struct get *g, const struct node_guard *guard, const struct shoal_file **ret_stored) {
     struct shoal_version version;
-    int exit_code = g->resumes ? get_find_part(g, guard, &version) : CLI_DONE;
-    if (exit_code != CLI_DONE) {
-        return exit_code;
+    if (g->resumes) {
+        TRY(get_find_part(g, guard, &version));
     }
     g->request.size = sizeof(g->request);
     g->op = shoal_get(g->shoal, g->name, &g->request);
     int rc = shoal_file_info(g->op, ret_stored);
     if (rc != 0) {
-        g->output.kept = g->output.kept && g->had > 0;
+        if (g->had == 0) {
+            g->output.kept = false;
+        }
         return get_report(g, g->op, rc);
     }
     if (g->resumes && memcmp(&version, &(*ret_stored)->version, sizeof(version)) != 0) {
@@ -259,7 +289,10 @@ static int get_open(struct get *g, const struct node_guard *guard, const struct 
         g->output.kept = false;
         return CLI_FAILED;
     }
-    const char *path = g->resumes ? NULL : get_local_path(g, &(*ret_stored)->attributes);
+    if (g->resumes) {
+        return CLI_DONE;
+    }
+    const char *path = get_local_path(g, &(*ret_stored)->attributes);
     if (path && output_open(&g->output, path, g->base, guard) != 0) {
         cli_error("%s", g->output.error);
         return CLI_FAILED;
@@ -274,15 +307,18 @@ static int get_transfer(struct get *g, const struct cli_args *args) {
     node_guard_init(&guard, args->dir);
     g->output.fd = g->output.directory = -1;
     int exit_code = cli_connect(args, NULL, g->interrupt_fd, &g->shoal);
-    exit_code = exit_code ? exit_code : get_open(g, &guard, &stored);
     if (exit_code == CLI_DONE) {
-        metadata_decode(&stored->attributes, &metadata);
-        (void)metadata_restrict(&metadata, false, &g->options.policy);
-        exit_code = get_into_output(g, stored, &metadata);
-        metadata_release(&metadata);
-    } else {
-        output_abandon(&g->output);
+        exit_code = get_open(g, &guard, &stored);
     }
+    if (exit_code != CLI_DONE) {
+        output_abandon(&g->output);
+        goto done;
+    }
+    metadata_decode(&stored->attributes, &metadata);
+    (void)metadata_restrict(&metadata, false, &g->options.policy);
+    exit_code = get_into_output(g, stored, &metadata);
+    metadata_release(&metadata);
+done:
     shoal_close(g->shoal);
     return exit_code;
 }
@@ -318,7 +354,9 @@ static int cat_run(struct cli_args *args) {
             return args->exit;
         }
         int failed = get_transfer(&g, args);
-        exit_code = exit_code ? exit_code : failed;
+        if (exit_code == CLI_DONE) {
+            exit_code = failed;
+        }
     }
     return exit_code;
 }

@@ -8,6 +8,7 @@
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "cli/term/rights_args.h"
+#include "crypto/errors.h"
 
 #define DAY_MS ((uint64_t)86400000)
 #define EXPIRES_MAX_MS (30 * DAY_MS)
@@ -28,16 +29,20 @@ static bool is_id(const char *text) {
 }
 
 static int read_id(const struct cli_value *v) {
-    return is_id(v->text) ? cli_read_text(v) : cli_refuse_value(v);
+    if (!is_id(v->text)) {
+        return cli_refuse_value(v);
+    }
+    return cli_read_text(v);
 }
 
-static void print_ticket(const struct shoal_ticket *t) {
+static void print_ticket(const struct shoal_ticket *ticket) {
     char made[FORMAT_TIME_MAX], expires[FORMAT_TIME_MAX];
-    format_time(t->created_ms, made);
-    format_time(t->expires_ms, expires);
-    printf("%s  %7u  %-12s  %s  %s  %9u%s%s%s\n", t->id, t->node, t->node_name[0] != '\0' ? t->node_name : "-", made,
-           expires, t->uses, t->usable ? "" : "  over", t->client ? "  client:" : "",
-           t->client ? client_access_name(t->client) : "");
+    format_time(ticket->created_ms, made);
+    format_time(ticket->expires_ms, expires);
+    printf("%s  %7u  %-12s  %s  %s  %9u%s%s%s\n", ticket->id, ticket->node,
+           ticket->node_name[0] != '\0' ? ticket->node_name : "-", made, expires, ticket->uses,
+           ticket->usable ? "" : "  over", ticket->client ? "  client:" : "",
+           ticket->client ? client_access_name(ticket->client) : "");
 }
 
 static int list_tickets(struct shoal *s, bool json) {
@@ -77,17 +82,17 @@ static int revoke_ticket(struct shoal *s, const char *start) {
     if (rc < 0) {
         return cli_report(op, rc);
     }
-    if (matches != 1) {
-        cli_error(matches == 0 ? "invite: no ticket %s exists; see 'shoal invite --list'"
-                               : "invite: more than one ticket id starts with %s; give more digits",
-                  start);
-        return matches == 0 ? CLI_NOT_FOUND : CLI_FAILED;
+    if (matches == 0) {
+        cli_error("invite: no ticket %s exists; see 'shoal invite --list'", start);
+        return CLI_NOT_FOUND;
     }
-    int exit_code = cli_finish(shoal_ticket_revoke(s, id));
-    if (exit_code == CLI_DONE) {
-        printf("ticket %s is revoked\n", id);
+    if (matches > 1) {
+        cli_error("invite: more than one ticket id starts with %s; give more digits", start);
+        return CLI_FAILED;
     }
-    return exit_code;
+    TRY(cli_finish(shoal_ticket_revoke(s, id)));
+    printf("ticket %s is revoked\n", id);
+    return CLI_DONE;
 }
 
 static int create_ticket(struct shoal *s, const struct invite *i) {
@@ -126,12 +131,20 @@ static int invite_run(struct cli_args *args) {
     if (invite_read(args, &i) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    if (exit_code == CLI_DONE) {
-        exit_code = i.list ? list_tickets(s, i.json) : i.revoke ? revoke_ticket(s, i.revoke) : create_ticket(s, &i);
+    TRY(cli_connect(args, NULL, -1, &s));
+    int exit_code;
+    if (i.list) {
+        exit_code = list_tickets(s, i.json);
+    } else if (i.revoke) {
+        exit_code = revoke_ticket(s, i.revoke);
+    } else {
+        exit_code = create_ticket(s, &i);
     }
     shoal_close(s);
-    return exit_code ? exit_code : cli_finish_output();
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return cli_finish_output();
 }
 
 static const struct cli_option options[] = {

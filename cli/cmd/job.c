@@ -23,6 +23,8 @@
 #include "cli/term/options.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define EXPLAIN_AFTER_MS 2000 /* without a change in the pool */
 #define HEALTHY_DEFAULT_MS 10000
@@ -53,21 +55,21 @@ static int find_job(struct job_command *j) {
 
 /* Waits for a view of at least this revision. */
 static int open_pool(struct job_command *j, uint64_t revision) {
-    int exit_code = j->shoal ? CLI_DONE : cli_connect_lasting(j->args.cli, &j->shoal), rc;
-    if (exit_code != CLI_DONE) {
-        return exit_code;
+    int rc;
+    if (!j->shoal) {
+        TRY(cli_connect_lasting(j->args.cli, &j->shoal));
     }
     shoal_op_free(j->view);
     j->view = shoal_pool_watch(j->shoal, j->args.pool);
     do {
         rc = shoal_pool_next(j->view, &j->revision);
     } while (rc == 0 && j->revision < revision);
-    return rc ? cli_report(j->view, rc) : CLI_DONE;
+    return cli_report(j->view, rc);
 }
 
 static int open_view(struct job_command *j, uint64_t revision) {
-    const int exit_code = open_pool(j, revision);
-    return exit_code ? exit_code : find_job(j);
+    TRY(open_pool(j, revision));
+    return find_job(j);
 }
 
 static void explain_wait(struct job_command *j, bool gives_up) {
@@ -89,9 +91,11 @@ static void explain_wait(struct job_command *j, bool gives_up) {
 static int await(struct job_command *j, bool (*reached)(struct job_command *j), const char *goal) {
     for (int rc = 0; rc >= 0; rc = shoal_pool_next(j->view, &j->revision)) {
         const uint64_t now_ms = shoal_now_ms(), left_ms = j->deadline_ms > now_ms ? j->deadline_ms - now_ms : 0;
-        const int exit_code = rc == 0 ? find_job(j) : CLI_DONE;
-        if (exit_code != CLI_DONE || (rc == 0 && reached(j))) {
-            return exit_code;
+        if (rc == 0) {
+            TRY(find_job(j));
+            if (reached(j)) {
+                return CLI_DONE;
+            }
         }
         if (rc == SHOAL_PENDING || left_ms == 0) {
             explain_wait(j, left_ms == 0);
@@ -100,7 +104,7 @@ static int await(struct job_command *j, bool (*reached)(struct job_command *j), 
             cli_error("job %s has not %s within the time of --wait; see 'shoal job show %s'", j->name, goal, j->name);
             return JOB_EXIT_TIMEOUT;
         }
-        shoal_op_set_wait(j->view, left_ms < EXPLAIN_AFTER_MS ? left_ms : EXPLAIN_AFTER_MS);
+        shoal_op_set_wait(j->view, MIN(left_ms, EXPLAIN_AFTER_MS));
     }
     cli_error("%s; job %s is not affected", shoal_op_error(j->view), j->name);
     return CLI_UNAVAILABLE;
@@ -121,7 +125,10 @@ static int print_result(struct job_command *j, int exit_code) {
     if (j->args.json) {
         job_print_details(j->view, j->name, true);
     }
-    return exit_code ? exit_code : cli_finish_output();
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return cli_finish_output();
 }
 
 /* ---- key, ls, show, export, items, logs -------------------------------------------------------------------------- */
@@ -158,17 +165,17 @@ static int job_key(struct job_command *j) {
 
 static int job_ls(struct job_command *j) {
     const bool as_metrics = cli_given(j->args.cli, "metrics");
-    if (cli_check_options(j->args.cli, "with --metrics", as_metrics ? cli_given(j->args.cli, "json all") : 0, 0) ==
-        CLI_STOP) {
+    if (as_metrics &&
+        cli_check_options(j->args.cli, "with --metrics", cli_given(j->args.cli, "json all"), 0) == CLI_STOP) {
         return CLI_USAGE;
     }
-    const int exit_code = open_pool(j, 0);
-    if (exit_code == CLI_DONE && as_metrics) {
+    TRY(open_pool(j, 0));
+    if (as_metrics) {
         job_metrics_print(j->view, j->args.pool ? j->args.pool : "default");
-    } else if (exit_code == CLI_DONE) {
+    } else {
         job_print_list(j->view, cli_given(j->args.cli, "all"), j->args.json);
     }
-    return exit_code ? exit_code : cli_finish_output();
+    return cli_finish_output();
 }
 
 static int job_show(struct job_command *j) {
@@ -235,11 +242,18 @@ static int job_wait(struct job_command *j) {
     const struct shoal_task_info *task;
     char result[JOB_RESULT_SIZE] = "";
     for (size_t i = 0; kind == SHOAL_PERIODIC && shoal_pool_task(j->view, j->name, i, &task) == 0; i++) {
-        j->awaited = job_state_is_final(task->state) && task->task >= j->awaited ? task->task + 1 : j->awaited;
+        if (job_state_is_final(task->state) && task->task >= j->awaited) {
+            j->awaited = task->task + 1;
+        }
     }
-    int exit_code = kind == SHOAL_SERVICE    ? await(j, has_settled, "become ready")
-                    : kind == SHOAL_PERIODIC ? await(j, run_has_finished, "finished a run")
-                                             : await(j, has_finished, "finished");
+    int exit_code;
+    if (kind == SHOAL_SERVICE) {
+        exit_code = await(j, has_settled, "become ready");
+    } else if (kind == SHOAL_PERIODIC) {
+        exit_code = await(j, run_has_finished, "finished a run");
+    } else {
+        exit_code = await(j, has_finished, "finished");
+    }
     if ((exit_code == CLI_DONE || exit_code == JOB_EXIT_TIMEOUT) && find_job(j) == CLI_DONE && j->job->update_failure) {
         cli_error("job %s: the update has failed%s: %s; see 'shoal job logs %s'", j->name,
                   j->job->rolled_back ? ", and was rolled back" : "", j->job->update_failure, j->name);
@@ -249,10 +263,16 @@ static int job_wait(struct job_command *j) {
         return exit_code;
     }
     int state = j->job->state;
-    exit_code = has_finished(j) ? job_exit_code(j->job) : CLI_DONE;
-    task = kind == SHOAL_PERIODIC                      ? find_task(j, j->task)
-           : kind == SHOAL_BATCH && j->job->tasks == 1 ? find_task(j, 0)
-                                                       : NULL;
+    if (has_finished(j)) {
+        exit_code = job_exit_code(j->job);
+    }
+    if (kind == SHOAL_PERIODIC) {
+        task = find_task(j, j->task);
+    } else if (kind == SHOAL_BATCH && j->job->tasks == 1) {
+        task = find_task(j, 0);
+    } else {
+        task = NULL;
+    }
     if (task) {
         state = task->state;
         exit_code = job_task_exit_code(task);
@@ -287,8 +307,8 @@ static int job_run(struct job_command *j) {
     for (size_t i = 0; shoal_pool_task(j->view, j->name, i, &task) == 0; i++) {
         j->awaited = task->task + 1;
     }
-    const int exit_code = send_request(j, shoal_job_run_signed);
-    return exit_code ? exit_code : job_wait(j);
+    TRY(send_request(j, shoal_job_run_signed));
+    return job_wait(j);
 }
 
 static bool has_restarted(struct job_command *j) {
@@ -302,19 +322,19 @@ static bool has_restarted(struct job_command *j) {
 
 static int job_restart(struct job_command *j) {
     j->awaited = j->revision;
-    int exit_code = send_request(j, shoal_job_restart_signed);
-    exit_code = exit_code ? exit_code : await(j, has_restarted, "restarted");
-    if (exit_code == CLI_DONE && has_finished(j)) {
+    TRY(send_request(j, shoal_job_restart_signed));
+    TRY(await(j, has_restarted, "restarted"));
+    if (has_finished(j)) {
         cli_error("job %s was stopped during its restart", j->name);
-        exit_code = CLI_FAILED;
+        return CLI_FAILED;
     }
-    return exit_code ? exit_code : print_result(j, CLI_DONE);
+    return print_result(j, CLI_DONE);
 }
 
 static int job_stop(struct job_command *j) {
-    int exit_code = cli_finish(shoal_job_stop(j->shoal, j->args.pool, j->name));
-    exit_code = exit_code ? exit_code : await(j, has_finished, "stopped");
-    return exit_code ? exit_code : print_result(j, CLI_DONE);
+    TRY(cli_finish(shoal_job_stop(j->shoal, j->args.pool, j->name)));
+    TRY(await(j, has_finished, "stopped"));
+    return print_result(j, CLI_DONE);
 }
 
 static bool has_moved(struct job_command *j) {
@@ -350,12 +370,9 @@ static int choose_task(struct job_command *j) {
 }
 
 static int job_move(struct job_command *j) {
-    int exit_code = choose_task(j);
-    exit_code = exit_code ? exit_code : cli_finish(shoal_job_move(j->shoal, j->args.pool, j->name, j->task, j->to));
-    exit_code = exit_code ? exit_code : await(j, has_moved, "moved");
-    if (exit_code != CLI_DONE) {
-        return exit_code;
-    }
+    TRY(choose_task(j));
+    TRY(cli_finish(shoal_job_move(j->shoal, j->args.pool, j->name, j->task, j->to)));
+    TRY(await(j, has_moved, "moved"));
     const struct shoal_task_info *task = find_task(j, j->task);
     if (!task || task->token <= j->awaited) {
         cli_error("task %" PRIu64 " of job %s ended before it could move; see 'shoal job show %s'", j->task, j->name,
@@ -380,11 +397,11 @@ static int job_move(struct job_command *j) {
 }
 
 static int job_rm(struct job_command *j) {
-    const int exit_code = cli_finish(shoal_job_remove(j->shoal, j->args.pool, j->name));
-    if (exit_code == CLI_DONE && j->args.json) {
+    TRY(cli_finish(shoal_job_remove(j->shoal, j->args.pool, j->name)));
+    if (j->args.json) {
         JSON_LINE(stdout, json_text("name", j->name), json_bool("removed", true));
     }
-    return exit_code ? exit_code : cli_finish_output();
+    return cli_finish_output();
 }
 
 /* ---- add --------------------------------------------------------------------------------------------------------- */
@@ -394,8 +411,8 @@ static int check_kind(struct job_command *j, char zone_rules[TIME_ZONE_RULES_MAX
     uint64_t next_ms;
     spec->kind = spec->schedule ? SHOAL_PERIODIC : SHOAL_SERVICE;
     const char *refused = spec->schedule ? "count check check-every exclusive min-healthy wait" : "time-zone tries out";
-    if (cli_check_options(j->args.cli, spec->schedule ? "with --cron" : "without --cron",
-                          cli_given(j->args.cli, refused), 0) == CLI_STOP) {
+    const char *where = spec->schedule ? "with --cron" : "without --cron";
+    if (cli_check_options(j->args.cli, where, cli_given(j->args.cli, refused), 0) == CLI_STOP) {
         return CLI_STOP;
     }
     if (spec->zone && !time_zone_rules(spec->zone, time(NULL), zone_rules)) {
@@ -409,6 +426,13 @@ static int check_kind(struct job_command *j, char zone_rules[TIME_ZONE_RULES_MAX
     return CLI_END;
 }
 
+static const char *submission_outcome(const struct shoal_submission *submission) {
+    if (submission->unchanged) {
+        return "unchanged";
+    }
+    return submission->updated ? "updated" : "added";
+}
+
 static int report_added(struct job_command *j, const struct shoal_submission *submission) {
     char next[FORMAT_TIME_MAX];
     const int exit_code = open_view(j, submission->revision);
@@ -418,11 +442,8 @@ static int report_added(struct job_command *j, const struct shoal_submission *su
     const uint64_t next_ms = j->job->obstacle ? 0 : job_next_ms(j->job);
     format_time(next_ms, next);
     if (!j->args.json) {
-        printf("%s job %s%s%s\n",
-               submission->unchanged ? "unchanged"
-               : submission->updated ? "updated"
-                                     : "added",
-               j->name, next_ms != 0 ? "; its next run is at " : "", next_ms != 0 ? next : "");
+        printf("%s job %s%s%s\n", submission_outcome(submission), j->name, next_ms != 0 ? "; its next run is at " : "",
+               next_ms != 0 ? next : "");
         (void)fflush(stdout);
     }
     if (j->job->obstacle) {
@@ -431,13 +452,19 @@ static int report_added(struct job_command *j, const struct shoal_submission *su
     if (submission->guarded && !submission->rolls_back) {
         cli_error("warning: this update cannot be rolled back, because the last good version has another key");
     }
-    return cli_given(j->args.cli, "wait") ? job_wait(j) : print_result(j, CLI_DONE);
+    if (cli_given(j->args.cli, "wait")) {
+        return job_wait(j);
+    }
+    return print_result(j, CLI_DONE);
 }
 
 /* By default, the healthy times of all instances take at most half of the time of --wait. */
 static uint64_t healthy_time_ms(const struct submit_args *a) {
-    const uint64_t share_ms = 1 + a->wait_ms / 2 / (a->spec.count ? a->spec.count : 1);
-    return a->parsed.healthy_ms ? a->parsed.healthy_ms : share_ms < HEALTHY_DEFAULT_MS ? share_ms : HEALTHY_DEFAULT_MS;
+    if (a->parsed.healthy_ms != 0) {
+        return a->parsed.healthy_ms;
+    }
+    const uint64_t share_ms = 1 + a->wait_ms / 2 / MAX(a->spec.count, 1);
+    return MIN(share_ms, HEALTHY_DEFAULT_MS);
 }
 
 static int submit(struct job_command *j, const struct shoal_job_secret *secret, struct shoal_job_pin *pins) {
@@ -467,14 +494,23 @@ static int job_add(struct job_command *j) {
         submit_files_check(a, NULL) == CLI_STOP) {
         return a->cli->exit;
     }
-    int exit_code = submit_key_load(a->key_path, &secret) ? cli_connect_lasting(a->cli, &j->shoal) : CLI_FAILED;
-    exit_code = exit_code ? exit_code : submit_files_pin(a, NULL, j->shoal, &pins);
-    /* Only the inputs need the present job. The submission reports an invalid pool. */
-    j->view = exit_code == CLI_DONE ? shoal_pool_watch(j->shoal, a->pool) : NULL;
-    if (exit_code == CLI_DONE) {
-        (void)shoal_pool_next(j->view, NULL);
-        exit_code = submit(j, &secret, pins);
+    int exit_code = CLI_FAILED;
+    if (!submit_key_load(a->key_path, &secret)) {
+        goto done;
     }
+    exit_code = cli_connect_lasting(a->cli, &j->shoal);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    exit_code = submit_files_pin(a, NULL, j->shoal, &pins);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    /* Only the inputs need the present job. The submission reports an invalid pool. */
+    j->view = shoal_pool_watch(j->shoal, a->pool);
+    (void)shoal_pool_next(j->view, NULL);
+    exit_code = submit(j, &secret, pins);
+done:
     explicit_bzero(&secret, sizeof(secret));
     free(pins);
     return exit_code;
@@ -485,15 +521,20 @@ static int job_apply(struct job_command *j) {
     struct cli_args *cli = j->args.cli;
     struct submit_list words = {0};
     int exit_code = CLI_USAGE;
-    if (job_file_read(j->name, &words)) {
-        cli->argc = (int)words.count;
-        cli->argv = words.items;
-        cli->rows.count = 0;
-        optind = 0;
-        const bool is_valid = cli_parse(cli, j) == CLI_END;
-        j->name = is_valid ? cli->operands[1] : NULL;
-        exit_code = is_valid ? job_add(j) : cli->exit;
+    if (!job_file_read(j->name, &words)) {
+        goto done;
     }
+    cli->argc = (int)words.count;
+    cli->argv = words.items;
+    cli->rows.count = 0;
+    optind = 0;
+    if (cli_parse(cli, j) != CLI_END) {
+        exit_code = cli->exit;
+        goto done;
+    }
+    j->name = cli->operands[1];
+    exit_code = job_add(j);
+done:
     submit_list_release(&words);
     return exit_code;
 }
@@ -531,39 +572,53 @@ static const struct job_verb *read_arguments(struct job_command *j) {
         return NULL;
     }
     for (size_t i = 0; cli->operand_count > 0 && i < sizeof(VERBS) / sizeof(VERBS[0]); i++) {
-        verb = strcmp(cli->operands[0], VERBS[i].name) == 0 ? &VERBS[i] : verb;
+        if (strcmp(cli->operands[0], VERBS[i].name) == 0) {
+            verb = &VERBS[i];
+        }
     }
     if (!verb) {
-        return cli_refuse(cli, "job: expected key, add, apply, export, ls, show, items, logs, wait, run, restart, "
-                               "stop, move or rm"),
-               NULL;
+        (void)cli_refuse(cli, "job: expected key, add, apply, export, ls, show, items, logs, wait, run, restart, "
+                              "stop, move or rm");
+        return NULL;
     }
-    if (verb->has_name &&
-        cli->operand_count - (verb->run == job_add && cli->after_dashes > 0 ? cli->after_dashes : 0) < 2) {
-        return cli_refuse(cli, "job %s: the name of the %s is missing", verb->name,
-                          verb->run == job_apply ? "file" : "job"),
-               NULL;
+    const int command_words = verb->run == job_add ? MAX(cli->after_dashes, 0) : 0;
+    if (verb->has_name && cli->operand_count - command_words < 2) {
+        (void)cli_refuse(cli, "job %s: the name of the %s is missing", verb->name,
+                         verb->run == job_apply ? "file" : "job");
+        return NULL;
     }
     (void)snprintf(where, sizeof(where), "with '%s'", verb->name);
     j->name = verb->has_name ? cli->operands[1] : NULL;
-    const uint64_t refused =
-        verb->options ? cli_given_except(cli, verb->options) : cli_given(cli, "all metrics follow task to");
-    return cli_expect_operands(cli, 1, verb->run == job_add ? cli->argc : 1 + verb->has_name) == CLI_END &&
-                   cli_check_options(cli, where, refused, 0) == CLI_END
-               ? verb
-               : NULL;
+    uint64_t refused;
+    if (verb->options) {
+        refused = cli_given_except(cli, verb->options);
+    } else {
+        refused = cli_given(cli, "all metrics follow task to");
+    }
+    const int operands_max = verb->run == job_add ? cli->argc : 1 + verb->has_name;
+    if (cli_expect_operands(cli, 1, operands_max) == CLI_STOP ||
+        cli_check_options(cli, where, refused, 0) == CLI_STOP) {
+        return NULL;
+    }
+    return verb;
+}
+
+static int run_verb(struct job_command *j) {
+    const struct job_verb *verb = read_arguments(j);
+    if (!verb) {
+        return j->args.cli->exit;
+    }
+    j->deadline_ms = submit_args_deadline(&j->args);
+    if (verb->has_view) {
+        TRY(open_view(j, 0));
+    }
+    return verb->run(j);
 }
 
 static int job_main(struct cli_args *args) {
     struct job_command j = {.task = JOB_ALL_TASKS};
     submit_args_init(&j.args, args);
-    const struct job_verb *verb = read_arguments(&j);
-    int exit_code = j.args.cli->exit;
-    if (verb) {
-        j.deadline_ms = submit_args_deadline(&j.args);
-        exit_code = verb->has_view ? open_view(&j, 0) : CLI_DONE;
-        exit_code = exit_code ? exit_code : verb->run(&j);
-    }
+    const int exit_code = run_verb(&j);
     shoal_close(j.shoal);
     submit_args_release(&j.args);
     return exit_code;

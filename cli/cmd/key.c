@@ -100,10 +100,20 @@ static int load(const struct key_command *c, struct s3_key *out, uint64_t *ret_r
     (void)snprintf(name, sizeof(name), S3_KEY_ROW "%s", c->name);
     struct shoal_op *op = shoal_kv_get(c->s, S3_CONFIG_SPACE, name, NULL);
     int rc = shoal_key_next(op, &row);
-    int exit_code = rc == 0 ? decode(row, out) : rc == SHOAL_ERR_NOT_FOUND ? report_missing(c) : cli_report(op, rc);
+    int exit_code;
+    if (rc == 0) {
+        exit_code = decode(row, out);
+    } else if (rc == SHOAL_ERR_NOT_FOUND) {
+        exit_code = report_missing(c);
+    } else {
+        exit_code = cli_report(op, rc);
+    }
     *ret_revision = rc == 0 ? row->revision : 0;
     shoal_op_free(op);
-    return exit_code == CLI_DONE ? load_creator(c) : exit_code;
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return load_creator(c);
 }
 
 /* Revision 0 creates the key. A conflict returns CLI_PRECONDITION and prints nothing. */
@@ -117,17 +127,29 @@ static int store(const struct key_command *c, struct s3_key *key, const struct s
         free(json);
         return CLI_FAILED;
     }
-    int rc = shoal_finish(revision == 0 ? s3_key_create(c->s, key, json, change, creator)
-                                        : s3_key_update(c->s, key, json, change, revision));
+    struct shoal_op *op;
+    if (revision == 0) {
+        op = s3_key_create(c->s, key, json, change, creator);
+    } else {
+        op = s3_key_update(c->s, key, json, change, revision);
+    }
+    int rc = shoal_finish(op);
     free(json);
-    return rc == SHOAL_ERR_PRECONDITION ? CLI_PRECONDITION : cli_report_last(rc);
+    if (rc == SHOAL_ERR_PRECONDITION) {
+        return CLI_PRECONDITION;
+    }
+    return cli_report_last(rc);
 }
 
 /* The creator has the name under which audit events report this caller. */
 static int name_creator(const struct key_command *c, char out[CREATOR_SIZE]) {
     const struct shoal_client *client = NULL;
-    struct shoal_op *op = shoal_is_remote(c->s) ? shoal_whoami(c->s) : NULL;
-    int exit_code = shoal_is_remote(c->s) ? cli_report(op, shoal_whoami_result(op, &client)) : CLI_DONE;
+    struct shoal_op *op = NULL;
+    int exit_code = CLI_DONE;
+    if (shoal_is_remote(c->s)) {
+        op = shoal_whoami(c->s);
+        exit_code = cli_report(op, shoal_whoami_result(op, &client));
+    }
     if (client) {
         (void)snprintf(out, CREATOR_SIZE, "client %s", client->name);
     } else {
@@ -148,14 +170,21 @@ static int new_key(const struct key_command *c) {
         return CLI_FAILED;
     }
     int exit_code = name_creator(c, creator);
-    exit_code = exit_code ? exit_code : store(c, &key, &change, 0, creator);
+    if (exit_code == CLI_DONE) {
+        exit_code = store(c, &key, &change, 0, creator);
+    }
     if (exit_code == CLI_PRECONDITION) {
         cli_error("key new: a key named %s exists; see 'shoal key show --secret %s'", c->name, c->name);
-    } else if (exit_code == CLI_DONE && c->json) {
+    }
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    if (c->json) {
         JSON_LINE(stdout, json_text("access_key", key.access_key), json_text("secret_key", key.secret_key));
-    } else if (exit_code == CLI_DONE) {
+    } else {
         print_key(c, &key, creator, true);
     }
+done:
     s3_key_release(&key);
     return exit_code;
 }
@@ -174,9 +203,14 @@ static int list_keys(const struct key_command *c) {
     struct shoal_op *op = shoal_kv_list(c->s, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL);
     const bool json = c->json;
     struct json_writer list = json_begin_array(stdout, NULL);
-    int exit_code = CLI_DONE, rc = shoal_key_next(op, &row);
-    rc = rc == SHOAL_ERR_NOT_FOUND ? SHOAL_DONE : rc;
-    fputs(rc < 0 || json ? "" : heading, stdout);
+    int exit_code = CLI_DONE;
+    int rc = shoal_key_next(op, &row);
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        rc = SHOAL_DONE;
+    }
+    if (rc >= 0 && !json) {
+        fputs(heading, stdout);
+    }
     for (; rc == 0; rc = shoal_key_next(op, &row)) {
         struct s3_key key;
         if (s3_key_note_creator(c->creators, row)) {
@@ -194,7 +228,9 @@ static int list_keys(const struct key_command *c) {
     if (json && rc >= 0) {
         json_end(&list);
     }
-    exit_code = rc < 0 ? cli_report(op, rc) : exit_code;
+    if (rc < 0) {
+        exit_code = cli_report(op, rc);
+    }
     shoal_op_free(op);
     return exit_code;
 }
@@ -239,7 +275,31 @@ static unsigned chosen_rights(const struct key_command *c, bool allows) {
     if (c->owner) {
         return allows ? S3_RIGHTS_ALL : rights | S3_RIGHT_OWNER;
     }
-    return rights != 0 ? rights : allows || c->prefix[0] ? S3_RIGHT_READ | S3_RIGHT_WRITE : S3_RIGHTS_ALL;
+    if (rights != 0) {
+        return rights;
+    }
+    if (allows || c->prefix[0] != '\0') {
+        return S3_RIGHT_READ | S3_RIGHT_WRITE;
+    }
+    return S3_RIGHTS_ALL;
+}
+
+/* Returns CLI_PRECONDITION if another command has changed the key meanwhile. */
+static int try_change(const struct key_command *c, const struct s3_key_change *change) {
+    struct s3_key key = {0};
+    uint64_t revision;
+    int exit_code = load(c, &key, &revision);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    exit_code = store(c, &key, change, revision, NULL);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    print_key(c, &key, s3_key_creator(c->creators, &key), false);
+done:
+    s3_key_release(&key);
+    return exit_code;
 }
 
 static int change_rights(const struct key_command *c) {
@@ -249,33 +309,28 @@ static int change_rights(const struct key_command *c) {
                                          .rights = c->bucket[0] ? chosen_rights(c, allows) : 0,
                                          .bucket = c->bucket,
                                          .prefix = c->prefix};
-    int exit_code = CLI_PRECONDITION;
-    for (int attempt = 0; attempt < UPDATE_ATTEMPTS_MAX && exit_code == CLI_PRECONDITION; attempt++) {
-        struct s3_key key = {0};
-        uint64_t revision;
-        exit_code = load(c, &key, &revision);
-        if (exit_code == CLI_DONE) {
-            exit_code = store(c, &key, &change, revision, NULL);
+    for (int attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt++) {
+        const int exit_code = try_change(c, &change);
+        if (exit_code != CLI_PRECONDITION) {
+            return exit_code;
         }
-        if (exit_code == CLI_DONE) {
-            print_key(c, &key, s3_key_creator(c->creators, &key), false);
-        }
-        s3_key_release(&key);
     }
-    if (exit_code == CLI_PRECONDITION) {
-        cli_error("key %s: other commands keep changing the key %s; retry", c->verb, c->name);
-    }
-    return exit_code;
+    cli_error("key %s: other commands keep changing the key %s; retry", c->verb, c->name);
+    return CLI_PRECONDITION;
 }
 
 static int remove_key(const struct key_command *c) {
     struct shoal_op *op = s3_key_remove(c->s, c->name);
     int rc = shoal_wait(op);
     bool missing = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION;
-    int exit_code = missing ? report_missing(c) : cli_report(op, rc);
-    if (exit_code == CLI_DONE && c->json) {
+    int exit_code = CLI_DONE;
+    if (missing) {
+        exit_code = report_missing(c);
+    } else if (rc < 0) {
+        exit_code = cli_report(op, rc);
+    } else if (c->json) {
         JSON_LINE(stdout, json_text("name", c->name), json_bool("removed", true));
-    } else if (exit_code == CLI_DONE) {
+    } else {
         printf("key %s is removed\n", c->name);
     }
     shoal_op_free(op);
@@ -375,18 +430,30 @@ static int key_run(struct cli_args *args) {
     }
     c.verb = args->operand_count > 0 ? args->operands[0] : "";
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
-        verb = strcmp(c.verb, verbs[i].name) == 0 ? &verbs[i] : verb;
+        if (strcmp(c.verb, verbs[i].name) == 0) {
+            verb = &verbs[i];
+        }
     }
     if (!verb) {
         return cli_refuse(args, "key: expected new, import, ls, show, allow, deny or rm");
     }
-    int exit_code = read_operands(args, verb, &c) == CLI_STOP ? args->exit : cli_connect(args, NULL, -1, &c.s);
+    int exit_code;
+    if (read_operands(args, verb, &c) == CLI_STOP) {
+        exit_code = args->exit;
+    } else {
+        exit_code = cli_connect(args, NULL, -1, &c.s);
+    }
     c.creators = json_object();
-    exit_code = exit_code ? exit_code : verb->run(&c);
+    if (exit_code == CLI_DONE) {
+        exit_code = verb->run(&c);
+    }
     json_decref(c.creators);
     text_release(&c.secret_key);
     shoal_close(c.s);
-    return exit_code ? exit_code : cli_finish_output();
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return cli_finish_output();
 }
 
 static const struct cli_option options[] = {

@@ -11,6 +11,7 @@
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
+#include "crypto/errors.h"
 #include "node/system/system.h"
 
 struct kv {
@@ -90,8 +91,8 @@ static struct shoal_write_options write_options(const struct kv *kv) {
 }
 
 static int wait_for_result(struct shoal_op *op, const struct shoal_txn_result **ret_result) {
-    int rc = shoal_wait(op);
-    return rc ? rc : shoal_txn_result(op, ret_result);
+    TRY(shoal_wait(op));
+    return shoal_txn_result(op, ret_result);
 }
 
 static int kv_put(struct kv *kv) {
@@ -104,14 +105,17 @@ static int kv_put(struct kv *kv) {
     }
     struct shoal_op *op = shoal_kv_put(kv->shoal, kv->space, kv->key, value.bytes, value.size, &options);
     int rc = wait_for_result(op, &result);
-    if (rc == 0 && kv->json) {
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    if (kv->json) {
         JSON_LINE(
             stdout, json_big_uint("revision", result->revision),
             json_if(kv->lease_ms || kv->lease, json_big_uint("lease", kv->lease_ms ? result->revision : kv->lease)));
-    } else if (rc == 0 && kv->lease_ms) {
+    } else if (kv->lease_ms) {
         printf("%" PRIu64 "\n", result->revision);
     }
-    return cli_report(op, rc);
+    return CLI_DONE;
 }
 
 static int kv_renew(struct kv *kv) {
@@ -129,14 +133,17 @@ static int kv_rm(struct kv *kv) {
     const struct shoal_txn_result *result;
     struct shoal_op *op = shoal_kv_remove(kv->shoal, kv->space, kv->key, &options);
     int rc = wait_for_result(op, &result);
-    if (rc == 0 && result->changes == 0) {
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    if (result->changes == 0) {
         cli_error("kv rm %s %s: no such key", kv->space, kv->key);
         return CLI_NOT_FOUND;
     }
-    if (rc == 0 && kv->json) {
+    if (kv->json) {
         JSON_LINE(stdout, json_big_uint("revision", result->revision), json_uint("removed", result->changes));
     }
-    return cli_report(op, rc);
+    return CLI_DONE;
 }
 
 /* ---- watching ---------------------------------------------------------------------------------------------------- */
@@ -146,21 +153,21 @@ static struct json_member time_of(const char *key, uint64_t age_ms) {
     return json_or_null(age_ms != SHOAL_AGE_UNKNOWN, json_uint(key, sys_wall_ms() - age_ms));
 }
 
-static void print_event(const struct shoal_watch_event *e) {
-    if (e->kind == SHOAL_WATCH_RESET) {
+static void print_event(const struct shoal_watch_event *event) {
+    if (event->kind == SHOAL_WATCH_RESET) {
         JSON_LINE(stdout, json_bool("reset", true));
         return;
     }
-    if (e->kind == SHOAL_WATCH_KEY) {
-        key_format_json(JSON_TO(stdout), e->key);
+    if (event->kind == SHOAL_WATCH_KEY) {
+        key_format_json(JSON_TO(stdout), event->key);
         return;
     }
-    if (e->kind == SHOAL_WATCH_CUT_OFF) {
-        JSON_LINE(stdout, json_bool("cut_off", true), time_of("cut_off_since_ms", e->age_ms));
+    if (event->kind == SHOAL_WATCH_CUT_OFF) {
+        JSON_LINE(stdout, json_bool("cut_off", true), time_of("cut_off_since_ms", event->age_ms));
     } else {
-        JSON_LINE(stdout, json_big_uint("since", e->since), json_big_uint("until", e->revision),
-                  json_big_uint("incarnation", e->incarnation), json_if(e->listing, json_bool("listing", true)),
-                  json_if(e->listed, json_bool("listed", true)), time_of("as_of_ms", e->age_ms));
+        JSON_LINE(stdout, json_big_uint("since", event->since), json_big_uint("until", event->revision),
+                  json_big_uint("incarnation", event->incarnation), json_if(event->listing, json_bool("listing", true)),
+                  json_if(event->listed, json_bool("listed", true)), time_of("as_of_ms", event->age_ms));
     }
     (void)fflush(stdout);
 }
@@ -173,7 +180,11 @@ static int kv_watch(struct kv *kv) {
     int rc = 0;
     interrupt_open(&in);
     (void)shoal_set_interrupt(kv->shoal, in.fd);
-    while (!ferror(stdout) && (rc = shoal_watch_next(op, &event)) == 0) {
+    while (!ferror(stdout)) {
+        rc = shoal_watch_next(op, &event);
+        if (rc != 0) {
+            break;
+        }
         print_event(event);
     }
     (void)shoal_set_interrupt(kv->shoal, -1);
@@ -208,13 +219,17 @@ static const struct kv_verb *verb_of(const char *name) {
 static int read_lease(const struct cli_value *v) {
     struct kv *kv = v->state;
     kv->lease = kv->lease_ms = 0;
-    return parse_count(v->text, 1, INT64_MAX, &kv->lease) == 0 || space_args_parse_ttl(v->text, &kv->lease_ms)
-               ? CLI_END
-               : cli_refuse(v->args, "kv: --lease %s: expected a time from 2s to 24h, or a lease number", v->text);
+    if (parse_count(v->text, 1, INT64_MAX, &kv->lease) != 0 && !space_args_parse_ttl(v->text, &kv->lease_ms)) {
+        return cli_refuse(v->args, "kv: --lease %s: expected a time from 2s to 24h, or a lease number", v->text);
+    }
+    return CLI_END;
 }
 
 static int read_key(const struct cli_value *v) {
-    return space_args_check_key(v->args, v->text) == CLI_STOP ? CLI_STOP : cli_read_text(v);
+    if (space_args_check_key(v->args, v->text) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return cli_read_text(v);
 }
 
 /* NULL: the command is over. */
@@ -250,21 +265,31 @@ static const struct kv_verb *check(struct kv *kv) {
     kv->space = kv->args->operands[1];
     kv->key = kv->args->operand_count > 2 ? kv->args->operands[2] : "";
     bool needs_key = kv->key[0] != '\0' || verb->least == 3;
-    return space_args_check_name(kv->args, kv->space) == CLI_STOP             ? NULL
-           : needs_key && space_args_check_key(kv->args, kv->key) == CLI_STOP ? NULL
-                                                                              : verb;
+    if (space_args_check_name(kv->args, kv->space) == CLI_STOP) {
+        return NULL;
+    }
+    if (needs_key && space_args_check_key(kv->args, kv->key) == CLI_STOP) {
+        return NULL;
+    }
+    return verb;
 }
 
 static int kv_run(struct cli_args *args) {
     struct kv kv = {.args = args};
-    const struct kv_verb *verb = cli_parse(args, &kv) == CLI_END ? check(&kv) : NULL;
+    if (cli_parse(args, &kv) == CLI_STOP) {
+        return args->exit;
+    }
+    const struct kv_verb *verb = check(&kv);
     if (!verb) {
         return args->exit;
     }
-    int exit_code = cli_connect(args, NULL, -1, &kv.shoal);
-    exit_code = exit_code ? exit_code : verb->run(&kv);
+    TRY(cli_connect(args, NULL, -1, &kv.shoal));
+    const int exit_code = verb->run(&kv);
     shoal_close(kv.shoal);
-    return exit_code ? exit_code : cli_finish_output();
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return cli_finish_output();
 }
 
 #define REVISION                                  \

@@ -27,8 +27,10 @@ static int renew_or_release(struct lock_command *c) {
         return cli_refuse(c->args, "lock: invalid token '%s': expected the number that 'acquire' printed",
                           c->args->operands[2]);
     }
-    return lock_command_check_options(c, false) == CLI_STOP ? c->args->exit
-                                                            : lock_script_change(c, token, has_verb(c, "release"));
+    if (lock_command_check_options(c, false) == CLI_STOP) {
+        return c->args->exit;
+    }
+    return lock_script_change(c, token, has_verb(c, "release"));
 }
 
 static int run_or_list(struct lock_command *c) {
@@ -37,8 +39,10 @@ static int run_or_list(struct lock_command *c) {
         lock_command_check_options(c, runs) == CLI_STOP) {
         return c->args->exit;
     }
-    return runs ? lock_command_run(c, SHOAL_KIND_LOCK, NULL)
-                : lock_command_list(c, SHOAL_KIND_LOCK, all ? NULL : c->name);
+    if (runs) {
+        return lock_command_run(c, SHOAL_KIND_LOCK, NULL);
+    }
+    return lock_command_list(c, SHOAL_KIND_LOCK, all ? NULL : c->name);
 }
 
 static int read_guard(const struct cli_value *v) {
@@ -62,7 +66,10 @@ static int lock_run(struct cli_args *args) {
     if (c.owner > 0) {
         return cli_refuse(args, "lock: --owner-pid applies only to 'acquire'");
     }
-    return has_verb(&c, "renew") || has_verb(&c, "release") ? renew_or_release(&c) : run_or_list(&c);
+    if (has_verb(&c, "renew") || has_verb(&c, "release")) {
+        return renew_or_release(&c);
+    }
+    return run_or_list(&c);
 }
 
 static const struct cli_option options[] = {

@@ -9,6 +9,7 @@
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "cli/term/pasted_ticket.h"
+#include "crypto/errors.h"
 
 #define NAMES_SIZE 512
 
@@ -29,20 +30,22 @@ static int read_ticket(struct cli_args *args, char out[TICKET_TEXT_MAX]) {
     if (!text && isatty(STDIN_FILENO)) {
         fputs("Paste the ticket from 'shoal invite --client': ", stderr);
     }
-    enum pasted_ticket_result result =
-        text ? pasted_ticket_parse(text, &ticket) : pasted_ticket_read(STDIN_FILENO, &ticket);
+    enum pasted_ticket_result result;
     if (text) {
+        result = pasted_ticket_parse(text, &ticket);
         explicit_bzero(text, strlen(text));
+    } else {
+        result = pasted_ticket_read(STDIN_FILENO, &ticket);
     }
     if (result == PASTED_TICKET_OK && ticket_encode(&ticket, out, TICKET_TEXT_MAX) == 0) {
         ticket_release(&ticket);
         return CLI_END;
     }
-    return cli_refuse(
-        args, "login: %s",
-        result == PASTED_TICKET_ABSENT || result == PASTED_TICKET_OK
-            ? "no ticket found: a client ticket starts with 'shoal3' and is printed by 'shoal invite --client'"
-            : pasted_ticket_problem(result));
+    if (result == PASTED_TICKET_ABSENT || result == PASTED_TICKET_OK) {
+        return cli_refuse(args, "login: no ticket found: a client ticket starts with 'shoal3' and is printed by "
+                                "'shoal invite --client'");
+    }
+    return cli_refuse(args, "login: %s", pasted_ticket_problem(result));
 }
 
 static int print_credentials(struct shoal *s) {
@@ -52,24 +55,31 @@ static int print_credentials(struct shoal *s) {
         puts(text);
     }
     explicit_bzero(text, sizeof(text));
-    return rc == 0 ? CLI_DONE : report_failure(rc);
+    if (rc != 0) {
+        return report_failure(rc);
+    }
+    return CLI_DONE;
 }
 
 static int print_identity(struct shoal *s, const struct login_request *r) {
     const struct shoal_client *c;
     struct shoal_op *op = shoal_whoami(s);
     int rc = shoal_whoami_result(op, &c);
-    if (rc == 0 && r->json) {
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    if (r->json) {
         client_print_json(JSON_TO(stdout), c);
-    } else if (rc == 0 && r->shows_status) {
-        printf("login:       %s\n", shoal_login_name(s) ? shoal_login_name(s) : "from the environment");
+    } else if (r->shows_status) {
+        const char *login = shoal_login_name(s);
+        printf("login:       %s\n", login ? login : "from the environment");
         client_print_fields(c);
-    } else if (rc == 0) {
+    } else {
         printf("logged in as client %s with %s access to ", c->name, client_access_name(c));
         client_print_prefixes(c);
         printf("; select this swarm with -s %s\n", shoal_login_name(s));
     }
-    return cli_report(op, rc);
+    return CLI_DONE;
 }
 
 static int log_in(struct cli_args *args, const struct login_request *r, struct shoal **ret_handle) {
@@ -82,7 +92,10 @@ static int log_in(struct cli_args *args, const struct login_request *r, struct s
                                        .no_store = r->prints, .peer = r->peer),
                          ret_handle);
     explicit_bzero(ticket, sizeof(ticket));
-    return rc == 0 ? CLI_DONE : report_failure(rc);
+    if (rc != 0) {
+        return report_failure(rc);
+    }
+    return CLI_DONE;
 }
 
 /* These commands concern logins, so they ignore a local node. */
@@ -97,13 +110,19 @@ static int select_login(struct cli_args *args, char names[NAMES_SIZE]) {
         args->exit = CLI_NOT_FOUND;
         return CLI_STOP;
     }
-    return count == 1 ? CLI_END : cli_refuse(args, "%s: choose a login with -s: %s", args->command->name, names);
+    if (count != 1) {
+        return cli_refuse(args, "%s: choose a login with -s: %s", args->command->name, names);
+    }
+    return CLI_END;
 }
 
 static int open_login(struct cli_args *args, const char *peer, struct shoal **ret_handle) {
     int rc =
         shoal_open(SHOAL_OPTIONS(shoal_open_options, .swarm = args->swarm, .remote = true, .peer = peer), ret_handle);
-    return rc == 0 ? CLI_DONE : report_failure(rc);
+    if (rc != 0) {
+        return report_failure(rc);
+    }
+    return CLI_DONE;
 }
 
 static int login_run(struct cli_args *args) {
@@ -114,19 +133,37 @@ static int login_run(struct cli_args *args) {
         return args->exit;
     }
     r.shows_status = r.shows_status || (r.peer && args->swarm);
+    const bool has_login_arguments = r.name || r.prints || args->operand_count > 0;
     if (args->operand_count > 1) {
         (void)cli_refuse(args, "login: too many arguments; put the ticket in quotes if it spans several lines");
-    } else if (r.shows_status ? r.name || r.prints || args->operand_count > 0 : r.prints && r.json) {
+    } else if ((r.shows_status && has_login_arguments) || (r.prints && r.json)) {
         (void)cli_refuse(args, "login: --status takes no ticket, --as or --print, and --print takes no --json");
     } else if (!r.shows_status && args->swarm) {
         (void)cli_refuse(args, "login: -s selects an existing login; name a new one with --as");
     } else if (r.shows_status) {
         (void)select_login(args, names);
     }
-    int exit_code = args->exit ? args->exit : r.shows_status ? open_login(args, r.peer, &s) : log_in(args, &r, &s);
-    exit_code = exit_code ? exit_code : r.prints ? print_credentials(s) : print_identity(s, &r);
+    if (args->exit != CLI_DONE) {
+        return args->exit;
+    }
+    int exit_code;
+    if (r.shows_status) {
+        exit_code = open_login(args, r.peer, &s);
+    } else {
+        exit_code = log_in(args, &r, &s);
+    }
+    if (exit_code == CLI_DONE) {
+        if (r.prints) {
+            exit_code = print_credentials(s);
+        } else {
+            exit_code = print_identity(s, &r);
+        }
+    }
     shoal_close(s);
-    return exit_code ? exit_code : cli_finish_output();
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return cli_finish_output();
 }
 
 static const struct cli_option login_options[] = {
@@ -164,15 +201,15 @@ const struct cli_command command_login = {
 
 static int log_out(struct cli_args *args) {
     struct shoal *s;
-    int exit_code = open_login(args, NULL, &s);
-    int rc = exit_code ? 0 : shoal_logout(s);
+    TRY(open_login(args, NULL, &s));
+    int rc = shoal_logout(s);
     if (rc != 0) {
         cli_error("logout: %s; --forget removes the login without revoking its key", shoal_error());
-    } else if (exit_code == CLI_DONE) {
+    } else {
         puts("logged out; the key is revoked");
     }
     shoal_close(s);
-    return exit_code ? exit_code : cli_exit_of(rc);
+    return cli_exit_of(rc);
 }
 
 static int forget_login(struct cli_args *args) {
@@ -181,10 +218,11 @@ static int forget_login(struct cli_args *args) {
         return cli_refuse(args, "logout: --forget needs the name of a stored login");
     }
     int rc = shoal_forget_login(name);
-    if (rc == 0) {
-        printf("login %s is removed; its key stays valid until 'shoal client revoke'\n", name);
+    if (rc != 0) {
+        return report_failure(rc);
     }
-    return rc == 0 ? CLI_DONE : report_failure(rc);
+    printf("login %s is removed; its key stays valid until 'shoal client revoke'\n", name);
+    return CLI_DONE;
 }
 
 static int logout_run(struct cli_args *args) {
@@ -192,12 +230,22 @@ static int logout_run(struct cli_args *args) {
     if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 0, args->swarm ? 0 : 1) == CLI_STOP) {
         return args->exit;
     }
-    args->swarm = args->operand_count > 0 ? args->operands[0] : args->swarm;
+    if (args->operand_count > 0) {
+        args->swarm = args->operands[0];
+    }
     if (select_login(args, names) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = cli_given(args, "forget") ? forget_login(args) : log_out(args);
-    return exit_code ? exit_code : cli_finish_output();
+    int exit_code;
+    if (cli_given(args, "forget")) {
+        exit_code = forget_login(args);
+    } else {
+        exit_code = log_out(args);
+    }
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return cli_finish_output();
 }
 
 static const struct cli_option logout_options[] = {

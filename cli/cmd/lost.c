@@ -80,27 +80,44 @@ static int read_swarm(struct shoal *s, struct lost_rows *rows) {
     const struct shoal_swarm *swarm;
     const int rc = shoal_status_result(op, &swarm);
     int exit_code = cli_report(op, rc);
-    for (size_t i = 0; rc == 0 && exit_code != CLI_FAILED && i < swarm->node_count; i++) {
+    if (rc != 0) {
+        goto done;
+    }
+    for (size_t i = 0; i < swarm->node_count; i++) {
         const struct shoal_node *node = swarm->nodes[i];
-        const int listed = node->state == SHOAL_NODE_GONE ? SHOAL_DONE : read_member(s, node->number, rows);
+        if (node->state == SHOAL_NODE_GONE) {
+            continue;
+        }
+        const int listed = read_member(s, node->number, rows);
+        if (listed == SHOAL_ERR_DENIED) {
+            exit_code = CLI_FAILED;
+            goto done;
+        }
         if (listed != SHOAL_DONE) {
-            exit_code = listed == SHOAL_ERR_DENIED ? CLI_FAILED : CLI_UNAVAILABLE;
+            exit_code = CLI_UNAVAILABLE;
         }
     }
+done:
     shoal_op_free(op);
     return exit_code;
 }
 
 static int compare_versions(const struct shoal_lost *a, const struct shoal_lost *b) {
     const int order = strcmp(a->name, b->name);
-    return order ? order : memcmp(&a->version, &b->version, sizeof(a->version));
+    if (order != 0) {
+        return order;
+    }
+    return memcmp(&a->version, &b->version, sizeof(a->version));
 }
 
 static int compare_rows(const void *left, const void *right) {
     const struct shoal_lost *a = &((const struct lost_entry *)left)->lost,
                             *b = &((const struct lost_entry *)right)->lost;
     const int order = compare_versions(a, b);
-    return order ? order : memcmp(&a->chunk, &b->chunk, sizeof(a->chunk));
+    if (order != 0) {
+        return order;
+    }
+    return memcmp(&a->chunk, &b->chunk, sizeof(a->chunk));
 }
 
 /* ---- buckets with the layout fs ---------------------------------------------------------------------------------- */
@@ -220,10 +237,15 @@ static void print_rows(struct shoal *s, struct lost_rows *rows, bool json) {
         const struct shoal_lost *lost = &rows->items[first].lost;
         uint64_t bytes = lost->size;
         for (end = first + 1; end < rows->count && compare_versions(lost, &rows->items[end].lost) == 0; end++) {
-            bytes += compare_rows(&rows->items[end - 1], &rows->items[end]) != 0 ? rows->items[end].lost.size : 0;
+            if (compare_rows(&rows->items[end - 1], &rows->items[end]) != 0) {
+                bytes += rows->items[end].lost.size;
+            }
         }
-        print_version(lost, rows->items[first].state ? rows->items[first].state : state_of(s, lost), bytes,
-                      json ? &list : NULL);
+        const char *state = rows->items[first].state;
+        if (!state) {
+            state = state_of(s, lost);
+        }
+        print_version(lost, state, bytes, json ? &list : NULL);
     }
     if (json) {
         json_end(&list);

@@ -12,6 +12,7 @@
 #include "cli/tree/snapshot_listing.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "crypto/errors.h"
 
 #define CLUSTER_MAX 8 /* bytes of short options in one argument */
 
@@ -23,42 +24,49 @@ struct ls {
 };
 
 /* A folder entry has only a name. */
-static bool is_folder(const struct ls *ls, const struct shoal_file *e) {
-    return ls->listing.options.folders && e->name[strlen(e->name) - 1] == '/';
+static bool is_folder(const struct ls *ls, const struct shoal_file *file) {
+    return ls->listing.options.folders && file->name[strlen(file->name) - 1] == '/';
 }
 
-static void ls_print_text(const struct ls *ls, const struct shoal_file *e) {
+static const char *version_label(const struct shoal_file *file) {
+    if (file->is_marker) {
+        return "mark";
+    }
+    return file->is_old ? "kept" : "    ";
+}
+
+static void ls_print_text(const struct ls *ls, const struct shoal_file *file) {
     char version[HEX_SIZE(VERSION_SIZE)], digest[HEX_SIZE(DIGEST_SIZE)], modified[FORMAT_TIME_MAX] = "", size[24] = "";
-    if (!is_folder(ls, e)) {
-        format_time(e->modified_ms, modified);
-        (void)snprintf(size, sizeof(size), "%llu", (unsigned long long)e->size);
+    if (!is_folder(ls, file)) {
+        format_time(file->modified_ms, modified);
+        (void)snprintf(size, sizeof(size), "%llu", (unsigned long long)file->size);
     }
-    if (!is_folder(ls, e) && ls->human) {
-        format_size(e->size, size);
+    if (!is_folder(ls, file) && ls->human) {
+        format_size(file->size, size);
     }
-    hex_encode(e->digest.bytes, sizeof(e->digest.bytes), digest);
+    hex_encode(file->digest.bytes, sizeof(file->digest.bytes), digest);
     if (ls->details) {
         printf("%14s  %-20s  ", size, modified);
     }
     if (ls->digest) {
-        printf("%*s  ", (int)sizeof(digest) - 1, is_folder(ls, e) ? "" : digest);
+        printf("%*s  ", (int)sizeof(digest) - 1, is_folder(ls, file) ? "" : digest);
     }
     if (ls->versions) {
-        hex_encode(e->version.bytes, sizeof(e->version.bytes), version);
-        printf("%s  %s  ", version, e->is_marker ? "mark" : e->is_old ? "kept" : "    ");
+        hex_encode(file->version.bytes, sizeof(file->version.bytes), version);
+        printf("%s  %s  ", version, version_label(file));
     }
-    format_name(stdout, e->name, strlen(e->name));
+    format_name(stdout, file->name, strlen(file->name));
     putchar('\n');
 }
 
-static bool ls_each(void *ctx, const struct shoal_file *e) {
+static bool ls_each(void *ctx, const struct shoal_file *file) {
     struct ls *ls = ctx;
-    CHECK(e->name[0] != '\0');
+    CHECK(file->name[0] != '\0');
     ls->found = true;
     if (ls->json) {
-        file_json_entry(&ls->list, e, is_folder(ls, e), ls->versions);
+        file_json_entry(&ls->list, file, is_folder(ls, file), ls->versions);
     } else {
-        ls_print_text(ls, e);
+        ls_print_text(ls, file);
     }
     return true;
 }
@@ -83,10 +91,10 @@ static int ls_buckets(struct ls *ls, const struct cli_args *args) {
 
 static int ls_list(struct ls *ls, const struct cli_args *args) {
     ls->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
-    int exit_code = strcmp(ls->listing.prefix, "/") == 0 ? ls_buckets(ls, args)
-                                                         : snapshot_list(args, &ls->listing, ls->at_ms, NULL);
-    if (exit_code != CLI_DONE) {
-        return exit_code;
+    if (strcmp(ls->listing.prefix, "/") == 0) {
+        TRY(ls_buckets(ls, args));
+    } else {
+        TRY(snapshot_list(args, &ls->listing, ls->at_ms, NULL));
     }
     if (!ls->found && ls->at_ms == SNAPSHOT_NOW && strcmp(ls->listing.prefix, "/") != 0) {
         names_explain_empty(args, ls->listing.prefix);
@@ -109,7 +117,9 @@ static void ls_rename_h(int argc, char **argv, char cluster[CLUSTER_MAX]) {
     bool has_l = false;
     for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
         has_l |= is_cluster(argv[i], 'l');
-        with_h = is_cluster(argv[i], 'h') ? i : with_h;
+        if (is_cluster(argv[i], 'h')) {
+            with_h = i;
+        }
     }
     if (has_l && with_h > 0) {
         (void)snprintf(cluster, CLUSTER_MAX, "%s", argv[with_h]);
@@ -130,9 +140,11 @@ static int ls_run(struct cli_args *args) {
     bool buckets = strcmp(prefix, "/") == 0, has_time = ls.at_ms != SNAPSHOT_NOW;
     ls.details |= ls.human;
     ls.listing.options.folders = buckets || !cli_given(args, "recursive versions");
-    if (buckets + ls.versions + has_time > 1) {
-        return cli_refuse(args, buckets ? "ls: --versions and --at need a bucket: give BUCKET/"
-                                        : "ls: --at cannot be used with --versions");
+    if (buckets && (ls.versions || has_time)) {
+        return cli_refuse(args, "ls: --versions and --at need a bucket: give BUCKET/");
+    }
+    if (ls.versions && has_time) {
+        return cli_refuse(args, "ls: --at cannot be used with --versions");
     }
     ls.listing.options.old_versions = ls.versions;
     return ls_list(&ls, args);

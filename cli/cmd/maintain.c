@@ -4,6 +4,7 @@
 
 #include "cli/term/member_args.h"
 #include "cli/term/options.h"
+#include "crypto/errors.h"
 #include "node/base/time_span.h"
 #include "node/system/system.h"
 
@@ -16,15 +17,19 @@ static int wait_for_leaders(const struct cli_args *args, struct shoal *s, uint32
     const struct cli_member member = {.number = node};
     struct member_reading r = {0};
     uint64_t end_ms = sys_monotonic_ms() + MAINTAIN_WAIT_MS;
-    int exit_code;
-    while ((exit_code = member_read(args, s, &member, &r)) == CLI_DONE && sys_monotonic_ms() < end_ms) {
-        if (!r.node->reachable || (r.node->maintenance_ms > 0 && r.node->leaders == 0)) {
+    *ret_led = 0;
+    for (;;) {
+        TRY(member_read(args, s, &member, &r));
+        const bool has_handed_over = r.node->maintenance_ms > 0 && r.node->leaders == 0;
+        if (sys_monotonic_ms() >= end_ms || !r.node->reachable || has_handed_over) {
             break;
         }
         (void)poll(NULL, 0, MAINTAIN_POLL_MS);
     }
-    *ret_led = exit_code == CLI_DONE && r.node->reachable ? r.node->leaders : 0;
-    return exit_code;
+    if (r.node->reachable) {
+        *ret_led = r.node->leaders;
+    }
+    return CLI_DONE;
 }
 
 /* Maintenance stops nothing, so too few shards are only a warning. */
@@ -42,16 +47,10 @@ static int maintain_do(const struct cli_args *args, struct shoal *s, const struc
                        uint64_t lasts_ms) {
     char span[TIME_SPAN_SIZE];
     uint32_t node = 0, led = 0;
-    int exit_code =
-        member_change(args, s, member, SHOAL_NODE_SET,
-                      SHOAL_OPTIONS(shoal_node_options, .set_maintenance = true, .maintenance_ms = lasts_ms), &node);
-    if (exit_code == CLI_DONE && lasts_ms > 0) {
-        exit_code = wait_for_leaders(args, s, node, &led);
-    }
-    if (exit_code != CLI_DONE) {
-        return exit_code;
-    }
+    TRY(member_change(args, s, member, SHOAL_NODE_SET,
+                      SHOAL_OPTIONS(shoal_node_options, .set_maintenance = true, .maintenance_ms = lasts_ms), &node));
     if (lasts_ms > 0) {
+        TRY(wait_for_leaders(args, s, node, &led));
         warn_of_few_shards(args, s, member);
     }
     time_span_format((int64_t)lasts_ms, span);
@@ -73,7 +72,10 @@ struct maintenance {
 
 static int read_period(const struct cli_value *v) {
     ((struct maintenance *)v->state)->option_count++;
-    return v->text ? cli_read_duration(v) : CLI_END;
+    if (!v->text) {
+        return CLI_END;
+    }
+    return cli_read_duration(v);
 }
 
 static int maintain_run(struct cli_args *args) {
@@ -89,8 +91,8 @@ static int maintain_run(struct cli_args *args) {
     if (cli_expect_member(args, 1, 1, &member) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : maintain_do(args, s, &member, m.lasts_ms);
+    TRY(cli_connect(args, NULL, -1, &s));
+    const int exit_code = maintain_do(args, s, &member, m.lasts_ms);
     shoal_close(s);
     return exit_code;
 }

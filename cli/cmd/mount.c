@@ -10,6 +10,7 @@
 #include "cli/term/connect.h"
 #include "cli/term/fs_call.h"
 #include "cli/term/options.h"
+#include "crypto/errors.h"
 
 #define WAIT_EVERY_MS 1000
 
@@ -21,16 +22,18 @@ struct mount_command {
 
 static int find_snapshot(struct mount_params *p, const char *name) {
     const struct shoal_fs_result *r = NULL;
-    int exit_code = fs_call_or_report(p->shoal, p->bucket, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOTS}, &r);
-    for (uint64_t i = 0; exit_code == CLI_DONE && i < r->number; i++) {
-        p->snapshot = strcmp(r->snapshots[i].name, name) == 0 ? r->snapshots[i].number : p->snapshot;
+    TRY(fs_call_or_report(p->shoal, p->bucket, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOTS}, &r));
+    for (uint64_t i = 0; i < r->number; i++) {
+        if (strcmp(r->snapshots[i].name, name) == 0) {
+            p->snapshot = r->snapshots[i].number;
+        }
     }
-    if (exit_code == CLI_DONE && p->snapshot == 0) {
+    if (p->snapshot == 0) {
         cli_error("mount: bucket %s has no snapshot '%s'; see 'shoal snapshot ls %s'", p->bucket, name, p->bucket);
         return CLI_NOT_FOUND;
     }
     p->read_only = true;
-    return exit_code;
+    return CLI_DONE;
 }
 
 /* Any request on a file reports a missing or wrong key, which a mount could only turn into an errno. */
@@ -40,8 +43,14 @@ static int check_key(const struct mount_params *p) {
     bool is_encrypted = false;
     const int exit_code = bucket_keys_find_id(p->shoal, p->bucket, &id, &is_encrypted);
     (void)snprintf(name, sizeof(name), "%s/x", p->bucket);
-    const int rc = is_encrypted || bucket_keys_may_have(p->bucket) ? shoal_finish(shoal_stat(p->shoal, name, NULL)) : 0;
-    return rc == 0 || rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_CORRUPT ? exit_code : cli_report_last(rc);
+    if (!is_encrypted && !bucket_keys_may_have(p->bucket)) {
+        return exit_code;
+    }
+    const int rc = shoal_finish(shoal_stat(p->shoal, name, NULL));
+    if (rc == 0 || rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_CORRUPT) {
+        return exit_code;
+    }
+    return cli_report_last(rc);
 }
 
 static int find_bucket(struct mount_params *p) {
@@ -56,23 +65,33 @@ static int find_bucket(struct mount_params *p) {
     if (rc == SHOAL_ERR_NOT_FOUND) {
         cli_error("mount: there is no bucket %s; create it with 'shoal bucket create %s layout=fs'", p->bucket,
                   p->bucket);
+        exit_code = CLI_NOT_FOUND;
+    } else {
+        exit_code = cli_report(op, rc);
     }
-    exit_code = rc == SHOAL_ERR_NOT_FOUND ? CLI_NOT_FOUND : cli_report(op, rc);
     shoal_op_free(op);
-    exit_code = exit_code ? exit_code : check_key(p);
-    if (exit_code == CLI_DONE && !p->read_only) {
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    TRY(check_key(p));
+    if (!p->read_only) {
         p->notice = "this is an ordinary bucket, so it is mounted read-only; for a writable copy, run 'shoal bucket "
                     "create NEW layout=fs', mount NEW, and copy the files into it with 'cp -a'";
     }
-    p->is_flat = exit_code == CLI_DONE;
-    p->read_only |= p->is_flat;
-    return exit_code;
+    p->is_flat = true;
+    p->read_only = true;
+    return CLI_DONE;
 }
 
 /* When all machines start together, the node is reachable before the bucket has a quorum. */
 static int find_source(struct mount_command *c) {
     for (;;) {
-        int exit_code = c->snapshot ? find_snapshot(&c->session, c->snapshot) : find_bucket(&c->session);
+        int exit_code;
+        if (c->snapshot) {
+            exit_code = find_snapshot(&c->session, c->snapshot);
+        } else {
+            exit_code = find_bucket(&c->session);
+        }
         if (exit_code != CLI_UNAVAILABLE || !c->waits) {
             return exit_code;
         }
@@ -82,7 +101,10 @@ static int find_source(struct mount_command *c) {
 
 /* A mount in the background leaves its working directory, and must still find its node after a restart. */
 static void make_absolute(char dir[CLI_DIR_MAX]) {
-    char *absolute = dir[0] != '/' ? realpath(dir, NULL) : NULL;
+    if (dir[0] == '/') {
+        return;
+    }
+    char *absolute = realpath(dir, NULL);
     if (absolute) {
         (void)snprintf(dir, CLI_DIR_MAX, "%s", absolute);
     }
@@ -114,14 +136,23 @@ static int mount_run(struct cli_args *args) {
     if (!p->foreground) {
         make_absolute(args->dir);
     }
-    int exit_code = c.waits ? cli_await_swarm(args, &p->shoal)
-                            : cli_connect(args, &(const struct cli_connect_params){.no_thread = true}, -1, &p->shoal);
-    exit_code = exit_code || p->shoal ? exit_code : CLI_FAILED;
-    exit_code = exit_code ? exit_code : find_source(&c);
-    if (exit_code == CLI_DONE && !p->read_only && !c.snapshot) {
+    if (c.waits) {
+        TRY(cli_await_swarm(args, &p->shoal));
+    } else {
+        TRY(cli_connect(args, &(const struct cli_connect_params){.no_thread = true}, -1, &p->shoal));
+    }
+    if (!p->shoal) {
+        return CLI_FAILED; /* a signal has ended the wait */
+    }
+    int exit_code = find_source(&c);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    if (!p->read_only && !c.snapshot) {
         warn_of_plain_text(p);
     }
-    exit_code = exit_code ? exit_code : session_run(p);
+    exit_code = session_run(p);
+done:
     shoal_close(p->shoal);
     return exit_code;
 }

@@ -4,14 +4,20 @@
 
 #include "cli/term/member_args.h"
 #include "cli/term/options.h"
+#include "crypto/errors.h"
 
 struct stop_options {
     const char *host, *zone;
 };
 
-static bool is_selected(const struct stop_options *o, const struct shoal_node *n) {
-    return n->state != SHOAL_NODE_GONE &&
-           (o->zone ? strcmp(n->zone, o->zone) == 0 : n->host && strcmp(n->host, o->host) == 0);
+static bool is_selected(const struct stop_options *o, const struct shoal_node *node) {
+    if (node->state == SHOAL_NODE_GONE) {
+        return false;
+    }
+    if (o->zone) {
+        return strcmp(node->zone, o->zone) == 0;
+    }
+    return node->host && strcmp(node->host, o->host) == 0;
 }
 
 static int check_selected(struct shoal *s, const struct stop_options *o, const struct shoal_swarm *swarm) {
@@ -44,11 +50,14 @@ static int check_selected(struct shoal *s, const struct stop_options *o, const s
 static int check_domain(const struct cli_args *args, const struct stop_options *o) {
     const struct shoal_swarm *swarm;
     struct shoal *s;
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    if (exit_code == CLI_DONE) {
-        struct shoal_op *op = shoal_status_get(s, true);
-        const int rc = shoal_status_result(op, &swarm);
-        exit_code = rc == 0 ? check_selected(s, o, swarm) : cli_report(op, rc);
+    TRY(cli_connect(args, NULL, -1, &s));
+    struct shoal_op *op = shoal_status_get(s, true);
+    const int rc = shoal_status_result(op, &swarm);
+    int exit_code;
+    if (rc == 0) {
+        exit_code = check_selected(s, o, swarm);
+    } else {
+        exit_code = cli_report(op, rc);
     }
     shoal_close(s);
     return exit_code;

@@ -9,28 +9,28 @@
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 
-static void print_text(const struct shoal_peer *p) {
+static void print_text(const struct shoal_peer *peer) {
     char contact[FORMAT_SIZE_MAX * 2] = "yes";
-    if (!p->reachable && p->silent_ms == SHOAL_FOREVER) {
+    if (!peer->reachable && peer->silent_ms == SHOAL_FOREVER) {
         (void)snprintf(contact, sizeof(contact), "never");
-    } else if (!p->reachable) {
-        (void)snprintf(contact, sizeof(contact), "%" PRIu64 " s ago", p->silent_ms / 1000);
+    } else if (!peer->reachable) {
+        (void)snprintf(contact, sizeof(contact), "%" PRIu64 " s ago", peer->silent_ms / 1000);
     }
-    printf("%5" PRIu32 "  %-12s  %-11s  %-9s  %s", p->number, p->name[0] != '\0' ? p->name : "-", contact, p->state,
-           p->last_address[0] != '\0' ? p->last_address : "-");
+    printf("%5" PRIu32 "  %-12s  %-11s  %-9s  %s", peer->number, peer->name[0] != '\0' ? peer->name : "-", contact,
+           peer->state, peer->last_address[0] != '\0' ? peer->last_address : "-");
     const char *before = "; also ";
-    for (size_t i = 0; i < p->address_count; i++) {
-        if (strcmp(p->addresses[i], p->last_address) != 0) {
-            printf("%s%s", before, p->addresses[i]);
+    for (size_t i = 0; i < peer->address_count; i++) {
+        if (strcmp(peer->addresses[i], peer->last_address) != 0) {
+            printf("%s%s", before, peer->addresses[i]);
             before = ", ";
         }
     }
-    if (strcmp(p->listed_address, p->last_address) != 0) {
-        printf("; the member table lists %s", p->listed_address);
+    if (strcmp(peer->listed_address, peer->last_address) != 0) {
+        printf("; the member table lists %s", peer->listed_address);
     }
-    if (p->relay != 0) {
-        printf("; relayed through node %" PRIu32, p->relay);
-    } else if (p->path && strcmp(p->path, "callback") == 0) {
+    if (peer->relay != 0) {
+        printf("; relayed through node %" PRIu32, peer->relay);
+    } else if (peer->path && strcmp(peer->path, "callback") == 0) {
         printf("; callback on its connection");
     }
     printf("\n");
@@ -55,7 +55,10 @@ static int list_peers(struct cli_args *args, struct shoal *s) {
     if (json && rc == SHOAL_DONE) {
         json_end(&list);
     }
-    return rc < 0 ? cli_report(op, rc) : cli_finish_output();
+    if (rc < 0) {
+        return cli_report(op, rc);
+    }
+    return cli_finish_output();
 }
 
 static const struct cli_option options[] = {

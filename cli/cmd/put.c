@@ -11,6 +11,7 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/meta_args.h"
+#include "crypto/errors.h"
 #include "node/base/name_escape.h"
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
@@ -44,7 +45,10 @@ static int put_read_condition(const struct cli_value *v) {
     }
     p->if_version = v->text != NULL;
     p->change.if_absent = !p->if_version;
-    return p->if_version ? names_read_version(v) : CLI_END;
+    if (p->if_version) {
+        return names_read_version(v);
+    }
+    return CLI_END;
 }
 
 /* Appends the last part of the path to the folder in p->name. */
@@ -108,9 +112,14 @@ static int put_check_sources(struct cli_args *args, struct put *p) {
     char **names = (char **)calloc((size_t)p->source_count, sizeof(char *));
     int rc = CLI_END, count = 0;
     CHECK(names);
-    while (count < p->source_count && (rc = put_set_name(args, p, args->operands[count], false)) == CLI_END) {
+    while (count < p->source_count) {
+        rc = put_set_name(args, p, args->operands[count], false);
+        if (rc != CLI_END) {
+            break;
+        }
         names[count] = strdup(p->name);
-        CHECK(names[count++]);
+        CHECK(names[count]);
+        count++;
     }
     qsort((void *)names, (size_t)count, sizeof(char *), compare_texts);
     for (int i = 0; i < count; i++) {
@@ -128,7 +137,10 @@ static int put_read_operands(struct cli_args *args, struct put *p) {
     p->source_count = p->from_command || count < 2 ? 1 : count - 1;
     if (p->from_command) {
         p->destination = count > 0 ? args->operands[0] : NULL;
-        return count >= 2 ? CLI_END : cli_refuse(args, "put: use --stdin-from NAME -- COMMAND [ARGUMENT...]");
+        if (count < 2) {
+            return cli_refuse(args, "put: use --stdin-from NAME -- COMMAND [ARGUMENT...]");
+        }
+        return CLI_END;
     }
     if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
         return CLI_STOP;
@@ -144,7 +156,10 @@ static int put_read_operands(struct cli_args *args, struct put *p) {
     if (count > 2 && p->if_version) {
         return cli_refuse(args, "put: --if-version applies to a single file");
     }
-    return count > 2 ? put_check_sources(args, p) : CLI_END;
+    if (count > 2) {
+        return put_check_sources(args, p);
+    }
+    return CLI_END;
 }
 
 static int put_read_options(struct cli_args *args, struct put *p) {
@@ -193,6 +208,34 @@ static int put_link(struct upload *u) {
     return upload_block(u, (size_t)size);
 }
 
+/* Connects, and stores the opened file or the link. */
+static int put_send(struct put *p, bool is_link) {
+    struct upload *u = &p->upload;
+    u->block = malloc(UPLOAD_BLOCK);
+    CHECK(u->block);
+    int exit_code = cli_connect(p->options.args, NULL, -1, &u->shoal);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    if (is_link) {
+        exit_code = put_link(u);
+    } else {
+        exit_code = upload_run(u);
+    }
+    progress_clear(u->progress);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    if (p->destination) {
+        names_warn_of_bucket(u->shoal, p->name);
+    }
+    bucket_sse_warn_if_plain(u->shoal, u->name);
+done:
+    shoal_close(u->shoal);
+    free(u->block);
+    return exit_code;
+}
+
 /* `link` is the status of a symbolic link that is stored as such, or NULL. */
 static int put_file(struct put *p, const char *path, char **command, const struct stat *link) {
     struct file_metadata metadata = {0};
@@ -206,36 +249,34 @@ static int put_file(struct put *p, const char *path, char **command, const struc
                          .options = p->change};
     u->options.fence_lock = p->fence.token ? p->fence.lock : NULL;
     u->options.fence_token = p->fence.token;
-    int exit_code = link ? CLI_DONE : upload_open(u, &p->options.policy);
+    int exit_code = CLI_DONE;
     if (link) {
         u->fd = -1;
         u->xattr_error =
             metadata_read((struct metadata_file){.fd = -1, .path = path}, link, &p->options.policy, &metadata);
+    } else {
+        exit_code = upload_open(u, &p->options.policy);
+        if (exit_code != CLI_DONE) {
+            goto done;
+        }
     }
-    metadata.flags |= p->is_escaped ? METADATA_ESCAPED : 0;
+    if (p->is_escaped) {
+        metadata.flags |= METADATA_ESCAPED;
+    }
     progress_init(&progress, p->name, u->expected_size);
-    if (exit_code == CLI_DONE && S_ISDIR(u->opened.st_mode)) {
+    if (S_ISDIR(u->opened.st_mode)) {
         cli_error("%s is a directory: store it with 'shoal put -r'", path);
         exit_code = CLI_FAILED;
+        goto done;
     }
-    if (exit_code == CLI_DONE) {
-        u->block = malloc(UPLOAD_BLOCK);
-        CHECK(u->block);
-        exit_code = cli_connect(p->options.args, NULL, -1, &u->shoal);
-        exit_code = exit_code ? exit_code : link ? put_link(u) : upload_run(u);
-        progress_clear(&progress);
-        if (exit_code == CLI_DONE && p->destination) {
-            names_warn_of_bucket(u->shoal, p->name);
-        }
-        if (exit_code == CLI_DONE) {
-            bucket_sse_warn_if_plain(u->shoal, u->name);
-        }
-        shoal_close(u->shoal);
-        free(u->block);
-    }
+    exit_code = put_send(p, link != NULL);
+done:
     upload_close(u);
     metadata_release(&metadata);
-    return exit_code == CLI_DONE ? print_stored(p) : exit_code;
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return print_stored(p);
 }
 
 /* With -r, a source that is not a directory is treated as it would be inside one, as in "put -r * FOLDER/". */
@@ -256,12 +297,14 @@ static int put_beside_trees(struct put *p, const char *path) {
         cli_error("%s: " SECRET_FILE_NOTICE, path);
         return CLI_DONE;
     }
-    int exit_code = p->options.dry_run ? CLI_DONE : put_file(p, path, NULL, S_ISLNK(st.st_mode) ? &st : NULL);
-    if (exit_code == CLI_DONE && (p->options.dry_run || (p->options.verbose && !p->options.json))) {
-        format_planned("store", p->name);
-        exit_code = cli_finish_output();
+    if (!p->options.dry_run) {
+        TRY(put_file(p, path, NULL, S_ISLNK(st.st_mode) ? &st : NULL));
     }
-    return exit_code;
+    if (p->options.dry_run || (p->options.verbose && !p->options.json)) {
+        format_planned("store", p->name);
+        return cli_finish_output();
+    }
+    return CLI_DONE;
 }
 
 /* As cp(1), it continues after a source that fails, and exits with the status of the first failure. */
@@ -274,10 +317,17 @@ static int put_sources(struct cli_args *args, struct put *p) {
             return args->exit;
         }
         names_warn_of_dots(p->name);
-        int status = is_tree        ? tree_store(&p->options, path, p->name, &p->change.attributes)
-                     : p->recursive ? put_beside_trees(p, path)
-                                    : put_file(p, path, p->from_command ? args->operands + 1 : NULL, NULL);
-        exit_code = exit_code ? exit_code : status;
+        int status;
+        if (is_tree) {
+            status = tree_store(&p->options, path, p->name, &p->change.attributes);
+        } else if (p->recursive) {
+            status = put_beside_trees(p, path);
+        } else {
+            status = put_file(p, path, p->from_command ? args->operands + 1 : NULL, NULL);
+        }
+        if (exit_code == CLI_DONE) {
+            exit_code = status;
+        }
     }
     return exit_code;
 }
@@ -285,7 +335,12 @@ static int put_sources(struct cli_args *args, struct put *p) {
 static int put_run(struct cli_args *args) {
     struct put p = {0};
     tree_options_init(&p.options, args, PLAN_STORE);
-    int exit_code = put_read_options(args, &p) == CLI_STOP ? args->exit : put_sources(args, &p);
+    int exit_code;
+    if (put_read_options(args, &p) == CLI_STOP) {
+        exit_code = args->exit;
+    } else {
+        exit_code = put_sources(args, &p);
+    }
     tree_options_release(&p.options);
     meta_release(&p.meta);
     return exit_code;

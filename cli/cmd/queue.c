@@ -43,10 +43,13 @@ static int queue_push(struct queue *q) {
     }
     struct shoal_op *op = shoal_queue_push(q->shoal, q->name, value.bytes, value.size, q->id);
     int rc = shoal_txn_result(op, &result);
-    if (rc == 0 && q->json) {
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    if (q->json) {
         JSON_LINE(stdout, json_big_uint("revision", result->revision));
     }
-    return rc ? cli_report(op, rc) : cli_finish_output();
+    return cli_finish_output();
 }
 
 static void print_job(const struct queue *q, const struct shoal_queue_job *job) {
@@ -86,10 +89,11 @@ static int queue_take(struct queue *q) {
     q->options.by_receipt = true;
     struct shoal_op *op = shoal_queue_take(q->shoal, q->name, q->wait_ms, &q->options);
     int rc = shoal_queue_job(op, &job);
-    if (rc == 0) {
-        print_job(q, job);
+    if (rc != 0) {
+        return cli_report(op, rc);
     }
-    return rc ? cli_report(op, rc) : cli_finish_output();
+    print_job(q, job);
+    return cli_finish_output();
 }
 
 /* Both 'ack' and 'nack'. */
@@ -98,10 +102,16 @@ static int queue_settle(struct queue *q) {
     struct shoal_op *op = shoal_queue_settle(q->shoal, q->name, q->receipt,
                                              done ? SHOAL_QUEUE_DONE : SHOAL_QUEUE_FAILED, q->options.retry_delay_ms);
     int rc = shoal_wait(op);
-    if (rc == 0 && q->json) {
+    if (rc == SHOAL_ERR_EXPIRED) {
+        return cli_report(op, SHOAL_ERR_PRECONDITION);
+    }
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    if (q->json) {
         JSON_LINE(stdout, json_bool("done", done));
     }
-    return rc ? cli_report(op, rc == SHOAL_ERR_EXPIRED ? SHOAL_ERR_PRECONDITION : rc) : cli_finish_output();
+    return cli_finish_output();
 }
 
 static int queue_ls(struct queue *q) {
@@ -120,14 +130,20 @@ static int queue_ls(struct queue *q) {
     if (rc == SHOAL_DONE && q->json) {
         json_end(&list);
     }
-    return rc < 0 ? cli_report(op, rc) : cli_finish_output();
+    if (rc < 0) {
+        return cli_report(op, rc);
+    }
+    return cli_finish_output();
 }
 
 /* The value becomes standard input, and the number of the try becomes SHOAL_TRY. */
 static bool pass_job(const struct shoal_queue_job *job) {
     char tries[24];
     (void)snprintf(tries, sizeof(tries), "%" PRIu64, job->tries);
-    int fd = setenv("SHOAL_TRY", tries, 1) == 0 ? memfd_create("value", MFD_CLOEXEC) : -1;
+    int fd = -1;
+    if (setenv("SHOAL_TRY", tries, 1) == 0) {
+        fd = memfd_create("value", MFD_CLOEXEC);
+    }
     bool passed = fd >= 0 && sys_write_all(fd, job->value, job->value_size) && lseek(fd, 0, SEEK_SET) == 0 &&
                   dup2(fd, STDIN_FILENO) == STDIN_FILENO;
     if (!passed) {
@@ -142,12 +158,17 @@ static int queue_work(struct queue *q) {
     const struct shoal_queue_job *job;
     struct lock_events events;
     struct shoal_op *op = shoal_queue_take(q->shoal, q->name, q->wait_ms, &q->options);
-    int rc = shoal_queue_job(op, &job), exit_code = LOCK_EXIT_FAILED;
+    int exit_code = LOCK_EXIT_FAILED;
+    int rc = shoal_queue_job(op, &job);
     if (rc != 0) {
         (void)cli_report(op, rc);
-        return rc == SHOAL_ERR_NOT_FOUND ? LOCK_EXIT_TIMEOUT
-               : rc == SHOAL_ERR_EXPIRED ? LOCK_EXIT_LOST
-                                         : LOCK_EXIT_FAILED;
+        if (rc == SHOAL_ERR_NOT_FOUND) {
+            return LOCK_EXIT_TIMEOUT;
+        }
+        if (rc == SHOAL_ERR_EXPIRED) {
+            return LOCK_EXIT_LOST;
+        }
+        return LOCK_EXIT_FAILED;
     }
     if (lock_events_open(&events, q->shoal, -1) && pass_job(job)) {
         exit_code = lock_run_command(&(const struct lock_run_params){.args = q->args,
@@ -176,19 +197,33 @@ static int (*verb_of(struct queue *q))(struct queue *) {
     if (strcmp(verb, "take") == 0) {
         return q->args->operand_count == 2 && !q->options.failed ? queue_take : NULL;
     }
-    return strcmp(verb, "push") == 0 && q->args->operand_count <= 3  ? queue_push
-           : strcmp(verb, "pop") == 0 && q->args->operand_count == 2 ? queue_pop
-           : strcmp(verb, "ls") == 0 && q->args->operand_count == 2  ? queue_ls
-                                                                     : NULL;
+    if (strcmp(verb, "push") == 0 && q->args->operand_count <= 3) {
+        return queue_push;
+    }
+    if (strcmp(verb, "pop") == 0 && q->args->operand_count == 2) {
+        return queue_pop;
+    }
+    if (strcmp(verb, "ls") == 0 && q->args->operand_count == 2) {
+        return queue_ls;
+    }
+    return NULL;
 }
 
 static int check_options(struct queue *q, int (*run)(struct queue *)) {
-    const char *effective = run == queue_push     ? "json id"
-                            : run == queue_pop    ? "json failed wait"
-                            : run == queue_ls     ? "json failed"
-                            : run == queue_take   ? "json wait ttl tries"
-                            : run == queue_settle ? "json retry-delay"
-                                                  : "json wait ttl tries retry-delay grace background";
+    const char *effective;
+    if (run == queue_push) {
+        effective = "json id";
+    } else if (run == queue_pop) {
+        effective = "json failed wait";
+    } else if (run == queue_ls) {
+        effective = "json failed";
+    } else if (run == queue_take) {
+        effective = "json wait ttl tries";
+    } else if (run == queue_settle) {
+        effective = "json retry-delay";
+    } else {
+        effective = "json wait ttl tries retry-delay grace background";
+    }
     return cli_check_options(q->args, "with this subcommand", 0, cli_given_except(q->args, effective));
 }
 

@@ -5,18 +5,24 @@
 #include "cli/status/node_print.h"
 #include "cli/term/member_args.h"
 #include "cli/term/options.h"
+#include "crypto/errors.h"
 
 static int forecast_removal(const struct cli_args *args, const struct cli_member *member, bool force) {
     struct shoal *s;
     struct member_reading r = {0};
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : member_read(args, s, member, &r);
-    exit_code = exit_code ? exit_code : cli_finish(shoal_node_check_remove(s, r.node->number, force));
-    if (exit_code == CLI_DONE) {
-        removal_print_forecast(stdout, r.swarm, r.node, force);
-        putchar('\n');
-        exit_code = cli_finish_output();
+    TRY(cli_connect(args, NULL, -1, &s));
+    int exit_code = member_read(args, s, member, &r);
+    if (exit_code != CLI_DONE) {
+        goto done;
     }
+    exit_code = cli_finish(shoal_node_check_remove(s, r.node->number, force));
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    removal_print_forecast(stdout, r.swarm, r.node, force);
+    putchar('\n');
+    exit_code = cli_finish_output();
+done:
     shoal_close(s);
     return exit_code;
 }

@@ -15,6 +15,7 @@
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/base/name_escape.h"
 
 #define POOL_KEY_START CATALOG_KIND("space") "\"jobs/" /* of the catalogue's entries for the space of a pool */
@@ -28,19 +29,24 @@ struct restore_options {
     struct file_selection selection;
 };
 
-static int read_snapshot(const struct archive *a, uint64_t number, struct saved_snapshot *s, struct catalog *c) {
+static int read_snapshot(const struct archive *archive, uint64_t number, struct saved_snapshot *snapshot,
+                         struct catalog *catalog) {
     bool exists = false;
-    number = number ? number : a->numbers[a->count - 1];
-    for (size_t i = 0; i < a->count; i++) {
-        exists = exists || a->numbers[i] == number;
+    if (number == 0) {
+        number = archive->numbers[archive->count - 1];
+    }
+    for (size_t i = 0; i < archive->count; i++) {
+        exists |= archive->numbers[i] == number;
     }
     if (!exists) {
-        cli_error("%s has no snapshot %" PRIu64 "; 'shoal restore --list' lists the snapshots", a->path, number);
+        cli_error("%s has no snapshot %" PRIu64 "; 'shoal restore --list' lists the snapshots", archive->path, number);
         return CLI_NOT_FOUND;
     }
-    int rc = snapshot_read(a, number, s);
-    rc = rc ? rc : catalog_load(a, s, c);
-    if (rc != CLI_DONE && a->count > 1) {
+    int rc = snapshot_read(archive, number, snapshot);
+    if (rc == 0) {
+        rc = catalog_load(archive, snapshot, catalog);
+    }
+    if (rc != CLI_DONE && archive->count > 1) {
         cli_error("find an intact snapshot with --verify, and select it with --snapshot");
     }
     return rc;
@@ -68,8 +74,11 @@ static int print_result(const struct load_params *p, const struct catalog_totals
 static void note_jobs_of_pool(struct shoal *s, const char *pool) {
     const struct shoal_job_info *job;
     struct shoal_op *view = shoal_op_set_wait(shoal_pool_watch(s, pool), POOL_WAIT_MS);
-    const int rc = shoal_pool_next(view, NULL);
-    for (size_t i = 0; rc == 0 && shoal_pool_job(view, NULL, i, &job) == 0; i++) {
+    if (shoal_pool_next(view, NULL) != 0) {
+        shoal_op_free(view);
+        return;
+    }
+    for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
         if (!job_state_is_final(job->state)) {
             cli_error(
                 "note: job %s in pool %s will not run until you submit it again; 'shoal job show' has its options",
@@ -102,32 +111,51 @@ static int restore_all(const struct cli_args *args, const struct restore_options
     struct catalog_totals totals;
     int rc = blocks_open(&archive, args->operands[0], ARCHIVE_RESTORE);
     catalog_init(&catalog, &archive);
-    rc = rc ? rc : read_snapshot(&archive, o->number, &snapshot, &catalog);
+    if (rc == 0) {
+        rc = read_snapshot(&archive, o->number, &snapshot, &catalog);
+    }
     kinds_recover(&snapshot, &catalog);
     kinds_drop_old_paths(&catalog);
     const uint64_t lost = maintain_report_lost(&snapshot, &catalog);
     maintain_drop_lost(&snapshot, &catalog);
-    const uint64_t skipped = o->skip_corrupt ? maintain_drop_corrupt(&archive, &snapshot, &catalog) : 0;
+    uint64_t skipped = 0;
+    if (o->skip_corrupt) {
+        skipped = maintain_drop_corrupt(&archive, &snapshot, &catalog);
+    }
     catalog_count(&catalog, &totals);
     totals.lost_versions = lost;
-    rc = rc ? rc : cli_connect(args, NULL, -1, &p.shoal);
-    rc = rc ? rc : load_snapshot(&p, &result);
-    rc = rc ? rc : print_result(&p, &totals, &result, skipped, o->json);
-    if (rc == CLI_DONE) {
-        note_jobs(&p);
+    if (rc != 0) {
+        goto done;
     }
+    rc = cli_connect(args, NULL, -1, &p.shoal);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = load_snapshot(&p, &result);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = print_result(&p, &totals, &result, skipped, o->json);
+    if (rc != 0) {
+        goto done;
+    }
+    note_jobs(&p);
+    if (skipped + lost > 0) {
+        rc = CLI_DEGRADED;
+    }
+done:
     shoal_close(p.shoal);
     catalog_clear(&catalog);
     json_decref(snapshot.catalog);
     blocks_close(&archive);
-    return rc == CLI_DONE && skipped + lost > 0 ? CLI_DEGRADED : rc;
+    return rc;
 }
 
 /* ---- selected files --------------------------------------------------------------------------------------------- */
 
-static void warn_if_encrypted(struct catalog *c, const char *bucket) {
+static void warn_if_encrypted(struct catalog *catalog, const char *bucket) {
     char *key = catalog_key("bucket", bucket, NULL);
-    json_t *value = catalog_get_value(c, key);
+    json_t *value = catalog_get_value(catalog, key);
     if (catalog_get_key_id(value, &(struct shoal_key_id){0})) {
         cli_error("warning: bucket %s is encrypted, so the backup has only the ciphertext of its names and files; to "
                   "read them, restore it whole into a swarm with 'shoal restore BACKUP %s/'",
@@ -158,13 +186,13 @@ static void warn_of_ciphertext(struct catalog *selected) {
     catalog_cursor_free(cursor);
 }
 
-static int select_files(const struct archive *a, const struct restore_options *o, uint64_t number, bool *matched,
+static int select_files(const struct archive *archive, const struct restore_options *o, uint64_t number, bool *matched,
                         struct saved_snapshot *ret_snapshot, struct catalog *out) {
     struct catalog whole;
-    catalog_init(&whole, a);
-    catalog_init(out, a);
+    catalog_init(&whole, archive);
+    catalog_init(out, archive);
     *ret_snapshot = (struct saved_snapshot){0};
-    const int rc = read_snapshot(a, number, ret_snapshot, &whole);
+    const int rc = read_snapshot(archive, number, ret_snapshot, &whole);
     if (o->number != ALL_SNAPSHOTS) {
         kinds_recover(ret_snapshot, &whole);
     }
@@ -185,35 +213,44 @@ static int check_matched(const struct restore_options *o, const bool *matched, u
     int rc = CLI_DONE;
     for (size_t i = 0; i < o->selection.count; i++) {
         const char *name = o->selection.names[i], *kind = o->has_version ? "such version of" : "file, folder or bucket";
-        if (!matched[i] && o->number == ALL_SNAPSHOTS) {
+        if (matched[i]) {
+            continue;
+        }
+        if (o->number == ALL_SNAPSHOTS) {
             cli_error("the snapshots have no %s '%s'; end a prefix with '*'", kind, name);
-        } else if (!matched[i]) {
+        } else {
             cli_error("snapshot %" PRIu64
                       " has no %s '%s'; search all with --list --snapshot all, and end a prefix with '*'",
                       number, kind, name);
         }
-        rc = matched[i] ? rc : CLI_NOT_FOUND;
+        rc = CLI_NOT_FOUND;
     }
     return rc;
 }
 
-static int list_files(const struct archive *a, const struct restore_options *o, bool *matched) {
+static int list_files(const struct archive *archive, const struct restore_options *o, bool *matched) {
     struct saved_snapshot snapshot = {0};
     const bool all = o->number == ALL_SNAPSHOTS;
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc = CLI_DONE;
-    for (size_t i = 0; i < (all ? a->count : 1); i++) {
+    for (size_t i = 0; i < (all ? archive->count : 1); i++) {
         struct catalog files;
-        const int selected = select_files(a, o, all ? a->numbers[i] : o->number, matched, &snapshot, &files);
-        rc = rc ? rc : selected;
+        const int selected =
+            select_files(archive, o, all ? archive->numbers[i] : o->number, matched, &snapshot, &files);
+        if (rc == 0) {
+            rc = selected;
+        }
         selection_print(&files, snapshot.number, o->json ? &list : NULL);
         catalog_clear(&files);
     }
     if (o->json) {
         json_end(&list);
     }
-    rc = rc ? rc : cli_finish_output();
-    return rc ? rc : check_matched(o, matched, snapshot.number);
+    if (rc != 0) {
+        return rc;
+    }
+    TRY(cli_finish_output());
+    return check_matched(o, matched, snapshot.number);
 }
 
 /* The catalogue also has removed files, for their old versions. A name that selects only those restores nothing. */
@@ -237,28 +274,42 @@ static int check_current(const struct restore_options *o, struct catalog *files,
     return rc;
 }
 
-static int restore_files(const struct cli_args *args, const struct archive *a, const struct restore_options *o,
+static int restore_files(const struct cli_args *args, const struct archive *archive, const struct restore_options *o,
                          bool *matched) {
     struct saved_snapshot snapshot;
     struct catalog files;
     const struct partial_params p = {.args = args,
-                                     .archive = a,
+                                     .archive = archive,
                                      .catalog = &files,
                                      .overwrite = o->overwrite,
                                      .dry_run = o->dry_run,
                                      .json = o->json};
-    int rc = select_files(a, o, o->number, matched, &snapshot, &files);
-    rc = rc ? rc : check_matched(o, matched, snapshot.number);
-    rc = rc ? rc : check_current(o, &files, snapshot.number);
-    if (rc == CLI_DONE) {
-        const bool is_incomplete = maintain_report_lost(&snapshot, &files) > 0;
-        if (is_incomplete) {
-            cli_error("find an earlier copy with --list --snapshot all, and select it with --snapshot");
-        }
-        maintain_drop_lost(&snapshot, &files);
-        rc = o->directory ? partial_extract(&p, o->directory) : partial_merge(&p);
-        rc = rc == CLI_DONE && is_incomplete ? CLI_DEGRADED : rc;
+    int rc = select_files(archive, o, o->number, matched, &snapshot, &files);
+    if (rc != 0) {
+        goto done;
     }
+    rc = check_matched(o, matched, snapshot.number);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = check_current(o, &files, snapshot.number);
+    if (rc != 0) {
+        goto done;
+    }
+    const bool is_incomplete = maintain_report_lost(&snapshot, &files) > 0;
+    if (is_incomplete) {
+        cli_error("find an earlier copy with --list --snapshot all, and select it with --snapshot");
+    }
+    maintain_drop_lost(&snapshot, &files);
+    if (o->directory) {
+        rc = partial_extract(&p, o->directory);
+    } else {
+        rc = partial_merge(&p);
+    }
+    if (rc == CLI_DONE && is_incomplete) {
+        rc = CLI_DEGRADED;
+    }
+done:
     catalog_clear(&files);
     return rc;
 }
@@ -268,7 +319,15 @@ static int use_selection(const struct cli_args *args, const struct restore_optio
     bool *matched = calloc(o->selection.count + 1, sizeof(*matched));
     CHECK(matched);
     int rc = blocks_open(&archive, args->operands[0], ARCHIVE_READ);
-    rc = rc ? rc : o->list ? list_files(&archive, o, matched) : restore_files(args, &archive, o, matched);
+    if (rc != 0) {
+        goto done;
+    }
+    if (o->list) {
+        rc = list_files(&archive, o, matched);
+    } else {
+        rc = restore_files(args, &archive, o, matched);
+    }
+done:
     blocks_close(&archive);
     free(matched);
     return rc;
@@ -302,9 +361,11 @@ static int check_options(struct cli_args *args, const struct restore_options *o)
     if (o->force && (is_partial || o->verify || o->list)) {
         return cli_refuse(args, "restore: --force applies only to a whole snapshot; to replace files, use --overwrite");
     }
-    if (is_partial ? o->skip_corrupt : o->overwrite || o->dry_run) {
-        return cli_refuse(args, is_partial ? "restore: --skip-corrupt applies only to a whole snapshot"
-                                           : "restore: --overwrite and --dry-run require a name or --to");
+    if (is_partial && o->skip_corrupt) {
+        return cli_refuse(args, "restore: --skip-corrupt applies only to a whole snapshot");
+    }
+    if (!is_partial && (o->overwrite || o->dry_run)) {
+        return cli_refuse(args, "restore: --overwrite and --dry-run require a name or --to");
     }
     return CLI_END;
 }
@@ -323,7 +384,10 @@ static int restore_run(struct cli_args *args) {
     if (o.verify || (o.list && o.number == 0 && o.selection.count == 0)) {
         return maintain_report(args->operands[0], o.verify, o.json);
     }
-    return o.list || o.selection.count > 0 || o.directory ? use_selection(args, &o) : restore_all(args, &o);
+    if (o.list || o.selection.count > 0 || o.directory) {
+        return use_selection(args, &o);
+    }
+    return restore_all(args, &o);
 }
 
 static const struct cli_option options[] = {

@@ -5,6 +5,7 @@
 #include "cli/tree/batch.h"
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
+#include "crypto/errors.h"
 
 struct rm_tree {
     bool now, bypass;
@@ -26,10 +27,10 @@ static void rm_warn_of_folders(struct cli_args *args) {
  * Removes only the listed version, so a file that was stored after the listing survives. With --now, old versions are
  * purged together with their name, or one by one if the name is already removed or `by_version` is set.
  */
-static bool rm_below(const void *ctx, const struct shoal_file *e, bool first, bool gone,
+static bool rm_below(const void *ctx, const struct shoal_file *file, bool first, bool gone,
                      struct shoal_change_options *out) {
     const struct rm_tree *t = ctx;
-    *(gone || t->by_version ? &out->version : &out->if_version) = e->version;
+    *(gone || t->by_version ? &out->version : &out->if_version) = file->version;
     out->purge = t->by_version || (t->now && !gone);
     out->bypass_governance = t->by_version && t->bypass;
     return first || gone || t->by_version;
@@ -44,27 +45,29 @@ static int rm_find_versioning(struct cli_args *args, bool *ret_versioned) {
         return args->exit;
     }
     bucket[strcspn(bucket, "/")] = '\0';
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    if (exit_code == CLI_DONE) {
-        struct shoal_op *op = shoal_bucket_list(s, bucket);
-        int rc = shoal_bucket_next(op, &b);
-        *ret_versioned = rc == 0 && b->record.versioning != SHOAL_VERSIONING_OFF;
-        exit_code = rc == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, rc);
+    TRY(cli_connect(args, NULL, -1, &s));
+    struct shoal_op *op = shoal_bucket_list(s, bucket);
+    int rc = shoal_bucket_next(op, &b);
+    *ret_versioned = rc == 0 && b->record.versioning != SHOAL_VERSIONING_OFF;
+    int exit_code = CLI_DONE;
+    if (rc != SHOAL_ERR_NOT_FOUND) {
+        exit_code = cli_report(op, rc);
     }
     shoal_close(s);
     return exit_code;
 }
 
 static int rm_recursive(struct cli_args *args, struct rm_tree t, bool dry_run) {
-    int exit_code = t.now ? rm_find_versioning(args, &t.by_version) : CLI_DONE;
-    return exit_code ? exit_code
-                     : batch_run(args, &(const struct batch_params){.verb = "remove",
-                                                                    .done = "removed",
-                                                                    .dry_run = dry_run,
-                                                                    .versions = t.now,
-                                                                    .change = shoal_remove,
-                                                                    .request = rm_below,
-                                                                    .ctx = &t});
+    if (t.now) {
+        TRY(rm_find_versioning(args, &t.by_version));
+    }
+    return batch_run(args, &(const struct batch_params){.verb = "remove",
+                                                        .done = "removed",
+                                                        .dry_run = dry_run,
+                                                        .versions = t.now,
+                                                        .change = shoal_remove,
+                                                        .request = rm_below,
+                                                        .ctx = &t});
 }
 
 struct rm_command {

@@ -19,6 +19,7 @@
 #include "cli/term/options.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "crypto/errors.h"
 
 #define NAME_RANDOM_BYTES 6
 #define AS_ARGUMENT "pass it as an argument: sh -c '... \"$1\" ...' sh {}"
@@ -47,7 +48,9 @@ static const char *find_placeholder(const struct shoal_job_spec *spec) {
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         for (shoal_strings word = lists[i]; word && *word; word++) {
             for (const char *at = *word; (at = placeholder_find(at, true, NULL)) != NULL; at++) {
-                found = found && found[1] != '}' ? found : at;
+                if (!found || found[1] == '}') {
+                    found = at;
+                }
             }
         }
     }
@@ -116,7 +119,10 @@ static int check_items(struct submit_args *a, const struct task_list *list) {
 static int read_list(struct run_command *r) {
     char error[TASK_LIST_ERROR_SIZE];
     const bool is_stdin = strcmp(r->list_path, "-") == 0;
-    const int fd = is_stdin ? STDIN_FILENO : open(r->list_path, O_RDONLY | O_CLOEXEC);
+    int fd = STDIN_FILENO;
+    if (!is_stdin) {
+        fd = open(r->list_path, O_RDONLY | O_CLOEXEC);
+    }
     const bool valid = fd >= 0 && task_list_read(&r->list, fd, r->nul_separated, error);
     if (!valid) {
         cli_error("run: cannot read the list %s: %s", r->list_path, fd < 0 ? strerror(errno) : error);
@@ -143,20 +149,34 @@ static void request_stdin(struct submit_args *a) {
     submit_args_add_setting(a, "stdin", nonce);
 }
 
+/* Refuses options that contradict each other. */
+static int check_combinations(const struct run_command *r) {
+    struct cli_args *cli = r->args.cli;
+    const struct {
+        bool applies;
+        const char *where;
+        const char *refused;
+    } rules[] = {
+        {r->args.spec.all, "with --all", "each out movable"},
+        {r->detach, "with --detach", r->resumes ? "wait progress" : "wait progress joblog"},
+        {!r->list_path, "without --each", "null template jobs halt joblog progress"},
+        {!r->log_path, "without --joblog", "resume"},
+        {r->passes_stdin, "with --stdin", "each no-stdin"},
+    };
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        if (!rules[i].applies) {
+            continue;
+        }
+        if (cli_check_options(cli, rules[i].where, cli_given(cli, rules[i].refused), 0) == CLI_STOP) {
+            return CLI_STOP;
+        }
+    }
+    return CLI_END;
+}
+
 static int read_arguments(struct run_command *r) {
     struct submit_args *a = &r->args;
-    if (cli_parse(a->cli, r) == CLI_STOP ||
-        cli_check_options(a->cli, "with --all", a->spec.all ? cli_given(a->cli, "each out movable") : 0, 0) ==
-            CLI_STOP ||
-        cli_check_options(a->cli, "with --detach",
-                          r->detach ? cli_given(a->cli, r->resumes ? "wait progress" : "wait progress joblog") : 0,
-                          0) == CLI_STOP ||
-        cli_check_options(a->cli, "without --each",
-                          r->list_path ? 0 : cli_given(a->cli, "null template jobs halt joblog progress"),
-                          0) == CLI_STOP ||
-        cli_check_options(a->cli, "without --joblog", r->log_path ? 0 : cli_given(a->cli, "resume"), 0) == CLI_STOP ||
-        cli_check_options(a->cli, "with --stdin", r->passes_stdin ? cli_given(a->cli, "each no-stdin") : 0, 0) ==
-            CLI_STOP) {
+    if (cli_parse(a->cli, r) == CLI_STOP || check_combinations(r) == CLI_STOP) {
         return CLI_STOP;
     }
     /* A list may take days, and must outlast an outage between this command and the swarm. */
@@ -167,12 +187,16 @@ static int read_arguments(struct run_command *r) {
     if (!a->spec.name) {
         choose_name(r);
     }
-    if (submit_args_finish(a, 0) == CLI_STOP ||
-        (r->list_path &&
-         (check_placeholders(a) == CLI_STOP || read_list(r) == CLI_STOP || check_items(a, &r->list) == CLI_STOP))) {
+    if (submit_args_finish(a, 0) == CLI_STOP) {
         return CLI_STOP;
     }
-    return submit_files_check(a, r->list_path ? &r->list : NULL);
+    if (!r->list_path) {
+        return submit_files_check(a, NULL);
+    }
+    if (check_placeholders(a) == CLI_STOP || read_list(r) == CLI_STOP || check_items(a, &r->list) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return submit_files_check(a, &r->list);
 }
 
 /* ---- running ----------------------------------------------------------------------------------------------------- */
@@ -204,7 +228,10 @@ static int detach(struct run_command *r, const struct shoal_submission *submissi
 static int submit_and_follow(struct run_command *r, int signal_fd) {
     const struct shoal_submission *submission;
     struct run_stdin input = {0};
-    struct shoal_op *view = r->detach ? NULL : shoal_pool_watch(r->shoal, r->args.pool);
+    struct shoal_op *view = NULL;
+    if (!r->detach) {
+        view = shoal_pool_watch(r->shoal, r->args.pool);
+    }
     struct shoal_op *submit = shoal_job_submit(r->shoal, r->args.pool, &r->args.spec, &r->secret);
     /* A signal waits until the submission has an outcome, so that it can stop the job. */
     int rc = shoal_job_submission(submit, &submission);
@@ -237,7 +264,10 @@ static int submit_and_follow(struct run_command *r, int signal_fd) {
                                                                                 .signal_fd = signal_fd});
     run_stdin_stop(&input, outcome.finished);
     r->signal = outcome.signal;
-    return outcome.exit_code != CLI_DONE || r->signal != 0 ? outcome.exit_code : cli_finish_output();
+    if (outcome.exit_code != CLI_DONE || r->signal != 0) {
+        return outcome.exit_code;
+    }
+    return cli_finish_output();
 }
 
 static void set_items(struct run_command *r) {
@@ -268,8 +298,8 @@ static int execute(struct run_command *r) {
     if (r->list_path) {
         set_items(r);
     }
-    int exit_code = cli_connect_lasting(r->args.cli, &r->shoal);
-    exit_code = exit_code ? exit_code : submit_files_pin(&r->args, r->list_path ? &r->list : NULL, r->shoal, &r->pins);
+    TRY(cli_connect_lasting(r->args.cli, &r->shoal));
+    int exit_code = submit_files_pin(&r->args, r->list_path ? &r->list : NULL, r->shoal, &r->pins);
     if (exit_code != CLI_DONE) {
         shoal_close(r->shoal);
         return exit_code;
@@ -284,15 +314,24 @@ static int execute(struct run_command *r) {
     (void)signal(SIGPIPE, on_closed_pipe);
     if (r->signal != 0) {
         (void)raise(r->signal); /* so that the caller's shell sees it */
+        return 128 + r->signal;
     }
-    return r->signal != 0 ? 128 + r->signal : exit_code;
+    return exit_code;
 }
 
 static int run_main(struct cli_args *args) {
     struct run_command r = {0};
     submit_args_init(&r.args, args);
-    int exit_code = read_arguments(&r) == CLI_STOP ? r.args.cli->exit : execute(&r);
-    exit_code = item_log_close(&r.log) || exit_code != CLI_DONE ? exit_code : CLI_FAILED;
+    int exit_code;
+    if (read_arguments(&r) == CLI_STOP) {
+        exit_code = r.args.cli->exit;
+    } else {
+        exit_code = execute(&r);
+    }
+    const bool is_logged = item_log_close(&r.log);
+    if (!is_logged && exit_code == CLI_DONE) {
+        exit_code = CLI_FAILED;
+    }
     explicit_bzero(&r.secret, sizeof(r.secret));
     free(r.pins);
     free(r.items);

@@ -47,7 +47,10 @@ static int read_proxy(const struct cli_value *v) {
 }
 
 static int read_region(const struct cli_value *v) {
-    return is_name(v->text) ? cli_read_text(v) : cli_refuse(v->args, "--region needs a name such as us-east-1");
+    if (!is_name(v->text)) {
+        return cli_refuse(v->args, "--region needs a name such as us-east-1");
+    }
+    return cli_read_text(v);
 }
 
 /* The error omits the path, which may be a key, given by mistake. */
@@ -59,9 +62,11 @@ static int read_master_keys(struct cli_args *args, struct s3_command *c) {
     if (path && has_text) {
         return cli_refuse(args, "give only one of --sse-keys-file and " S3_KEYS_VARIABLE);
     }
-    if (path ? !s3_master_keys_load(path, &c->master_keys, cause)
-             : has_text && !s3_master_keys_parse(text, &c->master_keys, cause)) {
-        return cli_refuse(args, "%s: %s", path ? "--sse-keys-file" : S3_KEYS_VARIABLE, cause);
+    if (path && !s3_master_keys_load(path, &c->master_keys, cause)) {
+        return cli_refuse(args, "--sse-keys-file: %s", cause);
+    }
+    if (has_text && !s3_master_keys_parse(text, &c->master_keys, cause)) {
+        return cli_refuse(args, S3_KEYS_VARIABLE ": %s", cause);
     }
     return CLI_END;
 }
@@ -82,7 +87,10 @@ static int read_options(struct cli_args *args, struct s3_command *c) {
             }
         }
     }
-    return read_master_keys(args, c) == CLI_STOP ? CLI_STOP : s3_webhooks_check(args, &c->gateway.webhooks);
+    if (read_master_keys(args, c) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return s3_webhooks_check(args, &c->gateway.webhooks);
 }
 
 /* Clients must not use up the descriptors that the gateway needs to reach the swarm. */
@@ -120,8 +128,13 @@ static bool lacks_admin_access(struct shoal *s) {
 }
 
 static int serve(const struct cli_args *args, struct s3_command *c) {
-    FILE *log = !c->access_log ? NULL : strcmp(c->access_log, "-") == 0 ? stdout : fopen(c->access_log, "ae");
+    FILE *log = NULL;
     struct shoal *s;
+    if (c->access_log && strcmp(c->access_log, "-") == 0) {
+        log = stdout;
+    } else if (c->access_log) {
+        log = fopen(c->access_log, "ae");
+    }
     if (c->access_log && !log) {
         cli_error("cannot open the access log %s: %s", c->access_log, strerror(errno));
         return CLI_FAILED;
@@ -148,7 +161,10 @@ static int s3_run(struct cli_args *args) {
         (struct s3_gateway_options){.http = {.listen = "127.0.0.1:3900", .connections_max = 1024, .timeout_ms = 60000},
                                     .region = "us-east-1",
                                     .hosts.api = {{"localhost"}, 1}};
-    return read_options(args, &c) == CLI_STOP ? args->exit : serve(args, &c);
+    if (read_options(args, &c) == CLI_STOP) {
+        return args->exit;
+    }
+    return serve(args, &c);
 }
 
 static const struct cli_option options[] = {

@@ -7,6 +7,7 @@
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
 #include "cli/status/scrub_text.h"
+#include "crypto/errors.h"
 
 static int read_rate(const struct cli_value *v) {
     uint64_t *rate = v->state;
@@ -25,15 +26,21 @@ static int scrub_run(struct cli_args *args) {
     if (cli_parse(args, &rate) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    if (exit_code == CLI_DONE && cli_given(args, "now rate")) {
+    TRY(cli_connect(args, NULL, -1, &s));
+    int exit_code;
+    if (cli_given(args, "now rate")) {
         exit_code = cli_finish(shoal_scrub(s, cli_given(args, "now"), rate));
+        if (exit_code != CLI_DONE) {
+            goto done;
+        }
     }
-    exit_code = exit_code ? exit_code : member_read(args, s, &(const struct cli_member){0}, &r);
-    if (exit_code == CLI_DONE) {
-        scrubbed_print_text(stdout, r.node);
-        exit_code = cli_finish_output();
+    exit_code = member_read(args, s, &(const struct cli_member){0}, &r);
+    if (exit_code != CLI_DONE) {
+        goto done;
     }
+    scrubbed_print_text(stdout, r.node);
+    exit_code = cli_finish_output();
+done:
     shoal_close(s);
     return exit_code;
 }

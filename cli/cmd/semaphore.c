@@ -14,8 +14,10 @@ static int semaphore_run(struct cli_args *args) {
     if (lock_command_check_options(&c, runs) == CLI_STOP) {
         return args->exit;
     }
-    return runs ? lock_command_run(&c, SHOAL_KIND_SEMAPHORE, NULL)
-                : lock_command_list(&c, SHOAL_KIND_SEMAPHORE, c.name);
+    if (runs) {
+        return lock_command_run(&c, SHOAL_KIND_SEMAPHORE, NULL);
+    }
+    return lock_command_list(&c, SHOAL_KIND_SEMAPHORE, c.name);
 }
 
 static const struct cli_option options[] = {{"limit", 0, "N",

@@ -64,8 +64,10 @@ static int serve(struct cli_args *args, struct serve_settings *s) {
         return CLI_STOP;
     }
     if (args->operand_count == 1 && strcmp(args->operands[0], "check") == 0) {
-        return is_on(s->probe_listen) ? serve_probes_check(s->probe_listen)
-                                      : cli_refuse(args, "serve check: the probes are off");
+        if (!is_on(s->probe_listen)) {
+            return cli_refuse(args, "serve check: the probes are off");
+        }
+        return serve_probes_check(s->probe_listen);
     }
     if (args->operand_count > 0) {
         return cli_refuse(args, "serve: expected check or only options");

@@ -15,6 +15,8 @@
 #include "cli/term/options.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define SPACES "service/"
@@ -41,11 +43,11 @@ static int service_register(struct service_command *s) {
 }
 
 static int service_deregister(struct service_command *s) {
-    const int exit_code = cli_finish(shoal_service_deregister(s->shoal, s->given.name, s->given.address));
-    if (exit_code == CLI_DONE && s->given.json) {
+    TRY(cli_finish(shoal_service_deregister(s->shoal, s->given.name, s->given.address)));
+    if (s->given.json) {
         registration_print_state(&s->given, "gone");
     }
-    return exit_code;
+    return CLI_DONE;
 }
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
@@ -56,8 +58,13 @@ static int read_instances(struct service_command *s) {
     s->instances = calloc(INSTANCES_MAX, sizeof(*s->instances));
     CHECK(s->instances);
     int rc = shoal_service_is_stale(op, &s->stale);
-    while (rc == 0 && (rc = shoal_service_next(op, &listed)) == 0) {
-        s->count += s->count < INSTANCES_MAX && service_instance_read(listed, s->given.tags, &s->instances[s->count]);
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    while ((rc = shoal_service_next(op, &listed)) == 0) {
+        if (s->count < INSTANCES_MAX && service_instance_read(listed, s->given.tags, &s->instances[s->count])) {
+            s->count++;
+        }
     }
     if (rc == SHOAL_DONE && s->stale) {
         cli_error("service %s: no quorum is reachable; using this node's copy of the list, which may be stale",
@@ -66,15 +73,15 @@ static int read_instances(struct service_command *s) {
     return cli_report(op, rc);
 }
 
-static void print_instance(struct service_command *s, const struct service_instance *i) {
+static void print_instance(struct service_command *s, const struct service_instance *instance) {
     if (s->given.json) {
-        service_instance_print_json(&s->list, i, s->stale);
+        service_instance_print_json(&s->list, instance, s->stale);
     } else {
-        printf("%-8s  %4" PRIu64 "  ", service_instance_state(i), i->weight);
-        format_name(stdout, i->address, strlen(i->address));
-        if (i->failed) {
+        printf("%-8s  %4" PRIu64 "  ", service_instance_state(instance), instance->weight);
+        format_name(stdout, instance->address, strlen(instance->address));
+        if (instance->failed) {
             fputs("  ", stdout);
-            format_name(stdout, i->reason, strlen(i->reason));
+            format_name(stdout, instance->reason, strlen(instance->reason));
         }
         putchar('\n');
     }
@@ -108,16 +115,20 @@ static int list_services(struct service_command *s) {
 
 static int service_ls(struct service_command *s) {
     s->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
-    int rc = s->given.name ? read_instances(s) : list_services(s);
-    for (uint32_t i = 0; i < s->count && rc == 0; i++) {
+    if (s->given.name) {
+        TRY(read_instances(s));
+    } else {
+        TRY(list_services(s));
+    }
+    for (uint32_t i = 0; i < s->count; i++) {
         if (s->instances[i].tagged) {
             print_instance(s, &s->instances[i]);
         }
     }
-    if (rc == 0 && s->given.json) {
+    if (s->given.json) {
         json_end(&s->list);
     }
-    return rc;
+    return CLI_DONE;
 }
 
 /* ---- resolve ----------------------------------------------------------------------------------------------------- */
@@ -179,8 +190,12 @@ static int next_sequence(struct service_command *s, uint64_t *ret_sequence) {
     const struct shoal_key *counter;
     struct shoal_op *op = shoal_service_turn(s->shoal, s->given.name);
     int rc = shoal_key_next(op, &counter);
-    *ret_sequence = rc == 0 ? strtoull(counter->value, NULL, 10) : 0;
-    return cli_report(op, rc);
+    if (rc != 0) {
+        *ret_sequence = 0;
+        return cli_report(op, rc);
+    }
+    *ret_sequence = strtoull(counter->value, NULL, 10);
+    return CLI_DONE;
 }
 
 /* Keeps the passing instances. If there is none and most are lost, it keeps those that passed before they were lost. */
@@ -205,34 +220,42 @@ static void choose(struct service_command *s) {
     s->count = count;
 }
 
+/* `sequence` is the value of the round-robin counter, or 0. */
+static const struct service_instance *pick_instance(struct service_command *s, uint64_t sequence) {
+    if (sequence > 0) {
+        return &s->instances[sequence % s->count];
+    }
+    if (strcmp(s->pick, "random") == 0) {
+        return &s->instances[draw(s->count)];
+    }
+    if (strcmp(s->pick, "least-time") == 0) {
+        return pick_fast(s);
+    }
+    if (strncmp(s->pick, "hash=", 5) == 0) {
+        return pick_by_key(s, s->pick + 5);
+    }
+    return pick_weighted(s);
+}
+
 static int service_resolve(struct service_command *s) {
     uint64_t sequence = 0;
-    int rc = read_instances(s);
-    if (rc == 0) {
-        choose(s);
-    }
-    uint32_t count = s->count;
-    if (rc == 0 && count == 0) {
+    TRY(read_instances(s));
+    choose(s);
+    if (s->count == 0) {
         cli_error("service %s: no instance is passing; see 'shoal service ls'", s->given.name);
         return CLI_NOT_FOUND;
     }
-    if (rc == 0 && !s->stale && strcmp(s->pick, "round-robin") == 0) { /* the shared counter needs a leader */
-        rc = next_sequence(s, &sequence);
+    if (!s->stale && strcmp(s->pick, "round-robin") == 0) { /* the shared counter needs a leader */
+        TRY(next_sequence(s, &sequence));
     }
-    if (rc == 0) {
-        const struct service_instance *i = sequence > 0                         ? &s->instances[sequence % count]
-                                           : strcmp(s->pick, "random") == 0     ? &s->instances[draw(count)]
-                                           : strcmp(s->pick, "least-time") == 0 ? pick_fast(s)
-                                           : strncmp(s->pick, "hash=", 5) == 0  ? pick_by_key(s, s->pick + 5)
-                                                                                : pick_weighted(s);
-        if (s->given.json) {
-            service_instance_print_json(JSON_TO(stdout), i, s->stale);
-        } else {
-            format_name(stdout, i->address, strlen(i->address));
-            putchar('\n');
-        }
+    const struct service_instance *i = pick_instance(s, sequence);
+    if (s->given.json) {
+        service_instance_print_json(JSON_TO(stdout), i, s->stale);
+    } else {
+        format_name(stdout, i->address, strlen(i->address));
+        putchar('\n');
     }
-    return rc;
+    return CLI_DONE;
 }
 
 /* ---- watch ------------------------------------------------------------------------------------------------------- */
@@ -255,8 +278,8 @@ static void print_change(const struct shoal_key *key) {
     json_decref(about);
 }
 
-static void print_event(struct service_watch_state *n, const struct shoal_watch_event *e) {
-    const bool cut_off = e->kind == SHOAL_WATCH_CUT_OFF;
+static void print_event(struct service_watch_state *n, const struct shoal_watch_event *event) {
+    const bool cut_off = event->kind == SHOAL_WATCH_CUT_OFF;
     if (!cut_off) {
         n->current_ms = sys_wall_ms();
     }
@@ -264,12 +287,12 @@ static void print_event(struct service_watch_state *n, const struct shoal_watch_
         n->cut_off = cut_off;
         JSON_LINE(stdout, json_bool("cut_off", cut_off), json_time("since", n->current_ms));
     }
-    if (e->kind == SHOAL_WATCH_RESET) {
+    if (event->kind == SHOAL_WATCH_RESET) {
         JSON_LINE(stdout, json_bool("reset", true));
-    } else if (e->kind == SHOAL_WATCH_KEY) {
-        print_change(e->key);
+    } else if (event->kind == SHOAL_WATCH_KEY) {
+        print_change(event->key);
     } else {
-        if (e->listed) {
+        if (event->listed) {
             JSON_LINE(stdout, json_bool("listed", true));
         }
         (void)fflush(stdout);
@@ -286,7 +309,11 @@ static int service_watch(struct service_command *s) {
     interrupt_open(&in);
     (void)shoal_set_interrupt(s->shoal, in.fd);
     struct shoal_op *op = shoal_watch(s->shoal, space, "", NULL);
-    while (!ferror(stdout) && (rc = shoal_watch_next(op, &event)) == 0) {
+    while (!ferror(stdout)) {
+        rc = shoal_watch_next(op, &event);
+        if (rc != 0) {
+            break;
+        }
         print_event(&state, event);
     }
     (void)shoal_set_interrupt(s->shoal, -1);
@@ -308,7 +335,10 @@ static const struct service_verb {
 
 static int read_tag(const struct cli_value *v) {
     const struct service_command *s = v->state;
-    return json_array_append_new(s->given.tags, json_string(v->text)) == 0 ? CLI_END : cli_refuse_value(v);
+    if (json_array_append_new(s->given.tags, json_string(v->text)) != 0) {
+        return cli_refuse_value(v);
+    }
+    return CLI_END;
 }
 
 static int read_check(const struct cli_value *v) {
@@ -320,22 +350,36 @@ static int read_pick(const struct cli_value *v) {
     const char *how = v->text;
     const bool known = strcmp(how, "weighted") == 0 || strcmp(how, "random") == 0 || strcmp(how, "least-time") == 0 ||
                        strcmp(how, "round-robin") == 0 || (strncmp(how, "hash=", 5) == 0 && how[5] != '\0');
-    return known ? cli_read_text(v) : cli_refuse_value(v);
+    if (!known) {
+        return cli_refuse_value(v);
+    }
+    return cli_read_text(v);
 }
 
 static int check_options(struct service_command *s, const struct service_verb *verb) {
     struct registration_params *p = &s->given;
     char reason[HEALTH_REASON_SIZE];
     const bool selects = verb->run == service_ls && p->name;
-    const char *effective = verb->run == service_resolve ? "json tag pick" : selects ? "json tag" : "json";
-    const uint64_t ignored =
-        verb->run == service_register ? cli_given(s->args, "pick") : cli_given_except(s->args, effective);
+    const char *effective;
+    if (verb->run == service_resolve) {
+        effective = "json tag pick";
+    } else if (selects) {
+        effective = "json tag";
+    } else {
+        effective = "json";
+    }
+    uint64_t ignored;
+    if (verb->run == service_register) {
+        ignored = cli_given(s->args, "pick");
+    } else {
+        ignored = cli_given_except(s->args, effective);
+    }
     if (p->check && !health_check_validate(p->check, reason)) {
         return cli_refuse(s->args, "service: --check '%s': %s", p->check, reason);
     }
     if (p->timeout_ms == 0) {
         const uint64_t renewal_ms = p->ttl_ms / RENEWALS;
-        p->timeout_ms = renewal_ms < REGISTRATION_PROBE_MS ? renewal_ms : REGISTRATION_PROBE_MS;
+        p->timeout_ms = MIN(renewal_ms, REGISTRATION_PROBE_MS);
     }
     return cli_check_options(s->args, "with this subcommand", 0, ignored);
 }
@@ -347,7 +391,9 @@ static const struct service_verb *check_operands(struct service_command *s) {
         return NULL;
     }
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
-        verb = strcmp(verbs[i].name, s->args->operands[0]) == 0 ? &verbs[i] : verb;
+        if (strcmp(verbs[i].name, s->args->operands[0]) == 0) {
+            verb = &verbs[i];
+        }
     }
     if (!verb) {
         (void)cli_refuse(s->args,
@@ -367,9 +413,23 @@ static const struct service_verb *check_operands(struct service_command *s) {
         (void)cli_refuse(s->args, "service: invalid address '%s': expected HOST:PORT", s->given.address);
         return NULL;
     }
-    return space_args_check_object(s->args, "known-service", name) == CLI_STOP || check_options(s, verb) == CLI_STOP
-               ? NULL
-               : verb;
+    if (space_args_check_object(s->args, "known-service", name) == CLI_STOP || check_options(s, verb) == CLI_STOP) {
+        return NULL;
+    }
+    return verb;
+}
+
+static int run_verb(struct service_command *s) {
+    if (cli_parse(s->args, s) == CLI_STOP) {
+        return s->args->exit;
+    }
+    const struct service_verb *verb = check_operands(s);
+    if (!verb) {
+        return s->args->exit;
+    }
+    TRY(cli_connect(s->args, NULL, -1, &s->shoal));
+    TRY(verb->run(s));
+    return cli_finish_output();
 }
 
 static int service_run(struct cli_args *args) {
@@ -382,14 +442,8 @@ static int service_run(struct cli_args *args) {
                                           .fall = 3,
                                           .rise = 2},
                                 .pick = "weighted"};
-    const struct service_verb *verb = cli_parse(args, &s) == CLI_END ? check_operands(&s) : NULL;
-    int exit_code = args->exit;
-    if (verb) {
-        exit_code = cli_connect(args, NULL, -1, &s.shoal);
-        exit_code = exit_code ? exit_code : verb->run(&s);
-        exit_code = exit_code ? exit_code : cli_finish_output();
-        shoal_close(s.shoal);
-    }
+    const int exit_code = run_verb(&s);
+    shoal_close(s.shoal);
     free(s.instances);
     json_decref(s.given.tags);
     return exit_code;

@@ -13,24 +13,24 @@
 
 /* ---- the swarm ---- */
 
-static void print_forecast(const struct shoal_replica_forecast *f, uint32_t count, bool dry_run) {
+static void print_forecast(const struct shoal_replica_forecast *forecast, uint32_t count, bool dry_run) {
     char before[FORMAT_SIZE_MAX], after[FORMAT_SIZE_MAX];
     uint32_t spare = (count - 1) / 2;
-    if (f->count_before == count) {
+    if (forecast->count_before == count) {
         printf("the replica count is already %u\n", count);
         return;
     }
-    format_size(f->bytes_before, before);
-    format_size(f->bytes_after, after);
+    format_size(forecast->bytes_before, before);
+    format_size(forecast->bytes_after, after);
     printf("%s the replica count from %u to %u: disk use goes from about %s to %s\n",
-           dry_run ? "would change" : "changing", f->count_before, count, before, after);
+           dry_run ? "would change" : "changing", forecast->count_before, count, before, after);
     if (count == 1) {
         puts("note: with 1 replica, the failure of any disk loses data");
     } else if (spare == 0) {
         printf("note: with %u replicas, an arc has no quorum while either of its nodes is down\n", count);
-    } else if (f->host_limit > spare) {
+    } else if (forecast->host_limit > spare) {
         printf("note: one host will have up to %u replicas of an arc, which has no quorum while that host is down\n",
-               f->host_limit);
+               forecast->host_limit);
     }
     if (!dry_run) {
         puts("'shoal status' shows the progress");
@@ -56,8 +56,10 @@ static int set_replicas(struct cli_args *args, bool dry_run) {
     int rc = shoal_replicas_set_result(op, &forecast);
     if (rc == 0) {
         print_forecast(forecast, (uint32_t)count, dry_run);
+        exit_code = cli_finish_output();
+    } else {
+        exit_code = cli_report(op, rc);
     }
-    exit_code = rc ? cli_report(op, rc) : cli_finish_output();
     shoal_close(s);
     return exit_code;
 }
@@ -105,7 +107,10 @@ static int set_run(struct cli_args *args) {
     if (dry_run) {
         return cli_refuse(args, "set: --dry-run applies only to 'shoal set swarm replicas=N'");
     }
-    return cli_expect_member(args, 2, 4, &member) == CLI_STOP ? args->exit : set_member(args, &member);
+    if (cli_expect_member(args, 2, 4, &member) == CLI_STOP) {
+        return args->exit;
+    }
+    return set_member(args, &member);
 }
 
 static const struct cli_option options[] = {

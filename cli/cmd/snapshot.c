@@ -9,11 +9,12 @@
 #include "cli/term/fs_call.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
+#include "crypto/errors.h"
 
-static void print_snapshots(const struct shoal_fs_result *r, bool json) {
+static void print_snapshots(const struct shoal_fs_result *result, bool json) {
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
-    for (uint64_t i = 0; i < r->number; i++) {
-        const struct shoal_fs_snapshot *s = &r->snapshots[i];
+    for (uint64_t i = 0; i < result->number; i++) {
+        const struct shoal_fs_snapshot *s = &result->snapshots[i];
         char created[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
         if (json) {
             json_open_object(&list, NULL);
@@ -33,14 +34,31 @@ static void print_snapshots(const struct shoal_fs_result *r, bool json) {
     }
 }
 
+static const char *reason_of(int error) {
+    switch (error) {
+    case EEXIST:
+        return "a snapshot has this name; choose another, or remove it";
+    case ENOENT:
+        return "no such snapshot; see 'shoal snapshot ls'";
+    case ENOSPC:
+        return "the bucket has 1024 snapshots; remove one";
+    case EINVAL:
+    case ENAMETOOLONG:
+        return "a name is 1 to 63 bytes of UTF-8 without a slash";
+    default:
+        return strerror(error);
+    }
+}
+
 static int refuse(const struct cli_args *args, int error) {
-    const char *reason = error == EEXIST   ? "a snapshot has this name; choose another, or remove it"
-                         : error == ENOENT ? "no such snapshot; see 'shoal snapshot ls'"
-                         : error == ENOSPC ? "the bucket has 1024 snapshots; remove one"
-                         : error == EINVAL || error == ENAMETOOLONG ? "a name is 1 to 63 bytes of UTF-8 without a slash"
-                                                                    : strerror(error);
-    cli_error("snapshot %s %s: %s", args->operands[0], args->operands[1], reason);
-    return error == ENOENT ? CLI_NOT_FOUND : error == EEXIST ? CLI_PRECONDITION : CLI_FAILED;
+    cli_error("snapshot %s %s: %s", args->operands[0], args->operands[1], reason_of(error));
+    if (error == ENOENT) {
+        return CLI_NOT_FOUND;
+    }
+    if (error == EEXIST) {
+        return CLI_PRECONDITION;
+    }
+    return CLI_FAILED;
 }
 
 static int snapshot_run(struct cli_args *args) {
@@ -54,21 +72,27 @@ static int snapshot_run(struct cli_args *args) {
     if (!lists && !creates && strcmp(verb, "rm") != 0) {
         return cli_refuse(args, "snapshot: unknown action '%s': use create, ls or rm", verb);
     }
-    if (cli_expect_operands(args, lists ? 2 : 3, lists ? 2 : 3) == CLI_STOP) {
+    const int operands = lists ? 2 : 3;
+    if (cli_expect_operands(args, operands, operands) == CLI_STOP) {
         return args->exit;
     }
-    const struct shoal_fs_call call = {.kind = lists     ? SHOAL_FS_SNAPSHOTS
-                                               : creates ? SHOAL_FS_SNAPSHOT
-                                                         : SHOAL_FS_SNAPSHOT_REMOVE,
-                                       .name = lists ? NULL : args->operands[2]};
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : fs_call_or_report(s, args->operands[1], call, &r);
-    if (exit_code == CLI_DONE && r->error != 0) {
+    struct shoal_fs_call call = {.kind = SHOAL_FS_SNAPSHOTS};
+    if (!lists) {
+        call.kind = creates ? SHOAL_FS_SNAPSHOT : SHOAL_FS_SNAPSHOT_REMOVE;
+        call.name = args->operands[2];
+    }
+    TRY(cli_connect(args, NULL, -1, &s));
+    int exit_code = fs_call_or_report(s, args->operands[1], call, &r);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    if (r->error != 0) {
         exit_code = refuse(args, r->error);
-    } else if (exit_code == CLI_DONE && lists) {
+    } else if (lists) {
         print_snapshots(r, cli_given(args, "json"));
         exit_code = cli_finish_output();
     }
+done:
     shoal_close(s);
     return exit_code;
 }

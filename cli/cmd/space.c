@@ -10,6 +10,7 @@
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
+#include "crypto/errors.h"
 
 struct space_command {
     struct cli_args *args;
@@ -20,25 +21,25 @@ struct space_command {
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
 
-static void print_line(const struct shoal_space *s) {
+static void print_line(const struct shoal_space *space) {
     char size[FORMAT_SIZE_MAX];
-    format_size(s->bytes, size);
-    printf("%12" PRIu64 "  %10s  ", s->keys, size);
-    format_name(stdout, s->name, strlen(s->name));
+    format_size(space->bytes, size);
+    printf("%12" PRIu64 "  %10s  ", space->keys, size);
+    format_name(stdout, space->name, strlen(space->name));
     putchar('\n');
 }
 
-static void print_details(const struct shoal_space *s) {
+static void print_details(const struct shoal_space *space) {
     char size[FORMAT_SIZE_MAX], quota[FORMAT_SIZE_MAX], history[FORMAT_SIZE_MAX];
-    format_size(s->bytes, size);
-    format_size(s->quota_bytes, quota);
-    format_size(s->history_bytes, history);
+    format_size(space->bytes, size);
+    format_size(space->quota_bytes, quota);
+    format_size(space->history_bytes, history);
     printf("name      %s\nholds     %" PRIu64 " key%s, %s of %s\nrevision  %" PRIu64 "\nremembers %" PRIu64
            " change%s, %s, back to revision %" PRIu64 "\n",
-           s->name, s->keys, s->keys == 1 ? "" : "s", size, quota, s->revision, s->history_changes,
-           s->history_changes == 1 ? "" : "s", history, s->oldest_revision);
-    printf("leases    %" PRIu64 " of %d; %" PRIu64 " ended late\nwatchers  %" PRIu32 " at this node\n", s->leases,
-           SHOAL_LEASES_MAX, s->late_expiries, s->watchers);
+           space->name, space->keys, space->keys == 1 ? "" : "s", size, quota, space->revision, space->history_changes,
+           space->history_changes == 1 ? "" : "s", history, space->oldest_revision);
+    printf("leases    %" PRIu64 " of %d; %" PRIu64 " ended late\nwatchers  %" PRIu32 " at this node\n", space->leases,
+           SHOAL_LEASES_MAX, space->late_expiries, space->watchers);
 }
 
 static int space_ls(struct space_command *c) {
@@ -63,18 +64,22 @@ static int space_stat(struct space_command *c) {
     const struct shoal_space *space;
     struct shoal_op *op = shoal_space_list(c->shoal);
     int rc;
-    while ((rc = shoal_space_next(op, &space)) == 0 && strcmp(space->name, c->space) != 0) {
-    }
+    do {
+        rc = shoal_space_next(op, &space);
+    } while (rc == 0 && strcmp(space->name, c->space) != 0);
     if (rc == SHOAL_DONE) {
         cli_error("space stat %s: no such space", c->space);
         return CLI_NOT_FOUND;
     }
-    if (rc == 0 && c->json) {
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    if (c->json) {
         space_format_json(JSON_TO(stdout), space);
-    } else if (rc == 0) {
+    } else {
         print_details(space);
     }
-    return cli_report(op, rc);
+    return CLI_DONE;
 }
 
 /* ---- changing ---------------------------------------------------------------------------------------------------- */
@@ -108,21 +113,28 @@ static int space_run(struct cli_args *args) {
         return args->exit;
     }
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]) && args->operand_count > 0; i++) {
-        verb = strcmp(verbs[i].name, args->operands[0]) == 0 ? &verbs[i] : verb;
+        if (strcmp(verbs[i].name, args->operands[0]) == 0) {
+            verb = &verbs[i];
+        }
     }
     if (!verb) {
         return cli_refuse(args, "space: expected ls, stat, set or rm");
     }
     c.space = args->operand_count > 1 ? args->operands[1] : "x";
-    if (cli_check_options(args, "without 'rm'", 0, verb->run == space_rm ? 0 : cli_given(args, "all")) == CLI_STOP ||
-        cli_expect_operands(args, verb->operands, verb->operands) == CLI_STOP ||
+    if (verb->run != space_rm) {
+        (void)cli_check_options(args, "without 'rm'", 0, cli_given(args, "all"));
+    }
+    if (cli_expect_operands(args, verb->operands, verb->operands) == CLI_STOP ||
         space_args_check_name(args, c.space) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = cli_connect(args, NULL, -1, &c.shoal);
-    exit_code = exit_code ? exit_code : verb->run(&c);
+    TRY(cli_connect(args, NULL, -1, &c.shoal));
+    const int exit_code = verb->run(&c);
     shoal_close(c.shoal);
-    return exit_code ? exit_code : cli_finish_output();
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return cli_finish_output();
 }
 
 static const struct cli_option options[] = {

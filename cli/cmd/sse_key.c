@@ -15,6 +15,7 @@
 #include "cli/term/options.h"
 #include "cli/tree/safe_path.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/system/system.h"
 #include "node/text/text.h"
 
@@ -44,8 +45,25 @@ static int sync_directory_of(const char *path) {
 static size_t byte_order_mark_size(int fd) {
     static const uint8_t utf8[] = {0xef, 0xbb, 0xbf};
     uint8_t start[sizeof(utf8)];
-    return pread(fd, start, sizeof(start), 0) == sizeof(start) && memcmp(start, utf8, sizeof(utf8)) == 0 ? sizeof(utf8)
-                                                                                                         : 0;
+    if (pread(fd, start, sizeof(start), 0) != sizeof(start) || memcmp(start, utf8, sizeof(utf8)) != 0) {
+        return 0;
+    }
+    return sizeof(utf8);
+}
+
+/* Returns 0 or an errno. A failed write is truncated to `old_size`. */
+static int append_durably(struct sse_key_command *c, int fd, off_t old_size, const char *text, size_t size) {
+    const int error = file_write(fd, (const uint8_t *)text, size, false);
+    if (error != 0) {
+        if (ftruncate(fd, old_size) != 0) {
+            (void)report(c, "its last line is incomplete; remove that line");
+        }
+        return error;
+    }
+    if (fsync(fd) != 0) {
+        return errno;
+    }
+    return sync_directory_of(c->path);
 }
 
 /* Appends only a line that leaves the file valid. */
@@ -64,12 +82,10 @@ static int append_checked(struct sse_key_command *c, int fd, const struct text *
         cli_error("%s is unchanged, because it would be invalid: %s", c->path, cause);
         exit_code = CLI_FAILED;
     } else {
-        int error = file_write(fd, (const uint8_t *)all + old->size, size - old->size, false);
-        if (error != 0 && ftruncate(fd, old_size) != 0) {
-            (void)report(c, "its last line is incomplete; remove that line");
+        const int error = append_durably(c, fd, old_size, all + old->size, size - old->size);
+        if (error != 0) {
+            exit_code = report(c, strerror(error));
         }
-        error = error ? error : fsync(fd) != 0 ? errno : sync_directory_of(c->path);
-        exit_code = error ? report(c, strerror(error)) : CLI_DONE;
     }
     explicit_bzero(all, size_max);
     free(all);
@@ -79,8 +95,18 @@ static int append_checked(struct sse_key_command *c, int fd, const struct text *
 static int append_line(struct sse_key_command *c, const char *line, int flags) {
     struct text old = {0};
     const int fd = open(c->path, O_RDWR | O_APPEND | O_CLOEXEC | flags, 0600);
-    const int error = fd < 0 || flock(fd, LOCK_EX) != 0 ? errno : text_read(fd, S3_KEY_FILE_MAX, TEXT_EXACT, &old);
-    const int exit_code = error ? report(c, text_strerror(error)) : append_checked(c, fd, &old, line);
+    int error;
+    if (fd < 0 || flock(fd, LOCK_EX) != 0) {
+        error = errno;
+    } else {
+        error = text_read(fd, S3_KEY_FILE_MAX, TEXT_EXACT, &old);
+    }
+    int exit_code;
+    if (error) {
+        exit_code = report(c, text_strerror(error));
+    } else {
+        exit_code = append_checked(c, fd, &old, line);
+    }
     text_release(&old);
     sys_close(fd);
     if (exit_code == CLI_DONE) {
@@ -118,15 +144,18 @@ static int rewrap(const struct cli_args *args, struct sse_key_command *c) {
     if (!s3_master_keys_load(c->path, &c->keys, cause)) {
         return report(c, cause);
     }
-    int exit_code = cli_connect(args, NULL, -1, &w.shoal);
-    exit_code = exit_code ? exit_code : s3_rewrap_all(&w);
+    TRY(cli_connect(args, NULL, -1, &w.shoal));
+    const int exit_code = s3_rewrap_all(&w);
     shoal_close(w.shoal);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
     printf("%" PRIu64 " rewrapped with %s, %" PRIu64 " had that key, %" PRIu64 " keep another\n", w.rewrapped,
            c->keys.at[c->keys.current].name, w.current, w.left);
-    return w.exit_code == CLI_DONE && w.left > 0 ? CLI_FAILED : w.exit_code;
+    if (w.exit_code == CLI_DONE && w.left > 0) {
+        return CLI_FAILED;
+    }
+    return w.exit_code;
 }
 
 static int sse_key_run(struct cli_args *args) {
@@ -138,16 +167,27 @@ static int sse_key_run(struct cli_args *args) {
     if (!adds && !rewraps && strcmp(verb, "use") != 0) {
         return cli_refuse(args, "sse-key: expected add, use or rewrap");
     }
-    if (cli_expect_operands(args, rewraps ? 2 : 3, rewraps ? 2 : 3) == CLI_STOP) {
+    const int operands = rewraps ? 2 : 3;
+    if (cli_expect_operands(args, operands, operands) == CLI_STOP) {
         return args->exit;
     }
     struct sse_key_command c = {.path = args->operands[1], .name = rewraps ? NULL : args->operands[2]};
     if (!rewraps && !s3_master_name_is_valid(c.name)) {
         return cli_refuse(args, "sse-key: a name has 1 to %d letters, digits, '.', '-' and '_'", S3_MASTER_NAME_MAX);
     }
-    const int exit_code = rewraps ? rewrap(args, &c) : adds ? add_key(&c) : use_key(&c);
+    int exit_code;
+    if (rewraps) {
+        exit_code = rewrap(args, &c);
+    } else if (adds) {
+        exit_code = add_key(&c);
+    } else {
+        exit_code = use_key(&c);
+    }
     explicit_bzero(&c.keys, sizeof(c.keys));
-    return exit_code ? exit_code : cli_finish_output();
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return cli_finish_output();
 }
 
 const struct cli_command command_sse_key = {

@@ -12,15 +12,16 @@
 #include "cli/tree/metadata.h"
 #include "crypto/digest.h"
 #include "cli/term/connect.h"
+#include "crypto/errors.h"
 
-static void stat_print_replicas(const struct shoal_file *f) {
-    for (size_t i = 0; i < f->replica_count; i++) {
-        printf("%s%u", i > 0 ? ", " : "", f->replicas[i]);
+static void stat_print_replicas(const struct shoal_file *file) {
+    for (size_t i = 0; i < file->replica_count; i++) {
+        printf("%s%u", i > 0 ? ", " : "", file->replicas[i]);
     }
 }
 
-static void stat_print_attributes(const struct shoal_file *f) {
-    const struct shoal_attributes *a = &f->attributes;
+static void stat_print_attributes(const struct shoal_file *file) {
+    const struct shoal_attributes *a = &file->attributes;
     char mode[FILE_MODE_SIZE], changed[FORMAT_TIME_MAX], until[FORMAT_TIME_MAX];
     struct file_metadata m;
     if (file_source(a, mode, changed)) {
@@ -31,46 +32,46 @@ static void stat_print_attributes(const struct shoal_file *f) {
         printf("owner     %u:%u\n", m.uid, m.gid);
     }
     metadata_release(&m);
-    if (f->lock.retention != SHOAL_RETENTION_NONE) {
-        format_time(f->lock.until_ms, until);
-        printf("locked    in %s mode until %s\n", file_retention_name(&f->lock), until);
+    if (file->lock.retention != SHOAL_RETENTION_NONE) {
+        format_time(file->lock.until_ms, until);
+        printf("locked    in %s mode until %s\n", file_retention_name(&file->lock), until);
     }
-    if (f->lock.legal_hold) {
+    if (file->lock.legal_hold) {
         puts("locked    by a legal hold");
     }
-    for (size_t i = 0; i < f->meta_count; i++) {
+    for (size_t i = 0; i < file->meta_count; i++) {
         printf("meta      ");
-        format_name(stdout, f->meta[i].key, strlen(f->meta[i].key));
+        format_name(stdout, file->meta[i].key, strlen(file->meta[i].key));
         putchar('=');
-        format_name(stdout, f->meta[i].value, strlen(f->meta[i].value));
+        format_name(stdout, file->meta[i].value, strlen(file->meta[i].value));
         putchar('\n');
     }
 }
 
-static void stat_print_text(const struct shoal_file *f, const char *version, const char *modified) {
+static void stat_print_text(const struct shoal_file *file, const char *version, const char *modified) {
     char size[FORMAT_SIZE_MAX], digest[HEX_SIZE(DIGEST_SIZE)];
-    format_size(f->size, size);
-    hex_encode(f->digest.bytes, sizeof(f->digest.bytes), digest);
+    format_size(file->size, size);
+    hex_encode(file->digest.bytes, sizeof(file->digest.bytes), digest);
     printf("name      ");
-    format_name(stdout, f->name, strlen(f->name));
-    printf("\nsize      %llu bytes (%s)\nmodified  %s\nversion   %s\ndigest    %s%s\n", (unsigned long long)f->size,
-           size, modified, version, digest, f->composed ? " (composed: not what 'shoal digest' prints)" : "");
-    if (f->has_sse) {
-        printf("encrypted with %s; the digest is that of the ciphertext\n", file_encryption_name(f));
-    } else if (f->is_sealed) {
+    format_name(stdout, file->name, strlen(file->name));
+    printf("\nsize      %llu bytes (%s)\nmodified  %s\nversion   %s\ndigest    %s%s\n", (unsigned long long)file->size,
+           size, modified, version, digest, file->composed ? " (composed: not what 'shoal digest' prints)" : "");
+    if (file->has_sse) {
+        printf("encrypted with %s; the digest is that of the ciphertext\n", file_encryption_name(file));
+    } else if (file->is_sealed) {
         puts("encrypted with the key of its bucket");
     }
-    stat_print_attributes(f);
-    if (f->is_inline) {
+    stat_print_attributes(file);
+    if (file->is_inline) {
         printf("chunks    0 (stored with the name)\n");
     } else {
-        printf("chunks    %u%s, each with a copy or a shard on %u node%s or more\n", f->chunks,
-               f->composed ? " or more" : "", f->chunk_replicas_min, f->chunk_replicas_min == 1 ? "" : "s");
+        printf("chunks    %u%s, each with a copy or a shard on %u node%s or more\n", file->chunks,
+               file->composed ? " or more" : "", file->chunk_replicas_min, file->chunk_replicas_min == 1 ? "" : "s");
     }
-    printf("arc       %u\nkept by   node%s ", f->arc, f->replica_count == 1 ? "" : "s");
-    stat_print_replicas(f);
-    if (f->leader != 0) {
-        printf("; led by node %u\n", f->leader);
+    printf("arc       %u\nkept by   node%s ", file->arc, file->replica_count == 1 ? "" : "s");
+    stat_print_replicas(file);
+    if (file->leader != 0) {
+        printf("; led by node %u\n", file->leader);
     } else {
         printf("; no leader is known\n");
     }
@@ -104,8 +105,8 @@ static int stat_run(struct cli_args *args) {
         names_read_stored(args, args->operands[0], stored, &name) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : stat_print(shoal_stat(s, name, &version), cli_given(args, "json"));
+    TRY(cli_connect(args, NULL, -1, &s));
+    const int exit_code = stat_print(shoal_stat(s, name, &version), cli_given(args, "json"));
     shoal_close(s);
     return exit_code;
 }

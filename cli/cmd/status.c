@@ -13,6 +13,7 @@
 #include "cli/term/screen.h"
 #include "cli/status/status_print.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/system/system.h"
 
 #define STATUS_WATCH_MS 1000
@@ -27,22 +28,22 @@ struct status_run {
     char *printed;  /* the summary of the page that was printed last */
 };
 
-static int status_read(struct status_run *s, struct status_page *a) {
+static int status_read(struct status_run *s, struct status_page *page) {
     shoal_op_free(s->op);
     s->op = shoal_status_get(s->shoal, true);
-    *a = (struct status_page){0};
-    int rc = shoal_status_result(s->op, &a->swarm);
-    a->time_ms = sys_wall_ms();
+    *page = (struct status_page){0};
+    int rc = shoal_status_result(s->op, &page->swarm);
+    page->time_ms = sys_wall_ms();
     return rc;
 }
 
 /* ---- once ------------------------------------------------------------------------------------------------------- */
 
-static void status_print(FILE *out, const struct status_run *s, const struct status_page *a) {
+static void status_print(FILE *out, const struct status_run *s, const struct status_page *page) {
     if (s->json) {
-        status_print_json(out, a, s->all);
+        status_print_json(out, page, s->all);
     } else {
-        status_print_text(out, a, s->all);
+        status_print_text(out, page, s->all);
     }
 }
 
@@ -53,8 +54,11 @@ static int status_once(struct status_run *s) {
         return cli_report(s->op, rc);
     }
     status_print(stdout, s, &a);
-    int exit_code = cli_finish_output(), health = a.swarm->health;
-    return exit_code || health == SHOAL_HEALTHY ? exit_code : health == SHOAL_DEGRADED ? CLI_DEGRADED : CLI_UNAVAILABLE;
+    TRY(cli_finish_output());
+    if (a.swarm->health == SHOAL_HEALTHY) {
+        return CLI_DONE;
+    }
+    return a.swarm->health == SHOAL_DEGRADED ? CLI_DEGRADED : CLI_UNAVAILABLE;
 }
 
 /* ---- watching ---------------------------------------------------------------------------------------------------- */
@@ -87,8 +91,8 @@ static char *status_summarize(const struct shoal_swarm *swarm) {
     return text;
 }
 
-static int status_append(struct status_run *s, const struct status_page *a) {
-    char *summary = status_summarize(a->swarm);
+static int status_append(struct status_run *s, const struct status_page *page) {
+    char *summary = status_summarize(page->swarm);
     bool first = !s->printed, same = !first && strcmp(summary, s->printed) == 0;
     free(s->printed);
     s->printed = summary;
@@ -98,7 +102,7 @@ static int status_append(struct status_run *s, const struct status_page *a) {
     if (!first && !s->json) {
         putchar('\n');
     }
-    status_print(stdout, s, a);
+    status_print(stdout, s, page);
     return cli_finish_output();
 }
 
@@ -125,11 +129,16 @@ static int status_watch(struct status_run *s) {
     do {
         struct status_page a;
         rc = status_read(s, &a);
-        if (!rc) {
-            a.repair_ms = eta_update(&s->eta, sys_monotonic_ms(), a.swarm->arcs_under_replicated);
-            exit_code = in_place ? status_replace(s, &a) : status_append(s, &a);
+        if (rc != 0) {
+            break;
         }
-    } while (!rc && exit_code == CLI_DONE && poll(&signals, 1, STATUS_WATCH_MS) <= 0);
+        a.repair_ms = eta_update(&s->eta, sys_monotonic_ms(), a.swarm->arcs_under_replicated);
+        if (in_place) {
+            exit_code = status_replace(s, &a);
+        } else {
+            exit_code = status_append(s, &a);
+        }
+    } while (exit_code == CLI_DONE && poll(&signals, 1, STATUS_WATCH_MS) <= 0);
     screen_close(&s->screen);
     if (rc && rc != SHOAL_ERR_ABORTED) {
         return cli_report(s->op, rc);
@@ -149,7 +158,15 @@ static int status_run(struct cli_args *args) {
         interrupt_open(&s.interrupt);
     }
     int exit_code = cli_connect(args, NULL, s.interrupt.fd, &s.shoal);
-    exit_code = exit_code ? exit_code : s.watch ? status_watch(&s) : status_once(&s);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    if (s.watch) {
+        exit_code = status_watch(&s);
+    } else {
+        exit_code = status_once(&s);
+    }
+done:
     shoal_close(s.shoal);
     interrupt_close(&s.interrupt);
     free(s.printed);

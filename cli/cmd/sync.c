@@ -5,18 +5,18 @@
 #include "cli/term/options.h"
 #include "cli/tree/transfer.h"
 
-static int sync_read_options(struct cli_args *args, struct tree_options *o) {
-    struct plan_options *plan = &o->plan;
-    if (cli_parse(args, o) == CLI_STOP) {
+static int sync_read_options(struct cli_args *args, struct tree_options *options) {
+    struct plan_options *plan = &options->plan;
+    if (cli_parse(args, options) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (o->restore_option && plan->direction != PLAN_RESTORE) {
-        return cli_refuse(args, "sync: --%s requires --back", o->restore_option);
+    if (options->restore_option && plan->direction != PLAN_RESTORE) {
+        return cli_refuse(args, "sync: --%s requires --back", options->restore_option);
     }
     if (!plan->delete_extra && (plan->allow_empty || plan->max_delete != PLAN_NO_LIMIT)) {
         return cli_refuse(args, "sync: --allow-empty and --max-delete require --delete");
     }
-    if (tree_options_finish(args, o, true) == CLI_STOP || cli_expect_operands(args, 2, 2) == CLI_STOP) {
+    if (tree_options_finish(args, options, true) == CLI_STOP || cli_expect_operands(args, 2, 2) == CLI_STOP) {
         return CLI_STOP;
     }
     if (strncmp(args->operands[0], "s3://", strlen("s3://")) == 0) {

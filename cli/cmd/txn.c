@@ -48,7 +48,11 @@ static bool wrong(struct txn_command *t, const char *what) {
 /* A number may come as a string, which is how those beyond 2^53 are printed. */
 static bool number_of(const json_t *v, int64_t *out) {
     char canonical[24];
-    *out = json_is_string(v) ? strtoll(json_string_value(v), NULL, 10) : json_integer_value(v);
+    if (json_is_string(v)) {
+        *out = strtoll(json_string_value(v), NULL, 10);
+    } else {
+        *out = json_integer_value(v);
+    }
     (void)snprintf(canonical, sizeof(canonical), "%" PRId64, *out);
     return json_is_integer(v) || (json_is_string(v) && strcmp(json_string_value(v), canonical) == 0);
 }
@@ -112,16 +116,16 @@ static int64_t take_number(const json_t *o, const char *name, int64_t usual) {
     return number_of(json_object_get(o, name), &number) ? number : usual;
 }
 
-static bool take_value(const json_t *o, const char *name, struct shoal_step *s) {
-    s->value = text_of(o, name);
-    s->value_size = s->value ? strlen(s->value) : 0;
-    return s->value != NULL;
+static bool take_value(const json_t *o, const char *name, struct shoal_step *step) {
+    step->value = text_of(o, name);
+    step->value_size = step->value ? strlen(step->value) : 0;
+    return step->value != NULL;
 }
 
 /* Steps beyond the limit are only counted, so that the error can give their number. */
-static void add_key_step(struct txn_command *t, const struct shoal_step *s) {
+static void add_key_step(struct txn_command *t, const struct shoal_step *step) {
     if (t->key_steps++ < SHOAL_TXN_STEPS_MAX) {
-        t->steps[t->count++] = *s;
+        t->steps[t->count++] = *step;
     }
 }
 
@@ -156,28 +160,30 @@ static bool take_comparisons(struct txn_command *t, json_t *o, struct shoal_step
             add_key_step(t, &s);
         }
     }
-    return t->key_steps > before ||
-           wrong(t, "a condition needs \"value\", \"revision\", \"created\", \"version\", \"lease\" or \"absent\"");
+    if (t->key_steps <= before) {
+        return wrong(t, "a condition needs \"value\", \"revision\", \"created\", \"version\", \"lease\" or \"absent\"");
+    }
+    return true;
 }
 
-static bool take_operands(struct txn_command *t, const json_t *o, struct shoal_step *s) {
-    s->prefix = json_is_true(json_object_get(o, "prefix"));
-    s->end = text_of(o, "until");
-    if (s->prefix && s->end) {
+static bool take_operands(struct txn_command *t, const json_t *o, struct shoal_step *step) {
+    step->prefix = json_is_true(json_object_get(o, "prefix"));
+    step->end = text_of(o, "until");
+    if (step->prefix && step->end) {
         return wrong(t, "give \"prefix\" or \"until\", not both");
     }
-    if (s->kind == SHOAL_STEP_PUT && !take_value(o, "value", s)) {
+    if (step->kind == SHOAL_STEP_PUT && !take_value(o, "value", step)) {
         return wrong(t, "\"put\" needs a \"value\"");
     }
-    s->number = (uint64_t)take_number(o, "lease", 0);
-    s->bounded = true;
-    s->add = take_number(o, "by", 1);
-    s->least = take_number(o, "least", INT64_MIN);
-    s->most = take_number(o, "most", INT64_MAX);
-    if (s->least > s->most) {
+    step->number = (uint64_t)take_number(o, "lease", 0);
+    step->bounded = true;
+    step->add = take_number(o, "by", 1);
+    step->least = take_number(o, "least", INT64_MIN);
+    step->most = take_number(o, "most", INT64_MAX);
+    if (step->least > step->most) {
         return wrong(t, "\"least\" is above \"most\"");
     }
-    add_key_step(t, s);
+    add_key_step(t, step);
     return true;
 }
 
@@ -200,13 +206,15 @@ static bool take_operation(struct txn_command *t, json_t *o, struct shoal_step s
     return wrong(t, "expected \"put\", \"add\", \"remove\" or \"get\" with a key");
 }
 
-static bool take_file_condition(struct txn_command *t, const json_t *o, struct shoal_step *s, uint8_t *version) {
+static bool take_file_condition(struct txn_command *t, const json_t *o, struct shoal_step *step, uint8_t *version) {
     const char *text = text_of(o, "version");
-    s->kind = json_is_true(json_object_get(o, "absent")) ? SHOAL_IF_FILE_ABSENT : SHOAL_IF_FILE_VERSION;
-    s->value = version;
-    s->value_size = VERSION_SIZE;
-    return s->kind == SHOAL_IF_FILE_ABSENT || (text && parse_version(text, version) == 0) ||
-           wrong(t, "a condition on a file needs \"version\", as 'shoal stat' shows it, or \"absent\": true");
+    step->kind = json_is_true(json_object_get(o, "absent")) ? SHOAL_IF_FILE_ABSENT : SHOAL_IF_FILE_VERSION;
+    step->value = version;
+    step->value_size = VERSION_SIZE;
+    if (step->kind == SHOAL_IF_FILE_ABSENT || (text && parse_version(text, version) == 0)) {
+        return true;
+    }
+    return wrong(t, "a condition on a file needs \"version\", as 'shoal stat' shows it, or \"absent\": true");
 }
 
 static bool take_file(struct txn_command *t, json_t *o, enum txn_branch branch, const char *file) {
@@ -215,9 +223,11 @@ static bool take_file(struct txn_command *t, json_t *o, enum txn_branch branch, 
     if (file[0] != '\0' && file[strlen(file) - 1] == '/' && json_object_get(o, "text")) {
         return wrong(t, "a file name cannot end in a slash");
     }
-    if (branch == TXN_ELSE || t->file_steps == FILE_STEPS_MAX) {
-        return wrong(t, branch == TXN_ELSE ? "files are allowed only in \"if\" and \"then\""
-                                           : "a transaction has at most 128 files and spaces");
+    if (branch == TXN_ELSE) {
+        return wrong(t, "files are allowed only in \"if\" and \"then\"");
+    }
+    if (t->file_steps == FILE_STEPS_MAX) {
+        return wrong(t, "a transaction has at most 128 files and spaces");
     }
     if (!has_shape(t, o, branch == TXN_IF ? &compared : &changed)) {
         return false;
@@ -232,8 +242,10 @@ static bool take_file(struct txn_command *t, json_t *o, enum txn_branch branch, 
         return take_file_condition(t, o, s, version);
     }
     s->kind = take_value(o, "text", s) ? SHOAL_STEP_PUT_FILE : SHOAL_STEP_REMOVE_FILE;
-    return s->value || json_is_true(json_object_get(o, "remove")) ||
-           wrong(t, "a step on a file needs \"text\" or \"remove\": true");
+    if (!s->value && !json_is_true(json_object_get(o, "remove"))) {
+        return wrong(t, "a step on a file needs \"text\" or \"remove\": true");
+    }
+    return true;
 }
 
 static bool take_step(struct txn_command *t, json_t *o, enum txn_branch branch) {
@@ -243,12 +255,15 @@ static bool take_step(struct txn_command *t, json_t *o, enum txn_branch branch) 
     if (text_of(o, "file")) {
         return take_file(t, o, branch, text_of(o, "file"));
     }
-    const struct shoal_step s = {.space = text_of(o, "space") ? text_of(o, "space") : t->space,
-                                 .otherwise = branch == TXN_ELSE};
+    const char *space = text_of(o, "space");
+    const struct shoal_step s = {.space = space ? space : t->space, .otherwise = branch == TXN_ELSE};
     if (!s.space) {
         return wrong(t, "the step has no \"space\", and the transaction has no default \"space\"");
     }
-    return branch == TXN_IF ? take_comparisons(t, o, s) : take_operation(t, o, s);
+    if (branch == TXN_IF) {
+        return take_comparisons(t, o, s);
+    }
+    return take_operation(t, o, s);
 }
 
 static bool take_steps(struct txn_command *t, const json_t *all, const char *name, enum txn_branch branch) {
@@ -267,32 +282,44 @@ static bool take_all(struct txn_command *t, json_t *all) {
         return wrong(t, "expected a JSON object with \"if\", \"then\" and \"else\"");
     }
     t->space = text_of(all, "space");
-    bool good = has_shape(t, all, &shape) && take_steps(t, all, "if", TXN_IF) && take_steps(t, all, "then", TXN_THEN) &&
-                take_steps(t, all, "else", TXN_ELSE);
-    if (good && t->key_steps > SHOAL_TXN_STEPS_MAX) {
+    if (!has_shape(t, all, &shape)) {
+        return false;
+    }
+    if (!take_steps(t, all, "if", TXN_IF)) {
+        return false;
+    }
+    if (!take_steps(t, all, "then", TXN_THEN)) {
+        return false;
+    }
+    if (!take_steps(t, all, "else", TXN_ELSE)) {
+        return false;
+    }
+    if (t->key_steps > SHOAL_TXN_STEPS_MAX) {
         (void)snprintf(t->error, sizeof(t->error), "the transaction has %" PRIu32 " operations, and the limit is %d",
                        t->key_steps, SHOAL_TXN_STEPS_MAX);
         return false;
     }
-    if (good && shoal_txn_check(NULL, t->steps, t->count, t->id) != 0) {
+    if (shoal_txn_check(NULL, t->steps, t->count, t->id) != 0) {
         const char *error = shoal_error();
         (void)snprintf(t->error, sizeof(t->error), "%s", strncmp(error, "txn: ", 5) == 0 ? error + 5 : error);
         return false;
     }
-    for (uint32_t i = 0; good && i < t->count; i++) {
-        good = !t->steps[i].space || space_args_check_name(t->args, t->steps[i].space) != CLI_STOP;
+    for (uint32_t i = 0; i < t->count; i++) {
+        if (t->steps[i].space && space_args_check_name(t->args, t->steps[i].space) == CLI_STOP) {
+            return false;
+        }
     }
-    return good;
+    return true;
 }
 
 /* ---- output ------------------------------------------------------------------------------------------------------ */
 
 static void put_rows(struct json_writer *w, struct txn_command *t, struct shoal_op *op,
-                     const struct shoal_txn_result *r) {
+                     const struct shoal_txn_result *result) {
     const struct shoal_key *key;
-    t->truncated |= r->truncated;
-    JSON_PUT(w, json_big_uint("revision", r->revision), json_uint("changes", r->changes),
-             json_bool("more", r->truncated));
+    t->truncated |= result->truncated;
+    JSON_PUT(w, json_big_uint("revision", result->revision), json_uint("changes", result->changes),
+             json_bool("more", result->truncated));
     json_open_array(w, "rows");
     json_set_gap(w, JSON_ONE_PER_LINE);
     while (shoal_key_next(op, &key) == 0) {
@@ -312,27 +339,27 @@ static int report_one_space(struct txn_command *t, struct shoal_op *op) {
     JSON_PUT(&w, json_bool("held", held));
     put_rows(&w, t, op, r);
     json_end(&w);
-    int exit_code = cli_finish_output();
-    return exit_code == CLI_DONE && !held ? CLI_PRECONDITION : exit_code;
+    TRY(cli_finish_output());
+    return held ? CLI_DONE : CLI_PRECONDITION;
 }
 
-/* `r` is the first result, or NULL. A retry with the same --id, also by an older release, prints the saved output. If
- * saving fails, it learns only that the transaction committed. */
-static void print_committed(struct txn_command *t, struct shoal_op *op, const struct shoal_txn_result *r) {
+/* `result` is the first result, or NULL. A retry with the same --id, also by an older release, prints the saved output.
+ * If saving fails, it learns only that the transaction committed. */
+static void print_committed(struct txn_command *t, struct shoal_op *op, const struct shoal_txn_result *result) {
     char *text = NULL;
     size_t size = 0;
     FILE *out = open_memstream(&text, &size);
     CHECK(out);
     struct json_writer w = json_begin_object(out);
     JSON_PUT(&w, json_bool("held", true));
-    if (r) {
+    if (result) {
         json_open_array(&w, "spaces");
         json_set_gap(&w, "\n");
     }
-    for (; r; r = shoal_txn_result(op, &r) == 0 ? r : NULL) {
+    for (; result; result = shoal_txn_result(op, &result) == 0 ? result : NULL) {
         json_open_object(&w, NULL);
-        JSON_PUT(&w, json_text("space", r->space));
-        put_rows(&w, t, op, r);
+        JSON_PUT(&w, json_text("space", result->space));
+        put_rows(&w, t, op, result);
         json_close(&w);
     }
     json_end(&w);
@@ -358,8 +385,8 @@ static int report_commit(struct txn_command *t, struct shoal_op *op) {
     } else {
         print_committed(t, op, rc == 0 ? r : NULL);
     }
-    int exit_code = cli_finish_output();
-    return exit_code == CLI_DONE && rc < 0 ? CLI_PRECONDITION : exit_code;
+    TRY(cli_finish_output());
+    return rc < 0 ? CLI_PRECONDITION : CLI_DONE;
 }
 
 static bool is_in_one_space(const struct txn_command *t) {
@@ -380,7 +407,10 @@ static int check_replaced_files(const struct txn_command *t, struct shoal *s) {
         struct shoal_op *op = shoal_stat(s, t->steps[i].key, NULL);
         const int rc = shoal_file_info(op, &f);
         const bool has_sse = rc == 0 && f->has_sse;
-        const int exit_code = shoal_status_is_transient(rc) ? cli_report(op, rc) : CLI_DONE;
+        int exit_code = CLI_DONE;
+        if (shoal_status_is_transient(rc)) {
+            exit_code = cli_report(op, rc);
+        }
         shoal_op_free(op);
         TRY(exit_code);
         if (has_sse) {
@@ -394,19 +424,26 @@ static int check_replaced_files(const struct txn_command *t, struct shoal *s) {
 
 static int run(struct txn_command *t) {
     struct shoal *s;
-    int exit_code = cli_connect(t->args, NULL, -1, &s);
-    if (exit_code == CLI_DONE) {
-        exit_code = check_replaced_files(t, s);
+    TRY(cli_connect(t->args, NULL, -1, &s));
+    int exit_code = check_replaced_files(t, s);
+    if (exit_code != CLI_DONE) {
+        goto done;
     }
-    if (exit_code == CLI_DONE) {
-        struct shoal_op *op = shoal_txn(s, NULL, t->steps, t->count, t->id);
-        exit_code = is_in_one_space(t) ? report_one_space(t, op) : report_commit(t, op);
+    struct shoal_op *op = shoal_txn(s, NULL, t->steps, t->count, t->id);
+    if (is_in_one_space(t)) {
+        exit_code = report_one_space(t, op);
+    } else {
+        exit_code = report_commit(t, op);
     }
-    for (size_t i = 0; exit_code == CLI_DONE && i < t->count; i++) {
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    for (size_t i = 0; i < t->count; i++) {
         if (t->steps[i].kind == SHOAL_STEP_PUT_FILE) {
             bucket_sse_warn_if_plain(s, t->steps[i].key);
         }
     }
+done:
     if (t->truncated) {
         cli_error("txn: committed, but rows beyond %d KiB per space were omitted; read them with 'shoal kv ls'",
                   SHOAL_TXN_READ_MAX / 1024);
@@ -421,9 +458,16 @@ static int run(struct txn_command *t) {
 static json_t *load(const char *path) {
     struct text text;
     json_error_t syntax;
-    const int error = strcmp(path, "-") == 0 ? text_read(STDIN_FILENO, INPUT_MAX, TEXT_LINES, &text)
-                                             : text_load(path, INPUT_MAX, &text);
-    json_t *all = error == 0 ? json_loadb(text.bytes, text.size, JSON_REJECT_DUPLICATES, &syntax) : NULL;
+    int error;
+    if (strcmp(path, "-") == 0) {
+        error = text_read(STDIN_FILENO, INPUT_MAX, TEXT_LINES, &text);
+    } else {
+        error = text_load(path, INPUT_MAX, &text);
+    }
+    json_t *all = NULL;
+    if (error == 0) {
+        all = json_loadb(text.bytes, text.size, JSON_REJECT_DUPLICATES, &syntax);
+    }
     if (error == EFBIG) {
         cli_error("txn: %s: the input exceeds the limit of 8 MiB; split the transaction", path);
     } else if (error != 0) {

@@ -4,10 +4,10 @@
 #include "cli/term/name_args.h"
 
 /* Restores the newest version of each removed name, unless the name is stored again meanwhile. */
-static bool restore(const void *ctx, const struct shoal_file *e, bool first, bool gone,
+static bool restore(const void *ctx, const struct shoal_file *file, bool first, bool gone,
                     struct shoal_change_options *out) {
     (void)ctx;
-    (void)e;
+    (void)file;
     out->if_absent = true;
     return first && gone;
 }

@@ -7,6 +7,8 @@
 #include "cli/term/connect.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define SHOWN_SIZE 64
 
@@ -22,16 +24,22 @@ static const struct {
     [STATE_FINALIZING] = {"finalizing", "every member supports the new version; it becomes active within seconds"},
 };
 
-static enum upgrade_state state_of(const struct shoal_upgrade *u) {
+static enum upgrade_state state_of(const struct shoal_upgrade *upgrade) {
     uint32_t newest_min = UINT32_MAX, newest_max = 0;
-    for (size_t i = 0; i < u->node_count; i++) { /* an unreachable member has 0 */
-        newest_min = u->nodes[i]->newest < newest_min ? u->nodes[i]->newest : newest_min;
-        newest_max = u->nodes[i]->newest > newest_max ? u->nodes[i]->newest : newest_max;
+    for (size_t i = 0; i < upgrade->node_count; i++) { /* an unreachable member has 0 */
+        newest_min = MIN(newest_min, upgrade->nodes[i]->newest);
+        newest_max = MAX(newest_max, upgrade->nodes[i]->newest);
     }
-    if (newest_max <= u->active) {
+    if (newest_max <= upgrade->active) {
         return STATE_CURRENT;
     }
-    return u->held ? STATE_HELD : newest_min > u->active ? STATE_FINALIZING : STATE_WAITING;
+    if (upgrade->held) {
+        return STATE_HELD;
+    }
+    if (newest_min > upgrade->active) {
+        return STATE_FINALIZING;
+    }
+    return STATE_WAITING;
 }
 
 static void print_row(const struct shoal_node_release *m) {
@@ -118,8 +126,8 @@ static int upgrade_run(struct cli_args *args) {
         return cli_refuse(args, "upgrade: unknown action '%s'; use status, hold, resume or finalize",
                           args->operands[0]);
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : print_result(shoal_upgrade(s, action), cli_given(args, "json"));
+    TRY(cli_connect(args, NULL, -1, &s));
+    const int exit_code = print_result(shoal_upgrade(s, action), cli_given(args, "json"));
     shoal_close(s);
     return exit_code;
 }

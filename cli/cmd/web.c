@@ -30,7 +30,12 @@ struct web_command {
 static int serve(struct web_command *c, struct shoal *s) {
     const struct cli_args *args = c->args;
     const char *dir = args->dir;
-    FILE *log = !c->access_log ? NULL : strcmp(c->access_log, "-") == 0 ? stdout : fopen(c->access_log, "ae");
+    FILE *log = NULL;
+    if (c->access_log && strcmp(c->access_log, "-") == 0) {
+        log = stdout;
+    } else if (c->access_log) {
+        log = fopen(c->access_log, "ae");
+    }
     if (c->access_log && !log) {
         cli_error("cannot open the access log %s: %s", c->access_log, strerror(errno));
         shoal_close(s);
@@ -40,7 +45,8 @@ static int serve(struct web_command *c, struct shoal *s) {
     c->server.http.log = cli_error;
     /* A login that is chosen by default could change while the dashboard runs. */
     char login[SHOAL_NAME_MAX];
-    (void)snprintf(login, sizeof(login), "%s", shoal_login_name(s) ? shoal_login_name(s) : "");
+    const char *name = shoal_login_name(s);
+    (void)snprintf(login, sizeof(login), "%s", name ? name : "");
     const struct shoal_open_options swarm = {.size = sizeof(swarm),
                                              .dirs = &dir,
                                              .dir_count = args->remote ? 0 : 1,
@@ -116,16 +122,18 @@ static int read_host(const struct cli_value *v) {
 
 static int read_base_path(const struct cli_value *v) {
     struct web_command *c = v->state;
-    return web_parse_path(v->text, c->base_path)
-               ? CLI_END
-               : cli_refuse(v->args, "--base-path needs a path of letters, digits and . _ - ~, such as /shoal");
+    if (!web_parse_path(v->text, c->base_path)) {
+        return cli_refuse(v->args, "--base-path needs a path of letters, digits and . _ - ~, such as /shoal");
+    }
+    return CLI_END;
 }
 
 static int read_url(const struct cli_value *v) {
     struct web_command *c = v->state;
-    return web_parse_url(v->text, c->url, c->host)
-               ? CLI_END
-               : cli_refuse(v->args, "--url needs the address of the dashboard, such as https://shoal.example.com");
+    if (!web_parse_url(v->text, c->url, c->host)) {
+        return cli_refuse(v->args, "--url needs the address of the dashboard, such as https://shoal.example.com");
+    }
+    return CLI_END;
 }
 
 /* Returns NULL if the command is over. */
@@ -137,10 +145,13 @@ static const struct web_verb *read_arguments(struct web_command *c) {
         (void)cli_refuse(c->args, "HTTPS needs both --cert and --key");
         return NULL;
     }
+    const char *name = c->args->operand_count > 0 ? c->args->operands[0] : "";
     for (const struct web_verb *v = verbs; v < verbs + sizeof(verbs) / sizeof(verbs[0]); v++) {
-        if (strcmp(c->args->operand_count > 0 ? c->args->operands[0] : "", v->name) == 0) {
-            return cli_check_options(c->args, v->where, cli_given_except(c->args, v->options), 0) == CLI_STOP ? NULL
-                                                                                                              : v;
+        if (strcmp(name, v->name) == 0) {
+            if (cli_check_options(c->args, v->where, cli_given_except(c->args, v->options), 0) == CLI_STOP) {
+                return NULL;
+            }
+            return v;
         }
     }
     (void)cli_refuse(c->args, "web: expected login, token or no subcommand");
@@ -161,10 +172,16 @@ static int web_run(struct cli_args *args) {
     if (!verb) {
         return args->exit;
     }
-    const int exit_code = verb->run == serve
-                              ? cli_await_swarm(args, &s)
-                              : cli_connect(args, &(struct cli_connect_params){.no_thread = true}, -1, &s);
-    return s ? verb->run(&c, s) : exit_code;
+    int exit_code;
+    if (verb->run == serve) {
+        exit_code = cli_await_swarm(args, &s);
+    } else {
+        exit_code = cli_connect(args, &(struct cli_connect_params){.no_thread = true}, -1, &s);
+    }
+    if (!s) {
+        return exit_code;
+    }
+    return verb->run(&c, s);
 }
 
 static const struct cli_option options[] = {

@@ -21,13 +21,18 @@
 
 bool health_split_address(const char *address, char host[HEALTH_ADDRESS_MAX], char port[HEALTH_ADDRESS_MAX]) {
     const char *colon = strrchr(address, ':');
-    size_t size = colon ? (size_t)(colon - address) : 0;
+    if (!colon) {
+        return false;
+    }
+    size_t size = (size_t)(colon - address);
     bool bracketed = size > 2 && address[0] == '[' && address[size - 1] == ']';
     bool plain = size > 0 && !bracketed && !memchr(address, ':', size);
     char *end = NULL;
-    unsigned long number = colon ? strtoul(colon + 1, &end, 10) : 0;
-    if ((!bracketed && !plain) || strlen(address) >= HEALTH_ADDRESS_MAX || number == 0 || number > 65535 || *end ||
-        strpbrk(address, " \t\r\n")) {
+    unsigned long number = strtoul(colon + 1, &end, 10);
+    if (number == 0 || number > 65535 || *end != '\0') {
+        return false;
+    }
+    if ((!bracketed && !plain) || strlen(address) >= HEALTH_ADDRESS_MAX || strpbrk(address, " \t\r\n")) {
         return false;
     }
     (void)snprintf(host, HEALTH_ADDRESS_MAX, "%.*s", (int)(bracketed ? size - 2 : size), address + bracketed);
@@ -35,18 +40,29 @@ bool health_split_address(const char *address, char host[HEALTH_ADDRESS_MAX], ch
     return true;
 }
 
-static int connect_once(const struct addrinfo *a, uint64_t until_ms) {
+/* Returns the errno of a connection attempt that is in progress, or 0. */
+static int await_connection(int fd, uint64_t now_ms, uint64_t until_ms) {
+    struct pollfd writable = {.fd = fd, .events = POLLOUT};
+    int error = 0;
+    socklen_t size = sizeof(error);
+    if (now_ms >= until_ms || poll(&writable, 1, (int)(until_ms - now_ms)) != 1) {
+        return ETIMEDOUT;
+    }
+    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) {
+        return ETIMEDOUT;
+    }
+    return error;
+}
+
+static int connect_once(const struct addrinfo *address, uint64_t until_ms) {
     const uint64_t now_ms = sys_boot_ms();
-    int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) {
         return errno;
     }
-    int error = connect(fd, a->ai_addr, a->ai_addrlen) == 0 ? 0 : errno;
-    socklen_t size = sizeof(error);
-    if (error == EINPROGRESS &&
-        (now_ms >= until_ms || poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, (int)(until_ms - now_ms)) != 1 ||
-         getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0)) {
-        error = ETIMEDOUT;
+    int error = connect(fd, address->ai_addr, address->ai_addrlen) == 0 ? 0 : errno;
+    if (error == EINPROGRESS) {
+        error = await_connection(fd, now_ms, until_ms);
     }
     close(fd);
     return error;
@@ -140,14 +156,25 @@ void health_check_start(struct health_check *h, const struct health_check_params
     free(argv[2]);
 }
 
+static char printable(unsigned char byte) {
+    if (isspace(byte)) {
+        return ' ';
+    }
+    if (!isascii(byte) || !isprint(byte)) {
+        return '?';
+    }
+    return (char)byte;
+}
+
 /* Keeps the start of the output, as printable ASCII on one line, and discards the rest. */
 static void read_output(struct health_check *h) {
     unsigned char bytes[READ_SIZE];
-    ssize_t size = h->output_fd >= 0 ? read(h->output_fd, bytes, sizeof(bytes)) : -1;
+    if (h->output_fd < 0) {
+        return;
+    }
+    ssize_t size = read(h->output_fd, bytes, sizeof(bytes));
     for (ssize_t i = 0; i < size && h->output_size < sizeof(h->output); i++) {
-        h->output[h->output_size++] = isspace(bytes[i])                        ? ' '
-                                      : isascii(bytes[i]) && isprint(bytes[i]) ? (char)bytes[i]
-                                                                               : '?';
+        h->output[h->output_size++] = printable(bytes[i]);
     }
     if (size == 0) {
         close(h->output_fd);

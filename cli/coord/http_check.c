@@ -8,6 +8,22 @@ static size_t refuse_body(const char *bytes, size_t size, size_t count, void *ct
     return 0;
 }
 
+static CURLcode perform(const struct libcurl *curl, CURL *request, bool insecure) {
+    CURLcode rc = curl->easy_setopt(request, CURLOPT_SSL_VERIFYPEER, insecure ? 0L : 1L);
+    if (rc != CURLE_OK) {
+        return rc;
+    }
+    rc = curl->easy_setopt(request, CURLOPT_SSL_VERIFYHOST, insecure ? 0L : 2L);
+    if (rc != CURLE_OK) {
+        return rc;
+    }
+    rc = curl->easy_setopt(request, CURLOPT_WRITEFUNCTION, refuse_body);
+    if (rc != CURLE_OK) {
+        return rc;
+    }
+    return curl->easy_perform(request);
+}
+
 bool http_check_run(const char *url, bool insecure, uint64_t timeout_ms, char reason[LIBCURL_REASON_SIZE]) {
     struct libcurl curl;
     long status = 0;
@@ -16,10 +32,9 @@ bool http_check_run(const char *url, bool insecure, uint64_t timeout_ms, char re
     }
     CURL *request = curl.easy_init();
     CURLcode rc = libcurl_prepare(&curl, request, url, (long)timeout_ms);
-    rc = rc ? rc : curl.easy_setopt(request, CURLOPT_SSL_VERIFYPEER, insecure ? 0L : 1L);
-    rc = rc ? rc : curl.easy_setopt(request, CURLOPT_SSL_VERIFYHOST, insecure ? 0L : 2L);
-    rc = rc ? rc : curl.easy_setopt(request, CURLOPT_WRITEFUNCTION, refuse_body);
-    rc = rc ? rc : curl.easy_perform(request);
+    if (rc == CURLE_OK) {
+        rc = perform(&curl, request, insecure);
+    }
     if (rc == CURLE_OK || rc == CURLE_WRITE_ERROR) {
         rc = curl.easy_getinfo(request, CURLINFO_RESPONSE_CODE, &status);
     }

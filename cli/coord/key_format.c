@@ -7,8 +7,10 @@
 #include "node/base/codec.h"
 
 struct json_member key_format_value(const char *value, size_t size) {
-    return cbor_is_text((const uint8_t *)value, size) ? json_sized_text("value", value, size)
-                                                      : json_hex("hex", value, size);
+    if (cbor_is_text((const uint8_t *)value, size)) {
+        return json_sized_text("value", value, size);
+    }
+    return json_hex("hex", value, size);
 }
 
 void key_format_json(struct json_writer *w, const struct shoal_key *key) {
@@ -23,16 +25,17 @@ void key_format_json(struct json_writer *w, const struct shoal_key *key) {
     }
 }
 
-void space_format_json(struct json_writer *w, const struct shoal_space *s) {
-    JSON_PUT_OBJECT(w, NULL, json_text("name", s->name), json_uint("keys", s->keys), json_uint("size", s->bytes),
-                    json_big_uint("size_max", s->quota_bytes), json_big_uint("revision", s->revision),
-                    json_big_uint("incarnation", s->incarnation), json_big_uint("oldest", s->oldest_revision),
-                    json_uint("changes", s->history_changes), json_uint("changes_size", s->history_bytes),
-                    json_uint("leases", s->leases), json_uint("late_ends", s->late_expiries),
-                    json_uint("watchers", s->watchers));
+void space_format_json(struct json_writer *w, const struct shoal_space *space) {
+    JSON_PUT_OBJECT(w, NULL, json_text("name", space->name), json_uint("keys", space->keys),
+                    json_uint("size", space->bytes), json_big_uint("size_max", space->quota_bytes),
+                    json_big_uint("revision", space->revision), json_big_uint("incarnation", space->incarnation),
+                    json_big_uint("oldest", space->oldest_revision), json_uint("changes", space->history_changes),
+                    json_uint("changes_size", space->history_bytes), json_uint("leases", space->leases),
+                    json_uint("late_ends", space->late_expiries), json_uint("watchers", space->watchers));
 }
 
-void lock_format_json(struct json_writer *w, const struct shoal_lock_entry *e) {
-    JSON_PUT_OBJECT(w, NULL, json_text("name", e->name), json_big_uint("token", e->token), json_bool("holds", e->holds),
-                    json_bool("shared", e->shared), json_sized_text("who", e->holder, e->holder_size));
+void lock_format_json(struct json_writer *w, const struct shoal_lock_entry *entry) {
+    JSON_PUT_OBJECT(w, NULL, json_text("name", entry->name), json_big_uint("token", entry->token),
+                    json_bool("holds", entry->holds), json_bool("shared", entry->shared),
+                    json_sized_text("who", entry->holder, entry->holder_size));
 }

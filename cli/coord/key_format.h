@@ -9,7 +9,7 @@
 struct json_member key_format_value(const char *value, size_t size);
 /* Prints {key, value, revision, created, version, lease}, or {key, removed, revision} for a deleted key. */
 void key_format_json(struct json_writer *w, const struct shoal_key *key);
-void space_format_json(struct json_writer *w, const struct shoal_space *s);
-void lock_format_json(struct json_writer *w, const struct shoal_lock_entry *e);
+void space_format_json(struct json_writer *w, const struct shoal_space *space);
+void lock_format_json(struct json_writer *w, const struct shoal_lock_entry *entry);
 
 #endif

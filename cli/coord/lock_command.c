@@ -66,9 +66,11 @@ int lock_command_check_options(struct lock_command *c, bool is_taken) {
     if (c->args->after_dashes == 0) {
         return cli_refuse(c->args, "%s: the command after -- is missing", c->args->command->name);
     }
+    if (is_taken) {
+        return CLI_END;
+    }
     const char *effective = c->limit > 0 ? "json node limit" : "json node";
-    return cli_check_options(c->args, "unless a lock is being taken", 0,
-                             is_taken ? 0 : cli_given_except(c->args, effective));
+    return cli_check_options(c->args, "unless a lock is being taken", 0, cli_given_except(c->args, effective));
 }
 
 int lock_command_open(const struct lock_command *c, struct shoal **ret_handle) {
@@ -79,10 +81,10 @@ int lock_command_open(const struct lock_command *c, struct shoal **ret_handle) {
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
 
-static void print_line(const struct shoal_lock_entry *e, bool with_name) {
-    format_name(stdout, e->name, with_name ? strlen(e->name) : 0);
-    printf(" %11" PRIu64 "  %s  %s", e->token, e->holds ? "has it" : "waits ", e->shared ? "shared  " : "");
-    format_name(stdout, e->holder, e->holder_size);
+static void print_line(const struct shoal_lock_entry *entry, bool with_name) {
+    format_name(stdout, entry->name, with_name ? strlen(entry->name) : 0);
+    printf(" %11" PRIu64 "  %s  %s", entry->token, entry->holds ? "has it" : "waits ", entry->shared ? "shared  " : "");
+    format_name(stdout, entry->holder, entry->holder_size);
     putchar('\n');
 }
 
@@ -96,7 +98,8 @@ int lock_command_list(const struct lock_command *c, enum shoal_lock_kind kind, c
         return exit_code;
     }
     struct shoal_op *op = shoal_lock_list(s, (int)kind, name);
-    for (; (rc = shoal_lock_next(op, &entry)) == 0; any = true) {
+    while ((rc = shoal_lock_next(op, &entry)) == 0) {
+        any = true;
         if (c->json) {
             lock_format_json(&list, entry);
         } else {
@@ -108,7 +111,11 @@ int lock_command_list(const struct lock_command *c, enum shoal_lock_kind kind, c
     } else if (rc == SHOAL_DONE && !any && name) {
         puts("nobody");
     }
-    exit_code = rc < 0 ? lock_run_report(c->args, op, rc) : cli_finish_output();
+    if (rc < 0) {
+        exit_code = lock_run_report(c->args, op, rc);
+    } else {
+        exit_code = cli_finish_output();
+    }
     shoal_close(s);
     return exit_code;
 }
@@ -144,7 +151,9 @@ int lock_command_run(struct lock_command *c, enum shoal_lock_kind kind,
                                           .report = report,
                                           .ctx = c};
         exit_code = lock_run_wait(&p);
-        exit_code = exit_code == CLI_DONE && p.argv ? lock_run_command(&p) : exit_code;
+        if (exit_code == CLI_DONE && p.argv) {
+            exit_code = lock_run_command(&p);
+        }
     }
     lock_events_close(&events);
     shoal_close(s);

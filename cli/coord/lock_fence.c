@@ -5,6 +5,7 @@
 
 #include "cli/term/connect.h"
 #include "cli/term/parse.h"
+#include "crypto/errors.h"
 
 #define TIMEOUT_MS 2000
 
@@ -20,25 +21,30 @@ static int run_step(struct shoal *s, const char *space, struct shoal_step step, 
 /* Tokens are revisions. An unused lock has no space, so a brief lease reveals the revision of its group. */
 static int read_revision(struct shoal *s, const char *space, uint64_t *ret_revision) {
     uint64_t ignored;
-    int rc = run_step(s, space, (struct shoal_step){.kind = SHOAL_STEP_GET, .prefix = true, .number = 1}, ret_revision);
-    if (rc != 0 || *ret_revision != 0) {
-        return rc;
+    TRY(run_step(s, space, (struct shoal_step){.kind = SHOAL_STEP_GET, .prefix = true, .number = 1}, ret_revision));
+    if (*ret_revision != 0) {
+        return 0;
     }
-    rc = run_step(s, space, (struct shoal_step){.kind = SHOAL_STEP_GRANT, .number = SHOAL_TTL_MIN_MS}, ret_revision);
-    if (rc == 0 &&
-        run_step(s, space, (struct shoal_step){.kind = SHOAL_STEP_REVOKE, .number = *ret_revision}, &ignored) == 0) {
+    TRY(run_step(s, space, (struct shoal_step){.kind = SHOAL_STEP_GRANT, .number = SHOAL_TTL_MIN_MS}, ret_revision));
+    const struct shoal_step revoke = {.kind = SHOAL_STEP_REVOKE, .number = *ret_revision};
+    if (run_step(s, space, revoke, &ignored) == 0) {
         (void)shoal_finish(shoal_op_set_timeout(shoal_space_remove(s, space, false), TIMEOUT_MS));
     }
-    return rc;
+    return 0;
 }
 
 int lock_fence_verify(struct cli_args *args, const char *text) {
-    const char *colon = text ? strrchr(text, ':') : NULL;
     char space[SHOAL_SPACE_NAME_MAX + 1];
     uint64_t token = 0, revision = 0;
     struct shoal *s;
-    if (!colon || parse_count(colon + 1, 1, INT64_MAX, &token) != 0 ||
-        cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
+    if (!text) {
+        return CLI_END;
+    }
+    const char *colon = strrchr(text, ':');
+    if (!colon || parse_count(colon + 1, 1, INT64_MAX, &token) != 0) {
+        return CLI_END;
+    }
+    if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
         return CLI_END;
     }
     (void)snprintf(space, sizeof(space), "lock/%.*s", (int)(colon - text), text);

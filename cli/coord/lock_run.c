@@ -13,6 +13,7 @@
 
 #include "cli/proc/process.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define WARN_SHARE 8  /* SIGTERM comes when this fraction of the lease is left, */
@@ -24,7 +25,10 @@
 
 static int events_add(const struct lock_events *e, int fd) {
     struct epoll_event in = {.events = EPOLLIN};
-    return fd < 0 ? -1 : epoll_ctl(e->all, EPOLL_CTL_ADD, fd, &in);
+    if (fd < 0) {
+        return -1;
+    }
+    return epoll_ctl(e->all, EPOLL_CTL_ADD, fd, &in);
 }
 
 bool lock_events_open(struct lock_events *e, struct shoal *s, int owner_fd) {
@@ -83,11 +87,14 @@ int lock_events_unlock(const struct lock_events *e, struct shoal_op *lock) {
 
 /* cli_connect has the advice for a node that is not running. */
 int lock_run_report(const struct cli_args *args, const struct shoal_op *op, int status) {
-    struct shoal *probe = NULL;
-    const bool explained = (status == SHOAL_ERR_UNREACHABLE || status == SHOAL_ERR_REFUSED) &&
-                           cli_connect(args, NULL, -1, &probe) != CLI_DONE;
-    shoal_close(probe);
-    return explained ? cli_exit_of(status) : cli_report(op, status);
+    if (status == SHOAL_ERR_UNREACHABLE || status == SHOAL_ERR_REFUSED) {
+        struct shoal *probe;
+        if (cli_connect(args, NULL, -1, &probe) != CLI_DONE) {
+            return cli_exit_of(status); /* cli_connect has printed the cause */
+        }
+        shoal_close(probe);
+    }
+    return cli_report(op, status);
 }
 
 int lock_run_wait(const struct lock_run_params *p) {
@@ -104,7 +111,10 @@ int lock_run_wait(const struct lock_run_params *p) {
     } else {
         (void)lock_run_report(p->args, p->lock, rc);
     }
-    return rc >= 0 ? CLI_DONE : rc == SHOAL_ERR_TIMEOUT ? (int)LOCK_EXIT_TIMEOUT : (int)LOCK_EXIT_FAILED;
+    if (rc >= 0) {
+        return CLI_DONE;
+    }
+    return rc == SHOAL_ERR_TIMEOUT ? LOCK_EXIT_TIMEOUT : LOCK_EXIT_FAILED;
 }
 
 /* ---- the command ------------------------------------------------------------------------------------------------ */
@@ -116,16 +126,12 @@ struct lock_runner {
     enum lock_run_state reported;
 };
 
-static uint64_t earlier(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 /* The command must have exited before the lease expires. */
 static struct supervisor_deadline deadline_of(const struct lock_runner *r) {
-    uint64_t term_ms = earlier(r->p->ttl_ms / WARN_SHARE, WARN_MS);
+    uint64_t term_ms = MIN(r->p->ttl_ms / WARN_SHARE, WARN_MS);
     const uint64_t kill_ms = term_ms / KILL_SHARE;
     if (r->p->grace_ms != SUPERVISOR_NEVER) {
-        term_ms = kill_ms + earlier(r->p->grace_ms, r->p->ttl_ms / GRACE_SHARE - kill_ms);
+        term_ms = kill_ms + MIN(r->p->grace_ms, r->p->ttl_ms / GRACE_SHARE - kill_ms);
     }
     return (struct supervisor_deadline){.term_ms = r->lease.expires_at_ms - term_ms,
                                         .kill_ms = r->lease.expires_at_ms - kill_ms};
@@ -190,9 +196,13 @@ static int supervise(struct lock_runner *r) {
     }
     CHECK(events_add(p->events, r->supervisor.fd) == 0);
     (void)shoal_op_notify(p->lock, lease_changed, NULL);
-    for (bool held = true; !is_ready(r->supervisor.fd); (void)shoal_run(p->events->shoal, SHOAL_FOREVER)) {
+    bool held = true;
+    while (!is_ready(r->supervisor.fd)) {
         forward_signals(r);
-        held = held && follow_lease(r);
+        if (held) {
+            held = follow_lease(r);
+        }
+        (void)shoal_run(p->events->shoal, SHOAL_FOREVER);
     }
     (void)shoal_op_set_wait(shoal_op_notify(p->lock, NULL, NULL), SHOAL_FOREVER);
     supervisor_wait(&r->supervisor);

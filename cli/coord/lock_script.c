@@ -27,9 +27,17 @@ static void keep(const struct lock_command *c, const struct lock_events *events,
     for (bool again = true; again && !lock_events_has_signal(events);) {
         const struct shoal_lease *lease;
         struct shoal_op *lock = shoal_lock(events->shoal, c->name, SHOAL_FOREVER, options);
-        const int adopted = shoal_lease_state(lock, &lease), rc = adopted == 0 ? shoal_wait(lock) : adopted;
+        const int adopted = shoal_lease_state(lock, &lease);
+        int rc = adopted;
+        if (adopted == 0) {
+            rc = shoal_wait(lock);
+        }
         if (rc == SHOAL_ERR_ABORTED) {
-            (void)(lock_events_owner_exited(events) ? lock_events_unlock(events, lock) : shoal_disown(lock));
+            if (lock_events_owner_exited(events)) {
+                (void)lock_events_unlock(events, lock);
+            } else {
+                (void)shoal_disown(lock);
+            }
         }
         shoal_op_free(lock);
         if (adopted != SHOAL_ERR_UNREACHABLE) {
@@ -56,13 +64,15 @@ static int hand_over(const struct lock_command *c, struct shoal *s, uint64_t tok
     if (owner_fd < 0 && cli_finish(shoal_lock_renew(s, c->name, token)) != CLI_DONE) {
         return LOCK_EXIT_FAILED;
     }
-    pid_t keeper = owner_fd >= 0 ? process_detach(owner_fd) : 1;
-    if (keeper == 0) {
-        run_keeper(c, token);
-    }
-    if (keeper < 0) {
-        cli_error("lock: cannot start the renewal process: %s", strerror(errno));
-        return LOCK_EXIT_FAILED;
+    if (owner_fd >= 0) {
+        const pid_t keeper = process_detach(owner_fd);
+        if (keeper == 0) {
+            run_keeper(c, token);
+        }
+        if (keeper < 0) {
+            cli_error("lock: cannot start the renewal process: %s", strerror(errno));
+            return LOCK_EXIT_FAILED;
+        }
     }
     (void)signal(SIGPIPE, SIG_IGN); /* the lock is released if its token cannot be printed */
     if (c->json) {
@@ -77,16 +87,23 @@ static int acquire(const struct lock_command *c, struct shoal *s, int owner_fd, 
     const struct shoal_lease *lease;
     struct lock_events events;
     int exit_code = LOCK_EXIT_FAILED;
-    if (lock_events_open(&events, s, owner_fd)) {
-        struct shoal_op *lock = shoal_lock(s, c->name, c->wait_ms, &c->options);
-        exit_code = lock_run_wait(&(const struct lock_run_params){.args = c->args, .events = &events, .lock = lock});
-        int rc = exit_code ? 0 : shoal_lease_state(lock, &lease);
-        if (exit_code == CLI_DONE && rc == 0) {
-            *ret_token = lease->id;
-            rc = shoal_disown(lock);
-        }
-        exit_code = cli_report(lock, rc) == CLI_DONE ? exit_code : (int)LOCK_EXIT_FAILED;
+    if (!lock_events_open(&events, s, owner_fd)) {
+        goto done;
     }
+    struct shoal_op *lock = shoal_lock(s, c->name, c->wait_ms, &c->options);
+    exit_code = lock_run_wait(&(const struct lock_run_params){.args = c->args, .events = &events, .lock = lock});
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    int rc = shoal_lease_state(lock, &lease);
+    if (rc == 0) {
+        *ret_token = lease->id;
+        rc = shoal_disown(lock);
+    }
+    if (cli_report(lock, rc) != CLI_DONE) {
+        exit_code = LOCK_EXIT_FAILED;
+    }
+done:
     lock_events_close(&events);
     return exit_code;
 }
@@ -95,7 +112,10 @@ int lock_script_acquire(struct lock_command *c) {
     char host[SHOAL_HOLDER_MAX / 2] = "", holder[SHOAL_HOLDER_MAX + 1];
     struct shoal *s;
     uint64_t token = 0;
-    int owner_fd = c->owner > 0 ? process_watch((pid_t)c->owner) : -1;
+    int owner_fd = -1;
+    if (c->owner > 0) {
+        owner_fd = process_watch((pid_t)c->owner);
+    }
     if (c->owner > 0 && owner_fd < 0) {
         cli_error("lock: --owner-pid %" PRIu64 ": %s", c->owner, strerror(errno));
         return CLI_FAILED;
@@ -103,11 +123,19 @@ int lock_script_acquire(struct lock_command *c) {
     (void)gethostname(host, sizeof(host) - 1);
     (void)snprintf(holder, sizeof(holder), "%s, process %" PRIu64, host, c->owner);
     c->options.holder = c->owner > 0 ? holder : NULL;
-    int exit_code = lock_command_open(c, &s) == CLI_DONE ? acquire(c, s, owner_fd, &token) : (int)LOCK_EXIT_FAILED;
+    int exit_code = LOCK_EXIT_FAILED;
+    if (lock_command_open(c, &s) == CLI_DONE) {
+        exit_code = acquire(c, s, owner_fd, &token);
+    }
     c->options.holder = NULL;
-    if (exit_code == CLI_DONE && (exit_code = hand_over(c, s, token, owner_fd)) != CLI_DONE) {
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    exit_code = hand_over(c, s, token, owner_fd);
+    if (exit_code != CLI_DONE) {
         (void)shoal_finish(shoal_lock_release(s, c->name, token));
     }
+done:
     shoal_close(s);
     sys_close(owner_fd);
     return exit_code;
@@ -119,7 +147,12 @@ int lock_script_change(struct lock_command *c, uint64_t token, bool releases) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    struct shoal_op *op = (releases ? shoal_lock_release : shoal_lock_renew)(s, c->name, token);
+    struct shoal_op *op;
+    if (releases) {
+        op = shoal_lock_release(s, c->name, token);
+    } else {
+        op = shoal_lock_renew(s, c->name, token);
+    }
     const int rc = shoal_wait(op);
     if (c->json && (rc == 0 || rc == SHOAL_ERR_EXPIRED)) {
         print_json(token, rc == 0 && !releases);
@@ -128,8 +161,10 @@ int lock_script_change(struct lock_command *c, uint64_t token, bool releases) {
         cli_error("lock %s: token %" PRIu64 " does not hold the lock: it expired, was released or was never issued",
                   c->name, token);
         exit_code = CLI_PRECONDITION;
+    } else if (rc != 0) {
+        exit_code = lock_run_report(c->args, op, rc);
     } else {
-        exit_code = rc ? lock_run_report(c->args, op, rc) : cli_finish_output();
+        exit_code = cli_finish_output();
     }
     shoal_close(s);
     return exit_code;

@@ -16,6 +16,7 @@
 #include "cli/term/interrupt.h"
 #include "cli/term/json.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define PAUSE_MS 250
@@ -40,16 +41,16 @@ struct registration {
     bool unreachable;
 };
 
-static int fail(const struct registration_params *p, const char *why) {
-    cli_error("service %s %s: %s", p->name, p->address, why);
+static int fail(const struct registration_params *params, const char *why) {
+    cli_error("service %s %s: %s", params->name, params->address, why);
     return CLI_FAILED;
 }
 
-void registration_print_state(const struct registration_params *p, const char *state) {
-    if (p->json) {
-        JSON_LINE(stdout, json_text("address", p->address), json_text("state", state));
+void registration_print_state(const struct registration_params *params, const char *state) {
+    if (params->json) {
+        JSON_LINE(stdout, json_text("address", params->address), json_text("state", state));
     } else {
-        printf("%s %s: %s\n", p->name, p->address, state);
+        printf("%s %s: %s\n", params->name, params->address, state);
     }
     (void)fflush(stdout);
 }
@@ -100,8 +101,8 @@ static void start_check(struct registration *r) {
 /* Also runs the library, whose descriptor includes the interrupt. Returns false after an interrupt. */
 static bool pause_for_check(struct registration *r) {
     const int timeout_ms = shoal_poll_timeout(r->shoal);
-    if (health_check_poll(&r->check, shoal_fd(r->shoal),
-                          timeout_ms >= 0 && timeout_ms < PAUSE_MS ? timeout_ms : PAUSE_MS)) {
+    const int pause_ms = timeout_ms < 0 ? PAUSE_MS : MIN(timeout_ms, PAUSE_MS);
+    if (health_check_poll(&r->check, shoal_fd(r->shoal), pause_ms)) {
         take_result(r, r->check.passed);
     }
     (void)shoal_run(r->shoal, 0);
@@ -170,9 +171,11 @@ static const char *keep(struct registration *r) {
     const struct registration_params *p = r->p;
     const struct shoal_registration *now;
     const int rc = shoal_service_state(r->op, &now);
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        return "another client deregistered it or registered it again";
+    }
     if (rc != 0) {
-        return rc == SHOAL_ERR_NOT_FOUND ? "another client deregistered it or registered it again"
-                                         : shoal_status_text(rc);
+        return shoal_status_text(rc);
     }
     print_changes(r, now);
     if (p->check && !r->check.running && sys_boot_ms() >= r->checked_ms + p->every_ms) {
@@ -187,8 +190,10 @@ static const char *keep(struct registration *r) {
     if (node_drains(r)) {
         return "deregistered because its node is draining";
     }
-    return is_local(r) && access(p->dir, F_OK) != 0 && errno == ENOENT ? "the data directory of its node was removed"
-                                                                       : NULL;
+    if (is_local(r) && access(p->dir, F_OK) != 0 && errno == ENOENT) {
+        return "the data directory of its node was removed";
+    }
+    return NULL;
 }
 
 static int leave(struct registration *r) {
@@ -206,12 +211,17 @@ static int keep_until_end(struct registration *r) {
     }
     health_check_cancel(&r->check);
     const int rc = leave(r);
-    if (why && rc == 0 && r->record.revision != 0 &&
-        service_record_remove(r->shoal, r->p, &r->record, SHOAL_FOREVER, &removed) == 0 && removed) {
-        service_record_forget(r->p->dir, &r->record);
+    if (why && rc == 0 && r->record.revision != 0) {
+        const int status = service_record_remove(r->shoal, r->p, &r->record, SHOAL_FOREVER, &removed);
+        if (status == 0 && removed) {
+            service_record_forget(r->p->dir, &r->record);
+        }
     }
     interrupt_take(&r->interrupt);
-    return why ? fail(r->p, why) : cli_report(r->op, rc);
+    if (why) {
+        return fail(r->p, why);
+    }
+    return cli_report(r->op, rc);
 }
 
 static int keep_detached(struct registration *r, struct shoal_registration leases) {
@@ -258,7 +268,10 @@ static int list_and_keep(struct registration *r, bool restorable) {
             "register it as the node's user, or run --foreground in a service manager",
             p->name, p->dir);
     }
-    return p->foreground ? keep_until_end(r) : keep_detached(r, *now);
+    if (p->foreground) {
+        return keep_until_end(r);
+    }
+    return keep_detached(r, *now);
 }
 
 /* A client whose rights are limited to prefixes cannot use the records. */
@@ -278,25 +291,35 @@ static int check_and_register(struct registration *r) {
     if (!r->info) {
         return CLI_FAILED; /* interrupted */
     }
-    int exit_code = p->foreground ? remove_any_record(r) : service_record_save(r->shoal, p, &r->record, &restorable);
-    exit_code = exit_code ? exit_code : list_and_keep(r, restorable);
+    int exit_code;
+    if (p->foreground) {
+        exit_code = remove_any_record(r);
+    } else {
+        exit_code = service_record_save(r->shoal, p, &r->record, &restorable);
+    }
+    if (exit_code == CLI_DONE) {
+        exit_code = list_and_keep(r, restorable);
+    }
     if (exit_code != CLI_DONE && r->record.revision != 0) {
         undo_record(r);
     }
     return exit_code;
 }
 
-int registration_run(const struct registration_params *p) {
-    struct registration r = {.p = p};
-    const int exit_code = attach(&r) ? check_and_register(&r) : CLI_FAILED;
+int registration_run(const struct registration_params *params) {
+    struct registration r = {.p = params};
+    int exit_code = CLI_FAILED;
+    if (attach(&r)) {
+        exit_code = check_and_register(&r);
+    }
     detach(&r);
     return exit_code;
 }
 
 /* ---- restoring --------------------------------------------------------------------------------------------------- */
 
-static void keep_restored(const struct registration_params *p, const struct service_record *record) {
-    struct registration r = {.p = p, .record = *record};
+static void keep_restored(const struct registration_params *params, const struct service_record *record) {
+    struct registration r = {.p = params, .record = *record};
     if (attach(&r)) {
         run_first_check(&r);
     }

@@ -25,8 +25,8 @@ struct registration_params {
 
 /* Returns when the instance is listed and a detached process keeps it; in the foreground, when it has ended. Prints any
  * error, and returns the exit status. */
-int registration_run(const struct registration_params *p);
-void registration_print_state(const struct registration_params *p, const char *state);
+int registration_run(const struct registration_params *params);
+void registration_print_state(const struct registration_params *params, const char *state);
 
 /* Starts a detached process that restores the node's background registrations as soon as the node serves and has a
  * quorum. A node calls this before it starts threads. Prints a warning on failure. */

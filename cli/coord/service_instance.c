@@ -11,7 +11,10 @@ static bool has_tag(const json_t *tags, const json_t *wanted) {
     json_array_foreach(wanted, i, one) {
         bool found = false;
         json_array_foreach(tags, k, tag) {
-            found = found || json_equal(tag, one);
+            if (json_equal(tag, one)) {
+                found = true;
+                break;
+            }
         }
         if (!found) {
             return false;
@@ -39,12 +42,16 @@ bool service_instance_read(const struct shoal_instance *listed, const json_t *ta
     return valid;
 }
 
-const char *service_instance_state(const struct service_instance *i) {
-    return i->lost ? "lost" : i->passing ? "passing" : "critical";
+const char *service_instance_state(const struct service_instance *instance) {
+    if (instance->lost) {
+        return "lost";
+    }
+    return instance->passing ? "passing" : "critical";
 }
 
-void service_instance_print_json(struct json_writer *w, const struct service_instance *i, bool stale) {
-    JSON_PUT_OBJECT(
-        w, NULL, json_text("address", i->address), json_if(i->reason[0] != '\0', json_text("reason", i->reason)),
-        json_text("state", service_instance_state(i)), json_uint("weight", i->weight), json_bool("stale", stale));
+void service_instance_print_json(struct json_writer *w, const struct service_instance *instance, bool stale) {
+    JSON_PUT_OBJECT(w, NULL, json_text("address", instance->address),
+                    json_if(instance->reason[0] != '\0', json_text("reason", instance->reason)),
+                    json_text("state", service_instance_state(instance)), json_uint("weight", instance->weight),
+                    json_bool("stale", stale));
 }

@@ -20,7 +20,7 @@ struct service_instance {
 
 /* `tagged` is set if it has all of `tags`, which may be NULL. Returns false if the info has no state. */
 bool service_instance_read(const struct shoal_instance *listed, const json_t *tags, struct service_instance *out);
-const char *service_instance_state(const struct service_instance *i);
-void service_instance_print_json(struct json_writer *w, const struct service_instance *i, bool stale);
+const char *service_instance_state(const struct service_instance *instance);
+void service_instance_print_json(struct json_writer *w, const struct service_instance *instance, bool stale);
 
 #endif

@@ -13,6 +13,7 @@
 #include "cli/coord/own_node.h"
 #include "cli/proc/process.h"
 #include "crypto/digest.h"
+#include "crypto/errors.h"
 #include "node/system/system.h"
 
 #define CHECKS "checks" /* in the data directory */
@@ -21,17 +22,18 @@
 
 _Static_assert(SHOAL_SPACE_NAME_MAX + HEALTH_ADDRESS_MAX <= SHOAL_KEY_MAX, "a key holds a name and an address");
 
-static const char *key_of(const struct registration_params *p, char key[SHOAL_KEY_MAX + 1]) {
-    (void)snprintf(key, SHOAL_KEY_MAX + 1, "%s %s", p->name, p->address);
+static const char *key_of(const struct registration_params *params, char key[SHOAL_KEY_MAX + 1]) {
+    (void)snprintf(key, SHOAL_KEY_MAX + 1, "%s %s", params->name, params->address);
     return key;
 }
 
-struct shoal *service_record_connect(const struct registration_params *p) {
+struct shoal *service_record_connect(const struct registration_params *params) {
     struct shoal *s;
-    if (p->args) {
-        (void)cli_connect(p->args, &(const struct cli_connect_params){.no_thread = true, .lazy = true}, -1, &s);
+    if (params->args) {
+        (void)cli_connect(params->args, &(const struct cli_connect_params){.no_thread = true, .lazy = true}, -1, &s);
     } else {
-        (void)shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = &p->dir, .dir_count = 1, .no_thread = true), &s);
+        (void)shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = &params->dir, .dir_count = 1, .no_thread = true),
+                         &s);
     }
     return s;
 }
@@ -58,25 +60,37 @@ static bool is_nodes_user(const char *dir) {
 }
 
 /* A check with its own certificate authorities is private where that is possible, so that it keeps them. */
-static bool is_private_check(const struct registration_params *p) {
+static bool is_private_check(const struct registration_params *params) {
     const bool has_authorities = getenv("SSL_CERT_FILE") || getenv("SSL_CERT_DIR");
-    return p->check && (health_check_is_command(p->check) || strpbrk(p->check, "@?") ||
-                        (has_authorities && strncasecmp(p->check, "https:", 6) == 0 && is_nodes_user(p->dir)));
+    return params->check &&
+           (health_check_is_command(params->check) || strpbrk(params->check, "@?") ||
+            (has_authorities && strncasecmp(params->check, "https:", 6) == 0 && is_nodes_user(params->dir)));
 }
 
-static bool save_check(const struct registration_params *p, const char *token, const char *record) {
+static bool save_check(const struct registration_params *params, const char *token, const char *record) {
     char path[PATH_SIZE], directory[CLI_DIR_MAX];
-    if (!is_nodes_user(p->dir) || !getcwd(directory, sizeof(directory)) ||
-        !sys_make_directory(AT_FDCWD, check_path(p->dir, "", path), 0700)) {
+    if (!is_nodes_user(params->dir) || !getcwd(directory, sizeof(directory))) {
         return false;
     }
-    json_t *saved =
-        json_pack("{s:s,s:s,s:s?,s:s?,s:s?,s:s}", "check", p->check, "directory", directory, "path", getenv("PATH"),
-                  "cert_file", getenv("SSL_CERT_FILE"), "cert_dir", getenv("SSL_CERT_DIR"), "record", record);
-    int fd = saved ? open(check_path(p->dir, token, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
+    if (!sys_make_directory(AT_FDCWD, check_path(params->dir, "", path), 0700)) {
+        return false;
+    }
+    json_t *saved = json_pack("{s:s,s:s,s:s?,s:s?,s:s?,s:s}", "check", params->check, "directory", directory, "path",
+                              getenv("PATH"), "cert_file", getenv("SSL_CERT_FILE"), "cert_dir", getenv("SSL_CERT_DIR"),
+                              "record", record);
+    int fd = -1;
+    if (saved) {
+        fd = open(check_path(params->dir, token, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    }
     bool written = fd >= 0 && json_dumpfd(saved, fd, 0) == 0 && fsync(fd) == 0;
     json_decref(saved);
-    return close(fd) == 0 && written && sys_sync_parent(AT_FDCWD, path) && sys_sync_directory(AT_FDCWD, p->dir);
+    if (close(fd) != 0 || !written) {
+        return false;
+    }
+    if (!sys_sync_parent(AT_FDCWD, path)) {
+        return false;
+    }
+    return sys_sync_directory(AT_FDCWD, params->dir);
 }
 
 /* Returns NULL unless only this user can have written the file. */
@@ -84,7 +98,10 @@ static json_t *load_private(const char *path) {
     struct stat st;
     int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     bool trusted = fd >= 0 && fstat(fd, &st) == 0 && st.st_uid == geteuid() && !(st.st_mode & (S_IWGRP | S_IWOTH));
-    json_t *json = trusted ? json_loadfd(fd, 0, NULL) : NULL;
+    json_t *json = NULL;
+    if (trusted) {
+        json = json_loadfd(fd, 0, NULL);
+    }
     close(fd);
     return json;
 }
@@ -104,8 +121,13 @@ static const char *load_check(const char *dir, const char *token, const struct s
         return NULL;
     }
     const char *directory = json_string_value(json_object_get(saved, "directory"));
-    if (!directory || (chdir(directory) != 0 && chdir("/") != 0) || !restore_variable(saved, "path", "PATH") ||
-        !restore_variable(saved, "cert_file", "SSL_CERT_FILE") ||
+    if (!directory) {
+        return NULL;
+    }
+    if (chdir(directory) != 0 && chdir("/") != 0) {
+        return NULL;
+    }
+    if (!restore_variable(saved, "path", "PATH") || !restore_variable(saved, "cert_file", "SSL_CERT_FILE") ||
         !restore_variable(saved, "cert_dir", "SSL_CERT_DIR")) {
         return NULL;
     }
@@ -121,40 +143,51 @@ void service_record_forget(const char *dir, const struct service_record *record)
 
 /* ---- records ----------------------------------------------------------------------------------------------------- */
 
-int service_record_save(struct shoal *s, const struct registration_params *p, struct service_record *out,
+int service_record_save(struct shoal *s, const struct registration_params *params, struct service_record *out,
                         bool *ret_restorable) {
-    const bool is_private = is_private_check(p);
+    const bool is_private = is_private_check(params);
     char key[SHOAL_KEY_MAX + 1];
     uint8_t random_bytes[16];
     struct own_node node = {0};
-    int rc = p->dir[0] != '\0' ? own_node_read(s, SHOAL_FOREVER, &node) : 0;
+    int rc = 0;
+    if (params->dir[0] != '\0') {
+        rc = own_node_read(s, SHOAL_FOREVER, &node);
+    }
     if (rc != 0) {
         return cli_report_last(rc);
     }
     arc4random_buf(random_bytes, sizeof(random_bytes));
     hex_encode(random_bytes, sizeof(random_bytes), out->token);
     json_t *record =
-        json_pack(RECORD_FORMAT, "node", node.id, "token", out->token, "name", p->name, "address", p->address, "check",
-                  p->check && !is_private ? p->check : "", "private", is_private, "insecure", p->insecure, "tags",
-                  p->tags, "settings", (json_int_t)p->weight, (json_int_t)p->every_ms, (json_int_t)p->fall,
-                  (json_int_t)p->rise, (json_int_t)p->ttl_ms, (json_int_t)p->critical_ms, (json_int_t)p->timeout_ms);
+        json_pack(RECORD_FORMAT, "node", node.id, "token", out->token, "name", params->name, "address", params->address,
+                  "check", params->check && !is_private ? params->check : "", "private", is_private, "insecure",
+                  params->insecure, "tags", params->tags, "settings", (json_int_t)params->weight,
+                  (json_int_t)params->every_ms, (json_int_t)params->fall, (json_int_t)params->rise,
+                  (json_int_t)params->ttl_ms, (json_int_t)params->critical_ms, (json_int_t)params->timeout_ms);
     char *text = json_dumps(record, JSON_COMPACT);
     json_decref(record);
     if (!text) {
-        cli_error("service %s: the address or check is not valid UTF-8", p->name);
+        cli_error("service %s: the address or check is not valid UTF-8", params->name);
         return CLI_FAILED;
     }
-    *ret_restorable = !is_private || save_check(p, out->token, text);
-    rc = finish_write(shoal_kv_put(s, SHOAL_SERVICE_RECORDS, key_of(p, key), text, strlen(text), NULL), &out->revision);
+    *ret_restorable = true;
+    if (is_private) {
+        *ret_restorable = save_check(params, out->token, text);
+    }
+    rc = finish_write(shoal_kv_put(s, SHOAL_SERVICE_RECORDS, key_of(params, key), text, strlen(text), NULL),
+                      &out->revision);
     free(text);
     /* A client with prefixes cannot use the records. It needs none, because no node restores its instances. */
-    return cli_report_last(rc == SHOAL_ERR_DENIED && p->dir[0] == '\0' ? 0 : rc);
+    if (rc == SHOAL_ERR_DENIED && params->dir[0] == '\0') {
+        return CLI_DONE;
+    }
+    return cli_report_last(rc);
 }
 
-int service_record_remove(struct shoal *s, const struct registration_params *p, const struct service_record *record,
-                          uint64_t timeout_ms, bool *ret_removed) {
+int service_record_remove(struct shoal *s, const struct registration_params *params,
+                          const struct service_record *record, uint64_t timeout_ms, bool *ret_removed) {
     char key[SHOAL_KEY_MAX + 1];
-    const struct shoal_step steps[] = {{.kind = SHOAL_STEP_REMOVE, .key = key_of(p, key)},
+    const struct shoal_step steps[] = {{.kind = SHOAL_STEP_REMOVE, .key = key_of(params, key)},
                                        {.kind = SHOAL_IF_REVISION, .key = key, .number = record ? record->revision : 0},
                                        {.kind = SHOAL_STEP_GET, .key = key, .otherwise = true}};
     const struct shoal_txn_result *result;
@@ -165,8 +198,11 @@ int service_record_remove(struct shoal *s, const struct registration_params *p, 
     if (shoal_txn_result(op, &result) != 0) {
         return shoal_finish(op);
     }
-    *ret_removed =
-        record ? shoal_key_next(op, &current) != 0 || !strstr(current->value, record->token) : result->changes > 0;
+    if (record) {
+        *ret_removed = shoal_key_next(op, &current) != 0 || !strstr(current->value, record->token);
+    } else {
+        *ret_removed = result->changes > 0;
+    }
     shoal_op_free(op);
     return 0;
 }
@@ -188,33 +224,45 @@ struct record_restorer {
 };
 
 /* Returns false for a record of another node, or one that no 'register' could have written. */
-static bool decode(const struct record_restorer *r, json_t *json, struct registration_params *p,
+static bool decode(const struct record_restorer *r, json_t *json, struct registration_params *params,
                    struct service_record *record, int *ret_private) {
     const char *node, *token;
     char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
     json_int_t n[7];
     int insecure;
-    if (json_unpack(json, RECORD_FORMAT, "node", &node, "token", &token, "name", &p->name, "address", &p->address,
-                    "check", &p->check, "private", ret_private, "insecure", &insecure, "tags", &p->tags, "settings", n,
-                    n + 1, n + 2, n + 3, n + 4, n + 5, n + 6) != 0) {
+    if (json_unpack(json, RECORD_FORMAT, "node", &node, "token", &token, "name", &params->name, "address",
+                    &params->address, "check", &params->check, "private", ret_private, "insecure", &insecure, "tags",
+                    &params->tags, "settings", n, n + 1, n + 2, n + 3, n + 4, n + 5, n + 6) != 0) {
         return false;
     }
-    p->weight = (uint64_t)n[0], p->every_ms = (uint64_t)n[1], p->fall = (uint64_t)n[2], p->rise = (uint64_t)n[3];
-    p->ttl_ms = (uint64_t)n[4], p->critical_ms = (uint64_t)n[5], p->timeout_ms = (uint64_t)n[6];
-    p->insecure = insecure;
-    p->check = p->check[0] != '\0' ? p->check : NULL;
+    params->weight = (uint64_t)n[0];
+    params->every_ms = (uint64_t)n[1];
+    params->fall = (uint64_t)n[2];
+    params->rise = (uint64_t)n[3];
+    params->ttl_ms = (uint64_t)n[4];
+    params->critical_ms = (uint64_t)n[5];
+    params->timeout_ms = (uint64_t)n[6];
+    params->insecure = insecure;
+    if (params->check[0] == '\0') {
+        params->check = NULL;
+    }
     (void)snprintf(record->token, sizeof(record->token), "%s", token);
-    return strlen("known-service/") + strlen(p->name) <= SHOAL_SPACE_NAME_MAX && strcmp(node, r->node.id) == 0 &&
-           strspn(token, "0123456789abcdef") == sizeof(record->token) - 1 &&
-           health_split_address(p->address, host, port) && p->ttl_ms >= SHOAL_TTL_MIN_MS &&
-           p->ttl_ms <= SHOAL_TTL_MAX_MS && !(p->check && health_check_is_command(p->check));
+    const bool name_fits = strlen("known-service/") + strlen(params->name) <= SHOAL_SPACE_NAME_MAX;
+    const bool is_own = strcmp(node, r->node.id) == 0;
+    const bool has_token = strspn(token, "0123456789abcdef") == sizeof(record->token) - 1;
+    const bool ttl_fits = params->ttl_ms >= SHOAL_TTL_MIN_MS && params->ttl_ms <= SHOAL_TTL_MAX_MS;
+    if (!name_fits || !is_own || !has_token || !ttl_fits || !health_split_address(params->address, host, port)) {
+        return false;
+    }
+    return !params->check || !health_check_is_command(params->check);
 }
 
 /* The new revision makes a keeper in another network namespace, which the claim cannot see, give way. */
-static int take_over(const struct registration_params *p, const struct shoal_key *key, struct service_record *record) {
+static int take_over(const struct registration_params *params, const struct shoal_key *key,
+                     struct service_record *record) {
     const struct shoal_write_options *options =
         SHOAL_OPTIONS(shoal_write_options, .id = record->token, .if_revision = key->revision);
-    struct shoal *s = service_record_connect(p);
+    struct shoal *s = service_record_connect(params);
     int rc = SHOAL_ERR_BUSY;
     for (unsigned pause = 0; shoal_status_is_transient(rc) && rc != SHOAL_ERR_UNREACHABLE; pause = 1) {
         (void)sleep(pause);
@@ -226,12 +274,12 @@ static int take_over(const struct registration_params *p, const struct shoal_key
 }
 
 static _Noreturn void resume(const struct record_restorer *r, const struct shoal_key *key,
-                             struct registration_params *p, struct service_record *record, bool is_private) {
+                             struct registration_params *params, struct service_record *record, bool is_private) {
     char *absolute = realpath(r->dir, NULL);
-    p->dir = absolute ? absolute : r->dir;
-    if ((!is_private || (p->check = load_check(p->dir, record->token, key)) != NULL) && service_record_claim(record) &&
-        take_over(p, key, record) == 0) {
-        r->keep(p, record);
+    params->dir = absolute ? absolute : r->dir;
+    if ((!is_private || (params->check = load_check(params->dir, record->token, key)) != NULL) &&
+        service_record_claim(record) && take_over(params, key, record) == 0) {
+        r->keep(params, record);
     }
     _exit(0);
 }
@@ -241,25 +289,40 @@ static int restore_record(const struct record_restorer *r, const struct shoal_ke
     struct service_record record = {0};
     int is_private = 0;
     json_t *json = json_loadb(key->value, key->value_size, 0, NULL);
-    pid_t child = decode(r, json, &p, &record, &is_private) ? process_detach(-1) : 1;
-    if (child == 0) {
-        resume(r, key, &p, &record, is_private);
+    int rc = 0;
+    if (decode(r, json, &p, &record, &is_private)) {
+        const pid_t child = process_detach(-1);
+        if (child == 0) {
+            resume(r, key, &p, &record, is_private);
+        }
+        if (child < 0) {
+            rc = SHOAL_ERR_BUSY;
+        }
     }
     json_decref(p.tags);
     json_decref(json);
-    return child < 0 ? SHOAL_ERR_BUSY : 0;
+    return rc;
+}
+
+/* Returns SHOAL_DONE after the last record. */
+static int restore_records(struct record_restorer *r, struct shoal *s) {
+    const struct shoal_key *key;
+    int rc;
+    TRY(own_node_read(s, SHOAL_FOREVER, &r->node));
+    if (r->node.id[0] == '\0') {
+        return SHOAL_ERR_UNAVAILABLE; /* the node is not in its member table yet */
+    }
+    struct shoal_op *op = shoal_kv_list(s, SHOAL_SERVICE_RECORDS, "", NULL);
+    while ((rc = shoal_key_next(op, &key)) == 0) {
+        TRY(restore_record(r, key));
+    }
+    return rc;
 }
 
 int service_record_restore(const char *dir, service_record_keeper *keep) {
     struct record_restorer r = {.dir = dir, .keep = keep};
-    const struct shoal_key *key;
     struct shoal *s = service_record_connect(&(const struct registration_params){.dir = dir});
-    int rc = own_node_read(s, SHOAL_FOREVER, &r.node);
-    rc = rc == 0 && r.node.id[0] == '\0' ? SHOAL_ERR_UNAVAILABLE : rc; /* it is not in its member table yet */
-    struct shoal_op *op = rc ? NULL : shoal_kv_list(s, SHOAL_SERVICE_RECORDS, "", NULL);
-    while (rc == 0 && (rc = shoal_key_next(op, &key)) == 0) {
-        rc = restore_record(&r, key);
-    }
+    const int rc = restore_records(&r, s);
     shoal_close(s);
     return rc == SHOAL_DONE || rc == SHOAL_ERR_NOT_FOUND ? 0 : rc;
 }

@@ -14,16 +14,16 @@ struct service_record {
 };
 
 /* Opens a handle without a thread, which connects on first use. Returns NULL on failure. */
-struct shoal *service_record_connect(const struct registration_params *p);
+struct shoal *service_record_connect(const struct registration_params *params);
 
 /* Creates or replaces the record. If the check cannot be restored, the record only allows deregistering. Prints any
  * error, and returns the exit status. */
-int service_record_save(struct shoal *s, const struct registration_params *p, struct service_record *out,
+int service_record_save(struct shoal *s, const struct registration_params *params, struct service_record *out,
                         bool *ret_restorable);
 /* Removes this record, or with NULL any record of the instance. *ret_removed is false if there was none to remove with
  * NULL, or if another keeper has taken this one over. Returns as shoal_finish. */
-int service_record_remove(struct shoal *s, const struct registration_params *p, const struct service_record *record,
-                          uint64_t timeout_ms, bool *ret_removed);
+int service_record_remove(struct shoal *s, const struct registration_params *params,
+                          const struct service_record *record, uint64_t timeout_ms, bool *ret_removed);
 /* Marks this process as the record's keeper until it exits. Returns false if another process is. */
 bool service_record_claim(const struct service_record *record);
 /* Removes the file of the record's check, if there is one. */

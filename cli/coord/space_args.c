@@ -21,15 +21,19 @@ int space_args_check_name(struct cli_args *args, const char *space) {
     if (size > SHOAL_SPACE_NAME_MAX) {
         return refuse_name(args, space, size);
     }
-    return shoal_check_name(space, size, NULL) == 0 && name_is_plain(space)
-               ? CLI_END
-               : cli_refuse(args, "invalid space name '%s': spaces follow the naming rules of files", space);
+    if (shoal_check_name(space, size, NULL) != 0 || !name_is_plain(space)) {
+        return cli_refuse(args, "invalid space name '%s': spaces follow the naming rules of files", space);
+    }
+    return CLI_END;
 }
 
 int space_args_check_object(struct cli_args *args, const char *kind, const char *name) {
     char space[SHOAL_SPACE_NAME_MAX + 1];
     int size = snprintf(space, sizeof(space), "%s/%s", kind, name);
-    return size > SHOAL_SPACE_NAME_MAX ? refuse_name(args, space, (size_t)size) : space_args_check_name(args, space);
+    if (size > SHOAL_SPACE_NAME_MAX) {
+        return refuse_name(args, space, (size_t)size);
+    }
+    return space_args_check_name(args, space);
 }
 
 int space_args_check_key(struct cli_args *args, const char *key) {
@@ -52,7 +56,9 @@ static bool read_input(struct space_value *v) {
         if (got < 0 && errno != EINTR) {
             return false;
         }
-        v->size += got > 0 ? (size_t)got : 0;
+        if (got > 0) {
+            v->size += (size_t)got;
+        }
     }
     return true;
 }

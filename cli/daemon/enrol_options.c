@@ -142,7 +142,10 @@ static const char *advertise_own_entry(struct node_options *o) {
     (void)gethostname(host_name, sizeof(host_name) - 1);
     for (uint32_t i = 0; i < o->enrol.peer_count; i++) {
         const char *entry = o->enrol.peers[i];
-        unsigned rank = strcmp(entry, o->listen) == 0 ? UINT_MAX : rank_entry(entry, name, o->listen);
+        unsigned rank = UINT_MAX;
+        if (strcmp(entry, o->listen) != 0) {
+            rank = rank_entry(entry, name, o->listen);
+        }
         if (rank > best_rank) {
             best = entry;
             best_rank = rank;
@@ -154,13 +157,19 @@ static const char *advertise_own_entry(struct node_options *o) {
     if (best) {
         copy_member_address(best, o->advertise);
     }
-    return ties > 0 ? "several entries of --peers match this node's name: choose one with --advertise" : NULL;
+    if (ties > 0) {
+        return "several entries of --peers match this node's name: choose one with --advertise";
+    }
+    return NULL;
 }
 
 const char *enrol_options_finish(struct node_options *o) {
     const struct enrol_config *c = &o->enrol;
     if (c->peer_count == 0) {
-        return o->has_secret || c->expect > 0 ? "--expect and the swarm secret need --peers or SHOAL_PEERS" : NULL;
+        if (o->has_secret || c->expect > 0) {
+            return "--expect and the swarm secret need --peers or SHOAL_PEERS";
+        }
+        return NULL;
     }
     if (!o->has_secret) {
         return "--peers needs a swarm secret, from --swarm-secret-file or SHOAL_SWARM_SECRET; " SECRET_REMEDY;
@@ -168,5 +177,8 @@ const char *enrol_options_finish(struct node_options *o) {
     if (c->expect > c->peer_count) {
         return "--expect exceeds the number of --peers: list every node, including this one";
     }
-    return o->advertise[0] == '\0' ? advertise_own_entry(o) : NULL;
+    if (o->advertise[0] == '\0') {
+        return advertise_own_entry(o);
+    }
+    return NULL;
 }

@@ -70,15 +70,15 @@ static bool is_importable(const char *dir) {
 /* Reading the old directories can take long, so a missing node is reported first. */
 static int find_node(struct import_command *c) {
     struct shoal *s;
-    int exit_code = cli_connect(c->args, &(const struct cli_connect_params){.lazy = c->options.dry_run}, -1, &s);
-    int rc = exit_code == CLI_DONE ? shoal_finish(shoal_connect(s)) : 0;
+    TRY(cli_connect(c->args, &(const struct cli_connect_params){.lazy = c->options.dry_run}, -1, &s));
+    const int rc = shoal_finish(shoal_connect(s));
     shoal_close(s);
-    c->has_node = exit_code == CLI_DONE && rc == 0;
+    c->has_node = rc == 0;
     if (rc == ERR_UNREACHABLE && c->options.dry_run) {
         cli_error("import: no node is running in %s, so this dry run cannot check for existing names", c->args->dir);
         return CLI_DONE;
     }
-    return exit_code ? exit_code : cli_report_last(rc);
+    return cli_report_last(rc);
 }
 
 static void corruption_found(void *ctx, const char *message) {
@@ -95,12 +95,12 @@ static int open_swarm(struct import_command *c) {
             return CLI_FAILED;
         }
     }
-    int exit_code = find_node(c);
-    if (exit_code == CLI_DONE && old_swarm_open(&params, error, &c->swarm) != 0) {
+    TRY(find_node(c));
+    if (old_swarm_open(&params, error, &c->swarm) != 0) {
         cli_error("%s", error);
-        exit_code = CLI_FAILED;
+        return CLI_FAILED;
     }
-    return exit_code;
+    return CLI_DONE;
 }
 
 /* ---- files ------------------------------------------------------------------------------------------------------- */
@@ -170,7 +170,12 @@ static int import_run(struct cli_args *args) {
     CHECK(c);
     c->args = args;
     progress_init(&c->progress, command_import.name, PROGRESS_SIZE_UNKNOWN);
-    int exit_code = read_options(c) == CLI_STOP ? c->args->exit : open_swarm(c);
+    int exit_code;
+    if (read_options(c) == CLI_STOP) {
+        exit_code = c->args->exit;
+    } else {
+        exit_code = open_swarm(c);
+    }
     if (c->swarm) {
         exit_code = import_files(c);
         old_swarm_close(c->swarm);

@@ -93,7 +93,9 @@ void import_report_file(struct import_report *r, const struct import_transfer *t
     r->files++;
     r->counts[result]++;
     r->renamed += renamed;
-    r->size_bytes += result <= IMPORT_REPLACED ? t->file->size : 0;
+    if (result <= IMPORT_REPLACED) {
+        r->size_bytes += t->file->size;
+    }
     note_bucket(r, t->swarm, t->file->name.bucket);
 }
 
@@ -116,7 +118,9 @@ static uint32_t list_arcs(const struct old_swarm *swarm, enum old_arc_state stat
             snprintf(out + used, ARC_LIST_SIZE - used, ", ...");
         } else {
             used += (size_t)snprintf(out + used, ARC_LIST_SIZE - used, "%s%" PRIu32, count > 0 ? ", " : "", first);
-            used += last > first ? (size_t)snprintf(out + used, ARC_LIST_SIZE - used, "-%" PRIu32, last) : 0;
+            if (last > first) {
+                used += (size_t)snprintf(out + used, ARC_LIST_SIZE - used, "-%" PRIu32, last);
+            }
         }
         count += last - first + 1;
     }
@@ -198,10 +202,16 @@ static void print_summary_text(const struct import_report *r, bool complete) {
 
 int import_report_end(struct import_report *r, const struct old_swarm *swarm, int stopped) {
     bool failed = !explain_arcs(r, swarm) || r->counts[IMPORT_FAILED] > 0;
-    int exit_code = stopped                          ? stopped
-                    : failed                         ? CLI_FAILED
-                    : r->counts[IMPORT_CONFLICT] > 0 ? CLI_PRECONDITION
-                                                     : CLI_DONE;
+    int exit_code;
+    if (stopped) {
+        exit_code = stopped;
+    } else if (failed) {
+        exit_code = CLI_FAILED;
+    } else if (r->counts[IMPORT_CONFLICT] > 0) {
+        exit_code = CLI_PRECONDITION;
+    } else {
+        exit_code = CLI_DONE;
+    }
     if (stopped) {
         cli_error("import: stopped before all files were stored; fix the cause and run it again to resume");
     }
@@ -218,5 +228,8 @@ int import_report_end(struct import_report *r, const struct old_swarm *swarm, in
         bucket = next;
     }
     int output = cli_finish_output();
-    return exit_code ? exit_code : output;
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return output;
 }

@@ -6,6 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define ESCAPED_SLASH "%2F"
 #define SUFFIX_DIGEST_BYTES 8
@@ -46,14 +47,19 @@ static int fail(struct import_transfer *t, int status, const char *message) {
 
 /* Adds the library's message to an error. */
 static int node_result(struct import_transfer *t, const struct shoal_op *op, int rc) {
-    return rc < 0 ? fail(t, rc, shoal_op_error(op)) : rc;
+    if (rc < 0) {
+        return fail(t, rc, shoal_op_error(op));
+    }
+    return rc;
 }
 
 static int read_source(struct import_transfer *t, struct old_reader *reader, struct slice *ret_bytes) {
     int rc = old_reader_next(reader, ret_bytes);
-    return rc ? fail(t, rc,
-                     "a chunk is missing or corrupt in all given directories; add the directories of other nodes")
-              : 0;
+    if (rc != 0) {
+        return fail(t, rc,
+                    "a chunk is missing or corrupt in all given directories; add the directories of other nodes");
+    }
+    return 0;
 }
 
 /* ---- comparing --------------------------------------------------------------------------------------------------- */
@@ -62,10 +68,12 @@ static int read_source(struct import_transfer *t, struct old_reader *reader, str
 static int compare_block(struct import_transfer *t, struct old_reader *reader, struct slice *expected,
                          struct slice got) {
     while (got.size > 0) {
-        int rc = expected->size == 0 ? read_source(t, reader, expected) : 0;
-        size_t size = got.size < expected->size ? got.size : expected->size;
-        if (rc != 0 || size == 0 || memcmp(got.bytes, expected->bytes, size) != 0) {
-            return rc ? rc : CONTENT_DIFFERS;
+        if (expected->size == 0) {
+            TRY(read_source(t, reader, expected));
+        }
+        size_t size = MIN(got.size, expected->size);
+        if (size == 0 || memcmp(got.bytes, expected->bytes, size) != 0) {
+            return CONTENT_DIFFERS;
         }
         got = (struct slice){got.bytes + size, got.size - size};
         *expected = (struct slice){expected->bytes + size, expected->size - size};
@@ -80,7 +88,10 @@ static int compare_content(struct import_transfer *t, struct shoal_op *get) {
     old_reader_init(&reader, t->swarm, t->file);
     do {
         rc = node_result(t, get, shoal_read(get, &got.bytes, &got.size));
-        rc = rc ? rc : compare_block(t, &reader, &expected, got);
+        if (rc != 0) {
+            break;
+        }
+        rc = compare_block(t, &reader, &expected, got);
     } while (rc == 0);
     old_reader_release(&reader);
     return rc == SHOAL_DONE ? 0 : rc;
@@ -93,7 +104,11 @@ static int compare(struct import_transfer *t, struct shoal_version *ret_version)
     int rc = node_result(t, get, shoal_file_info(get, &stored));
     if (rc == 0) {
         *ret_version = stored->version;
-        rc = stored->size == t->file->size ? compare_content(t, get) : CONTENT_DIFFERS;
+        if (stored->size == t->file->size) {
+            rc = compare_content(t, get);
+        } else {
+            rc = CONTENT_DIFFERS;
+        }
     }
     shoal_op_free(get);
     return rc;
@@ -109,20 +124,26 @@ static int copy_content(struct import_transfer *t, struct shoal_op *put) {
     old_reader_init(&reader, t->swarm, t->file);
     do {
         rc = read_source(t, &reader, &bytes);
-        rc = rc || !put || bytes.size == 0 ? rc : node_result(t, put, shoal_write(put, bytes.bytes, bytes.size, NULL));
+        if (rc == 0 && put && bytes.size > 0) {
+            rc = node_result(t, put, shoal_write(put, bytes.bytes, bytes.size, NULL));
+        }
         progress_add(t->progress, bytes.size);
     } while (rc == 0 && bytes.size > 0);
     old_reader_release(&reader);
     return rc;
 }
 
+static int put_once(struct import_transfer *t, struct shoal_op *op) {
+    TRY(copy_content(t, op));
+    TRY(node_result(t, op, shoal_write_end(op)));
+    return node_result(t, op, shoal_wait(op));
+}
+
 static int put(struct import_transfer *t, const struct shoal_change_options *options) {
     struct shoal_op *op = shoal_put(t->shoal, t->name, options);
     int rc;
     do {
-        rc = copy_content(t, op);
-        rc = rc ? rc : node_result(t, op, shoal_write_end(op));
-        rc = rc ? rc : node_result(t, op, shoal_wait(op));
+        rc = put_once(t, op);
     } while (rc == SHOAL_REWIND);
     shoal_op_free(op);
     return rc;
@@ -136,11 +157,14 @@ static int store(struct import_transfer *t, const struct shoal_version *replaced
                                   .attributes.mtime_ns = t->file->modified_ms * NS_PER_MS, .meta = &original,
                                   .meta_count = strcmp(t->name, t->old_name) != 0, .expected_size = t->file->size,
                                   .rewindable = true));
-    rc = rc ? rc : compare(t, &version);
-    return rc != CONTENT_DIFFERS
-               ? rc
-               : fail(t, ERR_CORRUPT,
-                      "the file read back differs from the file stored; check for other writers, and retry");
+    if (rc == 0) {
+        rc = compare(t, &version);
+    }
+    if (rc == CONTENT_DIFFERS) {
+        return fail(t, ERR_CORRUPT,
+                    "the file read back differs from the file stored; check for other writers, and retry");
+    }
+    return rc;
 }
 
 static enum import_result transfer(struct import_transfer *t) {
@@ -151,7 +175,10 @@ static enum import_result transfer(struct import_transfer *t) {
                          "one directory alone to choose its copy");
         return IMPORT_FAILED;
     }
-    int rc = t->shoal ? compare(t, &version) : ERR_NOT_FOUND;
+    int rc = ERR_NOT_FOUND;
+    if (t->shoal) {
+        rc = compare(t, &version);
+    }
     bool exists = rc == CONTENT_DIFFERS;
     if (rc == 0) {
         return IMPORT_UNCHANGED;
@@ -161,10 +188,17 @@ static enum import_result transfer(struct import_transfer *t) {
         return IMPORT_CONFLICT;
     }
     if (exists || rc == ERR_NOT_FOUND) {
-        rc = t->options->dry_run ? copy_content(t, NULL) : store(t, exists ? &version : NULL);
+        if (t->options->dry_run) {
+            rc = copy_content(t, NULL);
+        } else {
+            rc = store(t, exists ? &version : NULL);
+        }
     }
     t->status = rc;
-    return rc ? IMPORT_FAILED : exists ? IMPORT_REPLACED : IMPORT_STORED;
+    if (rc != 0) {
+        return IMPORT_FAILED;
+    }
+    return exists ? IMPORT_REPLACED : IMPORT_STORED;
 }
 
 enum import_result import_transfer_run(struct import_transfer *t) {

@@ -75,7 +75,10 @@ static int open_dir(struct init *i) {
     enum parts_verdict verdict = parts_judge(&seen, PARTS_FOUND);
     if (verdict == PARTS_REMAKE) {
         rc = datadir_clear(&i->dir);
-        return rc != 0 ? dir_failed(i, rc) : 0;
+        if (rc != 0) {
+            return dir_failed(i, rc);
+        }
+        return 0;
     }
     if (verdict == PARTS_MAKE) {
         return 0;
@@ -99,7 +102,10 @@ static int make_identity(struct init *i) {
     random_fill(i->world.random, seed, sizeof(seed));
     int rc = datadir_create_identity(&i->dir, PARTS_KEY_FOUNDING, seed, &i->identity);
     i->has_identity = rc == 0;
-    return rc != 0 ? dir_failed(i, rc) : 0;
+    if (rc != 0) {
+        return dir_failed(i, rc);
+    }
+    return 0;
 }
 
 /* --- founding --------------------------------------------------------------------------------------------------- */
@@ -134,10 +140,12 @@ static int write_rows(struct init *i) {
                                             .done = on_founded,
                                             .ctx = i};
     rc = bootstrap_new(&params, &i->founding);
-    while (rc == 0 && !i->over) {
-        uv_world_run(&i->world);
+    if (rc == 0) {
+        while (!i->over) {
+            uv_world_run(&i->world);
+        }
+        rc = i->status;
     }
-    rc = rc != 0 ? rc : i->status;
     if (rc != 0) {
         cli_error("%s: cannot found the swarm: %s; fix the cause and retry 'shoal init'", i->dir.path, err_text(rc));
     }
@@ -153,14 +161,22 @@ static void close_disk(struct init *i) {
     }
 }
 
+static int create_parts(struct init *i) {
+    TRY(open_dir(i));
+    TRY(open_world(i));
+    TRY(make_identity(i));
+    return write_rows(i);
+}
+
 /* Closing the stores makes them durable before the key gets its final name. */
 static int found(struct init *i) {
-    int rc = open_dir(i);
-    rc = rc != 0 ? rc : open_world(i);
-    rc = rc != 0 ? rc : make_identity(i);
-    rc = rc != 0 ? rc : write_rows(i);
+    int rc = create_parts(i);
     close_disk(i);
-    if (rc == 0 && (rc = datadir_finish(&i->dir, PARTS_KEY_FOUNDING)) != 0) {
+    if (rc != 0) {
+        return rc;
+    }
+    rc = datadir_finish(&i->dir, PARTS_KEY_FOUNDING);
+    if (rc != 0) {
         cli_error("%s", i->dir.error);
     }
     return rc;

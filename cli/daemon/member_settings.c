@@ -75,15 +75,28 @@ static bool stored_parse_line(const char *line, uint64_t *allowed) {
            (strcmp(capacity, "all") == 0 || parse_count(capacity, MEMBER_ALLOWED_MIN, INT64_MAX, allowed) == 0);
 }
 
-static int stored_read(struct datadir *dir, struct settings_file *out) {
-    char text[SETTINGS_FILE_MAX] = "", *rest = text;
-    int rc = datadir_read(dir, SETTINGS_FILE, text, sizeof(text));
-    bool empty = text[0] == '\0';
-    *out = (struct settings_file){.found = rc == 0, .options_stale = rc == 0 && !strstr(text, OPTIONS_CURRENT)};
-    for (char *line = strsep(&rest, "\n"); rc == 0 && line; line = strsep(&rest, "\n")) {
-        rc = stored_parse_line(line, &out->allowed) ? 0 : ERR_INVALID;
+static int stored_parse(char *text, struct settings_file *out) {
+    if (text[0] == '\0') {
+        return ERR_INVALID;
     }
-    if (is_corrupt(rc) || (rc == 0 && empty)) {
+    out->found = true;
+    out->options_stale = !strstr(text, OPTIONS_CURRENT);
+    while (text) {
+        if (!stored_parse_line(strsep(&text, "\n"), &out->allowed)) {
+            return ERR_INVALID;
+        }
+    }
+    return 0;
+}
+
+static int stored_read(struct datadir *dir, struct settings_file *out) {
+    char text[SETTINGS_FILE_MAX] = "";
+    int rc = datadir_read(dir, SETTINGS_FILE, text, sizeof(text));
+    *out = (struct settings_file){0};
+    if (rc == 0) {
+        rc = stored_parse(text, out);
+    }
+    if (is_corrupt(rc)) {
         *out = (struct settings_file){.corrupt = true};
         return 0;
     }
@@ -94,7 +107,10 @@ static int stored_read(struct datadir *dir, struct settings_file *out) {
 static int write_if_changed(struct datadir *dir, const char *name, const char *text) {
     char before[SETTINGS_TEXT_MAX] = "";
     int rc = datadir_read(dir, name, before, sizeof(before));
-    return rc == 0 && strcmp(text, before) == 0 ? 0 : datadir_write(dir, name, text, strlen(text));
+    if (rc == 0 && strcmp(text, before) == 0) {
+        return 0;
+    }
+    return datadir_write(dir, name, text, strlen(text));
 }
 
 static int stored_write(struct datadir *dir, uint64_t allowed) {
@@ -112,14 +128,20 @@ int settings_keep(struct datadir *dir, const struct member *own) {
 /* ---- the file `options` ----------------------------------------------------------------------------------------- */
 
 static bool history_parse_line(char *line, struct settings_history *h) {
-    bool given = value_of(line, LINE_GIVEN), valid = given || value_of(line, LINE_PENDING);
+    const bool given = value_of(line, LINE_GIVEN);
+    if (!given && !value_of(line, LINE_PENDING)) {
+        return false;
+    }
     struct member_settings *s = given ? &h->given : &h->pending;
     const char *remedy = NULL;
     (void)strsep(&line, " ");
-    for (char *word; valid && (word = strsep(&line, " "));) {
-        valid = word[0] == '\0' || settings_parse(word, s, &remedy) == 0;
+    while (line) {
+        char *word = strsep(&line, " ");
+        if (word[0] != '\0' && settings_parse(word, s, &remedy) != 0) {
+            return false;
+        }
     }
-    return valid && (s->which & ~OPTIONS_TRACKED) == 0;
+    return (s->which & ~OPTIONS_TRACKED) == 0;
 }
 
 static int history_read(struct datadir *dir, struct settings_history *out) {
@@ -129,14 +151,17 @@ static int history_read(struct datadir *dir, struct settings_history *out) {
     if (rc != 0) {
         return rc;
     }
-    bool valid = value_of(text, LINE_GIVEN);
-    for (char *line; valid && (line = strsep(&rest, "\n"));) {
-        valid = line[0] == '\0' || history_parse_line(line, out);
+    if (!value_of(text, LINE_GIVEN)) {
+        return ERR_INVALID;
     }
-    if (!valid) {
-        *out = (struct settings_history){0};
+    while (rest) {
+        char *line = strsep(&rest, "\n");
+        if (line[0] != '\0' && !history_parse_line(line, out)) {
+            *out = (struct settings_history){0};
+            return ERR_INVALID;
+        }
     }
-    return valid ? 0 : ERR_INVALID;
+    return 0;
 }
 
 static int history_write(struct datadir *dir, const struct settings_history *h) {
@@ -179,7 +204,13 @@ int settings_load(struct datadir *dir, const struct node_options *o, struct sett
     if (rc != 0 && rc != ERR_NOT_FOUND && !is_corrupt(rc)) {
         return rc;
     }
-    h.corrupt_file = stored.corrupt ? SETTINGS_FILE : is_corrupt(rc) ? OPTIONS_FILE : NULL;
+    if (stored.corrupt) {
+        h.corrupt_file = SETTINGS_FILE;
+    } else if (is_corrupt(rc)) {
+        h.corrupt_file = OPTIONS_FILE;
+    } else {
+        h.corrupt_file = NULL;
+    }
     if (rc == 0 && !stored.options_stale) { /* otherwise the options of the last start are unknown */
         history_add_changes(&h, &o->settings);
     }
@@ -193,9 +224,13 @@ int settings_load(struct datadir *dir, const struct node_options *o, struct sett
         return rc; /* a failed write stops the node only if a change could be lost */
     }
     /* The stores are sized when they are opened, so a pending capacity applies already. */
-    *ret_allowed = (h.pending.which & SETTING_ALLOWED) ? h.pending.allowed
-                   : stored.found                      ? stored.allowed
-                                                       : o->settings.allowed;
+    if (h.pending.which & SETTING_ALLOWED) {
+        *ret_allowed = h.pending.allowed;
+    } else if (stored.found) {
+        *ret_allowed = stored.allowed;
+    } else {
+        *ret_allowed = o->settings.allowed;
+    }
     *ret_history = h;
     return 0;
 }
@@ -204,9 +239,16 @@ void settings_compare(const struct node_options *o, const struct settings_histor
                       char out[SETTINGS_TEXT_MAX]) {
     struct member_settings ignored = o->settings;
     char text[SETTINGS_TEXT_MAX];
-    unsigned differ = (strcmp(ignored.name, own->name) != 0 ? SETTING_NAME : 0) |
-                      (strcmp(ignored.zone, own->zone) != 0 ? SETTING_ZONE : 0) |
-                      (ignored.allowed != own->allowed ? SETTING_ALLOWED : 0);
+    unsigned differ = 0;
+    if (strcmp(ignored.name, own->name) != 0) {
+        differ |= SETTING_NAME;
+    }
+    if (strcmp(ignored.zone, own->zone) != 0) {
+        differ |= SETTING_ZONE;
+    }
+    if (ignored.allowed != own->allowed) {
+        differ |= SETTING_ALLOWED;
+    }
     ignored.which &= (uint8_t)(differ & ~(unsigned)history->pending.which);
     settings_format(&ignored, text);
     out[0] = '\0';

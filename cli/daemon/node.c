@@ -262,16 +262,19 @@ static int host_open_dir(struct host *h, const char *path) {
         return ERR_NOT_FOUND;
     }
     int rc = datadir_open(&h->dir, path, aim == PARTS_JOIN);
-    if (rc == 0) {
-        host_warn_if_exposed(h);
-        rc = host_check_dir(h, aim);
-        return rc == 0 && h->options.shared ? host_share_dir(h) : rc;
-    }
     if (rc == ERR_NOT_FOUND) {
         advice_refused(&(struct parts){0}, PARTS_NOTHING, path, h->dir.error, sizeof(h->dir.error));
     }
-    cli_error("%s", h->dir.error);
-    return rc;
+    if (rc != 0) {
+        cli_error("%s", h->dir.error);
+        return rc;
+    }
+    host_warn_if_exposed(h);
+    TRY(host_check_dir(h, aim));
+    if (h->options.shared) {
+        return host_share_dir(h);
+    }
+    return 0;
 }
 
 static int host_open_identity(struct host *h) {
@@ -296,8 +299,7 @@ static int host_load_settings(struct host *h) {
     const struct member_settings *given = &h->options.settings;
     if (rc != 0) {
         cli_error("%s", h->dir.error);
-    }
-    if (rc == 0 && h->history.corrupt_file) {
+    } else if (h->history.corrupt_file) {
         log_event(&h->log, LOG_CORRUPTION, NULL,
                   "%s/%s is corrupt and is replaced; the member table keeps this node's zone and capacity", h->dir.path,
                   h->history.corrupt_file);
@@ -327,21 +329,21 @@ static int host_count_files(struct host *h) {
     return rc;
 }
 
-static int host_open_world(struct host *h) {
-    int rc = uv_world_init(&h->world);
-    h->has_world = rc == 0;
-    if (rc == 0) {
-        uv_world_limit(&h->world, h->files.conns, h->files.clients);
-    }
-    if (rc == 0 && h->options.no_discovery) {
+static int host_init_world(struct host *h) {
+    TRY(uv_world_init(&h->world));
+    h->has_world = true;
+    uv_world_limit(&h->world, h->files.conns, h->files.clients);
+    if (h->options.no_discovery) {
         uv_world_disable_discovery(&h->world);
     }
-    if (rc == 0 && h->options.shared) {
+    if (h->options.shared) {
         uv_world_share_local(&h->world, h->options.group);
     }
-    if (rc == 0) {
-        rc = uv_world_on_signal(&h->world, host_on_signal, host_on_hangup, h);
-    }
+    return uv_world_on_signal(&h->world, host_on_signal, host_on_hangup, h);
+}
+
+static int host_open_world(struct host *h) {
+    const int rc = host_init_world(h);
     if (rc != 0) {
         cli_error("cannot start the event loop: %s", err_text(rc));
     }
@@ -466,26 +468,23 @@ static int host_start_node(struct host *h) {
     return rc;
 }
 
+static int host_open_parts(struct host *h, const char *path) {
+    TRY(host_count_files(h));
+    TRY(host_open_dir(h, path));
+    TRY(host_open_world(h));
+    TRY(host_open_identity(h));
+    TRY(host_load_settings(h));
+    return host_open_disk(h);
+}
+
 static int host_open(struct host *h, const char *path) {
-    int rc = host_count_files(h);
-    if (rc == 0) {
-        rc = host_open_dir(h, path);
-    }
-    if (rc == 0) {
-        rc = host_open_world(h);
-    }
-    if (rc == 0) {
-        rc = host_open_identity(h);
-    }
-    if (rc == 0) {
-        rc = host_load_settings(h);
-    }
-    if (rc == 0) {
-        rc = host_open_disk(h);
-    }
+    const int rc = host_open_parts(h, path);
     h->needs_operator =
         rc == ERR_REFUSED || rc == ERR_NOT_FOUND || rc == ERR_VERSION || rc == ERR_INVALID || rc == ERR_CORRUPT;
-    return rc == 0 ? host_start_node(h) : rc;
+    if (rc != 0) {
+        return rc;
+    }
+    return host_start_node(h);
 }
 
 /* The node is freed last, because its remaining disk operations still call back into it. */
@@ -543,7 +542,13 @@ static int node_run(struct cli_args *args) {
         h->failed = true;
     }
     host_close(h);
-    exit_code = !h->failed ? CLI_DONE : h->options.service && h->needs_operator ? EX_CONFIG : CLI_FAILED;
+    if (!h->failed) {
+        exit_code = CLI_DONE;
+    } else if (h->options.service && h->needs_operator) {
+        exit_code = EX_CONFIG;
+    } else {
+        exit_code = CLI_FAILED;
+    }
 done:
     node_options_release(&h->options);
     free(h);

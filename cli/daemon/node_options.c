@@ -78,8 +78,10 @@ static const char *read_join(struct node_options *o, const char *value) {
 static const char *read_join_file(struct node_options *o, const char *value) {
     int fd = open(value, O_RDONLY | O_NOCTTY | O_CLOEXEC);
     if (fd < 0) {
-        return pasted_ticket_is_secret(value) ? "expected a file name; give a ticket with --join"
-                                              : "no ticket can be read from this file: check its name and permissions";
+        if (pasted_ticket_is_secret(value)) {
+            return "expected a file name; give a ticket with --join";
+        }
+        return "no ticket can be read from this file: check its name and permissions";
     }
     const char *problem = use_ticket(o, pasted_ticket_read(fd, &o->ticket));
     (void)close(fd);
@@ -151,12 +153,18 @@ static const char *read_out_after(struct node_options *o, const char *value) {
 
 static const char *read_reads(struct node_options *o, const char *value) {
     o->lease_reads = strcmp(value, "lease") == 0;
-    return o->lease_reads || strcmp(value, "quorum") == 0 ? NULL : "expected quorum or lease";
+    if (!o->lease_reads && strcmp(value, "quorum") != 0) {
+        return "expected quorum or lease";
+    }
+    return NULL;
 }
 
 static const char *read_upgrade(struct node_options *o, const char *value) {
     o->hold_upgrade = strcmp(value, "hold") == 0;
-    return o->hold_upgrade || strcmp(value, "auto") == 0 ? NULL : "use auto or hold";
+    if (!o->hold_upgrade && strcmp(value, "auto") != 0) {
+        return "use auto or hold";
+    }
+    return NULL;
 }
 
 static const char *read_discovery(struct node_options *o, const char *value) {
@@ -172,7 +180,10 @@ static const char *read_discovery(struct node_options *o, const char *value) {
 
 static const char *read_log(struct node_options *o, const char *value) {
     o->json = strcmp(value, "json") == 0;
-    return o->json || strcmp(value, "text") == 0 ? NULL : "expected text or json";
+    if (!o->json && strcmp(value, "text") != 0) {
+        return "expected text or json";
+    }
+    return NULL;
 }
 
 static const char *read_group(struct node_options *o, const char *value) {
@@ -377,12 +388,14 @@ static int apply_entry(struct cli_args *args, struct node_options *o, const stru
 }
 
 int node_options_apply_config(struct cli_args *args, struct node_options *o) {
-    int result = CLI_END;
     CHECK(o->config_path);
-    for (unsigned i = 0; result == CLI_END && i < o->config.count; i++) {
-        result = apply_entry(args, o, &o->config.entries[i]);
+    for (unsigned i = 0; i < o->config.count; i++) {
+        const int rc = apply_entry(args, o, &o->config.entries[i]);
+        if (rc != CLI_END) {
+            return rc;
+        }
     }
-    return result;
+    return CLI_END;
 }
 
 /* Loads the file, without the entries that the command line has set so far. */
@@ -413,7 +426,10 @@ static int read_option(const struct cli_value *v) {
         o->peer_count = 0;
     }
     int result = apply(v->args, o, v->option, v->text, "--");
-    return result == CLI_END && setting->read == read_config ? load_config(v->args, o) : result;
+    if (result == CLI_END && setting->read == read_config) {
+        return load_config(v->args, o);
+    }
+    return result;
 }
 
 /* A host name stays valid when its address changes, so the node advertises the name. */
@@ -448,23 +464,34 @@ static int read_environment(struct cli_args *args, struct node_options *o) {
                      {"SHOAL_SWARM_SECRET", enrol_read_swarm_secret, o->has_secret},
                      {"SHOAL_SWARM_SECRET_FILE", enrol_read_swarm_secret_file, o->has_secret}};
     for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
-        const char *value = variables[i].overridden ? NULL : getenv(variables[i].name);
-        const char *problem = value && value[0] != '\0' ? variables[i].read(o, value) : NULL;
+        const char *value = getenv(variables[i].name);
+        if (variables[i].overridden || !value || value[0] == '\0') {
+            continue;
+        }
+        const char *problem = variables[i].read(o, value);
         if (problem) {
             return cli_refuse(args, "%s: %s", variables[i].name, problem);
         }
     }
     CHECK(unsetenv("SHOAL_SWARM_SECRET") == 0); /* Health checks inherit the environment. */
     const char *problem = enrol_options_finish(o);
-    return problem ? cli_refuse(args, "%s", problem) : CLI_END;
+    if (problem) {
+        return cli_refuse(args, "%s", problem);
+    }
+    return CLI_END;
 }
 
 int node_options_read(struct cli_args *args, struct node_options *out) {
     node_options_init(out);
     int result = cli_parse(args, out);
-    result = result == CLI_END ? read_environment(args, out) : result;
+    if (result == CLI_END) {
+        result = read_environment(args, out);
+    }
     advertise_name(out);
-    return result == CLI_END ? node_options_expect_end(args) : result;
+    if (result != CLI_END) {
+        return result;
+    }
+    return node_options_expect_end(args);
 }
 
 void node_options_release(struct node_options *o) {

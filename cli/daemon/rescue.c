@@ -46,20 +46,25 @@ struct rescue_run {
 
 /* --- options ---------------------------------------------------------------------------------------------------- */
 
+static bool is_peer_address(const char *text) {
+    struct net_addr addr;
+    if (strlen(text) >= MEMBER_ADDR_SIZE || net_addr_parse(text, &addr) != 0) {
+        return false;
+    }
+    return addr.port_number != 0 && !net_addr_is_wildcard(&addr);
+}
+
 static int read_peer(const struct cli_value *v) {
     struct rescue_run *r = v->state;
     char number[16] = "";
     const char *equals = strchr(v->text, '=');
     size_t size = equals ? (size_t)(equals - v->text) : 0;
-    struct net_addr addr;
     uint64_t node = 0;
     if (size > 0 && size < sizeof(number)) {
         memcpy(number, v->text, size);
     }
     bool is_new = strcmp(number, "new") == 0;
-    if (!equals || (!is_new && parse_count(number, 1, MEMBERS_MAX, &node) != 0) ||
-        strlen(equals + 1) >= MEMBER_ADDR_SIZE || net_addr_parse(equals + 1, &addr) != 0 || addr.port_number == 0 ||
-        net_addr_is_wildcard(&addr)) {
+    if (!equals || (!is_new && parse_count(number, 1, MEMBERS_MAX, &node) != 0) || !is_peer_address(equals + 1)) {
         return cli_refuse(v->args, "--peer %s: expected a node's number and address, such as 3=192.0.2.7:7440",
                           v->text);
     }
@@ -99,11 +104,15 @@ static int read_options(struct rescue_run *r) {
     if (r->lose_coded && !r->alone) {
         return cli_refuse(r->args, "--lose-coded requires --alone");
     }
-    int rc = cli_expect_operands(r->args, 0, merges ? INT_MAX : 0);
-    for (int i = 0; rc == CLI_END && i < r->args->operand_count; i++) {
-        rc = add_source(r, r->args->operands[i]);
+    if (cli_expect_operands(r->args, 0, merges ? INT_MAX : 0) == CLI_STOP) {
+        return CLI_STOP;
     }
-    return rc;
+    for (int i = 0; i < r->args->operand_count; i++) {
+        if (add_source(r, r->args->operands[i]) == CLI_STOP) {
+            return CLI_STOP;
+        }
+    }
+    return CLI_END;
 }
 
 /* --- the directory ---------------------------------------------------------------------------------------------- */
@@ -159,7 +168,9 @@ static int read_disk(struct rescue_run *r) {
     const struct rescue_params params = {
         .disk = r->disk, .random = r->world.random, .done = rescue_watch_events(&r->watch).done, .ctx = &r->watch};
     int rc = rescue_new(&params, &r->rescue);
-    rc = rc != 0 ? rc : rescue_watch_wait(&r->watch);
+    if (rc == 0) {
+        rc = rescue_watch_wait(&r->watch);
+    }
     if (rc != 0) {
         cli_error("%s: cannot read the node's member table: %s; check the disk, or use the directory of another node",
                   r->dir.path, err_text(rc));
@@ -227,8 +238,8 @@ static int audit_files(struct rescue_run *r, const struct rescue_swarm *swarm, e
                                              .events = rescue_watch_events(&r->watch)};
     file_audit_free(r->audit);
     r->audit = NULL;
-    int rc = file_audit_new(&params, &r->audit);
-    return rc != 0 ? rc : rescue_watch_wait(&r->watch);
+    TRY(file_audit_new(&params, &r->audit));
+    return rescue_watch_wait(&r->watch);
 }
 
 static void print_loss(const struct rescue_run *r, const struct rescue_swarm *swarm, const struct rescue_loss *loss) {
@@ -304,22 +315,31 @@ static int go_alone(struct rescue_run *r) {
     } else {
         printf("cannot list the unreadable files: %s\n", err_text(rc));
     }
-    const struct shard_shortage shortage = r->audit ? file_audit_shortage(r->audit) : (struct shard_shortage){0};
+    struct shard_shortage shortage = {0};
+    if (r->audit) {
+        shortage = file_audit_shortage(r->audit);
+    }
     rescue_print_shortage(&shortage);
     if (confirm_alone(r, loss.arcs > 0, shortage.chunks > 0) != 0) {
         return ERR_REFUSED;
     }
     (void)fflush(stdout);
     rc = rescue_alone(r->rescue);
-    rc = rc != 0 ? rc : rescue_watch_wait(&r->watch);
+    if (rc == 0) {
+        rc = rescue_watch_wait(&r->watch);
+    }
     if (rc != 0) {
         cli_error("%s: cannot rescue the node: %s; fix the cause and retry", r->dir.path, err_text(rc));
         return rc;
     }
     bool has_losses =
         r->watch.counts[FILE_UNREADABLE] > 0 || r->watch.counts[FILE_NAME_LOST] > 0 || shortage.chunks > 0;
-    if (has_losses && (rc = audit_files(r, &swarm, AUDIT_RECORD)) != 0) {
-        printf("cannot store the list of unreadable files, so 'shoal status' will not show them: %s\n", err_text(rc));
+    if (has_losses) {
+        rc = audit_files(r, &swarm, AUDIT_RECORD);
+        if (rc != 0) {
+            printf("cannot store the list of unreadable files, so 'shoal status' will not show them: %s\n",
+                   err_text(rc));
+        }
     }
     printf("done: start the node as a new swarm with 'shoal node -d %s'.\n"
            "Add other machines with empty directories and new tickets. Never start their old directories again.\n",
@@ -330,17 +350,23 @@ static int go_alone(struct rescue_run *r) {
 /* ---- inspection -------------------------------------------------------------------------------------------------- */
 
 static void show_member(const struct rescue_run *r, const struct member *row, bool self) {
-    const struct address_list *w = self ? NULL : rescue_addresses(r->rescue, row->node);
+    const struct address_list *w = NULL;
+    if (!self) {
+        w = rescue_addresses(r->rescue, row->node);
+    }
     const char *first = w && w->addrs[0][0] != '\0' ? w->addrs[0] : row->addr, *before = "; also ";
     bool listed = strcmp(first, row->addr) == 0;
     printf("%s%4" PRIu32 "  %-8s  %-4s  %s", self ? "*" : " ", row->node, member_state_name(row->state),
            rescue_votes(r->rescue, row->node) ? "yes" : "-", first);
     for (size_t i = 1; w && i < PEERS_ADDRS && w->addrs[i][0] != '\0'; i++) {
-        listed = listed || strcmp(w->addrs[i], row->addr) == 0;
+        listed |= strcmp(w->addrs[i], row->addr) == 0;
         printf("%s%s", before, w->addrs[i]);
         before = ", ";
     }
-    printf("%s%s\n", listed ? "" : before, listed ? "" : row->addr);
+    if (!listed) {
+        printf("%s%s", before, row->addr);
+    }
+    putchar('\n');
 }
 
 static void show(const struct rescue_run *r) {
@@ -360,6 +386,21 @@ static void show(const struct rescue_run *r) {
     }
 }
 
+static int rescue_in_place(struct rescue_run *r) {
+    TRY(open_dir(r));
+    TRY(open_disk(r));
+    TRY(read_disk(r));
+    print_corruption(r);
+    if (r->alone) {
+        return go_alone(r);
+    }
+    if (r->peer_count > 0) {
+        return seek_peers(r);
+    }
+    show(r);
+    return 0;
+}
+
 static int rescue_main(struct cli_args *args) {
     struct rescue_run *r = calloc(1, sizeof(*r));
     CHECK(r);
@@ -375,24 +416,15 @@ static int rescue_main(struct cli_args *args) {
         r->from.target = r->args->dir;
         r->from.empty_arcs = r->empty_arcs;
         r->from.yes = r->yes;
-        exit_code = rescue_from(&r->from) != 0 ? CLI_FAILED : cli_finish_output();
+        if (rescue_from(&r->from) == 0) {
+            exit_code = cli_finish_output();
+        }
         goto done;
     }
     rescue_watch_init(&r->watch, &r->world, -1);
-    int rc = open_dir(r);
-    rc = rc != 0 ? rc : open_disk(r);
-    rc = rc != 0 ? rc : read_disk(r);
-    if (rc == 0) {
-        print_corruption(r);
+    if (rescue_in_place(r) == 0) {
+        exit_code = cli_finish_output();
     }
-    if (rc == 0 && r->alone) {
-        rc = go_alone(r);
-    } else if (rc == 0 && r->peer_count > 0) {
-        rc = seek_peers(r);
-    } else if (rc == 0) {
-        show(r);
-    }
-    exit_code = rc != 0 ? CLI_FAILED : cli_finish_output();
     close_all(r);
 done:
     free(r);

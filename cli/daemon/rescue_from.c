@@ -54,8 +54,12 @@ static int cannot_create(const char *path) {
 static int load_or_create_identity(struct merge_run *r, bool exists) {
     uint8_t seed[IDENTITY_SEED_SIZE];
     random_fill(r->world.random, seed, sizeof(seed));
-    int rc = exists ? datadir_load_identity(&r->dir, PARTS_KEY_FOUNDING, &r->identity)
-                    : datadir_create_identity(&r->dir, PARTS_KEY_FOUNDING, seed, &r->identity);
+    int rc;
+    if (exists) {
+        rc = datadir_load_identity(&r->dir, PARTS_KEY_FOUNDING, &r->identity);
+    } else {
+        rc = datadir_create_identity(&r->dir, PARTS_KEY_FOUNDING, seed, &r->identity);
+    }
     if (rc != 0) {
         cli_error("%s", r->dir.error);
     }
@@ -81,39 +85,39 @@ static int open_target(struct merge_run *r) {
         return refuse_target(r);
     }
     r->may_hold_chunks = seen.env[DISK_CHUNKS];
-    rc = load_or_create_identity(r, seen.key == PARTS_KEY_FOUNDING);
-    rc = rc ? rc : empty_store(r, DISK_LOG);
-    rc = rc ? rc : empty_store(r, DISK_META);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(load_or_create_identity(r, seen.key == PARTS_KEY_FOUNDING));
+    TRY(empty_store(r, DISK_LOG));
+    TRY(empty_store(r, DISK_META));
     (void)snprintf(r->scratch, sizeof(r->scratch), "%s/" DATADIR_RESCUE_NAME, r->dir.path);
-    return sys_make_directory(AT_FDCWD, r->scratch, 0700) ? rescue_empty_directory(r->scratch)
-                                                          : cannot_create(r->scratch);
+    if (!sys_make_directory(AT_FDCWD, r->scratch, 0700)) {
+        return cannot_create(r->scratch);
+    }
+    return rescue_empty_directory(r->scratch);
 }
 
 static int make_temporary(struct merge_run *r) {
     const char *parent = getenv("TMPDIR");
     (void)snprintf(r->scratch, sizeof(r->scratch), "%s/shoal-rescue.XXXXXX", parent && parent[0] ? parent : "/var/tmp");
-    int rc = mkdtemp(r->scratch) ? 0 : cannot_create(r->scratch);
-    if (rc != 0) {
+    if (!mkdtemp(r->scratch)) {
+        const int rc = cannot_create(r->scratch);
         r->scratch[0] = '\0';
+        return rc;
     }
-    return rc;
+    return 0;
 }
 
 static int open_sources(struct merge_run *r) {
-    int rc = 0;
-    while (rc == 0 && r->sources_opened < r->options->source_count) {
+    while (r->sources_opened < r->options->source_count) {
         uint32_t i = r->sources_opened;
         char path[SUBPATH_MAX];
         (void)snprintf(path, sizeof(path), "%s/%" PRIu32, r->scratch, i + 1);
         if (mkdir(path, 0700) != 0) {
             return cannot_create(path);
         }
-        rc = rescue_source_open(&r->sources[r->sources_opened++], &r->world, r->options->sources[i], path);
+        r->sources_opened++;
+        TRY(rescue_source_open(&r->sources[i], &r->world, r->options->sources[i], path));
     }
-    return rc;
+    return 0;
 }
 
 /* ---- the report -------------------------------------------------------------------------------------------------- */
@@ -160,7 +164,12 @@ static void print_report(const struct merge_run *r) {
 /* ---- the steps --------------------------------------------------------------------------------------------------- */
 
 static int report_error(const struct merge_run *r, int rc) {
-    uint32_t source = r->merge ? merge_report(r->merge)->failed_source : r->options->source_count;
+    uint32_t source;
+    if (r->merge) {
+        source = merge_report(r->merge)->failed_source;
+    } else {
+        source = r->options->source_count;
+    }
     if (rc == ERR_ABORTED) {
         cli_error("the rescue was interrupted, and the source directories are unchanged; repeat the command");
     } else if (source < r->options->source_count && rc == ERR_EXISTS) {
@@ -182,22 +191,25 @@ static int read_sources(struct merge_run *r) {
     for (uint32_t i = 0; i < r->sources_opened; i++) {
         params.sources[i] = r->sources[i].disk;
     }
-    int rc = merge_new(&params, &r->merge);
-    return rc ? rc : rescue_watch_wait(&r->watch);
+    TRY(merge_new(&params, &r->merge));
+    return rescue_watch_wait(&r->watch);
 }
 
 static int merge_sources(struct merge_run *r) {
     const struct uv_disk_options options = {.dir = r->options->yes ? r->dir.path : r->scratch};
     int rc = read_sources(r);
-    rc = rc ? rc : uv_disk_open(r->world.loop, &options, &r->target);
+    if (rc == 0) {
+        rc = uv_disk_open(r->world.loop, &options, &r->target);
+    }
     if (rc != 0) {
         return report_error(r, rc);
     }
     bool has_losses = merge_report(r->merge)->lost_count > 0;
     bool is_confirmed = r->options->yes && (r->options->empty_arcs || !has_losses);
-    r->may_hold_chunks = r->may_hold_chunks || is_confirmed;
+    r->may_hold_chunks |= is_confirmed;
     merge_build(r->merge, r->target, !is_confirmed);
-    if ((rc = rescue_watch_wait(&r->watch)) != 0) {
+    rc = rescue_watch_wait(&r->watch);
+    if (rc != 0) {
         return report_error(r, rc);
     }
     print_report(r);
@@ -208,8 +220,13 @@ static int merge_sources(struct merge_run *r) {
         return ERR_REFUSED;
     }
     rc = merge_commit(r->merge, &r->identity);
-    rc = rc ? rc : rescue_watch_wait(&r->watch);
-    return rc ? report_error(r, rc) : 0;
+    if (rc == 0) {
+        rc = rescue_watch_wait(&r->watch);
+    }
+    if (rc != 0) {
+        return report_error(r, rc);
+    }
+    return 0;
 }
 
 static void close_disks(struct merge_run *r) {
@@ -230,25 +247,43 @@ static int finish_target(struct merge_run *r, int status) {
     int rc = 0;
     (void)rescue_empty_directory(r->scratch);
     if (r->options->yes && !is_resumable) {
-        rc = status == 0 ? datadir_finish(&r->dir, PARTS_KEY_FOUNDING) : datadir_clear(&r->dir);
+        if (status == 0) {
+            rc = datadir_finish(&r->dir, PARTS_KEY_FOUNDING);
+        } else {
+            rc = datadir_clear(&r->dir);
+        }
     }
     if (rc != 0) {
         cli_error("%s", r->dir.error);
     } else if (!is_resumable) {
         (void)rmdir(r->scratch);
     }
-    return status ? status : rc;
+    if (status != 0) {
+        return status;
+    }
+    return rc;
+}
+
+static int open_and_merge(struct merge_run *r) {
+    if (r->options->yes) {
+        TRY(open_target(r));
+    } else {
+        TRY(make_temporary(r));
+    }
+    TRY(open_sources(r));
+    return merge_sources(r);
 }
 
 static int run_merge(struct merge_run *r) {
     if (datadir_is_node(r->options->target) && !r->options->yes) {
         return refuse_target(r);
     }
-    int rc = r->options->yes ? open_target(r) : make_temporary(r);
-    rc = rc ? rc : open_sources(r);
-    rc = rc ? rc : merge_sources(r);
+    const int rc = open_and_merge(r);
     close_disks(r);
-    return r->scratch[0] != '\0' ? finish_target(r, rc) : rc;
+    if (r->scratch[0] != '\0') {
+        return finish_target(r, rc);
+    }
+    return rc;
 }
 
 int rescue_from(const struct rescue_from_options *options) {

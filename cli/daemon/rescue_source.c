@@ -35,44 +35,76 @@ static int join(char out[PATH_MAX], const char *dir, const char *name) {
 
 static int copy_file(const char *from, const char *to) {
     int in = open(from, O_RDONLY | O_CLOEXEC);
-    int out = in < 0 ? -1 : open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    ssize_t sent = out < 0 ? -1 : 1;
-    while (sent > 0) {
-        sent = sendfile(out, in, NULL, COPY_STEP_BYTES);
+    if (in < 0) {
+        return errno;
     }
+    int out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (out < 0) {
+        const int error = errno;
+        sys_close(in);
+        return error;
+    }
+    ssize_t sent;
+    do {
+        sent = sendfile(out, in, NULL, COPY_STEP_BYTES);
+    } while (sent > 0);
     int error = sent < 0 ? errno : 0;
     sys_close(in);
-    return out >= 0 && close(out) != 0 && error == 0 ? errno : error;
+    if (close(out) != 0 && error == 0) {
+        return errno;
+    }
+    return error;
+}
+
+static int copy_directory(const char *from, const char *to, int depth);
+
+/* NOLINTNEXTLINE(misc-no-recursion): it has a limit */
+static int copy_entry(const char *from, const char *to, const char *name, int depth) {
+    char source[PATH_MAX], copy[PATH_MAX];
+    struct stat st;
+    TRY(join(source, from, name));
+    TRY(join(copy, to, name));
+    if (stat(source, &st) != 0) {
+        return errno;
+    }
+    if (S_ISREG(st.st_mode)) {
+        return copy_file(source, copy);
+    }
+    if (S_ISDIR(st.st_mode) && depth < COPY_DEPTH_MAX) {
+        return copy_directory(source, copy, depth + 1);
+    }
+    return 0;
 }
 
 static int copy_directory(const char *from, const char *to, int depth) { /* NOLINT(misc-no-recursion): it has a limit */
-    DIR *list = mkdir(to, 0700) == 0 ? opendir(from) : NULL;
-    int error = list ? 0 : errno;
-    for (const struct dirent *entry; list && error == 0 && (entry = readdir(list));) {
-        char source[PATH_MAX], copy[PATH_MAX];
-        struct stat st = {0};
+    if (mkdir(to, 0700) != 0) {
+        return errno;
+    }
+    DIR *list = opendir(from);
+    if (!list) {
+        return errno;
+    }
+    int error = 0;
+    for (const struct dirent *entry; (entry = readdir(list));) {
         if (entry->d_name[0] == '.' || strcmp(entry->d_name, "lost+found") == 0) {
             continue;
         }
-        error = join(source, from, entry->d_name);
-        error = error ? error : join(copy, to, entry->d_name);
-        error = error || stat(source, &st) == 0 ? error : errno;
-        if (error == 0 && S_ISREG(st.st_mode)) {
-            error = copy_file(source, copy);
-        } else if (error == 0 && S_ISDIR(st.st_mode) && depth < COPY_DEPTH_MAX) {
-            error = copy_directory(source, copy, depth + 1);
+        error = copy_entry(from, to, entry->d_name, depth);
+        if (error != 0) {
+            break;
         }
     }
-    if (list) {
-        closedir(list);
-    }
+    closedir(list);
     return error;
 }
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at) {
     (void)st;
     (void)type;
-    return at->level == 0 ? 0 : remove(path);
+    if (at->level == 0) {
+        return 0;
+    }
+    return remove(path);
 }
 
 int rescue_empty_directory(const char *path) {
@@ -102,7 +134,11 @@ static int check_source(struct rescue_source *s) {
         cli_error("--from %s: not a data directory, or its log/ is missing; check the path, or leave it out", s->path);
         return ERR_NOT_FOUND;
     }
-    s->lock_fd = join(lock, s->path, DATADIR_LOCK_NAME) == 0 ? open(lock, O_RDONLY | O_CLOEXEC) : -1;
+    if (join(lock, s->path, DATADIR_LOCK_NAME) == 0) {
+        s->lock_fd = open(lock, O_RDONLY | O_CLOEXEC);
+    } else {
+        s->lock_fd = -1;
+    }
     if (s->lock_fd >= 0 && flock(s->lock_fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
         cli_error("--from %s: a node is running there; stop it first", s->path);
         return ERR_IN_USE;
@@ -110,23 +146,36 @@ static int check_source(struct rescue_source *s) {
     return 0;
 }
 
+/* Returns 0 or an errno. */
+static int copy_or_link(const char *store, const char *scratch, enum disk_env env, bool copies) {
+    char real[PATH_MAX], mirror[PATH_MAX];
+    TRY(join(mirror, scratch, parts_env_name(env)));
+    if (!realpath(store, real)) {
+        return errno;
+    }
+    if (copies) {
+        (void)unlink(mirror);
+        return copy_directory(real, mirror, 0);
+    }
+    if (symlink(real, mirror) != 0) {
+        return errno;
+    }
+    return 0;
+}
+
 /* Puts a link to the store, or a copy of it, into the scratch directory. */
 static int mirror_store(const struct rescue_source *s, const char *scratch, enum disk_env env, bool copies) {
-    char store[PATH_MAX], real[PATH_MAX], mirror[PATH_MAX];
+    char store[PATH_MAX];
     int error = join(store, s->path, parts_env_name(env));
-    error = error ? error : join(mirror, scratch, parts_env_name(env));
-    error = error || realpath(store, real) ? error : errno;
-    if (error == 0 && copies) {
-        (void)unlink(mirror);
-        error = copy_directory(real, mirror, 0);
-    } else if (error == 0 && symlink(real, mirror) != 0) {
-        error = errno;
+    if (error == 0) {
+        error = copy_or_link(store, scratch, env, copies);
     }
     if (error != 0) {
         cli_error("cannot copy %s to %s: %s; fix the cause and retry, or leave this directory out", store, scratch,
                   strerror(error));
+        return ERR_IO;
     }
-    return error != 0 ? ERR_IO : 0;
+    return 0;
 }
 
 /* A store that the source lacks starts empty in the scratch directory. */
@@ -136,22 +185,25 @@ int rescue_source_open(struct rescue_source *s, struct uv_world *world, const ch
     struct uv_disk_options options = {
         .dir = scratch, .pool_threads = 1, .reason = reason, .reason_size = sizeof(reason), .ret_failed = &failed};
     *s = (struct rescue_source){.path = path, .lock_fd = -1};
-    int rc = check_source(s);
-    for (enum disk_env env = 0; rc == 0 && env < DISK_ENVS; env++) {
+    TRY(check_source(s));
+    for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         options.read_only[env] = env != DISK_LOG && has_store(path, env);
-        rc = has_store(path, env) ? mirror_store(s, scratch, env, env == DISK_LOG) : 0;
+        if (has_store(path, env)) {
+            TRY(mirror_store(s, scratch, env, env == DISK_LOG));
+        }
     }
-    while (rc == 0 && (rc = uv_disk_open(world->loop, &options, &s->disk)) != 0) {
+    int rc;
+    while ((rc = uv_disk_open(world->loop, &options, &s->disk)) != 0) {
         if (!options.read_only[failed]) {
             cli_error("--from %s: cannot open %s/: %s%s%s; fix the cause and retry, or leave this directory out", path,
                       parts_env_name(failed), err_text(rc), reason[0] != '\0' ? ": " : "", reason);
-            break;
+            return rc;
         }
         printf("%s/%s needs repair: working on a copy of it\n", path, parts_env_name(failed));
         options.read_only[failed] = false;
-        rc = mirror_store(s, scratch, failed, true);
+        TRY(mirror_store(s, scratch, failed, true));
     }
-    return rc;
+    return 0;
 }
 
 struct disk_closing {

@@ -49,7 +49,10 @@ static int check_options(struct setup *s) {
 
 static int read_options(struct setup *s) {
     memcpy(s->args->dir, SYSTEM_NODE_DATA, sizeof(SYSTEM_NODE_DATA)); /* $SHOAL_DATA and $HOME do not apply */
-    return cli_parse(s->args, s) == CLI_STOP ? CLI_STOP : check_options(s);
+    if (cli_parse(s->args, s) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return check_options(s);
 }
 
 /* ---- the configuration ------------------------------------------------------------------------------------------ */
@@ -70,7 +73,7 @@ static bool config_set(struct setup *s, const char *name, const char *const *val
     }
     memcpy(before, c->text, sizeof(before));
     int rc = node_config_set(c, s->system.config, name, values, count);
-    s->changed = s->changed || strcmp(before, c->text) != 0;
+    s->changed |= strcmp(before, c->text) != 0;
     return config_ok(s, rc);
 }
 
@@ -123,20 +126,24 @@ static bool merge_config(struct setup *s) {
     static const char *const saved[] = {"listen",   "advertise", "name",  "zone", "host",
                                         "capacity", "out-after", "reads", "log"};
     const char *dir = s->dir;
-    bool ok = config_set(s, "data", &dir, 1);
-    if (ok && s->given.peer_count > 0) {
-        ok = config_set(s, "peer", s->given.peers, s->given.peer_count);
+    if (!config_set(s, "data", &dir, 1)) {
+        return false;
     }
-    for (size_t i = 0; ok && i < sizeof(saved) / sizeof(saved[0]); i++) {
+    if (s->given.peer_count > 0 && !config_set(s, "peer", s->given.peers, s->given.peer_count)) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof(saved) / sizeof(saved[0]); i++) {
         const char *value = cli_given_value(s->args, saved[i]);
-        ok = !value || config_set(s, saved[i], &value, 1);
+        if (value && !config_set(s, saved[i], &value, 1)) {
+            return false;
+        }
     }
-    if (ok && s->system.instance && !node_config_find(&s->node.config, "listen")) {
+    if (s->system.instance && !node_config_find(&s->node.config, "listen")) {
         cli_error("instance %s needs a port of its own: add an option such as --listen '[::]:7441'",
                   s->system.instance);
         return false;
     }
-    return ok && node_options_apply_config(s->args, &s->node) == CLI_END;
+    return node_options_apply_config(s->args, &s->node) == CLI_END;
 }
 
 /* ---- founding and joining --------------------------------------------------------------------------------------- */
@@ -217,18 +224,23 @@ static bool confirm(const struct setup *s) {
     struct shoal *shoal;
     char swarm[HEX_SIZE(SWARM_SHOWN)];
     (void)snprintf(args.dir, sizeof(args.dir), "%s", s->dir);
-    bool ok = cli_connect(&args, NULL, -1, &shoal) == CLI_DONE &&
-              member_read(&args, shoal, &(const struct cli_member){0}, &r) == CLI_DONE;
-    if (ok && s->given.joining && memcmp(r.swarm->id, s->given.ticket.swarm, SWARM_ID_SIZE) != 0) {
+    if (cli_connect(&args, NULL, -1, &shoal) != CLI_DONE) {
+        return false;
+    }
+    bool ok = false;
+    if (member_read(&args, shoal, &(const struct cli_member){0}, &r) != CLI_DONE) {
+        goto done;
+    }
+    if (s->given.joining && memcmp(r.swarm->id, s->given.ticket.swarm, SWARM_ID_SIZE) != 0) {
         cli_error("the node in %s belongs to another swarm than the ticket: if its data is not needed, run "
                   "'systemctl stop %s', delete that directory and retry; to keep both, use --instance NAME",
                   s->dir, s->system.unit);
-        ok = false;
-    } else if (ok) {
-        hex_encode(r.swarm->id, SWARM_SHOWN, swarm);
-        printf("Node %u of swarm %s is running as service %s, and starts at boot.\n", r.swarm->self, swarm,
-               s->system.unit);
+        goto done;
     }
+    hex_encode(r.swarm->id, SWARM_SHOWN, swarm);
+    printf("Node %u of swarm %s is running as service %s, and starts at boot.\n", r.swarm->self, swarm, s->system.unit);
+    ok = true;
+done:
     shoal_close(shoal);
     return ok;
 }
@@ -259,15 +271,43 @@ static bool make_node(const struct setup *s) {
         }
         return true;
     }
-    return s->given.joining ? join(s) : found(s);
+    if (s->given.joining) {
+        return join(s);
+    }
+    return found(s);
 }
 
 static bool set_up(struct setup *s) {
     s->had_node = access(s->system.drop_in, F_OK) == 0;
-    return load_config(s) && choose_dir(s) && (s->given.joining || datadir_is_node(s->dir) || may_found(s)) &&
-           setup_system_add_user(&s->system) && merge_config(s) && setup_system_prepare_dir(&s->system, s->dir) &&
-           (!s->changed || setup_system_write(s->system.config, s->node.config.text)) && make_node(s) &&
-           setup_system_install_unit(&s->system, s->dir) && start(s);
+    if (!load_config(s)) {
+        return false;
+    }
+    if (!choose_dir(s)) {
+        return false;
+    }
+    const bool founds = !s->given.joining && !datadir_is_node(s->dir);
+    if (founds && !may_found(s)) {
+        return false;
+    }
+    if (!setup_system_add_user(&s->system)) {
+        return false;
+    }
+    if (!merge_config(s)) {
+        return false;
+    }
+    if (!setup_system_prepare_dir(&s->system, s->dir)) {
+        return false;
+    }
+    if (s->changed && !setup_system_write(s->system.config, s->node.config.text)) {
+        return false;
+    }
+    if (!make_node(s)) {
+        return false;
+    }
+    if (!setup_system_install_unit(&s->system, s->dir)) {
+        return false;
+    }
+    return start(s);
 }
 
 static int setup_main(struct cli_args *args) {

@@ -26,20 +26,41 @@ static bool become(const struct setup_user *user) {
     return initgroups(SYSTEM_NODE_USER, user->gid) == 0 && setgid(user->gid) == 0 && setuid(user->uid) == 0;
 }
 
+static bool prepare_child(const struct setup_user *user, const int fds[3], pid_t parent) {
+    const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (null < 0 || chdir("/") != 0) {
+        return false;
+    }
+    if (setenv("PATH", TOOL_PATH, 1) != 0 || unsetenv("NOTIFY_SOCKET") != 0) {
+        return false;
+    }
+    for (int fd = 0; fd < 3; fd++) {
+        const int source = fds[fd] == DISCARD ? null : fds[fd];
+        if (dup2(source, fd) != fd) {
+            return false;
+        }
+    }
+    if (!user) {
+        return true;
+    }
+    if (!become(user)) {
+        return false;
+    }
+    /* Changing the user clears the parent-death signal, so it is set afterwards (prctl(2)). */
+    if (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0) {
+        return false;
+    }
+    return getppid() == parent;
+}
+
 static _Noreturn void run_child(const char *const *argv, const struct setup_user *user, const int fds[3],
                                 pid_t parent) {
     char *arguments[ARGUMENTS_MAX] = {NULL};
-    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    bool ok = null >= 0 && chdir("/") == 0 && setenv("PATH", TOOL_PATH, 1) == 0 && unsetenv("NOTIFY_SOCKET") == 0;
-    for (int fd = 0; ok && fd < 3; fd++) {
-        ok = dup2(fds[fd] == DISCARD ? null : fds[fd], fd) == fd;
-    }
     for (size_t i = 0; argv[i]; i++) {
         CHECK(i + 1 < ARGUMENTS_MAX);
         memcpy(&arguments[i], &argv[i], sizeof(arguments[i])); /* execvp() changes no argument, but lacks const */
     }
-    /* Changing the user clears the parent-death signal, so it is set afterwards (prctl(2)). */
-    if (ok && (!user || (become(user) && prctl(PR_SET_PDEATHSIG, SIGTERM) == 0 && getppid() == parent))) {
+    if (prepare_child(user, fds, parent)) {
         execvp(argv[0], arguments);
     }
     cli_error("cannot run %s%s: %s", argv[0], user ? " as user " SYSTEM_NODE_USER : "", strerror(errno));
@@ -64,9 +85,13 @@ static pid_t spawn(const char *const *argv, const struct setup_user *user, const
 
 static bool succeeds(pid_t pid) {
     int status = 0;
-    pid_t ended = -1;
-    while (pid > 0 && (ended = waitpid(pid, &status, 0)) < 0 && errno == EINTR) {
+    pid_t ended;
+    if (pid <= 0) {
+        return false;
     }
+    do {
+        ended = waitpid(pid, &status, 0);
+    } while (ended < 0 && errno == EINTR);
     return ended > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }
 

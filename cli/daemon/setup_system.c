@@ -129,21 +129,36 @@ void setup_system_close(struct setup_system *s) {
     s->lock_fd = -1;
 }
 
-bool setup_system_add_user(struct setup_system *s) {
-    bool ok =
-        getgrnam(SYSTEM_NODE_USER) || setup_run(SETUP_ARGV("groupadd", "--system", SYSTEM_NODE_USER), NULL, false);
-    if (ok && !getpwnam(SYSTEM_NODE_USER)) {
-        ok = setup_run(SETUP_ARGV("useradd", "--system", "--gid", SYSTEM_NODE_USER, "--home-dir", "/nonexistent",
-                                  "--no-create-home", "--shell", "/usr/sbin/nologin", SYSTEM_NODE_USER),
-                       NULL, false);
+static bool find_or_add_user(struct setup_user *out) {
+    if (!getgrnam(SYSTEM_NODE_USER)) {
+        if (!setup_run(SETUP_ARGV("groupadd", "--system", SYSTEM_NODE_USER), NULL, false)) {
+            return false;
+        }
     }
-    const struct group *group = ok ? getgrnam(SYSTEM_NODE_USER) : NULL;
-    const struct passwd *user = group ? getpwnam(SYSTEM_NODE_USER) : NULL;
+    if (!getpwnam(SYSTEM_NODE_USER)) {
+        if (!setup_run(SETUP_ARGV("useradd", "--system", "--gid", SYSTEM_NODE_USER, "--home-dir", "/nonexistent",
+                                  "--no-create-home", "--shell", "/usr/sbin/nologin", SYSTEM_NODE_USER),
+                       NULL, false)) {
+            return false;
+        }
+    }
+    const struct group *group = getgrnam(SYSTEM_NODE_USER);
+    if (!group) {
+        return false;
+    }
+    const struct passwd *user = getpwnam(SYSTEM_NODE_USER);
     if (!user) {
+        return false;
+    }
+    *out = (struct setup_user){.uid = user->pw_uid, .gid = group->gr_gid};
+    return true;
+}
+
+bool setup_system_add_user(struct setup_system *s) {
+    if (!find_or_add_user(&s->user)) {
         cli_error("cannot create the system user and group '" SYSTEM_NODE_USER "': create them, then retry");
         return false;
     }
-    s->user = (struct setup_user){.uid = user->pw_uid, .gid = group->gr_gid};
     return true;
 }
 
@@ -203,29 +218,39 @@ bool setup_system_prepare_dir(const struct setup_system *s, const char *dir) {
     if (!make_parents(dir)) {
         return false;
     }
-    DIR *list = sys_make_directory(AT_FDCWD, dir, S_IRWXU) ? opendir(dir) : NULL;
+    DIR *list = NULL;
+    if (sys_make_directory(AT_FDCWD, dir, S_IRWXU)) {
+        list = opendir(dir);
+    }
     if (!list) {
         cli_error("cannot create the data directory %s: %s", dir, strerror(errno));
         return false;
     }
     bool ok = take_over(s, dir, list);
     (void)closedir(list);
-    if (ok && !setup_run(SETUP_ARGV("test", "-w", dir), &s->user, false)) {
+    if (!ok) {
+        return false;
+    }
+    if (!setup_run(SETUP_ARGV("test", "-w", dir), &s->user, false)) {
         cli_error("user " SYSTEM_NODE_USER " cannot write to %s: make the directories above it searchable (chmod o+x), "
                   "or choose another with -d",
                   dir);
         return false;
     }
-    return ok;
+    return true;
 }
 
 /* ---- systemd ---------------------------------------------------------------------------------------------------- */
 
 static bool read_unit(const char *path, char out[UNIT_SIZE_MAX]) {
     FILE *f = fopen(path, "re");
-    size_t size = f ? fread(out, 1, UNIT_SIZE_MAX - 1, f) : 0;
+    if (!f) {
+        out[0] = '\0';
+        return false;
+    }
+    size_t size = fread(out, 1, UNIT_SIZE_MAX - 1, f);
     out[size] = '\0';
-    return f && fclose(f) == 0;
+    return fclose(f) == 0;
 }
 
 /* Copies the template with this program in ExecStart=. A unit that an administrator wrote or masked is left alone. */
@@ -241,7 +266,10 @@ static bool install_unit_file(const struct setup_system *s, const char *name) {
         return true;
     }
     (void)snprintf(source, sizeof(source), "%s/%s", s->templates, name);
-    const char *program = read_unit(source, unit) ? strstr(unit, PACKAGE_PROGRAM) : NULL;
+    const char *program = NULL;
+    if (read_unit(source, unit)) {
+        program = strstr(unit, PACKAGE_PROGRAM);
+    }
     if (!program) {
         cli_error("%s is missing or was changed: install shoal again", source);
         return false;
@@ -256,8 +284,10 @@ bool setup_system_install_unit(const struct setup_system *s, const char *dir) {
     (void)snprintf(text, sizeof(text),
                    GENERATED "[Unit]\nRequiresMountsFor=\"%s\"\n\n[Service]\nReadWritePaths=\"-%s\"\n%s", dir, dir,
                    is_in_home(dir) ? "ProtectHome=read-only\n" : "");
-    return install_unit_file(s, s->instance ? "shoal@.service" : "shoal.service") &&
-           setup_system_write(s->drop_in, text);
+    if (!install_unit_file(s, s->instance ? "shoal@.service" : "shoal.service")) {
+        return false;
+    }
+    return setup_system_write(s->drop_in, text);
 }
 
 bool setup_system_is_active(const struct setup_system *s) {

@@ -75,10 +75,11 @@ void running_find(struct running *out) {
 void running_describe(const struct running *r, char *out, size_t size) {
     CHECK(size > 0);
     out[0] = '\0';
+    const char *before = r->count > 1 ? "nodes are running in " : "a node is running in ";
     for (unsigned i = 0; i < r->count && i < RUNNING_MAX; i++) {
         size_t used = strlen(out);
-        const char *before = i > 0 ? ", " : r->count > 1 ? "nodes are running in " : "a node is running in ";
         snprintf(out + used, size - used, "%s%s", before, r->dirs[i]);
+        before = ", ";
     }
     if (r->count > RUNNING_MAX) {
         size_t used = strlen(out);

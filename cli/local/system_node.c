@@ -18,14 +18,17 @@ static bool has_entry(const char *dir, const char *name) {
 }
 
 bool system_node_dir_used(const char *dir) {
-    bool used = false;
     for (int key = PARTS_KEY_NONE + 1; key < PARTS_KEYS; key++) {
-        used = used || has_entry(dir, parts_key_name((enum parts_key)key));
+        if (has_entry(dir, parts_key_name((enum parts_key)key))) {
+            return true;
+        }
     }
     for (int env = 0; env < DISK_ENVS; env++) {
-        used = used || has_entry(dir, parts_env_name((enum disk_env)env));
+        if (has_entry(dir, parts_env_name((enum disk_env)env))) {
+            return true;
+        }
     }
-    return used;
+    return false;
 }
 
 static bool owned_by_service(const char *dir) {

@@ -18,6 +18,7 @@
 #include "cli/proc/process.h"
 #include "cli/term/command.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define RESTART_DELAY_MIN_MS 250
@@ -72,7 +73,10 @@ static _Noreturn void become_child(struct serve_parent *s, const struct serve_ch
     CHECK(sigemptyset(&none) == 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0);
     (void)prctl(PR_SET_NAME, child->name);
     (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
-    exit(getppid() == parent ? child->run(child->ctx) : CLI_FAILED);
+    if (getppid() != parent) {
+        exit(CLI_FAILED);
+    }
+    exit(child->run(child->ctx));
 }
 
 static void start(struct serve_parent *s, struct serve_process *p) {
@@ -85,7 +89,7 @@ static void start(struct serve_parent *s, struct serve_process *p) {
     if (pid < 0) {
         cli_error("serve: cannot start %s, and will retry: %s", p->child->title, strerror(errno));
     }
-    p->pid = pid > 0 ? pid : 0;
+    p->pid = MAX(pid, 0);
     p->started_ms = sys_monotonic_ms();
     p->due_ms = pid > 0 ? NEVER : p->started_ms + RESTART_DELAY_MAX_MS;
 }
@@ -115,7 +119,9 @@ static void advance_start(struct serve_parent *s) {
 /* ---- stopping --------------------------------------------------------------------------------------------------- */
 
 static void begin_stop(struct serve_parent *s, int exit_code) {
-    s->exit_code = s->exit_code ? s->exit_code : exit_code;
+    if (s->exit_code == CLI_DONE) {
+        s->exit_code = exit_code;
+    }
     s->status->stopping = true;
     notify("STOPPING=1");
 }
@@ -124,9 +130,14 @@ static void begin_stop(struct serve_parent *s, int exit_code) {
 static bool advance_stop(struct serve_parent *s) {
     const struct serve_process *last = NULL;
     for (const struct serve_process *p = s->processes; p < s->end; p++) {
-        last = p->pid > 0 ? p : last;
+        if (p->pid > 0) {
+            last = p;
+        }
     }
-    for (struct serve_process *p = s->processes; last && p < s->end; p++) {
+    if (!last) {
+        return false;
+    }
+    for (struct serve_process *p = s->processes; p < s->end; p++) {
         if (p->pid == 0 || p->child->stage < last->child->stage) {
             p->due_ms = NEVER;
         } else if (!p->terminated) {
@@ -139,7 +150,7 @@ static bool advance_stop(struct serve_parent *s) {
             (void)kill(p->pid, SIGKILL);
         }
     }
-    return last != NULL;
+    return true;
 }
 
 /* ---- events ----------------------------------------------------------------------------------------------------- */
@@ -163,7 +174,9 @@ static void child_exited(struct serve_parent *s, struct serve_process *p, int wa
     if (s->status->stopping) {
         /* SIGTERM kills a child that has not installed its handler yet. */
         const bool by_request = WIFSIGNALED(wait_status) && WTERMSIG(wait_status) == SIGTERM;
-        s->exit_code = s->exit_code || !essential || by_request ? s->exit_code : exit_code;
+        if (s->exit_code == CLI_DONE && essential && !by_request) {
+            s->exit_code = exit_code;
+        }
     } else if (essential || (!p->was_up && (exit_code == CLI_FAILED || exit_code == CLI_USAGE))) {
         cli_error("serve: %s has exited with status %d; stopping", p->child->title, exit_code);
         if (p->child->prefix) {
@@ -176,16 +189,24 @@ static void child_exited(struct serve_parent *s, struct serve_process *p, int wa
     }
 }
 
-static void take_signal(struct serve_parent *s, int number) {
+static void reap_children(struct serve_parent *s) {
     int wait_status;
-    for (pid_t pid; number == SIGCHLD && (pid = waitpid(-1, &wait_status, WNOHANG)) > 0;) {
+    pid_t pid;
+    while ((pid = waitpid(-1, &wait_status, WNOHANG)) > 0) {
         struct serve_process *p = find(s, pid);
         if (p) {
             child_exited(s, p, wait_status);
         }
     }
+}
+
+static void take_signal(struct serve_parent *s, int number) {
+    if (number == SIGCHLD) {
+        reap_children(s);
+        return;
+    }
     /* A second SIGTERM makes a child that is stopping exit at once. */
-    for (const struct serve_process *p = s->processes; number != SIGCHLD && p < s->end; p++) {
+    for (const struct serve_process *p = s->processes; p < s->end; p++) {
         if (p->pid > 0 && (number == SIGHUP || p->terminated)) {
             (void)kill(p->pid, number == SIGHUP ? SIGHUP : SIGTERM);
         }
@@ -205,7 +226,10 @@ static void take_notification(struct serve_parent *s) {
                              .msg_control = control,
                              .msg_controllen = sizeof(control)};
     struct ucred sender = {0};
-    const struct cmsghdr *header = recvmsg(s->notify_fd, &message, 0) > 0 ? CMSG_FIRSTHDR(&message) : NULL;
+    const struct cmsghdr *header = NULL;
+    if (recvmsg(s->notify_fd, &message, 0) > 0) {
+        header = CMSG_FIRSTHDR(&message);
+    }
     if (header && header->cmsg_type == SCM_CREDENTIALS) {
         memcpy(&sender, CMSG_DATA(header), sizeof(sender));
     }
@@ -222,9 +246,13 @@ static void wait_once(struct serve_parent *s) {
     const uint64_t now_ms = sys_monotonic_ms();
     uint64_t due_ms = NEVER;
     for (const struct serve_process *p = s->processes; p < s->end && p->child->stage <= s->stage; p++) {
-        due_ms = p->due_ms < due_ms ? p->due_ms : due_ms;
+        due_ms = MIN(due_ms, p->due_ms);
     }
-    (void)poll(fds, 2, due_ms == NEVER ? -1 : due_ms > now_ms ? (int)(due_ms - now_ms) : 0);
+    int timeout_ms = -1;
+    if (due_ms != NEVER) {
+        timeout_ms = due_ms > now_ms ? (int)(due_ms - now_ms) : 0;
+    }
+    (void)poll(fds, 2, timeout_ms);
     if (fds[0].revents) {
         take_notification(s);
     }
@@ -246,10 +274,16 @@ static bool open_descriptors(struct serve_parent *s) {
     address->sa_family = AF_UNIX;
     s->signal_fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     s->notify_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    return s->signal_fd >= 0 && s->notify_fd >= 0 &&
-           setsockopt(s->notify_fd, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int)) == 0 &&
-           bind(s->notify_fd, address, sizeof(sa_family_t)) == 0 &&
-           getsockname(s->notify_fd, address, &(socklen_t){sizeof(s->notify_address)}) == 0;
+    if (s->signal_fd < 0 || s->notify_fd < 0) {
+        return false;
+    }
+    if (setsockopt(s->notify_fd, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int)) != 0) {
+        return false;
+    }
+    if (bind(s->notify_fd, address, sizeof(sa_family_t)) != 0) {
+        return false;
+    }
+    return getsockname(s->notify_fd, address, &(socklen_t){sizeof(s->notify_address)}) == 0;
 }
 
 int serve_children_run(const struct serve_child *children, size_t count, struct serve_status *status) {

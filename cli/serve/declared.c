@@ -3,10 +3,14 @@
 #include "cli/gateways/s3/auth/key_import.h"
 #include "cli/gateways/s3/buckets/bucket.h"
 #include "cli/term/connect.h"
+#include "crypto/errors.h"
 
 int serve_declared_check(const struct serve_declared *d) {
     struct serve_settings *s = d->settings;
-    const char *problem = s->access_key ? s3_key_import_problem(s->access_key, s->secret_key) : NULL;
+    const char *problem = NULL;
+    if (s->access_key) {
+        problem = s3_key_import_problem(s->access_key, s->secret_key);
+    }
     const char *list = s->buckets ? s->buckets : "";
     if (problem) {
         return cli_refuse(d->args, "serve: %s", problem);
@@ -55,16 +59,22 @@ static int declare_bucket(struct shoal *shoal, const char *name, const char *own
     return cli_report_last(rc == SHOAL_ERR_EXISTS ? 0 : rc);
 }
 
-int serve_declared_apply(const struct serve_declared *d) {
-    struct serve_settings *s = d->settings;
+static int declare_all(struct shoal *shoal, struct serve_settings *s) {
     struct s3_key_imported key = {0};
-    struct shoal *shoal;
     const char *list = s->buckets ? s->buckets : "";
-    int exit_code = cli_connect(d->args, NULL, -1, &shoal);
-    exit_code = exit_code || !s->access_key ? exit_code : declare_key(shoal, s, &key);
-    for (const char *name; exit_code == CLI_DONE && (name = serve_next_item(&s->arena, &list));) {
-        exit_code = declare_bucket(shoal, name, key.name);
+    if (s->access_key) {
+        TRY(declare_key(shoal, s, &key));
     }
+    for (const char *name; (name = serve_next_item(&s->arena, &list));) {
+        TRY(declare_bucket(shoal, name, key.name));
+    }
+    return CLI_DONE;
+}
+
+int serve_declared_apply(const struct serve_declared *d) {
+    struct shoal *shoal;
+    TRY(cli_connect(d->args, NULL, -1, &shoal));
+    const int exit_code = declare_all(shoal, d->settings);
     shoal_close(shoal);
     return exit_code;
 }

@@ -106,8 +106,13 @@ int serve_probes_run(const struct serve_probes *probes) {
     CHECK(uv_loop_init(&loop) == 0);
     int rc = shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = &probes->dir, .dir_count = 1, .no_thread = true),
                         &p.shoal);
-    rc = rc ? rc : shoal_attach_uv(p.shoal, &loop);
-    const struct http_server *server = rc == 0 ? http_server_open(&loop, &options, error) : NULL;
+    if (rc == 0) {
+        rc = shoal_attach_uv(p.shoal, &loop);
+    }
+    const struct http_server *server = NULL;
+    if (rc == 0) {
+        server = http_server_open(&loop, &options, error);
+    }
     if (server) {
         printf("ready: probes at http://%s\n", http_server_address(server));
         (void)fflush(stdout);

@@ -47,7 +47,10 @@ char *serve_next_item(struct http_arena *arena, const char **list) {
     const char *item = *list + strspn(*list, SEPARATORS);
     const size_t size = strcspn(item, SEPARATORS);
     *list = item + size;
-    return size > 0 ? http_arena_copy(arena, item, size) : NULL;
+    if (size == 0) {
+        return NULL;
+    }
+    return http_arena_copy(arena, item, size);
 }
 
 /* ---- command lines ---------------------------------------------------------------------------------------------- */
@@ -115,29 +118,38 @@ static const char *variable_of(struct serve_settings *s, const struct cli_option
 /* Templates of Compose files and charts leave a variable empty to mean that it is unset. */
 static char *read_variable(struct serve_settings *s, const char *name) {
     const char *value = getenv(name);
-    return value && value[0] != '\0' ? http_arena_printf(&s->arena, "%s", value) : NULL;
+    if (!value || value[0] == '\0') {
+        return NULL;
+    }
+    return http_arena_printf(&s->arena, "%s", value);
 }
 
 static int apply_variable(struct cli_args *args, struct serve_settings *s, const struct cli_option *row) {
-    char *value = cli_given(args, row->name) ? NULL : read_variable(s, variable_of(s, row));
+    if (cli_given(args, row->name)) {
+        return CLI_END;
+    }
+    char *value = read_variable(s, variable_of(s, row));
     struct cli_value v = {.args = args, .option = row, .state = s, .field = (char *)s + row->offset};
-    int rc = CLI_END;
     if (!value || (!row->argument && is_among(value, "false no off 0"))) {
         return CLI_END;
     }
     if (!row->argument) {
-        return is_among(value, "true yes on 1")
-                   ? row->read(&v)
-                   : cli_refuse(args, "serve: %s: expected true or false", variable_of(s, row));
+        if (!is_among(value, "true yes on 1")) {
+            return cli_refuse(args, "serve: %s: expected true or false", variable_of(s, row));
+        }
+        return row->read(&v);
     }
     v.text = value;
     if (!row->repeats) {
         return row->read(&v);
     }
-    for (const char *list = value; rc == CLI_END && (v.text = serve_next_item(&s->arena, &list));) {
-        rc = row->read(&v);
+    for (const char *list = value; (v.text = serve_next_item(&s->arena, &list));) {
+        const int rc = row->read(&v);
+        if (rc != CLI_END) {
+            return rc;
+        }
     }
-    return rc;
+    return CLI_END;
 }
 
 /* For each service NAME, Kubernetes sets variables that begin with NAME_PORT and NAME_SERVICE_. */
@@ -155,6 +167,19 @@ static void report_unknown_variables(struct serve_settings *s) {
     }
 }
 
+static int read_options_and_variables(struct cli_args *args, struct serve_settings *s) {
+    if (cli_parse(args, s) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    for (const struct cli_option *row = s->table; row->name; row++) {
+        const int rc = apply_variable(args, s, row);
+        if (rc != CLI_END) {
+            return rc;
+        }
+    }
+    return CLI_END;
+}
+
 int serve_settings_read(struct cli_args *args, struct serve_settings *out) {
     struct serve_command_line *const lines[] = {&out->init, &out->node, &out->s3, &out->web};
     const struct cli_command *const commands[] = {&command_init, &command_node, &command_s3, &command_web};
@@ -166,10 +191,7 @@ int serve_settings_read(struct cli_args *args, struct serve_settings *out) {
     out->command = *args->command;
     out->command.options = out->table;
     args->command = &out->command;
-    int rc = cli_parse(args, out);
-    for (const struct cli_option *row = out->table; rc == CLI_END && row->name; row++) {
-        rc = apply_variable(args, out, row);
-    }
+    const int rc = read_options_and_variables(args, out);
     add_word(&out->s3, http_arena_printf(&out->arena, "--listen=%s", out->s3_listen));
     add_word(&out->web, http_arena_printf(&out->arena, "--listen=%s", out->web_listen));
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
@@ -213,7 +235,8 @@ int serve_settings_load_key(struct cli_args *args, struct serve_settings *s) {
         load_secret(args, s, PREFIX "SECRET_KEY", s->secret_key_file, &s->secret_key) == CLI_STOP) {
         return CLI_STOP;
     }
-    return !s->access_key == !s->secret_key
-               ? CLI_END
-               : cli_refuse(args, "serve: a key needs both " PREFIX "ACCESS_KEY and " PREFIX "SECRET_KEY");
+    if (!s->access_key != !s->secret_key) {
+        return cli_refuse(args, "serve: a key needs both " PREFIX "ACCESS_KEY and " PREFIX "SECRET_KEY");
+    }
+    return CLI_END;
 }

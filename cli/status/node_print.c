@@ -6,13 +6,14 @@
 #include "cli/term/format.h"
 #include "node/base/shard.h"
 
-void peer_print_json(struct json_writer *w, const struct shoal_peer *p) {
+void peer_print_json(struct json_writer *w, const struct shoal_peer *peer) {
     JSON_PUT_OBJECT(
-        w, NULL, json_uint("node", p->number), json_text("name", p->name), json_bool("heard", p->reachable),
-        json_or_null(p->silent_ms != SHOAL_FOREVER, json_uint("silent_ms", p->reachable ? 0 : p->silent_ms)),
-        json_text("way", p->state), json_text("tried", p->last_address), json_text("listed", p->listed_address),
-        json_text("said", p->reported_address), json_texts("known", p->addresses, p->address_count),
-        json_text("path", p->path), json_or_null(p->relay != 0, json_uint("relay", p->relay)));
+        w, NULL, json_uint("node", peer->number), json_text("name", peer->name), json_bool("heard", peer->reachable),
+        json_or_null(peer->silent_ms != SHOAL_FOREVER, json_uint("silent_ms", peer->reachable ? 0 : peer->silent_ms)),
+        json_text("way", peer->state), json_text("tried", peer->last_address),
+        json_text("listed", peer->listed_address), json_text("said", peer->reported_address),
+        json_texts("known", peer->addresses, peer->address_count), json_text("path", peer->path),
+        json_or_null(peer->relay != 0, json_uint("relay", peer->relay)));
 }
 
 static void print_decoding(FILE *out, const struct shoal_swarm *swarm, uint32_t remaining) {

@@ -7,7 +7,7 @@
 #include "cli/lib/shoal.h"
 #include "cli/term/json.h"
 
-void peer_print_json(struct json_writer *w, const struct shoal_peer *p);
+void peer_print_json(struct json_writer *w, const struct shoal_peer *peer);
 /* Prints the effect of a drain that has passed its dry run, without a newline. `swarm` must include the health. */
 void drain_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving);
 /* The same for a removal. */

@@ -10,34 +10,35 @@ static const char *when(uint64_t ms, char out[FORMAT_TIME_MAX]) {
     return out;
 }
 
-void scrubbed_print_text(FILE *out, const struct shoal_node *m) {
+void scrubbed_print_text(FILE *out, const struct shoal_node *node) {
     char time[FORMAT_TIME_MAX];
-    fprintf(out, "node %u: ", m->number);
-    if (!m->reachable) {
+    fprintf(out, "node %u: ", node->number);
+    if (!node->reachable) {
         fputs("unreachable\n", out);
         return;
     }
-    if (m->scrubbing) {
+    if (node->scrubbing) {
         fprintf(out, "%u.%u %% done: %llu rows and %llu chunks so far, %llu corrupt; last completed: %s\n",
-                m->scrub_permille / 10, m->scrub_permille % 10, (unsigned long long)m->scrub_rows,
-                (unsigned long long)m->scrub_chunks, (unsigned long long)m->scrub_corrupt, when(m->scrubbed_ms, time));
-    } else if (m->scrubbed_ms == 0) {
+                node->scrub_permille / 10, node->scrub_permille % 10, (unsigned long long)node->scrub_rows,
+                (unsigned long long)node->scrub_chunks, (unsigned long long)node->scrub_corrupt,
+                when(node->scrubbed_ms, time));
+    } else if (node->scrubbed_ms == 0) {
         fputs("not scrubbed yet\n", out);
     } else {
-        fprintf(out, "completed at %s: %llu rows and %llu chunks, %llu corrupt\n", when(m->scrubbed_ms, time),
-                (unsigned long long)m->scrub_rows, (unsigned long long)m->scrub_chunks,
-                (unsigned long long)m->scrub_corrupt);
+        fprintf(out, "completed at %s: %llu rows and %llu chunks, %llu corrupt\n", when(node->scrubbed_ms, time),
+                (unsigned long long)node->scrub_rows, (unsigned long long)node->scrub_chunks,
+                (unsigned long long)node->scrub_corrupt);
     }
 }
 
-void scrubbed_print_json(struct json_writer *w, const struct shoal_node *m) {
-    if (!m->reachable) {
+void scrubbed_print_json(struct json_writer *w, const struct shoal_node *node) {
+    if (!node->reachable) {
         JSON_PUT(w, json_text("scrub", NULL));
         return;
     }
-    JSON_PUT_OBJECT(w, "scrub", json_bool("running", m->scrubbing),
-                    json_fixed("done", m->scrubbing ? m->scrub_permille / 1000.0 : 1, 3),
-                    json_uint("rows", m->scrub_rows), json_uint("chunks", m->scrub_chunks),
-                    json_uint("damaged", m->scrub_corrupt),
-                    json_or_null(m->scrubbed_ms != 0, json_time("last", m->scrubbed_ms)));
+    JSON_PUT_OBJECT(w, "scrub", json_bool("running", node->scrubbing),
+                    json_fixed("done", node->scrubbing ? node->scrub_permille / 1000.0 : 1, 3),
+                    json_uint("rows", node->scrub_rows), json_uint("chunks", node->scrub_chunks),
+                    json_uint("damaged", node->scrub_corrupt),
+                    json_or_null(node->scrubbed_ms != 0, json_time("last", node->scrubbed_ms)));
 }

@@ -8,8 +8,8 @@
 #include "cli/term/json.h"
 
 /* One line, without an indent: "node 1: 42 % of a pass, ...". */
-void scrubbed_print_text(FILE *out, const struct shoal_node *m);
+void scrubbed_print_text(FILE *out, const struct shoal_node *node);
 /* The member "scrub": an object, or null while the node is unreachable. */
-void scrubbed_print_json(struct json_writer *w, const struct shoal_node *m);
+void scrubbed_print_json(struct json_writer *w, const struct shoal_node *node);
 
 #endif

@@ -14,8 +14,8 @@ struct status_page {
 };
 
 /* `all` includes the members that have left. */
-void status_print_text(FILE *out, const struct status_page *a, bool all);
+void status_print_text(FILE *out, const struct status_page *page, bool all);
 /* Prints one object and a newline. */
-void status_print_json(FILE *out, const struct status_page *a, bool all);
+void status_print_json(FILE *out, const struct status_page *page, bool all);
 
 #endif

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/term/connect.h"
+#include "crypto/errors.h"
 
 #define INPUT_MAX 16384
 
@@ -32,17 +33,27 @@ static int compare_key(struct shoal *s, const char *bucket, const char *key) {
     struct shoal_op *op = shoal_bucket_key_id(s, bucket);
     int rc = shoal_bucket_key_id_result(op, &its);
     shoal_op_free(op);
-    rc = rc ? rc : shoal_bucket_key_parse(key, strlen(key), &mine);
-    return rc == 0 && memcmp(&mine, &its, sizeof(its)) != 0 ? SHOAL_ERR_PRECONDITION : rc;
+    if (rc != 0) {
+        return rc;
+    }
+    TRY(shoal_bucket_key_parse(key, strlen(key), &mine));
+    if (memcmp(&mine, &its, sizeof(its)) != 0) {
+        return SHOAL_ERR_PRECONDITION;
+    }
+    return 0;
 }
 
 static int find_or_store_key(const char *bucket, char out[SHOAL_RECOVERY_KEY_SIZE], bool *ret_is_new) {
     int rc = shoal_bucket_key_export(bucket, out);
-    if (rc == SHOAL_ERR_NOT_FOUND && (rc = shoal_bucket_key_generate(out)) == 0) {
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        TRY(shoal_bucket_key_generate(out));
         rc = shoal_bucket_key_import(bucket, out, strlen(out));
         *ret_is_new = rc == 0;
     }
-    return rc == SHOAL_ERR_EXISTS ? shoal_bucket_key_export(bucket, out) : rc; /* a concurrent command was first */
+    if (rc == SHOAL_ERR_EXISTS) { /* a concurrent command was first */
+        return shoal_bucket_key_export(bucket, out);
+    }
+    return rc;
 }
 
 /* The key is durable before the bucket exists. It stays if the outcome is unknown, and a retry then uses it. After a
@@ -52,15 +63,23 @@ int bucket_keys_create(struct shoal *s, const char *bucket) {
     char key[SHOAL_RECOVERY_KEY_SIZE];
     bool is_new = false;
     int rc = find_or_store_key(bucket, key, &is_new);
-    rc = rc ? rc : shoal_bucket_key_parse(key, strlen(key), &options.key_id);
+    if (rc == 0) {
+        rc = shoal_bucket_key_parse(key, strlen(key), &options.key_id);
+    }
     if (rc != 0) {
         explicit_bzero(key, sizeof(key));
         return cli_report_last(rc);
     }
     struct shoal_op *op = shoal_bucket_create(s, bucket, &options);
     rc = shoal_wait(op);
-    const int compared = rc ? compare_key(s, bucket, key) : 0;
-    const int exit_code = compared ? cli_report(op, rc) : CLI_DONE;
+    int compared = 0;
+    if (rc != 0) {
+        compared = compare_key(s, bucket, key);
+    }
+    int exit_code = CLI_DONE;
+    if (compared != 0) {
+        exit_code = cli_report(op, rc);
+    }
     shoal_op_free(op);
     if (compared == 0) {
         cli_error("bucket %s is encrypted with %s. Keep a copy of this recovery key elsewhere: without it, nobody can "
@@ -109,7 +128,9 @@ static ssize_t read_key(char out[INPUT_MAX]) {
         if (got == 0 || (is_terminal && got == 1 && out[size] == '\n')) {
             break;
         }
-        size += got > 0 ? (size_t)got : 0;
+        if (got > 0) {
+            size += (size_t)got;
+        }
     }
     return (ssize_t)size;
 }
@@ -117,11 +138,14 @@ static ssize_t read_key(char out[INPUT_MAX]) {
 static int store_if_right(const char *bucket, const struct shoal_key_id *expected, const char *text, size_t size) {
     struct shoal_key_id id;
     const int rc = shoal_bucket_key_parse(text, size, &id);
-    if (rc == 0 && memcmp(&id, expected, sizeof(id)) != 0) {
+    if (rc != 0) {
+        return cli_report_last(rc);
+    }
+    if (memcmp(&id, expected, sizeof(id)) != 0) {
         cli_error("this is the wrong key for bucket %s: it is valid, but belongs to another bucket", bucket);
         return CLI_FAILED;
     }
-    return cli_report_last(rc ? rc : shoal_bucket_key_import(bucket, text, size));
+    return cli_report_last(shoal_bucket_key_import(bucket, text, size));
 }
 
 int bucket_keys_import(struct shoal *s, const char *bucket) {
@@ -139,8 +163,10 @@ int bucket_keys_import(struct shoal *s, const char *bucket) {
     const ssize_t size = read_key(text);
     if (size < 0) {
         cli_error("cannot read the recovery key from standard input: %s", strerror(errno));
+        exit_code = CLI_FAILED;
+    } else {
+        exit_code = store_if_right(bucket, &expected, text, (size_t)size);
     }
-    exit_code = size < 0 ? CLI_FAILED : store_if_right(bucket, &expected, text, (size_t)size);
     explicit_bzero(text, sizeof(text));
     return exit_code;
 }

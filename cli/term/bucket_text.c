@@ -18,37 +18,42 @@ static const char *const retention_names[] = {"none", "governance", "compliance"
 static const char *const class_names[] = {"replicated", "coded"};
 static const char *const compression_names[] = {"none", "zstd"};
 
-static int take_versions(const char *text, struct shoal_bucket_settings *s) {
+static int take_versions(const char *text, struct shoal_bucket_settings *settings) {
     uint64_t v;
-    int rc = parse_count(text, 0, SHOAL_VERSIONS_MAX, &v);
-    s->versions = rc == 0 ? (uint32_t)v : s->versions;
-    return rc;
+    TRY(parse_count(text, 0, SHOAL_VERSIONS_MAX, &v));
+    settings->versions = (uint32_t)v;
+    return 0;
 }
 
-static int take_keep(const char *text, struct shoal_bucket_settings *s) {
+static int take_keep(const char *text, struct shoal_bucket_settings *settings) {
     if (strcasecmp(text, "forever") == 0) {
-        s->keep_ms = 0;
+        settings->keep_ms = 0;
         return 0;
     }
     uint64_t ms = 0;
-    int rc = parse_duration(text, &ms);
-    s->keep_ms = rc == 0 ? ms : s->keep_ms;
-    return rc == 0 && ms == 0 ? ERR_INVALID : rc;
+    TRY(parse_duration(text, &ms));
+    settings->keep_ms = ms;
+    return ms == 0 ? ERR_INVALID : 0;
 }
 
-static int take_files(const char *text, struct shoal_bucket_settings *s) {
-    return parse_count(text, 0, INT64_MAX, &s->files_max);
+static int take_files(const char *text, struct shoal_bucket_settings *settings) {
+    return parse_count(text, 0, INT64_MAX, &settings->files_max);
 }
 
-static int take_size(const char *text, struct shoal_bucket_settings *s) {
-    return parse_size(text, &s->bytes_max);
+static int take_size(const char *text, struct shoal_bucket_settings *settings) {
+    return parse_size(text, &settings->bytes_max);
 }
 
-static int take_versioning(const char *text, struct shoal_bucket_options *o) {
-    o->versioning = strcasecmp(text, "enabled") == 0 || strcasecmp(text, "on") == 0 ? SHOAL_VERSIONING_ENABLED
-                    : strcasecmp(text, "suspended") == 0                            ? SHOAL_VERSIONING_SUSPENDED
-                                                                                    : SHOAL_VERSIONING_OFF;
-    return o->versioning == SHOAL_VERSIONING_OFF ? ERR_INVALID : 0;
+static int take_versioning(const char *text, struct shoal_bucket_options *options) {
+    if (strcasecmp(text, "enabled") == 0 || strcasecmp(text, "on") == 0) {
+        options->versioning = SHOAL_VERSIONING_ENABLED;
+    } else if (strcasecmp(text, "suspended") == 0) {
+        options->versioning = SHOAL_VERSIONING_SUSPENDED;
+    } else {
+        options->versioning = SHOAL_VERSIONING_OFF;
+        return ERR_INVALID;
+    }
+    return 0;
 }
 
 /* Accepts the first letter, the singular and the plural. */
@@ -58,7 +63,7 @@ static bool is_unit(const char *text, const char *plural) {
 }
 
 /* S3 keeps the unit of a period, so it is a whole number of days or of years, and not a duration. */
-static int take_period(const char *text, struct shoal_bucket_options *o) {
+static int take_period(const char *text, struct shoal_bucket_options *options) {
     const size_t size = strspn(text, "0123456789");
     const char *unit = text + size + (text[size] == ' ');
     const bool years = is_unit(unit, "years");
@@ -69,37 +74,40 @@ static int take_period(const char *text, struct shoal_bucket_options *o) {
     }
     (void)snprintf(digits, sizeof(digits), "%.*s", (int)size, text);
     int rc = parse_count(digits, 1, years ? YEARS_MAX : DAYS_MAX, &period);
-    *(years ? &o->default_years : &o->default_days) = (uint32_t)period;
+    *(years ? &options->default_years : &options->default_days) = (uint32_t)period;
     return rc;
 }
 
 /* "on", or MODE:PERIOD */
-static int take_object_lock(const char *text, struct shoal_bucket_options *o) {
-    o->object_lock = true;
+static int take_object_lock(const char *text, struct shoal_bucket_options *options) {
+    options->object_lock = true;
     for (int mode = SHOAL_RETENTION_GOVERNANCE; mode <= SHOAL_RETENTION_COMPLIANCE; mode++) {
         const size_t size = strlen(retention_names[mode]);
         if (strncasecmp(text, retention_names[mode], size) == 0 && text[size] == ':') {
-            o->default_retention = mode;
-            return take_period(text + size + 1, o);
+            options->default_retention = mode;
+            return take_period(text + size + 1, options);
         }
     }
     return strcasecmp(text, "on") == 0 ? 0 : ERR_INVALID;
 }
 
-static int take_class(const char *text, struct shoal_storage_policy *p) {
-    p->storage_class = strcasecmp(text, "coded") == 0 ? SHOAL_CLASS_CODED : SHOAL_CLASS_REPLICATED;
-    return strcasecmp(text, class_names[p->storage_class]) == 0 ? 0 : ERR_INVALID;
+static int take_class(const char *text, struct shoal_storage_policy *policy) {
+    policy->storage_class = strcasecmp(text, "coded") == 0 ? SHOAL_CLASS_CODED : SHOAL_CLASS_REPLICATED;
+    return strcasecmp(text, class_names[policy->storage_class]) == 0 ? 0 : ERR_INVALID;
 }
 
-static int take_after(const char *text, struct shoal_storage_policy *p) {
-    p->after_ms = 0;
-    int rc = strcmp(text, "0") == 0 ? 0 : parse_duration(text, &p->after_ms);
-    return rc == 0 && p->after_ms > AFTER_MS_MAX ? ERR_INVALID : rc;
+static int take_after(const char *text, struct shoal_storage_policy *policy) {
+    policy->after_ms = 0;
+    if (strcmp(text, "0") == 0) {
+        return 0;
+    }
+    TRY(parse_duration(text, &policy->after_ms));
+    return policy->after_ms > AFTER_MS_MAX ? ERR_INVALID : 0;
 }
 
-static int take_compress(const char *text, struct shoal_storage_policy *p) {
+static int take_compress(const char *text, struct shoal_storage_policy *policy) {
     bool on = strcasecmp(text, "zstd") == 0 || strcasecmp(text, "on") == 0;
-    p->compression = on ? SHOAL_COMPRESS_ZSTD : SHOAL_COMPRESS_NONE;
+    policy->compression = on ? SHOAL_COMPRESS_ZSTD : SHOAL_COMPRESS_NONE;
     return on || strcasecmp(text, "none") == 0 || strcasecmp(text, "off") == 0 ? 0 : ERR_INVALID;
 }
 
@@ -109,24 +117,24 @@ static void show_duration(FILE *out, uint64_t ms, const char *zero) {
     fputs(ms > 0 ? text : zero, out);
 }
 
-static void show_versions(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    (void)p;
-    fprintf(out, "%" PRIu32, b->settings.versions);
+static void show_versions(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
+    (void)policy;
+    fprintf(out, "%" PRIu32, bucket->settings.versions);
 }
 
-static void show_keep(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    (void)p;
-    show_duration(out, b->settings.keep_ms, "forever");
+static void show_keep(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
+    (void)policy;
+    show_duration(out, bucket->settings.keep_ms, "forever");
 }
 
-static void show_files(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    (void)p;
-    fprintf(out, "%" PRIu64, b->settings.files_max);
+static void show_files(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
+    (void)policy;
+    fprintf(out, "%" PRIu64, bucket->settings.files_max);
 }
 
 /* Uses the largest unit that loses nothing. */
-static void show_size(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    (void)p;
+static void show_size(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
+    (void)policy;
     static const struct {
         uint64_t bytes;
         const char *name;
@@ -138,20 +146,21 @@ static void show_size(FILE *out, const struct shoal_bucket *b, const struct shoa
                  {1000000, " MB"},
                  {1, ""}};
     size_t i = 0;
-    while (units[i].bytes > 1 && (b->settings.bytes_max == 0 || b->settings.bytes_max % units[i].bytes != 0)) {
+    while (units[i].bytes > 1 &&
+           (bucket->settings.bytes_max == 0 || bucket->settings.bytes_max % units[i].bytes != 0)) {
         i++;
     }
-    fprintf(out, "%" PRIu64 "%s", b->settings.bytes_max / units[i].bytes, units[i].name);
+    fprintf(out, "%" PRIu64 "%s", bucket->settings.bytes_max / units[i].bytes, units[i].name);
 }
 
-static void show_versioning(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    (void)p;
-    fputs(versioning_names[b->record.versioning], out);
+static void show_versioning(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
+    (void)policy;
+    fputs(versioning_names[bucket->record.versioning], out);
 }
 
-static void show_object_lock(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    (void)p;
-    const struct shoal_bucket_record *r = &b->record;
+static void show_object_lock(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
+    (void)policy;
+    const struct shoal_bucket_record *r = &bucket->record;
     if (r->default_retention == SHOAL_RETENTION_NONE) {
         fputs(r->object_lock ? "on" : "off", out);
     } else {
@@ -160,19 +169,19 @@ static void show_object_lock(FILE *out, const struct shoal_bucket *b, const stru
     }
 }
 
-static void show_class(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    (void)b;
-    fputs(class_names[p->storage_class], out);
+static void show_class(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
+    (void)bucket;
+    fputs(class_names[policy->storage_class], out);
 }
 
-static void show_after(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    (void)b;
-    show_duration(out, p->after_ms, "0");
+static void show_after(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
+    (void)bucket;
+    show_duration(out, policy->after_ms, "0");
 }
 
-static void show_compress(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    (void)b;
-    fputs(compression_names[p->compression], out);
+static void show_compress(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
+    (void)bucket;
+    fputs(compression_names[policy->compression], out);
 }
 
 static const struct bucket_setting settings[] = {
@@ -203,7 +212,9 @@ bool bucket_record_complete(struct shoal_bucket_options *given) {
     if (given->object_lock && given->versioning == SHOAL_VERSIONING_SUSPENDED) {
         return false;
     }
-    given->versioning = given->object_lock ? SHOAL_VERSIONING_ENABLED : given->versioning;
+    if (given->object_lock) {
+        given->versioning = SHOAL_VERSIONING_ENABLED;
+    }
     return true;
 }
 
@@ -214,7 +225,9 @@ struct shoal_bucket_options bucket_record_change(const struct shoal_bucket_optio
     o.adopt = true;
     o.created_ms = has->created_ms;
     o.owner = has->owner;
-    o.versioning = o.versioning != SHOAL_VERSIONING_OFF ? o.versioning : has->versioning;
+    if (o.versioning == SHOAL_VERSIONING_OFF) {
+        o.versioning = has->versioning;
+    }
     if (has->object_lock && !o.object_lock) {
         o.object_lock = true;
         o.default_retention = has->default_retention;
@@ -236,15 +249,17 @@ const char *bucket_compression_name(int compression) {
     return compression_names[compression];
 }
 
-void bucket_print_members(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    const struct shoal_bucket_settings *s = &b->settings;
-    const struct shoal_bucket_record *r = &b->record;
-    JSON_PUT(w, json_text("name", b->name), json_uint("files", b->files), json_uint("size", b->bytes),
-             json_uint("kept_versions", b->old_versions), json_uint("kept_size", b->old_bytes),
+void bucket_print_members(struct json_writer *w, const struct shoal_bucket *bucket,
+                          const struct shoal_storage_policy *policy) {
+    const struct shoal_bucket_settings *s = &bucket->settings;
+    const struct shoal_bucket_record *r = &bucket->record;
+    JSON_PUT(w, json_text("name", bucket->name), json_uint("files", bucket->files), json_uint("size", bucket->bytes),
+             json_uint("kept_versions", bucket->old_versions), json_uint("kept_size", bucket->old_bytes),
              json_uint("versions", s->versions), json_uint("keep_seconds", s->keep_ms / 1000),
              json_uint("files_max", s->files_max), json_uint("size_max", s->bytes_max),
-             json_text("class", class_names[p->storage_class]), json_uint("after_seconds", p->after_ms / 1000),
-             json_text("compress", compression_names[p->compression]));
+             json_text("class", class_names[policy->storage_class]),
+             json_uint("after_seconds", policy->after_ms / 1000),
+             json_text("compress", compression_names[policy->compression]));
     if (r->created_ms == 0) {
         return;
     }
@@ -256,11 +271,12 @@ void bucket_print_members(struct json_writer *w, const struct shoal_bucket *b, c
     }
 }
 
-void bucket_print_settings(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+void bucket_print_settings(struct json_writer *w, const struct shoal_bucket *bucket,
+                           const struct shoal_storage_policy *policy) {
     json_open_object(w, "settings");
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
         putc('"', json_start_value(w, settings[i].key));
-        settings[i].show(w->out, b, p); /* No value has a character to escape. */
+        settings[i].show(w->out, bucket, policy); /* No value has a character to escape. */
         putc('"', w->out);
     }
     json_close(w);

@@ -30,8 +30,10 @@ const char *bucket_retention_name(int retention);
 const char *bucket_compression_name(int compression);
 
 /* Prints the members of a JSON object, without its braces. */
-void bucket_print_members(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p);
+void bucket_print_members(struct json_writer *w, const struct shoal_bucket *bucket,
+                          const struct shoal_storage_policy *policy);
 /* Adds the member "settings", an object with the text of each setting. */
-void bucket_print_settings(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p);
+void bucket_print_settings(struct json_writer *w, const struct shoal_bucket *bucket,
+                           const struct shoal_storage_policy *policy);
 
 #endif

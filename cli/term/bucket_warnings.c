@@ -5,11 +5,11 @@
 #include "cli/term/bucket_text.h"
 #include "crypto/errors.h"
 
-struct bucket_traits bucket_traits_of(const struct shoal_bucket *b, const struct shoal_bucket_options *change,
+struct bucket_traits bucket_traits_of(const struct shoal_bucket *bucket, const struct shoal_bucket_options *change,
                                       const struct shoal_storage_policy *policy) {
-    return (struct bucket_traits){.has_versioning =
-                                      bucket_record_change(change, &b->record).versioning == SHOAL_VERSIONING_ENABLED,
-                                  .keeps_versions = b->settings.versions > 0,
+    return (struct bucket_traits){.has_versioning = bucket_record_change(change, &bucket->record).versioning ==
+                                                    SHOAL_VERSIONING_ENABLED,
+                                  .keeps_versions = bucket->settings.versions > 0,
                                   .compresses = policy->compression != SHOAL_COMPRESS_NONE};
 }
 

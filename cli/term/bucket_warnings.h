@@ -12,8 +12,8 @@ struct bucket_traits {
     bool encrypts; /* with a bucket key, or with SSE-S3 by default */
 };
 
-/* Leaves `is_fs` and `encrypts` false. `b` has the new settings, but the record from before `change`. */
-struct bucket_traits bucket_traits_of(const struct shoal_bucket *b, const struct shoal_bucket_options *change,
+/* Leaves `is_fs` and `encrypts` false. `bucket` has the new settings, but the record from before `change`. */
+struct bucket_traits bucket_traits_of(const struct shoal_bucket *bucket, const struct shoal_bucket_options *change,
                                       const struct shoal_storage_policy *policy);
 /* Takes the result of shoal_bucket_key_id, and returns its status. */
 int bucket_encrypts_result(struct shoal_op *op, bool *ret_encrypts);

@@ -11,6 +11,7 @@
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 
 #define DIRS_MAX 64
 #define BANDWIDTH_MIN 1024
@@ -42,10 +43,11 @@ int cli_finish(struct shoal_op *op) {
 
 int cli_read_bandwidth(const struct cli_value *v) {
     const bool has_unit = v->text[strspn(v->text, "0123456789.")] != '\0'; /* rsync and rclone would assume KiB */
-    return has_unit && parse_rate(v->text, &v->args->bandwidth) == 0 && v->args->bandwidth >= BANDWIDTH_MIN
-               ? CLI_END
-               : cli_refuse(v->args, "%s: --bwlimit %s: expected at least 1KiB per second, with a unit, such as 2MiB",
-                            v->args->command->name, v->text);
+    if (!has_unit || parse_rate(v->text, &v->args->bandwidth) != 0 || v->args->bandwidth < BANDWIDTH_MIN) {
+        return cli_refuse(v->args, "%s: --bwlimit %s: expected at least 1KiB per second, with a unit, such as 2MiB",
+                          v->args->command->name, v->text);
+    }
+    return CLI_END;
 }
 
 /* The program knows more about a data directory than the library does. `dir` is NULL for a remote swarm. */
@@ -64,9 +66,23 @@ static void explain_failure(const char *dir, int status) {
 }
 
 static int encryption_of(const struct cli_args *args) {
-    return args->ciphertext ? SHOAL_ENCRYPTION_CIPHERTEXT
-           : args->command  ? args->command->encryption
-                            : SHOAL_ENCRYPTION_KEYS;
+    if (args->ciphertext) {
+        return SHOAL_ENCRYPTION_CIPHERTEXT;
+    }
+    if (args->command) {
+        return args->command->encryption;
+    }
+    return SHOAL_ENCRYPTION_KEYS;
+}
+
+static int prepare_handle(struct shoal *s, const struct cli_args *args, int interrupt_fd, bool lazy) {
+    TRY(shoal_set_encryption(s, encryption_of(args)));
+    shoal_protect_sse(s, args->command && args->command->protects_sse);
+    TRY(shoal_set_interrupt(s, interrupt_fd));
+    if (lazy) {
+        return 0;
+    }
+    return shoal_finish(shoal_connect(s));
 }
 
 int cli_connect(const struct cli_args *args, const struct cli_connect_params *params, int interrupt_fd,
@@ -83,10 +99,9 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
                                  .no_thread = p.no_thread, .retry_ms = p.retry_ms, .swarm = args->swarm,
                                  .remote = args->remote, .bandwidth = args->bandwidth),
                    ret_handle);
-    rc = rc ? rc : shoal_set_encryption(*ret_handle, encryption_of(args));
-    shoal_protect_sse(*ret_handle, args->command && args->command->protects_sse);
-    rc = rc ? rc : shoal_set_interrupt(*ret_handle, interrupt_fd);
-    rc = rc || p.lazy ? rc : shoal_finish(shoal_connect(*ret_handle));
+    if (rc == 0) {
+        rc = prepare_handle(*ret_handle, args, interrupt_fd, p.lazy);
+    }
     if (rc != 0) {
         if (!p.quiet) {
             explain_failure(args->remote ? NULL : dirs[p.failover_count], rc);
@@ -135,14 +150,20 @@ int cli_await_swarm(const struct cli_args *args, struct shoal **ret_handle) {
     interrupt_open(&in);
     const struct cli_connect_params params = {.no_thread = true, .lazy = args->remote || access(args->dir, F_OK) == 0};
     int exit_code = cli_connect(args, &params, in.fd, ret_handle);
-    int rc = exit_code ? 0 : connect_patiently(args, *ret_handle, in.fd);
-    rc = rc || exit_code ? rc : shoal_set_interrupt(*ret_handle, -1);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    int rc = connect_patiently(args, *ret_handle, in.fd);
+    if (rc == 0) {
+        rc = shoal_set_interrupt(*ret_handle, -1);
+    }
     if (rc != 0) {
         shoal_close(*ret_handle);
         *ret_handle = NULL;
         interrupt_take(&in);
         exit_code = rc == SHOAL_ERR_ABORTED ? CLI_DONE : cli_exit_of(rc);
     }
+done:
     interrupt_close(&in);
     return exit_code;
 }

@@ -46,7 +46,16 @@ static const uint32_t hidden[][2] = {{0, 0x1f},        {0x7f, 0x9f},     {0xad, 
 /* Decodes the first character and returns its size in *ret_size. Each byte of invalid UTF-8 decodes as '?'. */
 static uint32_t first_character(const char *text, size_t size, size_t *ret_size) {
     const uint8_t *b = (const uint8_t *)text;
-    size_t more = b[0] >= 0xf0 ? 3 : b[0] >= 0xe0 ? 2 : b[0] >= 0xc0 ? 1 : 0;
+    size_t more;
+    if (b[0] >= 0xf0) {
+        more = 3;
+    } else if (b[0] >= 0xe0) {
+        more = 2;
+    } else if (b[0] >= 0xc0) {
+        more = 1;
+    } else {
+        more = 0;
+    }
     uint32_t c = more == 0 ? b[0] : b[0] & (0x3fu >> more);
     if (more >= size || (more == 0 && b[0] >= 0x80)) {
         *ret_size = 1;
@@ -80,7 +89,10 @@ void format_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]) {
 
 size_t format_hidden(const char *text, size_t size) {
     size_t length = 0;
-    uint32_t c = size > 0 ? first_character(text, size, &length) : '?';
+    if (size == 0) {
+        return 0;
+    }
+    uint32_t c = first_character(text, size, &length);
     for (size_t i = 0; i < sizeof(hidden) / sizeof(hidden[0]); i++) {
         if (c >= hidden[i][0] && c <= hidden[i][1]) {
             return length;

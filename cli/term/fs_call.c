@@ -17,8 +17,10 @@ int fs_call_or_report(struct shoal *s, const char *bucket, struct shoal_fs_call 
     call.size = sizeof(call);
     struct shoal_op *op = shoal_fs_call(shoal_fs_open(s, bucket, NULL), &call);
     int rc = shoal_fs_result(op, ret_result);
-    return rc != 0 ? report(bucket, rc, shoal_op_error(op))
-                   : report(bucket, (*ret_result)->status, (*ret_result)->message);
+    if (rc != 0) {
+        return report(bucket, rc, shoal_op_error(op));
+    }
+    return report(bucket, (*ret_result)->status, (*ret_result)->message);
 }
 
 /* A bucket for which the handle has a key can be used only as a flat one. */
@@ -44,7 +46,8 @@ static int find_layout(struct shoal *s, const char *bucket, bool reports, bool *
     struct shoal_op *fs = shoal_fs_open(s, bucket, NULL), *op = fs_probe(fs);
     const int rc = fs_probe_result(op, ret_is_fs);
     if (reports && rc != 0) {
-        (void)report(bucket, rc, shoal_fs_result(op, &result) != 0 ? shoal_op_error(op) : result->message);
+        const bool has_result = shoal_fs_result(op, &result) == 0;
+        (void)report(bucket, rc, has_result ? result->message : shoal_op_error(op));
     }
     shoal_op_free(op);
     shoal_op_free(fs);
@@ -59,7 +62,8 @@ int fs_read_history(struct shoal *s, const char *bucket, struct fs_history *out)
     const struct shoal_fs_result *result = NULL;
     struct shoal_op *op =
         shoal_fs_call(shoal_fs_open(s, bucket, NULL), SHOAL_OPTIONS(shoal_fs_call, .kind = SHOAL_FS_HISTORY));
-    const int ended = shoal_fs_result(op, &result), rc = ended != 0 ? ended : result->status;
+    const int ended = shoal_fs_result(op, &result);
+    const int rc = ended != 0 ? ended : result->status;
     *out = (struct fs_history){.is_fs = rc == 0, .is_denied = rc == SHOAL_ERR_DENIED};
     if (rc == 0) {
         out->start_ms = result->number;
@@ -72,8 +76,14 @@ int fs_read_history(struct shoal *s, const char *bucket, struct fs_history *out)
 /* Otherwise the node would refuse the request for the layout, and log that. */
 static bool may_use_whole_bucket(struct shoal *s, const char *bucket) {
     const struct shoal_client *rights = NULL;
-    struct shoal_op *op = shoal_is_remote(s) ? shoal_rights(s) : NULL;
-    const size_t count = op && shoal_rights_result(op, &rights) == 0 ? rights->prefix_count : 0;
+    if (!shoal_is_remote(s)) {
+        return true;
+    }
+    struct shoal_op *op = shoal_rights(s);
+    size_t count = 0;
+    if (op && shoal_rights_result(op, &rights) == 0) {
+        count = rights->prefix_count;
+    }
     bool may = count == 0;
     for (size_t i = 0; i < count && !may; i++) {
         const char *prefix = rights->prefixes[i];

@@ -7,7 +7,9 @@
 
 bool libcurl_load(struct libcurl *out, char reason[LIBCURL_REASON_SIZE]) {
     void *library = dlopen("libcurl.so.4", RTLD_LAZY);
-    library = library ? library : dlopen("libcurl-gnutls.so.4", RTLD_LAZY);
+    if (!library) {
+        library = dlopen("libcurl-gnutls.so.4", RTLD_LAZY);
+    }
     bool loaded = library != NULL;
 #define RESOLVE(name) loaded = loaded && (out->name = dlsym(library, "curl_" #name)) != NULL;
     LIBCURL_FUNCTIONS(RESOLVE)
@@ -35,14 +37,35 @@ bool libcurl_check_url(const char *url, char reason[LIBCURL_REASON_SIZE]) {
 /* The program curl reads OpenSSL's variables, but libcurl does not. */
 static CURLcode set_from_variable(const struct libcurl *curl, CURL *request, CURLoption option, const char *name) {
     const char *value = getenv(name);
-    return value && value[0] != '\0' ? curl->easy_setopt(request, option, value) : CURLE_OK;
+    if (!value || value[0] == '\0') {
+        return CURLE_OK;
+    }
+    return curl->easy_setopt(request, option, value);
 }
 
 CURLcode libcurl_prepare(const struct libcurl *curl, CURL *request, const char *url, long timeout_ms) {
-    CURLcode rc = request ? curl->easy_setopt(request, CURLOPT_URL, url) : CURLE_FAILED_INIT;
-    rc = rc ? rc : curl->easy_setopt(request, CURLOPT_PROXY, "");
-    rc = rc ? rc : curl->easy_setopt(request, CURLOPT_USERAGENT, "shoal");
-    rc = rc ? rc : curl->easy_setopt(request, CURLOPT_TIMEOUT_MS, timeout_ms);
-    rc = rc ? rc : set_from_variable(curl, request, CURLOPT_CAINFO, "SSL_CERT_FILE");
-    return rc ? rc : set_from_variable(curl, request, CURLOPT_CAPATH, "SSL_CERT_DIR");
+    if (!request) {
+        return CURLE_FAILED_INIT;
+    }
+    CURLcode rc = curl->easy_setopt(request, CURLOPT_URL, url);
+    if (rc != CURLE_OK) {
+        return rc;
+    }
+    rc = curl->easy_setopt(request, CURLOPT_PROXY, "");
+    if (rc != CURLE_OK) {
+        return rc;
+    }
+    rc = curl->easy_setopt(request, CURLOPT_USERAGENT, "shoal");
+    if (rc != CURLE_OK) {
+        return rc;
+    }
+    rc = curl->easy_setopt(request, CURLOPT_TIMEOUT_MS, timeout_ms);
+    if (rc != CURLE_OK) {
+        return rc;
+    }
+    rc = set_from_variable(curl, request, CURLOPT_CAINFO, "SSL_CERT_FILE");
+    if (rc != CURLE_OK) {
+        return rc;
+    }
+    return set_from_variable(curl, request, CURLOPT_CAPATH, "SSL_CERT_DIR");
 }

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "crypto/errors.h"
+
 static bool is_member(const struct shoal_node *node, const struct cli_member *member, uint32_t self) {
     if (member->name) {
         return node->state != SHOAL_NODE_GONE && strcmp(node->name, member->name) == 0;
@@ -10,16 +12,19 @@ static bool is_member(const struct shoal_node *node, const struct cli_member *me
 }
 
 int member_read(const struct cli_args *args, struct shoal *s, const struct cli_member *member,
-                struct member_reading *r) {
-    shoal_op_free(r->op);
-    r->op = shoal_status_get(s, r->with_health);
-    int rc = shoal_status_result(r->op, &r->swarm);
-    if (rc != 0) {
-        return rc == SHOAL_ERR_ABORTED ? CLI_FAILED : cli_report(r->op, rc);
+                struct member_reading *reading) {
+    shoal_op_free(reading->op);
+    reading->op = shoal_status_get(s, reading->with_health);
+    int rc = shoal_status_result(reading->op, &reading->swarm);
+    if (rc == SHOAL_ERR_ABORTED) {
+        return CLI_FAILED;
     }
-    for (size_t i = 0; i < r->swarm->node_count; i++) {
-        r->node = r->swarm->nodes[i];
-        if (is_member(r->node, member, r->swarm->self)) {
+    if (rc != 0) {
+        return cli_report(reading->op, rc);
+    }
+    for (size_t i = 0; i < reading->swarm->node_count; i++) {
+        reading->node = reading->swarm->nodes[i];
+        if (is_member(reading->node, member, reading->swarm->self)) {
             return CLI_DONE;
         }
     }
@@ -31,24 +36,34 @@ int member_read(const struct cli_args *args, struct shoal *s, const struct cli_m
     return CLI_NOT_FOUND;
 }
 
+static int find_number(const struct cli_args *args, struct shoal *s, const struct cli_member *member,
+                       uint32_t *ret_number) {
+    struct member_reading r = {0};
+    if (!member->name) {
+        *ret_number = member->number;
+        return CLI_DONE;
+    }
+    const int exit_code = member_read(args, s, member, &r);
+    *ret_number = exit_code == CLI_DONE ? r.node->number : member->number;
+    shoal_op_free(r.op);
+    return exit_code;
+}
+
 int member_change(const struct cli_args *args, struct shoal *s, const struct cli_member *member, int action,
                   const struct shoal_node_options *options, uint32_t *ret_number) {
-    struct member_reading r = {0};
     if (member->number == 0 && !member->name && args->remote) {
         cli_error("%s: give the node's number or name, because a login has no node of its own", args->command->name);
         return CLI_USAGE;
     }
-    int exit_code = member->name ? member_read(args, s, member, &r) : CLI_DONE;
-    *ret_number = member->name && exit_code == CLI_DONE ? r.node->number : member->number;
-    shoal_op_free(r.op);
-    return exit_code ? exit_code : cli_finish(shoal_node_change(s, *ret_number, action, options));
+    TRY(find_number(args, s, member, ret_number));
+    return cli_finish(shoal_node_change(s, *ret_number, action, options));
 }
 
 int member_change_once(const struct cli_args *args, const struct cli_member *member, int action,
                        const struct shoal_node_options *options, uint32_t *ret_number) {
     struct shoal *s;
-    int exit_code = cli_connect(args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : member_change(args, s, member, action, options, ret_number);
+    TRY(cli_connect(args, NULL, -1, &s));
+    const int exit_code = member_change(args, s, member, action, options, ret_number);
     shoal_close(s);
     return exit_code;
 }

@@ -15,7 +15,7 @@ struct member_reading {
 /* Replaces the reading with a new one. Without a number or a name, the member is the node that responds. These
  * functions print their errors, except for an interrupt, and return an exit code. */
 int member_read(const struct cli_args *args, struct shoal *s, const struct cli_member *member,
-                struct member_reading *r);
+                struct member_reading *reading);
 /* Finds the member's number and applies shoal_node_change to it. */
 int member_change(const struct cli_args *args, struct shoal *s, const struct cli_member *member, int action,
                   const struct shoal_node_options *options, uint32_t *ret_number);

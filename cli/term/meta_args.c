@@ -26,7 +26,10 @@ static const char *value_after(const char *key_end) {
         return key_end + 1;
     }
     const char *sign = key_end + strspn(key_end, " ");
-    return sign[0] == '=' || strncmp(sign, ": ", 2) == 0 ? sign + 1 + strspn(sign + 1, " ") : NULL;
+    if (sign[0] != '=' && strncmp(sign, ": ", 2) != 0) {
+        return NULL;
+    }
+    return sign + 1 + strspn(sign + 1, " ");
 }
 
 static int refuse_too_large(struct cli_args *args) {

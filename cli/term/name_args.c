@@ -33,8 +33,10 @@ static const char *names_broken_rule(const char *text) {
         return "a bucket name begins with a-z or 0-9";
     }
     const char *key = slash ? slash + 1 : text;
-    return key[0] == '\0' ? "there is no key; for everything in a bucket, use the command with -r"
-                          : "a key must be UTF-8 without control characters";
+    if (key[0] == '\0') {
+        return "there is no key; for everything in a bucket, use the command with -r";
+    }
+    return "a key must be UTF-8 without control characters";
 }
 
 static const char *without_scheme(const char *text) {
@@ -62,7 +64,13 @@ static int has_names(const struct cli_args *args, const char *prefix, bool with_
     int rc = shoal_file_next(
         shoal_list(s, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = with_old, .page_size = 1)), &first);
     shoal_close(s);
-    return rc == 0 ? 1 : rc == SHOAL_DONE ? 0 : rc;
+    if (rc == 0) {
+        return 1;
+    }
+    if (rc == SHOAL_DONE) {
+        return 0;
+    }
+    return rc;
 }
 
 /* A control character is usually a mistake, such as a line end from Windows, so it may only name what is stored. */
@@ -118,7 +126,10 @@ int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE
 }
 
 int names_read_stored(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE], const char **ret_name) {
-    return names_read(args, text, out) == CLI_STOP ? CLI_STOP : names_check(args, out, ret_name);
+    if (names_read(args, text, out) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return names_check(args, out, ret_name);
 }
 
 int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {
@@ -179,7 +190,10 @@ int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TE
     if (names_read(args, text, out) == CLI_STOP) {
         return CLI_STOP;
     }
-    const int in_default = !strchr(out, '/') && is_bucket_name(out, strlen(out)) ? has_names(args, out, true) : 1;
+    if (strchr(out, '/') || !is_bucket_name(out, strlen(out))) {
+        return CLI_END;
+    }
+    const int in_default = has_names(args, out, true);
     if (in_default == 0 || in_default == SHOAL_ERR_DENIED) {
         (void)snprintf(bucket, sizeof(bucket), "%.*s/", SHOAL_BUCKET_MAX, out);
         const int in_bucket = has_names(args, bucket, true);
@@ -197,7 +211,11 @@ static const char *key_of(const char *name) {
 
 size_t names_folder_size(const char *prefix, const char *name) {
     size_t size = strlen(key_of(prefix));
-    const char *key = key_of(name), *slash = strlen(key) > size ? strchr(key + size, '/') : NULL;
+    const char *key = key_of(name);
+    if (strlen(key) <= size) {
+        return 0;
+    }
+    const char *slash = strchr(key + size, '/');
     return slash ? (size_t)(slash + 1 - name) : 0;
 }
 
@@ -213,8 +231,14 @@ void names_warn_of_dots(const char *name) {
 /* Otherwise the node would refuse the request for the bucket, and log that. */
 static bool may_see_bucket(struct shoal *s, const char *name) {
     const struct shoal_client *rights = NULL;
-    struct shoal_op *op = shoal_is_remote(s) ? shoal_rights(s) : NULL;
-    const size_t count = op && shoal_rights_result(op, &rights) == 0 ? rights->prefix_count : 0;
+    if (!shoal_is_remote(s)) {
+        return true;
+    }
+    struct shoal_op *op = shoal_rights(s);
+    size_t count = 0;
+    if (op && shoal_rights_result(op, &rights) == 0) {
+        count = rights->prefix_count;
+    }
     bool may = count == 0;
     for (size_t i = 0; i < count && !may; i++) {
         may = strncmp(rights->prefixes[i], name, strlen(name)) == 0;
@@ -252,9 +276,20 @@ static void hint_at_buckets(struct shoal *s, const char *command) {
     }
 }
 
+/* An invalid name counts as a missing bucket only if a slash followed it. */
+static bool is_missing_bucket(struct shoal *s, const char *bucket, size_t size, bool has_slash) {
+    const struct shoal_bucket *unused;
+    if (!is_bucket_name(bucket, size)) {
+        return has_slash;
+    }
+    if (strcmp(bucket, "default") == 0) {
+        return false;
+    }
+    return shoal_bucket_next(shoal_bucket_list(s, bucket), &unused) == SHOAL_ERR_NOT_FOUND;
+}
+
 void names_explain_empty(const struct cli_args *args, const char *prefix) {
     char bucket[NAMES_TEXT_SIZE];
-    const struct shoal_bucket *b;
     struct shoal *s;
     const size_t size = strcspn(prefix, "/");
     if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
@@ -263,10 +298,7 @@ void names_explain_empty(const struct cli_args *args, const char *prefix) {
     (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)size, prefix);
     if (prefix[0] == '\0') {
         hint_at_buckets(s, args->command->name);
-    } else if (is_bucket_name(bucket, size)
-                   ? strcmp(bucket, "default") != 0 &&
-                         shoal_bucket_next(shoal_bucket_list(s, bucket), &b) == SHOAL_ERR_NOT_FOUND
-                   : prefix[size] == '/') {
+    } else if (is_missing_bucket(s, bucket, size, prefix[size] == '/')) {
         cli_error("note: there is no bucket '%s'%s; 'shoal ls /' lists the buckets", bucket,
                   prefix[size] == '/' ? "" : ", and no name in the bucket 'default' starts so");
     }
@@ -302,7 +334,10 @@ int names_read_fence(const struct cli_value *v) {
         fence->token = SHOAL_FENCE_NONE;
         return CLI_END;
     }
-    int size = colon ? snprintf(fence->lock, sizeof(fence->lock), "%.*s", (int)(colon - v->text), v->text) : 0;
+    int size = 0;
+    if (colon) {
+        size = snprintf(fence->lock, sizeof(fence->lock), "%.*s", (int)(colon - v->text), v->text);
+    }
     if (size <= 0 || size > NAMES_LOCK_MAX || parse_count(colon + 1, 1, INT64_MAX, &fence->token) != 0) {
         return cli_refuse(v->args, "%s: '%s' is not LOCK:TOKEN: under 'shoal lock', use \"$SHOAL_LOCK:$SHOAL_FENCE\"",
                           v->args->command->name, v->text);

@@ -10,6 +10,7 @@
 #include "cli/local/system_node.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define HELP_COLUMNS 100
 #define LABEL_SIZE 48
@@ -78,7 +79,9 @@ static void print_options(const struct cli_command *command) {
     for (size_t i = 0; i < rows.count; i++) {
         char label[LABEL_SIZE];
         const int size = format_label(rows.at[i].option, label);
-        indent = size > indent && rows.at[i].option->help ? size : indent;
+        if (rows.at[i].option->help) {
+            indent = MAX(indent, size);
+        }
     }
     for (size_t i = 0; i < rows.count; i++) {
         if (rows.at[i].option->help) {
@@ -119,9 +122,13 @@ int cli_refuse_value(const struct cli_value *v) {
         while (i < count && strncmp(at, words[i][0], strlen(words[i][0])) != 0) {
             i++;
         }
-        size += (size_t)snprintf(message + size, sizeof(message) - size, i < count ? "%s" : "%.1s",
-                                 i < count ? words[i][1] : at);
-        at += i < count ? strlen(words[i][0]) : 1;
+        if (i < count) {
+            size += (size_t)snprintf(message + size, sizeof(message) - size, "%s", words[i][1]);
+            at += strlen(words[i][0]);
+        } else {
+            size += (size_t)snprintf(message + size, sizeof(message) - size, "%.1s", at);
+            at++;
+        }
     }
     return cli_refuse(v->args, "%s", message);
 }
@@ -148,17 +155,26 @@ static int store_integer(const struct cli_value *v, uint64_t number) {
 
 int cli_read_count(const struct cli_value *v) {
     uint64_t count;
-    return parse_count(v->text, 0, UINT64_MAX, &count) == 0 ? store_integer(v, count) : cli_refuse_value(v);
+    if (parse_count(v->text, 0, UINT64_MAX, &count) != 0) {
+        return cli_refuse_value(v);
+    }
+    return store_integer(v, count);
 }
 
 int cli_read_size(const struct cli_value *v) {
     uint64_t bytes;
-    return parse_size(v->text, &bytes) == 0 ? store_integer(v, bytes) : cli_refuse_value(v);
+    if (parse_size(v->text, &bytes) != 0) {
+        return cli_refuse_value(v);
+    }
+    return store_integer(v, bytes);
 }
 
 int cli_read_duration(const struct cli_value *v) {
     uint64_t ms;
-    return parse_duration(v->text, &ms) == 0 ? store_integer(v, ms) : cli_refuse_value(v);
+    if (parse_duration(v->text, &ms) != 0) {
+        return cli_refuse_value(v);
+    }
+    return store_integer(v, ms);
 }
 
 int cli_read_constant(const struct cli_value *v) {
@@ -191,7 +207,10 @@ static int cli_choose_swarm(struct cli_args *args) {
     }
     bool usable = size > 0 && (size_t)size < sizeof(args->dir);
     bool own = has_variable || args->command->opens_dir || (usable && system_node_dir_used(args->dir));
-    if (own ? usable : system_node_find(args->dir, sizeof(args->dir))) {
+    if (own && usable) {
+        return CLI_END;
+    }
+    if (!own && system_node_find(args->dir, sizeof(args->dir))) {
         return CLI_END;
     }
     args->remote = may_be_remote && shoal_login_names(NULL, 0) > 0;
@@ -205,18 +224,24 @@ static int cli_choose_swarm(struct cli_args *args) {
                       args->command->name);
 }
 
+/* Whether the option that getopt has just returned, with a value, was given by its long name. */
+static bool was_long_option(const struct cli_args *args) {
+    const bool has_separate_value = optarg == args->argv[optind - 1];
+    return strncmp(args->argv[optind - 1 - has_separate_value], "--", 2) == 0;
+}
+
 /* `code` is 'd' or 's', and optarg is its value. */
 static int cli_read_location(struct cli_args *args, int code) {
-    if (code == 's' ? !takes_swarm(args->command) : args->command->manages_logins) {
-        const char *word = args->argv[optind - 1 - (optarg == args->argv[optind - 1])];
-        bool is_long = strncmp(word, "--", 2) == 0;
-        return cli_refuse(args, "%s: unknown option %s%s", args->command->name,
-                          code == 's' ? (is_long ? "--swarm" : "-s") : (is_long ? "--data" : "-d"),
-                          code == 's' ? "; this command runs on a node's machine, and cannot use a login" : "");
+    if (code == 's' && !takes_swarm(args->command)) {
+        return cli_refuse(args, "%s: unknown option %s; this command runs on a node's machine, and cannot use a login",
+                          args->command->name, was_long_option(args) ? "--swarm" : "-s");
     }
     if (code == 's') {
         args->swarm = optarg;
         return CLI_END;
+    }
+    if (args->command->manages_logins) {
+        return cli_refuse(args, "%s: unknown option %s", args->command->name, was_long_option(args) ? "--data" : "-d");
     }
     args->dir_given = true;
     int size = snprintf(args->dir, sizeof(args->dir), "%s", optarg);
@@ -305,7 +330,9 @@ int cli_parse(struct cli_args *args, void *state) {
     memcpy(table + args->rows.count, common, sizeof(common));
     args->after_dashes = -1;
     for (int i = args->argc - 1; i > 0; i--) { /* getopt moves the "--" */
-        args->after_dashes = strcmp(args->argv[i], "--") == 0 ? args->argc - 1 - i : args->after_dashes;
+        if (strcmp(args->argv[i], "--") == 0) {
+            args->after_dashes = args->argc - 1 - i;
+        }
     }
     for (int code; (code = getopt_long(args->argc, args->argv, letters, table, NULL)) != -1;) {
         if (read_option(args, table, code, state) == CLI_STOP) {

@@ -62,9 +62,12 @@ static void take_blanks(const char **text) {
     static const char *const blanks[] = {" ", "\t", "\r", "\n", "\xc2\xa0", "\xe2\x80\x89", "\xe2\x80\xaf"};
     for (size_t i = 0; i < sizeof(blanks) / sizeof(blanks[0]);) {
         size_t size = strlen(blanks[i]);
-        bool found = strncmp(*text, blanks[i], size) == 0;
-        *text += found ? size : 0;
-        i = found ? 0 : i + 1;
+        if (strncmp(*text, blanks[i], size) == 0) {
+            *text += size;
+            i = 0;
+        } else {
+            i++;
+        }
     }
 }
 
@@ -173,7 +176,10 @@ int parse_size(const char *text, uint64_t *ret_bytes) {
 
 int parse_rate(const char *text, uint64_t *ret_bytes_per_second) {
     /* Unlike "500mb" for a size, "100Mb/s" commonly means bits. */
-    return strstr(text, "b/s") ? ERR_INVALID : parse_bytes(text, "/s", ret_bytes_per_second);
+    if (strstr(text, "b/s")) {
+        return ERR_INVALID;
+    }
+    return parse_bytes(text, "/s", ret_bytes_per_second);
 }
 
 int parse_duration(const char *text, uint64_t *ret_ms) {

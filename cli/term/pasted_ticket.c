@@ -53,7 +53,9 @@ static enum pasted_ticket_result cleaned_search(struct cleaned *c, struct ticket
         enum pasted_ticket_result found = decode_at(text, c->size - at, out);
         text[0] = first;
         bool is_this_version = found != PASTED_TICKET_ABSENT && found != PASTED_TICKET_OTHER_VERSION;
-        result = is_this_version || result == PASTED_TICKET_ABSENT ? found : result;
+        if (is_this_version || result == PASTED_TICKET_ABSENT) {
+            result = found;
+        }
     }
     return result;
 }
@@ -89,8 +91,11 @@ static enum pasted_ticket_result read_lines(int fd, struct cleaned *c, struct ti
         do {
             size = read(fd, &byte, 1);
         } while (size < 0 && errno == EINTR);
-        if (size <= 0) {
-            return size < 0 ? PASTED_TICKET_UNREADABLE : cleaned_search(c, out);
+        if (size < 0) {
+            return PASTED_TICKET_UNREADABLE;
+        }
+        if (size == 0) {
+            return cleaned_search(c, out);
         }
         cleaned_add(c, byte);
         if (byte != '\n') {

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define ROWS_DEFAULT 24
 #define COLUMNS_DEFAULT 80
@@ -40,7 +41,7 @@ void screen_show(const struct screen *s, const char *text, size_t size) {
         const char *end = memchr(text, '\n', size);
         size_t length = end ? (size_t)(end - text) : size;
         bool whole = length <= columns;
-        length = whole ? length : columns;
+        length = MIN(length, columns);
         fprintf(stdout, "%s" CLEAR_LINE "%.*s", row > 0 ? "\r\n" : "", (int)length, text);
         length += whole && end;
         text += length;

@@ -28,8 +28,11 @@ int settings_parse(const char *text, struct member_settings *s, const char **ret
         }
         s->which |= SETTING_ZONE;
         memset(s->zone, 0, sizeof(s->zone));
-        memcpy(s->zone, zone, valid ? strlen(zone) : 0);
-        return valid ? 0 : ERR_INVALID;
+        if (!valid) {
+            return ERR_INVALID;
+        }
+        memcpy(s->zone, zone, strlen(zone));
+        return 0;
     }
     if (capacity) {
         *ret_remedy = "expected a size of at least 16MiB, such as 500GB or 10TiB, or all";
