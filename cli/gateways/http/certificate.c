@@ -11,10 +11,14 @@
 static bool read_pem(const char *path, struct text *out, char error[HTTP_ERROR_SIZE]) {
     const int cause = text_load(path, PEM_SIZE_MAX, out);
     if (cause != 0) {
-        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot read %.300s: %s", path,
-                       cause == EILSEQ ? "it is not in PEM format; convert it with openssl" : strerror(cause));
+        const char *reason = "it is not in PEM format; convert it with openssl";
+        if (cause != EILSEQ) {
+            reason = strerror(cause);
+        }
+        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot read %.300s: %s", path, reason);
+        return false;
     }
-    return cause == 0;
+    return true;
 }
 
 /* GnuTLS also checks that the key belongs to the certificate. */
@@ -22,7 +26,9 @@ static bool parse(const struct http_server *s, struct http_certificate *c, char 
     const gnutls_datum_t chain = {(unsigned char *)c->chain.bytes, (unsigned)c->chain.size};
     const gnutls_datum_t key = {(unsigned char *)c->key.bytes, (unsigned)c->key.size};
     int rc = s->mhd.certificate_allocate_credentials(&c->credentials);
-    rc = rc < 0 ? rc : s->mhd.certificate_set_x509_key_mem(c->credentials, &chain, &key, GNUTLS_X509_FMT_PEM);
+    if (rc >= 0) {
+        rc = s->mhd.certificate_set_x509_key_mem(c->credentials, &chain, &key, GNUTLS_X509_FMT_PEM);
+    }
     if (rc < 0) {
         (void)snprintf(error, HTTP_ERROR_SIZE, "%.150s must be a PEM certificate chain, and %.150s its unencrypted key",
                        s->options.cert_path, s->options.key_path);
@@ -67,11 +73,14 @@ bool http_certificate_load(struct http_server *s, char error[HTTP_ERROR_SIZE]) {
         return false;
     }
     c->references = 1;
-    const bool loaded = read_pem(s->options.cert_path, &c->chain, error) &&
-                        read_pem(s->options.key_path, &c->key, error) && parse(s, c, error);
-    http_certificate_unref(s, loaded ? s->certificate : c);
-    s->certificate = loaded ? c : s->certificate;
-    return loaded;
+    if (!read_pem(s->options.cert_path, &c->chain, error) || !read_pem(s->options.key_path, &c->key, error) ||
+        !parse(s, c, error)) {
+        http_certificate_unref(s, c);
+        return false;
+    }
+    http_certificate_unref(s, s->certificate);
+    s->certificate = c;
+    return true;
 }
 
 void http_certificate_reload(struct http_server *s) {

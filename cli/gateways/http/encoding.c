@@ -6,6 +6,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "crypto/minmax.h"
+
 #define DIGITS "0123456789"
 
 const char *http_pair_value(const struct http_pair *pairs, size_t count, const char *name) {
@@ -21,7 +23,9 @@ size_t http_join_pairs(struct http_arena *a, struct http_pair *pairs, size_t cou
     for (size_t i = 0; i < count; i++) {
         size_t first_size = strlen(pairs[i].value), size = first_size, kept = i + 1;
         for (size_t k = i + 1; k < count; k++) {
-            size += strcmp(pairs[k].name, pairs[i].name) == 0 ? 1 + strlen(pairs[k].value) : 0;
+            if (strcmp(pairs[k].name, pairs[i].name) == 0) {
+                size += 1 + strlen(pairs[k].value);
+            }
         }
         if (size == first_size) {
             continue;
@@ -97,7 +101,10 @@ char *http_url_encode(struct http_arena *a, const char *text, bool keep_slash) {
 char *http_url_decode(struct http_arena *a, const char *text, size_t size, bool plus_is_space) {
     char *decoded = http_arena_alloc(a, size + 1), *out = decoded;
     for (size_t i = 0; i < size; i++) {
-        uint8_t byte = text[i] == '+' && plus_is_space ? ' ' : (uint8_t)text[i], escaped;
+        uint8_t byte = (uint8_t)text[i], escaped;
+        if (byte == '+' && plus_is_space) {
+            byte = ' ';
+        }
         if (byte == '%' && size - i > 2 && http_parse_hex(text + i + 1, 1, &escaped)) {
             byte = escaped;
             i += 2;
@@ -138,14 +145,34 @@ size_t http_utf8_size(const char *text, size_t size) {
     if (size == 0 || b[0] < 0x80) {
         return size > 0;
     }
-    size_t wanted = b[0] < 0xe0 ? 2 : b[0] < 0xf0 ? 3 : 4;
-    uint8_t low = b[0] == 0xe0 ? 0xa0 : b[0] == 0xf0 ? 0x90 : 0x80;
-    uint8_t high = b[0] == 0xed ? 0x9f : b[0] == 0xf4 ? 0x8f : 0xbf;
-    bool valid = b[0] >= 0xc2 && b[0] <= 0xf4 && wanted <= size && b[1] >= low && b[1] <= high;
-    for (size_t i = 2; valid && i < wanted; i++) {
-        valid = (b[i] & 0xc0) == 0x80;
+    if (b[0] < 0xc2 || b[0] > 0xf4) {
+        return 0;
     }
-    return valid ? wanted : 0;
+    size_t wanted = 2;
+    if (b[0] >= 0xf0) {
+        wanted = 4;
+    } else if (b[0] >= 0xe0) {
+        wanted = 3;
+    }
+    uint8_t low = 0x80, high = 0xbf;
+    if (b[0] == 0xe0) {
+        low = 0xa0;
+    } else if (b[0] == 0xed) {
+        high = 0x9f;
+    } else if (b[0] == 0xf0) {
+        low = 0x90;
+    } else if (b[0] == 0xf4) {
+        high = 0x8f;
+    }
+    if (wanted > size || b[1] < low || b[1] > high) {
+        return 0;
+    }
+    for (size_t i = 2; i < wanted; i++) {
+        if ((b[i] & 0xc0) != 0x80) {
+            return 0;
+        }
+    }
+    return wanted;
 }
 
 bool http_is_utf8(const char *text, size_t size) {
@@ -173,7 +200,7 @@ bool http_parse_number(const char *text, uint64_t *ret_number) {
 /* The program never sets a locale, so the names of days and months are English. */
 static struct tm calendar_time(uint64_t time_ms) {
     const uint64_t end_of_9999 = 253402300799;
-    time_t seconds = (time_t)(time_ms / 1000 < end_of_9999 ? time_ms / 1000 : end_of_9999);
+    time_t seconds = (time_t)MIN(time_ms / 1000, end_of_9999);
     struct tm t = {0};
     (void)gmtime_r(&seconds, &t);
     return t;
@@ -193,12 +220,19 @@ void http_format_iso_date(uint64_t time_ms, char out[HTTP_DATE_SIZE]) {
 /* Reads the zone that ends a date. */
 static bool finish_date(struct tm *t, const char *zone, unsigned fraction_ms, uint64_t *ret_time_ms) {
     struct tm offset = {0};
-    const char *end = strcmp(zone, "Z") == 0 ? "" : strptime(zone, "%z", &offset);
+    const char *end = "";
+    if (strcmp(zone, "Z") != 0) {
+        end = strptime(zone, "%z", &offset);
+    }
     if (!end || *end) {
         return false;
     }
     int64_t seconds = (int64_t)timegm(t) - offset.tm_gmtoff;
-    *ret_time_ms = seconds < 0 ? 0 : (uint64_t)seconds * 1000 + fraction_ms;
+    if (seconds < 0) {
+        *ret_time_ms = 0;
+    } else {
+        *ret_time_ms = (uint64_t)seconds * 1000 + fraction_ms;
+    }
     return true;
 }
 
@@ -218,12 +252,16 @@ bool http_parse_date(const char *text, uint64_t *ret_time_ms) {
 bool http_parse_iso_date(const char *text, uint64_t *ret_time_ms) {
     struct tm t = {0};
     unsigned fraction_ms = 0;
-    const char *rest = strptime(text, strspn(text, DIGITS) == 8 ? "%Y%m%dT%H%M%S" : "%Y-%m-%dT%H:%M:%S", &t);
-    if (rest && *rest == '.') {
+    const bool is_compact = strspn(text, DIGITS) == 8;
+    const char *rest = strptime(text, is_compact ? "%Y%m%dT%H%M%S" : "%Y-%m-%dT%H:%M:%S", &t);
+    if (!rest) {
+        return false;
+    }
+    if (*rest == '.') {
         rest++;
         for (unsigned weight = 100; isdigit((unsigned char)*rest); weight /= 10) {
             fraction_ms += weight * (unsigned)(*rest++ - '0');
         }
     }
-    return rest && finish_date(&t, rest, fraction_ms, ret_time_ms);
+    return finish_date(&t, rest, fraction_ms, ret_time_ms);
 }

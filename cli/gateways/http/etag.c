@@ -9,7 +9,9 @@ bool http_etag_is_listed(const char *list, const char *quoted_etag, bool weakly)
         const char *item = at;
         at += strcspn(at, ", \t");
         bool is_weak = strncmp(item, "W/", 2) == 0;
-        item += is_weak ? 2 : 0;
+        if (is_weak) {
+            item += 2;
+        }
         size_t size = (size_t)(at - item);
         if (size == 1 && *item == '*') {
             return true;

@@ -97,13 +97,19 @@ void http_add_header(struct http_request *request, const char *name, const char 
     if (name_size == 0 || name[name_size]) {
         return;
     }
-    value = value[0] ? value : " "; /* the library refuses an empty value */
+    if (!value[0]) {
+        value = " "; /* the library refuses an empty value */
+    }
     size_t size = strlen(value);
     buf_append(headers, name, name_size + 1);
     uint8_t *out = buf_extend(headers, size + 1);
     for (size_t i = 0; out && i <= size; i++) {
         uint8_t byte = (uint8_t)value[i];
-        out[i] = i < size && ((byte < ' ' && byte != '\t') || byte == 0x7f) ? ' ' : byte;
+        if (i < size && ((byte < ' ' && byte != '\t') || byte == 0x7f)) {
+            out[i] = ' ';
+        } else {
+            out[i] = byte;
+        }
     }
 }
 
@@ -139,10 +145,16 @@ static bool sends_body(const struct http_exchange *x) {
 
 static ssize_t fill(struct http_exchange *x, uint8_t *out, size_t size) {
     x->woken = false;
-    ssize_t filled = x->aborted ? -1 : handlers_of(x)->fill(&x->request, out, size);
+    if (x->aborted) {
+        return -1;
+    }
+    ssize_t filled = handlers_of(x)->fill(&x->request, out, size);
     CHECK(filled <= (ssize_t)size);
-    if (filled < 0 || x->aborted) {
-        return x->aborted ? -1 : filled;
+    if (x->aborted) { /* by the handler */
+        return -1;
+    }
+    if (filled < 0) {
+        return filled;
     }
     x->request.sent_bytes += (size_t)filled;
     if (filled == 0) {
@@ -157,13 +169,22 @@ static ssize_t block_wanted(void *ctx, uint64_t position, char *out, size_t size
     if (filled == HTTP_STREAM_END) {
         return (ssize_t)MHD_CONTENT_READER_END_OF_STREAM;
     }
-    return filled < 0 ? (ssize_t)MHD_CONTENT_READER_END_WITH_ERROR : filled;
+    if (filled < 0) {
+        return (ssize_t)MHD_CONTENT_READER_END_WITH_ERROR;
+    }
+    return filled;
 }
 
 /* Collects a short stream, so that it leaves in one packet with the head. Returns 1 when it is whole, 0 or -1. */
 static int collect(struct http_exchange *x) {
-    x->response = x->response ? x->response : malloc(x->response_size);
-    while (x->response && x->filled < x->response_size) {
+    if (!x->response) {
+        x->response = malloc(x->response_size);
+    }
+    if (!x->response) {
+        x->streaming = false;
+        return -1;
+    }
+    while (x->filled < x->response_size) {
         ssize_t filled = fill(x, x->response + x->filled, x->response_size - x->filled);
         if (filled <= 0) {
             return (int)filled;
@@ -171,16 +192,24 @@ static int collect(struct http_exchange *x) {
         x->filled += (size_t)filled;
     }
     x->streaming = false;
-    return x->response ? 1 : -1;
+    return 1;
 }
 
 static enum MHD_Result queue_response(struct http_exchange *x) {
     const struct http_server *server = x->connection->server;
     const struct http_library *mhd = library_of(x);
     struct MHD_Response *response;
-    int collected = x->streaming && sends_body(x) && x->response_size <= BLOCK_SIZE ? collect(x) : 1;
-    if (collected <= 0 || x->response_headers.error) {
-        return collected == 0 ? MHD_YES : MHD_NO;
+    if (x->streaming && sends_body(x) && x->response_size <= BLOCK_SIZE) {
+        int collected = collect(x);
+        if (collected < 0) {
+            return MHD_NO;
+        }
+        if (collected == 0) {
+            return MHD_YES;
+        }
+    }
+    if (x->response_headers.error) {
+        return MHD_NO;
     }
     if (x->streaming) {
         response =
@@ -219,7 +248,9 @@ static enum MHD_Result header_found(void *ctx, enum MHD_ValueKind kind, const ch
     struct head_reader *h = ctx;
     struct http_exchange *x = h->exchange;
     (void)kind;
-    value = value ? value : "";
+    if (!value) {
+        value = "";
+    }
     h->size_bytes += strlen(name) + strlen(value) + 4;
     h->malformed |= strpbrk(name, " \t\r") != NULL;
     if (x->request.header_count < h->capacity) {
@@ -240,7 +271,10 @@ static enum MHD_Result header_found(void *ctx, enum MHD_ValueKind kind, const ch
 /* The server accepts only these two versions. */
 static const char *tls_version_of(const struct http_connection *c) {
     const union MHD_ConnectionInfo *info = c->server->mhd.get_connection_info(c->mhd, MHD_CONNECTION_INFO_PROTOCOL);
-    return !info ? NULL : info->protocol < GNUTLS_TLS1_3 ? "1.2" : "1.3";
+    if (!info) {
+        return NULL;
+    }
+    return info->protocol < GNUTLS_TLS1_3 ? "1.2" : "1.3";
 }
 
 /* A head that leaves the end of the body in doubt is refused, or ends the connection (RFC 9112 §6.3). */
@@ -266,8 +300,16 @@ static struct http_exchange *exchange_new(struct http_connection *c, const char 
     (void)mhd->get_connection_values(c->mhd, MHD_HEADER_KIND, header_found, &h);
     x->request.head_too_large = count > HTTP_HEADERS_MAX || h.size_bytes > HTTP_HEAD_MAX;
     x->request.header_count = x->request.head_too_large ? 0 : count;
-    x->request.body_size = h.chunked || h.malformed ? HTTP_SIZE_UNKNOWN : h.length ? strtoull(h.length, NULL, 10) : 0;
-    x->request.status = h.malformed ? 400 : 0;
+    if (h.chunked || h.malformed) {
+        x->request.body_size = HTTP_SIZE_UNKNOWN;
+    } else if (h.length) {
+        x->request.body_size = strtoull(h.length, NULL, 10);
+    } else {
+        x->request.body_size = 0;
+    }
+    if (h.malformed) {
+        x->request.status = 400;
+    }
     x->last = h.chunked && h.length;
     return x;
 }
@@ -291,7 +333,10 @@ static enum MHD_Result step_at_head(struct http_exchange *x) {
 }
 
 static enum MHD_Result step_in_body(struct http_exchange *x, const char *bytes, size_t *size) {
-    size_t taken = x->request.status == 0 ? handlers_of(x)->body(&x->request, (const uint8_t *)bytes, *size) : 0;
+    size_t taken = 0;
+    if (x->request.status == 0) {
+        taken = handlers_of(x)->body(&x->request, (const uint8_t *)bytes, *size);
+    }
     CHECK(taken <= *size);
     if (x->request.status != 0) {
         x->discarded_bytes += *size - taken;
@@ -305,7 +350,10 @@ static enum MHD_Result step_in_body(struct http_exchange *x, const char *bytes, 
     if (x->discarded_bytes > DISCARD_SIZE_MAX) {
         return MHD_NO;
     }
-    return *size > 0 ? suspend(x) : MHD_YES;
+    if (*size > 0) {
+        return suspend(x);
+    }
+    return MHD_YES;
 }
 
 static enum MHD_Result step_after_body(struct http_exchange *x) {
@@ -314,7 +362,10 @@ static enum MHD_Result step_after_body(struct http_exchange *x) {
         x->reading = false;
         handlers_of(x)->body_end(&x->request);
     }
-    return x->request.status != 0 ? queue_response(x) : suspend(x);
+    if (x->request.status != 0) {
+        return queue_response(x);
+    }
+    return suspend(x);
 }
 
 enum MHD_Result http_exchange_step(struct http_connection *c, const char *method, const char *bytes, size_t *size) {
@@ -329,7 +380,10 @@ enum MHD_Result http_exchange_step(struct http_connection *c, const char *method
     if (x->phase == AT_HEAD) {
         return step_at_head(x);
     }
-    return *size > 0 ? step_in_body(x, bytes, size) : step_after_body(x);
+    if (*size > 0) {
+        return step_in_body(x, bytes, size);
+    }
+    return step_after_body(x);
 }
 
 void http_exchange_finish(struct http_connection *c) {

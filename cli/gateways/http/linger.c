@@ -35,14 +35,20 @@ static void input_arrived(uv_poll_t *poll, int status, int events) {
     struct http_lingerer *x = poll->data;
     char discarded[DISCARD_SIZE];
     (void)events;
-    ssize_t size = status < 0 ? 0 : recv(x->fd, discarded, sizeof(discarded), MSG_DONTWAIT);
+    ssize_t size = 0;
+    if (status >= 0) {
+        size = recv(x->fd, discarded, sizeof(discarded), MSG_DONTWAIT);
+    }
     if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR)) {
         lingerer_close(x);
     }
 }
 
 void http_linger(struct http_lingering *l, uv_loop_t *loop, int fd) {
-    struct http_lingerer *x = l->count < LINGERERS_MAX ? malloc(sizeof(*x)) : NULL;
+    if (l->count >= LINGERERS_MAX) {
+        return;
+    }
+    struct http_lingerer *x = malloc(sizeof(*x));
     if (!x) {
         return;
     }

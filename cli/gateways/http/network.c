@@ -9,11 +9,15 @@ bool http_parse_network(const char *text, struct http_network *out) {
     char address[INET6_ADDRSTRLEN] = "";
     size_t size = strcspn(text, "/");
     *out = (struct http_network){.bytes = {[10] = 0xff, [11] = 0xff}};
-    memcpy(address, text, size < sizeof(address) ? size : 0);
+    if (size < sizeof(address)) {
+        memcpy(address, text, size);
+    }
     bool is_v4 = inet_pton(AF_INET, address, out->bytes + 12) == 1;
     uint64_t width = is_v4 ? 32 : 128, bits = width;
-    if ((!is_v4 && inet_pton(AF_INET6, address, out->bytes) != 1) ||
-        (text[size] == '/' && (!http_parse_number(text + size + 1, &bits) || bits > width))) {
+    if (!is_v4 && inet_pton(AF_INET6, address, out->bytes) != 1) {
+        return false;
+    }
+    if (text[size] == '/' && (!http_parse_number(text + size + 1, &bits) || bits > width)) {
         return false;
     }
     out->bits = (unsigned)(128 - width + bits);
@@ -23,6 +27,11 @@ bool http_parse_network(const char *text, struct http_network *out) {
 bool http_network_contains(const struct http_network *network, const char *address) {
     struct http_network host;
     unsigned whole = network->bits / 8, rest = network->bits % 8;
-    return http_parse_network(address, &host) && memcmp(network->bytes, host.bytes, whole) == 0 &&
-           (rest == 0 || (network->bytes[whole] ^ host.bytes[whole]) >> (8 - rest) == 0);
+    if (!http_parse_network(address, &host)) {
+        return false;
+    }
+    if (memcmp(network->bytes, host.bytes, whole) != 0) {
+        return false;
+    }
+    return rest == 0 || (network->bytes[whole] ^ host.bytes[whole]) >> (8 - rest) == 0;
 }

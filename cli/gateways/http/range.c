@@ -11,7 +11,11 @@
 static bool take_number(const char **at, uint64_t *ret_number) {
     const char *start = *at;
     for (*ret_number = 0; **at >= '0' && **at <= '9'; (*at)++) {
-        *ret_number = *ret_number >= INT64_MAX / 10 ? INT64_MAX : *ret_number * 10 + (uint64_t)(**at - '0');
+        if (*ret_number >= INT64_MAX / 10) {
+            *ret_number = INT64_MAX;
+        } else {
+            *ret_number = *ret_number * 10 + (uint64_t)(**at - '0');
+        }
     }
     return *at > start;
 }
@@ -26,8 +30,16 @@ bool http_parse_range(const char *text, struct http_range_spec *out) {
         return false;
     }
     bool has_last = take_number(&at, &out->last);
-    out->last = has_last ? out->last : UINT64_MAX;
-    return *at == '\0' && (out->is_suffix ? has_last : out->first <= out->last);
+    if (!has_last) {
+        out->last = UINT64_MAX;
+    }
+    if (*at != '\0') {
+        return false;
+    }
+    if (out->is_suffix) {
+        return has_last;
+    }
+    return out->first <= out->last;
 }
 
 bool http_resolve_range(const struct http_range_spec *spec, uint64_t size, struct http_range *out) {

@@ -122,9 +122,15 @@ static void sockets_ready(uv_poll_t *poll, int status, int events) {
 }
 
 static void evict_idle_connections(struct http_server *s) {
-    const size_t waiting = is_full(s) && !s->draining ? http_listen_queue_length(s->listen_fd) : 0;
+    size_t waiting = 0;
+    if (is_full(s) && !s->draining) {
+        waiting = http_listen_queue_length(s->listen_fd);
+    }
     s->crowded = waiting > 0;
-    struct http_idler *idlers = s->crowded ? calloc(s->connection_count, sizeof(*idlers)) : NULL;
+    if (!s->crowded) {
+        return;
+    }
+    struct http_idler *idlers = calloc(s->connection_count, sizeof(*idlers));
     if (!idlers) {
         return;
     }
@@ -204,16 +210,22 @@ static bool start_daemon(struct http_server *s, char error[HTTP_ERROR_SIZE]) {
     if (s->listen_fd < 0) {
         return false;
     }
+    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME;
+    const char *chain = NULL, *key = NULL;
+    if (tls) {
+        flags |= MHD_USE_TLS;
+        chain = tls->chain.bytes;
+        key = tls->key.bytes;
+    }
     /* Without TLS, the list ends before the last three options. */
-    s->daemon = s->mhd.start_daemon(
-        MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (tls ? MHD_USE_TLS : 0), 0, NULL, NULL, request_advanced, s,
-        MHD_OPTION_LISTEN_SOCKET, s->listen_fd, MHD_OPTION_CONNECTION_LIMIT, o->connections_max,
-        MHD_OPTION_PER_IP_CONNECTION_LIMIT, o->address_connections_max, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-        CONNECTION_MEMORY, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)((o->timeout_ms + 999) / 1000),
-        MHD_OPTION_NOTIFY_CONNECTION, connection_changed, s, MHD_OPTION_URI_LOG_CALLBACK, target_arrived, s,
-        MHD_OPTION_NOTIFY_COMPLETED, request_ended, s, tls ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END,
-        tls ? tls->chain.bytes : NULL, MHD_OPTION_HTTPS_MEM_KEY, tls ? tls->key.bytes : NULL,
-        MHD_OPTION_HTTPS_PRIORITIES, TLS_PRIORITIES, MHD_OPTION_END);
+    s->daemon = s->mhd.start_daemon(flags, 0, NULL, NULL, request_advanced, s, MHD_OPTION_LISTEN_SOCKET, s->listen_fd,
+                                    MHD_OPTION_CONNECTION_LIMIT, o->connections_max, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
+                                    o->address_connections_max, MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_MEMORY,
+                                    MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)((o->timeout_ms + 999) / 1000),
+                                    MHD_OPTION_NOTIFY_CONNECTION, connection_changed, s, MHD_OPTION_URI_LOG_CALLBACK,
+                                    target_arrived, s, MHD_OPTION_NOTIFY_COMPLETED, request_ended, s,
+                                    tls ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, chain, MHD_OPTION_HTTPS_MEM_KEY,
+                                    key, MHD_OPTION_HTTPS_PRIORITIES, TLS_PRIORITIES, MHD_OPTION_END);
     if (!s->daemon) {
         (void)snprintf(error, HTTP_ERROR_SIZE, "cannot start the HTTP server: %s", strerror(errno));
     }
@@ -254,8 +266,9 @@ struct http_server *http_server_open(uv_loop_t *loop, const struct http_options 
 }
 
 void http_server_drain(struct http_server *s) {
-    int fd = s->draining ? -1 : s->mhd.quiesce_daemon(s->daemon);
-    sys_close(fd);
+    if (!s->draining) {
+        sys_close(s->mhd.quiesce_daemon(s->daemon));
+    }
     s->draining = true;
     (void)uv_timer_start(&s->timer, sweep_due, 0, SWEEP_INTERVAL_MS);
 }

@@ -30,8 +30,12 @@ void http_host_text(const struct sockaddr *address, char out[HTTP_ADDRESS_SIZE])
 
 /* Returns the port, or NULL if the text is no address. A port alone is on the loopback address. */
 static const char *split_address(const char *text, char host[HOST_SIZE]) {
-    const char *colon = strrchr(text, ':'), *port = colon ? colon + 1 : text;
-    int size = colon ? (int)(colon - text) : 0;
+    const char *colon = strrchr(text, ':'), *port = text;
+    int size = 0;
+    if (colon) {
+        port = colon + 1;
+        size = (int)(colon - text);
+    }
     if (size >= HOST_SIZE || !port[0] || port[strspn(port, "0123456789")] || strtoul(port, NULL, 10) > PORT_MAX) {
         return NULL;
     }
@@ -69,8 +73,12 @@ static int listen_at(const struct addrinfo *at, char address[HTTP_ADDRESS_SIZE])
         return rc;
     }
     http_host_text(&bound.any, host);
-    (void)snprintf(address, HTTP_ADDRESS_SIZE, strchr(host, ':') ? "[%.46s]:%u" : "%.46s:%u", host,
-                   ntohs(at->ai_family == AF_INET ? bound.v4.sin_port : bound.v6.sin6_port));
+    const in_port_t port = at->ai_family == AF_INET ? bound.v4.sin_port : bound.v6.sin6_port;
+    if (strchr(host, ':')) {
+        (void)snprintf(address, HTTP_ADDRESS_SIZE, "[%.46s]:%u", host, ntohs(port));
+    } else {
+        (void)snprintf(address, HTTP_ADDRESS_SIZE, "%.46s:%u", host, ntohs(port));
+    }
     return fd;
 }
 
@@ -101,13 +109,17 @@ int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HT
     if (fd < 0) {
         (void)snprintf(error, HTTP_ERROR_SIZE, "cannot listen on %.200s: %s; choose another address with --listen",
                        text, strerror(-fd));
+        return -1;
     }
-    return fd < 0 ? -1 : fd;
+    return fd;
 }
 
 /* For a listening socket, Linux reports this length in the place of the unacknowledged segments. */
 size_t http_listen_queue_length(int fd) {
     struct tcp_info info = {0};
     socklen_t size = sizeof(info);
-    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_unacked : 0;
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) {
+        return 0;
+    }
+    return info.tcpi_unacked;
 }

@@ -60,7 +60,10 @@ static struct s3_verdict accept_form(struct s3_call *c) {
                                   .field_count = b->form->field_count,
                                   .time_ms = r->time_ms,
                                   .size_max = UINT64_MAX};
-    struct s3_verdict verdict = c->credentials.policy ? s3_check_form_policy(&check, c->credentials.policy) : S3_ACCEPT;
+    struct s3_verdict verdict = S3_ACCEPT;
+    if (c->credentials.policy) {
+        verdict = s3_check_form_policy(&check, c->credentials.policy);
+    }
     b->size_min = check.size_min;
     b->size_max = check.size_max;
     r->body_size = S3_SIZE_UNKNOWN;
@@ -70,14 +73,19 @@ static struct s3_verdict accept_form(struct s3_call *c) {
 
 static bool route(struct s3_request *r) {
     r->route = s3_route_find(r);
-    if (!r->route && r->query_count == 0 && (r->on_website || strcmp(r->method, "POST") == 0)) {
-        s3_add_header(r, "Allow", r->on_website ? "GET, HEAD, OPTIONS" : NULL);
-        s3_fail(r, S3_MethodNotAllowed);
-    } else if (!r->route) {
-        s3_failf(r, S3_NotImplemented, "The gateway does not support this %s request; the manual lists its operations.",
-                 r->method);
+    if (r->route) {
+        return true;
     }
-    return r->route != NULL;
+    if (r->query_count == 0 && (r->on_website || strcmp(r->method, "POST") == 0)) {
+        if (r->on_website) {
+            s3_add_header(r, "Allow", "GET, HEAD, OPTIONS");
+        }
+        s3_fail(r, S3_MethodNotAllowed);
+        return false;
+    }
+    s3_failf(r, S3_NotImplemented, "The gateway does not support this %s request; the manual lists its operations.",
+             r->method);
+    return false;
 }
 
 static void authenticated(struct s3_call *c) {
@@ -168,14 +176,19 @@ void s3_dispatch(struct s3_call *c) {
     if (lists_objects_without_bucket(r)) {
         s3_failf(r, S3_InvalidRequest,
                  "The request names no bucket; use path-style addressing, or start the gateway with --domain.");
-    } else if (!route(r)) {
         return;
-    } else if (r->route->body == S3_BODY_FORM) {
+    }
+    if (!route(r)) {
+        return;
+    }
+    if (r->route->body == S3_BODY_FORM) {
         if (!s3_rejected(r, s3_refuse_unsupported(r))) { /* with an unknown subresource, the body is no form */
             s3_read_form_fields(c, form_fields_read);
         }
-    } else {
+    } else if (strcmp(r->method, "OPTIONS") == 0) {
         /* A browser's preflight request repeats the URL, whose signature is for another method. */
-        authenticate(c, strcmp(r->method, "OPTIONS") == 0 ? S3_ACCEPT : s3_parse_credentials(r, &c->credentials));
+        authenticate(c, S3_ACCEPT);
+    } else {
+        authenticate(c, s3_parse_credentials(r, &c->credentials));
     }
 }

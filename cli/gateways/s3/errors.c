@@ -46,6 +46,9 @@ enum s3_error s3_error_of(int status) {
     case SHOAL_ERR_VERSION:
         return S3_ServiceUnavailable;
     default:
-        return shoal_status_is_transient(status) ? S3_ServiceUnavailable : S3_InternalError;
+        if (shoal_status_is_transient(status)) {
+            return S3_ServiceUnavailable;
+        }
+        return S3_InternalError;
     }
 }

@@ -100,6 +100,14 @@ struct s3_verdict {
 };
 #define S3_REJECT(code, text) ((struct s3_verdict){S3_##code, text})
 #define S3_ACCEPT ((struct s3_verdict){S3_OK, NULL})
+/* Returns the verdict of `call` to the caller if it is a rejection. */
+#define S3_TRY(call)                                  \
+    do {                                              \
+        const struct s3_verdict try_verdict = (call); \
+        if (try_verdict.error) {                      \
+            return try_verdict;                       \
+        }                                             \
+    } while (0)
 
 const struct s3_error_info *s3_error_info(enum s3_error error);
 /* The usual error for a failure of libshoal. SHOAL_ERR_NOT_FOUND gives S3_NoSuchKey. */

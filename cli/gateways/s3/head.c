@@ -3,6 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "crypto/minmax.h"
+
 #define QUERY_PAIRS_MAX 128
 
 static void read_headers(struct s3_request *r, const struct http_request *http) {
@@ -31,10 +33,13 @@ static size_t match_domain(const struct s3_domains *domains, const char *host, s
 
 /* The longest domain decides, so that one domain may lie within another. */
 static void read_host(struct s3_request *r, const struct s3_hosts *hosts) {
-    const char *host = s3_header(r, "host") ? s3_header(r, "host") : "";
+    const char *host = s3_header(r, "host");
+    if (!host) {
+        host = "";
+    }
     const size_t size = strcspn(host, ":");
     const size_t api = match_domain(&hosts->api, host, size), website = match_domain(&hosts->websites, host, size);
-    const size_t domain = api > website ? api : website;
+    const size_t domain = MAX(api, website);
     r->on_website = r->on_website || website > api;
     if (domain > 0 && size > domain + 1) {
         r->bucket = http_lowercase(&r->arena, host, size - domain - 1);
@@ -46,7 +51,11 @@ static void read_host(struct s3_request *r, const struct s3_hosts *hosts) {
 
 /* A website's redirects repeat the host, and "NAME:@OTHER" would lead to another one. Caches often ignore the port. */
 static bool has_valid_port(const struct s3_request *r) {
-    const char *host = s3_header(r, "host"), *colon = host ? strchr(host, ':') : NULL;
+    const char *host = s3_header(r, "host");
+    if (!host) {
+        return true;
+    }
+    const char *colon = strchr(host, ':');
     return !colon || colon[1 + strspn(colon + 1, "0123456789")] == '\0';
 }
 
@@ -77,7 +86,10 @@ static struct s3_verdict read_path(struct s3_request *r, const char *raw_path) {
     if (r->bucket && (!r->bucket[0] || strchr(r->bucket, '/'))) {
         return S3_REJECT(InvalidBucketName, NULL);
     }
-    return path[0] ? s3_set_key(r, path) : S3_ACCEPT;
+    if (path[0]) {
+        return s3_set_key(r, path);
+    }
+    return S3_ACCEPT;
 }
 
 /* A client of a proxy sends the whole URL (RFC 9112 §3.2.2). */
@@ -109,7 +121,11 @@ struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request 
     if (r->on_website && !has_valid_port(r)) {
         return S3_REJECT(InvalidRequest, "The Host header of a website must be NAME or NAME:PORT.");
     }
-    *ret_raw_path = path_size > 0 ? http_arena_copy(&r->arena, target, path_size) : "/";
+    if (path_size > 0) {
+        *ret_raw_path = http_arena_copy(&r->arena, target, path_size);
+    } else {
+        *ret_raw_path = "/";
+    }
     return read_path(r, *ret_raw_path);
 }
 

@@ -23,7 +23,10 @@ void s3_metrics_count(struct s3_metrics *m, const struct s3_route *route, enum s
 }
 
 static const char *operation_name(size_t operation) {
-    return operation != S3_OPERATIONS ? s3_route_of((enum s3_operation)operation)->name : "Other";
+    if (operation == S3_OPERATIONS) {
+        return "Other";
+    }
+    return s3_route_of((enum s3_operation)operation)->name;
 }
 
 static void write_single(struct prometheus *p, const char *name, const char *type, const char *help, uint64_t value) {

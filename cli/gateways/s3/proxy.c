@@ -25,12 +25,17 @@ static const char *read_address(struct s3_request *r, const char *entry) {
     } else if (strchr(host, ':') == strrchr(host, ':')) {
         host[strcspn(host, ":")] = '\0';
     }
-    if (inet_pton(AF_INET6, strchr(host, ':') ? host : s3_printf(r, "::ffff:%s", host), &address) != 1 ||
-        !strpbrk(host, ".:")) {
+    const char *as_v6 = host;
+    if (!strchr(host, ':')) {
+        as_v6 = s3_printf(r, "::ffff:%s", host);
+    }
+    if (inet_pton(AF_INET6, as_v6, &address) != 1 || !strpbrk(host, ".:")) {
         return NULL;
     }
-    return IN6_IS_ADDR_V4MAPPED(&address) ? inet_ntop(AF_INET, address.s6_addr + 12, text, INET6_ADDRSTRLEN)
-                                          : inet_ntop(AF_INET6, &address, text, INET6_ADDRSTRLEN);
+    if (IN6_IS_ADDR_V4MAPPED(&address)) {
+        return inet_ntop(AF_INET, address.s6_addr + 12, text, INET6_ADDRSTRLEN);
+    }
+    return inet_ntop(AF_INET6, &address, text, INET6_ADDRSTRLEN);
 }
 
 /* Proxies write "TLSv1.3" or "tls1.3". An unknown version counts as the oldest, so that a required minimum holds. */
@@ -51,13 +56,23 @@ struct s3_verdict s3_take_forwarded(struct s3_request *r, const struct s3_proxie
     const char *list = s3_header(r, "x-forwarded-for"), *scheme = s3_header(r, "x-forwarded-proto");
     if (list || scheme) {
         bool is_secure = scheme && strcasecmp(scheme, "https") == 0;
-        r->tls_version = is_secure ? read_tls_version(s3_header(r, "x-forwarded-tls-version")) : NULL;
+        if (is_secure) {
+            r->tls_version = read_tls_version(s3_header(r, "x-forwarded-tls-version"));
+        } else {
+            r->tls_version = NULL;
+        }
     }
     /* Each proxy appends the address of its peer. The entries before the last untrusted one may be forged. */
-    char *rest = list ? http_arena_copy(&r->arena, list, strlen(list)) : NULL;
+    char *rest = NULL;
+    if (list) {
+        rest = http_arena_copy(&r->arena, list, strlen(list));
+    }
     for (unsigned hops = 0; rest && is_trusted(proxies, r->client_address); hops++) {
         char *comma = strrchr(rest, ',');
-        const char *address = hops < HOPS_MAX ? read_address(r, comma ? comma + 1 : rest) : NULL;
+        const char *address = NULL;
+        if (hops < HOPS_MAX) {
+            address = read_address(r, comma ? comma + 1 : rest);
+        }
         if (!address) {
             return S3_REJECT(InvalidRequest, "X-Forwarded-For must list IP addresses, with at most 16 proxies.");
         }

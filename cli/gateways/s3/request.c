@@ -5,6 +5,7 @@
 #include "cli/gateways/s3/body/body.h"
 #include "cli/gateways/s3/call_internal.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define LARGE_WINDOW ((uint32_t)4 << 20)
@@ -76,8 +77,8 @@ void s3_call_free(struct s3_call *c) {
 }
 
 bool s3_reserve(struct s3_call *c, size_t size) {
-    size_t wanted = size > S3_SMALL_BODY_MAX ? size - S3_SMALL_BODY_MAX : 0;
-    size_t more = wanted > c->reserved_bytes ? wanted - c->reserved_bytes : 0;
+    size_t wanted = size - MIN(size, S3_SMALL_BODY_MAX);
+    size_t more = wanted - MIN(wanted, c->reserved_bytes);
     if (more > BUFFERED_BYTES_MAX - c->service->buffered_bytes) {
         return false;
     }
@@ -105,9 +106,19 @@ const char *s3_query(const struct s3_request *r, const char *name) {
 
 const char *s3_location(struct s3_request *r, const char *key) {
     const char *host = s3_header(r, "host");
-    const char *bucket = r->virtual_host || !r->bucket ? "" : http_url_encode(&r->arena, r->bucket, false);
-    return s3_printf(r, "%s://%s/%s%s%s", r->tls_version ? "https" : "http", host ? host : "localhost", bucket,
-                     bucket[0] && key ? "/" : "", key ? http_url_encode(&r->arena, key, true) : "");
+    const char *bucket = "";
+    if (!r->virtual_host && r->bucket) {
+        bucket = http_url_encode(&r->arena, r->bucket, false);
+    }
+    const char *scheme = r->tls_version ? "https" : "http";
+    if (!host) {
+        host = "localhost";
+    }
+    if (!key) {
+        return s3_printf(r, "%s://%s/%s", scheme, host, bucket);
+    }
+    return s3_printf(r, "%s://%s/%s%s%s", scheme, host, bucket, bucket[0] ? "/" : "",
+                     http_url_encode(&r->arena, key, true));
 }
 
 void *s3_alloc(struct s3_request *r, size_t size) {
@@ -136,9 +147,13 @@ static void op_progressed(struct shoal_op *op, void *ctx) {
     if (w->call->over || !step) {
         return;
     }
-    int status = w->follows ? 0 : shoal_wait(op);
+    if (w->follows) {
+        step(&w->call->request, op, 0);
+        return;
+    }
+    int status = shoal_wait(op);
     if (status != SHOAL_PENDING) {
-        w->step = w->follows ? step : NULL;
+        w->step = NULL;
         step(&w->call->request, op, status);
     }
 }
@@ -166,6 +181,13 @@ static void wait_for(struct s3_call *c, struct shoal_op *op, s3_op_step *step, b
 
 void s3_await(struct s3_request *r, struct shoal_op *op, s3_op_step *step) {
     wait_for(s3_call_of(r), op, step, false);
+}
+
+int s3_file_result(struct shoal_op *op, int status, const struct shoal_file **ret_file) {
+    if (status < 0) {
+        return status;
+    }
+    return shoal_file_info(op, ret_file);
 }
 
 void s3_follow(struct s3_request *r, struct shoal_op *op, s3_op_step *step) {

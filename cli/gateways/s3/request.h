@@ -99,6 +99,8 @@ uint32_t s3_read_window(struct s3_request *r);
 typedef void s3_op_step(struct s3_request *r, struct shoal_op *op, int status);
 /* Calls `step` once, with the status of shoal_wait. Results stay valid until the request ends, or until s3_drop. */
 void s3_await(struct s3_request *r, struct shoal_op *op, s3_op_step *step);
+/* For a step of s3_await: returns `status` if it is an error, and else the result of shoal_file_info. */
+int s3_file_result(struct shoal_op *op, int status, const struct shoal_file **ret_file);
 /* For an operation with a stream of results or of input. Calls `step` with the status 0 whenever it may have a result,
  * may accept input or has ended. The step takes results until it gets SHOAL_PENDING. */
 void s3_follow(struct s3_request *r, struct shoal_op *op, s3_op_step *step);

@@ -17,12 +17,23 @@ struct s3_detail {
 
 void s3_annotate(struct s3_call *c) {
     struct s3_request *r = &c->request;
-    if (c->service->logs_access) {
-        c->http->note = s3_printf(r, "%s %s %s %s %s", r->id, r->route ? r->route->name : "-",
-                                  r->bucket ? http_url_encode(&r->arena, r->bucket, false) : "-",
-                                  c->access_key ? http_url_encode(&r->arena, c->access_key, false) : "-",
-                                  c->error ? s3_error_info(c->error)->code : "-");
+    if (!c->service->logs_access) {
+        return;
     }
+    const char *operation = "-", *bucket = "-", *access_key = "-", *code = "-";
+    if (r->route) {
+        operation = r->route->name;
+    }
+    if (r->bucket) {
+        bucket = http_url_encode(&r->arena, r->bucket, false);
+    }
+    if (c->access_key) {
+        access_key = http_url_encode(&r->arena, c->access_key, false);
+    }
+    if (c->error) {
+        code = s3_error_info(c->error)->code;
+    }
+    c->http->note = s3_printf(r, "%s %s %s %s %s", r->id, operation, bucket, access_key, code);
 }
 
 void s3_add_header(struct s3_request *r, const char *name, const char *value) {
@@ -59,9 +70,13 @@ void s3_send(struct s3_request *r, unsigned status) {
 }
 
 void s3_send_bytes(struct s3_request *r, unsigned status, const void *bytes, size_t size) {
-    void *copy = size > 0 ? malloc(size) : NULL;
-    CHECK(copy || size == 0);
-    respond(s3_call_of(r), status, copy ? memcpy(copy, bytes, size) : NULL, size);
+    void *copy = NULL;
+    if (size > 0) {
+        copy = malloc(size);
+        CHECK(copy);
+        memcpy(copy, bytes, size);
+    }
+    respond(s3_call_of(r), status, copy, size);
 }
 
 void s3_send_stream(struct s3_request *r, unsigned status, uint64_t size, s3_source *source) {
@@ -108,13 +123,19 @@ void s3_add_error_detail(struct s3_request *r, const char *name, const char *tex
         tail = &(*tail)->next;
     }
     *tail = s3_alloc(r, sizeof(**tail));
-    **tail = (struct s3_detail){.name = name, .text = text ? s3_printf(r, "%.*s", DETAIL_SIZE_MAX, text) : NULL};
+    (*tail)->name = name;
+    if (text) {
+        (*tail)->text = s3_printf(r, "%.*s", DETAIL_SIZE_MAX, text);
+    }
 }
 
 /* An error document must be readable, whatever the request held, and XML 1.0 has no control characters. */
 static void put_readable(struct s3_call *c, const char *name, const char *text) {
-    char *copy = text ? s3_printf(&c->request, "%s", text) : NULL;
-    for (char *at = copy; at && *at; at++) {
+    if (!text) {
+        return;
+    }
+    char *copy = s3_printf(&c->request, "%s", text);
+    for (char *at = copy; *at; at++) {
         if ((unsigned char)*at < ' ' && *at != '\n') {
             *at = '?';
         }
@@ -175,30 +196,41 @@ void s3_failf(struct s3_request *r, enum s3_error error, const char *format, ...
 }
 
 bool s3_rejected(struct s3_request *r, struct s3_verdict verdict) {
-    if (verdict.error) {
-        fail_with(s3_call_of(r), verdict.error,
-                  verdict.message ? verdict.message : s3_error_info(verdict.error)->message);
+    if (!verdict.error) {
+        return false;
     }
-    return verdict.error != S3_OK;
+    if (!verdict.message) {
+        verdict.message = s3_error_info(verdict.error)->message;
+    }
+    fail_with(s3_call_of(r), verdict.error, verdict.message);
+    return true;
 }
 
 void s3_fail_op(struct s3_request *r, const struct shoal_op *op, int status) {
     const char *message = shoal_op_error(op);
-    fail_with(s3_call_of(r), s3_error_of(status), message && message[0] ? message : shoal_status_text(status));
+    if (!message || !message[0]) {
+        message = shoal_status_text(status);
+    }
+    fail_with(s3_call_of(r), s3_error_of(status), message);
 }
 
 const struct s3_element *s3_read_xml(struct s3_request *r, const char *root) {
     const char *cause = "the body is empty";
-    const struct s3_element *document =
-        r->body && r->body_size > 0 ? s3_xml_parse(&r->arena, r->body, r->body_size, &cause) : NULL;
+    const struct s3_element *document = NULL;
+    if (r->body && r->body_size > 0) {
+        document = s3_xml_parse(&r->arena, r->body, r->body_size, &cause);
+    }
     if (r->body_size == 0 && r->route->body == S3_BODY_DOCUMENT) {
         s3_fail(r, S3_MissingRequestBodyError);
-    } else if (!document) {
-        s3_failf(r, S3_MalformedXML, "The XML document is malformed: %s.", cause);
-    } else if (strcmp(document->name, root) != 0) {
-        s3_failf(r, S3_MalformedXML, "The root of the XML document must be %s.", root);
-    } else {
-        return document;
+        return NULL;
     }
-    return NULL;
+    if (!document) {
+        s3_failf(r, S3_MalformedXML, "The XML document is malformed: %s.", cause);
+        return NULL;
+    }
+    if (strcmp(document->name, root) != 0) {
+        s3_failf(r, S3_MalformedXML, "The root of the XML document must be %s.", root);
+        return NULL;
+    }
+    return document;
 }

@@ -20,10 +20,16 @@ const struct s3_route *s3_route_of(enum s3_operation operation) {
 }
 
 const struct s3_route *s3_route_find(const struct s3_request *r) {
-    enum s3_scope scope = r->on_website ? S3_ON_WEBSITE
-                          : r->key      ? S3_ON_OBJECT
-                          : r->bucket   ? S3_ON_BUCKET
-                                        : S3_ON_SERVICE;
+    enum s3_scope scope;
+    if (r->on_website) {
+        scope = S3_ON_WEBSITE;
+    } else if (r->key) {
+        scope = S3_ON_OBJECT;
+    } else if (r->bucket) {
+        scope = S3_ON_BUCKET;
+    } else {
+        scope = S3_ON_SERVICE;
+    }
     const char *selector = "";
     for (size_t i = 0; i < r->query_count && strcmp(r->method, "OPTIONS") != 0; i++) {
         if (s3_is_subresource(r->query[i].name)) {
@@ -33,7 +39,10 @@ const struct s3_route *s3_route_find(const struct s3_request *r) {
             selector = r->query[i].name;
         }
     }
-    const char *suffix = strcmp(r->method, "PUT") == 0 && s3_header(r, "x-amz-copy-source") ? COPY_SUFFIX : "";
+    const char *suffix = "";
+    if (strcmp(r->method, "PUT") == 0 && s3_header(r, "x-amz-copy-source")) {
+        suffix = COPY_SUFFIX;
+    }
     for (const struct s3_route *route = routes; route->name; route++) {
         if (route->scope == scope && strcmp(route->method, r->method) == 0 &&
             http_starts_with(route->selector, selector) && strcmp(route->selector + strlen(selector), suffix) == 0) {

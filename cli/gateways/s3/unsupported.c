@@ -34,7 +34,10 @@ static const struct restricted_header {
 
 /* S3 leaves names that begin with "x-" to clients, and SDKs add x-id. Only a presigned URL can hold headers. */
 static bool is_harmless(const struct s3_request *r, const char *name) {
-    return s3_is_listed(PRESIGNED_PARAMETERS, name) ? r->signed_in == S3_IN_QUERY : s3_is_listed("x-", name);
+    if (s3_is_listed(PRESIGNED_PARAMETERS, name)) {
+        return r->signed_in == S3_IN_QUERY;
+    }
+    return s3_is_listed("x-", name);
 }
 
 static struct s3_verdict unknown_parameter(struct s3_request *r, const char *name) {
@@ -55,9 +58,11 @@ static struct s3_verdict check_parameter(struct s3_request *r, const struct http
     const char *name = p->name;
     const bool is_version = strcmp(name, "versionId") == 0;
     if (is_version || strcmp(name, "partNumber") == 0) {
-        return s3_is_listed(is_version ? VERSION_OPERATIONS : "UploadPart UploadPartCopy", r->route->name)
-                   ? S3_ACCEPT
-                   : S3_REJECT(InvalidArgument, s3_printf(r, "%s does not take a %s.", r->route->name, name));
+        const char *operations = is_version ? VERSION_OPERATIONS : "UploadPart UploadPartCopy";
+        if (s3_is_listed(operations, r->route->name)) {
+            return S3_ACCEPT;
+        }
+        return S3_REJECT(InvalidArgument, s3_printf(r, "%s does not take a %s.", r->route->name, name));
     }
     if (s3_is_subresource(name) || is_harmless(r, name) || is_application_pair(p)) {
         return S3_ACCEPT;
@@ -68,10 +73,11 @@ static struct s3_verdict check_parameter(struct s3_request *r, const struct http
 static struct s3_verdict check_header(struct s3_request *r, const char *name) {
     for (size_t i = 0; i < sizeof(restricted_headers) / sizeof(restricted_headers[0]); i++) {
         if (s3_is_listed(restricted_headers[i].names, name)) {
-            return s3_is_listed(restricted_headers[i].operations, r->route->name)
-                       ? S3_ACCEPT
-                       : S3_REJECT(NotImplemented, s3_printf(r, "The gateway does not support the header %.64s in %s.",
-                                                             http_url_encode(&r->arena, name, false), r->route->name));
+            if (s3_is_listed(restricted_headers[i].operations, r->route->name)) {
+                return S3_ACCEPT;
+            }
+            return S3_REJECT(NotImplemented, s3_printf(r, "The gateway does not support the header %.64s in %s.",
+                                                       http_url_encode(&r->arena, name, false), r->route->name));
         }
     }
     return S3_ACCEPT;
@@ -90,15 +96,14 @@ static struct s3_verdict check_read(struct s3_request *r) {
 }
 
 struct s3_verdict s3_refuse_unsupported(struct s3_request *r) {
-    struct s3_verdict verdict = S3_ACCEPT;
     if (s3_is_listed("GET HEAD OPTIONS", r->method)) {
         return check_read(r);
     }
-    for (size_t i = 0; i < r->query_count && !verdict.error; i++) {
-        verdict = check_parameter(r, &r->query[i]);
+    for (size_t i = 0; i < r->query_count; i++) {
+        S3_TRY(check_parameter(r, &r->query[i]));
     }
-    for (size_t i = 0; i < r->header_count && !verdict.error; i++) {
-        verdict = check_header(r, r->headers[i].name);
+    for (size_t i = 0; i < r->header_count; i++) {
+        S3_TRY(check_header(r, r->headers[i].name));
     }
-    return verdict;
+    return S3_ACCEPT;
 }

@@ -16,9 +16,13 @@
 static const char *describe_ticket(struct web_request *r, const struct shoal_invite_options *o) {
     char span[FORMAT_DURATION_MAX];
     format_duration(o->lifetime_ms, span);
-    return http_arena_printf(&r->arena, "the ticket admits %" PRIu32 " %s%s within %s%s", o->uses,
-                             o->client ? "client" : "node", o->uses == 1 ? "" : "s", span,
-                             o->client ? "" : "; a node can read and change all data");
+    const char *plural = o->uses == 1 ? "" : "s";
+    if (o->client) {
+        return http_arena_printf(&r->arena, "the ticket admits %" PRIu32 " client%s within %s", o->uses, plural, span);
+    }
+    return http_arena_printf(&r->arena,
+                             "the ticket admits %" PRIu32 " node%s within %s; a node can read and change all data",
+                             o->uses, plural, span);
 }
 
 static void ticket_created(struct web_request *r) {
@@ -54,7 +58,9 @@ static void read_client_rights(struct web_request *r, struct shoal_invite_option
     o->write_prefixes = web_texts(r, "write_prefixes", &o->write_prefix_count);
     const char *access = web_text(r, "access", o->write_prefix_count > 0 ? "read" : "write");
     for (enum shoal_access a = SHOAL_ACCESS_READ; a <= SHOAL_ACCESS_MONITOR; a++) {
-        o->access = strcmp(access, shoal_access_name(a)) == 0 ? a : o->access;
+        if (strcmp(access, shoal_access_name(a)) == 0) {
+            o->access = a;
+        }
     }
     if (o->access == 0) {
         web_fail(r, SHOAL_ERR_INVALID, "access: expected monitor, read, write or admin");
@@ -180,10 +186,16 @@ static void s3_key_stored(struct web_request *r) {
 
 static void read_rights(struct web_request *r, struct s3_key_change *out) {
     const char *target = web_text(r, "bucket", ""), *allow = web_text(r, "allow", "write"), *prefix;
-    const unsigned rights = strcmp(allow, "read") == 0    ? S3_RIGHT_READ
-                            : strcmp(allow, "write") == 0 ? S3_RIGHT_READ | S3_RIGHT_WRITE
-                            : strcmp(allow, "owner") == 0 ? S3_RIGHTS_ALL
-                                                          : 0;
+    unsigned rights;
+    if (strcmp(allow, "read") == 0) {
+        rights = S3_RIGHT_READ;
+    } else if (strcmp(allow, "write") == 0) {
+        rights = S3_RIGHT_READ | S3_RIGHT_WRITE;
+    } else if (strcmp(allow, "owner") == 0) {
+        rights = S3_RIGHTS_ALL;
+    } else {
+        rights = 0;
+    }
     char bucket[SHOAL_BUCKET_MAX + 1], why[S3_TARGET_ERROR_SIZE];
     if (rights == 0) {
         web_fail(r, SHOAL_ERR_INVALID, "allow: expected read, write or owner");
@@ -204,7 +216,10 @@ static void read_rights(struct web_request *r, struct s3_key_change *out) {
 
 void web_route_create_s3_key(struct web_request *r) {
     const char *name = s3_key_name(r);
-    const char *creator = r->handle ? http_arena_printf(&r->arena, "client %s", r->user->name) : "local dashboard user";
+    const char *creator = "local dashboard user";
+    if (r->handle) {
+        creator = http_arena_printf(&r->arena, "client %s", r->user->name);
+    }
     struct s3_key_change change = {.allows = true, .creates_buckets = web_flag(r, "create_buckets")};
     struct s3_key key;
     if (!s3_key_generate(name, &key)) {

@@ -50,8 +50,8 @@ double web_latency_quantile(const uint64_t counts[SHOAL_LATENCY_BUCKETS], double
         rank += quantile * (double)counts[i];
     }
     for (size_t i = 0; i < SHOAL_LATENCY_BUCKETS; i++) {
-        const double upper_ms = (double)((uint64_t)SHOAL_LATENCY_FIRST_US << i) / 1000,
-                     lower_ms = i > 0 ? upper_ms / 2 : 0;
+        const double upper_ms = (double)((uint64_t)SHOAL_LATENCY_FIRST_US << i) / 1000;
+        const double lower_ms = i > 0 ? upper_ms / 2 : 0;
         if (counts[i] > 0 && rank <= (double)counts[i]) {
             return lower_ms + (upper_ms - lower_ms) * rank / (double)counts[i];
         }
@@ -90,7 +90,10 @@ static void end_round(struct web_activity *a) {
 }
 
 const struct web_sample *web_activity_sample(const struct web_activity *a, size_t back) {
-    return back < MIN(a->sample_count, SAMPLES_MAX) ? &a->samples[(a->sample_count - 1 - back) % SAMPLES_MAX] : NULL;
+    if (back >= MIN(a->sample_count, SAMPLES_MAX)) {
+        return NULL;
+    }
+    return &a->samples[(a->sample_count - 1 - back) % SAMPLES_MAX];
 }
 
 /* ---- events ----------------------------------------------------------------------------------------------------- */
@@ -111,7 +114,10 @@ static void keep_event(struct web_activity *a, uint32_t node, const struct shoal
 }
 
 const struct web_event *web_activity_event(const struct web_activity *a, size_t back) {
-    return back < MIN(a->event_count, EVENTS_MAX) ? &a->events[(a->event_count - 1 - back) % EVENTS_MAX].event : NULL;
+    if (back >= MIN(a->event_count, EVENTS_MAX)) {
+        return NULL;
+    }
+    return &a->events[(a->event_count - 1 - back) % EVENTS_MAX].event;
 }
 
 /* ---- polling ---------------------------------------------------------------------------------------------------- */
@@ -165,11 +171,13 @@ void web_activity_poll(struct web_activity *a, const struct shoal_swarm *swarm) 
     }
     for (size_t i = 0; i < swarm->node_count; i++) {
         const struct shoal_node *node = swarm->nodes[i];
-        struct web_source *s =
-            node->number <= MEMBERS_MAX && node->state != SHOAL_NODE_GONE ? source_of(a, node->number) : NULL;
-        if (s && !node->reachable) {
+        if (node->number > MEMBERS_MAX || node->state == SHOAL_NODE_GONE) {
+            continue;
+        }
+        struct web_source *s = source_of(a, node->number);
+        if (!node->reachable) {
             s->last_at_ms = 0;
-        } else if (s && !s->op) {
+        } else if (!s->op) {
             struct shoal_op *op = shoal_op_set_timeout(shoal_activity(a->shoal, s->node, &s->last.cursor), TIMEOUT_MS);
             s->op = shoal_op_notify(op, activity_arrived, s);
             a->pending += s->op != NULL;
@@ -178,7 +186,10 @@ void web_activity_poll(struct web_activity *a, const struct shoal_swarm *swarm) 
 }
 
 const char *web_activity_release(const struct web_activity *a, uint32_t node) {
-    const struct web_source *s = node <= MEMBERS_MAX ? a->sources[node] : NULL;
+    if (node > MEMBERS_MAX) {
+        return NULL;
+    }
+    const struct web_source *s = a->sources[node];
     return s && s->last_at_ms != 0 ? s->release : NULL;
 }
 

@@ -40,7 +40,10 @@ static const struct web_asset *read_asset(struct web_request *r, const char *pat
         return NULL;
     }
     struct web_asset *a = http_arena_alloc(&r->arena, sizeof(*a));
-    const long size = fseek(file, 0, SEEK_END) == 0 ? MIN(ftell(file), FILE_SIZE_MAX) : -1;
+    long size = -1;
+    if (fseek(file, 0, SEEK_END) == 0) {
+        size = MIN(ftell(file), FILE_SIZE_MAX);
+    }
     unsigned char *bytes = http_arena_alloc(&r->arena, (size_t)MAX(size, 1));
     rewind(file);
     *a = (struct web_asset){.path = path, .bytes = bytes, .size = fread(bytes, 1, (size_t)MAX(size, 0), file)};
@@ -49,9 +52,14 @@ static const struct web_asset *read_asset(struct web_request *r, const char *pat
 }
 
 static const struct web_asset *find_asset(struct web_request *r, const char *path) {
-    const struct web_asset *a = r->service->assets_dir ? read_asset(r, path) : NULL;
+    const struct web_asset *a = NULL;
+    if (r->service->assets_dir) {
+        a = read_asset(r, path);
+    }
     for (const struct web_asset *row = web_assets; !a && row->path; row++) {
-        a = strcmp(row->path, path) == 0 ? row : NULL;
+        if (strcmp(row->path, path) == 0) {
+            a = row;
+        }
     }
     return a;
 }
@@ -66,9 +74,17 @@ static ssize_t fill_asset(struct web_request *r, uint8_t *out, size_t size) {
 }
 
 void web_route_asset(struct web_request *r) {
-    const char *path = strcmp(r->path, "/") == 0 ? "index.html" : r->path + strlen(PREFIX);
+    const char *path;
+    if (strcmp(r->path, "/") == 0) {
+        path = "index.html";
+    } else {
+        path = r->path + strlen(PREFIX);
+    }
     const char *type = type_of(path), *cached = web_header(r, "If-None-Match");
-    const struct web_asset *a = type ? find_asset(r, path) : NULL;
+    const struct web_asset *a = NULL;
+    if (type) {
+        a = find_asset(r, path);
+    }
     if (!a) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "the dashboard has no such file");
         return;
@@ -81,5 +97,6 @@ void web_route_asset(struct web_request *r) {
     if (a->etag) {
         http_add_header(r->http, "ETag", a->etag);
     }
-    http_respond_stream(r->http, a->etag && cached && strstr(cached, a->etag) ? 304 : 200, a->size);
+    const bool is_cached = a->etag && cached && strstr(cached, a->etag);
+    http_respond_stream(r->http, is_cached ? 304 : 200, a->size);
 }

@@ -39,22 +39,23 @@ void web_become(struct web_request *r, const char *subject, web_step *next) {
         web_s3_become(r, next);
         return;
     }
-    const char *client_key = r->subject[0] != '\0' ? r->subject : NULL;
-    int rc = client_key ? web_handle_acquire(r->service->handles, client_key, &r->handle) : 0;
-    if (rc != 0) {
-        web_fail(r, SHOAL_ERR_BUSY, "the dashboard cannot connect for another client: %s", shoal_status_text(rc));
-        return;
-    }
-    r->identified = next;
-    r->shoal = client_key ? web_handle_shoal(r->handle) : r->service->shoal;
-    if (!client_key) {
+    if (r->subject[0] == '\0') {
         static const struct shoal_client local = {.name = "local", .access = SHOAL_ACCESS_ADMIN};
+        r->identified = next;
+        r->shoal = r->service->shoal;
         shoal_op_free(r->op);
         r->op = NULL;
         r->user = &local;
         next(r);
         return;
     }
+    int rc = web_handle_acquire(r->service->handles, r->subject, &r->handle);
+    if (rc != 0) {
+        web_fail(r, SHOAL_ERR_BUSY, "the dashboard cannot connect for another client: %s", shoal_status_text(rc));
+        return;
+    }
+    r->identified = next;
+    r->shoal = web_handle_shoal(r->handle);
     web_follow_stream(r, shoal_op_set_timeout(shoal_rights(r->shoal), RIGHTS_TIMEOUT_MS), rights_arrived);
 }
 
@@ -63,10 +64,11 @@ void web_become(struct web_request *r, const char *subject, web_step *next) {
 static void token_verified(struct web_request *r) {
     const struct shoal_attestation *a;
     int rc = shoal_attestation_result(r->op, &a);
-    if (rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_EXPIRED ||
-        (rc == 0 && !a->client_key && a->expires_ms - a->issued_ms > WEB_LOCAL_TOKEN_MAX_MS)) {
-        web_fail(r, SHOAL_ERR_AUTH, "the token %s; create one with 'shoal web token'",
-                 rc == SHOAL_ERR_EXPIRED ? "has expired" : "is invalid");
+    const bool lasts_too_long = rc == 0 && !a->client_key && a->expires_ms - a->issued_ms > WEB_LOCAL_TOKEN_MAX_MS;
+    if (rc == SHOAL_ERR_EXPIRED) {
+        web_fail(r, SHOAL_ERR_AUTH, "the token has expired; create one with 'shoal web token'");
+    } else if (rc == SHOAL_ERR_INVALID || lasts_too_long) {
+        web_fail(r, SHOAL_ERR_AUTH, "the token is invalid; create one with 'shoal web token'");
     } else if (web_has_result(r, rc)) {
         r->expires_ms = a->expires_ms;
         web_become(r, a->client_key, r->identified);
@@ -74,7 +76,10 @@ static void token_verified(struct web_request *r) {
 }
 
 static void use_token(struct web_request *r, const char *header) {
-    const char *token = strncasecmp(header, BEARER, strlen(BEARER)) == 0 ? header + strlen(BEARER) : "";
+    const char *token = "";
+    if (strncasecmp(header, BEARER, strlen(BEARER)) == 0) {
+        token = header + strlen(BEARER);
+    }
     web_follow(r, shoal_verify(r->service->shoal, WEB_PURPOSE_TOKEN, http_trim(&r->arena, token, strlen(token))),
                token_verified);
 }
@@ -84,7 +89,8 @@ static void use_token(struct web_request *r, const char *header) {
 /* Browsers share cookies among the ports of a host, so each port needs its own name. */
 static const char *cookie_name(struct web_request *r) {
     const char *colon = strrchr(r->host, ':');
-    return http_arena_printf(&r->arena, "shoal_session%s=", colon && !strchr(colon, ']') ? colon + 1 : "");
+    const bool has_port = colon && !strchr(colon, ']');
+    return http_arena_printf(&r->arena, "shoal_session%s=", has_port ? colon + 1 : "");
 }
 
 uint64_t web_session_lifetime_ms(const char *subject) {
@@ -163,9 +169,12 @@ static void record_arrived(struct web_request *r) {
     const struct web_session *known = web_session_find(all, r->cookie, now_ms);
     const struct shoal_key *record;
     const int rc = shoal_key_next(r->op, &record);
-    const char *subject = rc == 0 ? web_record_text(r, record, "subject") : NULL;
-    if (rc == SHOAL_ERR_NOT_FOUND ||
-        (rc == 0 && (!subject || web_code_outlasts(r->cookie, web_session_lifetime_ms(subject))))) {
+    const char *subject = NULL;
+    if (rc == 0) {
+        subject = web_record_text(r, record, "subject");
+    }
+    const bool is_invalid = rc == 0 && (!subject || web_code_outlasts(r->cookie, web_session_lifetime_ms(subject)));
+    if (rc == SHOAL_ERR_NOT_FOUND || is_invalid) {
         web_session_end(all, r->cookie);
         web_fail(r, SHOAL_ERR_AUTH, NOT_LOGGED_IN);
     } else if (known && rc != SHOAL_PENDING) {

@@ -9,8 +9,15 @@
 static bool take_policy(struct web_request *r, struct shoal_storage_policy *out) {
     const struct shoal_storage_policy *policy;
     const int rc = shoal_bucket_storage_result(r->op, &policy);
-    *out = rc == 0 ? *policy : (struct shoal_storage_policy){.size = sizeof(*out)};
-    return rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_DENIED || web_has_result(r, rc);
+    if (rc == 0) {
+        *out = *policy;
+    } else {
+        *out = (struct shoal_storage_policy){.size = sizeof(*out)};
+    }
+    if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_DENIED) {
+        return true;
+    }
+    return web_has_result(r, rc);
 }
 
 static const char *bucket_name(struct web_request *r) {
@@ -66,7 +73,9 @@ static void buckets_arrived(struct web_request *r) {
     int rc;
     while ((rc = shoal_bucket_next(r->op, &b)) == 0 && l->count < WEB_PAGE_MAX) {
         l->buckets[l->count] = copy_bucket(r, b);
-        l->count += web_s3_may_see(r, &l->buckets[l->count]);
+        if (web_s3_may_see(r, &l->buckets[l->count])) {
+            l->count++;
+        }
     }
     if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
         l->more = rc == 0;
@@ -75,7 +84,10 @@ static void buckets_arrived(struct web_request *r) {
 }
 
 void web_route_buckets(struct web_request *r) {
-    const char *name = web_text(r, "name", NULL) ? bucket_name(r) : NULL;
+    const char *name = NULL;
+    if (web_text(r, "name", NULL)) {
+        name = bucket_name(r);
+    }
     (void)web_new_state(r, sizeof(struct web_bucket_list));
     if (!r->over) {
         json_open_array(&r->json, "buckets");
@@ -109,10 +121,16 @@ static void read_setting(struct web_request *r, struct web_bucket_change *c, con
         web_fail(r, SHOAL_ERR_INVALID, "unknown setting '%.64s'; see 'shoal help bucket'", key);
         return;
     }
-    const int rc = !text                  ? SHOAL_ERR_INVALID
-                   : setting->take        ? setting->take(text, &c->bucket.settings)
-                   : setting->take_record ? setting->take_record(text, &c->record)
-                                          : setting->take_storage(text, &c->policy);
+    int rc;
+    if (!text) {
+        rc = SHOAL_ERR_INVALID;
+    } else if (setting->take) {
+        rc = setting->take(text, &c->bucket.settings);
+    } else if (setting->take_record) {
+        rc = setting->take_record(text, &c->record);
+    } else {
+        rc = setting->take_storage(text, &c->policy);
+    }
     if (rc != 0) {
         web_fail(r, SHOAL_ERR_INVALID, "%s: %s", key, setting->remedy);
     }
@@ -155,7 +173,10 @@ static void send_warnings(struct web_request *r, const struct web_bucket_change 
 /* The record comes first, because the bucket's kind may refuse it. */
 static void send_next_change(struct web_request *r) {
     struct web_bucket_change *c = r->state;
-    if (r->over || !web_has_result(r, c->has_begun ? shoal_wait(r->op) : 0)) {
+    if (r->over) {
+        return;
+    }
+    if (c->has_begun && !web_has_result(r, shoal_wait(r->op))) {
         return;
     }
     c->has_begun = true;

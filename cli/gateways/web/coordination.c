@@ -56,7 +56,8 @@ static void keys_arrived(struct web_request *r) {
     }
     if (web_has_result(r, rc)) {
         json_close(&r->json);
-        WEB_SEND(r, json_text("next", rc == 0 && http_starts_with(key->key, p->prefix) ? p->last : NULL));
+        const bool has_more = rc == 0 && http_starts_with(key->key, p->prefix);
+        WEB_SEND(r, json_text("next", has_more ? p->last : NULL));
     }
 }
 
@@ -66,12 +67,14 @@ void web_route_keys(struct web_request *r) {
     p->prefix = web_text(r, "prefix", "");
     p->after = web_text(r, "after", "");
     p->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
-    const bool continues = strcmp(p->after, p->prefix) > 0;
+    const char *first = p->prefix, *end = NULL;
+    if (strcmp(p->after, p->prefix) > 0) {
+        first = p->after;
+        end = LAST_KEY;
+    }
     if (!r->over) {
         json_open_array(&r->json, "keys");
-        web_follow(r,
-                   shoal_kv_list(r->shoal, p->space, continues ? p->after : p->prefix,
-                                 SHOAL_OPTIONS(shoal_read_options, .end = continues ? LAST_KEY : NULL)),
+        web_follow(r, shoal_kv_list(r->shoal, p->space, first, SHOAL_OPTIONS(shoal_read_options, .end = end)),
                    keys_arrived);
     }
 }
@@ -104,7 +107,8 @@ static void change_key(struct web_request *r, int kind) {
          .value = value,
          .value_size = value ? strlen(value) : 0,
          .number = web_count(r, "lease", 0, 0, INT64_MAX)}};
-    const size_t first = web_text(r, "if_revision", NULL) ? 0 : 1;
+    const bool is_conditional = web_text(r, "if_revision", NULL) != NULL;
+    const size_t first = is_conditional ? 0 : 1;
     if (!r->over) {
         web_follow(r, shoal_txn(r->shoal, space, steps + first, 2 - first, NULL), key_changed);
     }
@@ -122,7 +126,10 @@ void web_route_remove_key(struct web_request *r) {
 
 /* A space may be removed between its listing and its visit. */
 static bool visit_has_ended(struct web_request *r, int rc) {
-    return rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc);
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        return true;
+    }
+    return web_has_result(r, rc);
 }
 
 /* Ends the object of a lock or a service, whose list is open. */
@@ -175,7 +182,11 @@ static void claims_arrived(struct web_request *r) {
     const struct shoal_key *key;
     int rc;
     while ((rc = shoal_key_next(r->op, &key)) == 0) {
-        w->counts[http_starts_with(key->key, "taken/") ? QUEUE_TAKEN : QUEUE_BOOKKEEPING]++;
+        if (http_starts_with(key->key, "taken/")) {
+            w->counts[QUEUE_TAKEN]++;
+        } else {
+            w->counts[QUEUE_BOOKKEEPING]++;
+        }
     }
     if (visit_has_ended(r, rc)) {
         const uint64_t keys = w->current->space.keys;
@@ -223,7 +234,10 @@ static bool value_was_there(struct web_request *r, int rc) {
     if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "the value is no longer in the failed list");
     }
-    return !r->over && web_has_result(r, rc);
+    if (r->over) {
+        return false;
+    }
+    return web_has_result(r, rc);
 }
 
 static void value_retried(struct web_request *r) {
@@ -262,7 +276,11 @@ static void instances_arrived(struct web_request *r) {
     struct service_instance instance;
     bool stale = false;
     int rc = shoal_service_is_stale(r->op, &stale);
-    while (rc == 0 && (rc = shoal_service_next(r->op, &listed)) == 0 && json_count(&r->json) < ENTRIES_MAX) {
+    if (rc != 0) {
+        end_entries(r, rc);
+        return;
+    }
+    while ((rc = shoal_service_next(r->op, &listed)) == 0 && json_count(&r->json) < ENTRIES_MAX) {
         if (service_instance_read(listed, NULL, &instance)) {
             service_instance_print_json(&r->json, &instance, stale);
         }

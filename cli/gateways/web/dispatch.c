@@ -15,11 +15,16 @@ static const struct web_route routes[] = {
 
 static bool has_path(const struct web_route *route, const char *path) {
     const size_t size = strcspn(route->path, "*");
-    return route->path[size] == '*' ? strncmp(route->path, path, size) == 0 : strcmp(route->path, path) == 0;
+    if (route->path[size] == '*') {
+        return strncmp(route->path, path, size) == 0;
+    }
+    return strcmp(route->path, path) == 0;
 }
 
 static const struct web_route *find_route(const char *method, const char *path) {
-    method = strcmp(method, "HEAD") == 0 ? "GET" : method;
+    if (strcmp(method, "HEAD") == 0) {
+        method = "GET";
+    }
     for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
         if (has_path(&routes[i], path) && strcmp(routes[i].method, method) == 0) {
             return &routes[i];
@@ -32,7 +37,11 @@ static void refuse_route(struct web_request *r) {
     const char *allowed = NULL;
     for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
         if (has_path(&routes[i], r->path)) {
-            allowed = allowed ? http_arena_printf(&r->arena, "%s, %s", allowed, routes[i].method) : routes[i].method;
+            if (allowed) {
+                allowed = http_arena_printf(&r->arena, "%s, %s", allowed, routes[i].method);
+            } else {
+                allowed = routes[i].method;
+            }
         }
     }
     if (allowed) {
@@ -88,9 +97,14 @@ static void user_identified(struct web_request *r) {
         return;
     }
     const enum web_need need = r->route->need;
-    const enum shoal_access access = need == WEB_ADMIN   ? SHOAL_ACCESS_ADMIN
-                                     : need == WEB_WRITE ? SHOAL_ACCESS_WRITE
-                                                         : SHOAL_ACCESS_READ;
+    enum shoal_access access;
+    if (need == WEB_ADMIN) {
+        access = SHOAL_ACCESS_ADMIN;
+    } else if (need == WEB_WRITE) {
+        access = SHOAL_ACCESS_WRITE;
+    } else {
+        access = SHOAL_ACCESS_READ;
+    }
     const bool is_status = need == WEB_MONITOR || need == WEB_METRICS;
     const bool writes_somewhere = need == WEB_WRITE && r->user->write_prefix_count > 0;
     if (r->s3 && !web_s3_may_use(r->route)) {
@@ -107,15 +121,23 @@ static void user_identified(struct web_request *r) {
 }
 
 static bool needs_user(const struct web_request *r) {
-    return !r->route || !(r->route->need == WEB_NOTHING || r->route->need == WEB_CODE ||
-                          (r->route->need == WEB_METRICS && r->service->open_metrics));
+    if (!r->route) {
+        return true;
+    }
+    if (r->route->need == WEB_METRICS) {
+        return !r->service->open_metrics;
+    }
+    return r->route->need != WEB_NOTHING && r->route->need != WEB_CODE;
 }
 
 /* ---- events of the server --------------------------------------------------------------------------------------- */
 
 /* A proxy may pass the base path on, or remove it. */
 static const char *without_base(const char *path, const char *base) {
-    return http_starts_with(path, base) && path[strlen(base)] == '/' ? path + strlen(base) : path;
+    if (http_starts_with(path, base) && path[strlen(base)] == '/') {
+        return path + strlen(base);
+    }
+    return path;
 }
 
 /* The addresses in the pages are relative. */

@@ -60,10 +60,15 @@ static int peek(struct web_request *r, struct web_download *d) {
             d->holds_last_byte = false;
             d->bytes = &d->last_byte;
             d->size = 1;
-        } else if (rc != 0 || d->size > d->left) {
+            return 0;
+        }
+        if (rc != 0 || d->size > d->left) {
             d->size = 0;
-            return rc == 0 || rc == SHOAL_DONE ? SHOAL_ERR_PROTOCOL : rc;
-        } else if (d->size > 0 && (d->left -= d->size) == 0) {
+            const bool has_wrong_size = rc == 0 || rc == SHOAL_DONE;
+            return has_wrong_size ? SHOAL_ERR_PROTOCOL : rc;
+        }
+        d->left -= d->size;
+        if (d->size > 0 && d->left == 0) {
             d->last_byte = d->bytes[--d->size];
             d->holds_last_byte = true;
         }
@@ -141,7 +146,10 @@ static const char *stored_type(struct web_request *r, const struct shoal_file *f
             return f->meta[i].value;
         }
     }
-    return s3_object_decode(&r->arena, f, &o) == 0 ? http_pair_value(o.headers, o.header_count, "content-type") : NULL;
+    if (s3_object_decode(&r->arena, f, &o) != 0) {
+        return NULL;
+    }
+    return http_pair_value(o.headers, o.header_count, "content-type");
 }
 
 /* Returns only the types of this table: the one of the name's extension, or else the stored one. */
@@ -162,25 +170,36 @@ static const char *preview_type(struct web_request *r, const char *name, const s
         if (extension && strcasecmp(extension, types[i][0]) == 0) {
             return types[i][1];
         }
-        type = stored && strcasecmp(stored, types[i][1]) == 0 ? types[i][1] : type;
+        if (stored && strcasecmp(stored, types[i][1]) == 0) {
+            type = types[i][1];
+        }
     }
     return type;
+}
+
+static bool is_shared_version(struct web_request *r, const struct web_download *d, const struct shoal_file *file) {
+    if (memcmp(&file->version, d->shared, sizeof(file->version)) != 0) {
+        return false;
+    }
+    return web_returns_of(file) == web_shared_returns(r);
 }
 
 static void file_found(struct web_request *r) {
     struct web_download *d = r->state;
     const struct shoal_file *f;
     const int rc = shoal_file_info(r->op, &f);
-    if (d->shared &&
-        (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && (memcmp(&f->version, d->shared, sizeof(f->version)) != 0 ||
-                                                   web_returns_of(f) != web_shared_returns(r))))) {
+    if (d->shared && (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && !is_shared_version(r, d, f)))) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "the shared file was replaced or removed");
     }
     if (r->over || !web_has_result(r, rc) || !web_check_no_sse(r, f)) {
         return;
     }
     d->file_size = f->size;
-    d->type = d->preview ? preview_type(r, d->name, f) : BINARY;
+    if (d->preview) {
+        d->type = preview_type(r, d->name, f);
+    } else {
+        d->type = BINARY;
+    }
     d->etag = web_etag(r, &f->version);
     if (!web_if_match_holds(r, f)) {
         web_fail_precondition(r);

@@ -103,9 +103,10 @@ static void write_nodes(struct prometheus *p, const struct shoal_swarm *s) {
                                   PROMETHEUS_LABELS("node", number, "name", n->name, "host", n->host, "zone", n->zone,
                                                     "state", n->state_name),
                                   1);
+            } else if (family == UP) {
+                prometheus_sample(p, PROMETHEUS_LABELS("node", number), n->reachable);
             } else {
-                prometheus_sample(p, PROMETHEUS_LABELS("node", number),
-                                  family == UP ? n->reachable : n->maintenance_ms > 0);
+                prometheus_sample(p, PROMETHEUS_LABELS("node", number), n->maintenance_ms > 0);
             }
         }
     }

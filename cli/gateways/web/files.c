@@ -20,7 +20,10 @@ static bool take_entry(struct web_request *r, struct web_listing *l, const struc
     if ((l->removed && strcmp(f->key, l->last) == 0) || f->is_marker || !web_s3_may_list(r, f)) {
         return true; /* a further version, one without content, or a hidden name */
     }
-    if (json_count(&r->json) == l->limit || l->scanned++ == REMOVED_SCAN_MAX) {
+    if (json_count(&r->json) == l->limit) {
+        return false;
+    }
+    if (l->scanned++ == REMOVED_SCAN_MAX) {
         return false;
     }
     (void)snprintf(l->last, sizeof(l->last), "%s", f->key);
@@ -128,11 +131,13 @@ static void file_removed(struct web_request *r) {
     if (!web_has_result(r, shoal_wait(r->op))) {
         return;
     }
-    if (web_is_conditional(r)) {
-        web_follow(r, (r->s3 ? shoal_head : shoal_stat)(r->shoal, *(const char **)r->state, &r->condition.if_version),
-                   removed_version_found);
-    } else {
+    const char *name = *(const char **)r->state;
+    if (!web_is_conditional(r)) {
         web_send(r);
+    } else if (r->s3) {
+        web_follow(r, shoal_head(r->shoal, name, &r->condition.if_version), removed_version_found);
+    } else {
+        web_follow(r, shoal_stat(r->shoal, name, &r->condition.if_version), removed_version_found);
     }
 }
 
@@ -165,9 +170,14 @@ void web_route_undo(struct web_request *r) {
 static void transfer(struct web_request *r, bool moves) {
     const char *from = web_file_name(r, "from"), *to = web_file_name(r, "to");
     const struct shoal_change_options options = {.size = sizeof(options), .if_absent = web_flag(r, "if_absent")};
-    if (!r->over) {
-        shoal_protect_sse(r->shoal, true);
-        web_finish(r, (moves ? shoal_move : shoal_copy)(r->shoal, from, to, &options));
+    if (r->over) {
+        return;
+    }
+    shoal_protect_sse(r->shoal, true);
+    if (moves) {
+        web_finish(r, shoal_move(r->shoal, from, to, &options));
+    } else {
+        web_finish(r, shoal_copy(r->shoal, from, to, &options));
     }
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/errors.h"
 
 #define HANDLES_MAX 128 /* each takes three descriptors */
 #define IDLE_MS 10000   /* a node confirms each connected client twice a second */
@@ -57,8 +58,13 @@ void web_handles_close(struct web_handles *set) {
 
 static int handle_open(struct web_handles *set, const char *key, struct web_handle **ret_handle) {
     struct shoal *s = NULL;
-    int rc = set->count < HANDLES_MAX ? shoal_open_for(set->options, key, &s) : SHOAL_ERR_BUSY;
-    rc = rc ? rc : shoal_attach_uv(s, set->loop);
+    if (set->count >= HANDLES_MAX) {
+        return SHOAL_ERR_BUSY;
+    }
+    int rc = shoal_open_for(set->options, key, &s);
+    if (rc == 0) {
+        rc = shoal_attach_uv(s, set->loop);
+    }
     if (rc != 0) {
         shoal_close(s);
         return rc;
@@ -77,12 +83,12 @@ int web_handle_acquire(struct web_handles *set, const char *key, struct web_hand
     while (h && strcmp(h->key, key) != 0) {
         h = LIST_NEXT(h, link);
     }
-    int rc = h ? 0 : handle_open(set, key, &h);
-    if (rc == 0) {
-        h->users++;
-        *ret_handle = h;
+    if (!h) {
+        TRY(handle_open(set, key, &h));
     }
-    return rc;
+    h->users++;
+    *ret_handle = h;
+    return 0;
 }
 
 struct shoal *web_handle_shoal(const struct web_handle *h) {

@@ -54,9 +54,13 @@ void web_route_jobs(struct web_request *r) {
 /* Returns NULL while the view is pending, or after sending an error. */
 static const struct shoal_job_info *named_job(struct web_request *r) {
     const struct shoal_job_info *job;
-    const bool found = web_has_result(r, shoal_pool_next(r->op, NULL)) &&
-                       web_has_result(r, shoal_pool_job(r->op, web_text(r, "name", ""), 0, &job));
-    return found ? job : NULL;
+    if (!web_has_result(r, shoal_pool_next(r->op, NULL))) {
+        return NULL;
+    }
+    if (!web_has_result(r, shoal_pool_job(r->op, web_text(r, "name", ""), 0, &job))) {
+        return NULL;
+    }
+    return job;
 }
 
 static void send_job(struct web_request *r) {
@@ -154,7 +158,11 @@ static void segment_arrived(struct web_request *r) {
     if (rc != SHOAL_ERR_NOT_FOUND && !web_has_result(r, rc)) {
         return;
     }
-    rc = rc == SHOAL_ERR_NOT_FOUND ? SHOAL_DONE : log_reader_take(&l->reader, &l->segment, take_frame, r);
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        rc = SHOAL_DONE;
+    } else {
+        rc = log_reader_take(&l->reader, &l->segment, take_frame, r);
+    }
     if (rc < 0) {
         web_fail(r, rc, "the log is corrupt, or was written by a newer release");
     } else {
@@ -169,7 +177,10 @@ static void attempts_arrived(struct web_request *r) {
     char name[LOG_FILE_NAME_SIZE];
     int rc;
     while ((rc = shoal_file_next(r->op, &f)) == 0) {
-        const char *token = http_starts_with(f->name, l->attempts) ? f->name + strlen(l->attempts) : "";
+        const char *token = "";
+        if (http_starts_with(f->name, l->attempts)) {
+            token = f->name + strlen(l->attempts);
+        }
         if (strspn(token, "0123456789abcdef") == TOKEN_DIGITS && token[TOKEN_DIGITS] == '/') {
             memcpy(l->latest, token, TOKEN_DIGITS);
         }
@@ -205,9 +216,11 @@ static bool parse_cursor(struct web_request *r, const char *text, struct web_job
         return false;
     }
     memcpy(l->token, text, (size_t)(first - text));
-    return parse_count(http_arena_copy(&r->arena, first + 1, (size_t)(last - first - 1)), 0, INT64_MAX,
-                       &l->reader.segment) == 0 &&
-           parse_count(last + 1, 0, INT64_MAX, &l->reader.offset) == 0;
+    if (parse_count(http_arena_copy(&r->arena, first + 1, (size_t)(last - first - 1)), 0, INT64_MAX,
+                    &l->reader.segment) != 0) {
+        return false;
+    }
+    return parse_count(last + 1, 0, INT64_MAX, &l->reader.offset) == 0;
 }
 
 void web_route_job_log(struct web_request *r) {

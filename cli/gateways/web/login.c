@@ -21,14 +21,22 @@ struct web_login {
 
 /* Returns false, and sends nothing, unless the status is a fault of the link. */
 static bool refuse_link(struct web_request *r, int rc) {
-    const char *fault = rc == SHOAL_ERR_INVALID   ? "is incomplete, or is for another address or swarm (see --url)"
-                        : rc == SHOAL_ERR_EXPIRED ? "has expired"
-                        : rc == SHOAL_ERR_USED_UP ? "was already used"
-                                                  : NULL;
-    if (fault) {
-        web_fail(r, SHOAL_ERR_AUTH, "this login link %s; " WEB_NEW_LINK, fault);
+    const char *fault;
+    switch (rc) {
+    case SHOAL_ERR_INVALID:
+        fault = "is incomplete, or is for another address or swarm (see --url)";
+        break;
+    case SHOAL_ERR_EXPIRED:
+        fault = "has expired";
+        break;
+    case SHOAL_ERR_USED_UP:
+        fault = "was already used";
+        break;
+    default:
+        return false;
     }
-    return fault != NULL;
+    web_fail(r, SHOAL_ERR_AUTH, "this login link %s; " WEB_NEW_LINK, fault);
+    return true;
 }
 
 /* ---- the session ------------------------------------------------------------------------------------------------ */
@@ -102,10 +110,18 @@ static void start_session(struct web_request *r) {
     s->expires_ms = s->started_ms + web_session_lifetime_ms(r->subject);
     login->cookie = web_code_new(r, s->expires_ms);
     const int rc = web_session_add(r->service->sessions, s, login->cookie, login->link, s->started_ms);
-    if (rc == 0) {
-        (s->offline ? send_session : login->link ? record_link : record_session)(r);
-    } else if (!refuse_link(r, rc)) {
-        web_fail(r, rc, "there have been too many logins; retry in 20 minutes");
+    if (rc != 0) {
+        if (!refuse_link(r, rc)) {
+            web_fail(r, rc, "there have been too many logins; retry in 20 minutes");
+        }
+        return;
+    }
+    if (s->offline) {
+        send_session(r);
+    } else if (login->link) {
+        record_link(r);
+    } else {
+        record_session(r);
     }
 }
 
@@ -116,7 +132,10 @@ static const char *offline_fault(const struct web_service *service, const struct
     if (link->client_key || link->signer != service->own_node) {
         return "was not made on the socket that this dashboard uses";
     }
-    return link->issued_ms < service->started_ms ? "is from before the dashboard started" : NULL;
+    if (link->issued_ms < service->started_ms) {
+        return "is from before the dashboard started";
+    }
+    return NULL;
 }
 
 static void link_verified(struct web_request *r) {
@@ -126,7 +145,10 @@ static void link_verified(struct web_request *r) {
     if (refuse_link(r, rc) || !web_has_result(r, rc)) {
         return;
     }
-    const char *fault = login->session.offline ? offline_fault(r->service, a) : NULL;
+    const char *fault = NULL;
+    if (login->session.offline) {
+        fault = offline_fault(r->service, a);
+    }
     if (fault) {
         web_fail(r, SHOAL_ERR_AUTH, "this offline login link %s; " NEW_OFFLINE_LINK, fault);
     } else if (a->expires_ms - a->issued_ms > WEB_LINK_MS) {
@@ -167,8 +189,13 @@ static bool begin_attempt(struct web_request *r, enum web_attempt_kind kind, con
 
 /* `key` is NULL if no key has the access key. */
 static void check_s3_secret(struct web_request *r, const struct s3_key *key) {
-    if (!(key ? begin_attempt(r, WEB_ATTEMPT_KEY, key->name)
-              : begin_attempt(r, WEB_ATTEMPT_ADDRESS, r->http->client_address))) {
+    bool may_try;
+    if (key) {
+        may_try = begin_attempt(r, WEB_ATTEMPT_KEY, key->name);
+    } else {
+        may_try = begin_attempt(r, WEB_ATTEMPT_ADDRESS, r->http->client_address);
+    }
+    if (!may_try) {
         return;
     }
     if (key && web_secrets_equal(key->secret_key, web_text(r, "secret", ""))) {

@@ -91,7 +91,9 @@ static struct digest fingerprint_of(const struct shoal_swarm *s) {
         const struct shoal_node *n = s->nodes[i];
         const uint64_t row[] = {n->reachable, n->leaders, n->replicas, n->maintenance_ms > 0, n->corruption_found};
         digest_add(&state, row, sizeof(row));
-        digest_add(&state, n->reachable ? n->disk : "", n->reachable ? strlen(n->disk) : 0);
+        if (n->reachable) {
+            digest_add(&state, n->disk, strlen(n->disk));
+        }
     }
     digest_end(&state, &digest);
     return digest;
@@ -100,8 +102,10 @@ static struct digest fingerprint_of(const struct shoal_swarm *s) {
 /* Half a tick of slack keeps the jitter of timers from skipping a whole one. */
 static bool is_due(const struct web_monitor *m, uint64_t last_at_ms, uint64_t period_ms) {
     const uint64_t now_ms = shoal_now_ms();
-    return last_at_ms == 0 ||
-           now_ms + TICK_MS / 2 >= last_at_ms + period_ms * (now_ms < m->watched_until_ms ? 1 : IDLE_FACTOR);
+    if (now_ms >= m->watched_until_ms) {
+        period_ms *= IDLE_FACTOR;
+    }
+    return last_at_ms == 0 || now_ms + TICK_MS / 2 >= last_at_ms + period_ms;
 }
 
 static size_t member_count(const struct web_monitor *m) {

@@ -64,7 +64,10 @@ static void describe_harmless(struct web_request *r) {
 void web_route_maintain(struct web_request *r) {
     struct web_node_change *c = read_change(r);
     const bool ends = web_flag(r, "end");
-    const uint64_t ms = ends ? 0 : web_duration(r, "for", MAINTENANCE_DEFAULT_MS, SHOAL_MAINTENANCE_MAX_MS);
+    uint64_t ms = 0;
+    if (!ends) {
+        ms = web_duration(r, "for", MAINTENANCE_DEFAULT_MS, SHOAL_MAINTENANCE_MAX_MS);
+    }
     char span[FORMAT_DURATION_MAX];
     if (ends && web_text(r, "for", NULL)) {
         web_fail(r, SHOAL_ERR_INVALID, "give either 'for' or 'end'");
@@ -84,8 +87,11 @@ void web_route_maintain(struct web_request *r) {
                                        c->node, span);
         web_follow(r, shoal_node_change(r->shoal, c->node, SHOAL_NODE_CHECK_STOP, NULL), change_decided);
     } else {
-        c->message = http_arena_printf(&r->arena, "node %" PRIu32 " is %s%s", c->node,
-                                       ends ? "not in maintenance" : "in maintenance for ", ends ? "" : span);
+        if (ends) {
+            c->message = http_arena_printf(&r->arena, "node %" PRIu32 " is not in maintenance", c->node);
+        } else {
+            c->message = http_arena_printf(&r->arena, "node %" PRIu32 " is in maintenance for %s", c->node, span);
+        }
         web_follow(r,
                    shoal_node_change(r->shoal, c->node, SHOAL_NODE_SET,
                                      SHOAL_OPTIONS(shoal_node_options, .set_maintenance = true, .maintenance_ms = ms)),
@@ -119,15 +125,23 @@ void web_route_drain(struct web_request *r) {
     if (r->over) {
         return;
     }
-    c->message = http_arena_printf(&r->arena, "node %" PRIu32 " %s", c->node,
-                                   !cancels     ? "is draining"
-                                   : c->dry_run ? "would stay, and get its arcs back"
-                                                : "stays");
+    const char *outcome = "is draining";
+    if (cancels) {
+        outcome = c->dry_run ? "would stay, and get its arcs back" : "stays";
+    }
+    c->message = http_arena_printf(&r->arena, "node %" PRIu32 " %s", c->node, outcome);
     if (c->dry_run && cancels) {
         web_follow(r, shoal_status_get(r->shoal, false), describe_harmless);
         return;
     }
-    const int action = cancels ? SHOAL_NODE_CANCEL_DRAIN : c->dry_run ? SHOAL_NODE_CHECK_DRAIN : SHOAL_NODE_DRAIN;
+    int action;
+    if (cancels) {
+        action = SHOAL_NODE_CANCEL_DRAIN;
+    } else if (c->dry_run) {
+        action = SHOAL_NODE_CHECK_DRAIN;
+    } else {
+        action = SHOAL_NODE_DRAIN;
+    }
     c->describe = c->dry_run ? describe_departure : NULL;
     web_follow(r, shoal_node_change(r->shoal, c->node, action, NULL), change_decided);
 }

@@ -22,8 +22,10 @@ static size_t name_size(const char *text) {
 bool web_normalize_host(const char *text, char out[WEB_HOST_SIZE]) {
     const size_t size = name_size(text);
     uint64_t port = 80;
-    if (size == 0 || size >= WEB_HOST_SIZE - PORT_SIZE ||
-        (text[size] != '\0' && (text[size] != ':' || parse_count(text + size + 1, 1, UINT16_MAX, &port) != 0))) {
+    if (size == 0 || size >= WEB_HOST_SIZE - PORT_SIZE) {
+        return false;
+    }
+    if (text[size] != '\0' && (text[size] != ':' || parse_count(text + size + 1, 1, UINT16_MAX, &port) != 0)) {
         return false;
     }
     for (size_t i = 0; i < size; i++) {
@@ -51,9 +53,20 @@ bool web_parse_path(const char *text, char out[WEB_PATH_SIZE]) {
 bool web_parse_url(const char *text, char out_url[WEB_URL_SIZE], char out_host[WEB_HOST_SIZE]) {
     char host[WEB_HOST_SIZE], path[WEB_PATH_SIZE];
     const bool tls = strncasecmp(text, "https://", 8) == 0;
-    text += tls ? 8 : strncasecmp(text, "http://", 7) == 0 ? 7 : 0;
+    if (tls) {
+        text += 8;
+    } else if (strncasecmp(text, "http://", 7) == 0) {
+        text += 7;
+    }
     const size_t size = strcspn(text, "/");
-    const char *before = text[0] == ':' ? "127.0.0.1" : size > 0 && strspn(text, DIGITS) == size ? "127.0.0.1:" : "";
+    const char *before;
+    if (text[0] == ':') {
+        before = "127.0.0.1";
+    } else if (size > 0 && strspn(text, DIGITS) == size) {
+        before = "127.0.0.1:";
+    } else {
+        before = "";
+    }
     if (!web_parse_path(text + size, path) || size + strlen(before) >= sizeof(host)) {
         return false;
     }

@@ -14,13 +14,17 @@ static const struct web_reading *reading_of(struct web_request *r) {
     const struct web_reading *reading = web_monitor_reading(r->service->monitor);
     if (!reading->swarm) {
         web_fail(r, SHOAL_ERR_UNAVAILABLE, "%s", reading->error ? reading->error : NO_RESPONSE);
+        return NULL;
     }
-    return reading->swarm ? reading : NULL;
+    return reading;
 }
 
 static void put_status(struct web_request *r, const struct web_reading *reading) {
     const uint64_t age_ms = shoal_now_ms() - reading->confirmed_at_ms;
-    const char *error = reading->error ? reading->error : age_ms > STALE_MS ? NO_RESPONSE : NULL;
+    const char *error = reading->error;
+    if (!error && age_ms > STALE_MS) {
+        error = NO_RESPONSE;
+    }
     JSON_PUT(&r->json, json_uint("age_ms", age_ms), json_bool("stale", error != NULL), json_text("error", error));
     FILE *out = json_start_value(&r->json, "status");
     if (r->user->monitor) {
@@ -102,9 +106,11 @@ static void send_nodes(struct web_request *r) {
     for (size_t i = 0; i < reading->swarm->node_count; i++) {
         const struct shoal_node *node = reading->swarm->nodes[i];
         if (node->state != SHOAL_NODE_GONE) {
-            JSON_PUT_OBJECT(
-                &r->json, NULL, json_uint("node", node->number),
-                json_text("release", node->reachable ? web_activity_release(reading->activity, node->number) : NULL));
+            const char *release = NULL;
+            if (node->reachable) {
+                release = web_activity_release(reading->activity, node->number);
+            }
+            JSON_PUT_OBJECT(&r->json, NULL, json_uint("node", node->number), json_text("release", release));
         }
     }
     web_send(r);

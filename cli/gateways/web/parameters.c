@@ -76,8 +76,9 @@ bool web_parse_query(struct web_request *r) {
     if (!valid) {
         web_fail(r, SHOAL_ERR_INVALID,
                  "invalid query: give each parameter once, as percent-encoded UTF-8 without %%00");
+        return false;
     }
-    return valid && check_names(r);
+    return check_names(r);
 }
 
 bool web_parse_body(struct web_request *r) {
@@ -92,8 +93,11 @@ bool web_parse_body(struct web_request *r) {
         web_fail(r, SHOAL_ERR_INVALID, "cannot read the body: %s", text_strerror(cause));
         return false;
     }
-    r->parameters =
-        r->body.size == 0 ? json_object() : json_loadb(body.bytes, body.size, JSON_REJECT_DUPLICATES, &error);
+    if (r->body.size == 0) {
+        r->parameters = json_object();
+    } else {
+        r->parameters = json_loadb(body.bytes, body.size, JSON_REJECT_DUPLICATES, &error);
+    }
     text_release(&body);
     if (!json_is_object(r->parameters)) {
         web_fail(r, SHOAL_ERR_INVALID, "the body is not a JSON object: %s",
@@ -109,7 +113,13 @@ const char *web_value_text(struct web_request *r, const json_t *value) {
     if (json_is_integer(value)) {
         return http_arena_printf(&r->arena, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
     }
-    return json_is_true(value) ? "true" : json_is_false(value) ? "false" : json_string_value(value);
+    if (json_is_true(value)) {
+        return "true";
+    }
+    if (json_is_false(value)) {
+        return "false";
+    }
+    return json_string_value(value);
 }
 
 const char *web_text(struct web_request *r, const char *name, const char *fallback) {
@@ -175,18 +185,27 @@ const char *web_file_name(struct web_request *r, const char *parameter) {
 /* In a query, the array is JSON text. */
 const char *const *web_texts(struct web_request *r, const char *name, size_t *ret_count) {
     json_t *value = json_object_get(r->parameters, name);
-    json_t *list = json_is_string(value) ? json_loads(json_string_value(value), 0, NULL) : json_incref(value);
+    json_t *list;
+    if (json_is_string(value)) {
+        list = json_loads(json_string_value(value), 0, NULL);
+    } else {
+        list = json_incref(value);
+    }
     const char **texts = (const char **)http_arena_alloc(&r->arena, (json_array_size(list) + 1) * sizeof(char *));
     bool valid = !value || json_is_null(value) || json_is_array(list);
     for (size_t i = 0; valid && i < json_array_size(list); i++) {
         const json_t *item = json_array_get(list, i);
         valid = json_string_length(item) > 0;
-        texts[i] = valid ? http_arena_copy(&r->arena, json_string_value(item), json_string_length(item)) : NULL;
+        if (valid) {
+            texts[i] = http_arena_copy(&r->arena, json_string_value(item), json_string_length(item));
+        }
     }
-    if (!valid) {
+    if (valid) {
+        *ret_count = json_array_size(list);
+    } else {
         web_fail(r, SHOAL_ERR_INVALID, "%s: expected an array of texts such as [\"photos/\"]", name);
+        *ret_count = 0;
     }
-    *ret_count = valid ? json_array_size(list) : 0;
     json_decref(list);
     return texts;
 }

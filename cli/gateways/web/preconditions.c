@@ -44,7 +44,9 @@ static void current_found(struct web_request *r) {
     if (rc != SHOAL_ERR_NOT_FOUND && !web_has_result(r, rc)) {
         return;
     }
-    file = rc == 0 ? file : NULL;
+    if (rc != 0) {
+        file = NULL;
+    }
     if (!web_if_match_holds(r, file) || !web_if_none_match_holds(r, file)) {
         web_fail_precondition(r);
         return;

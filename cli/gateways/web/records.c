@@ -75,7 +75,9 @@ void web_record_add(struct web_request *r, const char *space, const char *key, j
 const char *web_record_text(struct web_request *r, const struct shoal_key *record, const char *member) {
     json_t *value = json_loadb(record->value, record->value_size, 0, NULL);
     const char *text = json_string_value(json_object_get(value, member));
-    text = text ? http_arena_copy(&r->arena, text, strlen(text)) : NULL;
+    if (text) {
+        text = http_arena_copy(&r->arena, text, strlen(text));
+    }
     json_decref(value);
     return text;
 }

@@ -58,7 +58,10 @@ bool web_is_conditional(const struct web_request *r) {
 /* A client that forges the header only breaks its own cookie and links. */
 const char *web_scheme(const struct web_request *r) {
     const char *forwarded = web_header(r, "X-Forwarded-Proto");
-    return r->http->tls_version || (forwarded && strcasecmp(forwarded, "https") == 0) ? "https" : "http";
+    if (r->http->tls_version || (forwarded && strcasecmp(forwarded, "https") == 0)) {
+        return "https";
+    }
+    return "http";
 }
 
 void *web_new_state(struct web_request *r, size_t size) {
@@ -159,7 +162,9 @@ static void send_json(struct web_request *r, unsigned status) {
             at += length;
         }
         (void)fwrite(r->text + start, 1, at - start, valid);
-        fputs(at < r->size ? REPLACEMENT : "", valid);
+        if (at < r->size) {
+            fputs(REPLACEMENT, valid);
+        }
     }
     CHECK(fclose(valid) == 0);
     respond(r, status, "application/json", text, size);
@@ -210,5 +215,9 @@ void web_fail(struct web_request *r, int error, const char *format, ...) {
     va_start(list, format);
     (void)vsnprintf(message, sizeof(message), format, list);
     va_end(list);
-    web_fail_as(r, error == SHOAL_ERR_PRECONDITION && has_etags ? 412 : http_status_of(error), error, message);
+    unsigned status = http_status_of(error);
+    if (error == SHOAL_ERR_PRECONDITION && has_etags) {
+        status = 412;
+    }
+    web_fail_as(r, status, error, message);
 }

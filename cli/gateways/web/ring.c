@@ -28,7 +28,10 @@ static const char *state_of(const struct web_ring *ring, const struct shoal_arc 
     if (arc->readable <= arc->node_count / 2) {
         return "leaderless";
     }
-    return arc->copies < arc->node_count || arc->copies < ring->wanted ? "under_replicated" : "healthy";
+    if (arc->copies < arc->node_count || arc->copies < ring->wanted) {
+        return "under_replicated";
+    }
+    return "healthy";
 }
 
 void web_ring_add(struct web_ring *ring, const struct shoal_arc *arc) {

@@ -134,12 +134,17 @@ void web_s3_become(struct web_request *r, web_step *next) {
 /* ---- rights ----------------------------------------------------------------------------------------------------- */
 
 static bool has_rights(const struct s3_key *key, const char *bucket, bool owns, const char *name, unsigned rights) {
-    bool has = rights != S3_RIGHT_ANY || owns || s3_key_reaches(key, bucket);
+    if (rights == S3_RIGHT_ANY && !owns && !s3_key_reaches(key, bucket)) {
+        return false;
+    }
     for (unsigned right = S3_RIGHT_READ; right <= S3_RIGHT_WRITE; right <<= 1) {
         const enum s3_decision verdict = s3_key_verdict(key, bucket, name, right);
-        has = has && (!(rights & right) || verdict == S3_ALLOWED || (verdict == S3_UNDECIDED && owns));
+        const bool is_granted = verdict == S3_ALLOWED || (verdict == S3_UNDECIDED && owns);
+        if ((rights & right) && !is_granted) {
+            return false;
+        }
     }
-    return has;
+    return true;
 }
 
 static bool is_owner(const struct web_s3_user *u, const struct shoal_bucket *b) {
@@ -177,7 +182,9 @@ bool web_s3_may_see(const struct web_request *r, struct shoal_bucket *bucket) {
         bucket->files = bucket->bytes = bucket->retained = 0;
     }
     bucket->old_versions = bucket->retained;
-    bucket->old_bytes = bucket->retained > 0 ? bucket->old_bytes : 0;
+    if (bucket->retained == 0) {
+        bucket->old_bytes = 0;
+    }
     return has_rights(&u->key, bucket->name, is_owner(u, bucket), "", S3_RIGHT_ANY);
 }
 
@@ -213,10 +220,15 @@ static const char *obstacle_in(struct web_request *r, const struct shoal_key *ro
     if (strcmp(setting, s3_setting_name(S3_SETTING_POLICY)) == 0) {
         const struct s3_policy *policy =
             s3_policy_parse(&r->arena, r->s3->bucket, row->value, row->value_size, &(struct s3_refusal){0});
-        return !policy || s3_policy_has_deny(policy) ? "has a policy that denies requests" : NULL;
+        if (!policy || s3_policy_has_deny(policy)) {
+            return "has a policy that denies requests";
+        }
+        return NULL;
     }
-    return stores(r->s3) && strcmp(setting, s3_setting_name(S3_SETTING_ENCRYPTION)) == 0 ? "encrypts new objects"
-                                                                                         : NULL;
+    if (stores(r->s3) && strcmp(setting, s3_setting_name(S3_SETTING_ENCRYPTION)) == 0) {
+        return "encrypts new objects";
+    }
+    return NULL;
 }
 
 static void refuse_bucket(struct web_request *r, const char *obstacle) {
@@ -357,8 +369,13 @@ static void check_next_name(struct web_request *r) {
         return;
     }
     const char *name = web_text(r, u->rule->names[u->checked].parameter, ""), *slash = strchr(name, '/');
-    u->bucket = slash ? http_arena_copy(&r->arena, name, (size_t)(slash - name)) : "default";
-    u->name = slash ? slash + 1 : name;
+    if (slash) {
+        u->bucket = http_arena_copy(&r->arena, name, (size_t)(slash - name));
+        u->name = slash + 1;
+    } else {
+        u->bucket = "default";
+        u->name = name;
+    }
     if (u->bucket[0] == '\0') {
         web_fail(r, SHOAL_ERR_INVALID, "a name begins with its bucket");
     }

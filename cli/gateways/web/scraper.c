@@ -73,7 +73,9 @@ static void fill_slot(struct web_scrape_slot *slot) {
         if (node->reachable && node->state != SHOAL_NODE_GONE) {
             slot->node = node->number;
             slot->op = shoal_op_set_timeout(shoal_node_metrics(s->shoal, node->number), TIMEOUT_MS);
-            s->pending += shoal_op_notify(slot->op, metrics_arrived, slot) != NULL;
+            if (shoal_op_notify(slot->op, metrics_arrived, slot)) {
+                s->pending++;
+            }
         }
     }
 }
@@ -101,15 +103,20 @@ static void metrics_arrived(struct shoal_op *op, void *ctx) {
 
 static void status_arrived(struct shoal_op *op, void *ctx) {
     struct web_scraper *s = ctx;
-    int rc = s->exposition ? SHOAL_PENDING : shoal_status_result(op, &s->swarm);
+    if (s->exposition) {
+        return;
+    }
+    int rc = shoal_status_result(op, &s->swarm);
     if (rc == SHOAL_PENDING) {
         return;
     }
-    s->exposition = rc == 0 ? web_exposition_new() : NULL;
     s->next = 0;
-    for (size_t i = 0; rc == 0 && i < PARALLEL_MAX; i++) {
-        s->slots[i].scraper = s;
-        fill_slot(&s->slots[i]);
+    if (rc == 0) {
+        s->exposition = web_exposition_new();
+        for (size_t i = 0; i < PARALLEL_MAX; i++) {
+            s->slots[i].scraper = s;
+            fill_slot(&s->slots[i]);
+        }
     }
     if (s->pending == 0) {
         end_scrape(s);

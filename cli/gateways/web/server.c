@@ -94,18 +94,24 @@ static int check_node(struct web_service *service) {
     const struct shoal_client *self;
     struct shoal_op *rights = shoal_rights(s), *attest = shoal_attest(s, "web start", 1);
     int exit_code = cli_report(rights, shoal_rights_result(rights, &self));
-    if (exit_code == CLI_DONE && self->access != SHOAL_ACCESS_ADMIN) {
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    if (self->access != SHOAL_ACCESS_ADMIN) {
         cli_error(
             "web: the dashboard needs admin access to act for its users, and client %s has %s access; log in with "
             "a ticket from 'shoal invite --client --allow admin'",
             self->name, client_access_name(self));
         exit_code = CLI_FAILED;
+        goto done;
     }
-    exit_code = exit_code ? exit_code : cli_report(attest, shoal_attestation_result(attest, &a));
-    if (exit_code == CLI_DONE) {
-        service->started_ms = a->issued_ms;
-        service->own_node = shoal_is_remote(s) ? 0 : a->signer;
+    exit_code = cli_report(attest, shoal_attestation_result(attest, &a));
+    if (exit_code != CLI_DONE) {
+        goto done;
     }
+    service->started_ms = a->issued_ms;
+    service->own_node = shoal_is_remote(s) ? 0 : a->signer;
+done:
     shoal_op_free(rights);
     shoal_op_free(attest);
     return exit_code;
@@ -118,8 +124,9 @@ static int open_http(struct web_server *w, struct http_options http) {
     w->http = http_server_open(&w->loop, &http, error);
     if (!w->http) {
         cli_error("%s", error);
+        return CLI_FAILED;
     }
-    return w->http ? CLI_DONE : CLI_FAILED;
+    return CLI_DONE;
 }
 
 int web_server_run(struct shoal *s, const struct web_options *options) {
@@ -137,11 +144,19 @@ int web_server_run(struct shoal *s, const struct web_options *options) {
     (void)signal(SIGPIPE, SIG_IGN);
     heap_reuse_buffers(HEAP_KEPT_MIB);
     int exit_code = check_node(&w.service);
-    exit_code = exit_code ? exit_code : cli_report_last(shoal_attach_uv(s, &w.loop));
-    exit_code = exit_code ? exit_code : open_http(&w, options->http);
-    if (exit_code == CLI_DONE) {
-        serve(&w, options);
+    if (exit_code != CLI_DONE) {
+        goto done;
     }
+    exit_code = cli_report_last(shoal_attach_uv(s, &w.loop));
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    exit_code = open_http(&w, options->http);
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    serve(&w, options);
+done:
     shoal_close(s);
     (void)uv_run(&w.loop, UV_RUN_DEFAULT);
     CHECK(uv_loop_close(&w.loop) == 0);

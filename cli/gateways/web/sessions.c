@@ -70,7 +70,10 @@ static bool free_slot(struct web_sessions *all, const char *subject, uint64_t no
 
 int web_session_add(struct web_sessions *all, const struct web_session *session, const char *cookie, const char *link,
                     uint64_t now_ms) {
-    const struct digest id = link ? digest_of_text(link) : (struct digest){0};
+    struct digest id = {0};
+    if (link) {
+        id = digest_of_text(link);
+    }
     for (size_t i = 0; link && i < all->count; i++) {
         if (digest_equal(&all->slots[i].link, &id)) {
             return SHOAL_ERR_USED_UP;
@@ -95,7 +98,10 @@ static struct web_slot *slot_of(struct web_sessions *all, const char *cookie) {
 
 struct web_session *web_session_find(struct web_sessions *all, const char *cookie, uint64_t now_ms) {
     struct web_slot *s = slot_of(all, cookie);
-    return s && is_live(s, now_ms) ? &s->session : NULL;
+    if (!s || !is_live(s, now_ms)) {
+        return NULL;
+    }
+    return &s->session;
 }
 
 void web_session_end(struct web_sessions *all, const char *cookie) {

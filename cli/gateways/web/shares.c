@@ -22,7 +22,10 @@ struct web_share {
 
 /* The query parameter and the signed text are those of release 0.3.0 unless the version has returned. */
 static const char *returns_text(struct web_request *r, uint64_t returns) {
-    return returns > 0 ? http_arena_printf(&r->arena, "&returns=%" PRIu64, returns) : "";
+    if (returns > 0) {
+        return http_arena_printf(&r->arena, "&returns=%" PRIu64, returns);
+    }
+    return "";
 }
 
 static const char *purpose_of(struct web_request *r, const struct web_share *s) {
@@ -62,7 +65,10 @@ static void list_records(struct web_request *r, const char *first, web_step *ste
 
 /* The node checks only that the user may read the file. */
 static bool may_share(struct web_request *r, const char *name) {
-    const char *full_name = strchr(name, '/') ? name : http_arena_printf(&r->arena, "default/%s", name);
+    const char *full_name = name;
+    if (!strchr(name, '/')) {
+        full_name = http_arena_printf(&r->arena, "default/%s", name);
+    }
     bool may = r->user->access >= SHOAL_ACCESS_WRITE;
     for (size_t i = 0; i < r->user->write_prefix_count; i++) {
         may = may || http_starts_with(full_name, r->user->write_prefixes[i]);
@@ -229,9 +235,10 @@ static void used_record_found(struct web_request *r) {
 static void attestation_verified(struct web_request *r) {
     const struct shoal_attestation *a;
     const int rc = shoal_attestation_result(r->op, &a);
-    if (rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_EXPIRED ||
-        (rc == 0 && a->expires_ms - a->issued_ms > SHARE_MAX_MS)) {
-        refuse_link(r, rc == SHOAL_ERR_EXPIRED ? "has expired" : "is invalid");
+    if (rc == SHOAL_ERR_EXPIRED) {
+        refuse_link(r, "has expired");
+    } else if (rc == SHOAL_ERR_INVALID || (rc == 0 && a->expires_ms - a->issued_ms > SHARE_MAX_MS)) {
+        refuse_link(r, "is invalid");
     } else if (web_has_result(r, rc)) {
         web_become(r, a->client_key, creator_identified);
     }

@@ -5,7 +5,10 @@
 static int compare_spaces(const void *a, const void *b) {
     const struct web_walked_space *x = a, *y = b;
     const int order = strcmp(x->name, y->name);
-    return order != 0 ? order : (x->kind > y->kind) - (x->kind < y->kind);
+    if (order != 0) {
+        return order;
+    }
+    return (x->kind > y->kind) - (x->kind < y->kind);
 }
 
 void web_walk_continue(struct web_request *r) {

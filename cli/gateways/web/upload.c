@@ -23,15 +23,18 @@ struct web_upload {
 /* Returns whether the step has succeeded. The dashboard keeps no copy of the body, so it cannot follow a failover. */
 static bool note_result(struct web_request *r, int rc) {
     struct web_upload *u = r->state;
-    if (rc < 0 || rc == SHOAL_REWIND) {
-        u->failure = rc < 0 ? rc : SHOAL_ERR_CLOSED;
-        u->message = http_arena_printf(&r->arena, "%s",
-                                       rc < 0 ? shoal_op_error(r->op)
-                                              : "the node failed during the upload; upload the file again");
-        shoal_op_free(r->op);
-        r->op = NULL;
+    if (rc < 0) {
+        u->failure = rc;
+        u->message = http_arena_printf(&r->arena, "%s", shoal_op_error(r->op));
+    } else if (rc == SHOAL_REWIND) {
+        u->failure = SHOAL_ERR_CLOSED;
+        u->message = "the node failed during the upload; upload the file again";
+    } else {
+        return rc == 0;
     }
-    return rc == 0;
+    shoal_op_free(r->op);
+    r->op = NULL;
+    return false;
 }
 
 static size_t write_body(struct web_request *r, const uint8_t *bytes, size_t size) {
@@ -47,7 +50,9 @@ static void finish_upload(struct web_request *r) {
     struct web_upload *u = r->state;
     const struct shoal_file *f;
     u->received = true;
-    u->ended = u->ended || (u->failure == 0 && note_result(r, shoal_write_end(r->op)));
+    if (!u->ended && u->failure == 0) {
+        u->ended = note_result(r, shoal_write_end(r->op));
+    }
     if (u->ended && note_result(r, shoal_file_info(r->op, &f))) {
         http_add_header(r->http, "ETag", web_etag(r, &f->version));
         WEB_SEND(r, json_text("name", u->name), json_uint("size", f->size),
@@ -78,7 +83,10 @@ static shoal_callback probe_returned;
 static void probe(struct web_request *r) {
     struct web_upload *u = r->state;
     const size_t size = strcspn(u->name, "/");
-    const char *bucket = u->name[size] == '/' ? http_arena_copy(&r->arena, u->name, size) : "default";
+    const char *bucket = "default";
+    if (u->name[size] == '/') {
+        bucket = http_arena_copy(&r->arena, u->name, size);
+    }
     release_probe(r);
     (void)write_body(r, (const uint8_t *)"", 0);
     if (u->failure != 0) {

@@ -54,7 +54,8 @@ static void make_path(const char *key, char *out) {
         out += size;
         key += size;
         if (*key != '\0') {
-            *out++ = *key++ == '/' ? '/' : '_';
+            *out++ = *key == '/' ? '/' : '_';
+            key++;
         }
     } while (*key != '\0');
     *out = '\0';
@@ -74,23 +75,39 @@ static void list_selection(struct web_request *r, struct web_zip *z) {
 
 static int finish(struct web_zip *z) {
     z->ended = true;
-    const bool reported =
-        z->report.size == 0 || (zip_writer_begin(z->writer, REPORT_NAME, z->report.size, sys_wall_ms()) &&
-                                zip_writer_add(z->writer, z->report.bytes, z->report.size));
-    return reported && zip_writer_finish(z->writer) ? 0 : SHOAL_ERR_IO;
+    if (z->report.size > 0) {
+        if (!zip_writer_begin(z->writer, REPORT_NAME, z->report.size, sys_wall_ms())) {
+            return SHOAL_ERR_IO;
+        }
+        if (!zip_writer_add(z->writer, z->report.bytes, z->report.size)) {
+            return SHOAL_ERR_IO;
+        }
+    }
+    if (!zip_writer_finish(z->writer)) {
+        return SHOAL_ERR_IO;
+    }
+    return 0;
 }
 
 static int open_file(struct web_request *r, struct web_zip *z, const struct shoal_file *f, const char *relative) {
     make_path(relative, z->path);
     z->path_bytes += strlen(z->path);
-    if (++z->files > ZIP_FILES_MAX || z->path_bytes > ZIP_PATH_BYTES_MAX) {
+    z->files++;
+    if (z->files > ZIP_FILES_MAX || z->path_bytes > ZIP_PATH_BYTES_MAX) {
         return SHOAL_ERR_TOO_LARGE;
     }
     (void)snprintf(z->name, sizeof(z->name), "%s", f->name);
     z->size = f->size;
-    z->modified_ms = f->attributes.mode != 0 ? f->attributes.mtime_ns / 1000000 : f->modified_ms;
+    if (f->attributes.mode != 0) {
+        z->modified_ms = f->attributes.mtime_ns / 1000000;
+    } else {
+        z->modified_ms = f->modified_ms;
+    }
     if (relative[strlen(relative) - 1] == '/') {
-        return zip_writer_begin(z->writer, z->path, 0, z->modified_ms) ? 0 : SHOAL_ERR_IO;
+        if (!zip_writer_begin(z->writer, z->path, 0, z->modified_ms)) {
+            return SHOAL_ERR_IO;
+        }
+        return 0;
     }
     z->has_header = false;
     z->get = shoal_op_notify(
@@ -105,9 +122,15 @@ static int take_entry(struct web_request *r, struct web_zip *z) {
     const bool is_folder = selected[0] == '\0' || selected[strlen(selected) - 1] == '/';
     const struct shoal_file *f;
     const int rc = shoal_file_next(r->op, &f);
-    const char *relative = rc == 0 ? f->key + strlen(strchr(z->prefix, '/') + 1) : "";
+    const char *relative = "";
+    if (rc == 0) {
+        relative = f->key + strlen(strchr(z->prefix, '/') + 1);
+    }
     if (rc == 0 && (is_folder || strcmp(relative, selected) == 0)) {
-        return relative[0] != '\0' && web_s3_may_list(r, f) ? open_file(r, z, f, relative) : 0;
+        if (relative[0] != '\0' && web_s3_may_list(r, f)) {
+            return open_file(r, z, f, relative);
+        }
+        return 0;
     }
     if (rc != 0 && rc != SHOAL_DONE) {
         return rc;
@@ -130,9 +153,13 @@ static int take_content(struct web_zip *z) {
         char line[2 * SHOAL_NAME_MAX];
         (void)snprintf(line, sizeof(line), "%s: %s\n", z->name, shoal_op_error(z->get));
         buf_append(&z->report, line, strlen(line));
-    } else if ((!z->has_header && !zip_writer_begin(z->writer, z->path, z->size, z->modified_ms)) ||
-               !zip_writer_add(z->writer, bytes, rc == 0 ? size : 0)) {
-        return SHOAL_ERR_IO;
+    } else {
+        if (!z->has_header && !zip_writer_begin(z->writer, z->path, z->size, z->modified_ms)) {
+            return SHOAL_ERR_IO;
+        }
+        if (rc == 0 && !zip_writer_add(z->writer, bytes, size)) {
+            return SHOAL_ERR_IO;
+        }
     }
     z->has_header = true;
     if (rc != 0) {
@@ -144,13 +171,20 @@ static int take_content(struct web_zip *z) {
 
 /* Returns 0 when there is output to send, or the zip file has ended. */
 static int produce(struct web_request *r, struct web_zip *z) {
-    int rc = 0;
-    while (rc == 0 && z->sent == z->output.size && !z->ended) {
+    while (z->sent == z->output.size && !z->ended) {
         buf_clear(&z->output);
         z->sent = 0;
-        rc = z->get ? take_content(z) : take_entry(r, z);
+        int rc;
+        if (z->get) {
+            rc = take_content(z);
+        } else {
+            rc = take_entry(r, z);
+        }
+        if (rc != 0) {
+            return rc;
+        }
     }
-    return rc;
+    return 0;
 }
 
 static ssize_t fill_zip(struct web_request *r, uint8_t *out, size_t size) {
@@ -171,7 +205,10 @@ static ssize_t fill_zip(struct web_request *r, uint8_t *out, size_t size) {
 /* The head waits for the first bytes, so that a refusal or an empty folder gets an error status. */
 static void zip_progressed(struct web_request *r) {
     struct web_zip *z = r->state;
-    const int rc = r->over ? SHOAL_PENDING : produce(r, z);
+    int rc = SHOAL_PENDING;
+    if (!r->over) {
+        rc = produce(r, z);
+    }
     if (r->source) {
         http_resume(r->http);
     } else if (rc < 0) {
@@ -206,7 +243,9 @@ void web_route_zip(struct web_request *r) {
     if (r->service->zip_count > ZIPS_MAX) {
         web_fail(r, SHOAL_ERR_BUSY, "the dashboard is already sending %d zip files; retry later", ZIPS_MAX);
     }
-    z->writer = r->over ? NULL : zip_writer_open(&z->output);
+    if (!r->over) {
+        z->writer = zip_writer_open(&z->output);
+    }
     if (z->writer) {
         list_selection(r, z);
     } else {

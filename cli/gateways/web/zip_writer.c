@@ -43,16 +43,19 @@ static la_ssize_t bytes_written(struct archive *archive, void *ctx, const void *
 struct zip_writer *zip_writer_open(struct buf *out) {
     struct zip_writer *z = calloc(1, sizeof(*z));
     CHECK(z);
-    z->utf8 = load(z) ? newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL) : NULL;
+    if (load(z)) {
+        z->utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
+    }
     if (!z->utf8) {
         free(z);
         return NULL;
     }
     z->archive = z->write_new();
-    CHECK(z->archive && z->write_set_format_zip(z->archive) == ARCHIVE_OK &&
-          z->write_zip_set_compression_store(z->archive) == ARCHIVE_OK &&
-          z->write_set_bytes_per_block(z->archive, 0) == ARCHIVE_OK &&
-          z->write_open(z->archive, out, NULL, bytes_written, NULL) == ARCHIVE_OK);
+    CHECK(z->archive);
+    CHECK(z->write_set_format_zip(z->archive) == ARCHIVE_OK);
+    CHECK(z->write_zip_set_compression_store(z->archive) == ARCHIVE_OK);
+    CHECK(z->write_set_bytes_per_block(z->archive, 0) == ARCHIVE_OK);
+    CHECK(z->write_open(z->archive, out, NULL, bytes_written, NULL) == ARCHIVE_OK);
     return z;
 }
 

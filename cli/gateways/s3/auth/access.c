@@ -70,7 +70,10 @@ const char *s3_key_secret(const struct s3_key *key) {
 
 static bool allows(const struct s3_request *r, enum s3_action action) {
     bool lists = s3_action_info(action)->resource == S3_RESOURCE_LISTING;
-    return s3_allows(r, r->settings, action, lists ? s3_query(r, "prefix") : r->key, NULL);
+    if (lists) {
+        return s3_allows(r, r->settings, action, s3_query(r, "prefix"), NULL);
+    }
+    return s3_allows(r, r->settings, action, r->key, NULL);
 }
 
 static void check_access(struct s3_request *r) {
@@ -106,9 +109,17 @@ static void rights_refreshed(struct s3_request *r) {
 
 /* For a handler that authorizes the request itself, the method indicates the right that it will need. */
 static bool seems_allowed(const struct s3_request *r) {
+    if (!r->settings) {
+        return false;
+    }
+    if (r->route->action != S3_ACTION_NONE) {
+        return allows(r, r->route->action);
+    }
+    if (!r->key) {
+        return allows(r, S3_HEAD_BUCKET);
+    }
     bool reads = strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0;
-    enum s3_action likely = !r->key ? S3_HEAD_BUCKET : reads ? S3_GET_OBJECT : S3_PUT_OBJECT;
-    return r->settings && allows(r, r->route->action != S3_ACTION_NONE ? r->route->action : likely);
+    return allows(r, reads ? S3_GET_OBJECT : S3_PUT_OBJECT);
 }
 
 /* A right that was granted a moment ago may not have reached this gateway, so a key is refused only after a refresh. */

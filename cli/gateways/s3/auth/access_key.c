@@ -34,7 +34,13 @@ bool s3_secret_key_is_valid(const char *text) {
 }
 
 const char *s3_right_name(enum s3_right right) {
-    return right == S3_RIGHT_READ ? "read" : right == S3_RIGHT_WRITE ? "write" : "owner";
+    if (right == S3_RIGHT_READ) {
+        return "read";
+    }
+    if (right == S3_RIGHT_WRITE) {
+        return "write";
+    }
+    return "owner";
 }
 
 /* ---- rules ------------------------------------------------------------------------------------------------------ */
@@ -86,7 +92,10 @@ enum s3_decision s3_key_verdict(const struct s3_key *key, const char *bucket, co
             best = rule;
         }
     }
-    return !best ? S3_UNDECIDED : best->allowed & right ? S3_ALLOWED : S3_DENIED;
+    if (!best) {
+        return S3_UNDECIDED;
+    }
+    return best->allowed & right ? S3_ALLOWED : S3_DENIED;
 }
 
 bool s3_key_reaches(const struct s3_key *key, const char *bucket) {
@@ -115,27 +124,38 @@ static bool decode_rule(json_t *json, struct s3_key *key) {
     return true;
 }
 
-bool s3_key_decode(const char *json, size_t size, struct s3_key *out) {
-    json_t *root = json_loadb(json, size, JSON_REJECT_DUPLICATES, NULL), *rules = NULL;
+static bool decode_key(json_t *root, struct s3_key *out) {
+    json_t *rules = NULL;
     const char *name, *access_key, *secret_key;
     json_int_t created_ms;
     int creates_buckets;
+    if (json_unpack(root, "{s:s,s:s,s:s,s:I,s:b,s:o!}", "name", &name, "access_key", &access_key, "secret_key",
+                    &secret_key, "created_ms", &created_ms, "create_buckets", &creates_buckets, "rules", &rules) != 0) {
+        return false;
+    }
+    if (!s3_user_is_valid(name) || !s3_access_key_is_valid(access_key) || !s3_secret_key_is_valid(secret_key)) {
+        return false;
+    }
+    if (!json_is_array(rules) || json_array_size(rules) > S3_KEY_RULES_MAX) {
+        return false;
+    }
+    memcpy(out->name, name, strlen(name));
+    memcpy(out->access_key, access_key, strlen(access_key));
+    memcpy(out->secret_key, secret_key, strlen(secret_key));
+    out->created_ms = (uint64_t)created_ms;
+    out->creates_buckets = creates_buckets;
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        if (!decode_rule(json_array_get(rules, i), out)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool s3_key_decode(const char *json, size_t size, struct s3_key *out) {
+    json_t *root = json_loadb(json, size, JSON_REJECT_DUPLICATES, NULL);
     *out = (struct s3_key){0};
-    bool valid =
-        json_unpack(root, "{s:s,s:s,s:s,s:I,s:b,s:o!}", "name", &name, "access_key", &access_key, "secret_key",
-                    &secret_key, "created_ms", &created_ms, "create_buckets", &creates_buckets, "rules", &rules) == 0 &&
-        s3_user_is_valid(name) && s3_access_key_is_valid(access_key) && s3_secret_key_is_valid(secret_key) &&
-        json_is_array(rules) && json_array_size(rules) <= S3_KEY_RULES_MAX;
-    if (valid) {
-        memcpy(out->name, name, strlen(name));
-        memcpy(out->access_key, access_key, strlen(access_key));
-        memcpy(out->secret_key, secret_key, strlen(secret_key));
-        out->created_ms = (uint64_t)created_ms;
-        out->creates_buckets = creates_buckets;
-    }
-    for (size_t i = 0; valid && i < json_array_size(rules); i++) {
-        valid = decode_rule(json_array_get(rules, i), out);
-    }
+    bool valid = decode_key(root, out);
     json_decref(root);
     return valid;
 }
@@ -151,7 +171,10 @@ char *s3_key_encode(const struct s3_key *key) {
     json_t *root = json_pack("{s:s,s:s,s:s,s:I,s:b,s:o}", "name", key->name, "access_key", key->access_key,
                              "secret_key", key->secret_key, "created_ms", (json_int_t)key->created_ms, "create_buckets",
                              (int)key->creates_buckets, "rules", rules);
-    char *text = rc == 0 ? json_dumps(root, JSON_COMPACT) : NULL;
+    char *text = NULL;
+    if (rc == 0) {
+        text = json_dumps(root, JSON_COMPACT);
+    }
     json_decref(root);
     return text;
 }

@@ -72,8 +72,10 @@ bool s3_acl_is_public(const char *acl) {
 static bool add_grant(char acl[S3_ACL_TEXT_MAX], const char *grantee, unsigned permission, struct s3_refusal *why) {
     size_t used = strlen(acl);
     size_t size = (size_t)snprintf(acl + used, S3_ACL_TEXT_MAX - used, "%s%s=%x", used ? " " : "", grantee, permission);
-    return used + size < S3_ACL_TEXT_MAX ||
-           s3_refuse(why, S3_MalformedACLError, "The ACL has too many grants; use a bucket policy.");
+    if (used + size >= S3_ACL_TEXT_MAX) {
+        return s3_refuse(why, S3_MalformedACLError, "The ACL has too many grants; use a bucket policy.");
+    }
+    return true;
 }
 
 /* `type` is spelled as in a header. */
@@ -105,11 +107,12 @@ static bool add_canned(char acl[S3_ACL_TEXT_MAX], const char *name, struct s3_ac
     for (const struct canned_acl *c = canned_acls; c < canned_acls + COUNT(canned_acls); c++) {
         if (strcmp(name, c->name) == 0) {
             const char *grantee = c->grantee ? c->grantee : owners.bucket;
-            bool added = true;
             for (size_t i = 0; i < 2 && c->permissions[i] != 0 && strcmp(grantee, owners.resource) != 0; i++) {
-                added = added && add_grant(acl, grantee, c->permissions[i], why);
+                if (!add_grant(acl, grantee, c->permissions[i], why)) {
+                    return false;
+                }
             }
-            return added && add_grant(acl, owners.resource, S3_PERMISSION_FULL_CONTROL, why);
+            return add_grant(acl, owners.resource, S3_PERMISSION_FULL_CONTROL, why);
         }
     }
     return s3_refuse(why, S3_InvalidArgument, "'%s' is not a canned ACL.", name);
@@ -198,7 +201,9 @@ bool s3_acl_from_xml(const struct s3_element *root, const char *owner, char out[
         valid = add_element(out, grant, why);
     }
     if (!valid) {
-        why->error = why->error == S3_MalformedXML ? S3_MalformedACLError : why->error;
+        if (why->error == S3_MalformedXML) {
+            why->error = S3_MalformedACLError;
+        }
         return false;
     }
     if (named_owner && named_owner[0] != '\0' && strcmp(named_owner, owner) != 0) {
@@ -226,16 +231,22 @@ void s3_xml_user(struct s3_xml *x, const char *element, const char *user) {
 
 static void write_grant(struct s3_xml *x, const char *grantee, unsigned permission) {
     s3_xml_open(x, "Grant");
-    s3_xml_open_with(x, "Grantee", grantee[0] == '*' ? GRANTEE_OF_TYPE("Group") : GRANTEE_OF_TYPE("CanonicalUser"));
-    if (grantee[0] != '*') {
+    if (grantee[0] == '*') {
+        s3_xml_open_with(x, "Grantee", GRANTEE_OF_TYPE("Group"));
+    } else {
+        s3_xml_open_with(x, "Grantee", GRANTEE_OF_TYPE("CanonicalUser"));
         write_user(x, grantee);
     }
     for (size_t i = 0; i < COUNT(groups); i++) {
-        s3_xml_text(x, "URI", strcmp(grantee, groups[i].name) == 0 ? groups[i].value : NULL);
+        if (strcmp(grantee, groups[i].name) == 0) {
+            s3_xml_text(x, "URI", groups[i].value);
+        }
     }
     s3_xml_close(x);
     for (size_t i = 0; i < COUNT(permissions); i++) {
-        s3_xml_text(x, "Permission", permission == permissions[i].permission ? permissions[i].name : NULL);
+        if (permission == permissions[i].permission) {
+            s3_xml_text(x, "Permission", permissions[i].name);
+        }
     }
     s3_xml_close(x);
 }

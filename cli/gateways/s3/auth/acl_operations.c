@@ -26,16 +26,24 @@ static const char *read_acl(struct s3_request *r, const char *owner) {
                  "The request needs an ACL either in its headers or in its body.");
         return NULL;
     }
-    const struct s3_element *root = in_headers ? NULL : s3_read_xml(r, "AccessControlPolicy");
-    if (!in_headers && !root) {
-        return NULL;
+    bool valid;
+    if (in_headers) {
+        valid = s3_acl_from_headers(r->headers, r->header_count, owners, acl, &why);
+    } else {
+        const struct s3_element *root = s3_read_xml(r, "AccessControlPolicy");
+        if (!root) {
+            return NULL;
+        }
+        valid = s3_acl_from_xml(root, owner, acl, &why);
     }
-    if (root ? !s3_acl_from_xml(root, owner, acl, &why)
-             : !s3_acl_from_headers(r->headers, r->header_count, owners, acl, &why)) {
+    if (!valid) {
         s3_fail_as(r, &why);
         return NULL;
     }
-    return s3_acl_is_acceptable(r, r->settings, acl) ? acl : NULL;
+    if (!s3_acl_is_acceptable(r, r->settings, acl)) {
+        return NULL;
+    }
+    return acl;
 }
 
 void s3_get_bucket_acl(struct s3_request *r) {

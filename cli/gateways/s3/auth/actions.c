@@ -15,7 +15,9 @@ const struct s3_action_info *s3_action_info(enum s3_action action) {
 uint64_t s3_actions_on(bool objects) {
     uint64_t actions = 0;
     for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
-        actions |= (s3_action_info(action)->resource == S3_RESOURCE_OBJECT) == objects ? S3_ACTION_BIT(action) : 0;
+        if ((s3_action_info(action)->resource == S3_RESOURCE_OBJECT) == objects) {
+            actions |= S3_ACTION_BIT(action);
+        }
     }
     return actions;
 }

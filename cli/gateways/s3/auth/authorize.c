@@ -15,7 +15,10 @@ static enum s3_decision key_verdict(const struct s3_request *r, const struct s3_
     } else if (r->caller && s3_key_reaches(r->caller, bucket->name)) {
         verdict = S3_ALLOWED;
     }
-    return verdict == S3_UNDECIDED && is_caller(r, bucket->record.owner) ? S3_ALLOWED : verdict;
+    if (verdict == S3_UNDECIDED && is_caller(r, bucket->record.owner)) {
+        return S3_ALLOWED;
+    }
+    return verdict;
 }
 
 static bool acl_allows(const struct s3_request *r, const struct s3_bucket *bucket, const struct s3_action_info *action,
@@ -44,19 +47,29 @@ bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum 
     }
     bool on_policy =
         action == S3_GET_BUCKET_POLICY || action == S3_PUT_BUCKET_POLICY || action == S3_DELETE_BUCKET_POLICY;
-    if (by_key == S3_DENIED || (by_key == S3_ALLOWED && on_policy)) {
-        return by_key == S3_ALLOWED;
+    if (by_key == S3_DENIED) {
+        return false;
+    }
+    if (by_key == S3_ALLOWED && on_policy) {
+        return true;
     }
     if (bucket->unreadable) {
         return by_key == S3_ALLOWED && info->resource == S3_RESOURCE_BUCKET;
     }
-    enum s3_decision by_policy = bucket->policy ? s3_policy_verdict(bucket->policy, &attempt) : S3_UNDECIDED;
+    enum s3_decision by_policy = S3_UNDECIDED;
+    if (bucket->policy) {
+        by_policy = s3_policy_verdict(bucket->policy, &attempt);
+    }
     if (by_policy == S3_DENIED) {
         return false;
     }
-    return by_key == S3_ALLOWED ||
-           (by_policy == S3_ALLOWED && !(bucket->restricts_public_policy && s3_policy_is_public(bucket->policy))) ||
-           acl_allows(r, bucket, info, object);
+    if (by_key == S3_ALLOWED) {
+        return true;
+    }
+    if (by_policy == S3_ALLOWED && !(bucket->restricts_public_policy && s3_policy_is_public(bucket->policy))) {
+        return true;
+    }
+    return acl_allows(r, bucket, info, object);
 }
 
 /* The bucket's owner can read every object anyway, so these canned ACLs give nobody a new right. */
@@ -90,10 +103,15 @@ const char *s3_new_object_owner(const struct s3_request *r) {
     bool given =
         bucket->ownership == S3_BUCKET_OWNER_ENFORCED ||
         (bucket->ownership == S3_BUCKET_OWNER_PREFERRED && canned && strcmp(canned, "bucket-owner-full-control") == 0);
-    return !r->caller || given || key_verdict(r, bucket, r->key, S3_RIGHT_WRITE) == S3_ALLOWED ? bucket->record.owner
-                                                                                               : r->caller->name;
+    if (!r->caller || given || key_verdict(r, bucket, r->key, S3_RIGHT_WRITE) == S3_ALLOWED) {
+        return bucket->record.owner;
+    }
+    return r->caller->name;
 }
 
 const char *s3_object_owner(const struct s3_bucket *bucket, const char *stored) {
-    return stored && stored[0] && bucket->ownership != S3_BUCKET_OWNER_ENFORCED ? stored : bucket->record.owner;
+    if (stored && stored[0] && bucket->ownership != S3_BUCKET_OWNER_ENFORCED) {
+        return stored;
+    }
+    return bucket->record.owner;
 }

@@ -29,12 +29,18 @@ static const char *find_scope(const char *credential) {
     return slash;
 }
 
+static bool is_scope(const char *text) {
+    size_t size = strlen(text), end_size = strlen(V4_SCOPE_END);
+    if (size <= V4_DAY_SIZE + end_size || size > S3_SCOPE_MAX) {
+        return false;
+    }
+    return text[V4_DAY_SIZE] == '/' && strcmp(text + size - end_size, V4_SCOPE_END) == 0;
+}
+
 /* Any region is accepted, because many clients sign for us-east-1 whatever they are told. */
 static struct s3_verdict read_scope(struct s3_request *r, const char *credential, struct s3_credentials *c) {
     const char *slash = find_scope(credential);
-    size_t size = slash ? strlen(slash + 1) : 0, end_size = strlen(V4_SCOPE_END);
-    if (size <= V4_DAY_SIZE + end_size || size > S3_SCOPE_MAX || slash[1 + V4_DAY_SIZE] != '/' ||
-        strcmp(slash + 1 + size - end_size, V4_SCOPE_END) != 0) {
+    if (!slash || !is_scope(slash + 1)) {
         return malformed(c, "The credential must be ACCESS_KEY/DATE/REGION/s3/aws4_request.");
     }
     c->access_key = http_arena_copy(&r->arena, credential, (size_t)(slash - credential));
@@ -65,12 +71,15 @@ static struct s3_verdict missing_date(void) {
 
 static bool lists_name(const char *list, const char *name) {
     size_t size = strlen(name);
-    for (const char *at = list; at; at = strchr(at, ';'), at = at ? at + 1 : NULL) {
+    for (const char *at = list;; at++) {
         if (strncmp(at, name, size) == 0 && (at[size] == ';' || at[size] == '\0')) {
             return true;
         }
+        at = strchr(at, ';');
+        if (!at) {
+            return false;
+        }
     }
-    return false;
 }
 
 /* This header needs no signature, unless it would replace the hash in a presigned URL. */
@@ -92,7 +101,10 @@ static struct s3_verdict check_signed_headers(struct s3_request *r, const struct
             missing = name;
         }
     }
-    return missing ? S3_REJECT(AccessDenied, s3_printf(r, "The header %s must be signed.", missing)) : S3_ACCEPT;
+    if (missing) {
+        return S3_REJECT(AccessDenied, s3_printf(r, "The header %s must be signed.", missing));
+    }
+    return S3_ACCEPT;
 }
 
 /* Returns the value of `name`, which ends with '=', in "A=1, B=2". */
@@ -122,17 +134,21 @@ static struct s3_verdict parse_v4_header(struct s3_request *r, const char *text,
         http_format_iso_date(signed_ms, t);
         date = s3_printf(r, "%.4s%.2s%.5s%.2s%.2sZ", t, t + 5, t + 8, t + 14, t + 17);
     }
-    c->date = c->date ? c->date : date;
+    if (!c->date) {
+        c->date = date;
+    }
     if (!parse_v4_date(c->date, &signed_ms)) {
         return missing_date();
     }
     if (!c->payload_hash && r->body_size > 0) {
         return S3_REJECT(InvalidRequest, "A signed request with a body needs the header x-amz-content-sha256.");
     }
-    c->payload_hash = c->payload_hash ? c->payload_hash : EMPTY_SHA256;
-    struct s3_verdict verdict = check_skew(r, signed_ms);
-    verdict = verdict.error ? verdict : read_scope(r, credential, c);
-    return verdict.error ? verdict : check_signed_headers(r, c);
+    if (!c->payload_hash) {
+        c->payload_hash = EMPTY_SHA256;
+    }
+    S3_TRY(check_skew(r, signed_ms));
+    S3_TRY(read_scope(r, credential, c));
+    return check_signed_headers(r, c);
 }
 
 static struct s3_verdict parse_v4_query(struct s3_request *r, struct s3_credentials *c) {
@@ -156,16 +172,24 @@ static struct s3_verdict parse_v4_query(struct s3_request *r, struct s3_credenti
     if (r->time_ms >= signed_ms + expires_s * 1000) {
         return S3_REJECT(AccessDenied, "Request has expired"); /* clients look for these words */
     }
-    c->payload_hash = lists_name(c->signed_headers, "x-amz-content-sha256") ? s3_header(r, "x-amz-content-sha256")
-                                                                            : s3_query(r, "X-Amz-Content-Sha256");
-    c->payload_hash = c->payload_hash ? c->payload_hash : "UNSIGNED-PAYLOAD";
-    struct s3_verdict verdict = read_scope(r, credential, c);
-    return verdict.error ? verdict : check_signed_headers(r, c);
+    if (lists_name(c->signed_headers, "x-amz-content-sha256")) {
+        c->payload_hash = s3_header(r, "x-amz-content-sha256");
+    } else {
+        c->payload_hash = s3_query(r, "X-Amz-Content-Sha256");
+    }
+    if (!c->payload_hash) {
+        c->payload_hash = "UNSIGNED-PAYLOAD";
+    }
+    S3_TRY(read_scope(r, credential, c));
+    return check_signed_headers(r, c);
 }
 
 static struct s3_verdict parse_v2_header(struct s3_request *r, const char *text, struct s3_credentials *c) {
     const char *colon = strrchr(text, ':'), *amz_date = s3_header(r, "x-amz-date");
-    const char *date = amz_date ? amz_date : s3_header(r, "date");
+    const char *date = amz_date;
+    if (!date) {
+        date = s3_header(r, "date");
+    }
     uint64_t signed_ms;
     if (!colon) {
         return S3_REJECT(InvalidArgument, "The Authorization header must be 'AWS ACCESS_KEY:SIGNATURE'.");
@@ -187,36 +211,52 @@ static struct s3_verdict parse_v2_query(struct s3_request *r, struct s3_credenti
     if (!c->signature || !c->date || !http_parse_number(c->date, &expires_s)) {
         return S3_REJECT(AccessDenied, "A presigned URL needs AWSAccessKeyId, Expires and Signature.");
     }
-    return r->time_ms / 1000 >= expires_s ? S3_REJECT(AccessDenied, "Request has expired") : S3_ACCEPT;
+    if (r->time_ms / 1000 >= expires_s) {
+        return S3_REJECT(AccessDenied, "Request has expired");
+    }
+    return S3_ACCEPT;
 }
 
-static struct s3_verdict check_access_key(const struct s3_credentials *c, struct s3_verdict verdict) {
-    if (!verdict.error && c->version != S3_ANONYMOUS &&
-        (!c->access_key[0] || strlen(c->access_key) > S3_ACCESS_KEY_MAX)) {
+static struct s3_verdict check_access_key(const struct s3_credentials *c) {
+    if (!c->access_key[0] || strlen(c->access_key) > S3_ACCESS_KEY_MAX) {
         return S3_REJECT(InvalidAccessKeyId, NULL);
     }
-    return verdict;
+    return S3_ACCEPT;
 }
 
 struct s3_verdict s3_parse_credentials(struct s3_request *r, struct s3_credentials *out) {
     const char *header = s3_header(r, "authorization");
     bool v4_query = s3_query(r, "X-Amz-Algorithm") || s3_query(r, "X-Amz-Credential");
     bool v2_query = s3_query(r, "AWSAccessKeyId") != NULL;
-    header = header && header[0] ? header : NULL;
+    if (header && !header[0]) {
+        header = NULL;
+    }
     *out = (struct s3_credentials){.place = v4_query || v2_query ? S3_IN_QUERY : S3_IN_HEADER};
     if ((header != NULL) + v4_query + v2_query > 1) {
         return S3_REJECT(InvalidArgument, "The request has more than one signature.");
     }
     if (v4_query || (header && http_starts_with(header, V4_ALGORITHM " "))) {
         out->version = S3_SIGV4;
-        return check_access_key(out, header ? parse_v4_header(r, strchr(header, ' '), out) : parse_v4_query(r, out));
+        if (header) {
+            S3_TRY(parse_v4_header(r, strchr(header, ' '), out));
+        } else {
+            S3_TRY(parse_v4_query(r, out));
+        }
+        return check_access_key(out);
     }
     if (v2_query || (header && http_starts_with(header, "AWS "))) {
         out->version = S3_SIGV2;
-        return check_access_key(out, header ? parse_v2_header(r, strchr(header, ' '), out) : parse_v2_query(r, out));
+        if (header) {
+            S3_TRY(parse_v2_header(r, strchr(header, ' '), out));
+        } else {
+            S3_TRY(parse_v2_query(r, out));
+        }
+        return check_access_key(out);
     }
-    return header ? S3_REJECT(InvalidArgument, "The Authorization header must use " V4_ALGORITHM " or AWS.")
-                  : S3_ACCEPT;
+    if (header) {
+        return S3_REJECT(InvalidArgument, "The Authorization header must use " V4_ALGORITHM " or AWS.");
+    }
+    return S3_ACCEPT;
 }
 
 struct s3_verdict s3_parse_form_credentials(struct s3_request *r, const struct http_pair *fields, size_t count,
@@ -241,5 +281,8 @@ struct s3_verdict s3_parse_form_credentials(struct s3_request *r, const struct h
     if (credential && (!algorithm || strcmp(algorithm, V4_ALGORITHM) != 0 || !parse_v4_date(out->date, &signed_ms))) {
         return malformed(out, "The form needs x-amz-algorithm=" V4_ALGORITHM " and a valid x-amz-date.");
     }
-    return check_access_key(out, credential ? read_scope(r, credential, out) : S3_ACCEPT);
+    if (credential) {
+        S3_TRY(read_scope(r, credential, out));
+    }
+    return check_access_key(out);
 }

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "crypto/minmax.h"
+
 struct policy_walk {
     struct s3_form_check *check;
     bool *covered; /* for each field */
@@ -17,12 +19,13 @@ static struct s3_verdict invalid(const char *message) {
 
 /* Each type in a list must have the prefix, because a browser uses the last one. */
 static bool all_start_with(const char *list, const char *prefix) {
-    for (const char *at = list; at; at = strchr(at, ','), at = at ? at + strspn(at, ", ") : NULL) {
-        if (!http_starts_with(at, prefix)) {
-            return false;
+    for (const char *at = list; http_starts_with(at, prefix); at += strspn(at, ", ")) {
+        at = strchr(at, ',');
+        if (!at) {
+            return true;
         }
     }
-    return true;
+    return false;
 }
 
 /* A missing field counts as empty. */
@@ -42,9 +45,14 @@ static struct s3_verdict compare(struct policy_walk *w, const char *name, const 
         w->bucket_covered = true;
         value = c->bucket;
     }
-    bool holds = !prefix                                 ? strcmp(value, wanted) == 0
-                 : strcasecmp(name, "content-type") == 0 ? all_start_with(value, wanted)
-                                                         : http_starts_with(value, wanted);
+    bool holds;
+    if (!prefix) {
+        holds = strcmp(value, wanted) == 0;
+    } else if (strcasecmp(name, "content-type") == 0) {
+        holds = all_start_with(value, wanted);
+    } else {
+        holds = http_starts_with(value, wanted);
+    }
     if (!holds && !w->failed) {
         w->failed = http_arena_copy(c->arena, name, strlen(name));
     }
@@ -71,8 +79,8 @@ static struct s3_verdict check_array(struct policy_walk *w, const json_t *condit
         if (!read_size(first, &least) || !read_size(second, &most)) {
             return invalid("content-length-range needs two sizes.");
         }
-        w->check->size_min = least > w->check->size_min ? least : w->check->size_min;
-        w->check->size_max = most < w->check->size_max ? most : w->check->size_max;
+        w->check->size_min = MAX(least, w->check->size_min);
+        w->check->size_max = MIN(most, w->check->size_max);
         return S3_ACCEPT;
     }
     bool prefix = strcasecmp(verb, "starts-with") == 0;
@@ -83,16 +91,15 @@ static struct s3_verdict check_array(struct policy_walk *w, const json_t *condit
 }
 
 static struct s3_verdict check_condition(struct policy_walk *w, json_t *condition) {
-    struct s3_verdict verdict = S3_ACCEPT;
     const char *name;
     json_t *value;
     if (json_object_size(condition) == 0) {
         return check_array(w, condition);
     }
     json_object_foreach(condition, name, value) {
-        verdict = verdict.error ? verdict : compare(w, name, json_string_value(value), false);
+        S3_TRY(compare(w, name, json_string_value(value), false));
     }
-    return verdict;
+    return S3_ACCEPT;
 }
 
 static bool needs_condition(const char *name) {
@@ -111,10 +118,7 @@ static struct s3_verdict check_document(struct s3_form_check *c, const json_t *d
                        "2030-01-01T12:00:00Z, and the array 'conditions'.");
     }
     for (size_t i = 0; i < json_array_size(conditions); i++) {
-        struct s3_verdict verdict = check_condition(&w, json_array_get(conditions, i));
-        if (verdict.error) {
-            return verdict;
-        }
+        S3_TRY(check_condition(&w, json_array_get(conditions, i)));
     }
     if (c->time_ms >= expires_ms) {
         return S3_REJECT(AccessDenied, "The policy of the form has expired.");
@@ -125,18 +129,23 @@ static struct s3_verdict check_document(struct s3_form_check *c, const json_t *d
     }
     const char *extra = w.bucket_covered ? NULL : "bucket";
     for (size_t i = 0; i < c->field_count && !extra; i++) {
-        extra = !w.covered[i] && needs_condition(c->fields[i].name) ? c->fields[i].name : NULL;
+        if (!w.covered[i] && needs_condition(c->fields[i].name)) {
+            extra = c->fields[i].name;
+        }
     }
-    return extra ? S3_REJECT(AccessDenied, http_arena_printf(c->arena, "The policy has no condition for %s.", extra))
-                 : S3_ACCEPT;
+    if (extra) {
+        return S3_REJECT(AccessDenied, http_arena_printf(c->arena, "The policy has no condition for %s.", extra));
+    }
+    return S3_ACCEPT;
 }
 
 struct s3_verdict s3_check_form_policy(struct s3_form_check *c, const char *policy) {
     size_t size = strlen(policy);
     uint8_t *text = http_arena_alloc(c->arena, size);
-    json_t *document = http_parse_base64(policy, size, text, &size)
-                           ? json_loadb((const char *)text, size, JSON_REJECT_DUPLICATES, NULL)
-                           : NULL;
+    json_t *document = NULL;
+    if (http_parse_base64(policy, size, text, &size)) {
+        document = json_loadb((const char *)text, size, JSON_REJECT_DUPLICATES, NULL);
+    }
     struct s3_verdict verdict = check_document(c, document);
     json_decref(document);
     return verdict;

@@ -29,14 +29,18 @@ static bool random_text(const char *alphabet, char *out, size_t size) {
 bool s3_key_generate(const char *name, struct s3_key *out) {
     *out = (struct s3_key){.access_key = "SH", .created_ms = (uint64_t)time(NULL) * 1000};
     (void)snprintf(out->name, sizeof(out->name), "%s", name);
-    return random_text(UPPERCASE_AND_DIGITS, out->access_key + 2, NEW_ACCESS_KEY_SIZE - 2) &&
-           random_text(UPPERCASE_AND_DIGITS "abcdefghijklmnopqrstuvwxyz", out->secret_key, NEW_SECRET_KEY_SIZE);
+    if (!random_text(UPPERCASE_AND_DIGITS, out->access_key + 2, NEW_ACCESS_KEY_SIZE - 2)) {
+        return false;
+    }
+    return random_text(UPPERCASE_AND_DIGITS "abcdefghijklmnopqrstuvwxyz", out->secret_key, NEW_SECRET_KEY_SIZE);
 }
 
 bool s3_key_read_target(const char *text, char bucket[SHOAL_BUCKET_MAX + 1], const char **ret_prefix,
                         char why[S3_TARGET_ERROR_SIZE]) {
     char probe[SHOAL_NAME_MAX + 2];
-    text += strncmp(text, "s3://", 5) == 0 ? 5 : 0;
+    if (strncmp(text, "s3://", 5) == 0) {
+        text += 5;
+    }
     const int size = (int)strcspn(text, "/");
     const char *prefix = text + size + (text[size] == '/');
     (void)snprintf(probe, sizeof(probe), "%.*s/%s", size, text, prefix[0] ? prefix : "x");
@@ -54,7 +58,9 @@ bool s3_key_read_target(const char *text, char bucket[SHOAL_BUCKET_MAX + 1], con
 }
 
 void s3_key_apply(struct s3_key *key, const struct s3_key_change *change) {
-    key->creates_buckets = change->creates_buckets ? change->allows : key->creates_buckets;
+    if (change->creates_buckets) {
+        key->creates_buckets = change->allows;
+    }
     if (change->rights != 0) {
         s3_key_set_rights(key, change->bucket, change->prefix, change->rights, change->allows);
     }
@@ -66,7 +72,14 @@ static const char *summarize(struct http_arena *a, const struct s3_key_change *c
     if (c->rights == 0 && !c->creates_buckets) {
         return c->imports ? "import" : "no rights";
     }
-    const char *text = c->imports ? "import, allow" : c->allows ? "allow" : "deny";
+    const char *text;
+    if (c->imports) {
+        text = "import, allow";
+    } else if (c->allows) {
+        text = "allow";
+    } else {
+        text = "deny";
+    }
     for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
         if (c->rights & right) {
             text = http_arena_printf(a, "%s%s%s", text, c->rights & (right - 1) ? "," : " ", s3_right_name(right));
@@ -75,7 +88,10 @@ static const char *summarize(struct http_arena *a, const struct s3_key_change *c
     if (c->rights != 0) {
         text = http_arena_printf(a, "%s on %s%s%s", text, c->bucket, c->prefix[0] ? "/" : "", c->prefix);
     }
-    return c->creates_buckets ? http_arena_printf(a, "%s%s creating buckets", text, c->rights ? ", and" : "") : text;
+    if (c->creates_buckets) {
+        return http_arena_printf(a, "%s%s creating buckets", text, c->rights ? ", and" : "");
+    }
+    return text;
 }
 
 static struct shoal_step put_step(struct http_arena *a, const char *row, const char *name, const char *value) {

@@ -24,7 +24,10 @@ const char *s3_key_import_problem(const char *access_key, const char *secret_key
     if (!s3_access_key_is_valid(access_key)) {
         return "an access key has 3 to 128 ASCII characters, without spaces and commas";
     }
-    return s3_secret_key_is_valid(secret_key) ? NULL : "a secret key is one line of UTF-8 text with 8 to 128 bytes";
+    if (!s3_secret_key_is_valid(secret_key)) {
+        return "a secret key is one line of UTF-8 text with 8 to 128 bytes";
+    }
+    return NULL;
 }
 
 bool s3_key_secret_is_padded(const char *secret_key) {
@@ -78,7 +81,11 @@ static int find_keys(struct shoal *s, const char *access_key, struct found_keys 
     while ((rc = shoal_key_next(op, &row)) == 0) {
         note_row(row, access_key, out->name, found);
     }
-    rc = rc == SHOAL_DONE || rc == SHOAL_ERR_NOT_FOUND ? 0 : fail(out, rc, "%s", shoal_op_error(op));
+    if (rc == SHOAL_DONE || rc == SHOAL_ERR_NOT_FOUND) {
+        rc = 0;
+    } else {
+        rc = fail(out, rc, "%s", shoal_op_error(op));
+    }
     shoal_op_free(op);
     return rc;
 }
@@ -128,22 +135,46 @@ static int store_key(struct shoal *s, const struct s3_key_import *import, struct
     s3_key_apply(key, &change);
     char *record = s3_key_encode(key);
     CHECK(record);
-    int rc = shoal_finish(is_new ? s3_key_create(s, key, record, &change, import->creator)
-                                 : s3_key_update(s, key, record, &change, found->revision));
+    int rc;
+    if (is_new) {
+        rc = shoal_finish(s3_key_create(s, key, record, &change, import->creator));
+    } else {
+        rc = shoal_finish(s3_key_update(s, key, record, &change, found->revision));
+    }
     free(record);
-    return rc == SHOAL_ERR_PRECONDITION ? SHOAL_PENDING : rc != 0 ? fail(out, rc, "%s", shoal_error()) : 0;
+    if (rc == SHOAL_ERR_PRECONDITION) {
+        return SHOAL_PENDING;
+    }
+    if (rc != 0) {
+        return fail(out, rc, "%s", shoal_error());
+    }
+    return 0;
+}
+
+static int try_import(struct shoal *s, const struct s3_key_import *import, struct s3_key_imported *out) {
+    struct found_keys found = {0};
+    choose_name(import, out->name);
+    int rc = find_keys(s, import->access_key, &found, out);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = check_conflicts(import, &found, out);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = store_key(s, import, &found, out);
+done:
+    s3_key_release(&found.key);
+    return rc;
 }
 
 int s3_key_import(struct shoal *s, const struct s3_key_import *import, struct s3_key_imported *out) {
     CHECK(!s3_key_import_problem(import->access_key, import->secret_key));
-    int rc = SHOAL_PENDING;
-    for (int attempt = 0; attempt < IMPORT_ATTEMPTS_MAX && rc == SHOAL_PENDING; attempt++) {
-        struct found_keys found = {0};
-        choose_name(import, out->name);
-        rc = find_keys(s, import->access_key, &found, out);
-        rc = rc ? rc : check_conflicts(import, &found, out);
-        rc = rc ? rc : store_key(s, import, &found, out);
-        s3_key_release(&found.key);
+    for (int attempt = 0; attempt < IMPORT_ATTEMPTS_MAX; attempt++) {
+        int rc = try_import(s, import, out);
+        if (rc != SHOAL_PENDING) {
+            return rc;
+        }
     }
-    return rc == SHOAL_PENDING ? fail(out, SHOAL_ERR_PRECONDITION, "other commands keep changing the keys; retry") : rc;
+    return fail(out, SHOAL_ERR_PRECONDITION, "other commands keep changing the keys; retry");
 }

@@ -81,15 +81,26 @@ static const char *scalar_text(struct policy_parser *p, json_t *value) {
     if (json_is_boolean(value)) {
         return json_is_true(value) ? "true" : "false";
     }
-    return json_is_string(value) ? keep(p, json_string_value(value)) : NULL;
+    if (!json_is_string(value)) {
+        return NULL;
+    }
+    return keep(p, json_string_value(value));
 }
 
 /* Reads one value, or an array of them. */
 static bool read_texts(struct policy_parser *p, json_t *json, const char *what, struct s3_texts *out) {
-    out->count = json_is_array(json) ? json_array_size(json) : 1;
+    if (json_is_array(json)) {
+        out->count = json_array_size(json);
+    } else {
+        out->count = 1;
+    }
     out->items = http_arena_alloc(p->arena, (out->count + 1) * sizeof(*out->items));
     for (size_t i = 0; i < out->count; i++) {
-        out->items[i] = scalar_text(p, json_is_array(json) ? json_array_get(json, i) : json);
+        json_t *item = json;
+        if (json_is_array(json)) {
+            item = json_array_get(json, i);
+        }
+        out->items[i] = scalar_text(p, item);
         if (!out->items[i]) {
             return MALFORMED(p, "%s must be a string or an array of strings.", what);
         }
@@ -97,7 +108,10 @@ static bool read_texts(struct policy_parser *p, json_t *json, const char *what, 
             return false;
         }
     }
-    return out->count > 0 || MALFORMED(p, "%s is empty.", what);
+    if (out->count == 0) {
+        return MALFORMED(p, "%s is empty.", what);
+    }
+    return true;
 }
 
 /* Returns the member NAME or NotNAME, of which a statement has exactly one. */
@@ -115,12 +129,18 @@ static json_t *member_or_negation(struct policy_parser *p, json_t *statement, co
 static bool read_principals(struct policy_parser *p, json_t *statement, struct policy_statement *s) {
     json_t *json = member_or_negation(p, statement, "Principal", &s->not_principal), *value;
     const char *kind;
-    if (!json || (s->not_principal && !s->denies)) {
-        return json && MALFORMED(p, "NotPrincipal needs the Effect Deny.");
+    if (!json) {
+        return false;
+    }
+    if (s->not_principal && !s->denies) {
+        return MALFORMED(p, "NotPrincipal needs the Effect Deny.");
     }
     s->everyone = json_is_string(json) && strcmp(json_string_value(json), "*") == 0;
-    if (s->everyone || !expect_members(p, json, "A Principal other than \"*\"", " AWS CanonicalUser ")) {
-        return s->everyone;
+    if (s->everyone) {
+        return true;
+    }
+    if (!expect_members(p, json, "A Principal other than \"*\"", " AWS CanonicalUser ")) {
+        return false;
     }
     size_t most =
         json_array_size(json_object_get(json, "AWS")) + json_array_size(json_object_get(json, "CanonicalUser"));
@@ -173,7 +193,9 @@ static bool read_actions(struct policy_parser *p, json_t *statement, struct poli
             return MALFORMED(p, "The action '%s' is not supported.", patterns.items[i]);
         }
     }
-    s->actions = negated ? ~s->actions : s->actions;
+    if (negated) {
+        s->actions = ~s->actions;
+    }
     return true;
 }
 
@@ -185,7 +207,10 @@ static bool read_resources(struct policy_parser *p, json_t *statement, struct po
     for (size_t i = 0; i < s->resources.count; i++) {
         const char *arn = s->resources.items[i];
         bool is_arn = strncmp(arn, RESOURCE_PREFIX, strlen(RESOURCE_PREFIX)) == 0;
-        const char *pattern = arn + (is_arn ? strlen(RESOURCE_PREFIX) : 0);
+        const char *pattern = arn;
+        if (is_arn) {
+            pattern += strlen(RESOURCE_PREFIX);
+        }
         const char *bucket = http_arena_copy(p->arena, pattern, strcspn(pattern, "/"));
         if ((!is_arn && strcmp(arn, "*") != 0) || !s3_pattern_matches(bucket, p->bucket, NULL, S3_MATCH_WILDCARDS)) {
             return MALFORMED(p, "The resource '%s' is not within " RESOURCE_PREFIX "%s.", arn, p->bucket);
@@ -212,9 +237,11 @@ static bool read_conditions(struct policy_parser *p, json_t *json, struct policy
         }
         json_object_foreach(block, key, value) {
             struct s3_texts values;
-            if (!read_texts(p, value, key, &values) ||
-                !s3_condition_init(&s->conditions[s->condition_count++], p->arena, test, keep(p, key), values,
-                                   p->why)) {
+            if (!read_texts(p, value, key, &values)) {
+                return false;
+            }
+            struct s3_condition *condition = &s->conditions[s->condition_count++];
+            if (!s3_condition_init(condition, p->arena, test, keep(p, key), values, p->why)) {
                 return false;
             }
         }
@@ -236,8 +263,16 @@ static bool read_statement(struct policy_parser *p, json_t *json, struct policy_
     if (!s->denies && !has_text(json, "Effect", "Allow")) {
         return MALFORMED(p, "The Effect of a statement must be Allow or Deny.");
     }
-    return read_principals(p, json, s) && read_actions(p, json, s) && read_resources(p, json, s) &&
-           read_conditions(p, json_object_get(json, "Condition"), s);
+    if (!read_principals(p, json, s)) {
+        return false;
+    }
+    if (!read_actions(p, json, s)) {
+        return false;
+    }
+    if (!read_resources(p, json, s)) {
+        return false;
+    }
+    return read_conditions(p, json_object_get(json, "Condition"), s);
 }
 
 static bool statement_is_public(const struct policy_statement *s) {
@@ -255,7 +290,14 @@ static uint64_t possible_actions(const struct policy_parser *p, const struct pol
         on_bucket = on_bucket || s3_pattern_matches(s->resources.items[i], p->bucket, NULL, S3_MATCH_WILDCARDS);
         on_objects = on_objects || strpbrk(s->resources.items[i], "/*");
     }
-    return s->actions & ((on_bucket ? s3_actions_on(false) : 0) | (on_objects ? s3_actions_on(true) : 0));
+    uint64_t possible = 0;
+    if (on_bucket) {
+        possible |= s3_actions_on(false);
+    }
+    if (on_objects) {
+        possible |= s3_actions_on(true);
+    }
+    return s->actions & possible;
 }
 
 static const char *find_flaw(const struct policy_parser *p, struct policy_statement *s) {
@@ -269,7 +311,9 @@ static const char *find_flaw(const struct policy_parser *p, struct policy_statem
     }
     for (size_t i = 0; i < s->condition_count; i++) {
         const char *flaw = s3_condition_bind(&s->conditions[i], actions, p->arena);
-        first = first ? first : flaw;
+        if (!first) {
+            first = flaw;
+        }
     }
     return first;
 }
@@ -283,17 +327,30 @@ static bool read_policy(struct policy_parser *p, json_t *root, struct s3_policy 
     if (json_object_get(root, "Version") && !p->has_variables && !has_text(root, "Version", "2008-10-17")) {
         return MALFORMED(p, "The Version of the policy must be 2012-10-17.");
     }
-    policy->count = json_is_object(list) ? 1 : json_array_size(list);
+    if (json_is_object(list)) {
+        policy->count = 1;
+    } else {
+        policy->count = json_array_size(list);
+    }
     policy->statements = http_arena_alloc(p->arena, (policy->count + 1) * sizeof(*policy->statements));
     for (size_t i = 0; i < policy->count; i++) {
-        if (!read_statement(p, json_is_object(list) ? list : json_array_get(list, i), &policy->statements[i])) {
+        json_t *statement = list;
+        if (!json_is_object(list)) {
+            statement = json_array_get(list, i);
+        }
+        if (!read_statement(p, statement, &policy->statements[i])) {
             return false;
         }
         const char *flaw = find_flaw(p, &policy->statements[i]);
-        policy->flaw = policy->flaw ? policy->flaw : flaw;
+        if (!policy->flaw) {
+            policy->flaw = flaw;
+        }
         policy->is_public = policy->is_public || statement_is_public(&policy->statements[i]);
     }
-    return policy->count > 0 || MALFORMED(p, "The policy has no Statement.");
+    if (policy->count == 0) {
+        return MALFORMED(p, "The policy has no Statement.");
+    }
+    return true;
 }
 
 const struct s3_policy *s3_policy_parse(struct http_arena *a, const char *bucket, const char *json, size_t size,
@@ -306,8 +363,11 @@ const struct s3_policy *s3_policy_parse(struct http_arena *a, const char *bucket
         return NULL;
     }
     json_t *root = json_loadb(json, size, JSON_REJECT_DUPLICATES, &error);
-    bool valid = root ? read_policy(&p, root, policy)
-                      : MALFORMED(&p, "The policy is not valid JSON: %s, in line %d.", error.text, error.line);
+    if (!root) {
+        (void)MALFORMED(&p, "The policy is not valid JSON: %s, in line %d.", error.text, error.line);
+        return NULL;
+    }
+    bool valid = read_policy(&p, root, policy);
     json_decref(root);
     return valid ? policy : NULL;
 }
@@ -360,7 +420,11 @@ static bool statement_applies(const struct policy_statement *s, const struct s3_
     bool applies = names_resource != s->not_resource;
     for (size_t i = 0; applies && i < s->condition_count; i++) {
         const struct s3_condition *c = &s->conditions[i];
-        applies = c->unenforceable & S3_ACTION_BIT(attempt->action) ? s->denies : s3_condition_holds(c, attempt);
+        if (c->unenforceable & S3_ACTION_BIT(attempt->action)) {
+            applies = s->denies;
+        } else {
+            applies = s3_condition_holds(c, attempt);
+        }
     }
     return applies;
 }
@@ -369,11 +433,17 @@ enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct 
     char resource[SHOAL_NAME_MAX + 1];
     bool on_object = s3_action_info(attempt->action)->resource == S3_RESOURCE_OBJECT && attempt->key;
     enum s3_decision verdict = S3_UNDECIDED;
-    (void)snprintf(resource, sizeof(resource), "%s%s%s", attempt->bucket, on_object ? "/" : "",
-                   on_object ? attempt->key : "");
-    for (size_t i = 0; i < policy->count && verdict != S3_DENIED; i++) {
+    if (on_object) {
+        (void)snprintf(resource, sizeof(resource), "%s/%s", attempt->bucket, attempt->key);
+    } else {
+        (void)snprintf(resource, sizeof(resource), "%s", attempt->bucket);
+    }
+    for (size_t i = 0; i < policy->count; i++) {
         if (statement_applies(&policy->statements[i], attempt, resource)) {
-            verdict = policy->statements[i].denies ? S3_DENIED : S3_ALLOWED;
+            if (policy->statements[i].denies) {
+                return S3_DENIED;
+            }
+            verdict = S3_ALLOWED;
         }
     }
     return verdict;

@@ -45,10 +45,22 @@ static const char *next_character(const char *text) {
     return text;
 }
 
+static bool have_same_start(const char *a, const char *b, size_t size, unsigned flags) {
+    if (flags & S3_MATCH_ANY_CASE) {
+        return strncasecmp(a, b, size) == 0;
+    }
+    return strncmp(a, b, size) == 0;
+}
+
 /* Advances both texts past one matching character or variable. */
 static bool match_one(const char **pattern, const char **text, const char *user, unsigned flags) {
     const struct http_pair *variable = variable_at(*pattern);
-    const char *wanted = !variable ? *pattern : variable->value ? variable->value : user;
+    const char *wanted = *pattern;
+    size_t pattern_size = 1;
+    if (variable) {
+        wanted = variable->value ? variable->value : user;
+        pattern_size = strlen(variable->name);
+    }
     if (**pattern == '\0' || **text == '\0' || !wanted) {
         return false;
     }
@@ -57,11 +69,14 @@ static bool match_one(const char **pattern, const char **text, const char *user,
         *text = next_character(*text);
         return true;
     }
-    size_t size = variable ? strlen(wanted) : 1;
-    if ((flags & S3_MATCH_ANY_CASE ? strncasecmp : strncmp)(wanted, *text, size) != 0) {
+    size_t size = 1;
+    if (variable) {
+        size = strlen(wanted);
+    }
+    if (!have_same_start(wanted, *text, size, flags)) {
         return false;
     }
-    *pattern += variable ? strlen(variable->name) : 1;
+    *pattern += pattern_size;
     *text += size;
     return true;
 }
@@ -92,7 +107,10 @@ const char *s3_principal_user(struct http_arena *a, const char *principal) {
     if (strcmp(rest, ":root") == 0) {
         return http_arena_copy(a, account, (size_t)(rest - account));
     }
-    return strncmp(rest, ":user/", 6) == 0 ? rest + 6 : principal;
+    if (strncmp(rest, ":user/", 6) == 0) {
+        return rest + 6;
+    }
+    return principal;
 }
 
 /* ---- values ----------------------------------------------------------------------------------------------------- */
@@ -168,10 +186,16 @@ static bool value_matches(const struct condition_operator *test, const char *wan
         return s3_pattern_matches(wanted, actual, user, test->flags);
     case NUMBER:
     case DATE:
-        return parse_quantity(test->type, actual, &a) && parse_quantity(test->type, wanted, &b) &&
-               (test->flags & (a < b   ? BELOW
-                               : a > b ? ABOVE
-                                       : EQUAL));
+        if (!parse_quantity(test->type, actual, &a) || !parse_quantity(test->type, wanted, &b)) {
+            return false;
+        }
+        if (a < b) {
+            return test->flags & BELOW;
+        }
+        if (a > b) {
+            return test->flags & ABOVE;
+        }
+        return test->flags & EQUAL;
     case ADDRESS:
         return http_parse_network(wanted, &range) && http_network_contains(&range, actual);
     default:
@@ -275,10 +299,18 @@ static const struct condition_key {
 
 /* The source is compared in decoded form, and without a version, so that neither can evade a denial. */
 static const char *decoded_source(struct http_arena *a, const char *header) {
-    const char *version = header ? strstr(header, "?versionId=") : NULL;
-    const char *source =
-        header ? http_url_decode(a, header, version ? (size_t)(version - header) : strlen(header), true) : NULL;
-    return source ? source + (source[0] == '/') : NULL;
+    if (!header) {
+        return NULL;
+    }
+    const char *end = strstr(header, "?versionId=");
+    if (!end) {
+        end = header + strlen(header);
+    }
+    const char *source = http_url_decode(a, header, (size_t)(end - header), true);
+    if (source && source[0] == '/') {
+        source++;
+    }
+    return source;
 }
 
 static const char *single_value(struct http_arena *a, const struct condition_key *key,
@@ -297,12 +329,15 @@ static const char *single_value(struct http_arena *a, const struct condition_key
     case FROM_COPY_SOURCE:
         return decoded_source(a, s3_header(r, key->field));
     case FROM_IF_MATCH: /* DeleteObjects has an ETag for each key */
-        return (DELETIONS & S3_ACTION_BIT(attempt->action)) && attempt->object ? attempt->object->if_match
-                                                                               : s3_header(r, key->field);
+        if ((DELETIONS & S3_ACTION_BIT(attempt->action)) && attempt->object) {
+            return attempt->object->if_match;
+        }
+        return s3_header(r, key->field);
     case FROM_PAYLOAD_HASH:
-        return r->signature == S3_SIGV4 && r->signed_in == S3_IN_QUERY && !s3_header(r, key->field)
-                   ? "UNSIGNED-PAYLOAD"
-                   : s3_header(r, key->field);
+        if (r->signature == S3_SIGV4 && r->signed_in == S3_IN_QUERY && !s3_header(r, key->field)) {
+            return "UNSIGNED-PAYLOAD";
+        }
+        return s3_header(r, key->field);
     case FROM_USER:
     case FROM_USER_ARN: /* as reduce_arns */
         return r->caller ? r->caller->name : NULL;
@@ -341,13 +376,21 @@ static size_t form_tags(struct http_arena *a, const char *document, struct http_
 static size_t find_tags(struct http_arena *a, bool existing, const struct s3_attempt *attempt,
                         struct http_pair **ret_tags) {
     const struct s3_request *r = attempt->request;
-    const char *text = !attempt->object ? NULL : existing ? attempt->object->tags : attempt->object->new_tags;
+    const char *text = NULL;
     size_t count;
+    if (attempt->object) {
+        text = existing ? attempt->object->tags : attempt->object->new_tags;
+    }
     if (!text && !existing && r->signed_in == S3_IN_FORM && s3_header(r, "tagging")) {
         return form_tags(a, s3_header(r, "tagging"), ret_tags);
     }
-    text = text || existing ? text : s3_header(r, "x-amz-tagging");
-    return text && http_parse_query(a, text, TAGS_MAX, ret_tags, &count) ? count : 0;
+    if (!text && !existing) {
+        text = s3_header(r, "x-amz-tagging");
+    }
+    if (!text || !http_parse_query(a, text, TAGS_MAX, ret_tags, &count)) {
+        return 0;
+    }
+    return count;
 }
 
 static size_t actual_values(struct http_arena *a, const struct s3_condition *c, const struct s3_attempt *attempt,
@@ -376,7 +419,9 @@ static size_t actual_values(struct http_arena *a, const struct s3_condition *c, 
 
 static bool skip_prefix(const char **text, const char *prefix) {
     bool found = strncmp(*text, prefix, strlen(prefix)) == 0;
-    *text += found ? strlen(prefix) : 0;
+    if (found) {
+        *text += strlen(prefix);
+    }
     return found;
 }
 
@@ -388,7 +433,9 @@ static void find_operator(struct s3_condition *c, const char *name) {
         if (skip_prefix(&rest, operators[i].name)) {
             c->if_exists = skip_prefix(&rest, "IfExists");
             bool modified = c->if_exists || c->for_all || c->for_any;
-            c->test = *rest == '\0' && !(modified && operators[i].type == PRESENCE) ? &operators[i] : NULL;
+            if (*rest == '\0' && !(modified && operators[i].type == PRESENCE)) {
+                c->test = &operators[i];
+            }
         }
     }
 }
@@ -399,7 +446,13 @@ static bool reduce_arns(struct s3_condition *c, struct http_arena *a, struct s3_
     for (size_t i = 0; i < c->values.count && c->test->type != PRESENCE; i++) {
         const char *arn = c->values.items[i], *user = s3_principal_user(a, arn);
         const bool is_pattern = strstr(arn, ":user/") && user[0] != '\0' && !strchr(user, '/');
-        if (c->test->type != TEXT || (user == arn ? strcmp(arn, "*") != 0 : !is_pattern && !s3_user_is_valid(user))) {
+        bool names_key;
+        if (user == arn) {
+            names_key = strcmp(arn, "*") == 0;
+        } else {
+            names_key = is_pattern || s3_user_is_valid(user);
+        }
+        if (c->test->type != TEXT || !names_key) {
             return s3_refuse(why, S3_MalformedPolicy,
                              "%s needs an Arn or String operator, and values such as " S3_PRINCIPAL_PREFIX
                              ":user/NAME; '%s' does not name a key.",
@@ -437,9 +490,14 @@ bool s3_condition_init(struct s3_condition *c, struct http_arena *a, const char 
         if (!is_valid(c->test->type, values.items[i])) {
             return s3_refuse(why, S3_MalformedPolicy, "'%s' is not a valid value for %s.", values.items[i], test);
         }
-        values.items[i] += c->key->source == FROM_COPY_SOURCE && values.items[i][0] == '/'; /* as decoded_source */
+        if (c->key->source == FROM_COPY_SOURCE && values.items[i][0] == '/') {
+            values.items[i]++; /* as decoded_source */
+        }
     }
-    return c->key->source != FROM_USER_ARN || reduce_arns(c, a, why);
+    if (c->key->source == FROM_USER_ARN) {
+        return reduce_arns(c, a, why);
+    }
+    return true;
 }
 
 /* Only an address lies in a range, and no other operator finds it there. */
@@ -465,7 +523,13 @@ const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct h
         return http_arena_printf(a, "The operator %s cannot compare %s%s; use IpAddress with aws:SourceIp.",
                                  c->test->name, c->key->name, c->tag);
     }
-    c->unenforceable = missing == actions ? actions : selects_objects ? missing & s3_actions_on(true) : 0;
+    if (missing == actions) {
+        c->unenforceable = actions;
+    } else if (selects_objects) {
+        c->unenforceable = missing & s3_actions_on(true);
+    } else {
+        c->unenforceable = 0;
+    }
     for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
         if (c->unenforceable & S3_ACTION_BIT(action)) {
             return http_arena_printf(a,
@@ -498,8 +562,14 @@ bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *a
     if (c->test->type == PRESENCE) {
         return any_value_matches(c, count == 0 ? "true" : "false", NULL);
     }
+    if (count == 0 && c->if_exists) {
+        return true;
+    }
     bool needs_all = c->for_all || (c->test->negated && !c->for_any);
-    return (count == 0 && c->if_exists) || (needs_all ? satisfied == count : satisfied > 0);
+    if (needs_all) {
+        return satisfied == count;
+    }
+    return satisfied > 0;
 }
 
 /* AWS counts ranges wider than /8, or /32 for IPv6, as public. */

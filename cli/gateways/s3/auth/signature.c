@@ -24,7 +24,10 @@ static void put_line(struct buf *b, const char *text) {
 
 /* A text above the limit becomes NULL. */
 static const char *keep(struct s3_request *r, struct buf *b) {
-    const char *text = b->error ? NULL : http_arena_copy(&r->arena, b->bytes, b->size);
+    const char *text = NULL;
+    if (!b->error) {
+        text = http_arena_copy(&r->arena, b->bytes, b->size);
+    }
     buf_release(b);
     return text;
 }
@@ -32,7 +35,10 @@ static const char *keep(struct s3_request *r, struct buf *b) {
 static int compare_pairs(const void *a, const void *b) {
     const struct http_pair *x = a, *y = b;
     int order = strcmp(x->name, y->name);
-    return order != 0 ? order : strcmp(x->value, y->value);
+    if (order != 0) {
+        return order;
+    }
+    return strcmp(x->value, y->value);
 }
 
 static bool signature_is(const struct s3_credentials *c, const char *expected) {
@@ -78,7 +84,9 @@ static void put_v4_query(struct s3_request *r, struct buf *b) {
     }
     qsort(pairs, count, sizeof(*pairs), compare_pairs);
     for (size_t i = 0; i < count; i++) {
-        put(b, i > 0 ? "&" : "");
+        if (i > 0) {
+            put(b, "&");
+        }
         put(b, pairs[i].name);
         put(b, "=");
         put(b, pairs[i].value);
@@ -90,7 +98,9 @@ static void put_v4_value(struct buf *b, const char *value) {
     while (value && *value && !b->error) {
         size_t word = strcspn(value, " \t"), gap = strspn(value + word, " \t");
         buf_append(b, value, word);
-        put(b, gap > 0 ? " " : "");
+        if (gap > 0) {
+            put(b, " ");
+        }
         value += word + gap;
     }
 }
@@ -133,8 +143,14 @@ static bool verify_v4(struct s3_request *r, const char *raw_path, struct s3_cred
         return true;
     }
     const char *decoded = http_url_decode(&r->arena, raw_path, strlen(raw_path), false);
-    const char *path = decoded ? http_url_encode(&r->arena, decoded, true) : raw_path;
-    return strcmp(path, raw_path) != 0 && matches_v4(r, path, c);
+    if (!decoded) {
+        return false;
+    }
+    const char *path = http_url_encode(&r->arena, decoded, true);
+    if (strcmp(path, raw_path) == 0) {
+        return false;
+    }
+    return matches_v4(r, path, c);
 }
 
 void s3_sign_chunk(const struct s3_credentials *c, bool trailer, const char *previous,
@@ -199,8 +215,10 @@ static void put_v2_query(struct s3_request *r, struct buf *b) {
     for (size_t i = 0; i < count; i++) {
         put(b, i > 0 ? "&" : "?");
         put(b, pairs[i].name);
-        put(b, pairs[i].value[0] ? "=" : "");
-        put(b, pairs[i].value);
+        if (pairs[i].value[0]) {
+            put(b, "=");
+            put(b, pairs[i].value);
+        }
     }
 }
 
@@ -216,7 +234,10 @@ static bool is_ambiguous_in_v2(struct s3_request *r) {
         if (http_starts_with(p->name, "response-") && strpbrk(p->name, "=&")) {
             return true;
         }
-        for (const char *at = is_signed_in_v2(p->name) ? strchr(p->value, '&') : NULL; at; at = strchr(at + 1, '&')) {
+        if (!is_signed_in_v2(p->name)) {
+            continue;
+        }
+        for (const char *at = strchr(p->value, '&'); at; at = strchr(at + 1, '&')) {
             if (is_signed_in_v2(http_arena_copy(&r->arena, at + 1, strcspn(at + 1, "=&")))) {
                 return true;
             }
@@ -241,12 +262,18 @@ static bool matches_v2(struct s3_request *r, const char *path, struct s3_credent
 
 /* botocore signs a request for a bucket with a final slash that it does not send. */
 static bool verify_v2(struct s3_request *r, const char *raw_path, struct s3_credentials *c, const char *secret) {
-    const char *path = r->virtual_host ? s3_printf(r, "/%s%s", r->bucket, raw_path) : raw_path;
+    const char *path = raw_path;
+    if (r->virtual_host) {
+        path = s3_printf(r, "/%s%s", r->bucket, raw_path);
+    }
     if (is_ambiguous_in_v2(r)) {
         return false;
     }
     bool lacks_slash = r->bucket && !r->key && path[strlen(path) - 1] != '/';
-    return (lacks_slash && matches_v2(r, s3_printf(r, "%s/", path), c, secret)) || matches_v2(r, path, c, secret);
+    if (lacks_slash && matches_v2(r, s3_printf(r, "%s/", path), c, secret)) {
+        return true;
+    }
+    return matches_v2(r, path, c, secret);
 }
 
 /* ---- both ------------------------------------------------------------------------------------------------------- */
@@ -257,7 +284,11 @@ struct s3_verdict s3_verify_signature(struct s3_request *r, const char *raw_path
     bool valid;
     CHECK(c->version != S3_ANONYMOUS);
     if (c->version == S3_SIGV2) {
-        valid = c->place == S3_IN_FORM ? matches_v2_text(c, c->policy, secret) : verify_v2(r, raw_path, c, secret);
+        if (c->place == S3_IN_FORM) {
+            valid = matches_v2_text(c, c->policy, secret);
+        } else {
+            valid = verify_v2(r, raw_path, c, secret);
+        }
     } else if (c->place == S3_IN_FORM) {
         derive_key(c, secret, cache);
         sign_v4(c, c->policy, expected);
@@ -273,5 +304,8 @@ struct s3_verdict s3_verify_signature(struct s3_request *r, const char *raw_path
                                    "signed headers: %s",
                                    c->signed_headers));
     }
-    return valid ? S3_ACCEPT : S3_REJECT(SignatureDoesNotMatch, NULL);
+    if (!valid) {
+        return S3_REJECT(SignatureDoesNotMatch, NULL);
+    }
+    return S3_ACCEPT;
 }

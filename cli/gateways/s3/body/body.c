@@ -7,6 +7,7 @@
 #include "cli/gateways/s3/body/body_internal.h"
 #include "cli/gateways/s3/body/digester.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 static void body_release(void *ctx) {
     struct s3_body *b = ctx;
@@ -34,11 +35,10 @@ static struct s3_verdict too_large(struct s3_call *c) {
 
 static struct s3_verdict verify_framing(struct s3_call *c) {
     struct s3_body *b = c->body;
-    struct s3_verdict verdict = b->form      ? s3_form_finish(b->form)
-                                : b->chunked ? s3_chunked_finish(b->chunked)
-                                             : S3_ACCEPT;
-    if (verdict.error) {
-        return verdict;
+    if (b->form) {
+        S3_TRY(s3_form_finish(b->form));
+    } else if (b->chunked) {
+        S3_TRY(s3_chunked_finish(b->chunked));
     }
     if (b->payload.size != S3_SIZE_UNKNOWN && b->size != b->payload.size) {
         return S3_REJECT(IncompleteBody, NULL);
@@ -46,9 +46,10 @@ static struct s3_verdict verify_framing(struct s3_call *c) {
     if (b->size < b->size_min) {
         return S3_REJECT(EntityTooSmall, NULL);
     }
-    return b->chunked && b->chunked->trailer_name
-               ? s3_parse_checksum_value(&c->request, b->chunked->trailer_value, &b->payload.checksum)
-               : S3_ACCEPT;
+    if (b->chunked && b->chunked->trailer_name) {
+        return s3_parse_checksum_value(&c->request, b->chunked->trailer_value, &b->payload.checksum);
+    }
+    return S3_ACCEPT;
 }
 
 static struct s3_verdict verify_digests(struct s3_call *c, uint8_t digests[S3_ALGORITHMS][S3_HASH_MAX]) {
@@ -121,8 +122,12 @@ static size_t data_decoded(void *ctx, const uint8_t *bytes, size_t size) {
         s3_failf(&c->request, S3_IncompleteBody, "The body is longer than x-amz-decoded-content-length.");
     }
     while (used < size && !c->over) {
-        size_t space = s3_digester_space(b->digester), offered = size - used < space ? size - used : space;
-        size_t taken = offered > 0 ? b->sink(&c->request, bytes + used, offered) : 0;
+        size_t space = s3_digester_space(b->digester);
+        size_t offered = MIN(size - used, space);
+        size_t taken = 0;
+        if (offered > 0) {
+            taken = b->sink(&c->request, bytes + used, offered);
+        }
         CHECK(taken <= offered);
         s3_digester_add(b->digester, bytes + used, taken);
         used += taken;
@@ -177,21 +182,30 @@ void s3_stream_body(struct s3_request *r, const struct s3_body_options *options,
     struct s3_body *b = c->body;
     CHECK(b && !b->sink);
     const struct s3_payload *p = &b->payload;
-    b->size_max = options->size_max < b->size_max ? options->size_max : b->size_max;
+    b->size_max = MIN(options->size_max, b->size_max);
     if (p->size != S3_SIZE_UNKNOWN && p->size > b->size_max) {
         (void)s3_rejected(r, too_large(c));
         return;
     }
     b->sink = sink;
     b->complete = options->complete;
-    b->digests.checksum.algorithm = p->checksum.algorithm ? p->checksum.algorithm : options->checksum;
-    unsigned algorithms = 1U << S3_MD5 | 1U << b->digests.checksum.algorithm | (p->has_sha256 ? 1U << S3_SHA256 : 0);
+    if (p->checksum.algorithm) {
+        b->digests.checksum.algorithm = p->checksum.algorithm;
+    } else {
+        b->digests.checksum.algorithm = options->checksum;
+    }
+    unsigned algorithms = 1U << S3_MD5 | 1U << b->digests.checksum.algorithm;
+    if (p->has_sha256) {
+        algorithms |= 1U << S3_SHA256;
+    }
     b->digester = s3_digester_new(&c->service->digesters, algorithms, p->size, digester_progressed, c);
     if (p->chunked) {
         b->chunked = s3_alloc(r, sizeof(*b->chunked));
-        s3_chunked_init(b->chunked, p->chunks_signed ? &c->credentials : NULL,
-                        p->checksum_place == S3_VALUE_IN_TRAILER ? s3_algorithm_info(p->checksum.algorithm)->header
-                                                                 : NULL);
+        const char *trailer_name = NULL;
+        if (p->checksum_place == S3_VALUE_IN_TRAILER) {
+            trailer_name = s3_algorithm_info(p->checksum.algorithm)->header;
+        }
+        s3_chunked_init(b->chunked, p->chunks_signed ? &c->credentials : NULL, trailer_name);
     }
     http_read_body(c->http);
 }
@@ -207,7 +221,7 @@ static size_t collect(struct s3_request *r, const uint8_t *bytes, size_t size) {
 }
 
 void s3_read_body(struct s3_request *r, const struct s3_body_options *options) {
-    uint64_t size_max = r->body_size < options->size_max ? r->body_size : options->size_max;
+    uint64_t size_max = MIN(r->body_size, options->size_max);
     CHECK(size_max < SIZE_MAX);
     buf_init(&s3_body_of(s3_call_of(r))->collected, size_max + 1);
     s3_stream_body(r, options, collect);

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "crypto/minmax.h"
+
 #define SIZE_DIGITS_MAX 15
 #define TRAILER_LINES_MAX 8
 #define SIGNATURE_PREFIX ";chunk-signature="
@@ -26,8 +28,10 @@ static struct s3_verdict verify(struct s3_chunked *d, bool trailer, const char *
     s3_hash_init(&d->hash, S3_SHA256);
     s3_sign_chunk(d->credentials, trailer, d->previous, digest, d->previous);
     if (strlen(claimed) != S3_SIGNATURE_SIZE - 1 || !s3_secrets_equal(claimed, d->previous, S3_SIGNATURE_SIZE)) {
-        return S3_REJECT(SignatureDoesNotMatch, trailer ? "The signature of the trailer does not match."
-                                                        : "The signature of a chunk does not match.");
+        if (trailer) {
+            return S3_REJECT(SignatureDoesNotMatch, "The signature of the trailer does not match.");
+        }
+        return S3_REJECT(SignatureDoesNotMatch, "The signature of a chunk does not match.");
     }
     return S3_ACCEPT;
 }
@@ -47,14 +51,19 @@ static struct s3_verdict read_head(struct s3_chunked *d) {
         s3_hash_init(&d->hash, S3_SHA256);
     }
     d->left = strtoull(d->line, NULL, 16);
-    d->state = d->left > 0 ? S3_CHUNK_DATA : S3_CHUNK_TRAILERS;
-    return d->left > 0 ? S3_ACCEPT : verify(d, false, d->claimed);
+    if (d->left > 0) {
+        d->state = S3_CHUNK_DATA;
+        return S3_ACCEPT;
+    }
+    d->state = S3_CHUNK_TRAILERS;
+    return verify(d, false, d->claimed);
 }
 
 /* Clients differ in the empty lines around the trailer's signature, so all of those are ignored. */
 static struct s3_verdict read_trailer(struct s3_chunked *d) {
     char *value = strchr(d->line, ':');
-    if (++d->trailer_lines > TRAILER_LINES_MAX || (d->line[0] && (!value || d->trailer_signed))) {
+    d->trailer_lines++;
+    if (d->trailer_lines > TRAILER_LINES_MAX || (d->line[0] && (!value || d->trailer_signed))) {
         return S3_REJECT(MalformedTrailerError, NULL);
     }
     if (!value) {
@@ -90,22 +99,26 @@ static struct s3_verdict read_line(struct s3_chunked *d) {
         return read_trailer(d);
     }
     d->state = S3_CHUNK_HEAD;
-    return size == 0 ? verify(d, false, d->claimed)
-                     : S3_REJECT(IncompleteBody, "A chunk does not have its declared size.");
+    if (size != 0) {
+        return S3_REJECT(IncompleteBody, "A chunk does not have its declared size.");
+    }
+    return verify(d, false, d->claimed);
 }
 
 size_t s3_chunked_feed(struct s3_chunked *d, const uint8_t *bytes, size_t size, s3_data_callback *data, void *ctx) {
     size_t used = 0;
     while (used < size && !d->verdict.error) {
         if (d->state == S3_CHUNK_DATA) {
-            size_t offered = size - used < d->left ? size - used : (size_t)d->left;
+            size_t offered = (size_t)MIN(size - used, d->left);
             size_t taken = data(ctx, bytes + used, offered);
             if (d->credentials) {
                 s3_hash_add(&d->hash, bytes + used, taken);
             }
             used += taken;
             d->left -= taken;
-            d->state = d->left > 0 ? S3_CHUNK_DATA : S3_CHUNK_END;
+            if (d->left == 0) {
+                d->state = S3_CHUNK_END;
+            }
             if (taken < offered) {
                 break;
             }

@@ -209,7 +209,9 @@ void s3_digester_add(struct s3_digester *d, const uint8_t *bytes, size_t size) {
         hash(d, bytes, size);
         return;
     }
-    d->filling = d->filling ? d->filling : malloc(d->block_size);
+    if (!d->filling) {
+        d->filling = malloc(d->block_size);
+    }
     CHECK(d->filling);
     memcpy(d->filling + d->filled_size, bytes, size);
     d->filled_size += size;

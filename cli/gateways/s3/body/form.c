@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "crypto/minmax.h"
+
 #define DISPOSITION "\r\ncontent-disposition:"
 
 /* Returns a parameter of a header such as `form-data; name="key"`, which ends at a carriage return. Browsers do not
@@ -27,7 +29,10 @@ static const char *parameter(struct http_arena *a, const char *text, const char 
 
 void s3_form_init(struct s3_form *f, struct http_arena *a, const char *content_type) {
     bool is_form = content_type && strncasecmp(content_type, "multipart/form-data", strlen("multipart/form-data")) == 0;
-    const char *boundary = is_form ? parameter(a, content_type, "boundary") : NULL;
+    const char *boundary = NULL;
+    if (is_form) {
+        boundary = parameter(a, content_type, "boundary");
+    }
     /* The first delimiter needs no line break before it. */
     *f = (struct s3_form){.arena = a, .head = "\r\n", .head_size = 2};
     if (!boundary || !boundary[0] || strlen(boundary) > S3_FORM_BOUNDARY_MAX) {
@@ -53,7 +58,10 @@ static void value_ended(struct s3_form *f) {
 
 static void part_head_ended(struct s3_form *f) {
     const char *disposition = strcasestr(f->head + f->start, DISPOSITION);
-    const char *name = disposition ? parameter(f->arena, disposition + strlen(DISPOSITION), "name") : NULL;
+    const char *name = NULL;
+    if (disposition) {
+        name = parameter(f->arena, disposition + strlen(DISPOSITION), "name");
+    }
     if (!name) {
         f->verdict = S3_REJECT(MalformedPOSTRequest, "A part of the form has no name.");
     } else if (strcasecmp(name, "file") == 0) {
@@ -92,8 +100,7 @@ size_t s3_form_feed_fields(struct s3_form *f, const uint8_t *bytes, size_t size)
 static size_t plain_size(const struct s3_form *f, const uint8_t *bytes, size_t size) {
     const uint8_t *at = bytes, *end = bytes + size;
     for (; (at = memchr(at, '\r', (size_t)(end - at))) != NULL; at++) {
-        if (memcmp(at, f->delimiter, (size_t)(end - at) < f->delimiter_size ? (size_t)(end - at) : f->delimiter_size) ==
-            0) {
+        if (memcmp(at, f->delimiter, MIN((size_t)(end - at), f->delimiter_size)) == 0) {
             return (size_t)(at - bytes);
         }
     }
@@ -107,7 +114,10 @@ size_t s3_form_feed_file(struct s3_form *f, const uint8_t *bytes, size_t size, s
     while (used < size && f->state == S3_FORM_FILE) {
         if (bytes[used] == (uint8_t)f->delimiter[f->matched] && f->released == 0) {
             used++;
-            f->state = ++f->matched == f->delimiter_size ? S3_FORM_REST : S3_FORM_FILE;
+            f->matched++;
+            if (f->matched == f->delimiter_size) {
+                f->state = S3_FORM_REST;
+            }
         } else if (f->matched > 0) {
             f->released += data(ctx, (const uint8_t *)f->delimiter + f->released, f->matched - f->released);
             if (f->released < f->matched) {
@@ -133,6 +143,8 @@ struct s3_verdict s3_form_finish(const struct s3_form *f) {
     if (f->verdict.error || f->state == S3_FORM_REST) {
         return f->verdict;
     }
-    return f->state == S3_FORM_PART_HEAD ? S3_REJECT(InvalidArgument, "The form has no field named 'file'.")
-                                         : S3_REJECT(MalformedPOSTRequest, NULL);
+    if (f->state == S3_FORM_PART_HEAD) {
+        return S3_REJECT(InvalidArgument, "The form has no field named 'file'.");
+    }
+    return S3_REJECT(MalformedPOSTRequest, NULL);
 }

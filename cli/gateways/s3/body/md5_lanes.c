@@ -34,10 +34,16 @@ static uint32_t word_at(const uint8_t *bytes) {
 
 /* Each function is written so that the fewest operations wait for b, the result of the previous step. */
 static inline md5_words add_function(unsigned round, md5_words sum, md5_words b, md5_words c, md5_words d) {
-    return round == 0   ? sum + (d ^ (b & (c ^ d)))
-           : round == 1 ? sum + (c & ~d) + (b & d)
-           : round == 2 ? sum + (b ^ (c ^ d))
-                        : sum + (c ^ (b | ~d));
+    if (round == 0) {
+        return sum + (d ^ (b & (c ^ d)));
+    }
+    if (round == 1) {
+        return sum + (c & ~d) + (b & d);
+    }
+    if (round == 2) {
+        return sum + (b ^ (c ^ d));
+    }
+    return sum + (c ^ (b | ~d));
 }
 
 static void compress(md5_words state[4], const uint8_t *const bytes[S3_MD5_LANES], size_t at) {

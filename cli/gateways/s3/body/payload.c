@@ -74,27 +74,32 @@ static struct s3_verdict set_algorithm(struct s3_request *r, const char *name, s
 
 /* Returns the name of the algorithm whose value the header holds, or NULL. */
 static const char *algorithm_of_header(const char *header) {
-    const char *name = http_starts_with(header, CHECKSUM_PREFIX) ? header + strlen(CHECKSUM_PREFIX) : NULL;
-    return !name || strcmp(name, "algorithm") == 0 || strcmp(name, "type") == 0 || strcmp(name, "mode") == 0 ? NULL
-                                                                                                             : name;
+    if (!http_starts_with(header, CHECKSUM_PREFIX)) {
+        return NULL;
+    }
+    const char *name = header + strlen(CHECKSUM_PREFIX);
+    if (strcmp(name, "algorithm") == 0 || strcmp(name, "type") == 0 || strcmp(name, "mode") == 0) {
+        return NULL;
+    }
+    return name;
 }
 
 struct s3_verdict s3_parse_object_checksum(struct s3_request *r, enum s3_algorithm *ret_algorithm,
                                            const char **ret_text) {
     struct s3_payload p = {0};
-    struct s3_verdict verdict = S3_ACCEPT;
+    *ret_algorithm = S3_NO_CHECKSUM;
     *ret_text = NULL;
-    for (size_t i = 0; i < r->header_count && !verdict.error; i++) {
+    for (size_t i = 0; i < r->header_count; i++) {
         const char *name = algorithm_of_header(r->headers[i].name), *text = r->headers[i].value;
         if (name) {
             const char *digest = http_arena_copy(&r->arena, text, strcspn(text, "-"));
-            verdict = set_algorithm(r, name, &p);
-            verdict = verdict.error ? verdict : s3_parse_checksum_value(r, digest, &p.checksum);
             *ret_text = text;
+            S3_TRY(set_algorithm(r, name, &p));
+            *ret_algorithm = p.checksum.algorithm;
+            S3_TRY(s3_parse_checksum_value(r, digest, &p.checksum));
         }
     }
-    *ret_algorithm = p.checksum.algorithm;
-    return verdict;
+    return S3_ACCEPT;
 }
 
 static struct s3_verdict parse_checksum_header(struct s3_request *r, const struct http_pair *h, struct s3_payload *p) {
@@ -105,9 +110,9 @@ static struct s3_verdict parse_checksum_header(struct s3_request *r, const struc
     if (!name) {
         return S3_ACCEPT;
     }
-    struct s3_verdict verdict = set_algorithm(r, name, p);
     p->checksum_place = S3_VALUE_IN_HEADER;
-    return verdict.error ? verdict : s3_parse_checksum_value(r, h->value, &p->checksum);
+    S3_TRY(set_algorithm(r, name, p));
+    return s3_parse_checksum_value(r, h->value, &p->checksum);
 }
 
 static struct s3_verdict parse_trailer(struct s3_request *r, const char *trailer, struct s3_payload *p) {
@@ -137,13 +142,18 @@ struct s3_verdict s3_parse_payload(struct s3_request *r, bool with_checksum, str
     if (md5 && (!http_parse_base64(md5, S3_MD5_SIZE, out->md5, &size) || size != S3_MD5_SIZE)) {
         return S3_REJECT(InvalidDigest, NULL);
     }
-    struct s3_verdict verdict = parse_framing(r, out);
-    for (size_t i = 0; i < r->header_count && with_checksum && !verdict.error; i++) {
-        verdict = parse_checksum_header(r, &r->headers[i], out);
+    S3_TRY(parse_framing(r, out));
+    if (with_checksum) {
+        for (size_t i = 0; i < r->header_count; i++) {
+            S3_TRY(parse_checksum_header(r, &r->headers[i], out));
+        }
     }
-    if (!verdict.error && is_placeholder(r, out)) {
+    if (is_placeholder(r, out)) {
         out->checksum = (struct s3_checksum){0};
         out->checksum_place = S3_VALUE_ABSENT;
     }
-    return verdict.error || !trailer ? verdict : parse_trailer(r, trailer, out);
+    if (trailer) {
+        return parse_trailer(r, trailer, out);
+    }
+    return S3_ACCEPT;
 }

@@ -79,12 +79,20 @@ bool s3_bucket_may_create(const struct s3_key *key, const char *name, struct s3_
 /* ---- settings --------------------------------------------------------------------------------------------------- */
 
 static bool read_public_access(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why) {
-    return s3_expect_children(root, "BlockPublicAcls? IgnorePublicAcls? BlockPublicPolicy? RestrictPublicBuckets?",
-                              why) &&
-           s3_child_bool(root, "BlockPublicAcls", &b->blocks_public_acls, why) &&
-           s3_child_bool(root, "IgnorePublicAcls", &b->ignores_public_acls, why) &&
-           s3_child_bool(root, "BlockPublicPolicy", &b->blocks_public_policy, why) &&
-           s3_child_bool(root, "RestrictPublicBuckets", &b->restricts_public_policy, why);
+    if (!s3_expect_children(root, "BlockPublicAcls? IgnorePublicAcls? BlockPublicPolicy? RestrictPublicBuckets?",
+                            why)) {
+        return false;
+    }
+    if (!s3_child_bool(root, "BlockPublicAcls", &b->blocks_public_acls, why)) {
+        return false;
+    }
+    if (!s3_child_bool(root, "IgnorePublicAcls", &b->ignores_public_acls, why)) {
+        return false;
+    }
+    if (!s3_child_bool(root, "BlockPublicPolicy", &b->blocks_public_policy, why)) {
+        return false;
+    }
+    return s3_child_bool(root, "RestrictPublicBuckets", &b->restricts_public_policy, why);
 }
 
 static bool read_ownership(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why) {
@@ -104,8 +112,9 @@ static bool read_ownership(struct s3_bucket *b, const struct s3_element *root, s
 }
 
 static bool read_cors(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why) {
-    b->cors = s3_cors_check(root, why) ? root : NULL;
-    return b->cors != NULL;
+    bool valid = s3_cors_check(root, why);
+    b->cors = valid ? root : NULL;
+    return valid;
 }
 
 static bool read_website(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why) {
@@ -123,10 +132,16 @@ static bool read_encryption(struct s3_bucket *b, const struct s3_element *root, 
     const struct s3_element *rule = s3_xml_child(root, "Rule");
     const struct s3_element *applied = s3_xml_child(rule, "ApplyServerSideEncryptionByDefault");
     (void)b;
-    if (!s3_expect_children(root, "/Rule", why) ||
-        !s3_expect_children(rule, "/ApplyServerSideEncryptionByDefault BucketKeyEnabled?", why) ||
-        !s3_expect_children(applied, "SSEAlgorithm KMSMasterKeyID?", why) ||
-        !s3_child_bool(rule, "BucketKeyEnabled", &(bool){false}, why)) {
+    if (!s3_expect_children(root, "/Rule", why)) {
+        return false;
+    }
+    if (!s3_expect_children(rule, "/ApplyServerSideEncryptionByDefault BucketKeyEnabled?", why)) {
+        return false;
+    }
+    if (!s3_expect_children(applied, "SSEAlgorithm KMSMasterKeyID?", why)) {
+        return false;
+    }
+    if (!s3_child_bool(rule, "BucketKeyEnabled", &(bool){false}, why)) {
         return false;
     }
     const char *algorithm = s3_xml_child_text(applied, "SSEAlgorithm");
@@ -134,8 +149,10 @@ static bool read_encryption(struct s3_bucket *b, const struct s3_element *root, 
     if (http_starts_with(algorithm, "aws:kms")) {
         return s3_refuse(why, S3_NotImplemented, S3_NO_KMS);
     }
-    return (strcmp(algorithm, "AES256") == 0 && !(kms_key && kms_key[0])) ||
-           s3_refuse(why, S3_InvalidArgument, "<SSEAlgorithm> must be AES256, without a <KMSMasterKeyID>.");
+    if (strcmp(algorithm, "AES256") != 0 || (kms_key && kms_key[0])) {
+        return s3_refuse(why, S3_InvalidArgument, "<SSEAlgorithm> must be AES256, without a <KMSMasterKeyID>.");
+    }
+    return true;
 }
 
 /* The names are stored. */
@@ -159,14 +176,21 @@ const char *s3_setting_name(enum s3_setting setting) {
     return kinds[setting].name;
 }
 
+/* Some SDKs prefix the root with "Bucket". */
+static const char *root_name(const struct s3_element *root) {
+    if (http_starts_with(root->name, "Bucket")) {
+        return root->name + strlen("Bucket");
+    }
+    return root->name;
+}
+
 static bool apply_xml(struct s3_bucket *b, enum s3_setting setting, const char *document, size_t size,
                       struct s3_refusal *why) {
     const struct setting_kind *kind = &kinds[setting];
     const char *cause = "it has another root";
     const struct s3_element *root = s3_xml_parse(&b->arena, document, size, &cause);
     struct s3_xml x;
-    /* Some SDKs prefix the root with "Bucket". */
-    if (!root || strcmp(root->name + (strncmp(root->name, "Bucket", 6) == 0 ? 6 : 0), kind->root) != 0) {
+    if (!root || strcmp(root_name(root), kind->root) != 0) {
         return s3_refuse(why, S3_MalformedXML, "The body is not a valid <%s>: %s.", kind->root, cause);
     }
     if (!kind->read(b, root, why)) {
@@ -196,6 +220,8 @@ bool s3_bucket_apply(struct s3_bucket *b, enum s3_setting setting, const char *d
         }
     }
     b->documents[setting] = http_arena_copy(&b->arena, document, size);
-    b->acl = setting == S3_SETTING_ACL ? b->documents[setting] : b->acl;
+    if (setting == S3_SETTING_ACL) {
+        b->acl = b->documents[setting];
+    }
     return true;
 }

@@ -156,7 +156,10 @@ static bool read_first_settings(struct s3_request *r, struct s3_bucket *draft, s
 
 /* Any location is accepted, as any region is in a signature. */
 static bool read_configuration(struct s3_request *r, struct s3_bucket *draft) {
-    const struct s3_element *root = r->body_size > 0 ? s3_read_xml(r, "CreateBucketConfiguration") : NULL;
+    const struct s3_element *root = NULL;
+    if (r->body_size > 0) {
+        root = s3_read_xml(r, "CreateBucketConfiguration");
+    }
     const struct s3_element *tags = s3_xml_child(root, "Tags");
     struct s3_refusal why;
     if (!s3_expect_children(root, "LocationConstraint? /Tags?", &why)) {
@@ -215,7 +218,10 @@ static void upload_aborted(struct s3_request *r, struct shoal_op *op, int status
 static void abort_next_upload(struct s3_request *r, struct shoal_op *listing, int status) {
     struct upload_sweep *sweep = r->state;
     const struct shoal_file *upload;
-    status = sweep->aborting ? SHOAL_PENDING : shoal_file_next(listing, &upload);
+    if (sweep->aborting) {
+        return;
+    }
+    status = shoal_file_next(listing, &upload);
     if (status == 0) {
         sweep->aborting = true;
         s3_await(r, shoal_upload_abort(r->shoal, upload->name, &upload->version), upload_aborted);
@@ -282,10 +288,12 @@ static void update_record(struct s3_request *r, struct shoal_bucket_options *opt
 
 void s3_get_bucket_versioning(struct s3_request *r) {
     int mode = r->settings->record.versioning;
-    s3_xml_text(s3_begin_xml(r, "VersioningConfiguration"), "Status",
-                mode == SHOAL_VERSIONING_ENABLED     ? "Enabled"
-                : mode == SHOAL_VERSIONING_SUSPENDED ? "Suspended"
-                                                     : NULL);
+    struct s3_xml *x = s3_begin_xml(r, "VersioningConfiguration");
+    if (mode == SHOAL_VERSIONING_ENABLED) {
+        s3_xml_text(x, "Status", "Enabled");
+    } else if (mode == SHOAL_VERSIONING_SUSPENDED) {
+        s3_xml_text(x, "Status", "Suspended");
+    }
     s3_send_xml(r, 200);
 }
 
@@ -308,9 +316,10 @@ void s3_put_bucket_versioning(struct s3_request *r) {
     } else if (!enables && !has_text(root, "Status", "Suspended")) {
         s3_failf(r, s3_xml_child(root, "Status") ? S3_MalformedXML : S3_IllegalVersioningConfigurationException,
                  "The <Status> must be Enabled or Suspended.");
+    } else if (enables) {
+        update_record(r, &(struct shoal_bucket_options){.versioning = SHOAL_VERSIONING_ENABLED});
     } else {
-        update_record(r, &(struct shoal_bucket_options){.versioning = enables ? SHOAL_VERSIONING_ENABLED
-                                                                              : SHOAL_VERSIONING_SUSPENDED});
+        update_record(r, &(struct shoal_bucket_options){.versioning = SHOAL_VERSIONING_SUSPENDED});
     }
 }
 
@@ -345,7 +354,9 @@ static bool read_default_retention(const struct s3_element *retention, struct sh
     }
     if (!s3_child_number(retention, "Days", 1, UINT64_C(365) * RETENTION_YEARS_MAX, &days, why) ||
         !s3_child_number(retention, "Years", 1, RETENTION_YEARS_MAX, &years, why)) {
-        why->error = why->error == S3_InvalidArgument ? S3_InvalidRetentionPeriod : why->error;
+        if (why->error == S3_InvalidArgument) {
+            why->error = S3_InvalidRetentionPeriod;
+        }
         return false;
     }
     out->default_retention = governance ? SHOAL_RETENTION_GOVERNANCE : SHOAL_RETENTION_COMPLIANCE;

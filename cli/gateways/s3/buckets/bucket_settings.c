@@ -56,8 +56,12 @@ static bool apply_body(const struct s3_request *r, struct s3_bucket *draft, enum
     }
     struct text text;
     int error = text_decode(r->body, r->body_size, TEXT_EXACT, &text);
-    bool applied = error == 0 ? s3_bucket_apply(draft, setting, text.bytes, text.size, why)
-                              : s3_refuse(why, S3_MalformedPolicy, "Cannot read the policy: %s.", text_strerror(error));
+    bool applied;
+    if (error == 0) {
+        applied = s3_bucket_apply(draft, setting, text.bytes, text.size, why);
+    } else {
+        applied = s3_refuse(why, S3_MalformedPolicy, "Cannot read the policy: %s.", text_strerror(error));
+    }
     text_release(&text);
     return applied;
 }

@@ -32,17 +32,33 @@ static bool check_methods(const struct s3_element *rule, struct s3_refusal *why)
     return true;
 }
 
-bool s3_cors_check(const struct s3_element *root, struct s3_refusal *why) {
-    bool valid = s3_expect_children(root, "/CORSRule+", why) &&
-                 (s3_count_children(root, "CORSRule") <= CORS_RULES_MAX ||
-                  s3_refuse(why, S3_InvalidRequest, "A bucket can have at most %d CORS rules.", CORS_RULES_MAX));
-    for (const struct s3_element *rule = root->children; valid && rule; rule = rule->next) {
-        valid = s3_expect_children(
-                    rule, "ID? AllowedOrigin+ AllowedMethod+ AllowedHeader* ExposeHeader* MaxAgeSeconds?", why) &&
-                check_patterns(rule, "AllowedOrigin", why) && check_patterns(rule, "AllowedHeader", why) &&
-                check_methods(rule, why) && s3_child_number(rule, "MaxAgeSeconds", 0, INT32_MAX, &(uint64_t){0}, why);
+static bool check_rule(const struct s3_element *rule, struct s3_refusal *why) {
+    if (!s3_expect_children(rule, "ID? AllowedOrigin+ AllowedMethod+ AllowedHeader* ExposeHeader* MaxAgeSeconds?",
+                            why)) {
+        return false;
     }
-    return valid;
+    if (!check_patterns(rule, "AllowedOrigin", why) || !check_patterns(rule, "AllowedHeader", why)) {
+        return false;
+    }
+    if (!check_methods(rule, why)) {
+        return false;
+    }
+    return s3_child_number(rule, "MaxAgeSeconds", 0, INT32_MAX, &(uint64_t){0}, why);
+}
+
+bool s3_cors_check(const struct s3_element *root, struct s3_refusal *why) {
+    if (!s3_expect_children(root, "/CORSRule+", why)) {
+        return false;
+    }
+    if (s3_count_children(root, "CORSRule") > CORS_RULES_MAX) {
+        return s3_refuse(why, S3_InvalidRequest, "A bucket can have at most %d CORS rules.", CORS_RULES_MAX);
+    }
+    for (const struct s3_element *rule = root->children; rule; rule = rule->next) {
+        if (!check_rule(rule, why)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Returns the first of the rule's patterns with this name that matches the text. */
@@ -50,8 +66,12 @@ static const char *find_match(const struct s3_element *rule, const char *name, c
     for (const struct s3_element *e = s3_xml_child(rule, name); e; e = s3_xml_next(e)) {
         size_t head = strcspn(e->text, "*");
         bool has_star = e->text[head] == '*';
-        size_t tail = has_star ? strlen(e->text + head + 1) : 0;
-        if ((has_star ? size >= head + tail : size == head) && strncasecmp(text, e->text, head) == 0 &&
+        size_t tail = 0;
+        if (has_star) {
+            tail = strlen(e->text + head + 1);
+        }
+        bool size_fits = has_star ? size >= head + tail : size == head;
+        if (size_fits && strncasecmp(text, e->text, head) == 0 &&
             strncasecmp(text + size - tail, e->text + head + has_star, tail) == 0) {
             return e->text;
         }
@@ -60,7 +80,10 @@ static const char *find_match(const struct s3_element *rule, const char *name, c
 }
 
 static bool allows_headers(const struct s3_element *rule, const char *list) {
-    while (list && *(list += strspn(list, ", \t")) != '\0') {
+    if (!list) {
+        return true;
+    }
+    for (list += strspn(list, ", \t"); *list != '\0'; list += strspn(list, ", \t")) {
         size_t size = strcspn(list, ", \t");
         if (!find_match(rule, "AllowedHeader", list, size)) {
             return false;
@@ -75,9 +98,15 @@ static void add_list(struct s3_request *r, const char *header, const struct s3_e
     buf_init(&list, SHOAL_VALUE_MAX);
     for (const struct s3_element *e = first; e; e = s3_xml_next(e)) {
         buf_append(&list, e->text, strlen(e->text));
-        buf_append(&list, s3_xml_next(e) ? ", " : "", s3_xml_next(e) ? 2 : 1);
+        if (s3_xml_next(e)) {
+            buf_append(&list, ", ", 2);
+        } else {
+            buf_append(&list, "", 1);
+        }
     }
-    s3_add_header(r, header, list.error ? NULL : (const char *)list.bytes);
+    if (!list.error) {
+        s3_add_header(r, header, (const char *)list.bytes);
+    }
     buf_release(&list);
 }
 
@@ -92,11 +121,15 @@ bool s3_cors_add_headers(struct s3_request *r, const struct s3_element *root) {
     for (const struct s3_element *rule = root->children; origin && rule; rule = rule->next) {
         const char *pattern = find_match(rule, "AllowedOrigin", origin, strlen(origin));
         if (pattern && find_match(rule, "AllowedMethod", method, strlen(method)) && allows_headers(rule, headers)) {
-            bool any_origin = strcmp(pattern, "*") == 0;
-            s3_add_header(r, "Access-Control-Allow-Origin", any_origin ? "*" : origin);
-            s3_add_header(r, "Access-Control-Allow-Credentials", any_origin ? NULL : "true");
-            s3_add_header(r, "Access-Control-Allow-Headers",
-                          headers && headers[0] ? http_lowercase(&r->arena, headers, strlen(headers)) : NULL);
+            if (strcmp(pattern, "*") == 0) {
+                s3_add_header(r, "Access-Control-Allow-Origin", "*");
+            } else {
+                s3_add_header(r, "Access-Control-Allow-Origin", origin);
+                s3_add_header(r, "Access-Control-Allow-Credentials", "true");
+            }
+            if (headers && headers[0]) {
+                s3_add_header(r, "Access-Control-Allow-Headers", http_lowercase(&r->arena, headers, strlen(headers)));
+            }
             s3_add_header(r, "Access-Control-Max-Age", s3_xml_child_text(rule, "MaxAgeSeconds"));
             add_list(r, "Access-Control-Allow-Methods", s3_xml_child(rule, "AllowedMethod"));
             add_list(r, "Access-Control-Expose-Headers", s3_xml_child(rule, "ExposeHeader"));

@@ -53,7 +53,11 @@ void s3_change_default_encryption(struct s3_request *r, const char *document) {
         s3_failf(r, S3_InvalidRequest,
                  "The bucket is encrypted by its clients, so it cannot also have server-side encryption.");
     } else if (!document || s3_require_master_key(r)) {
-        r->state = document ? s3_printf(r, "%s", document) : NULL;
+        if (document) {
+            r->state = s3_printf(r, "%s", document);
+        } else {
+            r->state = NULL;
+        }
         s3_await(r, shoal_bucket_key_id(r->shoal, r->bucket), mode_read);
     }
 }
@@ -139,8 +143,10 @@ static void old_mode_read(struct shoal_op *op, void *ctx) {
 static void protocol_read(struct shoal_op *op, void *ctx) {
     const struct shoal_upgrade *swarm;
     const int rc = shoal_upgrade_result(op, &swarm);
-    if (rc != SHOAL_PENDING) {
-        next_bucket(ctx, rc == 0 && swarm->active < MODE_PROTOCOL ? SHOAL_ERR_VERSION : 0);
+    if (rc == 0 && swarm->active < MODE_PROTOCOL) {
+        next_bucket(ctx, SHOAL_ERR_VERSION);
+    } else if (rc != SHOAL_PENDING) {
+        next_bucket(ctx, 0);
     }
 }
 

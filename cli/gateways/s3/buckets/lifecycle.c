@@ -32,9 +32,11 @@ struct s3_lifecycle {
 /* ---- parsing ---------------------------------------------------------------------------------------------------- */
 
 static bool has_one_child_at_most(const struct s3_element *e, struct s3_refusal *why) {
-    return !e || !e->children || !e->children->next ||
-           s3_refuse(why, S3_MalformedXML, "<%s> cannot have both <%s> and <%s>.", e->name, e->children->name,
-                     e->children->next->name);
+    if (e && e->children && e->children->next) {
+        return s3_refuse(why, S3_MalformedXML, "<%s> cannot have both <%s> and <%s>.", e->name, e->children->name,
+                         e->children->next->name);
+    }
+    return true;
 }
 
 /* Several conditions without <And> are accepted, because they have only one possible meaning. */
@@ -44,10 +46,16 @@ static bool read_filter(const struct s3_element *element, struct lifecycle_rule 
     if (filter && s3_xml_child(element, "Prefix")) {
         return s3_refuse(why, S3_MalformedXML, "A rule cannot have both <Prefix> and <Filter>.");
     }
-    if ((all && !has_one_child_at_most(filter, why)) ||
-        !s3_expect_children(terms, "Prefix? /Tag* ObjectSizeGreaterThan? ObjectSizeLessThan?", why) ||
-        !s3_child_number(terms, "ObjectSizeGreaterThan", 0, INT64_MAX, &rule->size_above, why) ||
-        !s3_child_number(terms, "ObjectSizeLessThan", rule->size_above + 1, INT64_MAX, &rule->size_below, why)) {
+    if (all && !has_one_child_at_most(filter, why)) {
+        return false;
+    }
+    if (!s3_expect_children(terms, "Prefix? /Tag* ObjectSizeGreaterThan? ObjectSizeLessThan?", why)) {
+        return false;
+    }
+    if (!s3_child_number(terms, "ObjectSizeGreaterThan", 0, INT64_MAX, &rule->size_above, why)) {
+        return false;
+    }
+    if (!s3_child_number(terms, "ObjectSizeLessThan", rule->size_above + 1, INT64_MAX, &rule->size_below, why)) {
         return false;
     }
     const char *prefix = s3_xml_child_text(filter ? terms : element, "Prefix");
@@ -64,8 +72,10 @@ static bool read_filter(const struct s3_element *element, struct lifecycle_rule 
 
 static bool read_date(const struct s3_element *action, uint64_t *ret_date_ms, struct s3_refusal *why) {
     const char *date = s3_xml_child_text(action, "Date");
-    return !date || (http_parse_iso_date(date, ret_date_ms) && *ret_date_ms % DAY_MS == 0) ||
-           s3_refuse(why, S3_InvalidArgument, "The <Date> '%s' is not a midnight UTC in ISO 8601 format.", date);
+    if (date && (!http_parse_iso_date(date, ret_date_ms) || *ret_date_ms % DAY_MS != 0)) {
+        return s3_refuse(why, S3_InvalidArgument, "The <Date> '%s' is not a midnight UTC in ISO 8601 format.", date);
+    }
+    return true;
 }
 
 static bool read_actions(const struct s3_element *element, struct lifecycle_rule *rule, struct s3_refusal *why) {
@@ -74,8 +84,10 @@ static bool read_actions(const struct s3_element *element, struct lifecycle_rule
     const struct s3_element *uploads = s3_xml_child(element, "AbortIncompleteMultipartUpload");
     const struct s3_element *transition = s3_xml_child(element, "Transition");
     if (transition || s3_xml_child(element, "NoncurrentVersionTransition")) {
-        return read_date(transition, &(uint64_t){0}, why) &&
-               s3_refuse(why, S3_NotImplemented, "Transitions are not supported, because a bucket has one class.");
+        if (!read_date(transition, &(uint64_t){0}, why)) {
+            return false;
+        }
+        return s3_refuse(why, S3_NotImplemented, "Transitions are not supported, because a bucket has one class.");
     }
     if (!expiry && !noncurrent && !uploads) {
         return s3_refuse(why, S3_InvalidRequest, "The rule '%s' has no action.", rule->id);
@@ -83,14 +95,31 @@ static bool read_actions(const struct s3_element *element, struct lifecycle_rule
     if (s3_xml_child(expiry, "Days") && s3_xml_child(expiry, "Date")) {
         return s3_refuse(why, S3_MalformedXML, "<Expiration> cannot have both <Days> and <Date>.");
     }
-    return s3_expect_children(expiry, "Days? Date? ExpiredObjectDeleteMarker?", why) &&
-           s3_child_number(expiry, "Days", 1, INT32_MAX, &rule->days, why) && read_date(expiry, &rule->date_ms, why) &&
-           s3_child_bool(expiry, "ExpiredObjectDeleteMarker", &rule->removes_markers, why) &&
-           s3_expect_children(noncurrent, "NoncurrentDays NewerNoncurrentVersions?", why) &&
-           s3_child_number(noncurrent, "NoncurrentDays", 1, INT32_MAX, &rule->noncurrent_days, why) &&
-           s3_child_number(noncurrent, "NewerNoncurrentVersions", 0, NEWER_VERSIONS_MAX, &rule->newer_kept, why) &&
-           s3_expect_children(uploads, "DaysAfterInitiation", why) &&
-           s3_child_number(uploads, "DaysAfterInitiation", 1, INT32_MAX, &rule->upload_days, why);
+    if (!s3_expect_children(expiry, "Days? Date? ExpiredObjectDeleteMarker?", why)) {
+        return false;
+    }
+    if (!s3_child_number(expiry, "Days", 1, INT32_MAX, &rule->days, why)) {
+        return false;
+    }
+    if (!read_date(expiry, &rule->date_ms, why)) {
+        return false;
+    }
+    if (!s3_child_bool(expiry, "ExpiredObjectDeleteMarker", &rule->removes_markers, why)) {
+        return false;
+    }
+    if (!s3_expect_children(noncurrent, "NoncurrentDays NewerNoncurrentVersions?", why)) {
+        return false;
+    }
+    if (!s3_child_number(noncurrent, "NoncurrentDays", 1, INT32_MAX, &rule->noncurrent_days, why)) {
+        return false;
+    }
+    if (!s3_child_number(noncurrent, "NewerNoncurrentVersions", 0, NEWER_VERSIONS_MAX, &rule->newer_kept, why)) {
+        return false;
+    }
+    if (!s3_expect_children(uploads, "DaysAfterInitiation", why)) {
+        return false;
+    }
+    return s3_child_number(uploads, "DaysAfterInitiation", 1, INT32_MAX, &rule->upload_days, why);
 }
 
 static bool read_rule(const struct s3_element *element, struct lifecycle_rule *rule, struct s3_refusal *why) {
@@ -114,9 +143,11 @@ static bool read_rule(const struct s3_element *element, struct lifecycle_rule *r
         return false;
     }
     bool filters_objects = rule->tags || rule->has_size_above || rule->size_below != UINT64_MAX;
-    return !((filters_objects && rule->upload_days > 0) || (rule->tags && rule->removes_markers)) ||
-           s3_refuse(why, S3_InvalidRequest, "The rule '%s' can select uploads and delete markers only by prefix.",
-                     rule->id);
+    if ((filters_objects && rule->upload_days > 0) || (rule->tags && rule->removes_markers)) {
+        return s3_refuse(why, S3_InvalidRequest, "The rule '%s' can select uploads and delete markers only by prefix.",
+                         rule->id);
+    }
+    return true;
 }
 
 static size_t count_id(const struct s3_lifecycle *l, const char *id) {
@@ -131,8 +162,11 @@ const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *a, const struct
                                               struct s3_refusal *why) {
     struct s3_lifecycle *l = http_arena_alloc(a, sizeof(*l));
     size_t count = s3_count_children(root, "Rule"), generated = 0;
-    if (!s3_expect_children(root, "/Rule+", why) ||
-        (count > RULES_MAX && !s3_refuse(why, S3_InvalidRequest, "A bucket can have at most %d rules.", RULES_MAX))) {
+    if (!s3_expect_children(root, "/Rule+", why)) {
+        return NULL;
+    }
+    if (count > RULES_MAX) {
+        (void)s3_refuse(why, S3_InvalidRequest, "A bucket can have at most %d rules.", RULES_MAX);
         return NULL;
     }
     l->rules = http_arena_alloc(a, count * sizeof(*l->rules));
@@ -149,7 +183,9 @@ const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *a, const struct
     for (struct lifecycle_rule *rule = l->rules; rule < l->rules + l->count; rule++) {
         while (rule->id[0] == '\0') {
             const char *id = http_arena_printf(a, "rule-%zu", ++generated);
-            rule->id = count_id(l, id) == 0 ? id : "";
+            if (count_id(l, id) == 0) {
+                rule->id = id;
+            }
         }
     }
     return l;
@@ -197,16 +233,25 @@ static bool selects(const struct lifecycle_rule *rule, const struct s3_lifecycle
 
 /* As in S3, the time is rounded up to the next midnight UTC. */
 static uint64_t after_days(uint64_t since_ms, uint64_t days) {
-    return days == 0 ? S3_NEVER : (since_ms / DAY_MS + days + 1) * DAY_MS;
+    if (days == 0) {
+        return S3_NEVER;
+    }
+    return (since_ms / DAY_MS + days + 1) * DAY_MS;
 }
 
 static uint64_t rule_due_ms(const struct lifecycle_rule *rule, const struct s3_lifecycle_item *item) {
-    uint64_t expiry_ms = rule->days > 0 ? after_days(item->since_ms, rule->days) : rule->date_ms;
+    uint64_t expiry_ms = rule->date_ms;
+    if (rule->days > 0) {
+        expiry_ms = after_days(item->since_ms, rule->days);
+    }
     switch (item->kind) {
     case S3_ITEM_CURRENT:
         return expiry_ms;
     case S3_ITEM_NONCURRENT:
-        return item->newer < rule->newer_kept ? S3_NEVER : after_days(item->since_ms, rule->noncurrent_days);
+        if (item->newer < rule->newer_kept) {
+            return S3_NEVER;
+        }
+        return after_days(item->since_ms, rule->noncurrent_days);
     case S3_ITEM_LONE_MARKER:
         return rule->removes_markers ? 0 : expiry_ms;
     default:
@@ -237,7 +282,9 @@ const char *s3_lifecycle_prefix(struct http_arena *a, const struct s3_lifecycle 
             rule->days > 0 || rule->date_ms != S3_NEVER || rule->removes_markers || rule->noncurrent_days > 0;
         if (rule->enabled && (uploads ? rule->upload_days > 0 : on_objects)) {
             size_t size = 0;
-            common = common ? common : http_arena_copy(a, rule->prefix, strlen(rule->prefix));
+            if (!common) {
+                common = http_arena_copy(a, rule->prefix, strlen(rule->prefix));
+            }
             while (common[size] != '\0' && common[size] == rule->prefix[size]) {
                 size++;
             }

@@ -97,8 +97,12 @@ static void send_removal(struct sweep_removal *removal) {
         options.version = t->version;
         options.if_version = t->if_current;
     }
-    struct shoal_op *op = t->item.kind == S3_ITEM_UPLOAD ? shoal_upload_abort(s, t->name, &t->version)
-                                                         : shoal_remove(s, t->name, &options);
+    struct shoal_op *op;
+    if (t->item.kind == S3_ITEM_UPLOAD) {
+        op = shoal_upload_abort(s, t->name, &t->version);
+    } else {
+        op = shoal_remove(s, t->name, &options);
+    }
     removal->op = shoal_op_notify(op, target_removed, removal);
     CHECK(removal->op);
 }
@@ -182,7 +186,11 @@ static void take_entry(struct s3_sweep *sweep, const struct shoal_file *file) {
     struct sweep_target target = {.item = {.kind = S3_ITEM_UPLOAD, .since_ms = file->modified_ms},
                                   .version = file->version};
     (void)snprintf(target.name, sizeof(target.name), "%s", file->name);
-    target.item.size = s3_summary_decode(file, &summary) == 0 ? summary.size : file->size;
+    if (s3_summary_decode(file, &summary) == 0) {
+        target.item.size = summary.size;
+    } else {
+        target.item.size = file->size;
+    }
     if (sweep->lists_uploads) {
         (void)consider(sweep, &target, false);
     } else if (file->is_old) {
@@ -197,8 +205,14 @@ static void take_entry(struct s3_sweep *sweep, const struct shoal_file *file) {
         /* The key recurs if the removal of its latest version has made an older one current. */
         sweep->has_marker = sweep->has_marker && strcmp(sweep->marker.name, file->name) != 0;
         end_key(sweep);
-        target.item.kind = file->is_marker ? S3_ITEM_LONE_MARKER : S3_ITEM_CURRENT;
-        sweep->current = file->is_marker || consider(sweep, &target, true) ? (struct shoal_version){0} : file->version;
+        if (file->is_marker) {
+            target.item.kind = S3_ITEM_LONE_MARKER;
+            sweep->current = (struct shoal_version){0};
+        } else {
+            target.item.kind = S3_ITEM_CURRENT;
+            bool may_expire = consider(sweep, &target, true);
+            sweep->current = may_expire ? (struct shoal_version){0} : file->version;
+        }
         sweep->newer = 0;
         sweep->marker = target;
         sweep->has_marker = file->is_marker;
@@ -211,7 +225,9 @@ static void start_listing(struct s3_sweep *sweep, const char *prefix, bool uploa
         SHOAL_OPTIONS(shoal_list_options, .as_object = true, .old_versions = !uploads, .uploads = uploads);
     const char *name = http_arena_printf(&sweep->arena, "%s/%s", sweep->bucket->name, prefix);
     sweep->lists_uploads = uploads;
-    sweep->upload_prefix = uploads ? NULL : sweep->upload_prefix;
+    if (uploads) {
+        sweep->upload_prefix = NULL;
+    }
     sweep->listing = shoal_op_notify(shoal_list(sweep->shoal, name, options), advance, sweep);
     CHECK(sweep->listing);
 }
@@ -259,7 +275,11 @@ struct s3_sweep *s3_sweep_new(struct shoal *s, struct s3_bucket *bucket, const s
         s3_sweep_free(sweep);
         return NULL;
     }
-    start_listing(sweep, object_prefix ? object_prefix : sweep->upload_prefix, !object_prefix);
+    if (object_prefix) {
+        start_listing(sweep, object_prefix, false);
+    } else {
+        start_listing(sweep, sweep->upload_prefix, true);
+    }
     return sweep;
 }
 

@@ -1,5 +1,7 @@
 #include "cli/gateways/s3/buckets/lifecycle_time.h"
 
+#include "crypto/minmax.h"
+
 #define RECORD_FIELDS 4
 
 bool s3_lifecycle_time_load(struct s3_lifecycle_time *t, const void *record, size_t size) {
@@ -43,10 +45,13 @@ void s3_lifecycle_time_advance(struct s3_lifecycle_time *t, uint64_t swarm_ms, u
 }
 
 uint64_t s3_lifecycle_time_since(const struct s3_lifecycle_time *t, uint64_t date_ms) {
-    return date_ms < DATE_MEANINGFUL_MS && date_ms < t->first_ms ? t->first_ms : date_ms;
+    if (date_ms < DATE_MEANINGFUL_MS && date_ms < t->first_ms) {
+        return t->first_ms;
+    }
+    return date_ms;
 }
 
 uint64_t s3_lifecycle_time_now(const struct s3_lifecycle_time *t, uint64_t since_ms) {
     const uint64_t measured_ms = clock_jumps_measured_ms(&t->jumps, since_ms, t->swarm_ms);
-    return measured_ms < t->own_ms ? measured_ms : t->own_ms;
+    return MIN(measured_ms, t->own_ms);
 }

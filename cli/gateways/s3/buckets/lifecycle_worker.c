@@ -6,6 +6,7 @@
 #include "cli/gateways/s3/buckets/lifecycle_sweep.h"
 #include "cli/term/command.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define ELECTION "s3-system/lifecycle"
 #define CLOCK_PROBE "s3-system/clock"
@@ -47,7 +48,7 @@ static void start_op(struct s3_lifecycle_worker *w, struct shoal_op *op, shoal_c
 
 static void schedule_pass(struct s3_lifecycle_worker *w, uint64_t delay_ms) {
     uint64_t at_ms = shoal_now_ms() + delay_ms;
-    w->next_pass_at_ms = at_ms < w->next_pass_at_ms ? at_ms : w->next_pass_at_ms;
+    w->next_pass_at_ms = MIN(at_ms, w->next_pass_at_ms);
 }
 
 static void record_read(struct shoal_op *op, void *ctx);
@@ -157,7 +158,9 @@ static void begin_pass(struct s3_lifecycle_worker *w, uint64_t now_ms) {
 
 static void stop_pass(struct s3_lifecycle_worker *w) {
     cancel_work(w);
-    w->next_pass_at_ms = w->in_pass ? 0 : w->next_pass_at_ms;
+    if (w->in_pass) {
+        w->next_pass_at_ms = 0;
+    }
     w->in_pass = false;
 }
 
@@ -169,7 +172,10 @@ static bool is_elected(struct s3_lifecycle_worker *w) {
     if (wanted && !w->election) {
         w->election = shoal_op_set_wait(shoal_elect(w->shoal, ELECTION, SHOAL_FOREVER, NULL), 0);
     }
-    int rc = wanted ? shoal_lease_state(w->election, &lease) : SHOAL_DONE;
+    int rc = SHOAL_DONE;
+    if (wanted) {
+        rc = shoal_lease_state(w->election, &lease);
+    }
     if (rc != 0 && rc != SHOAL_PENDING) {
         shoal_op_free(w->election);
         w->election = NULL;

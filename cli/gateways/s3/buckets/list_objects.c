@@ -5,6 +5,7 @@
 #include "cli/gateways/s3/buckets/encrypted.h"
 #include "cli/gateways/s3/objects/object_record.h"
 #include "cli/gateways/s3/routes.h"
+#include "crypto/minmax.h"
 
 #define PAGE_KEYS_MAX 1000
 
@@ -39,7 +40,10 @@ static const char *parameter(const struct s3_request *r, const char *name) {
 /* Writes a key, or a part of one. */
 static void write_key(struct s3_request *r, const char *element, const char *text) {
     const struct object_listing *l = r->state;
-    s3_xml_text(l->xml, element, text && l->url_encoded ? http_url_encode(&r->arena, text, true) : text);
+    if (text && l->url_encoded) {
+        text = http_url_encode(&r->arena, text, true);
+    }
+    s3_xml_text(l->xml, element, text);
 }
 
 static void write_object(struct s3_request *r, const struct shoal_file *file) {
@@ -48,7 +52,11 @@ static void write_object(struct s3_request *r, const struct shoal_file *file) {
     char etag[S3_ETAG_SIZE];
     /* One entry that this release cannot decode must not hide the others, or itself. */
     bool decoded = s3_summary_decode(file, &summary) == 0;
-    s3_xml_open(l->xml, l->api != LIST_VERSIONS ? "Contents" : file->is_marker ? "DeleteMarker" : "Version");
+    if (l->api == LIST_VERSIONS) {
+        s3_xml_open(l->xml, file->is_marker ? "DeleteMarker" : "Version");
+    } else {
+        s3_xml_open(l->xml, "Contents");
+    }
     write_key(r, "Key", file->key);
     if (l->api == LIST_VERSIONS) {
         s3_xml_text(l->xml, "VersionId", l->last_version);
@@ -101,7 +109,9 @@ static void write_continuation(struct s3_request *r) {
     } else if (l->api == LIST_VERSIONS) {
         write_key(r, "NextKeyMarker", l->last_key);
         http_hex(&l->marker, sizeof(l->marker), token);
-        s3_xml_text(l->xml, "NextVersionIdMarker", l->last_version[0] ? token : NULL);
+        if (l->last_version[0]) {
+            s3_xml_text(l->xml, "NextVersionIdMarker", token);
+        }
     } else if (l->options.delimiter[0] != '\0') {
         write_key(r, "NextMarker", l->last_key);
     }
@@ -144,7 +154,11 @@ static void entries_ready(struct s3_request *r, struct shoal_op *op, int status)
             return;
         }
         if (l->count == l->keys_max) {
-            l->marker.next = strcmp(file->key, l->last_key) == 0 ? file->version : (struct shoal_version){0};
+            if (strcmp(file->key, l->last_key) == 0) {
+                l->marker.next = file->version;
+            } else {
+                l->marker.next = (struct shoal_version){0};
+            }
             break;
         }
         take_entry(r, file);
@@ -172,16 +186,20 @@ static struct object_listing *begin(struct s3_request *r, enum listing_api api) 
     l->api = api;
     l->url_encoded = encoding[0] != '\0';
     l->with_owner = api != LIST_V2 || strcmp(parameter(r, "fetch-owner"), "true") == 0;
-    l->keys_max = requested < PAGE_KEYS_MAX ? requested : PAGE_KEYS_MAX;
+    l->keys_max = MIN(requested, PAGE_KEYS_MAX);
     l->folders = s3_alloc(r, (l->keys_max + 1) * sizeof(*l->folders));
     l->options = *SHOAL_OPTIONS(shoal_list_options, .as_object = true, .old_versions = api == LIST_VERSIONS,
                                 .delimiter = parameter(r, "delimiter"), .page_size = (uint32_t)l->keys_max + 1);
     l->xml = s3_begin_xml(r, api == LIST_VERSIONS ? "ListVersionsResult" : "ListBucketResult");
     s3_xml_text(l->xml, "Name", r->bucket);
     write_key(r, "Prefix", parameter(r, "prefix"));
-    write_key(r, "Delimiter", l->options.delimiter[0] != '\0' ? l->options.delimiter : NULL);
+    if (l->options.delimiter[0] != '\0') {
+        write_key(r, "Delimiter", l->options.delimiter);
+    }
     s3_xml_number(l->xml, "MaxKeys", requested);
-    s3_xml_text(l->xml, "EncodingType", l->url_encoded ? "url" : NULL);
+    if (l->url_encoded) {
+        s3_xml_text(l->xml, "EncodingType", "url");
+    }
     return l;
 }
 
@@ -228,7 +246,11 @@ void s3_list_objects_v2(struct s3_request *r) {
     if (l) {
         s3_xml_text(l->xml, "ContinuationToken", s3_query(r, "continuation-token"));
         write_key(r, "StartAfter", s3_query(r, "start-after"));
-        list_after(r, size > 0 ? after : parameter(r, "start-after"));
+        if (size > 0) {
+            list_after(r, after);
+        } else {
+            list_after(r, parameter(r, "start-after"));
+        }
     }
 }
 
@@ -249,9 +271,12 @@ static bool read_version_marker(const char *text, struct shoal_list_options *o) 
 void s3_list_object_versions(struct s3_request *r) {
     const char *key = parameter(r, "key-marker"), *version = parameter(r, "version-id-marker");
     struct object_listing *l = begin(r, LIST_VERSIONS);
-    if (l && version[0] != '\0' && (key[0] == '\0' || !read_version_marker(version, &l->options))) {
+    if (!l) {
+        return;
+    }
+    if (version[0] != '\0' && (key[0] == '\0' || !read_version_marker(version, &l->options))) {
         s3_failf(r, S3_InvalidArgument, "version-id-marker must be from an earlier page, and needs a key-marker.");
-    } else if (l) {
+    } else {
         write_key(r, "KeyMarker", key);
         s3_xml_text(l->xml, "VersionIdMarker", version);
         list_after(r, key);

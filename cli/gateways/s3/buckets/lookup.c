@@ -23,7 +23,9 @@ struct s3_lookup {
 };
 
 static struct s3_lookup *lookup_of(struct s3_request *r) {
-    r->lookup = r->lookup ? r->lookup : s3_alloc(r, sizeof(*r->lookup));
+    if (!r->lookup) {
+        r->lookup = s3_alloc(r, sizeof(*r->lookup));
+    }
     return r->lookup;
 }
 
@@ -37,7 +39,10 @@ static void catch_up(struct s3_request *r) {
     } else if (l->waited_ms >= CATCH_UP_TIMEOUT_MS) {
         s3_failf(r, S3_ServiceUnavailable, "The gateway cannot confirm its access keys with the swarm; retry.");
     } else {
-        uint64_t pause_ms = l->waited_ms < CATCH_UP_PAUSE_MAX_MS ? l->waited_ms / 2 + 1 : CATCH_UP_PAUSE_MAX_MS;
+        uint64_t pause_ms = CATCH_UP_PAUSE_MAX_MS;
+        if (l->waited_ms < CATCH_UP_PAUSE_MAX_MS) {
+            pause_ms = l->waited_ms / 2 + 1;
+        }
         l->waited_ms += pause_ms;
         s3_sleep(r, pause_ms, catch_up);
     }
@@ -62,7 +67,9 @@ void s3_refresh_config(struct s3_request *r, s3_step *next) {
 
 static void config_changed(struct s3_request *r, struct shoal_op *op, int status) {
     const struct shoal_txn_result *result;
-    status = status < 0 ? status : shoal_txn_result(op, &result);
+    if (status >= 0) {
+        status = shoal_txn_result(op, &result);
+    }
     if (status != 0) {
         s3_fail_op(r, op, status);
         return;
@@ -77,11 +84,15 @@ void s3_change_config(struct s3_request *r, const struct shoal_step *steps, size
 }
 
 struct shoal_step s3_bucket_row_step(struct s3_request *r, uint64_t created_ms, const char *row, const char *value) {
-    return (struct shoal_step){.kind = value ? SHOAL_STEP_PUT : SHOAL_STEP_REMOVE,
-                               .key = s3_printf(r, S3_BUCKET_ROW_FORMAT, r->bucket, created_ms, row),
-                               .prefix = row[0] == '\0',
-                               .value = value,
-                               .value_size = value ? strlen(value) : 0};
+    struct shoal_step step = {.kind = SHOAL_STEP_REMOVE,
+                              .key = s3_printf(r, S3_BUCKET_ROW_FORMAT, r->bucket, created_ms, row),
+                              .prefix = row[0] == '\0'};
+    if (value) {
+        step.kind = SHOAL_STEP_PUT;
+        step.value = value;
+        step.value_size = strlen(value);
+    }
+    return step;
 }
 
 static void setting_stored(struct s3_request *r) {
@@ -170,7 +181,10 @@ static void record_read(struct s3_request *r, struct shoal_op *op, int status) {
     }
     /* Without its rows the bucket would lack its policy. */
     bool current = s3_config_is_current(r->config);
-    struct s3_bucket *bucket = status == 0 && current ? s3_config_new_bucket(r->config, found) : NULL;
+    struct s3_bucket *bucket = NULL;
+    if (status == 0 && current) {
+        bucket = s3_config_new_bucket(r->config, found);
+    }
     s3_drop(r, op);
     if (!current) {
         s3_refresh_config(r, request_record);
@@ -193,9 +207,13 @@ static void request_record(struct s3_request *r) {
 
 void s3_load_bucket(struct s3_request *r, const char *name, const struct s3_bucket **ret_bucket, s3_step *next) {
     struct s3_bucket *cached = s3_config_bucket(r->config, name);
-    const char *probe = cached ? NULL : s3_printf(r, "%s/x", name);
-    if (cached || name[0] == '\0' || strchr(name, '/') || shoal_check_name(probe, strlen(probe), NULL) != 0) {
+    if (cached) {
         deliver(r, cached, ret_bucket, next);
+        return;
+    }
+    const char *probe = s3_printf(r, "%s/x", name);
+    if (name[0] == '\0' || strchr(name, '/') || shoal_check_name(probe, strlen(probe), NULL) != 0) {
+        deliver(r, NULL, ret_bucket, next);
         return;
     }
     *lookup_of(r) = (struct s3_lookup){.after_load = next, .name = name, .ret_bucket = ret_bucket};

@@ -33,16 +33,22 @@ static bool read_status(const struct s3_element *parent, const char *name, uint6
     if (s3_child_number(parent, name, least, most, ret_status, why)) {
         return true;
     }
-    why->error = why->error == S3_InvalidArgument ? S3_InvalidRequest : why->error;
+    if (why->error == S3_InvalidArgument) {
+        why->error = S3_InvalidRequest;
+    }
     return false;
 }
 
 static bool read_rule(const struct s3_element *element, struct website_rule *rule, struct s3_refusal *why) {
     const struct s3_element *condition = s3_xml_child(element, "Condition");
     const struct s3_element *redirect = s3_xml_child(element, "Redirect");
-    if (!s3_expect_children(element, "/Condition? /Redirect", why) ||
-        !s3_expect_children(condition, "KeyPrefixEquals? HttpErrorCodeReturnedEquals?", why) ||
-        !s3_expect_children(redirect, "Protocol? HostName? ReplaceKeyPrefixWith? ReplaceKeyWith? HttpRedirectCode?",
+    if (!s3_expect_children(element, "/Condition? /Redirect", why)) {
+        return false;
+    }
+    if (!s3_expect_children(condition, "KeyPrefixEquals? HttpErrorCodeReturnedEquals?", why)) {
+        return false;
+    }
+    if (!s3_expect_children(redirect, "Protocol? HostName? ReplaceKeyPrefixWith? ReplaceKeyWith? HttpRedirectCode?",
                             why)) {
         return false;
     }
@@ -59,14 +65,24 @@ static bool read_rule(const struct s3_element *element, struct website_rule *rul
                                   .status = 301,
                                   .replacement = new_key ? new_key : new_prefix,
                                   .replaces_key = new_key != NULL};
-    return read_status(condition, "HttpErrorCodeReturnedEquals", 400, 599, &rule->error_status, why) &&
-           read_status(redirect, "HttpRedirectCode", 301, 308, &rule->status, why) && read_origin(redirect, rule, why);
+    if (!read_status(condition, "HttpErrorCodeReturnedEquals", 400, 599, &rule->error_status, why)) {
+        return false;
+    }
+    if (!read_status(redirect, "HttpRedirectCode", 301, 308, &rule->status, why)) {
+        return false;
+    }
+    return read_origin(redirect, rule, why);
 }
 
 static bool read_documents(const struct s3_element *root, struct s3_website *w, struct s3_refusal *why) {
     const struct s3_element *index = s3_xml_child(root, "IndexDocument"), *error = s3_xml_child(root, "ErrorDocument");
-    if (!s3_expect_children(root, "/IndexDocument /ErrorDocument? /RoutingRules?", why) ||
-        !s3_expect_children(index, "Suffix", why) || !s3_expect_children(error, "Key", why)) {
+    if (!s3_expect_children(root, "/IndexDocument /ErrorDocument? /RoutingRules?", why)) {
+        return false;
+    }
+    if (!s3_expect_children(index, "Suffix", why)) {
+        return false;
+    }
+    if (!s3_expect_children(error, "Key", why)) {
         return false;
     }
     w->index = s3_xml_child_text(index, "Suffix");
@@ -74,8 +90,10 @@ static bool read_documents(const struct s3_element *root, struct s3_website *w, 
     if (!w->index[0] || strchr(w->index, '/') || strlen(w->index) > SHOAL_FILE_KEY_MAX) {
         return s3_refuse(why, S3_InvalidArgument, "The <Suffix> must be a name without a slash, such as index.html.");
     }
-    return !w->error || (w->error[0] && strlen(w->error) <= SHOAL_FILE_KEY_MAX) ||
-           s3_refuse(why, S3_InvalidArgument, "The <Key> of the error document must have 1 to 1024 bytes.");
+    if (w->error && (!w->error[0] || strlen(w->error) > SHOAL_FILE_KEY_MAX)) {
+        return s3_refuse(why, S3_InvalidArgument, "The <Key> of the error document must have 1 to 1024 bytes.");
+    }
+    return true;
 }
 
 const struct s3_website *s3_website_parse(struct http_arena *a, const struct s3_element *root, struct s3_refusal *why) {
@@ -85,27 +103,50 @@ const struct s3_website *s3_website_parse(struct http_arena *a, const struct s3_
     w->rules = http_arena_alloc(a, ROUTING_RULES_MAX * sizeof(*w->rules));
     if (all) {
         w->rules[w->rule_count++] = (struct website_rule){.prefix = "", .status = 301};
-        bool valid = s3_expect_children(root, "/RedirectAllRequestsTo", why) &&
-                     s3_expect_children(all, "HostName Protocol?", why) && read_origin(all, w->rules, why);
-        return valid ? w : NULL;
+        if (!s3_expect_children(root, "/RedirectAllRequestsTo", why) ||
+            !s3_expect_children(all, "HostName Protocol?", why)) {
+            return NULL;
+        }
+        if (!read_origin(all, w->rules, why)) {
+            return NULL;
+        }
+        return w;
     }
-    bool valid = read_documents(root, w, why) && s3_expect_children(rules, "/RoutingRule*", why) &&
-                 (s3_count_children(rules, "RoutingRule") <= ROUTING_RULES_MAX ||
-                  s3_refuse(why, S3_InvalidRequest, "A website can have at most %d routing rules.", ROUTING_RULES_MAX));
-    for (const struct s3_element *e = s3_xml_child(rules, "RoutingRule"); valid && e; e = s3_xml_next(e)) {
-        valid = read_rule(e, &w->rules[w->rule_count++], why);
+    if (!read_documents(root, w, why) || !s3_expect_children(rules, "/RoutingRule*", why)) {
+        return NULL;
     }
-    return valid ? w : NULL;
+    if (s3_count_children(rules, "RoutingRule") > ROUTING_RULES_MAX) {
+        (void)s3_refuse(why, S3_InvalidRequest, "A website can have at most %d routing rules.", ROUTING_RULES_MAX);
+        return NULL;
+    }
+    for (const struct s3_element *e = s3_xml_child(rules, "RoutingRule"); e; e = s3_xml_next(e)) {
+        if (!read_rule(e, &w->rules[w->rule_count++], why)) {
+            return NULL;
+        }
+    }
+    return w;
 }
 
 /* ---- redirects -------------------------------------------------------------------------------------------------- */
 
 /* A replacement is not encoded, because it may hold a query or a fragment. The request's port suits only its scheme. */
 static const char *location_of(struct http_arena *a, const struct website_rule *rule, const struct s3_url *url) {
-    const char *scheme = rule->scheme ? rule->scheme : url->scheme, *host = rule->host ? rule->host : url->host;
-    const char *start = rule->replacement ? rule->replacement : "";
-    const char *rest = rule->replaces_key ? "" : url->key + (rule->replacement ? strlen(rule->prefix) : 0);
-    const size_t host_size = rule->host || strcmp(scheme, url->scheme) == 0 ? strlen(host) : strcspn(host, ":");
+    const char *scheme = rule->scheme ? rule->scheme : url->scheme;
+    const char *host = rule->host ? rule->host : url->host;
+    const char *start = "", *rest = url->key;
+    if (rule->replacement) {
+        start = rule->replacement;
+        rest += strlen(rule->prefix);
+    }
+    if (rule->replaces_key) {
+        rest = "";
+    }
+    size_t host_size;
+    if (rule->host || strcmp(scheme, url->scheme) == 0) {
+        host_size = strlen(host);
+    } else {
+        host_size = strcspn(host, ":");
+    }
     return http_arena_printf(a, "%s://%.*s/%s%s%s", scheme, (int)host_size, host, start, http_url_encode(a, rest, true),
                              strchr(start, '?') ? "" : url->query);
 }

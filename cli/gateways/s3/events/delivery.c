@@ -8,6 +8,7 @@
 #include "cli/gateways/s3/auth/access_key.h"
 #include "cli/gateways/s3/events/event_json.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define TICK_MS 50
 #define POLL_MAX_MS 1000 /* between the reads of an idle lane */
@@ -78,7 +79,10 @@ static struct shoal_op *follow(struct shoal_op *op, shoal_callback *callback, vo
 }
 
 static uint64_t doubled(uint64_t delay_ms, uint64_t least_ms, uint64_t most_ms) {
-    return delay_ms < least_ms ? least_ms : 2 * delay_ms < most_ms ? 2 * delay_ms : most_ms;
+    if (delay_ms < least_ms) {
+        return least_ms;
+    }
+    return MIN(2 * delay_ms, most_ms);
 }
 
 /* ---- a sender's turn -------------------------------------------------------------------------------------------- */
@@ -119,8 +123,12 @@ static void post_failed(struct sender *s, const char *cause) {
 /* The first failure is not logged, because it is normal while the rules change or a leader is elected. */
 static void op_failed(struct sender *s, int status) {
     struct subscription *u = s->lane->subscription;
-    const char *cause = status == SHOAL_ERR_STALE ? "the stored rules are older than the bucket's feed; put them again"
-                                                  : shoal_op_error(s->op);
+    const char *cause;
+    if (status == SHOAL_ERR_STALE) {
+        cause = "the stored rules are older than the bucket's feed; put them again";
+    } else {
+        cause = shoal_op_error(s->op);
+    }
     u->needs_start |= status == SHOAL_ERR_NOT_FOUND;
     if (s->lane->retry_ms > 0) {
         (void)log_failure(s->lane, cause, &u->delivery->next_log_ms);
@@ -137,32 +145,45 @@ static void post(struct sender *s, const struct s3_event_rule *rule, const struc
         post_failed(s, "this gateway has no such webhook; give all gateways the same --webhook options");
         return;
     }
-    s->poster = s->poster ? s->poster : s3_poster_open(u->delivery->tick.loop, webhook, post_done, s);
+    if (!s->poster) {
+        s->poster = s3_poster_open(u->delivery->tick.loop, webhook, post_done, s);
+    }
     s->is_posting = true;
     s->sequence = change->sequence;
     s3_poster_send(s->poster, s3_event_json(u->delivery->region, u->feed.bucket, rule, change));
+}
+
+/* Returns SHOAL_PENDING while the page or a post is outstanding, SHOAL_DONE at the end of the page, or an error. */
+static int post_next_change(struct sender *s, struct shoal_op *op) {
+    struct event_lane *lane = s->lane;
+    const struct shoal_feed_state *state;
+    const struct shoal_change *change;
+    if (s->is_posting) {
+        return SHOAL_PENDING;
+    }
+    int rc = shoal_feed_result(op, &state);
+    if (rc != 0) {
+        return rc;
+    }
+    lane->subscription->counts[lane->partition] = state->count;
+    lane->drained = state->ended && state->count == 0;
+    while ((rc = shoal_feed_next(op, &change)) == 0) {
+        const struct s3_event_rule *rule = s3_event_rules_match(&lane->subscription->rules, lane->webhook, change);
+        lane->poll_ms = 0;
+        if (rule) {
+            post(s, rule, change);
+            return SHOAL_PENDING;
+        }
+        lane->handled = change->sequence;
+    }
+    return rc;
 }
 
 /* Continues with the page's next change. */
 static void page_ready(struct shoal_op *op, void *ctx) {
     struct sender *s = ctx;
     struct event_lane *lane = s->lane;
-    const struct shoal_feed_state *state;
-    const struct shoal_change *change;
-    int rc = s->is_posting ? SHOAL_PENDING : shoal_feed_result(op, &state);
-    if (rc == 0) {
-        lane->subscription->counts[lane->partition] = state->count;
-        lane->drained = state->ended && state->count == 0;
-    }
-    while (rc == 0 && (rc = shoal_feed_next(op, &change)) == 0) {
-        const struct s3_event_rule *rule = s3_event_rules_match(&lane->subscription->rules, lane->webhook, change);
-        lane->poll_ms = 0;
-        if (rule) {
-            post(s, rule, change);
-            return;
-        }
-        lane->handled = change->sequence;
-    }
+    int rc = post_next_change(s, op);
     if (rc == SHOAL_DONE) {
         lane->retry_ms = 0;
         end_turn(s, lane->poll_ms);
@@ -218,7 +239,7 @@ static void begin_turn(struct sender *s, struct event_lane *lane) {
     lane->poll_ms = doubled(lane->poll_ms, TICK_MS, POLL_MAX_MS);
     s->sequence = UINT64_MAX;
     for (size_t i = lane->partition; i < u->lane_count; i += SHOAL_FEED_PARTITIONS) {
-        s->sequence = u->lanes[i].handled < s->sequence ? u->lanes[i].handled : s->sequence;
+        s->sequence = MIN(u->lanes[i].handled, s->sequence);
     }
     if (s->sequence > u->trimmed[lane->partition]) {
         s->op = follow(shoal_feed_trim(u->delivery->shoal, &u->feed, lane->partition, s->sequence), feed_trimmed, s);
@@ -316,7 +337,10 @@ static void add_lanes(struct subscription *u, const char *name, const struct sub
     struct s3_delivery *d = u->delivery;
     const struct s3_webhook *webhook = s3_webhook_find(d->webhooks, name);
     const struct event_lane *before = find_lanes(old, name);
-    struct destination *to = &d->destinations[webhook ? (size_t)(webhook - d->webhooks->list) : d->webhooks->count];
+    struct destination *to = &d->destinations[d->webhooks->count];
+    if (webhook) {
+        to = &d->destinations[webhook - d->webhooks->list];
+    }
     for (uint32_t i = 0; i < SHOAL_FEED_PARTITIONS; i++) {
         struct event_lane *lane = &u->lanes[u->lane_count++];
         *lane = (struct event_lane){.subscription = u,
@@ -335,8 +359,16 @@ static bool read_row(struct subscription *u, const struct shoal_key *row) {
     u->row = http_arena_copy(&u->arena, row->key, row->key_size);
     u->feed.bucket = http_arena_copy(&u->arena, path, strcspn(path, "/"));
     u->feed.serial = row->revision;
-    return slash && http_parse_number(slash + 1, &u->feed.created_ms) && root &&
-           s3_event_rules_parse(&u->arena, root, &u->rules, &why);
+    if (!slash) {
+        return false;
+    }
+    if (!http_parse_number(slash + 1, &u->feed.created_ms)) {
+        return false;
+    }
+    if (!root) {
+        return false;
+    }
+    return s3_event_rules_parse(&u->arena, root, &u->rules, &why);
 }
 
 static struct subscription *subscription_new(struct s3_delivery *d, const struct shoal_key *row,
@@ -379,7 +411,10 @@ static void subscription_remove(struct s3_delivery *d, struct subscription *u) {
 void s3_delivery_update(struct s3_delivery *d, const struct shoal_key *row) {
     struct subscription *old;
     HASH_FIND_STR(d->subscriptions, row->key, old);
-    struct subscription *u = row->version > 0 ? subscription_new(d, row, old) : NULL;
+    struct subscription *u = NULL;
+    if (row->version > 0) {
+        u = subscription_new(d, row, old);
+    }
     if (old) {
         subscription_remove(d, old);
     }

@@ -14,9 +14,12 @@
 static const char *encode_key(struct http_arena *a, const char *key) {
     char *text = http_url_encode(a, key, false), *to = text;
     for (const char *from = text; *from; to++) {
-        const bool is_space = http_starts_with(from, "%20");
-        *to = (char)(is_space ? '+' : *from);
-        from += is_space ? strlen("%20") : 1;
+        if (http_starts_with(from, "%20")) {
+            *to = '+';
+            from += strlen("%20");
+        } else {
+            *to = *from++;
+        }
     }
     *to = '\0';
     return text;
@@ -31,8 +34,10 @@ static const char *as_utf8(struct http_arena *a, const char *text) {
     for (const uint8_t *latin1 = (const uint8_t *)text; *latin1; latin1++) {
         if (*latin1 >= 0x80) {
             *to++ = (char)(0xc0 | *latin1 >> 6);
+            *to++ = (char)(0x80 | (*latin1 & 0x3f));
+        } else {
+            *to++ = (char)*latin1;
         }
-        *to++ = (char)(*latin1 >= 0x80 ? 0x80 | (*latin1 & 0x3f) : *latin1);
     }
     return converted;
 }
@@ -41,7 +46,9 @@ static const char *as_utf8(struct http_arena *a, const char *text) {
 static void put_metadata(struct json_writer *w, struct http_arena *a, const char *header, const char *value) {
     char *name = http_lowercase(a, header, strlen(header));
     for (size_t i = 0; name[i] && http_starts_with(header, META_PREFIX); i++) {
-        name[i] = (char)(i == 0 || name[i - 1] == '-' ? toupper((unsigned char)name[i]) : name[i]);
+        if (i == 0 || name[i - 1] == '-') {
+            name[i] = (char)toupper((unsigned char)name[i]);
+        }
     }
     JSON_PUT(w, json_text(as_utf8(a, name), as_utf8(a, value)));
 }
@@ -58,11 +65,16 @@ static void put_content(struct json_writer *w, struct http_arena *a, const struc
     for (size_t i = 0; i < file->meta_count; i++) {
         const struct shoal_meta *m = &file->meta[i];
         put_metadata(w, a, http_arena_printf(a, META_PREFIX "%s", m->key), m->value);
-        type = !type && file->system.summary_size == 0 && strcasecmp(m->key, "content-type") == 0 ? m->value : type;
+        if (!type && file->system.summary_size == 0 && strcasecmp(m->key, "content-type") == 0) {
+            type = m->value;
+        }
     }
     json_close(w);
+    if (!type) {
+        type = "binary/octet-stream";
+    }
     JSON_PUT(w, json_uint("size", o->summary.size), json_sized_text("eTag", etag + 1, strlen(etag) - 2),
-             json_text("contentType", type ? as_utf8(a, type) : "binary/octet-stream"));
+             json_text("contentType", as_utf8(a, type)));
 }
 
 /* A change has no request, so the members that describe one are present but empty. */

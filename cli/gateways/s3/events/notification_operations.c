@@ -49,14 +49,20 @@ static void feed_changed(struct s3_request *r, struct shoal_op *op, int status) 
 static void row_stored(struct s3_request *r, struct shoal_op *op, int status) {
     struct rules_change *c = r->state;
     const struct shoal_txn_result *result;
-    status = status < 0 ? status : shoal_txn_result(op, &result);
+    if (status >= 0) {
+        status = shoal_txn_result(op, &result);
+    }
     if (status == SHOAL_ERR_PRECONDITION) {
         s3_send(r, 200);
     } else if (status != 0) {
         s3_fail_op(r, op, status);
     } else {
         c->feed.serial = result->revision;
-        s3_await(r, (c->rules.count > 0 ? shoal_feed_start : shoal_feed_stop)(r->shoal, &c->feed), feed_changed);
+        if (c->rules.count > 0) {
+            s3_await(r, shoal_feed_start(r->shoal, &c->feed), feed_changed);
+        } else {
+            s3_await(r, shoal_feed_stop(r->shoal, &c->feed), feed_changed);
+        }
     }
 }
 

@@ -48,9 +48,11 @@ static bool read_events(const struct s3_element *element, struct s3_event_rule *
         }
         rule->kinds |= kinds_of(e->text);
     }
-    return !(rule->kinds & REPORTED_AS_PUT) || (rule->kinds & KIND(STORED)) ||
-           s3_refuse(why, S3_InvalidArgument,
-                     "Copies and POST uploads are reported as s3:ObjectCreated:Put; add that event to the rule.");
+    if ((rule->kinds & REPORTED_AS_PUT) && !(rule->kinds & KIND(STORED))) {
+        return s3_refuse(why, S3_InvalidArgument,
+                         "Copies and POST uploads are reported as s3:ObjectCreated:Put; add that event to the rule.");
+    }
+    return true;
 }
 
 static bool read_filter(const struct s3_element *filter, struct s3_event_rule *rule, struct s3_refusal *why) {
@@ -63,9 +65,14 @@ static bool read_filter(const struct s3_element *filter, struct s3_event_rule *r
             return false;
         }
         const char *name = s3_xml_child_text(e, "Name");
-        const char **value = strcasecmp(name, "prefix") == 0   ? &rule->prefix
-                             : strcasecmp(name, "suffix") == 0 ? &rule->suffix
-                                                               : NULL;
+        const char **value;
+        if (strcasecmp(name, "prefix") == 0) {
+            value = &rule->prefix;
+        } else if (strcasecmp(name, "suffix") == 0) {
+            value = &rule->suffix;
+        } else {
+            value = NULL;
+        }
         if (!value || **value != '\0') {
             return s3_refuse(why, S3_InvalidArgument, "A filter has at most one prefix and one suffix.");
         }
@@ -107,14 +114,24 @@ bool s3_event_rules_parse(struct http_arena *a, const struct s3_element *root, s
     if (count > EVENT_RULES_MAX) {
         return s3_refuse(why, S3_InvalidArgument, "A bucket has at most %d notification rules.", EVENT_RULES_MAX);
     }
-    *out = (struct s3_event_rules){.rules = count > 0 ? http_arena_alloc(a, count * sizeof(*out->rules)) : NULL};
+    *out = (struct s3_event_rules){0};
+    if (count > 0) {
+        out->rules = http_arena_alloc(a, count * sizeof(*out->rules));
+    }
     for (const struct s3_element *e = root->children; out->count < count; e = e->next) {
         struct s3_event_rule *rule = &out->rules[out->count++];
         const char *id = s3_xml_child_text(e, "Id");
         *rule = (struct s3_event_rule){.id = id ? id : "", .prefix = "", .suffix = ""};
-        if (!s3_expect_children(e, "Id? Queue Event+ /Filter?", why) || !read_events(e, rule, why) ||
-            !read_filter(s3_xml_child(e, "Filter"), rule, why) ||
-            !read_arn(a, s3_xml_child_text(e, "Queue"), rule, why)) {
+        if (!s3_expect_children(e, "Id? Queue Event+ /Filter?", why)) {
+            return false;
+        }
+        if (!read_events(e, rule, why)) {
+            return false;
+        }
+        if (!read_filter(s3_xml_child(e, "Filter"), rule, why)) {
+            return false;
+        }
+        if (!read_arn(a, s3_xml_child_text(e, "Queue"), rule, why)) {
             return false;
         }
     }

@@ -6,6 +6,7 @@
 
 #include "cli/term/libcurl.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/text/text.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
@@ -36,14 +37,22 @@ static int read_named(const struct cli_value *v, bool is_url) {
     }
     memcpy(named.name, v->text, size);
     const struct s3_webhook *known = s3_webhook_find(all, named.name);
-    const size_t index = known ? (size_t)(known - all->list) : all->count;
+    size_t index = all->count;
+    if (known) {
+        index = (size_t)(known - all->list);
+    }
     if (index == S3_WEBHOOKS_MAX) {
         return cli_refuse(v->args, "a gateway has at most %d webhooks", S3_WEBHOOKS_MAX);
     }
     if (!known) {
         all->list[all->count++] = named;
     }
-    *(is_url ? &all->list[index].url : &all->list[index].token_path) = v->text + size + 1;
+    const char *value = v->text + size + 1;
+    if (is_url) {
+        all->list[index].url = value;
+    } else {
+        all->list[index].token_path = value;
+    }
     return CLI_END;
 }
 
@@ -82,7 +91,10 @@ int s3_webhooks_check(struct cli_args *args, const struct s3_webhooks *webhooks)
         if (!libcurl_check_url(w->url, reason)) {
             return cli_refuse(args, "--webhook %s: %s", w->name, reason);
         }
-        const char *cause = w->token_path ? read_authorization(w->token_path, header) : NULL;
+        const char *cause = NULL;
+        if (w->token_path) {
+            cause = read_authorization(w->token_path, header);
+        }
         explicit_bzero(header, sizeof(header));
         if (cause) {
             return cli_refuse(args, "--webhook-token-file %s: cannot read the token's file: %s", w->name, cause);
@@ -118,19 +130,26 @@ static int is_interrupted(void *ctx, curl_off_t to_receive, curl_off_t received,
     return atomic_load(&((struct s3_poster *)ctx)->interrupted);
 }
 
+/* Returns the first CURLcode other than CURLE_OK, which is 0. */
+static int set_options(struct s3_poster *p, struct curl_slist *headers) {
+    TRY((int)libcurl_prepare(&p->curl, p->request, p->webhook->url, POST_TIMEOUT_MS));
+    TRY((int)p->curl.easy_setopt(p->request, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS));
+    TRY((int)p->curl.easy_setopt(p->request, CURLOPT_NOSIGNAL, 1L));
+    TRY((int)p->curl.easy_setopt(p->request, CURLOPT_HTTPHEADER, headers));
+    TRY((int)p->curl.easy_setopt(p->request, CURLOPT_POSTFIELDS, p->json));
+    TRY((int)p->curl.easy_setopt(p->request, CURLOPT_WRITEFUNCTION, discard_body));
+    TRY((int)p->curl.easy_setopt(p->request, CURLOPT_XFERINFOFUNCTION, is_interrupted));
+    TRY((int)p->curl.easy_setopt(p->request, CURLOPT_XFERINFODATA, p));
+    return (int)p->curl.easy_setopt(p->request, CURLOPT_NOPROGRESS, 0L);
+}
+
 static CURLcode perform(struct s3_poster *p, struct curl_slist *authorization /* or NULL */) {
     char type[] = "Content-Type: application/json", no_expect[] = "Expect:";
     struct curl_slist headers = {type, &(struct curl_slist){no_expect, authorization}};
-    CURLcode rc = libcurl_prepare(&p->curl, p->request, p->webhook->url, POST_TIMEOUT_MS);
-    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
-    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_NOSIGNAL, 1L);
-    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_HTTPHEADER, &headers);
-    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_POSTFIELDS, p->json);
-    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_WRITEFUNCTION, discard_body);
-    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_XFERINFOFUNCTION, is_interrupted);
-    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_XFERINFODATA, p);
-    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_NOPROGRESS, 0L);
-    rc = rc ? rc : p->curl.easy_perform(p->request);
+    CURLcode rc = (CURLcode)set_options(p, &headers);
+    if (rc == CURLE_OK) {
+        rc = p->curl.easy_perform(p->request);
+    }
     (void)p->curl.easy_setopt(p->request, CURLOPT_HTTPHEADER, NULL);
     return rc;
 }
@@ -140,9 +159,19 @@ static void post(void *arg) {
     struct s3_poster *p = arg;
     char header[HEADER_SIZE];
     long status = 0;
-    const char *path = p->webhook->token_path, *cause = path ? read_authorization(path, header) : NULL;
-    CURLcode rc = cause ? CURLE_OK : perform(p, path ? &(struct curl_slist){header, NULL} : NULL);
-    rc = rc ? rc : p->curl.easy_getinfo(p->request, CURLINFO_RESPONSE_CODE, &status);
+    const char *cause = NULL;
+    CURLcode rc = CURLE_OK;
+    if (p->webhook->token_path) {
+        cause = read_authorization(p->webhook->token_path, header);
+        if (!cause) {
+            rc = perform(p, &(struct curl_slist){header, NULL});
+        }
+    } else {
+        rc = perform(p, NULL);
+    }
+    if (rc == CURLE_OK) {
+        rc = p->curl.easy_getinfo(p->request, CURLINFO_RESPONSE_CODE, &status);
+    }
     explicit_bzero(header, sizeof(header));
     if (cause) {
         (void)snprintf(p->failure, sizeof(p->failure), "cannot read the token's file: %s", cause);
@@ -155,7 +184,9 @@ static void post(void *arg) {
 }
 
 static void join(struct s3_poster *p) {
-    CHECK(!p->has_thread || uv_thread_join(&p->thread) == 0);
+    if (p->has_thread) {
+        CHECK(uv_thread_join(&p->thread) == 0);
+    }
     p->has_thread = false;
     free(p->json);
     p->json = NULL;

@@ -13,34 +13,50 @@ bool s3_etag_matches(const char *list, const struct s3_summary *summary, bool we
 }
 
 static const char *condition(const struct s3_request *r, const char *source_header, bool is_source) {
-    return s3_header(r, is_source ? source_header : source_header + strlen(SOURCE_PREFIX));
+    if (is_source) {
+        return s3_header(r, source_header);
+    }
+    return s3_header(r, source_header + strlen(SOURCE_PREFIX));
 }
 
 /* Returns `otherwise` without a valid date (RFC 9110 §13.1.3). HTTP dates have whole seconds. */
 static bool is_modified_since(const struct s3_object *o, const char *date, bool otherwise) {
     uint64_t time_ms = 0;
-    return date && http_parse_date(date, &time_ms) ? o->modified_ms / 1000 > time_ms / 1000 : otherwise;
+    if (!date || !http_parse_date(date, &time_ms)) {
+        return otherwise;
+    }
+    return o->modified_ms / 1000 > time_ms / 1000;
+}
+
+static enum s3_outcome fail_condition(struct s3_request *r, const char *header, bool is_source) {
+    s3_add_error_detail(r, "Condition", s3_printf(r, "%s%s", is_source ? SOURCE_PREFIX : "", header));
+    s3_fail(r, S3_PreconditionFailed);
+    return S3_FAILED;
+}
+
+static enum s3_outcome not_modified(struct s3_request *r, const char *header, bool is_source) {
+    if (is_source) {
+        return fail_condition(r, header, true);
+    }
+    return S3_NOT_MODIFIED;
 }
 
 enum s3_outcome s3_check_read_conditions(struct s3_request *r, const struct s3_object *o, bool is_source) {
     const char *match = condition(r, SOURCE_PREFIX "if-match", is_source);
     const char *none_match = condition(r, SOURCE_PREFIX "if-none-match", is_source);
-    const char *failed = NULL;
-    if (match ? !s3_etag_matches(match, &o->summary, false)
-              : is_modified_since(o, condition(r, SOURCE_PREFIX "if-unmodified-since", is_source), false)) {
-        failed = match ? "If-Match" : "If-Unmodified-Since";
-    } else if (none_match ? s3_etag_matches(none_match, &o->summary, true)
-                          : !is_modified_since(o, condition(r, SOURCE_PREFIX "if-modified-since", is_source), true)) {
-        if (!is_source) {
-            return S3_NOT_MODIFIED;
-        }
-        failed = none_match ? "If-None-Match" : "If-Modified-Since";
+    if (match && !s3_etag_matches(match, &o->summary, false)) {
+        return fail_condition(r, "If-Match", is_source);
     }
-    if (failed) {
-        s3_add_error_detail(r, "Condition", s3_printf(r, "%s%s", is_source ? SOURCE_PREFIX : "", failed));
-        s3_fail(r, S3_PreconditionFailed);
+    if (!match && is_modified_since(o, condition(r, SOURCE_PREFIX "if-unmodified-since", is_source), false)) {
+        return fail_condition(r, "If-Unmodified-Since", is_source);
     }
-    return failed ? S3_FAILED : S3_PROCEED;
+    if (none_match && s3_etag_matches(none_match, &o->summary, true)) {
+        return not_modified(r, "If-None-Match", is_source);
+    }
+    if (!none_match && !is_modified_since(o, condition(r, SOURCE_PREFIX "if-modified-since", is_source), true)) {
+        return not_modified(r, "If-Modified-Since", is_source);
+    }
+    return S3_PROCEED;
 }
 
 bool s3_range_applies(const struct s3_request *r, const struct s3_object *o) {

@@ -124,7 +124,10 @@ static bool pass_content(struct s3_request *r, struct s3_copy *c) {
     int rc = 0;
     while ((rc = s3_reader_peek(&c->reader)) == 0) {
         size_t taken = c->reader.size;
-        int written = c->rewrites ? s3_writer_write(&c->writer, c->reader.bytes, c->reader.size, &taken) : 0;
+        int written = 0;
+        if (c->rewrites) {
+            written = s3_writer_write(&c->writer, c->reader.bytes, c->reader.size, &taken);
+        }
         s3_hash_add(&c->md5, c->reader.bytes, taken);
         if (c->checksum.algorithm != S3_NO_CHECKSUM) {
             s3_hash_add(&c->checksum, c->reader.bytes, taken);
@@ -163,8 +166,13 @@ static void streams_advanced(struct s3_request *r, struct shoal_op *op, int stat
     struct s3_copy *c = r->state;
     (void)op;
     (void)status;
-    if (!c->is_read && (!pass_content(r, c) || !take_digests(r, c))) {
-        return;
+    if (!c->is_read) {
+        if (!pass_content(r, c)) {
+            return;
+        }
+        if (!take_digests(r, c)) {
+            return;
+        }
     }
     if (!c->rewrites) {
         compose_target(r);
@@ -186,7 +194,10 @@ static void read_source(struct s3_request *r, struct s3_copy *c, enum s3_algorit
     c->rewrites = c->target.cipher || c->source_cipher;
     c->is_read = false;
     s3_hash_init(&c->md5, S3_MD5);
-    s3_hash_init(&c->checksum, algorithm != S3_NO_CHECKSUM ? algorithm : s3_target_default_checksum(&c->target));
+    if (algorithm == S3_NO_CHECKSUM) {
+        algorithm = s3_target_default_checksum(&c->target);
+    }
+    s3_hash_init(&c->checksum, algorithm);
     if (!s3_target_encode_provisional(r, &c->target)) {
         return;
     }
@@ -227,12 +238,17 @@ static void copy_whole(struct s3_request *r, struct s3_copy *c) {
     }
     if (!c->replaces_tags && o->tag_count > 0 && !s3_allows_object(r, &c->from, S3_GET_OBJECT_TAGGING, source)) {
         s3_failf(r, S3_AccessDenied, "Copying the tags needs the right to read them; set x-amz-tagging-directive.");
-    } else if (s3_copy_keeps_key(r) && s3_has_master_key(o) == s3_has_master_key(source) &&
-               (algorithm == S3_NO_CHECKSUM || algorithm == source->summary.checksum.algorithm)) {
+        return;
+    }
+    if (algorithm == S3_NO_CHECKSUM) {
+        algorithm = source->summary.checksum.algorithm;
+    }
+    bool keeps_encryption = s3_copy_keeps_key(r) && s3_has_master_key(o) == s3_has_master_key(source);
+    if (keeps_encryption && algorithm == source->summary.checksum.algorithm) {
         inherit_content(c);
         compose_target(r);
     } else {
-        read_source(r, c, algorithm != S3_NO_CHECKSUM ? algorithm : source->summary.checksum.algorithm);
+        read_source(r, c, algorithm);
     }
 }
 
@@ -312,9 +328,19 @@ static void load_source_bucket(struct s3_request *r) {
 /* Unlike in a path, a plus sign stands for a space. */
 static bool parse_source(struct s3_request *r, struct s3_address *out) {
     const char *text = s3_header(r, "x-amz-copy-source"), *version = strstr(text, VERSION_PARAMETER);
-    const char *name = http_url_decode(&r->arena, text, version ? (size_t)(version - text) : strlen(text), true);
-    name = name && name[0] == '/' ? name + 1 : name;
-    const char *slash = name ? strchr(name, '/') : NULL;
+    size_t name_size = strlen(text);
+    if (version) {
+        name_size = (size_t)(version - text);
+        version += strlen(VERSION_PARAMETER);
+    }
+    const char *name = http_url_decode(&r->arena, text, name_size, true);
+    if (name && name[0] == '/') {
+        name++;
+    }
+    const char *slash = NULL;
+    if (name) {
+        slash = strchr(name, '/');
+    }
     if (!slash || slash == name || !slash[1] || !http_is_utf8(name, strlen(name))) {
         s3_failf(r, S3_InvalidArgument, "x-amz-copy-source must be a URL-encoded BUCKET/KEY.");
         return false;
@@ -324,8 +350,7 @@ static bool parse_source(struct s3_request *r, struct s3_address *out) {
         return false;
     }
     *out = (struct s3_address){.name = name, .key = slash + 1, .is_source = true};
-    return s3_address_set_version(r, out, version ? version + strlen(VERSION_PARAMETER) : NULL, S3_GET_OBJECT,
-                                  S3_GET_OBJECT_VERSION);
+    return s3_address_set_version(r, out, version, S3_GET_OBJECT, S3_GET_OBJECT_VERSION);
 }
 
 static bool parse_directive(struct s3_request *r, const char *header, bool *ret_replaces) {
@@ -346,9 +371,19 @@ static bool changes_nothing(const struct s3_request *r, const struct s3_copy *c)
 
 void s3_copy_object(struct s3_request *r) {
     struct s3_copy *c = r->state = s3_alloc(r, sizeof(*c));
-    if (!parse_source(r, &c->from) || !parse_directive(r, "x-amz-metadata-directive", &c->replaces_metadata) ||
-        !parse_directive(r, "x-amz-tagging-directive", &c->replaces_tags) || !s3_target_from_request(r, &c->target) ||
-        !s3_algorithm_of_request(r, &c->target.object.summary.checksum.algorithm)) {
+    if (!parse_source(r, &c->from)) {
+        return;
+    }
+    if (!parse_directive(r, "x-amz-metadata-directive", &c->replaces_metadata)) {
+        return;
+    }
+    if (!parse_directive(r, "x-amz-tagging-directive", &c->replaces_tags)) {
+        return;
+    }
+    if (!s3_target_from_request(r, &c->target)) {
+        return;
+    }
+    if (!s3_algorithm_of_request(r, &c->target.object.summary.checksum.algorithm)) {
         return;
     }
     if (changes_nothing(r, c)) {

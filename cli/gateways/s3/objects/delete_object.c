@@ -80,11 +80,14 @@ static void begin_deletion(struct s3_request *r, struct s3_deletion *d);
 static void version_removed(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_deletion *d = take_slot(r->state, op);
     const struct shoal_file *file = NULL;
-    int rc = status < 0 ? status : shoal_file_info(op, &file);
-    if (rc == SHOAL_ERR_PRECONDITION && ++d->attempts < ATTEMPTS_MAX) {
-        begin_deletion(r, d);
-    } else if (rc == SHOAL_ERR_PRECONDITION) {
-        d->error = S3_ConditionalRequestConflict;
+    int rc = s3_file_result(op, status, &file);
+    if (rc == SHOAL_ERR_PRECONDITION) {
+        d->attempts++;
+        if (d->attempts < ATTEMPTS_MAX) {
+            begin_deletion(r, d);
+        } else {
+            d->error = S3_ConditionalRequestConflict;
+        }
     } else if (rc != 0) {
         note_failure(r, d, op, rc);
     } else {
@@ -101,8 +104,10 @@ static void version_removed(struct s3_request *r, struct shoal_op *op, int statu
 static void remove_version(struct s3_request *r, struct s3_deletion *d, const struct shoal_version *checked) {
     struct shoal_change_options o = {.size = sizeof(o), .as_object = true, .version = d->version};
     o.bypass_governance = d->version_id && s3_bypasses_governance(r, d->key);
-    if (checked) {
-        *(d->version_id ? &o.version : &o.if_version) = *checked;
+    if (checked && d->version_id) {
+        o.version = *checked;
+    } else if (checked) {
+        o.if_version = *checked;
     }
     await_for(r, d, shoal_remove(r->shoal, d->name, &o), version_removed);
 }
@@ -117,16 +122,25 @@ static bool meets_conditions(const struct s3_deletion *d, const struct shoal_fil
     if (file->is_marker || s3_summary_decode(file, &summary) != 0) {
         return false;
     }
-    return (!d->etag || s3_etag_matches(d->etag, &summary, false)) &&
-           (!d->size || (http_parse_number(d->size, &size) && size == summary.size)) &&
-           (!d->modified || ((http_parse_date(d->modified, &time_ms) || http_parse_iso_date(d->modified, &time_ms)) &&
-                             time_ms / 1000 == file->modified_ms / 1000));
+    if (d->etag && !s3_etag_matches(d->etag, &summary, false)) {
+        return false;
+    }
+    if (d->size && (!http_parse_number(d->size, &size) || size != summary.size)) {
+        return false;
+    }
+    if (!d->modified) {
+        return true;
+    }
+    if (!http_parse_date(d->modified, &time_ms) && !http_parse_iso_date(d->modified, &time_ms)) {
+        return false;
+    }
+    return time_ms / 1000 == file->modified_ms / 1000;
 }
 
 static void version_read(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_deletion *d = take_slot(r->state, op);
     const struct shoal_file *file = NULL;
-    int rc = status < 0 ? status : shoal_file_info(op, &file);
+    int rc = s3_file_result(op, status, &file);
     if (rc != 0) {
         note_failure(r, d, op, rc);
     } else if (d->spares_null && !file->is_versioned) {
@@ -149,10 +163,12 @@ static void begin_deletion(struct s3_request *r, struct s3_deletion *d) {
 }
 
 static bool may_delete(struct s3_request *r, const struct s3_deletion *d, const char *version_id) {
-    const struct s3_object_facts facts = {
-        .if_match = d->etag,
-        .version_id = version_id ? http_lowercase(&r->arena, version_id, strlen(version_id)) : NULL};
-    return s3_allows(r, r->settings, version_id ? S3_DELETE_OBJECT_VERSION : S3_DELETE_OBJECT, d->key, &facts);
+    struct s3_object_facts facts = {.if_match = d->etag};
+    if (!version_id) {
+        return s3_allows(r, r->settings, S3_DELETE_OBJECT, d->key, &facts);
+    }
+    facts.version_id = http_lowercase(&r->arena, version_id, strlen(version_id));
+    return s3_allows(r, r->settings, S3_DELETE_OBJECT_VERSION, d->key, &facts);
 }
 
 static bool admit(struct s3_request *r, struct s3_deletion *d) {
@@ -187,7 +203,10 @@ static void start_more(struct s3_request *r) {
 }
 
 static const char *message_of(const struct s3_deletion *d) {
-    return d->message ? d->message : s3_error_info(d->error)->message;
+    if (d->message) {
+        return d->message;
+    }
+    return s3_error_info(d->error)->message;
 }
 
 /* ---- DeleteObject ----------------------------------------------------------------------------------------------- */
@@ -198,7 +217,9 @@ static void respond_for_one(struct s3_request *r) {
         s3_failf(r, d->error, "%s", message_of(d));
         return;
     }
-    s3_add_header(r, "x-amz-delete-marker", d->is_marker ? "true" : NULL);
+    if (d->is_marker) {
+        s3_add_header(r, "x-amz-delete-marker", "true");
+    }
     s3_add_header(r, "x-amz-version-id", d->affected_id[0] ? d->affected_id : d->version_id);
     s3_send(r, 204);
 }
@@ -281,7 +302,10 @@ void s3_delete_objects(struct s3_request *r) {
                                     .size = optional_text(e, "Size"),
                                     .modified = optional_text(e, "LastModifiedTime")};
     }
-    b->respond =
-        quiet && (strcmp(quiet, "true") == 0 || strcmp(quiet, "1") == 0) ? respond_with_errors : respond_with_all;
+    if (quiet && (strcmp(quiet, "true") == 0 || strcmp(quiet, "1") == 0)) {
+        b->respond = respond_with_errors;
+    } else {
+        b->respond = respond_with_all;
+    }
     start_more(r);
 }

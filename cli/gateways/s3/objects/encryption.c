@@ -19,9 +19,11 @@ struct s3_cipher {
 /* ---- the client's key ------------------------------------------------------------------------------------------- */
 
 static bool has_key(const struct s3_request *r, bool is_source) {
-    return s3_header(r, is_source ? SOURCE_HEADER "algorithm" : HEADER "algorithm") ||
-           s3_header(r, is_source ? SOURCE_HEADER "key" : HEADER "key") ||
-           s3_header(r, is_source ? SOURCE_HEADER "key-md5" : HEADER "key-md5");
+    if (is_source) {
+        return s3_header(r, SOURCE_HEADER "algorithm") || s3_header(r, SOURCE_HEADER "key") ||
+               s3_header(r, SOURCE_HEADER "key-md5");
+    }
+    return s3_header(r, HEADER "algorithm") || s3_header(r, HEADER "key") || s3_header(r, HEADER "key-md5");
 }
 
 bool s3_has_customer_key(const struct s3_request *r) {
@@ -30,7 +32,10 @@ bool s3_has_customer_key(const struct s3_request *r) {
 
 bool s3_copy_keeps_key(const struct s3_request *r) {
     const char *target = s3_header(r, HEADER "key"), *source = s3_header(r, SOURCE_HEADER "key");
-    return target && source ? strcmp(target, source) == 0 : !target && !source;
+    if (target && source) {
+        return strcmp(target, source) == 0;
+    }
+    return !target && !source;
 }
 
 static bool read_key(struct s3_request *r, bool is_source, uint8_t out[S3_KEY_SIZE]) {
@@ -43,23 +48,29 @@ static bool read_key(struct s3_request *r, bool is_source, uint8_t out[S3_KEY_SI
     size_t size = 0;
     if (!algorithm || !key || !md5) {
         s3_failf(r, S3_InvalidArgument, "SSE-C needs all of %salgorithm, -key and -key-MD5.", prefix);
-    } else if (strcmp(algorithm, "AES256") != 0) {
-        s3_fail(r, S3_InvalidEncryptionAlgorithmError);
-    } else if (!http_parse_base64(key, S3_KEY_SIZE, out, &size) || size != S3_KEY_SIZE) {
-        s3_failf(r, S3_InvalidArgument, "%skey must be the base64 of 32 bytes.", prefix);
-    } else {
-        s3_hash_bytes(S3_MD5, out, S3_KEY_SIZE, digest);
-        http_base64(digest, sizeof(digest), expected);
-        if (strcmp(md5, expected) == 0) {
-            return true;
-        }
-        s3_failf(r, S3_InvalidArgument, "%skey-MD5 is not the MD5 of the key.", prefix);
+        return false;
     }
-    return false;
+    if (strcmp(algorithm, "AES256") != 0) {
+        s3_fail(r, S3_InvalidEncryptionAlgorithmError);
+        return false;
+    }
+    if (!http_parse_base64(key, S3_KEY_SIZE, out, &size) || size != S3_KEY_SIZE) {
+        s3_failf(r, S3_InvalidArgument, "%skey must be the base64 of 32 bytes.", prefix);
+        return false;
+    }
+    s3_hash_bytes(S3_MD5, out, S3_KEY_SIZE, digest);
+    http_base64(digest, sizeof(digest), expected);
+    if (strcmp(md5, expected) != 0) {
+        s3_failf(r, S3_InvalidArgument, "%skey-MD5 is not the MD5 of the key.", prefix);
+        return false;
+    }
+    return true;
 }
 
 void s3_add_encryption_headers(struct s3_request *r, const struct s3_object *o) {
-    s3_add_header(r, SSE_HEADER, s3_has_master_key(o) ? "AES256" : NULL);
+    if (s3_has_master_key(o)) {
+        s3_add_header(r, SSE_HEADER, "AES256");
+    }
     s3_add_header(r, HEADER "algorithm", s3_header(r, HEADER "algorithm"));
     s3_add_header(r, HEADER "key-MD5", s3_header(r, HEADER "key-md5"));
 }
@@ -80,14 +91,21 @@ static bool check_requested_encryption(struct s3_request *r) {
     const bool names_kms = s3_header(r, SSE_HEADER "-aws-kms-key-id") || s3_header(r, SSE_HEADER "-context");
     if (algorithm && has_key(r, false)) {
         s3_failf(r, S3_InvalidArgument, "A request cannot have both an SSE-C key and " SSE_HEADER ".");
-    } else if (algorithm ? http_starts_with(algorithm, "aws:kms") : names_kms) {
-        s3_failf(r, S3_NotImplemented, S3_NO_KMS);
-    } else if (algorithm && (names_kms || strcmp(algorithm, "AES256") != 0)) {
-        s3_failf(r, S3_InvalidArgument, SSE_HEADER " must be AES256, without a KMS key or context.");
-    } else {
-        return true;
+        return false;
     }
-    return false;
+    bool wants_kms = names_kms;
+    if (algorithm) {
+        wants_kms = http_starts_with(algorithm, "aws:kms");
+    }
+    if (wants_kms) {
+        s3_failf(r, S3_NotImplemented, S3_NO_KMS);
+        return false;
+    }
+    if (algorithm && (names_kms || strcmp(algorithm, "AES256") != 0)) {
+        s3_failf(r, S3_InvalidArgument, SSE_HEADER " must be AES256, without a KMS key or context.");
+        return false;
+    }
+    return true;
 }
 
 /* Another gateway may have a key that this one lacks, so the client should retry. */
@@ -100,13 +118,14 @@ static bool unwrap_key(struct s3_request *r, const struct s3_object *o, const ch
                  "The %s is encrypted with the master key '%s', which this gateway lacks; give it the other gateways' "
                  "--sse-keys-file.",
                  subject, name);
-    } else if (!s3_unwrap_key(master, o, is_upload, out)) {
+        return false;
+    }
+    if (!s3_unwrap_key(master, o, is_upload, out)) {
         s3_failf(r, S3_InternalError, "The %s is corrupt, or was encrypted with another master key named '%s'.",
                  subject, name);
-    } else {
-        return true;
+        return false;
     }
-    return false;
+    return true;
 }
 
 void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, bool is_provisional, struct s3_object *o) {
@@ -130,11 +149,23 @@ static struct s3_cipher *cipher_new(struct s3_request *r, const uint8_t key[S3_K
     memcpy(c->key, key, sizeof(c->key));
     c->hides_md5 = !s3_has_master_key(o);
     sse_derive(key, SSE_FOR_DIGESTS, o->encryption.salt, c->digest_key);
-    const bool ready = sse_cipher_new(key, &o->encryption, &c->content) == 0;
-    if (!ready) {
+    if (sse_cipher_new(key, &o->encryption, &c->content) != 0) {
         s3_failf(r, S3_InternalError, "The gateway's libcrypto does not provide AES-256-GCM.");
+        return NULL;
     }
-    return ready ? c : NULL;
+    return c;
+}
+
+/* Takes the client's key, or generates one and wraps it with the master key. */
+static bool choose_key(struct s3_request *r, struct s3_object *o, uint8_t out[S3_KEY_SIZE]) {
+    if (has_key(r, false)) {
+        return read_key(r, false, out);
+    }
+    if (s3_require_master_key(r)) {
+        randombytes_buf(out, S3_KEY_SIZE);
+        s3_wrap_key(r->master_keys, out, true, o);
+    }
+    return s3_has_master_key(o);
 }
 
 bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_cipher **ret_cipher) {
@@ -147,11 +178,7 @@ bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_ciphe
     if (!o->summary.encrypted) {
         return true;
     }
-    if (!has_key(r, false) && s3_require_master_key(r)) {
-        randombytes_buf(key, sizeof(key));
-        s3_wrap_key(r->master_keys, key, true, o);
-    }
-    if (has_key(r, false) ? read_key(r, false, key) : s3_has_master_key(o)) {
+    if (choose_key(r, o, key)) {
         randombytes_buf(o->encryption.salt, sizeof(o->encryption.salt));
         sse_set_check(key, &o->encryption);
         *ret_cipher = cipher_new(r, key, o);
@@ -163,20 +190,31 @@ bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_ciphe
 bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_source, struct s3_cipher **ret_cipher) {
     /* A repeated completion names the upload, but finds the object. */
     const bool is_upload = !is_source && s3_query(r, "uploadId") && o->summary.part_count == 0;
-    const char *subject = is_source ? "source" : is_upload ? "upload" : "object";
+    const char *subject;
+    if (is_source) {
+        subject = "source";
+    } else if (is_upload) {
+        subject = "upload";
+    } else {
+        subject = "object";
+    }
     uint8_t key[S3_KEY_SIZE], check[S3_SHA256_SIZE];
     *ret_cipher = NULL;
-    if (s3_needs_customer_key(o) != has_key(r, is_source)) {
-        s3_failf(r, S3_InvalidRequest, "The %s is %s.", subject,
-                 has_key(r, is_source) ? "not encrypted with SSE-C; send no key"
-                                       : "encrypted with SSE-C; send its key");
+    if (has_key(r, is_source) && !s3_needs_customer_key(o)) {
+        s3_failf(r, S3_InvalidRequest, "The %s is not encrypted with SSE-C; send no key.", subject);
+        return false;
+    }
+    if (!has_key(r, is_source) && s3_needs_customer_key(o)) {
+        s3_failf(r, S3_InvalidRequest, "The %s is encrypted with SSE-C; send its key.", subject);
         return false;
     }
     if (!o->summary.encrypted) {
         return true;
     }
     if (s3_has_master_key(o)) {
-        *ret_cipher = unwrap_key(r, o, subject, is_upload, key) ? cipher_new(r, key, o) : NULL;
+        if (unwrap_key(r, o, subject, is_upload, key)) {
+            *ret_cipher = cipher_new(r, key, o);
+        }
     } else if (read_key(r, is_source, key)) {
         sse_derive(key, SSE_FOR_CHECK, o->encryption.salt, check);
         if (s3_secrets_equal(check, o->encryption.key_check, sizeof(o->encryption.key_check))) {

@@ -145,7 +145,10 @@ static bool accept_object(struct s3_request *r, struct s3_get *g, struct s3_obje
         s3_add_cache_headers(r, o);
         s3_send_stream(r, 304, o->summary.size, NULL);
     }
-    return outcome == S3_PROCEED && select_range(r, g);
+    if (outcome != S3_PROCEED) {
+        return false;
+    }
+    return select_range(r, g);
 }
 
 /* ---- sending the content ---------------------------------------------------------------------------------------- */
@@ -190,7 +193,10 @@ static void prefix_arrived(struct s3_request *r, struct shoal_op *op, int status
     struct s3_get *g = r->state;
     int rc = copy_content(&g->reader, g->prefix, g->prefix_size, &g->prefix_filled);
     (void)status;
-    if (rc == SHOAL_ERR_NOT_FOUND && ++g->attempts < ATTEMPTS_MAX) {
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        g->attempts++;
+    }
+    if (rc == SHOAL_ERR_NOT_FOUND && g->attempts < ATTEMPTS_MAX) {
         s3_drop(r, op);
         s3_find_object(r, &g->address, object_found);
     } else if (rc == SHOAL_ERR_NOT_FOUND) {
@@ -262,7 +268,10 @@ static struct s3_get *parse_request(struct s3_request *r) {
     } else if (s3_header(r, "x-amz-server-side-encryption")) {
         s3_failf(r, S3_InvalidArgument, "x-amz-server-side-encryption does not apply to a read.");
     }
-    return s3_is_over(r) ? NULL : g;
+    if (s3_is_over(r)) {
+        return NULL;
+    }
+    return g;
 }
 
 /* A request that revalidates a cached copy mostly needs no content. */
@@ -274,16 +283,24 @@ static bool needs_head(const struct s3_request *r, const struct s3_get *g) {
 
 void s3_get_object(struct s3_request *r) {
     const struct s3_get *g = parse_request(r);
-    if (g && needs_head(r, g)) {
-        s3_find_object(r, &g->address, object_found);
-    } else if (g) {
-        bool is_bounded = g->has_range && g->spec.last != UINT64_MAX;
-        const struct shoal_get_options *options = SHOAL_OPTIONS(
-            shoal_get_options, .window = s3_read_window(r), .version = g->address.version,
-            .offset = g->has_range ? g->spec.first : 0, .length = is_bounded ? g->spec.last - g->spec.first + 1 : 0,
-            .as_object = true, .raw = true, .hash_once = true);
-        s3_follow(r, shoal_get(r->shoal, r->name, options), description_arrived);
+    if (!g) {
+        return;
     }
+    if (needs_head(r, g)) {
+        s3_find_object(r, &g->address, object_found);
+        return;
+    }
+    struct http_range range = {0};
+    if (g->has_range) {
+        range.offset = g->spec.first;
+        if (g->spec.last != UINT64_MAX) {
+            range.length = g->spec.last - g->spec.first + 1;
+        }
+    }
+    const struct shoal_get_options *options = SHOAL_OPTIONS(
+        shoal_get_options, .window = s3_read_window(r), .version = g->address.version, .offset = range.offset,
+        .length = range.length, .as_object = true, .raw = true, .hash_once = true);
+    s3_follow(r, shoal_get(r->shoal, r->name, options), description_arrived);
 }
 
 void s3_head_object(struct s3_request *r) {

@@ -18,13 +18,16 @@ bool s3_upload_id_of_request(struct s3_request *r, struct shoal_version *out) {
 
 struct s3_object *s3_take_upload(struct s3_request *r, struct shoal_op *op, int status) {
     const struct shoal_file *file = NULL;
-    int rc = status < 0 ? status : shoal_file_info(op, &file);
+    int rc = s3_file_result(op, status, &file);
     if (rc == SHOAL_ERR_NOT_FOUND) {
         s3_fail(r, S3_NoSuchUpload);
-    } else if (rc != 0) {
-        s3_fail_op(r, op, rc);
+        return NULL;
     }
-    return rc == 0 ? s3_decode_or_fail(r, file) : NULL;
+    if (rc != 0) {
+        s3_fail_op(r, op, rc);
+        return NULL;
+    }
+    return s3_decode_or_fail(r, file);
 }
 
 bool s3_part_number_of_request(struct s3_request *r, uint32_t *ret_number) {
@@ -71,7 +74,11 @@ void s3_target_from_upload(struct s3_request *r, s3_step *next) {
 
 bool s3_algorithm_of_request(struct s3_request *r, enum s3_algorithm *ret_algorithm) {
     const char *name = s3_header(r, "x-amz-checksum-algorithm");
-    *ret_algorithm = name ? s3_checksum_named(name) : S3_NO_CHECKSUM;
+    if (name) {
+        *ret_algorithm = s3_checksum_named(name);
+    } else {
+        *ret_algorithm = S3_NO_CHECKSUM;
+    }
     if (name && *ret_algorithm == S3_NO_CHECKSUM) {
         s3_failf(r, S3_InvalidRequest, "The checksum algorithm %.32s is not supported; use " S3_ALGORITHM_NAMES ".",
                  name);
@@ -85,15 +92,17 @@ bool s3_checksum_type_of_request(struct s3_request *r, struct s3_summary *summar
     const char *type = s3_header(r, "x-amz-checksum-type");
     enum s3_algorithm algorithm = summary->checksum.algorithm;
     bool is_crc = algorithm == S3_CRC32 || algorithm == S3_CRC32C || algorithm == S3_CRC64NVME;
-    summary->composite = type ? strcasecmp(type, "COMPOSITE") == 0 : algorithm && algorithm != S3_CRC64NVME;
     if (!type) {
+        summary->composite = algorithm && algorithm != S3_CRC64NVME;
         return true;
     }
+    summary->composite = strcasecmp(type, "COMPOSITE") == 0;
+    bool suits_algorithm = summary->composite ? algorithm != S3_CRC64NVME : is_crc;
     if (strcasecmp(type, s3_checksum_type(summary)) != 0) {
         s3_failf(r, S3_InvalidRequest, "x-amz-checksum-type must be COMPOSITE or FULL_OBJECT.");
     } else if (algorithm == S3_NO_CHECKSUM) {
         s3_failf(r, S3_InvalidRequest, "x-amz-checksum-type needs a checksum algorithm.");
-    } else if (summary->composite ? algorithm == S3_CRC64NVME : !is_crc) {
+    } else if (!suits_algorithm) {
         s3_failf(r, S3_InvalidRequest, "The checksum type %s cannot be used with %s.", s3_checksum_type(summary),
                  s3_algorithm_info(algorithm)->name);
     }
@@ -107,7 +116,7 @@ static void upload_begun(struct s3_request *r, struct shoal_op *op, int status) 
     const struct s3_summary *summary = &o->summary;
     const struct shoal_file *file = NULL;
     char id[S3_VERSION_ID_SIZE];
-    int rc = status < 0 ? status : shoal_file_info(op, &file);
+    int rc = s3_file_result(op, status, &file);
     if (rc != 0) {
         s3_fail_op(r, op, rc);
         return;
@@ -128,10 +137,19 @@ static void upload_begun(struct s3_request *r, struct shoal_op *op, int status) 
 void s3_create_multipart_upload(struct s3_request *r) {
     struct s3_target *t = r->state = s3_alloc(r, sizeof(*t));
     struct s3_summary *summary = &t->object.summary;
-    if (s3_target_from_request(r, t) && s3_algorithm_of_request(r, &summary->checksum.algorithm) &&
-        s3_checksum_type_of_request(r, summary) && s3_target_encode_provisional(r, t)) {
-        s3_await(r, shoal_upload_begin(r->shoal, r->name, &t->options), upload_begun);
+    if (!s3_target_from_request(r, t)) {
+        return;
     }
+    if (!s3_algorithm_of_request(r, &summary->checksum.algorithm)) {
+        return;
+    }
+    if (!s3_checksum_type_of_request(r, summary)) {
+        return;
+    }
+    if (!s3_target_encode_provisional(r, t)) {
+        return;
+    }
+    s3_await(r, shoal_upload_begin(r->shoal, r->name, &t->options), upload_begun);
 }
 
 static void upload_aborted(struct s3_request *r, struct shoal_op *op, int status) {

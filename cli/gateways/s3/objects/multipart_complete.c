@@ -41,7 +41,9 @@ static void respond(struct s3_request *r, struct shoal_op *op) {
     s3_xml_text(x, "Key", r->key);
     s3_xml_etag(x, summary);
     s3_xml_checksum(r, x, summary);
-    s3_xml_text(x, "ChecksumType", summary->checksum.algorithm != S3_NO_CHECKSUM ? s3_checksum_type(summary) : NULL);
+    if (summary->checksum.algorithm != S3_NO_CHECKSUM) {
+        s3_xml_text(x, "ChecksumType", s3_checksum_type(summary));
+    }
     s3_send_xml(r, 200);
 }
 
@@ -57,9 +59,11 @@ static void compute_etag(const struct s3_completion *c, uint8_t out[S3_MD5_SIZE]
 /* Only checksums need the SSE-C key of an upload, and many clients send it only for them. */
 static bool unlock(struct s3_request *r, struct s3_target *t) {
     t->cipher = NULL;
-    return (!s3_has_customer_key(r) && !s3_has_master_key(&t->object) &&
-            t->object.summary.checksum.algorithm == S3_NO_CHECKSUM) ||
-           s3_cipher_unlock(r, &t->object, false, &t->cipher);
+    if (s3_has_customer_key(r) || s3_has_master_key(&t->object) ||
+        t->object.summary.checksum.algorithm != S3_NO_CHECKSUM) {
+        return s3_cipher_unlock(r, &t->object, false, &t->cipher);
+    }
+    return true;
 }
 
 /* ---- a repeated request ----------------------------------------------------------------------------------------- */
@@ -70,7 +74,7 @@ static void current_object_read(struct s3_request *r, struct shoal_op *op, int s
     struct s3_object *o = &c->target.object;
     const struct shoal_file *file = NULL;
     uint8_t md5[S3_MD5_SIZE];
-    int rc = status < 0 ? status : shoal_file_info(op, &file);
+    int rc = s3_file_result(op, status, &file);
     compute_etag(c, md5);
     if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
         s3_fail_op(r, op, rc);
@@ -126,9 +130,15 @@ static bool choose_checksum(struct s3_request *r, const struct s3_completion *c,
     const char *type = s3_header(r, "x-amz-checksum-type");
     enum s3_algorithm algorithm = c->claimed ? c->claimed_algorithm : summary->checksum.algorithm;
     if (summary->checksum.algorithm == S3_NO_CHECKSUM) {
-        summary->checksum.algorithm = !c->claimed && parts_have_default_checksum(c) ? S3_CRC64NVME : algorithm;
-        bool ok = !c->claimed || s3_checksum_type_of_request(r, summary);
-        if (c->claimed && !type && (algorithm == S3_CRC32 || algorithm == S3_CRC32C)) {
+        if (!c->claimed) {
+            if (parts_have_default_checksum(c)) {
+                summary->checksum.algorithm = S3_CRC64NVME;
+            }
+            return true;
+        }
+        summary->checksum.algorithm = algorithm;
+        bool ok = s3_checksum_type_of_request(r, summary);
+        if (!type && (algorithm == S3_CRC32 || algorithm == S3_CRC32C)) {
             summary->composite = strchr(c->claimed, '-') != NULL;
         }
         return ok;
@@ -173,7 +183,10 @@ static bool set_checksum(struct s3_request *r, struct s3_completion *c) {
     if (!choose_checksum(r, c, summary) || summary->checksum.algorithm == S3_NO_CHECKSUM) {
         return !s3_is_over(r);
     }
-    if ((!c->target.cipher && !unlock(r, &c->target)) || !combine_checksums(r, c, summary)) {
+    if (!c->target.cipher && !unlock(r, &c->target)) {
+        return false;
+    }
+    if (!combine_checksums(r, c, summary)) {
         return false;
     }
     const char *actual = s3_checksum_text(&r->arena, summary);
@@ -361,8 +374,14 @@ static bool parse_parts(struct s3_request *r, struct s3_completion *c) {
 
 void s3_complete_multipart_upload(struct s3_request *r) {
     struct s3_completion *c = r->state = s3_alloc(r, sizeof(*c));
-    if (s3_upload_id_of_request(r, &c->upload) && parse_parts(r, c) &&
-        !s3_rejected(r, s3_parse_object_checksum(r, &c->claimed_algorithm, &c->claimed))) {
-        read_upload(r);
+    if (!s3_upload_id_of_request(r, &c->upload)) {
+        return;
     }
+    if (!parse_parts(r, c)) {
+        return;
+    }
+    if (s3_rejected(r, s3_parse_object_checksum(r, &c->claimed_algorithm, &c->claimed))) {
+        return;
+    }
+    read_upload(r);
 }

@@ -6,6 +6,7 @@
 #include "cli/gateways/s3/objects/multipart.h"
 #include "cli/gateways/s3/objects/object_headers.h"
 #include "cli/gateways/s3/routes.h"
+#include "crypto/errors.h"
 
 #define PAGE_MAX 1000
 
@@ -31,10 +32,7 @@ struct s3_part_listing {
 
 static int write_part(struct s3_request *r, struct s3_part_listing *l, const struct shoal_file *file) {
     struct s3_summary part;
-    int rc = s3_summary_decode(file, &part);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(s3_summary_decode(file, &part));
     s3_cipher_mask_checksum(l->cipher, &part);
     s3_xml_open(l->xml, "Part");
     s3_xml_number(l->xml, "PartNumber", file->part);
@@ -54,7 +52,11 @@ static void parts_arrived(struct s3_request *r, struct shoal_op *op, int status)
     struct s3_part_listing *l = r->state;
     const struct shoal_file *file = NULL;
     int rc = status;
-    while (rc == 0 && (rc = shoal_file_next(op, &file)) == 0 && l->count < l->page_size) {
+    while (rc == 0) {
+        rc = shoal_file_next(op, &file);
+        if (rc != 0 || l->count >= l->page_size) {
+            break;
+        }
         rc = write_part(r, l, file);
     }
     if (rc == SHOAL_ERR_NOT_FOUND) {
@@ -71,8 +73,11 @@ static void parts_arrived(struct s3_request *r, struct shoal_op *op, int status)
 static void upload_read(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_part_listing *l = r->state;
     const struct s3_object *upload = s3_take_upload(r, op, status);
-    if (!upload ||
-        ((s3_has_customer_key(r) || s3_has_master_key(upload)) && !s3_cipher_unlock(r, upload, false, &l->cipher))) {
+    if (!upload) {
+        return;
+    }
+    bool has_key = s3_has_customer_key(r) || s3_has_master_key(upload);
+    if (has_key && !s3_cipher_unlock(r, upload, false, &l->cipher)) {
         return;
     }
     l->xml = s3_begin_xml(r, "ListPartsResult");
@@ -88,11 +93,16 @@ static void upload_read(struct s3_request *r, struct shoal_op *op, int status) {
 void s3_list_parts(struct s3_request *r) {
     struct s3_part_listing *l = r->state = s3_alloc(r, sizeof(*l));
     l->page_size = PAGE_MAX;
-    if (s3_read_limit(r, "max-parts", s3_query(r, "max-parts"), PAGE_MAX, &l->page_size) &&
-        s3_read_limit(r, "part-number-marker", s3_query(r, "part-number-marker"), S3_PARTS_MAX, &l->last) &&
-        s3_upload_id_of_request(r, &l->upload)) {
-        s3_await(r, shoal_upload_stat(r->shoal, r->name, &l->upload, 0), upload_read);
+    if (!s3_read_limit(r, "max-parts", s3_query(r, "max-parts"), PAGE_MAX, &l->page_size)) {
+        return;
     }
+    if (!s3_read_limit(r, "part-number-marker", s3_query(r, "part-number-marker"), S3_PARTS_MAX, &l->last)) {
+        return;
+    }
+    if (!s3_upload_id_of_request(r, &l->upload)) {
+        return;
+    }
+    s3_await(r, shoal_upload_stat(r->shoal, r->name, &l->upload, 0), upload_read);
 }
 
 /* ---- ListMultipartUploads --------------------------------------------------------------------------------------- */
@@ -109,7 +119,10 @@ struct s3_upload_listing {
 
 static void write_key(struct s3_request *r, const char *element, const char *key) {
     const struct s3_upload_listing *l = r->state;
-    s3_xml_text(l->xml, element, key && l->encodes_keys ? http_url_encode(&r->arena, key, true) : key);
+    if (key && l->encodes_keys) {
+        key = http_url_encode(&r->arena, key, true);
+    }
+    s3_xml_text(l->xml, element, key);
 }
 
 static int write_upload(struct s3_request *r, struct s3_upload_listing *l, const struct shoal_file *file) {
@@ -124,24 +137,26 @@ static int write_upload(struct s3_request *r, struct s3_upload_listing *l, const
         l->folders[l->folder_count++] = l->last_key;
         return 0;
     }
-    int rc = s3_summary_decode(file, &upload);
-    if (rc == 0) {
-        s3_version_id_text(&file->version, true, l->last_id);
-        s3_xml_open(l->xml, "Upload");
-        write_key(r, "Key", file->key);
-        s3_xml_text(l->xml, "UploadId", l->last_id);
-        write_upload_fields(r, l->xml, &upload);
-        s3_xml_date(l->xml, "Initiated", file->modified_ms);
-        s3_xml_close(l->xml);
-    }
-    return rc;
+    TRY(s3_summary_decode(file, &upload));
+    s3_version_id_text(&file->version, true, l->last_id);
+    s3_xml_open(l->xml, "Upload");
+    write_key(r, "Key", file->key);
+    s3_xml_text(l->xml, "UploadId", l->last_id);
+    write_upload_fields(r, l->xml, &upload);
+    s3_xml_date(l->xml, "Initiated", file->modified_ms);
+    s3_xml_close(l->xml);
+    return 0;
 }
 
 static void uploads_arrived(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_upload_listing *l = r->state;
     const struct shoal_file *file = NULL;
     int rc = status;
-    while (rc == 0 && (rc = shoal_file_next(op, &file)) == 0 && l->count < l->page_size) {
+    while (rc == 0) {
+        rc = shoal_file_next(op, &file);
+        if (rc != 0 || l->count >= l->page_size) {
+            break;
+        }
         rc = write_upload(r, l, file);
     }
     if (rc < 0) {

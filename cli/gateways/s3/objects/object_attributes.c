@@ -100,7 +100,9 @@ static void send_attributes(struct s3_request *r, struct s3_object *o) {
     if (q->wanted[WANT_PARTS] && (o->part_table || o->summary.part_count > 1)) {
         write_parts(r, x, o);
     }
-    s3_xml_text(x, "StorageClass", q->wanted[WANT_CLASS] ? "STANDARD" : NULL);
+    if (q->wanted[WANT_CLASS]) {
+        s3_xml_text(x, "StorageClass", "STANDARD");
+    }
     if (q->wanted[WANT_SIZE]) {
         s3_xml_number(x, "ObjectSize", o->summary.size);
     }
@@ -110,11 +112,18 @@ static void send_attributes(struct s3_request *r, struct s3_object *o) {
 void s3_get_object_attributes(struct s3_request *r) {
     struct s3_attribute_query *q = r->state = s3_alloc(r, sizeof(*q));
     q->page_size = PAGE_MAX;
-    if (parse_attributes(r, q) &&
-        s3_read_limit(r, "x-amz-max-parts", s3_header(r, "x-amz-max-parts"), PAGE_MAX, &q->page_size) &&
-        s3_read_limit(r, "x-amz-part-number-marker", s3_header(r, "x-amz-part-number-marker"), S3_PARTS_MAX,
-                      &q->after) &&
-        s3_address_of_request(r, S3_GET_OBJECT_ATTRIBUTES, S3_GET_OBJECT_VERSION_ATTRIBUTES, &q->address)) {
-        s3_find_object(r, &q->address, send_attributes);
+    if (!parse_attributes(r, q)) {
+        return;
     }
+    if (!s3_read_limit(r, "x-amz-max-parts", s3_header(r, "x-amz-max-parts"), PAGE_MAX, &q->page_size)) {
+        return;
+    }
+    if (!s3_read_limit(r, "x-amz-part-number-marker", s3_header(r, "x-amz-part-number-marker"), S3_PARTS_MAX,
+                       &q->after)) {
+        return;
+    }
+    if (!s3_address_of_request(r, S3_GET_OBJECT_ATTRIBUTES, S3_GET_OBJECT_VERSION_ATTRIBUTES, &q->address)) {
+        return;
+    }
+    s3_find_object(r, &q->address, send_attributes);
 }

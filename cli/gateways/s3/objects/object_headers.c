@@ -84,7 +84,10 @@ static bool read_user_metadata(struct s3_request *r, struct s3_object *o, struct
     if (total > S3_METADATA_MAX) {
         s3_failf(r, S3_MetadataTooLarge, "The user metadata exceeds %d bytes.", S3_METADATA_MAX);
     }
-    bool ok = total <= S3_METADATA_MAX && (count == 0 || set_user_pairs(r, o, &items, count));
+    bool ok = total <= S3_METADATA_MAX;
+    if (ok && count > 0) {
+        ok = set_user_pairs(r, o, &items, count);
+    }
     buf_release(&items);
     return ok;
 }
@@ -132,7 +135,10 @@ static bool next_user_pair(struct s3_request *r, const struct s3_object *o, stru
 static uint64_t open_user_pairs(const struct s3_object *o, struct cbor_reader *out) {
     const size_t size = o->attributes.user_size;
     cbor_reader_init(out, o->attributes.user, size);
-    return size > 0 ? cbor_get_array(out, size) / 2 : 0;
+    if (size == 0) {
+        return 0;
+    }
+    return cbor_get_array(out, size) / 2;
 }
 
 /* The commands and the library have only user metadata, as in `put --meta content-type=text/html`. Their files are
@@ -154,11 +160,18 @@ static const char *header_of_commands(struct s3_request *r, const struct s3_obje
 
 static const char *response_value(struct s3_request *r, const struct s3_object *o,
                                   const struct s3_content_header *header) {
-    const char *value = header->override ? s3_query(r, header->override) : NULL;
-    for (size_t i = 0; !value && i < o->header_count; i++) {
-        value = strcmp(o->headers[i].name, header->name) == 0 ? o->headers[i].value : NULL;
+    const char *value = NULL;
+    if (header->override) {
+        value = s3_query(r, header->override);
     }
-    value = value || !header->override ? value : header_of_commands(r, o, header->name);
+    for (size_t i = 0; !value && i < o->header_count; i++) {
+        if (strcmp(o->headers[i].name, header->name) == 0) {
+            value = o->headers[i].value;
+        }
+    }
+    if (!value && header->override) {
+        value = header_of_commands(r, o, header->name);
+    }
     if (!value && strcmp(header->name, "content-type") == 0) {
         bool is_folder = o->summary.size == 0 && r->key[strlen(r->key) - 1] == '/';
         return is_folder ? "application/x-directory" : "binary/octet-stream";
@@ -180,10 +193,17 @@ static void add_user_metadata(struct s3_request *r, const struct s3_object *o) {
     struct cbor_reader c;
     struct http_pair pair;
     for (uint64_t left = open_user_pairs(o, &c); next_user_pair(r, o, &c, &left, &pair);) {
-        missing += !add_user_pair(r, s3_printf(r, META_PREFIX "%s", pair.name), pair.value);
+        if (!add_user_pair(r, s3_printf(r, META_PREFIX "%s", pair.name), pair.value)) {
+            missing++;
+        }
     }
     for (size_t i = 0; i < o->header_count; i++) {
-        missing += is_metadata(o->headers[i].name) && !add_user_pair(r, o->headers[i].name, o->headers[i].value);
+        if (!is_metadata(o->headers[i].name)) {
+            continue;
+        }
+        if (!add_user_pair(r, o->headers[i].name, o->headers[i].value)) {
+            missing++;
+        }
     }
     if (missing > 0) {
         s3_add_headerf(r, "x-amz-missing-meta", "%u", missing);

@@ -28,7 +28,11 @@ static bool parse_retention(struct s3_request *r, const char *mode, const char *
     if (!mode && !date) {
         return true;
     }
-    out->retention = mode && strcmp(mode, "COMPLIANCE") == 0 ? SHOAL_RETENTION_COMPLIANCE : SHOAL_RETENTION_GOVERNANCE;
+    if (mode && strcmp(mode, "COMPLIANCE") == 0) {
+        out->retention = SHOAL_RETENTION_COMPLIANCE;
+    } else {
+        out->retention = SHOAL_RETENTION_GOVERNANCE;
+    }
     if (!mode || strcmp(mode, mode_name(out->retention)) != 0) {
         s3_failf(r, malformed, "A retention needs the mode GOVERNANCE or COMPLIANCE.");
     } else if (!date || !http_parse_iso_date(date, &out->until_ms)) {
@@ -59,8 +63,13 @@ bool s3_lock_from_request(struct s3_request *r, struct shoal_object_lock *out) {
         s3_fail(r, S3_AccessDenied);
         return false;
     }
-    return parse_retention(r, mode, date, S3_InvalidArgument, out) &&
-           (!hold || parse_hold(r, hold, S3_InvalidArgument, &out->legal_hold)) && require_lock_bucket(r);
+    if (!parse_retention(r, mode, date, S3_InvalidArgument, out)) {
+        return false;
+    }
+    if (hold && !parse_hold(r, hold, S3_InvalidArgument, &out->legal_hold)) {
+        return false;
+    }
+    return require_lock_bucket(r);
 }
 
 void s3_add_lock_headers(struct s3_request *r, const struct s3_address *address, const struct s3_object *o) {
@@ -130,7 +139,10 @@ static void lock_stored(struct s3_request *r, struct shoal_op *op, int status) {
 
 /* An unknown element may ask for a protection that the gateway does not give. */
 static const struct s3_element *read_lock(struct s3_request *r, const char *name, const char *children) {
-    const struct s3_element *root = require_lock_bucket(r) ? s3_read_xml(r, name) : NULL;
+    if (!require_lock_bucket(r)) {
+        return NULL;
+    }
+    const struct s3_element *root = s3_read_xml(r, name);
     struct s3_refusal why;
     if (!s3_expect_children(root, children, &why)) {
         s3_fail_as(r, &why);

@@ -51,12 +51,15 @@ void s3_add_version_header(struct s3_request *r, const char *header, const struc
 struct s3_object *s3_decode_or_fail(struct s3_request *r, const struct shoal_file *file) {
     struct s3_object *o = s3_alloc(r, sizeof(*o));
     int rc = s3_object_decode(&r->arena, file, o);
-    if (rc != 0) {
-        s3_failf(r, S3_InternalError, "%s",
-                 rc == SHOAL_ERR_VERSION ? "A later release has stored the object; upgrade this gateway."
-                                         : "The S3 attributes of the object are corrupt; read it with 'shoal get'.");
+    if (rc == SHOAL_ERR_VERSION) {
+        s3_failf(r, S3_InternalError, "A later release has stored the object; upgrade this gateway.");
+        return NULL;
     }
-    return rc == 0 ? o : NULL;
+    if (rc != 0) {
+        s3_failf(r, S3_InternalError, "The S3 attributes of the object are corrupt; read it with 'shoal get'.");
+        return NULL;
+    }
+    return o;
 }
 
 bool s3_allows_object(struct s3_request *r, const struct s3_address *address, enum s3_action action,
@@ -99,12 +102,16 @@ static void fail_missing(struct s3_request *r, const struct s3_address *address,
 struct s3_object *s3_take_object(struct s3_request *r, const struct s3_address *address, struct shoal_op *op) {
     const struct shoal_file *file = NULL;
     int rc = shoal_file_info(op, &file);
-    if (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && file->is_marker)) {
-        fail_missing(r, address, rc == 0 ? file : NULL);
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        fail_missing(r, address, NULL);
         return NULL;
     }
     if (rc != 0) {
         s3_fail_op(r, op, rc);
+        return NULL;
+    }
+    if (file->is_marker) {
+        fail_missing(r, address, file);
         return NULL;
     }
     struct s3_object *o = s3_decode_or_fail(r, file);
@@ -140,7 +147,10 @@ static s3_object_step apply_change;
 static void change_stored(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_changing *c = r->state;
     bool lost_race = status == SHOAL_ERR_PRECONDITION || status == SHOAL_ERR_NOT_FOUND;
-    if (lost_race && ++c->attempts < CHANGE_ATTEMPTS_MAX) {
+    if (lost_race) {
+        c->attempts++;
+    }
+    if (lost_race && c->attempts < CHANGE_ATTEMPTS_MAX) {
         s3_drop(r, op);
         s3_find_object(r, &c->address, apply_change);
     } else if (lost_race) {

@@ -5,7 +5,10 @@
 /* The get is not made `as_object`, so it also finds a version that was just replaced and is kept for undo. */
 void s3_reader_start(struct s3_reader *reader, struct s3_request *r, const char *name, const struct s3_object *o,
                      struct s3_cipher *cipher, struct http_range range) {
-    *reader = (struct s3_reader){.left = range.length, .decoder.cipher = cipher ? s3_content_cipher(cipher) : NULL};
+    *reader = (struct s3_reader){.left = range.length};
+    if (cipher) {
+        reader->decoder.cipher = s3_content_cipher(cipher);
+    }
     CHECK(range.offset <= o->summary.size && range.length <= o->summary.size - range.offset);
     if (cipher && range.length > 0) {
         reader->decoder.segment = s3_alloc(r, sse_decoder_buffer_size(o->summary.size));
@@ -50,24 +53,42 @@ static int read_plain(struct s3_reader *reader) {
 
 static int read_encrypted(struct s3_reader *reader) {
     struct sse_decoder *d = &reader->decoder;
-    const int rc = d->input_size > 0 ? 0 : shoal_read(reader->op, &d->input, &d->input_size);
-    if (rc != 0) {
-        return rc == SHOAL_DONE ? corrupt(reader, SSE_TRUNCATED) : rc;
+    if (d->input_size == 0) {
+        const int rc = shoal_read(reader->op, &d->input, &d->input_size);
+        if (rc == SHOAL_DONE) {
+            return corrupt(reader, SSE_TRUNCATED);
+        }
+        if (rc != 0) {
+            return rc;
+        }
     }
     const char *cause = sse_decoder_next(d, &reader->bytes, &reader->size);
     reader->left = d->left;
-    return cause ? corrupt(reader, cause) : 0;
+    if (cause) {
+        return corrupt(reader, cause);
+    }
+    return 0;
 }
 
 int s3_reader_peek(struct s3_reader *reader) {
-    int rc = reader->cause ? SHOAL_ERR_CORRUPT : 0;
-    while (rc == 0 && reader->size == 0) {
+    if (reader->cause) {
+        return SHOAL_ERR_CORRUPT;
+    }
+    while (reader->size == 0) {
         if (reader->left == 0 && !reader->holds_last_byte) {
             return SHOAL_DONE;
         }
-        rc = reader->decoder.cipher ? read_encrypted(reader) : read_plain(reader);
+        int rc;
+        if (reader->decoder.cipher) {
+            rc = read_encrypted(reader);
+        } else {
+            rc = read_plain(reader);
+        }
+        if (rc != 0) {
+            return rc;
+        }
     }
-    return rc;
+    return 0;
 }
 
 void s3_reader_consume(struct s3_reader *reader, size_t size) {

@@ -10,11 +10,17 @@
 #include "node/base/s3_record.h"
 
 static size_t checksum_size(enum s3_algorithm algorithm) {
-    return algorithm == S3_NO_CHECKSUM ? 0 : s3_algorithm_info(algorithm)->size;
+    if (algorithm == S3_NO_CHECKSUM) {
+        return 0;
+    }
+    return s3_algorithm_info(algorithm)->size;
 }
 
 static size_t encryption_size(const struct s3_object *o) {
-    return o->summary.encrypted ? sse_record_size(&o->encryption) : 0;
+    if (!o->summary.encrypted) {
+        return 0;
+    }
+    return sse_record_size(&o->encryption);
 }
 
 /* ---- decoding --------------------------------------------------------------------------------------------------- */
@@ -56,7 +62,10 @@ int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out) {
     }
     if (s.md5.size != sizeof(out->md5) || s.part_count > S3_PARTS_MAX ||
         s.checksum.size != checksum_size((enum s3_algorithm)s.algorithm) || s.owner.size >= sizeof(out->owner) ||
-        (s.encrypted ? s.size > file->size : s.size != file->size)) {
+        s.size > file->size) {
+        return SHOAL_ERR_CORRUPT;
+    }
+    if (!s.encrypted && s.size != file->size) {
         return SHOAL_ERR_CORRUPT;
     }
     *out = (struct s3_summary){.size = s.size,
@@ -73,7 +82,10 @@ int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out) {
 static const char *get_string(struct http_arena *a, struct cbor_reader *c) {
     size_t size = 0;
     const uint8_t *bytes = cbor_get_bytes(c, c->size, &size);
-    return c->error || size == 0 ? "" : http_arena_copy(a, bytes, size);
+    if (c->error || size == 0) {
+        return "";
+    }
+    return http_arena_copy(a, bytes, size);
 }
 
 /* Returns false if the list has a name without a value. */
@@ -82,7 +94,10 @@ static bool get_pairs(struct http_arena *a, struct s3_record_bytes list, const s
     struct cbor_reader c;
     cbor_reader_init(&c, list.bytes, list.size);
     const size_t items = (size_t)cbor_get_array(&c, c.size), count = items / 2;
-    struct http_pair *pairs = count > 0 ? http_arena_alloc(a, count * sizeof(*pairs)) : NULL;
+    struct http_pair *pairs = NULL;
+    if (count > 0) {
+        pairs = http_arena_alloc(a, count * sizeof(*pairs));
+    }
     for (size_t i = 0; i < count; i++) {
         pairs[i].name = get_string(a, &c);
         pairs[i].value = get_string(a, &c);
@@ -98,19 +113,28 @@ static int decode_details(struct http_arena *a, const struct shoal_system *syste
     if (rc != 0) {
         return decode_error(rc);
     }
-    if (!get_pairs(a, d.headers, &o->headers, &o->header_count) || !get_pairs(a, d.tags, &o->tags, &o->tag_count) ||
-        d.encryption.size > (o->summary.encrypted ? sizeof(o->encryption) - 1 : 0) ||
-        d.upload.size > sizeof(o->upload)) {
+    if (!get_pairs(a, d.headers, &o->headers, &o->header_count) || !get_pairs(a, d.tags, &o->tags, &o->tag_count)) {
         return SHOAL_ERR_CORRUPT;
     }
-    o->acl = d.acl.size > 0 ? http_arena_copy(a, d.acl.bytes, d.acl.size) : "";
+    const size_t encryption_size_max = o->summary.encrypted ? sizeof(o->encryption) - 1 : 0;
+    if (d.encryption.size > encryption_size_max || d.upload.size > sizeof(o->upload)) {
+        return SHOAL_ERR_CORRUPT;
+    }
+    if (d.acl.size > 0) {
+        o->acl = http_arena_copy(a, d.acl.bytes, d.acl.size);
+    } else {
+        o->acl = "";
+    }
     copy_bytes(&o->encryption, d.encryption);
     copy_bytes(o->upload.bytes, d.upload);
     o->part_table_size = d.part_table.size;
     if (d.part_table.size > 0) {
         o->part_table = (const uint8_t *)http_arena_copy(a, d.part_table.bytes, d.part_table.size);
     }
-    return d.encryption.size == encryption_size(o) ? 0 : SHOAL_ERR_CORRUPT;
+    if (d.encryption.size != encryption_size(o)) {
+        return SHOAL_ERR_CORRUPT;
+    }
+    return 0;
 }
 
 int s3_object_decode(struct http_arena *a, const struct shoal_file *file, struct s3_object *out) {
@@ -122,9 +146,16 @@ int s3_object_decode(struct http_arena *a, const struct shoal_file *file, struct
                               .revision = file->revision,
                               .is_versioned = file->is_versioned};
     size_t user_size = file->attributes.user_size;
-    out->attributes.user = user_size > 0 ? (const uint8_t *)http_arena_copy(a, file->attributes.user, user_size) : NULL;
-    int rc = s3_summary_decode(file, &out->summary);
-    return rc != 0 || !has_record(file) ? rc : decode_details(a, &file->system, out);
+    if (user_size > 0) {
+        out->attributes.user = (const uint8_t *)http_arena_copy(a, file->attributes.user, user_size);
+    } else {
+        out->attributes.user = NULL;
+    }
+    TRY(s3_summary_decode(file, &out->summary));
+    if (!has_record(file)) {
+        return 0;
+    }
+    return decode_details(a, &file->system, out);
 }
 
 /* ---- encoding --------------------------------------------------------------------------------------------------- */
@@ -157,9 +188,10 @@ static void encode_details(struct buf *b, const struct s3_object *o) {
     buf_init(&tags, SHOAL_DETAILS_MAX);
     put_pairs(&headers, o->headers, o->header_count);
     put_pairs(&tags, o->tags, o->tag_count);
+    const char *acl = o->acl ? o->acl : "";
     const struct s3_record_details record = {.headers = {headers.bytes, headers.size},
                                              .tags = {tags.bytes, tags.size},
-                                             .acl = {(const uint8_t *)o->acl, o->acl ? strlen(o->acl) : 0},
+                                             .acl = {(const uint8_t *)acl, strlen(acl)},
                                              .encryption = {(const uint8_t *)&o->encryption, encryption_size(o)},
                                              .upload = {o->upload.bytes, has_upload ? sizeof(o->upload) : 0},
                                              .part_table = {o->part_table, o->part_table_size}};
@@ -225,8 +257,10 @@ const char *s3_checksum_text(struct http_arena *a, const struct s3_summary *summ
         return NULL;
     }
     http_base64(summary->checksum.bytes, checksum_size(summary->checksum.algorithm), text);
-    return summary->composite ? http_arena_printf(a, "%s-%" PRIu32, text, summary->part_count)
-                              : http_arena_copy(a, text, strlen(text));
+    if (summary->composite) {
+        return http_arena_printf(a, "%s-%" PRIu32, text, summary->part_count);
+    }
+    return http_arena_copy(a, text, strlen(text));
 }
 
 const char *s3_checksum_type(const struct s3_summary *summary) {

@@ -30,11 +30,21 @@ void s3_put_object_tagging(struct s3_request *r) {
     struct s3_new_tags *t = r->state = s3_alloc(r, sizeof(*t));
     const struct s3_element *root = s3_read_xml(r, "Tagging");
     struct s3_address address;
-    if (root && s3_tags_from_xml(r, s3_xml_child(root, "TagSet"), S3_OBJECT_TAGS_MAX, &t->tags, &t->count) &&
-        s3_address_of_request(r, S3_PUT_OBJECT_TAGGING, S3_PUT_OBJECT_VERSION_TAGGING, &address)) {
-        address.new_tags = t->count > 0 ? s3_tags_text(&r->arena, t->tags, t->count) : "";
-        s3_change_object_at(r, &address, replace_tags, 200);
+    if (!root) {
+        return;
     }
+    if (!s3_tags_from_xml(r, s3_xml_child(root, "TagSet"), S3_OBJECT_TAGS_MAX, &t->tags, &t->count)) {
+        return;
+    }
+    if (!s3_address_of_request(r, S3_PUT_OBJECT_TAGGING, S3_PUT_OBJECT_VERSION_TAGGING, &address)) {
+        return;
+    }
+    if (t->count > 0) {
+        address.new_tags = s3_tags_text(&r->arena, t->tags, t->count);
+    } else {
+        address.new_tags = "";
+    }
+    s3_change_object_at(r, &address, replace_tags, 200);
 }
 
 void s3_delete_object_tagging(struct s3_request *r) {

@@ -34,17 +34,25 @@ static bool check_storage_class(struct s3_request *r) {
 /* A POST form has its tags as an XML document in a field. */
 static bool read_tags(struct s3_request *r, struct s3_object *o) {
     const char *text = s3_header(r, "x-amz-tagging"), *cause = NULL;
-    const char *document = r->route->body == S3_BODY_FORM ? s3_header(r, "tagging") : NULL;
+    const char *document = NULL;
+    if (r->route->body == S3_BODY_FORM) {
+        document = s3_header(r, "tagging");
+    }
     if (document) {
         const struct s3_element *root = s3_xml_parse(&r->arena, document, strlen(document), &cause);
         return s3_tags_from_xml(r, s3_xml_child(root, "TagSet"), S3_OBJECT_TAGS_MAX, &o->tags, &o->tag_count);
     }
-    return !text || s3_tags_from_text(r, text, &o->tags, &o->tag_count);
+    if (text) {
+        return s3_tags_from_text(r, text, &o->tags, &o->tag_count);
+    }
+    return true;
 }
 
 bool s3_target_is_allowed(struct s3_request *r, const struct s3_object *o) {
-    const struct s3_object_facts facts = {.new_tags =
-                                              o->tag_count > 0 ? s3_tags_text(&r->arena, o->tags, o->tag_count) : ""};
+    struct s3_object_facts facts = {.new_tags = ""};
+    if (o->tag_count > 0) {
+        facts.new_tags = s3_tags_text(&r->arena, o->tags, o->tag_count);
+    }
     enum s3_action refused = S3_ACTION_NONE;
     if (!s3_allows(r, r->settings, S3_PUT_OBJECT, r->key, &facts)) {
         refused = S3_PUT_OBJECT;
@@ -64,9 +72,25 @@ bool s3_target_from_request(struct s3_request *r, struct s3_target *t) {
     struct s3_object *o = &t->object;
     char *acl = s3_alloc(r, S3_ACL_TEXT_MAX);
     o->acl = acl;
-    if (!check_storage_class(r) || !s3_metadata_from_request(r, o) || !read_tags(r, o) ||
-        !s3_acl_from_request(r, acl) || !s3_target_is_allowed(r, o) || !s3_lock_from_request(r, &o->lock) ||
-        !s3_cipher_create(r, o, &t->cipher)) {
+    if (!check_storage_class(r)) {
+        return false;
+    }
+    if (!s3_metadata_from_request(r, o)) {
+        return false;
+    }
+    if (!read_tags(r, o)) {
+        return false;
+    }
+    if (!s3_acl_from_request(r, acl)) {
+        return false;
+    }
+    if (!s3_target_is_allowed(r, o)) {
+        return false;
+    }
+    if (!s3_lock_from_request(r, &o->lock)) {
+        return false;
+    }
+    if (!s3_cipher_create(r, o, &t->cipher)) {
         return false;
     }
     (void)snprintf(o->summary.owner, sizeof(o->summary.owner), "%s", s3_new_object_owner(r));
@@ -137,14 +161,18 @@ static void evaluate_conditions(struct s3_request *r, const struct s3_object *cu
         fail_condition(r, "If-None-Match");
     } else {
         t->options.if_absent = !current;
-        t->options.if_version = current ? current->version : (struct shoal_version){0};
+        if (current) {
+            t->options.if_version = current->version;
+        } else {
+            t->options.if_version = (struct shoal_version){0};
+        }
         t->next(r);
     }
 }
 
 static void current_version_read(struct s3_request *r, struct shoal_op *op, int status) {
     const struct shoal_file *file = NULL;
-    int rc = status < 0 ? status : shoal_file_info(op, &file);
+    int rc = s3_file_result(op, status, &file);
     if (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && file->is_marker)) {
         evaluate_conditions(r, NULL);
     } else if (rc != 0) {
@@ -186,7 +214,11 @@ void s3_target_failed(struct s3_request *r, struct shoal_op *op, int status, s3_
         fail_condition(r, "If-None-Match");
     } else {
         s3_drop(r, op);
-        s3_target_check_conditions(r, retry && ++t->attempts < ATTEMPTS_MAX ? retry : report_conflict);
+        if (retry) {
+            t->attempts++;
+        }
+        bool may_retry = retry && t->attempts < ATTEMPTS_MAX;
+        s3_target_check_conditions(r, may_retry ? retry : report_conflict);
     }
 }
 

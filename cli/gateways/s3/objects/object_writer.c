@@ -10,7 +10,13 @@ void s3_writer_start(struct s3_writer *w, struct s3_request *r, const struct sho
                      struct s3_cipher *cipher, uint64_t size) {
     struct shoal_change_options o = *options;
     o.rewindable = true;
-    o.expected_size = size == S3_SIZE_UNKNOWN || size == 0 ? 0 : cipher ? s3_sealed_size(size) : size;
+    if (size == S3_SIZE_UNKNOWN || size == 0) {
+        o.expected_size = 0;
+    } else if (cipher) {
+        o.expected_size = s3_sealed_size(size);
+    } else {
+        o.expected_size = size;
+    }
     *w = (struct s3_writer){.op = shoal_put(r->shoal, r->name, &o), .cipher = cipher, .segment.part = o.part};
     if (cipher) {
         w->buffer = s3_alloc(r, S3_SEGMENT_SIZE + S3_SEGMENT_OVERHEAD);
@@ -41,9 +47,11 @@ int s3_writer_write(struct s3_writer *w, const uint8_t *bytes, size_t size, size
         return shoal_write(w->op, bytes, size, ret_taken);
     }
     for (*ret_taken = 0; *ret_taken < size;) {
-        int rc = w->segment.size == S3_SEGMENT_SIZE ? send_segment(w) : 0;
-        if (rc != 0) {
-            return rc;
+        if (w->segment.size == S3_SEGMENT_SIZE) {
+            int rc = send_segment(w);
+            if (rc != 0) {
+                return rc;
+            }
         }
         size_t taken = MIN(size - *ret_taken, S3_SEGMENT_SIZE - w->segment.size);
         memcpy(w->buffer + S3_SEGMENT_NONCE_SIZE + w->segment.size, bytes + *ret_taken, taken);
@@ -54,15 +62,21 @@ int s3_writer_write(struct s3_writer *w, const uint8_t *bytes, size_t size, size
 }
 
 int s3_writer_finish(struct s3_writer *w, const struct shoal_system *system) {
-    if (!w->ended) {
-        w->segment.is_last = true;
-        int rc = w->cipher && (w->segment.size > 0 || w->segment.part > 0) ? send_segment(w) : 0;
-        rc = rc == 0 ? shoal_write_end_with(w->op, system) : rc;
+    if (w->ended) {
+        return shoal_wait(w->op);
+    }
+    w->segment.is_last = true;
+    if (w->cipher && (w->segment.size > 0 || w->segment.part > 0)) {
+        int rc = send_segment(w);
         if (rc != 0) {
             return rc;
         }
-        w->ended = true;
     }
+    int rc = shoal_write_end_with(w->op, system);
+    if (rc != 0) {
+        return rc;
+    }
+    w->ended = true;
     return shoal_wait(w->op);
 }
 

@@ -17,7 +17,8 @@ static void put_runs(struct buf *b, const struct s3_part *parts, size_t count) {
                 break;
             }
         }
-        cbor_put_uint(b, parts[first].number - (first > 0 ? parts[first - 1].number : 0) - 1);
+        const uint32_t previous = first > 0 ? parts[first - 1].number : 0;
+        cbor_put_uint(b, parts[first].number - previous - 1);
         cbor_put_uint(b, end - first);
         cbor_put_uint(b, parts[first].size);
     }
@@ -25,7 +26,10 @@ static void put_runs(struct buf *b, const struct s3_part *parts, size_t count) {
 
 bool s3_part_table_encode(struct http_arena *a, const struct s3_part *parts, size_t count, struct s3_object *o) {
     enum s3_algorithm algorithm = o->summary.checksum.algorithm;
-    size_t checksum_size = algorithm != S3_NO_CHECKSUM && parts[0].checksum ? s3_algorithm_info(algorithm)->size : 0;
+    size_t checksum_size = 0;
+    if (algorithm != S3_NO_CHECKSUM && parts[0].checksum) {
+        checksum_size = s3_algorithm_info(algorithm)->size;
+    }
     struct buf b;
     buf_init(&b, S3_PART_TABLE_MAX);
     put_checksums(a, &b, parts, count, checksum_size);
@@ -35,13 +39,21 @@ bool s3_part_table_encode(struct http_arena *a, const struct s3_part *parts, siz
         put_checksums(a, &b, parts, count, 0);
         put_runs(&b, parts, count);
     }
-    o->part_table_size = b.error ? 0 : b.size;
-    o->part_table = b.error ? NULL : (const uint8_t *)http_arena_copy(a, b.bytes, b.size);
+    o->part_table_size = 0;
+    o->part_table = NULL;
+    if (!b.error) {
+        o->part_table_size = b.size;
+        o->part_table = (const uint8_t *)http_arena_copy(a, b.bytes, b.size);
+    }
     buf_release(&b);
     return o->part_table != NULL;
 }
 
 void s3_part_cursor_init(struct s3_part_cursor *c, const struct s3_object *o) {
     enum s3_algorithm algorithm = o->summary.checksum.algorithm;
-    s3_part_cursor_start(c, s3_layout_of(o), algorithm == S3_NO_CHECKSUM ? 0 : s3_algorithm_info(algorithm)->size);
+    size_t checksum_size = 0;
+    if (algorithm != S3_NO_CHECKSUM) {
+        checksum_size = s3_algorithm_info(algorithm)->size;
+    }
+    s3_part_cursor_start(c, s3_layout_of(o), checksum_size);
 }

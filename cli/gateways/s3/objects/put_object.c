@@ -30,14 +30,20 @@ static void redirect_form(struct s3_request *r, const char *url, const struct s3
 
 static void respond_to_form(struct s3_request *r, const struct s3_summary *summary) {
     const char *url = s3_header(r, "success_action_redirect"), *status = s3_header(r, "success_action_status");
-    url = url ? url : s3_header(r, "redirect");
+    if (!url) {
+        url = s3_header(r, "redirect");
+    }
     if (url && (strncmp(url, "http://", strlen("http://")) == 0 || strncmp(url, "https://", strlen("https://")) == 0)) {
         redirect_form(r, url, summary);
         return;
     }
     s3_add_header(r, "Location", s3_location(r, r->key));
+    if (status && strcmp(status, "200") == 0) {
+        s3_send(r, 200);
+        return;
+    }
     if (!status || strcmp(status, "201") != 0) {
-        s3_send(r, status && strcmp(status, "200") == 0 ? 200 : 204);
+        s3_send(r, 204);
         return;
     }
     struct s3_xml *x = s3_begin_xml(r, "PostResponse");
@@ -116,7 +122,10 @@ static void stream_failed(struct s3_request *r, int status) {
 static size_t write_body(struct s3_request *r, const uint8_t *bytes, size_t size) {
     struct s3_put *p = r->state;
     size_t taken = 0;
-    int rc = p->writer.op ? s3_writer_write(&p->writer, bytes, size, &taken) : SHOAL_PENDING;
+    int rc = SHOAL_PENDING;
+    if (p->writer.op) {
+        rc = s3_writer_write(&p->writer, bytes, size, &taken);
+    }
     if (rc != 0 && rc != SHOAL_PENDING) {
         stream_failed(r, rc);
     }
@@ -125,7 +134,12 @@ static size_t write_body(struct s3_request *r, const uint8_t *bytes, size_t size
 
 static void stream_advanced(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_put *p = r->state;
-    int rc = p->received ? s3_writer_finish(&p->writer, &p->target.options.system) : shoal_wait(op);
+    int rc;
+    if (p->received) {
+        rc = s3_writer_finish(&p->writer, &p->target.options.system);
+    } else {
+        rc = shoal_wait(op);
+    }
     (void)status;
     if (rc != 0 && rc != SHOAL_PENDING) {
         stream_failed(r, rc);

@@ -31,8 +31,10 @@ static int store_wrapped(struct s3_rewrap *w, struct http_arena *a, const char *
     /* A version that is kept only for undo cannot be updated, but can become current again. */
     if (rc == SHOAL_ERR_NOT_FOUND) {
         const int found = shoal_finish(shoal_stat(w->shoal, name, &o->version));
-        return found == 0 ? leave(w, name, o, "it is kept for undo; let it expire, or use 'shoal rm --version'")
-                          : found;
+        if (found == 0) {
+            return leave(w, name, o, "it is kept for undo; let it expire, or use 'shoal rm --version'");
+        }
+        return found;
     }
     return rc;
 }
@@ -42,14 +44,18 @@ static int rewrap_object(struct s3_rewrap *w, struct http_arena *a, const char *
     const struct s3_master_key *master = s3_master_key_find(w->keys, o->encryption.master);
     uint8_t key[S3_KEY_SIZE];
     int rc = 0;
-    if (!master || !s3_unwrap_key(master, o, is_upload, key)) {
-        return leave(w, name, o, master ? "the file's key of that name does not open it" : "the file has no such key");
+    if (!master) {
+        return leave(w, name, o, "the file has no such key");
+    }
+    if (!s3_unwrap_key(master, o, is_upload, key)) {
+        return leave(w, name, o, "the file's key of that name does not open it");
     }
     if (master == &w->keys->at[w->keys->current]) {
         w->current++;
+    } else if (is_upload) {
+        rc = leave(w, name, o, "it is an open multipart upload; complete or abort it");
     } else {
-        rc = is_upload ? leave(w, name, o, "it is an open multipart upload; complete or abort it")
-                       : store_wrapped(w, a, name, o, key);
+        rc = store_wrapped(w, a, name, o, key);
     }
     explicit_bzero(key, sizeof(key));
     return rc;
@@ -57,8 +63,12 @@ static int rewrap_object(struct s3_rewrap *w, struct http_arena *a, const char *
 
 /* Returns 0, or an error whose message is shoal_error(). */
 static int rewrap_version(struct s3_rewrap *w, const struct shoal_file *listed, bool is_upload) {
-    struct shoal_op *op = is_upload ? shoal_upload_stat(w->shoal, listed->name, &listed->version, 0)
-                                    : shoal_stat(w->shoal, listed->name, &listed->version);
+    struct shoal_op *op;
+    if (is_upload) {
+        op = shoal_upload_stat(w->shoal, listed->name, &listed->version, 0);
+    } else {
+        op = shoal_stat(w->shoal, listed->name, &listed->version);
+    }
     const struct shoal_file *file;
     struct http_arena arena = {0};
     struct s3_object o;
@@ -122,7 +132,10 @@ static int require_all_names(struct shoal *s) {
 
 /* Uploads come first, so that one which is completed meanwhile is found as an object. */
 int s3_rewrap_all(struct s3_rewrap *w) {
-    int status = 0, exit_code = shoal_is_remote(w->shoal) ? require_all_names(w->shoal) : CLI_DONE;
+    int status = 0, exit_code = CLI_DONE;
+    if (shoal_is_remote(w->shoal)) {
+        exit_code = require_all_names(w->shoal);
+    }
     if (exit_code != CLI_DONE) {
         return exit_code;
     }

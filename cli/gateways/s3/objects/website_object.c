@@ -36,13 +36,16 @@ static void redirect(struct s3_request *r, unsigned status, const char *location
 }
 
 static bool follow_rule(struct s3_request *r, unsigned error_status) {
-    const struct s3_website *website = r->settings ? r->settings->website : NULL;
-    const char *location = NULL;
-    unsigned status = website ? s3_website_redirect(&r->arena, website, &r->visit->url, error_status, &location) : 0;
-    if (status != 0) {
-        redirect(r, status, location);
+    if (!r->settings || !r->settings->website) {
+        return false;
     }
-    return status != 0;
+    const char *location = NULL;
+    unsigned status = s3_website_redirect(&r->arena, r->settings->website, &r->visit->url, error_status, &location);
+    if (status == 0) {
+        return false;
+    }
+    redirect(r, status, location);
+    return true;
 }
 
 /* The page has only constant texts, so nothing needs escaping, and it reveals nothing about the swarm. */
@@ -72,7 +75,7 @@ static void head_received(struct s3_request *r, struct shoal_op *op, int status)
     struct s3_visit *v = r->visit;
     const struct s3_address address = {.bucket = r->settings, .key = v->key};
     const struct shoal_file *file = NULL;
-    int rc = status < 0 ? status : shoal_file_info(op, &file);
+    int rc = s3_file_result(op, status, &file);
     if (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && file->is_marker)) {
         report_missing(r);
         return;
@@ -84,7 +87,8 @@ static void head_received(struct s3_request *r, struct shoal_op *op, int status)
     struct s3_object *o = s3_decode_or_fail(r, file);
     if (o) {
         v->failure = S3_AccessDenied;
-        v->next(r, !s3_needs_customer_key(o) && s3_allows_object(r, &address, S3_GET_OBJECT, o) ? o : NULL);
+        bool is_readable = !s3_needs_customer_key(o) && s3_allows_object(r, &address, S3_GET_OBJECT, o);
+        v->next(r, is_readable ? o : NULL);
     }
 }
 
@@ -145,7 +149,10 @@ static bool is_folder(const char *key) {
 
 static void page_found(struct s3_request *r, struct s3_object *o) {
     struct s3_visit *v = r->visit;
-    const char *location = o ? http_pair_value(o->headers, o->header_count, S3_REDIRECT_HEADER) : NULL;
+    const char *location = NULL;
+    if (o) {
+        location = http_pair_value(o->headers, o->header_count, S3_REDIRECT_HEADER);
+    }
     v->error = v->failure;
     if (location) {
         redirect(r, 301, location);
@@ -162,9 +169,15 @@ void s3_get_website_object(struct s3_request *r) {
     const char *key = r->visit->url.key;
     if (!r->settings->website) {
         s3_fail(r, S3_NoSuchWebsiteConfiguration);
-    } else if (!follow_rule(r, 0)) {
-        look_up(r, is_folder(key) ? s3_printf(r, "%s%s", key, r->settings->website->index) : key, page_found);
+        return;
     }
+    if (follow_rule(r, 0)) {
+        return;
+    }
+    if (is_folder(key)) {
+        key = s3_printf(r, "%s%s", key, r->settings->website->index);
+    }
+    look_up(r, key, page_found);
 }
 
 void s3_website_begin(struct s3_request *r, const char *target) {

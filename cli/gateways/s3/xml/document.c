@@ -98,8 +98,10 @@ bool s3_child_bool(const struct s3_element *element, const char *name, bool *ret
         return true;
     }
     *ret_value = strcasecmp(text, "true") == 0;
-    return *ret_value || strcasecmp(text, "false") == 0 ||
-           s3_refuse(why, S3_MalformedXML, "<%s> must be true or false.", name);
+    if (!*ret_value && strcasecmp(text, "false") != 0) {
+        return s3_refuse(why, S3_MalformedXML, "<%s> must be true or false.", name);
+    }
+    return true;
 }
 
 void s3_copy_children(struct s3_xml *x, const struct s3_element *element) {
@@ -123,7 +125,10 @@ void s3_copy_children(struct s3_xml *x, const struct s3_element *element) {
 const char *s3_finish_document(struct http_arena *a, struct s3_xml *x, const char *root, struct s3_refusal *why) {
     s3_xml_finish(x);
     const bool fits = !x->text.error && x->text.size <= SHOAL_VALUE_MAX;
-    const char *text = fits ? http_arena_copy(a, x->text.bytes, x->text.size) : NULL;
+    const char *text = NULL;
+    if (fits) {
+        text = http_arena_copy(a, x->text.bytes, x->text.size);
+    }
     s3_xml_release(x);
     if (!fits) {
         (void)s3_refuse(why, S3_MaxMessageLengthExceeded, "The <%s> is larger than 32 KiB.", root);

@@ -28,8 +28,12 @@ static const char *local_name(const char *name) {
 
 static void element_opened(void *ctx, const char *name, const char **attributes) {
     struct xml_reader *x = ctx;
-    if (x->depth == S3_XML_DEPTH_MAX || x->count == S3_XML_ELEMENTS_MAX) {
-        refuse(x, x->depth == S3_XML_DEPTH_MAX ? "elements are nested too deeply" : "there are too many elements");
+    if (x->depth == S3_XML_DEPTH_MAX) {
+        refuse(x, "elements are nested too deeply");
+        return;
+    }
+    if (x->count == S3_XML_ELEMENTS_MAX) {
+        refuse(x, "there are too many elements");
         return;
     }
     struct s3_element *e = http_arena_alloc(x->arena, sizeof(*e));
@@ -71,7 +75,10 @@ static void doctype_found(void *ctx, const char *name, const char *system_id, co
 }
 
 const struct s3_element *s3_xml_parse(struct http_arena *a, const void *bytes, size_t size, const char **ret_cause) {
-    struct xml_reader x = {.parser = size <= INT_MAX ? XML_ParserCreate(NULL) : NULL, .arena = a};
+    struct xml_reader x = {.arena = a};
+    if (size <= INT_MAX) {
+        x.parser = XML_ParserCreate(NULL);
+    }
     if (!x.parser) {
         *ret_cause = "out of memory";
         return NULL;
@@ -83,7 +90,11 @@ const struct s3_element *s3_xml_parse(struct http_arena *a, const void *bytes, s
     XML_SetCharacterDataHandler(x.parser, text_found);
     XML_SetStartDoctypeDeclHandler(x.parser, doctype_found);
     if (XML_Parse(x.parser, bytes, (int)size, XML_TRUE) != XML_STATUS_OK) {
-        *ret_cause = x.cause ? x.cause : XML_ErrorString(XML_GetErrorCode(x.parser));
+        if (x.cause) {
+            *ret_cause = x.cause;
+        } else {
+            *ret_cause = XML_ErrorString(XML_GetErrorCode(x.parser));
+        }
         x.root = NULL;
     }
     XML_ParserFree(x.parser);
@@ -99,11 +110,17 @@ static const struct s3_element *first_named(const struct s3_element *e, const ch
 }
 
 const struct s3_element *s3_xml_child(const struct s3_element *parent, const char *name) {
-    return parent ? first_named(parent->children, name) : NULL;
+    if (!parent) {
+        return NULL;
+    }
+    return first_named(parent->children, name);
 }
 
 const struct s3_element *s3_xml_next(const struct s3_element *element) {
-    return element ? first_named(element->next, element->name) : NULL;
+    if (!element) {
+        return NULL;
+    }
+    return first_named(element->next, element->name);
 }
 
 const char *s3_xml_child_text(const struct s3_element *parent, const char *name) {

@@ -53,22 +53,39 @@ void s3_xml_finish(struct s3_xml *x) {
 
 /* Control characters become references, as in Amazon S3. XML 1.0 allows only three of them, so a client that must list
  * keys with the others uses encoding-type=url. */
-static size_t put_special(struct s3_xml *x, const char *text, size_t size) {
+static void put_reference(struct s3_xml *x, char character) {
     char reference[8];
+    switch (character) {
+    case '&':
+        put(x, "&amp;");
+        break;
+    case '<':
+        put(x, "&lt;");
+        break;
+    case '>':
+        put(x, "&gt;");
+        break;
+    case '"':
+        put(x, "&quot;");
+        break;
+    default:
+        (void)snprintf(reference, sizeof(reference), "&#x%X;", (unsigned char)character);
+        put(x, reference);
+    }
+}
+
+static size_t put_special(struct s3_xml *x, const char *text, size_t size) {
     size_t character_size = http_utf8_size(text, size);
-    if (character_size == 1) {
-        (void)snprintf(reference, sizeof(reference), "&#x%X;", (unsigned char)text[0]);
-        put(x, text[0] == '&'   ? "&amp;"
-               : text[0] == '<' ? "&lt;"
-               : text[0] == '>' ? "&gt;"
-               : text[0] == '"' ? "&quot;"
-                                : reference);
-    } else if (character_size == 0) {
+    if (character_size == 0) {
         put(x, "\xef\xbf\xbd");
+        return 1;
+    }
+    if (character_size == 1) {
+        put_reference(x, text[0]);
     } else {
         buf_append(&x->text, text, character_size);
     }
-    return character_size > 0 ? character_size : 1;
+    return character_size;
 }
 
 static bool is_plain(unsigned char byte) {
@@ -84,7 +101,9 @@ void s3_xml_content(struct s3_xml *x, const char *text) {
         }
         buf_append(&x->text, text, plain);
         text += plain;
-        text += text < end ? put_special(x, text, (size_t)(end - text)) : 0;
+        if (text < end) {
+            text += put_special(x, text, (size_t)(end - text));
+        }
     }
 }
 
