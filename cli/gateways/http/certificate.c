@@ -94,11 +94,12 @@ void http_certificate_reload(struct http_server *s) {
     }
 }
 
-void http_certificate_attach(struct http_connection *c) {
-    const struct http_library *mhd = &c->server->mhd;
-    gnutls_session_t session = mhd->get_connection_info(c->mhd, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
-    c->certificate = c->server->certificate;
-    c->certificate->references++;
+void http_certificate_attach(struct http_connection *connection) {
+    const struct http_library *mhd = &connection->server->mhd;
+    gnutls_session_t session =
+        mhd->get_connection_info(connection->mhd, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
+    connection->certificate = connection->server->certificate;
+    connection->certificate->references++;
     (void)mhd->credentials_set(session, GNUTLS_CRD_CERTIFICATE,
-                               c->certificate->credentials); /* only replaces an entry */
+                               connection->certificate->credentials); /* only replaces an entry */
 }

@@ -19,7 +19,7 @@ const char *http_pair_value(const struct http_pair *pairs, size_t count, const c
     return NULL;
 }
 
-size_t http_join_pairs(struct http_arena *a, struct http_pair *pairs, size_t count) {
+size_t http_join_pairs(struct http_arena *arena, struct http_pair *pairs, size_t count) {
     for (size_t i = 0; i < count; i++) {
         size_t first_size = strlen(pairs[i].value), size = first_size, kept = i + 1;
         for (size_t k = i + 1; k < count; k++) {
@@ -30,7 +30,7 @@ size_t http_join_pairs(struct http_arena *a, struct http_pair *pairs, size_t cou
         if (size == first_size) {
             continue;
         }
-        char *joined = http_arena_alloc(a, size + 1), *end = mempcpy(joined, pairs[i].value, first_size);
+        char *joined = http_arena_alloc(arena, size + 1), *end = mempcpy(joined, pairs[i].value, first_size);
         for (size_t k = i + 1; k < count; k++) {
             if (strcmp(pairs[k].name, pairs[i].name) == 0) {
                 *end++ = ',';
@@ -49,22 +49,22 @@ bool http_starts_with(const char *text, const char *prefix) {
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-char *http_lowercase(struct http_arena *a, const char *text, size_t size) {
-    char *copy = http_arena_copy(a, text, size);
+char *http_lowercase(struct http_arena *arena, const char *text, size_t size) {
+    char *copy = http_arena_copy(arena, text, size);
     for (size_t i = 0; i < size; i++) {
         copy[i] = (char)tolower((unsigned char)copy[i]);
     }
     return copy;
 }
 
-char *http_trim(struct http_arena *a, const char *text, size_t size) {
+char *http_trim(struct http_arena *arena, const char *text, size_t size) {
     for (; size > 0 && isblank((unsigned char)text[0]); size--) {
         text++;
     }
     while (size > 0 && isblank((unsigned char)text[size - 1])) {
         size--;
     }
-    return http_arena_copy(a, text, size);
+    return http_arena_copy(arena, text, size);
 }
 
 void http_hex(const void *bytes, size_t size, char *out) {
@@ -84,8 +84,8 @@ bool http_parse_base64(const char *text, size_t size_max, uint8_t *out, size_t *
            0;
 }
 
-char *http_url_encode(struct http_arena *a, const char *text, bool keep_slash) {
-    char *encoded = http_arena_alloc(a, 3 * strlen(text) + 1), *out = encoded;
+char *http_url_encode(struct http_arena *arena, const char *text, bool keep_slash) {
+    char *encoded = http_arena_alloc(arena, 3 * strlen(text) + 1), *out = encoded;
     for (const unsigned char *at = (const unsigned char *)text; *at; at++) {
         if (isalnum(*at) || strchr("-._~", *at) || (*at == '/' && keep_slash)) {
             *out++ = (char)*at;
@@ -98,8 +98,8 @@ char *http_url_encode(struct http_arena *a, const char *text, bool keep_slash) {
     return encoded;
 }
 
-char *http_url_decode(struct http_arena *a, const char *text, size_t size, bool plus_is_space) {
-    char *decoded = http_arena_alloc(a, size + 1), *out = decoded;
+char *http_url_decode(struct http_arena *arena, const char *text, size_t size, bool plus_is_space) {
+    char *decoded = http_arena_alloc(arena, size + 1), *out = decoded;
     for (size_t i = 0; i < size; i++) {
         uint8_t byte = (uint8_t)text[i], escaped;
         if (byte == '+' && plus_is_space) {
@@ -117,17 +117,17 @@ char *http_url_decode(struct http_arena *a, const char *text, size_t size, bool 
     return decoded;
 }
 
-bool http_parse_query(struct http_arena *a, const char *text, size_t count_max, struct http_pair **ret_pairs,
+bool http_parse_query(struct http_arena *arena, const char *text, size_t count_max, struct http_pair **ret_pairs,
                       size_t *ret_count) {
     size_t capacity = 1, count = 0;
     for (const char *at = text; *at && capacity < count_max; at++) {
         capacity += *at == '&';
     }
-    struct http_pair *pairs = http_arena_alloc(a, capacity * sizeof(*pairs));
+    struct http_pair *pairs = http_arena_alloc(arena, capacity * sizeof(*pairs));
     for (const char *at = text + strspn(text, "&"); *at; at += strspn(at, "&")) {
         size_t size = strcspn(at, "&"), name_size = strcspn(at, "&="), skipped = name_size + (name_size < size);
-        struct http_pair pair = {http_url_decode(a, at, name_size, true),
-                                 http_url_decode(a, at + skipped, size - skipped, true)};
+        struct http_pair pair = {http_url_decode(arena, at, name_size, true),
+                                 http_url_decode(arena, at + skipped, size - skipped, true)};
         if (count == count_max || !pair.name || !pair.value) {
             return false;
         }

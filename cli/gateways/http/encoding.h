@@ -18,11 +18,11 @@ struct http_pair {
 /* The value of the first pair with this name, or NULL. */
 const char *http_pair_value(const struct http_pair *pairs, size_t count, const char *name);
 /* Joins the values of each repeated name with commas, copying each value once. Returns the new count. */
-size_t http_join_pairs(struct http_arena *a, struct http_pair *pairs, size_t count);
+size_t http_join_pairs(struct http_arena *arena, struct http_pair *pairs, size_t count);
 bool http_starts_with(const char *text, const char *prefix);
 /* These two return a copy: in lowercase, or without spaces and tabs at its ends. */
-char *http_lowercase(struct http_arena *a, const char *text, size_t size);
-char *http_trim(struct http_arena *a, const char *text, size_t size);
+char *http_lowercase(struct http_arena *arena, const char *text, size_t size);
+char *http_trim(struct http_arena *arena, const char *text, size_t size);
 
 /* Writes 2 * size lowercase digits and a terminator. */
 void http_hex(const void *bytes, size_t size, char *out);
@@ -33,12 +33,12 @@ void http_base64(const void *bytes, size_t size, char *out);
 bool http_parse_base64(const char *text, size_t size_max, uint8_t *out, size_t *ret_size);
 
 /* Encodes all but the unreserved characters of RFC 3986, and optionally the slash. */
-char *http_url_encode(struct http_arena *a, const char *text, bool keep_slash);
+char *http_url_encode(struct http_arena *arena, const char *text, bool keep_slash);
 /* Returns NULL if the text encodes a zero byte. A percent sign without two digits stands for itself. */
-char *http_url_decode(struct http_arena *a, const char *text, size_t size, bool plus_is_space);
+char *http_url_decode(struct http_arena *arena, const char *text, size_t size, bool plus_is_space);
 /* Splits and decodes "a=1&b". A name without a value gets "". Returns false above `count_max` pairs, or for a zero
  * byte. */
-bool http_parse_query(struct http_arena *a, const char *text, size_t count_max, struct http_pair **ret_pairs,
+bool http_parse_query(struct http_arena *arena, const char *text, size_t count_max, struct http_pair **ret_pairs,
                       size_t *ret_count);
 
 /* The size of the UTF-8 character at the start of the text, or 0 if there is none. */

@@ -269,8 +269,9 @@ static enum MHD_Result header_found(void *ctx, enum MHD_ValueKind kind, const ch
 }
 
 /* The server accepts only these two versions. */
-static const char *tls_version_of(const struct http_connection *c) {
-    const union MHD_ConnectionInfo *info = c->server->mhd.get_connection_info(c->mhd, MHD_CONNECTION_INFO_PROTOCOL);
+static const char *tls_version_of(const struct http_connection *connection) {
+    const union MHD_ConnectionInfo *info =
+        connection->server->mhd.get_connection_info(connection->mhd, MHD_CONNECTION_INFO_PROTOCOL);
     if (!info) {
         return NULL;
     }
@@ -278,26 +279,27 @@ static const char *tls_version_of(const struct http_connection *c) {
 }
 
 /* A head that leaves the end of the body in doubt is refused, or ends the connection (RFC 9112 §6.3). */
-static struct http_exchange *exchange_new(struct http_connection *c, const char *method) {
-    const struct http_library *mhd = &c->server->mhd;
-    size_t count = (size_t)mhd->get_connection_values(c->mhd, MHD_HEADER_KIND, NULL, NULL);
-    struct head_reader h = {.capacity = count <= HTTP_HEADERS_MAX ? count : 0, .size_bytes = strlen(c->target)};
+static struct http_exchange *exchange_new(struct http_connection *connection, const char *method) {
+    const struct http_library *mhd = &connection->server->mhd;
+    size_t count = (size_t)mhd->get_connection_values(connection->mhd, MHD_HEADER_KIND, NULL, NULL);
+    struct head_reader h = {.capacity = count <= HTTP_HEADERS_MAX ? count : 0,
+                            .size_bytes = strlen(connection->target)};
     struct http_exchange *x = calloc(1, sizeof(*x) + h.capacity * sizeof(x->headers[0]));
     if (!x) {
         return NULL;
     }
-    x->connection = c;
-    c->idle_since_ms = uv_now(c->server->loop);
+    x->connection = connection;
+    connection->idle_since_ms = uv_now(connection->server->loop);
     (void)snprintf(x->method, sizeof(x->method), "%s", method);
     buf_init(&x->response_headers, RESPONSE_HEAD_MAX);
     x->request = (struct http_request){.method = x->method,
-                                       .target = c->target,
+                                       .target = connection->target,
                                        .headers = x->headers,
-                                       .client_address = c->address,
-                                       .tls_version = tls_version_of(c),
+                                       .client_address = connection->address,
+                                       .tls_version = tls_version_of(connection),
                                        .started_ns = uv_hrtime()};
     h.exchange = x;
-    (void)mhd->get_connection_values(c->mhd, MHD_HEADER_KIND, header_found, &h);
+    (void)mhd->get_connection_values(connection->mhd, MHD_HEADER_KIND, header_found, &h);
     x->request.head_too_large = count > HTTP_HEADERS_MAX || h.size_bytes > HTTP_HEAD_MAX;
     x->request.header_count = x->request.head_too_large ? 0 : count;
     if (h.chunked || h.malformed) {
@@ -368,11 +370,12 @@ static enum MHD_Result step_after_body(struct http_exchange *x) {
     return suspend(x);
 }
 
-enum MHD_Result http_exchange_step(struct http_connection *c, const char *method, const char *bytes, size_t *size) {
-    if (!c->exchange && c->target) {
-        c->exchange = exchange_new(c, method);
+enum MHD_Result http_exchange_step(struct http_connection *connection, const char *method, const char *bytes,
+                                   size_t *size) {
+    if (!connection->exchange && connection->target) {
+        connection->exchange = exchange_new(connection, method);
     }
-    struct http_exchange *x = c->exchange;
+    struct http_exchange *x = connection->exchange;
     if (!x || x->aborted) {
         return MHD_NO;
     }
@@ -386,14 +389,14 @@ enum MHD_Result http_exchange_step(struct http_connection *c, const char *method
     return step_after_body(x);
 }
 
-void http_exchange_finish(struct http_connection *c) {
-    struct http_exchange *x = c->exchange;
+void http_exchange_finish(struct http_connection *connection) {
+    struct http_exchange *x = connection->exchange;
     if (!x) {
         return;
     }
     x->suspended = false;
-    if (c->server->options.access_log) {
-        http_log_request(c->server->options.access_log, &x->request);
+    if (connection->server->options.access_log) {
+        http_log_request(connection->server->options.access_log, &x->request);
     }
     if (x->announced) {
         handlers_of(x)->finished(&x->request);
@@ -401,24 +404,24 @@ void http_exchange_finish(struct http_connection *c) {
     buf_release(&x->response_headers);
     free(x->response);
     free(x);
-    c->exchange = NULL;
+    connection->exchange = NULL;
 }
 
 /* The library does not watch a suspended connection, and misses an end of input that arrives together with data. */
-void http_exchange_check(struct http_connection *c) {
-    struct http_exchange *x = c->exchange;
-    struct pollfd p = {.fd = c->fd, .events = x->queued ? 0 : POLLRDHUP};
+void http_exchange_check(struct http_connection *connection) {
+    struct http_exchange *x = connection->exchange;
+    struct pollfd p = {.fd = connection->fd, .events = x->queued ? 0 : POLLRDHUP};
     bool trickles = x->phase == IN_BODY && !x->suspended &&
-                    uv_now(c->server->loop) - x->progress_ms > c->server->options.timeout_ms;
+                    uv_now(connection->server->loop) - x->progress_ms > connection->server->options.timeout_ms;
     if (trickles || poll(&p, 1, 0) > 0) {
         http_abort(&x->request);
     }
 }
 
-bool http_exchange_is_busy(const struct http_connection *c) {
-    return c->exchange->request.admitted || c->exchange->suspended;
+bool http_exchange_is_busy(const struct http_connection *connection) {
+    return connection->exchange->request.admitted || connection->exchange->suspended;
 }
 
-void http_exchange_abort(struct http_connection *c) {
-    http_abort(&c->exchange->request);
+void http_exchange_abort(struct http_connection *connection) {
+    http_abort(&connection->exchange->request);
 }

@@ -92,13 +92,14 @@ struct http_server {
 };
 
 /* exchange.c: one request and its response. */
-enum MHD_Result http_exchange_step(struct http_connection *c, const char *method, const char *bytes, size_t *size);
-void http_exchange_finish(struct http_connection *c);
+enum MHD_Result http_exchange_step(struct http_connection *connection, const char *method, const char *bytes,
+                                   size_t *size);
+void http_exchange_finish(struct http_connection *connection);
 /* Aborts the exchange if its client has gone before the response began, or sends its body too slowly. */
-void http_exchange_check(struct http_connection *c);
+void http_exchange_check(struct http_connection *connection);
 /* Whether the request is admitted, or waits for the application. */
-bool http_exchange_is_busy(const struct http_connection *c);
-void http_exchange_abort(struct http_connection *c);
+bool http_exchange_is_busy(const struct http_connection *connection);
+void http_exchange_abort(struct http_connection *connection);
 
 /* certificate.c. Reads the files into s->certificate, which is unchanged after a failure. */
 bool http_certificate_load(struct http_server *s, char error[HTTP_ERROR_SIZE]);
@@ -107,7 +108,7 @@ void http_certificate_reload(struct http_server *s);
 /* Whether either file has changed since the last call or load. */
 bool http_certificate_changed(struct http_server *s);
 /* Gives a new connection a reference to the current certificate. */
-void http_certificate_attach(struct http_connection *c);
+void http_certificate_attach(struct http_connection *connection);
 void http_certificate_unref(const struct http_server *s, struct http_certificate *c); /* NULL is fine */
 
 /* socket.c. Returns a listening socket and its address, or -1 and a message. */

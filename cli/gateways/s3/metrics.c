@@ -29,9 +29,10 @@ static const char *operation_name(size_t operation) {
     return s3_route_of((enum s3_operation)operation)->name;
 }
 
-static void write_single(struct prometheus *p, const char *name, const char *type, const char *help, uint64_t value) {
-    prometheus_family(p, name, type, help);
-    prometheus_sample(p, NULL, value);
+static void write_single(struct prometheus *prometheus, const char *name, const char *type, const char *help,
+                         uint64_t value) {
+    prometheus_family(prometheus, name, type, help);
+    prometheus_sample(prometheus, NULL, value);
 }
 
 void s3_metrics_write(const struct s3_metrics *m, size_t connections, bool healthy, struct buf *out) {

@@ -47,15 +47,15 @@ static struct s3_verdict unknown_parameter(struct s3_request *r, const char *nam
 
 /* Applications add pairs such as trace=1, which S3 ignores. A subresource that is still unknown here has no value. A
  * header, or a known parameter in another case, is meant to have an effect. */
-static bool is_application_pair(const struct http_pair *p) {
-    if (p->name[0] == '\0' || p->value[0] == '\0') {
+static bool is_application_pair(const struct http_pair *pair) {
+    if (pair->name[0] == '\0' || pair->value[0] == '\0') {
         return false;
     }
-    return !s3_is_listed("x-amz- if- versionId partNumber", p->name) && !s3_resembles_subresource(p->name);
+    return !s3_is_listed("x-amz- if- versionId partNumber", pair->name) && !s3_resembles_subresource(pair->name);
 }
 
-static struct s3_verdict check_parameter(struct s3_request *r, const struct http_pair *p) {
-    const char *name = p->name;
+static struct s3_verdict check_parameter(struct s3_request *r, const struct http_pair *pair) {
+    const char *name = pair->name;
     const bool is_version = strcmp(name, "versionId") == 0;
     if (is_version || strcmp(name, "partNumber") == 0) {
         const char *operations = is_version ? VERSION_OPERATIONS : "UploadPart UploadPartCopy";
@@ -64,7 +64,7 @@ static struct s3_verdict check_parameter(struct s3_request *r, const struct http
         }
         return S3_REJECT(InvalidArgument, s3_printf(r, "%s does not take a %s.", r->route->name, name));
     }
-    if (s3_is_subresource(name) || is_harmless(r, name) || is_application_pair(p)) {
+    if (s3_is_subresource(name) || is_harmless(r, name) || is_application_pair(pair)) {
         return S3_ACCEPT;
     }
     return unknown_parameter(r, name);

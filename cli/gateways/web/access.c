@@ -13,16 +13,17 @@
 
 /* ---- tickets ---------------------------------------------------------------------------------------------------- */
 
-static const char *describe_ticket(struct web_request *r, const struct shoal_invite_options *o) {
+static const char *describe_ticket(struct web_request *r, const struct shoal_invite_options *options) {
     char span[FORMAT_DURATION_MAX];
-    format_duration(o->lifetime_ms, span);
-    const char *plural = o->uses == 1 ? "" : "s";
-    if (o->client) {
-        return http_arena_printf(&r->arena, "the ticket admits %" PRIu32 " client%s within %s", o->uses, plural, span);
+    format_duration(options->lifetime_ms, span);
+    const char *plural = options->uses == 1 ? "" : "s";
+    if (options->client) {
+        return http_arena_printf(&r->arena, "the ticket admits %" PRIu32 " client%s within %s", options->uses, plural,
+                                 span);
     }
     return http_arena_printf(&r->arena,
                              "the ticket admits %" PRIu32 " node%s within %s; a node can read and change all data",
-                             o->uses, plural, span);
+                             options->uses, plural, span);
 }
 
 static void ticket_created(struct web_request *r) {
@@ -53,16 +54,16 @@ void web_route_invite_node(struct web_request *r) {
     }
 }
 
-static void read_client_rights(struct web_request *r, struct shoal_invite_options *o) {
-    o->prefixes = web_texts(r, "prefixes", &o->prefix_count);
-    o->write_prefixes = web_texts(r, "write_prefixes", &o->write_prefix_count);
-    const char *access = web_text(r, "access", o->write_prefix_count > 0 ? "read" : "write");
+static void read_client_rights(struct web_request *r, struct shoal_invite_options *options) {
+    options->prefixes = web_texts(r, "prefixes", &options->prefix_count);
+    options->write_prefixes = web_texts(r, "write_prefixes", &options->write_prefix_count);
+    const char *access = web_text(r, "access", options->write_prefix_count > 0 ? "read" : "write");
     for (enum shoal_access a = SHOAL_ACCESS_READ; a <= SHOAL_ACCESS_MONITOR; a++) {
         if (strcmp(access, shoal_access_name(a)) == 0) {
-            o->access = a;
+            options->access = a;
         }
     }
-    if (o->access == 0) {
+    if (options->access == 0) {
         web_fail(r, SHOAL_ERR_INVALID, "access: expected monitor, read, write or admin");
     }
 }

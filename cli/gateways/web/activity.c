@@ -104,13 +104,13 @@ static void release_event(struct web_kept_event *kept) {
     }
 }
 
-static void keep_event(struct web_activity *a, uint32_t node, const struct shoal_event *e) {
+static void keep_event(struct web_activity *a, uint32_t node, const struct shoal_event *event) {
     struct web_kept_event *kept = &a->events[a->event_count++ % EVENTS_MAX];
     release_event(kept);
-    *kept = (struct web_kept_event){.texts = {strdup(e->level), strdup(e->kind), strdup(e->message)}};
+    *kept = (struct web_kept_event){.texts = {strdup(event->level), strdup(event->kind), strdup(event->message)}};
     CHECK(kept->texts[0] && kept->texts[1] && kept->texts[2]);
     kept->event = (struct web_event){
-        a->first_id + a->event_count, node, {e->time_ms, kept->texts[0], kept->texts[1], kept->texts[2]}};
+        a->first_id + a->event_count, node, {event->time_ms, kept->texts[0], kept->texts[1], kept->texts[2]}};
 }
 
 const struct web_event *web_activity_event(const struct web_activity *a, size_t back) {
@@ -194,10 +194,10 @@ const char *web_activity_release(const struct web_activity *a, uint32_t node) {
 }
 
 /* Ids start from the time, so that a page's cursor stays valid over a restart of the dashboard. */
-struct web_activity *web_activity_new(struct shoal *s) {
+struct web_activity *web_activity_new(struct shoal *shoal) {
     struct web_activity *a = calloc(1, sizeof(*a));
     CHECK(a);
-    a->shoal = s;
+    a->shoal = shoal;
     a->first_id = sys_wall_ms();
     return a;
 }

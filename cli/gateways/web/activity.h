@@ -17,7 +17,7 @@ struct web_event {
     struct shoal_event event;
 };
 
-struct web_activity *web_activity_new(struct shoal *s);
+struct web_activity *web_activity_new(struct shoal *shoal);
 void web_activity_free(struct web_activity *a);
 /* Requests the activity of each reachable node, and adds a sample after the last response. It does nothing while a
  * round is in progress. */

@@ -139,23 +139,23 @@ static bool is_from_own_page(struct web_request *r) {
 
 /* A removed node may be in other hands, and whoever has it could have made the link for any client. The monitor's
  * reading decides, so that a session still gets the last status while the dashboard's node is down. */
-static bool signer_has_left(const struct web_request *r, const struct web_session *s) {
+static bool signer_has_left(const struct web_request *r, const struct web_session *session) {
     const struct shoal_swarm *swarm = web_monitor_reading(r->service->monitor)->swarm;
     for (size_t i = 0; swarm && i < swarm->node_count; i++) {
-        if (swarm->nodes[i]->number == s->signer) {
+        if (swarm->nodes[i]->number == session->signer) {
             return swarm->nodes[i]->state == SHOAL_NODE_GONE;
         }
     }
     return false;
 }
 
-static void use_session(struct web_request *r, const struct web_session *s) {
+static void use_session(struct web_request *r, const struct web_session *session) {
     r->csrf = derive(r, "web csrf", r->cookie);
-    r->expires_ms = s->expires_ms;
-    if (signer_has_left(r, s)) {
+    r->expires_ms = session->expires_ms;
+    if (signer_has_left(r, session)) {
         web_fail(r, SHOAL_ERR_AUTH, "the node that made your login link has left the swarm; " WEB_NEW_LINK);
     } else if (is_from_own_page(r)) {
-        web_become(r, s->subject, r->identified);
+        web_become(r, session->subject, r->identified);
     } else {
         web_fail(r, SHOAL_ERR_DENIED,
                  "the request comes from another site, or lacks the header X-Shoal-CSRF; reload the page");

@@ -60,10 +60,10 @@ static void print_next_bucket(struct web_request *r) {
     }
 }
 
-static struct shoal_bucket copy_bucket(struct web_request *r, const struct shoal_bucket *b) {
-    struct shoal_bucket copy = *b;
-    copy.name = http_arena_printf(&r->arena, "%s", b->name);
-    copy.record.owner = http_arena_printf(&r->arena, "%s", b->record.owner ? b->record.owner : "");
+static struct shoal_bucket copy_bucket(struct web_request *r, const struct shoal_bucket *bucket) {
+    struct shoal_bucket copy = *bucket;
+    copy.name = http_arena_printf(&r->arena, "%s", bucket->name);
+    copy.record.owner = http_arena_printf(&r->arena, "%s", bucket->record.owner ? bucket->record.owner : "");
     return copy;
 }
 

@@ -15,8 +15,8 @@
 
 /* ---- spaces and keys -------------------------------------------------------------------------------------------- */
 
-static bool visit_space(struct web_request *r, const struct web_walked_space *s) {
-    space_format_json(&r->json, &s->space);
+static bool visit_space(struct web_request *r, const struct web_walked_space *walked) {
+    space_format_json(&r->json, &walked->space);
     return false;
 }
 
@@ -151,12 +151,12 @@ static void lock_entries_arrived(struct web_request *r) {
     end_entries(r, rc);
 }
 
-static bool visit_lock(struct web_request *r, const struct web_walked_space *s) {
+static bool visit_lock(struct web_request *r, const struct web_walked_space *walked) {
     static const char *const names[] = {"lock", "semaphore", "election", "barrier"};
     json_open_object(&r->json, NULL);
-    JSON_PUT(&r->json, json_text("kind", names[s->kind]), json_text("name", s->name));
+    JSON_PUT(&r->json, json_text("kind", names[walked->kind]), json_text("name", walked->name));
     json_open_array(&r->json, "entries");
-    web_follow(r, shoal_lock_list(r->shoal, (int)s->kind, s->name), lock_entries_arrived);
+    web_follow(r, shoal_lock_list(r->shoal, (int)walked->kind, walked->name), lock_entries_arrived);
     return true;
 }
 
@@ -212,8 +212,8 @@ static void failures_arrived(struct web_request *r) {
     }
 }
 
-static bool visit_queue(struct web_request *r, const struct web_walked_space *s) {
-    web_follow(r, shoal_queue_list(r->shoal, s->name, SHOAL_OPTIONS(shoal_queue_options, .failed = true)),
+static bool visit_queue(struct web_request *r, const struct web_walked_space *walked) {
+    web_follow(r, shoal_queue_list(r->shoal, walked->name, SHOAL_OPTIONS(shoal_queue_options, .failed = true)),
                failures_arrived);
     return true;
 }
@@ -288,11 +288,11 @@ static void instances_arrived(struct web_request *r) {
     end_entries(r, rc);
 }
 
-static bool visit_service(struct web_request *r, const struct web_walked_space *s) {
+static bool visit_service(struct web_request *r, const struct web_walked_space *walked) {
     json_open_object(&r->json, NULL);
-    JSON_PUT(&r->json, json_text("name", s->name));
+    JSON_PUT(&r->json, json_text("name", walked->name));
     json_open_array(&r->json, "instances");
-    web_follow(r, shoal_service_list(r->shoal, s->name), instances_arrived);
+    web_follow(r, shoal_service_list(r->shoal, walked->name), instances_arrived);
     return true;
 }
 

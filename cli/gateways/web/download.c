@@ -35,16 +35,16 @@ struct web_download {
     bool holds_last_byte;
 };
 
-uint64_t web_returns_of(const struct shoal_file *f) {
-    return f->revision / SHOAL_RETURN_STEP;
+uint64_t web_returns_of(const struct shoal_file *file) {
+    return file->revision / SHOAL_RETURN_STEP;
 }
 
 uint64_t web_shared_returns(struct web_request *r) {
     return web_count(r, "returns", 0, 0, UINT32_MAX / SHOAL_RETURN_STEP);
 }
 
-bool web_check_no_sse(struct web_request *r, const struct shoal_file *f) {
-    if (f->has_sse) {
+bool web_check_no_sse(struct web_request *r, const struct shoal_file *file) {
+    if (file->has_sse) {
         web_fail(r, SHOAL_ERR_DENIED, S3_RECORD_ENCRYPTED);
     }
     return !r->over;
@@ -139,21 +139,21 @@ static bool choose_range(struct web_request *r, struct web_download *d) {
 }
 
 /* An S3 gateway keeps the type with its own data, and the commands keep it in the metadata. */
-static const char *stored_type(struct web_request *r, const struct shoal_file *f) {
+static const char *stored_type(struct web_request *r, const struct shoal_file *file) {
     struct s3_object o;
-    for (size_t i = 0; i < f->meta_count; i++) {
-        if (strcasecmp(f->meta[i].key, "content-type") == 0) {
-            return f->meta[i].value;
+    for (size_t i = 0; i < file->meta_count; i++) {
+        if (strcasecmp(file->meta[i].key, "content-type") == 0) {
+            return file->meta[i].value;
         }
     }
-    if (s3_object_decode(&r->arena, f, &o) != 0) {
+    if (s3_object_decode(&r->arena, file, &o) != 0) {
         return NULL;
     }
     return http_pair_value(o.headers, o.header_count, "content-type");
 }
 
 /* Returns only the types of this table: the one of the name's extension, or else the stored one. */
-static const char *preview_type(struct web_request *r, const char *name, const struct shoal_file *f) {
+static const char *preview_type(struct web_request *r, const char *name, const struct shoal_file *file) {
     static const char *const types[][2] = {{".png", "image/png"},   {".jpg", "image/jpeg"},
                                            {".jpeg", "image/jpeg"}, {".gif", "image/gif"},
                                            {".webp", "image/webp"}, {".avif", "image/avif"},
@@ -165,7 +165,7 @@ static const char *preview_type(struct web_request *r, const char *name, const s
                                            {".m4v", "video/mp4"},   {".mov", "video/quicktime"},
                                            {".webm", "video/webm"}, {".mkv", "video/x-matroska"},
                                            {".ogv", "video/ogg"},   {".pdf", PDF}};
-    const char *extension = strrchr(name, '.'), *stored = stored_type(r, f), *type = BINARY;
+    const char *extension = strrchr(name, '.'), *stored = stored_type(r, file), *type = BINARY;
     for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
         if (extension && strcasecmp(extension, types[i][0]) == 0) {
             return types[i][1];

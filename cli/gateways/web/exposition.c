@@ -83,57 +83,58 @@ void web_exposition_add(struct web_exposition *e, uint32_t node, const char *tex
 
 /* ---- the status ------------------------------------------------------------------------------------------------- */
 
-static void write_nodes(struct prometheus *p, const struct shoal_swarm *s) {
+static void write_nodes(struct prometheus *prometheus, const struct shoal_swarm *swarm) {
     enum { UP, MAINTENANCE, INFO, FAMILIES };
     static const char *const families[FAMILIES][2] = {
         [UP] = {"shoal_node_up", "Whether the node is reachable."},
         [MAINTENANCE] = {"shoal_node_maintenance", "Whether the node is in maintenance."},
         [INFO] = {"shoal_node_info", "The node's settings and state, in its labels."}};
     for (int family = 0; family < FAMILIES; family++) {
-        prometheus_family(p, families[family][0], "gauge", families[family][1]);
-        for (size_t i = 0; i < s->node_count; i++) {
-            const struct shoal_node *n = s->nodes[i];
+        prometheus_family(prometheus, families[family][0], "gauge", families[family][1]);
+        for (size_t i = 0; i < swarm->node_count; i++) {
+            const struct shoal_node *n = swarm->nodes[i];
             char number[NUMBER_SIZE];
             if (n->state == SHOAL_NODE_GONE) {
                 continue;
             }
             (void)snprintf(number, sizeof(number), "%" PRIu32, n->number);
             if (family == INFO) {
-                prometheus_sample(p,
+                prometheus_sample(prometheus,
                                   PROMETHEUS_LABELS("node", number, "name", n->name, "host", n->host, "zone", n->zone,
                                                     "state", n->state_name),
                                   1);
             } else if (family == UP) {
-                prometheus_sample(p, PROMETHEUS_LABELS("node", number), n->reachable);
+                prometheus_sample(prometheus, PROMETHEUS_LABELS("node", number), n->reachable);
             } else {
-                prometheus_sample(p, PROMETHEUS_LABELS("node", number), n->maintenance_ms > 0);
+                prometheus_sample(prometheus, PROMETHEUS_LABELS("node", number), n->maintenance_ms > 0);
             }
         }
     }
 }
 
-static void write_verdict(struct prometheus *p, const struct shoal_swarm *s) {
-    prometheus_family(p, "shoal_swarm_health", "gauge",
+static void write_verdict(struct prometheus *prometheus, const struct shoal_swarm *swarm) {
+    prometheus_family(prometheus, "shoal_swarm_health", "gauge",
                       "The verdict of 'shoal status': 0 ok, 1 degraded, 2 unavailable.");
-    prometheus_sample(p, NULL, (uint64_t)s->health);
-    prometheus_family(p, "shoal_swarm_reason", "gauge", "The reasons and notes of the verdict.");
-    for (size_t i = 0; i < s->reason_count; i++) {
-        const struct shoal_reason *r = &s->reasons[i];
+    prometheus_sample(prometheus, NULL, (uint64_t)swarm->health);
+    prometheus_family(prometheus, "shoal_swarm_reason", "gauge", "The reasons and notes of the verdict.");
+    for (size_t i = 0; i < swarm->reason_count; i++) {
+        const struct shoal_reason *r = &swarm->reasons[i];
         size_t first = 0;
-        while (strcmp(s->reasons[first].name, r->name) != 0) {
+        while (strcmp(swarm->reasons[first].name, r->name) != 0) {
             first++;
         }
         if (first == i) {
-            prometheus_sample(p, PROMETHEUS_LABELS("reason", r->name, "state", shoal_health_name(r->health)), 1);
+            prometheus_sample(prometheus, PROMETHEUS_LABELS("reason", r->name, "state", shoal_health_name(r->health)),
+                              1);
         }
     }
-    prometheus_family(p, "shoal_swarm_arcs", "gauge", "Arcs of the swarm, by state.");
-    prometheus_sample(p, PROMETHEUS_LABELS("state", "healthy"), s->arcs_healthy);
-    prometheus_sample(p, PROMETHEUS_LABELS("state", "under_replicated"), s->arcs_under_replicated);
-    prometheus_sample(p, PROMETHEUS_LABELS("state", "leaderless"), s->arcs_leaderless);
-    if (s->usable != SHOAL_USABLE_UNKNOWN) {
-        prometheus_family(p, "shoal_swarm_usable_bytes", "gauge", "Bytes of replicated files that still fit.");
-        prometheus_sample(p, NULL, s->usable);
+    prometheus_family(prometheus, "shoal_swarm_arcs", "gauge", "Arcs of the swarm, by state.");
+    prometheus_sample(prometheus, PROMETHEUS_LABELS("state", "healthy"), swarm->arcs_healthy);
+    prometheus_sample(prometheus, PROMETHEUS_LABELS("state", "under_replicated"), swarm->arcs_under_replicated);
+    prometheus_sample(prometheus, PROMETHEUS_LABELS("state", "leaderless"), swarm->arcs_leaderless);
+    if (swarm->usable != SHOAL_USABLE_UNKNOWN) {
+        prometheus_family(prometheus, "shoal_swarm_usable_bytes", "gauge", "Bytes of replicated files that still fit.");
+        prometheus_sample(prometheus, NULL, swarm->usable);
     }
 }
 

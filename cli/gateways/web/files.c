@@ -16,8 +16,8 @@ struct web_listing {
 };
 
 /* Returns false if the page is full. */
-static bool take_entry(struct web_request *r, struct web_listing *l, const struct shoal_file *f) {
-    if ((l->removed && strcmp(f->key, l->last) == 0) || f->is_marker || !web_s3_may_list(r, f)) {
+static bool take_entry(struct web_request *r, struct web_listing *l, const struct shoal_file *file) {
+    if ((l->removed && strcmp(file->key, l->last) == 0) || file->is_marker || !web_s3_may_list(r, file)) {
         return true; /* a further version, one without content, or a hidden name */
     }
     if (json_count(&r->json) == l->limit) {
@@ -26,13 +26,13 @@ static bool take_entry(struct web_request *r, struct web_listing *l, const struc
     if (l->scanned++ == REMOVED_SCAN_MAX) {
         return false;
     }
-    (void)snprintf(l->last, sizeof(l->last), "%s", f->key);
+    (void)snprintf(l->last, sizeof(l->last), "%s", file->key);
     if (!l->removed) {
-        file_json_entry(&r->json, f, f->is_folder, false);
-    } else if (f->is_old) {
+        file_json_entry(&r->json, file, file->is_folder, false);
+    } else if (file->is_old) {
         json_open_object(&r->json, NULL);
-        file_json_version(&r->json, f);
-        JSON_PUT(&r->json, json_or_null(f->ended_ms != 0, json_time("removed", f->ended_ms)));
+        file_json_version(&r->json, file);
+        JSON_PUT(&r->json, json_or_null(file->ended_ms != 0, json_time("removed", file->ended_ms)));
         json_close(&r->json);
     }
     return true;

@@ -9,8 +9,8 @@
 
 #define TOKEN_DIGITS 16
 
-static bool visit_pool(struct web_request *r, const struct web_walked_space *s) {
-    JSON_PUT(&r->json, json_text(NULL, s->name));
+static bool visit_pool(struct web_request *r, const struct web_walked_space *walked) {
+    JSON_PUT(&r->json, json_text(NULL, walked->name));
     return false;
 }
 

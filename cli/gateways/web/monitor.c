@@ -80,15 +80,16 @@ static bool has_result(struct web_monitor *m, int rc) {
 }
 
 /* A digest of all that can change the verdict or the ring at once. */
-static struct digest fingerprint_of(const struct shoal_swarm *s) {
-    const uint64_t head[] = {s->self, s->epoch, s->arcs_healthy, s->arcs_leaderless, s->clocks_differ_ms > 0};
+static struct digest fingerprint_of(const struct shoal_swarm *swarm) {
+    const uint64_t head[] = {swarm->self, swarm->epoch, swarm->arcs_healthy, swarm->arcs_leaderless,
+                             swarm->clocks_differ_ms > 0};
     struct digest_state state;
     struct digest digest;
     digest_begin(&state);
     digest_add(&state, head, sizeof(head));
-    digest_add(&state, s->copies, s->copies_count * sizeof(s->copies[0]));
-    for (size_t i = 0; i < s->node_count; i++) {
-        const struct shoal_node *n = s->nodes[i];
+    digest_add(&state, swarm->copies, swarm->copies_count * sizeof(swarm->copies[0]));
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        const struct shoal_node *n = swarm->nodes[i];
         const uint64_t row[] = {n->reachable, n->leaders, n->replicas, n->maintenance_ms > 0, n->corruption_found};
         digest_add(&state, row, sizeof(row));
         if (n->reachable) {
@@ -246,12 +247,12 @@ const struct web_reading *web_monitor_reading(const struct web_monitor *m) {
     return &m->reading;
 }
 
-struct web_monitor *web_monitor_open(struct shoal *s, struct uv_loop_s *loop) {
+struct web_monitor *web_monitor_open(struct shoal *shoal, struct uv_loop_s *loop) {
     struct web_monitor *m = calloc(1, sizeof(*m));
     CHECK(m && uv_timer_init(loop, &m->timer) == 0);
-    m->shoal = s;
+    m->shoal = shoal;
     m->timer.data = m;
-    m->reading.activity = m->activity = web_activity_new(s);
+    m->reading.activity = m->activity = web_activity_new(shoal);
     m->reading.ring_version = sys_wall_ms(); /* so that it also changes with a restart */
     CHECK(uv_timer_start(&m->timer, timer_due, 0, TICK_MS) == 0);
     return m;

@@ -19,7 +19,7 @@ struct web_reading {
     const struct web_activity *activity;
 };
 
-struct web_monitor *web_monitor_open(struct shoal *s, struct uv_loop_s *loop);
+struct web_monitor *web_monitor_open(struct shoal *shoal, struct uv_loop_s *loop);
 void web_monitor_close(struct web_monitor *m);
 
 /* Notes that a page is open, and calls `step`. If the monitor was idle, it first waits briefly for a new reading. */

@@ -35,7 +35,7 @@ static void put_status(struct web_request *r, const struct web_reading *reading)
     }
 }
 
-static void put_capacity(struct json_writer *w, const struct shoal_swarm *swarm) {
+static void put_capacity(struct json_writer *writer, const struct shoal_swarm *swarm) {
     uint64_t total = 0, used = 0;
     for (size_t i = 0; i < swarm->node_count; i++) {
         if (swarm->nodes[i]->reachable && swarm->nodes[i]->state != SHOAL_NODE_GONE) {
@@ -43,24 +43,24 @@ static void put_capacity(struct json_writer *w, const struct shoal_swarm *swarm)
             used += swarm->nodes[i]->used;
         }
     }
-    JSON_PUT_OBJECT(w, "capacity", json_uint("total", total), json_uint("used", used));
+    JSON_PUT_OBJECT(writer, "capacity", json_uint("total", total), json_uint("used", used));
 }
 
-static void put_repair(struct json_writer *w, const struct web_reading *reading) {
+static void put_repair(struct json_writer *writer, const struct web_reading *reading) {
     const struct web_sample *last = web_activity_sample(reading->activity, 0);
     const struct web_sample sample = last ? *last : (struct web_sample){0};
     if (reading->swarm->arcs_under_replicated == 0 && sample.repairs_waiting == 0) {
-        JSON_PUT(w, json_text("repair", NULL));
+        JSON_PUT(writer, json_text("repair", NULL));
         return;
     }
-    JSON_PUT_OBJECT(w, "repair", json_uint("arcs_left", reading->swarm->arcs_under_replicated),
+    JSON_PUT_OBJECT(writer, "repair", json_uint("arcs_left", reading->swarm->arcs_under_replicated),
                     json_uint("arcs_total", reading->repair_total), json_uint("chunks_waiting", sample.repairs_waiting),
                     json_fixed("bytes_per_second", sample.repair_bytes, 0),
                     json_or_null(reading->repair_eta_ms > 0, json_big_uint("eta_ms", reading->repair_eta_ms)));
 }
 
-static bool may_see(const struct web_request *r, const struct web_event *e) {
-    return r->user->access == SHOAL_ACCESS_ADMIN || !shoal_event_needs_admin(&e->event);
+static bool may_see(const struct web_request *r, const struct web_event *event) {
+    return r->user->access == SHOAL_ACCESS_ADMIN || !shoal_event_needs_admin(&event->event);
 }
 
 static void send_overview(struct web_request *r) {
@@ -120,12 +120,13 @@ void web_route_nodes(struct web_request *r) {
     web_monitor_await(r->service->monitor, r, send_nodes);
 }
 
-static void put_sample(struct json_writer *w, const struct web_sample *s) {
-    JSON_PUT_OBJECT(w, NULL, json_uint("time_ms", s->time_ms), json_fixed("read_bytes", s->read_bytes, 0),
-                    json_fixed("written_bytes", s->written_bytes, 0), json_fixed("repair_bytes", s->repair_bytes, 0),
-                    json_fixed("requests", s->requests, 2), json_fixed("errors", s->errors, 2),
-                    json_or_null(s->requests > 0, json_fixed("p50_ms", s->p50_ms, 3)),
-                    json_or_null(s->requests > 0, json_fixed("p99_ms", s->p99_ms, 3)));
+static void put_sample(struct json_writer *writer, const struct web_sample *sample) {
+    JSON_PUT_OBJECT(
+        writer, NULL, json_uint("time_ms", sample->time_ms), json_fixed("read_bytes", sample->read_bytes, 0),
+        json_fixed("written_bytes", sample->written_bytes, 0), json_fixed("repair_bytes", sample->repair_bytes, 0),
+        json_fixed("requests", sample->requests, 2), json_fixed("errors", sample->errors, 2),
+        json_or_null(sample->requests > 0, json_fixed("p50_ms", sample->p50_ms, 3)),
+        json_or_null(sample->requests > 0, json_fixed("p99_ms", sample->p99_ms, 3)));
 }
 
 static void send_charts(struct web_request *r) {

@@ -147,8 +147,8 @@ static bool has_rights(const struct s3_key *key, const char *bucket, bool owns, 
     return true;
 }
 
-static bool is_owner(const struct web_s3_user *u, const struct shoal_bucket *b) {
-    return b->record.owner && strcmp(b->record.owner, u->key.name) == 0;
+static bool is_owner(const struct web_s3_user *u, const struct shoal_bucket *bucket) {
+    return bucket->record.owner && strcmp(bucket->record.owner, u->key.name) == 0;
 }
 
 struct shoal_op *web_s3_list(struct web_request *r, const char *prefix, struct shoal_list_options *options) {
@@ -295,8 +295,8 @@ static void bucket_arrived(struct web_request *r) {
     }
 }
 
-static void select_version(struct web_request *r, const struct shoal_file *f) {
-    CHECK(json_object_set_new(r->parameters, "version", json_string(web_version_text(r, &f->version))) == 0);
+static void select_version(struct web_request *r, const struct shoal_file *file) {
+    CHECK(json_object_set_new(r->parameters, "version", json_string(web_version_text(r, &file->version))) == 0);
 }
 
 static void object_arrived(struct web_request *r) {

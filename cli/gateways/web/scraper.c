@@ -177,10 +177,10 @@ void web_scraper_sweep(struct web_scraper *s) {
     }
 }
 
-struct web_scraper *web_scraper_new(struct shoal *s) {
+struct web_scraper *web_scraper_new(struct shoal *shoal) {
     struct web_scraper *scraper = calloc(1, sizeof(*scraper));
     CHECK(scraper);
-    scraper->shoal = s;
+    scraper->shoal = shoal;
     return scraper;
 }
 

@@ -5,7 +5,7 @@
 
 #include "cli/lib/shoal.h"
 
-struct web_scraper *web_scraper_new(struct shoal *s);
+struct web_scraper *web_scraper_new(struct shoal *shoal);
 /* All requests must have been freed. */
 void web_scraper_free(struct web_scraper *s);
 /* Frees a result that is no longer needed. */

@@ -129,8 +129,8 @@ static int open_http(struct web_server *w, struct http_options http) {
     return CLI_DONE;
 }
 
-int web_server_run(struct shoal *s, const struct web_options *options) {
-    struct web_server w = {.service = {.shoal = s,
+int web_server_run(struct shoal *shoal, const struct web_options *options) {
+    struct web_server w = {.service = {.shoal = shoal,
                                        .hosts = options->hosts,
                                        .host_count = options->host_count,
                                        .base_path = options->base_path,
@@ -138,7 +138,7 @@ int web_server_run(struct shoal *s, const struct web_options *options) {
                                        .assets_dir = options->assets_dir}};
     if (uv_loop_init(&w.loop) != 0) {
         cli_error("cannot start the dashboard: out of memory or file descriptors");
-        shoal_close(s);
+        shoal_close(shoal);
         return CLI_FAILED;
     }
     (void)signal(SIGPIPE, SIG_IGN);
@@ -147,7 +147,7 @@ int web_server_run(struct shoal *s, const struct web_options *options) {
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    exit_code = cli_report_last(shoal_attach_uv(s, &w.loop));
+    exit_code = cli_report_last(shoal_attach_uv(shoal, &w.loop));
     if (exit_code != CLI_DONE) {
         goto done;
     }
@@ -157,7 +157,7 @@ int web_server_run(struct shoal *s, const struct web_options *options) {
     }
     serve(&w, options);
 done:
-    shoal_close(s);
+    shoal_close(shoal);
     (void)uv_run(&w.loop, UV_RUN_DEFAULT);
     CHECK(uv_loop_close(&w.loop) == 0);
     return exit_code;

@@ -16,6 +16,6 @@ struct web_options {
 };
 
 /* Serves until SIGINT or SIGTERM. Takes over the handle, which was opened with `no_thread`. Returns an exit code. */
-int web_server_run(struct shoal *s, const struct web_options *options);
+int web_server_run(struct shoal *shoal, const struct web_options *options);
 
 #endif

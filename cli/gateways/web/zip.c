@@ -89,19 +89,19 @@ static int finish(struct web_zip *z) {
     return 0;
 }
 
-static int open_file(struct web_request *r, struct web_zip *z, const struct shoal_file *f, const char *relative) {
+static int open_file(struct web_request *r, struct web_zip *z, const struct shoal_file *file, const char *relative) {
     make_path(relative, z->path);
     z->path_bytes += strlen(z->path);
     z->files++;
     if (z->files > ZIP_FILES_MAX || z->path_bytes > ZIP_PATH_BYTES_MAX) {
         return SHOAL_ERR_TOO_LARGE;
     }
-    (void)snprintf(z->name, sizeof(z->name), "%s", f->name);
-    z->size = f->size;
-    if (f->attributes.mode != 0) {
-        z->modified_ms = f->attributes.mtime_ns / 1000000;
+    (void)snprintf(z->name, sizeof(z->name), "%s", file->name);
+    z->size = file->size;
+    if (file->attributes.mode != 0) {
+        z->modified_ms = file->attributes.mtime_ns / 1000000;
     } else {
-        z->modified_ms = f->modified_ms;
+        z->modified_ms = file->modified_ms;
     }
     if (relative[strlen(relative) - 1] == '/') {
         if (!zip_writer_begin(z->writer, z->path, 0, z->modified_ms)) {
@@ -110,9 +110,10 @@ static int open_file(struct web_request *r, struct web_zip *z, const struct shoa
         return 0;
     }
     z->has_header = false;
-    z->get = shoal_op_notify(
-        shoal_get(r->shoal, z->name, SHOAL_OPTIONS(shoal_get_options, .version = f->version, .window = WINDOW_BYTES)),
-        file_progressed, r);
+    z->get =
+        shoal_op_notify(shoal_get(r->shoal, z->name,
+                                  SHOAL_OPTIONS(shoal_get_options, .version = file->version, .window = WINDOW_BYTES)),
+                        file_progressed, r);
     return z->get ? 0 : SHOAL_ERR_NOMEM;
 }
 

@@ -218,52 +218,52 @@ bool s3_acl_from_xml(const struct s3_element *root, const char *owner, char out[
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
 
-static void write_user(struct s3_xml *x, const char *user) {
-    s3_xml_text(x, "ID", user);
-    s3_xml_text(x, "DisplayName", user);
+static void write_user(struct s3_xml *xml, const char *user) {
+    s3_xml_text(xml, "ID", user);
+    s3_xml_text(xml, "DisplayName", user);
 }
 
-void s3_xml_user(struct s3_xml *x, const char *element, const char *user) {
-    s3_xml_open(x, element);
-    write_user(x, user);
-    s3_xml_close(x);
+void s3_xml_user(struct s3_xml *xml, const char *element, const char *user) {
+    s3_xml_open(xml, element);
+    write_user(xml, user);
+    s3_xml_close(xml);
 }
 
-static void write_grant(struct s3_xml *x, const char *grantee, unsigned permission) {
-    s3_xml_open(x, "Grant");
+static void write_grant(struct s3_xml *xml, const char *grantee, unsigned permission) {
+    s3_xml_open(xml, "Grant");
     if (grantee[0] == '*') {
-        s3_xml_open_with(x, "Grantee", GRANTEE_OF_TYPE("Group"));
+        s3_xml_open_with(xml, "Grantee", GRANTEE_OF_TYPE("Group"));
     } else {
-        s3_xml_open_with(x, "Grantee", GRANTEE_OF_TYPE("CanonicalUser"));
-        write_user(x, grantee);
+        s3_xml_open_with(xml, "Grantee", GRANTEE_OF_TYPE("CanonicalUser"));
+        write_user(xml, grantee);
     }
     for (size_t i = 0; i < COUNT(groups); i++) {
         if (strcmp(grantee, groups[i].name) == 0) {
-            s3_xml_text(x, "URI", groups[i].value);
+            s3_xml_text(xml, "URI", groups[i].value);
         }
     }
-    s3_xml_close(x);
+    s3_xml_close(xml);
     for (size_t i = 0; i < COUNT(permissions); i++) {
         if (permission == permissions[i].permission) {
-            s3_xml_text(x, "Permission", permissions[i].name);
+            s3_xml_text(xml, "Permission", permissions[i].name);
         }
     }
-    s3_xml_close(x);
+    s3_xml_close(xml);
 }
 
-void s3_acl_write(struct s3_xml *x, const char *acl, const char *owner) {
+void s3_acl_write(struct s3_xml *xml, const char *acl, const char *owner) {
     struct s3_grant grant;
-    s3_xml_user(x, "Owner", owner);
-    s3_xml_open(x, "AccessControlList");
+    s3_xml_user(xml, "Owner", owner);
+    s3_xml_open(xml, "AccessControlList");
     if (acl[0] == '\0') {
-        write_grant(x, owner, S3_PERMISSION_FULL_CONTROL);
+        write_grant(xml, owner, S3_PERMISSION_FULL_CONTROL);
     }
     for (int groups_first = 1; groups_first >= 0; groups_first--) {
         for (const char *at = acl; s3_acl_next(&at, &grant);) {
             if ((grant.grantee[0] == '*') == groups_first) {
-                write_grant(x, grant.grantee, grant.permission);
+                write_grant(xml, grant.grantee, grant.permission);
             }
         }
     }
-    s3_xml_close(x);
+    s3_xml_close(xml);
 }

@@ -41,8 +41,8 @@ bool s3_acl_from_headers(const struct http_pair *headers, size_t count, struct s
 bool s3_acl_from_xml(const struct s3_element *root, const char *owner, char out[S3_ACL_TEXT_MAX],
                      struct s3_refusal *why);
 /* Writes the children of an <AccessControlPolicy>, with the grants to groups first. */
-void s3_acl_write(struct s3_xml *x, const char *acl, const char *owner);
+void s3_acl_write(struct s3_xml *xml, const char *acl, const char *owner);
 /* Writes an element such as <Owner> with the ID and the display name of a user. */
-void s3_xml_user(struct s3_xml *x, const char *element, const char *user);
+void s3_xml_user(struct s3_xml *xml, const char *element, const char *user);
 
 #endif

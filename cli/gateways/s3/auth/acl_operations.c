@@ -57,9 +57,9 @@ void s3_put_bucket_acl(struct s3_request *r) {
     }
 }
 
-static void send_object_acl(struct s3_request *r, struct s3_object *o) {
-    s3_add_version_header(r, "x-amz-version-id", r->settings, &o->version, o->is_versioned);
-    send_acl(r, o->acl, s3_object_owner(r->settings, o->summary.owner));
+static void send_object_acl(struct s3_request *r, struct s3_object *object) {
+    s3_add_version_header(r, "x-amz-version-id", r->settings, &object->version, object->is_versioned);
+    send_acl(r, object->acl, s3_object_owner(r->settings, object->summary.owner));
 }
 
 void s3_get_object_acl(struct s3_request *r) {
@@ -69,8 +69,8 @@ void s3_get_object_acl(struct s3_request *r) {
     }
 }
 
-static void replace_object_acl(struct s3_request *r, struct s3_object *o) {
-    o->acl = read_acl(r, s3_object_owner(r->settings, o->summary.owner));
+static void replace_object_acl(struct s3_request *r, struct s3_object *object) {
+    object->acl = read_acl(r, s3_object_owner(r->settings, object->summary.owner));
 }
 
 void s3_put_object_acl(struct s3_request *r) {

@@ -68,40 +68,42 @@ void s3_key_apply(struct s3_key *key, const struct s3_key_change *change) {
 
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
-static const char *summarize(struct http_arena *a, const struct s3_key_change *c) {
-    if (c->rights == 0 && !c->creates_buckets) {
-        return c->imports ? "import" : "no rights";
+static const char *summarize(struct http_arena *arena, const struct s3_key_change *change) {
+    if (change->rights == 0 && !change->creates_buckets) {
+        return change->imports ? "import" : "no rights";
     }
     const char *text;
-    if (c->imports) {
+    if (change->imports) {
         text = "import, allow";
-    } else if (c->allows) {
+    } else if (change->allows) {
         text = "allow";
     } else {
         text = "deny";
     }
     for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
-        if (c->rights & right) {
-            text = http_arena_printf(a, "%s%s%s", text, c->rights & (right - 1) ? "," : " ", s3_right_name(right));
+        if (change->rights & right) {
+            text = http_arena_printf(arena, "%s%s%s", text, change->rights & (right - 1) ? "," : " ",
+                                     s3_right_name(right));
         }
     }
-    if (c->rights != 0) {
-        text = http_arena_printf(a, "%s on %s%s%s", text, c->bucket, c->prefix[0] ? "/" : "", c->prefix);
+    if (change->rights != 0) {
+        text = http_arena_printf(arena, "%s on %s%s%s", text, change->bucket, change->prefix[0] ? "/" : "",
+                                 change->prefix);
     }
-    if (c->creates_buckets) {
-        return http_arena_printf(a, "%s%s creating buckets", text, c->rights ? ", and" : "");
+    if (change->creates_buckets) {
+        return http_arena_printf(arena, "%s%s creating buckets", text, change->rights ? ", and" : "");
     }
     return text;
 }
 
-static struct shoal_step put_step(struct http_arena *a, const char *row, const char *name, const char *value) {
+static struct shoal_step put_step(struct http_arena *arena, const char *row, const char *name, const char *value) {
     return (struct shoal_step){.kind = SHOAL_STEP_PUT,
-                               .key = http_arena_printf(a, "%s%s", row, name),
+                               .key = http_arena_printf(arena, "%s%s", row, name),
                                .value = value,
                                .value_size = strlen(value)};
 }
 
-static struct shoal_op *store(struct shoal *s, const struct s3_key *key, const char *record,
+static struct shoal_op *store(struct shoal *shoal, const struct s3_key *key, const char *record,
                               const struct s3_key_change *change, uint64_t revision, const char *creator) {
     struct http_arena a = {0};
     struct shoal_step steps[STORE_STEPS_MAX] = {
@@ -118,22 +120,22 @@ static struct shoal_op *store(struct shoal *s, const struct s3_key *key, const c
         const char *value = http_arena_printf(&a, "%s%s", key->access_key, creator);
         steps[count++] = put_step(&a, S3_KEY_CREATOR_ROW, key->name, value);
     }
-    struct shoal_op *op = shoal_txn(s, S3_CONFIG_SPACE, steps, count, NULL);
+    struct shoal_op *op = shoal_txn(shoal, S3_CONFIG_SPACE, steps, count, NULL);
     http_arena_release(&a);
     return op;
 }
 
-struct shoal_op *s3_key_create(struct shoal *s, const struct s3_key *key, const char *record,
+struct shoal_op *s3_key_create(struct shoal *shoal, const struct s3_key *key, const char *record,
                                const struct s3_key_change *change, const char *creator) {
-    return store(s, key, record, change, 0, creator);
+    return store(shoal, key, record, change, 0, creator);
 }
 
-struct shoal_op *s3_key_update(struct shoal *s, const struct s3_key *key, const char *record,
+struct shoal_op *s3_key_update(struct shoal *shoal, const struct s3_key *key, const char *record,
                                const struct s3_key_change *change, uint64_t revision) {
-    return store(s, key, record, change, revision, "");
+    return store(shoal, key, record, change, revision, "");
 }
 
-struct shoal_op *s3_key_remove(struct shoal *s, const char *name) {
+struct shoal_op *s3_key_remove(struct shoal *shoal, const char *name) {
     struct http_arena a = {0};
     const char *row = http_arena_printf(&a, S3_KEY_ROW "%s", name);
     const struct shoal_step steps[] = {
@@ -141,7 +143,7 @@ struct shoal_op *s3_key_remove(struct shoal *s, const char *name) {
         {.kind = SHOAL_STEP_REMOVE, .key = row},
         {.kind = SHOAL_STEP_REMOVE, .key = http_arena_printf(&a, S3_KEY_CHANGE_ROW "%s", name)},
         {.kind = SHOAL_STEP_REMOVE, .key = http_arena_printf(&a, S3_KEY_CREATOR_ROW "%s", name)}};
-    struct shoal_op *op = shoal_txn(s, S3_CONFIG_SPACE, steps, sizeof(steps) / sizeof(steps[0]), NULL);
+    struct shoal_op *op = shoal_txn(shoal, S3_CONFIG_SPACE, steps, sizeof(steps) / sizeof(steps[0]), NULL);
     http_arena_release(&a);
     return op;
 }
@@ -169,29 +171,30 @@ void s3_print_rights(FILE *out, unsigned rights) {
     }
 }
 
-static void put_rights(struct json_writer *w, const char *key, unsigned rights) {
-    json_open_array(w, key);
+static void put_rights(struct json_writer *writer, const char *key, unsigned rights) {
+    json_open_array(writer, key);
     for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
-        JSON_PUT(w, json_if((rights & right) != 0, json_text(NULL, s3_right_name(right))));
+        JSON_PUT(writer, json_if((rights & right) != 0, json_text(NULL, s3_right_name(right))));
     }
-    json_close(w);
+    json_close(writer);
 }
 
-void s3_key_print_json(struct json_writer *w, const struct s3_key *key, const char *creator, bool with_secret) {
-    json_open_object(w, NULL);
-    JSON_PUT(w, json_text("name", key->name), json_sized_text("access_key", key->access_key, strlen(key->access_key)),
+void s3_key_print_json(struct json_writer *writer, const struct s3_key *key, const char *creator, bool with_secret) {
+    json_open_object(writer, NULL);
+    JSON_PUT(writer, json_text("name", key->name),
+             json_sized_text("access_key", key->access_key, strlen(key->access_key)),
              json_if(with_secret, json_sized_text("secret_key", key->secret_key, strlen(key->secret_key))),
              json_time("created", key->created_ms), json_text("created_by", creator),
              json_bool("create_buckets", key->creates_buckets));
-    json_open_array(w, "rights");
+    json_open_array(writer, "rights");
     for (size_t i = 0; i < key->rule_count; i++) {
         const struct s3_key_rule *rule = &key->rules[i];
-        json_open_object(w, NULL);
-        JSON_PUT(w, json_text("bucket", rule->bucket), json_text("prefix", rule->prefix));
-        put_rights(w, "allow", rule->allowed);
-        put_rights(w, "deny", rule->denied);
-        json_close(w);
+        json_open_object(writer, NULL);
+        JSON_PUT(writer, json_text("bucket", rule->bucket), json_text("prefix", rule->prefix));
+        put_rights(writer, "allow", rule->allowed);
+        put_rights(writer, "deny", rule->denied);
+        json_close(writer);
     }
-    json_close(w);
-    json_close(w);
+    json_close(writer);
+    json_close(writer);
 }

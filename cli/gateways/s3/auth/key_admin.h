@@ -30,11 +30,11 @@ void s3_key_apply(struct s3_key *key, const struct s3_key_change *change);
 
 /* `record` is from s3_key_encode. The operations fail with SHOAL_ERR_PRECONDITION if the key exists, has changed since
  * that revision, or does not exist, respectively. */
-struct shoal_op *s3_key_create(struct shoal *s, const struct s3_key *key, const char *record,
+struct shoal_op *s3_key_create(struct shoal *shoal, const struct s3_key *key, const char *record,
                                const struct s3_key_change *change, const char *creator);
-struct shoal_op *s3_key_update(struct shoal *s, const struct s3_key *key, const char *record,
+struct shoal_op *s3_key_update(struct shoal *shoal, const struct s3_key *key, const char *record,
                                const struct s3_key_change *change, uint64_t revision);
-struct shoal_op *s3_key_remove(struct shoal *s, const char *name);
+struct shoal_op *s3_key_remove(struct shoal *shoal, const char *name);
 
 /* Returns false for the row of a key. Adds the row of a creator to a JSON object, under the key's name. */
 bool s3_key_note_creator(json_t *creators, const struct shoal_key *row);
@@ -43,6 +43,6 @@ const char *s3_key_creator(const json_t *creators, const struct s3_key *key);
 
 /* Prints their names, separated by commas. */
 void s3_print_rights(FILE *out, unsigned rights);
-void s3_key_print_json(struct json_writer *w, const struct s3_key *key, const char *creator, bool with_secret);
+void s3_key_print_json(struct json_writer *writer, const struct s3_key *key, const char *creator, bool with_secret);
 
 #endif

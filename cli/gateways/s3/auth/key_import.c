@@ -74,9 +74,10 @@ static void note_row(const struct shoal_key *row, const char *access_key, const 
 }
 
 /* The import row sorts before the keys, so an import that this listing misses has changed the row's revision. */
-static int find_keys(struct shoal *s, const char *access_key, struct found_keys *found, struct s3_key_imported *out) {
+static int find_keys(struct shoal *shoal, const char *access_key, struct found_keys *found,
+                     struct s3_key_imported *out) {
     const struct shoal_key *row;
-    struct shoal_op *op = shoal_kv_list(s, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL);
+    struct shoal_op *op = shoal_kv_list(shoal, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL);
     int rc;
     while ((rc = shoal_key_next(op, &row)) == 0) {
         note_row(row, access_key, out->name, found);
@@ -110,7 +111,7 @@ static int check_conflicts(const struct s3_key_import *import, const struct foun
 }
 
 /* Returns SHOAL_PENDING if the keys have changed since they were read. */
-static int store_key(struct shoal *s, const struct s3_key_import *import, struct found_keys *found,
+static int store_key(struct shoal *shoal, const struct s3_key_import *import, struct found_keys *found,
                      struct s3_key_imported *out) {
     struct s3_key *key = &found->key;
     const bool is_new = found->revision == 0;
@@ -137,9 +138,9 @@ static int store_key(struct shoal *s, const struct s3_key_import *import, struct
     CHECK(record);
     int rc;
     if (is_new) {
-        rc = shoal_finish(s3_key_create(s, key, record, &change, import->creator));
+        rc = shoal_finish(s3_key_create(shoal, key, record, &change, import->creator));
     } else {
-        rc = shoal_finish(s3_key_update(s, key, record, &change, found->revision));
+        rc = shoal_finish(s3_key_update(shoal, key, record, &change, found->revision));
     }
     free(record);
     if (rc == SHOAL_ERR_PRECONDITION) {
@@ -151,10 +152,10 @@ static int store_key(struct shoal *s, const struct s3_key_import *import, struct
     return 0;
 }
 
-static int try_import(struct shoal *s, const struct s3_key_import *import, struct s3_key_imported *out) {
+static int try_import(struct shoal *shoal, const struct s3_key_import *import, struct s3_key_imported *out) {
     struct found_keys found = {0};
     choose_name(import, out->name);
-    int rc = find_keys(s, import->access_key, &found, out);
+    int rc = find_keys(shoal, import->access_key, &found, out);
     if (rc != 0) {
         goto done;
     }
@@ -162,16 +163,16 @@ static int try_import(struct shoal *s, const struct s3_key_import *import, struc
     if (rc != 0) {
         goto done;
     }
-    rc = store_key(s, import, &found, out);
+    rc = store_key(shoal, import, &found, out);
 done:
     s3_key_release(&found.key);
     return rc;
 }
 
-int s3_key_import(struct shoal *s, const struct s3_key_import *import, struct s3_key_imported *out) {
+int s3_key_import(struct shoal *shoal, const struct s3_key_import *import, struct s3_key_imported *out) {
     CHECK(!s3_key_import_problem(import->access_key, import->secret_key));
     for (int attempt = 0; attempt < IMPORT_ATTEMPTS_MAX; attempt++) {
-        int rc = try_import(s, import, out);
+        int rc = try_import(shoal, import, out);
         if (rc != SHOAL_PENDING) {
             return rc;
         }

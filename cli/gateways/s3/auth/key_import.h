@@ -30,6 +30,6 @@ bool s3_key_secret_is_padded(const char *secret_key);
 /* Creates or updates the key, and writes nothing if it is already as requested. The credentials must be valid. It
  * blocks, and is safe to run in several processes at once. Returns 0, SHOAL_ERR_PRECONDITION if a stored key
  * contradicts the import, or an error of the library. */
-int s3_key_import(struct shoal *s, const struct s3_key_import *import, struct s3_key_imported *out);
+int s3_key_import(struct shoal *shoal, const struct s3_key_import *import, struct s3_key_imported *out);
 
 #endif

@@ -126,17 +126,17 @@ static json_t *member_or_negation(struct policy_parser *p, json_t *statement, co
     return plain ? plain : negation;
 }
 
-static bool read_principals(struct policy_parser *p, json_t *statement, struct policy_statement *s) {
-    json_t *json = member_or_negation(p, statement, "Principal", &s->not_principal), *value;
+static bool read_principals(struct policy_parser *p, json_t *object, struct policy_statement *statement) {
+    json_t *json = member_or_negation(p, object, "Principal", &statement->not_principal), *value;
     const char *kind;
     if (!json) {
         return false;
     }
-    if (s->not_principal && !s->denies) {
+    if (statement->not_principal && !statement->denies) {
         return MALFORMED(p, "NotPrincipal needs the Effect Deny.");
     }
-    s->everyone = json_is_string(json) && strcmp(json_string_value(json), "*") == 0;
-    if (s->everyone) {
+    statement->everyone = json_is_string(json) && strcmp(json_string_value(json), "*") == 0;
+    if (statement->everyone) {
         return true;
     }
     if (!expect_members(p, json, "A Principal other than \"*\"", " AWS CanonicalUser ")) {
@@ -144,7 +144,7 @@ static bool read_principals(struct policy_parser *p, json_t *statement, struct p
     }
     size_t most =
         json_array_size(json_object_get(json, "AWS")) + json_array_size(json_object_get(json, "CanonicalUser"));
-    s->users.items = http_arena_alloc(p->arena, (most + 2) * sizeof(*s->users.items));
+    statement->users.items = http_arena_alloc(p->arena, (most + 2) * sizeof(*statement->users.items));
     json_object_foreach(json, kind, value) {
         struct s3_texts listed;
         if (!read_texts(p, value, "Principal", &listed)) {
@@ -153,9 +153,9 @@ static bool read_principals(struct policy_parser *p, json_t *statement, struct p
         for (size_t i = 0; i < listed.count; i++) {
             const char *user = s3_principal_user(p->arena, listed.items[i]);
             if (strcmp(listed.items[i], "*") == 0) {
-                s->everyone = true;
+                statement->everyone = true;
             } else if (s3_user_is_valid(user)) {
-                s->users.items[s->users.count++] = user;
+                statement->users.items[statement->users.count++] = user;
             } else {
                 return MALFORMED(p, "The principal '%s' does not name a key; write " S3_PRINCIPAL_PREFIX ":user/NAME.",
                                  listed.items[i]);
@@ -171,10 +171,10 @@ static bool action_matches(const char *pattern, const char *name) {
     return s3_pattern_matches(pattern, qualified, NULL, ACTION_MATCH);
 }
 
-static bool read_actions(struct policy_parser *p, json_t *statement, struct policy_statement *s) {
+static bool read_actions(struct policy_parser *p, json_t *object, struct policy_statement *statement) {
     struct s3_texts patterns;
     bool negated;
-    json_t *json = member_or_negation(p, statement, "Action", &negated);
+    json_t *json = member_or_negation(p, object, "Action", &negated);
     if (!json || !read_texts(p, json, "Action", &patterns)) {
         return false;
     }
@@ -182,7 +182,7 @@ static bool read_actions(struct policy_parser *p, json_t *statement, struct poli
         bool known = false;
         for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
             if (action_matches(patterns.items[i], s3_action_info(action)->name)) {
-                s->actions |= S3_ACTION_BIT(action);
+                statement->actions |= S3_ACTION_BIT(action);
                 known = true;
             }
         }
@@ -194,18 +194,18 @@ static bool read_actions(struct policy_parser *p, json_t *statement, struct poli
         }
     }
     if (negated) {
-        s->actions = ~s->actions;
+        statement->actions = ~statement->actions;
     }
     return true;
 }
 
-static bool read_resources(struct policy_parser *p, json_t *statement, struct policy_statement *s) {
-    json_t *json = member_or_negation(p, statement, "Resource", &s->not_resource);
-    if (!json || !read_texts(p, json, "Resource", &s->resources)) {
+static bool read_resources(struct policy_parser *p, json_t *object, struct policy_statement *statement) {
+    json_t *json = member_or_negation(p, object, "Resource", &statement->not_resource);
+    if (!json || !read_texts(p, json, "Resource", &statement->resources)) {
         return false;
     }
-    for (size_t i = 0; i < s->resources.count; i++) {
-        const char *arn = s->resources.items[i];
+    for (size_t i = 0; i < statement->resources.count; i++) {
+        const char *arn = statement->resources.items[i];
         bool is_arn = strncmp(arn, RESOURCE_PREFIX, strlen(RESOURCE_PREFIX)) == 0;
         const char *pattern = arn;
         if (is_arn) {
@@ -215,12 +215,12 @@ static bool read_resources(struct policy_parser *p, json_t *statement, struct po
         if ((!is_arn && strcmp(arn, "*") != 0) || !s3_pattern_matches(bucket, p->bucket, NULL, S3_MATCH_WILDCARDS)) {
             return MALFORMED(p, "The resource '%s' is not within " RESOURCE_PREFIX "%s.", arn, p->bucket);
         }
-        s->resources.items[i] = pattern;
+        statement->resources.items[i] = pattern;
     }
     return true;
 }
 
-static bool read_conditions(struct policy_parser *p, json_t *json, struct policy_statement *s) {
+static bool read_conditions(struct policy_parser *p, json_t *json, struct policy_statement *statement) {
     const char *test, *key;
     json_t *block, *value;
     size_t count = 0;
@@ -230,7 +230,7 @@ static bool read_conditions(struct policy_parser *p, json_t *json, struct policy
     json_object_foreach(json, test, block) {
         count += json_object_size(block);
     }
-    s->conditions = http_arena_alloc(p->arena, (count + 1) * sizeof(*s->conditions));
+    statement->conditions = http_arena_alloc(p->arena, (count + 1) * sizeof(*statement->conditions));
     json_object_foreach(json, test, block) {
         if (!expect_members(p, block, test, NULL)) {
             return false;
@@ -240,7 +240,7 @@ static bool read_conditions(struct policy_parser *p, json_t *json, struct policy
             if (!read_texts(p, value, key, &values)) {
                 return false;
             }
-            struct s3_condition *condition = &s->conditions[s->condition_count++];
+            struct s3_condition *condition = &statement->conditions[statement->condition_count++];
             if (!s3_condition_init(condition, p->arena, test, keep(p, key), values, p->why)) {
                 return false;
             }
@@ -254,41 +254,41 @@ static bool has_text(json_t *object, const char *name, const char *text) {
     return value && strcmp(value, text) == 0;
 }
 
-static bool read_statement(struct policy_parser *p, json_t *json, struct policy_statement *s) {
+static bool read_statement(struct policy_parser *p, json_t *json, struct policy_statement *statement) {
     if (!expect_members(p, json, "A statement",
                         " Sid Effect Principal NotPrincipal Action NotAction Resource NotResource Condition ")) {
         return false;
     }
-    s->denies = has_text(json, "Effect", "Deny");
-    if (!s->denies && !has_text(json, "Effect", "Allow")) {
+    statement->denies = has_text(json, "Effect", "Deny");
+    if (!statement->denies && !has_text(json, "Effect", "Allow")) {
         return MALFORMED(p, "The Effect of a statement must be Allow or Deny.");
     }
-    if (!read_principals(p, json, s)) {
+    if (!read_principals(p, json, statement)) {
         return false;
     }
-    if (!read_actions(p, json, s)) {
+    if (!read_actions(p, json, statement)) {
         return false;
     }
-    if (!read_resources(p, json, s)) {
+    if (!read_resources(p, json, statement)) {
         return false;
     }
-    return read_conditions(p, json_object_get(json, "Condition"), s);
+    return read_conditions(p, json_object_get(json, "Condition"), statement);
 }
 
-static bool statement_is_public(const struct policy_statement *s) {
-    bool is_public = !s->denies && s->everyone;
-    for (size_t i = 0; i < s->condition_count; i++) {
-        is_public = is_public && !s3_condition_identifies(&s->conditions[i]);
+static bool statement_is_public(const struct policy_statement *statement) {
+    bool is_public = !statement->denies && statement->everyone;
+    for (size_t i = 0; i < statement->condition_count; i++) {
+        is_public = is_public && !s3_condition_identifies(&statement->conditions[i]);
     }
     return is_public;
 }
 
 /* The actions of the statement that can apply to one of its resources. */
-static uint64_t possible_actions(const struct policy_parser *p, const struct policy_statement *s) {
-    bool on_bucket = s->not_resource, on_objects = s->not_resource;
-    for (size_t i = 0; i < s->resources.count; i++) {
-        on_bucket = on_bucket || s3_pattern_matches(s->resources.items[i], p->bucket, NULL, S3_MATCH_WILDCARDS);
-        on_objects = on_objects || strpbrk(s->resources.items[i], "/*");
+static uint64_t possible_actions(const struct policy_parser *p, const struct policy_statement *statement) {
+    bool on_bucket = statement->not_resource, on_objects = statement->not_resource;
+    for (size_t i = 0; i < statement->resources.count; i++) {
+        on_bucket = on_bucket || s3_pattern_matches(statement->resources.items[i], p->bucket, NULL, S3_MATCH_WILDCARDS);
+        on_objects = on_objects || strpbrk(statement->resources.items[i], "/*");
     }
     uint64_t possible = 0;
     if (on_bucket) {
@@ -297,20 +297,20 @@ static uint64_t possible_actions(const struct policy_parser *p, const struct pol
     if (on_objects) {
         possible |= s3_actions_on(true);
     }
-    return s->actions & possible;
+    return statement->actions & possible;
 }
 
-static const char *find_flaw(const struct policy_parser *p, struct policy_statement *s) {
-    const uint64_t actions = possible_actions(p, s);
+static const char *find_flaw(const struct policy_parser *p, struct policy_statement *statement) {
+    const uint64_t actions = possible_actions(p, statement);
     const char *first = NULL;
-    if (actions == 0 && s->actions != 0) {
+    if (actions == 0 && statement->actions != 0) {
         return http_arena_printf(p->arena,
                                  "No action of a statement applies to its resources; the bucket is " RESOURCE_PREFIX
                                  "%s, and its objects are " RESOURCE_PREFIX "%s/*.",
                                  p->bucket, p->bucket);
     }
-    for (size_t i = 0; i < s->condition_count; i++) {
-        const char *flaw = s3_condition_bind(&s->conditions[i], actions, p->arena);
+    for (size_t i = 0; i < statement->condition_count; i++) {
+        const char *flaw = s3_condition_bind(&statement->conditions[i], actions, p->arena);
         if (!first) {
             first = flaw;
         }
@@ -353,10 +353,10 @@ static bool read_policy(struct policy_parser *p, json_t *root, struct s3_policy 
     return true;
 }
 
-const struct s3_policy *s3_policy_parse(struct http_arena *a, const char *bucket, const char *json, size_t size,
+const struct s3_policy *s3_policy_parse(struct http_arena *arena, const char *bucket, const char *json, size_t size,
                                         struct s3_refusal *why) {
-    struct policy_parser p = {.arena = a, .bucket = bucket, .why = why};
-    struct s3_policy *policy = http_arena_alloc(a, sizeof(*policy));
+    struct policy_parser p = {.arena = arena, .bucket = bucket, .why = why};
+    struct s3_policy *policy = http_arena_alloc(arena, sizeof(*policy));
     json_error_t error;
     if (size > S3_POLICY_SIZE_MAX) {
         (void)MALFORMED(&p, "The policy is larger than 20 KiB.");
@@ -404,24 +404,24 @@ const char *s3_policy_flaw(const struct s3_policy *policy) {
 
 /* ---- evaluation ------------------------------------------------------------------------------------------------- */
 
-static bool statement_applies(const struct policy_statement *s, const struct s3_attempt *attempt,
+static bool statement_applies(const struct policy_statement *statement, const struct s3_attempt *attempt,
                               const char *resource) {
     const char *user = attempt->request->caller ? attempt->request->caller->name : NULL;
-    bool names_user = s->everyone, names_resource = false;
-    for (size_t i = 0; user && !names_user && i < s->users.count; i++) {
-        names_user = strcmp(s->users.items[i], user) == 0;
+    bool names_user = statement->everyone, names_resource = false;
+    for (size_t i = 0; user && !names_user && i < statement->users.count; i++) {
+        names_user = strcmp(statement->users.items[i], user) == 0;
     }
-    if (!(s->actions & S3_ACTION_BIT(attempt->action)) || names_user == s->not_principal) {
+    if (!(statement->actions & S3_ACTION_BIT(attempt->action)) || names_user == statement->not_principal) {
         return false;
     }
-    for (size_t i = 0; !names_resource && i < s->resources.count; i++) {
-        names_resource = s3_pattern_matches(s->resources.items[i], resource, user, S3_MATCH_WILDCARDS);
+    for (size_t i = 0; !names_resource && i < statement->resources.count; i++) {
+        names_resource = s3_pattern_matches(statement->resources.items[i], resource, user, S3_MATCH_WILDCARDS);
     }
-    bool applies = names_resource != s->not_resource;
-    for (size_t i = 0; applies && i < s->condition_count; i++) {
-        const struct s3_condition *c = &s->conditions[i];
+    bool applies = names_resource != statement->not_resource;
+    for (size_t i = 0; applies && i < statement->condition_count; i++) {
+        const struct s3_condition *c = &statement->conditions[i];
         if (c->unenforceable & S3_ACTION_BIT(attempt->action)) {
-            applies = s->denies;
+            applies = statement->denies;
         } else {
             applies = s3_condition_holds(c, attempt);
         }

@@ -33,7 +33,7 @@ struct s3_attempt {
 
 struct s3_policy;
 /* Returns NULL if the policy is refused. It lives in the arena. */
-const struct s3_policy *s3_policy_parse(struct http_arena *a, const char *bucket, const char *json, size_t size,
+const struct s3_policy *s3_policy_parse(struct http_arena *arena, const char *bucket, const char *json, size_t size,
                                         struct s3_refusal *why);
 /* Why the policy cannot be enforced as it is written, or NULL. A new policy with a flaw must be refused. */
 const char *s3_policy_flaw(const struct s3_policy *policy);

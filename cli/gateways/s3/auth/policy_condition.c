@@ -99,13 +99,13 @@ bool s3_pattern_matches(const char *pattern, const char *text, const char *user,
     return true;
 }
 
-const char *s3_principal_user(struct http_arena *a, const char *principal) {
+const char *s3_principal_user(struct http_arena *arena, const char *principal) {
     if (!http_starts_with(principal, S3_PRINCIPAL_PREFIX)) {
         return principal;
     }
     const char *account = principal + strlen(S3_PRINCIPAL_PREFIX), *rest = account + strcspn(account, ":");
     if (strcmp(rest, ":root") == 0) {
-        return http_arena_copy(a, account, (size_t)(rest - account));
+        return http_arena_copy(arena, account, (size_t)(rest - account));
     }
     if (strncmp(rest, ":user/", 6) == 0) {
         return rest + 6;
@@ -298,7 +298,7 @@ static const struct condition_key {
 };
 
 /* The source is compared in decoded form, and without a version, so that neither can evade a denial. */
-static const char *decoded_source(struct http_arena *a, const char *header) {
+static const char *decoded_source(struct http_arena *arena, const char *header) {
     if (!header) {
         return NULL;
     }
@@ -306,14 +306,14 @@ static const char *decoded_source(struct http_arena *a, const char *header) {
     if (!end) {
         end = header + strlen(header);
     }
-    const char *source = http_url_decode(a, header, (size_t)(end - header), true);
+    const char *source = http_url_decode(arena, header, (size_t)(end - header), true);
     if (source && source[0] == '/') {
         source++;
     }
     return source;
 }
 
-static const char *single_value(struct http_arena *a, const struct condition_key *key,
+static const char *single_value(struct http_arena *arena, const struct condition_key *key,
                                 const struct s3_attempt *attempt) {
     static const char *const signatures[] = {[S3_SIGV2] = "AWS", [S3_SIGV4] = "AWS4-HMAC-SHA256"};
     static const char *const places[] = {
@@ -327,7 +327,7 @@ static const char *single_value(struct http_arena *a, const struct condition_key
     case FROM_PREFIX:
         return attempt->key;
     case FROM_COPY_SOURCE:
-        return decoded_source(a, s3_header(r, key->field));
+        return decoded_source(arena, s3_header(r, key->field));
     case FROM_IF_MATCH: /* DeleteObjects has an ETag for each key */
         if ((DELETIONS & S3_ACTION_BIT(attempt->action)) && attempt->object) {
             return attempt->object->if_match;
@@ -352,7 +352,7 @@ static const char *single_value(struct http_arena *a, const struct condition_key
     case FROM_VERSION:
         return attempt->object ? attempt->object->version_id : NULL;
     case FROM_TIME:
-        return http_arena_printf(a, "%" PRIu64, r->time_ms / 1000);
+        return http_arena_printf(arena, "%" PRIu64, r->time_ms / 1000);
     case FROM_SIGNATURE:
         return signatures[r->signature];
     default:
@@ -361,10 +361,10 @@ static const char *single_value(struct http_arena *a, const struct condition_key
 }
 
 /* A POST form has its tags as an XML document in a field. The handler refuses a malformed one. */
-static size_t form_tags(struct http_arena *a, const char *document, struct http_pair **ret_tags) {
+static size_t form_tags(struct http_arena *arena, const char *document, struct http_pair **ret_tags) {
     const char *cause;
-    const struct s3_element *set = s3_xml_child(s3_xml_parse(a, document, strlen(document), &cause), "TagSet");
-    struct http_pair *tags = *ret_tags = http_arena_alloc(a, TAGS_MAX * sizeof(*tags));
+    const struct s3_element *set = s3_xml_child(s3_xml_parse(arena, document, strlen(document), &cause), "TagSet");
+    struct http_pair *tags = *ret_tags = http_arena_alloc(arena, TAGS_MAX * sizeof(*tags));
     size_t count = 0;
     for (const struct s3_element *tag = s3_xml_child(set, "Tag"); tag && count < TAGS_MAX; tag = s3_xml_next(tag)) {
         tags[count] = (struct http_pair){s3_xml_child_text(tag, "Key"), s3_xml_child_text(tag, "Value")};
@@ -373,7 +373,7 @@ static size_t form_tags(struct http_arena *a, const char *document, struct http_
     return count;
 }
 
-static size_t find_tags(struct http_arena *a, bool existing, const struct s3_attempt *attempt,
+static size_t find_tags(struct http_arena *arena, bool existing, const struct s3_attempt *attempt,
                         struct http_pair **ret_tags) {
     const struct s3_request *r = attempt->request;
     const char *text = NULL;
@@ -382,18 +382,18 @@ static size_t find_tags(struct http_arena *a, bool existing, const struct s3_att
         text = existing ? attempt->object->tags : attempt->object->new_tags;
     }
     if (!text && !existing && r->signed_in == S3_IN_FORM && s3_header(r, "tagging")) {
-        return form_tags(a, s3_header(r, "tagging"), ret_tags);
+        return form_tags(arena, s3_header(r, "tagging"), ret_tags);
     }
     if (!text && !existing) {
         text = s3_header(r, "x-amz-tagging");
     }
-    if (!text || !http_parse_query(a, text, TAGS_MAX, ret_tags, &count)) {
+    if (!text || !http_parse_query(arena, text, TAGS_MAX, ret_tags, &count)) {
         return 0;
     }
     return count;
 }
 
-static size_t actual_values(struct http_arena *a, const struct s3_condition *c, const struct s3_attempt *attempt,
+static size_t actual_values(struct http_arena *arena, const struct s3_condition *c, const struct s3_attempt *attempt,
                             const char *out[TAGS_MAX]) {
     struct http_pair *tags = NULL;
     size_t count = 0;
@@ -401,10 +401,10 @@ static size_t actual_values(struct http_arena *a, const struct s3_condition *c, 
         return 0;
     }
     if (c->key->source < FROM_OBJECT_TAG) {
-        out[0] = single_value(a, c->key, attempt);
+        out[0] = single_value(arena, c->key, attempt);
         return out[0] != NULL;
     }
-    const size_t tag_count = find_tags(a, c->key->source == FROM_OBJECT_TAG, attempt, &tags);
+    const size_t tag_count = find_tags(arena, c->key->source == FROM_OBJECT_TAG, attempt, &tags);
     for (size_t i = 0; i < tag_count; i++) {
         if (c->key->source == FROM_NEW_TAG_KEYS) {
             out[count++] = tags[i].name;
@@ -442,9 +442,9 @@ static void find_operator(struct s3_condition *c, const char *name) {
 
 /* As in a Principal, the account does not matter, so each ARN is replaced by its pattern for the name of a key. An ARN
  * that no key can have is refused. */
-static bool reduce_arns(struct s3_condition *c, struct http_arena *a, struct s3_refusal *why) {
+static bool reduce_arns(struct s3_condition *c, struct http_arena *arena, struct s3_refusal *why) {
     for (size_t i = 0; i < c->values.count && c->test->type != PRESENCE; i++) {
-        const char *arn = c->values.items[i], *user = s3_principal_user(a, arn);
+        const char *arn = c->values.items[i], *user = s3_principal_user(arena, arn);
         const bool is_pattern = strstr(arn, ":user/") && user[0] != '\0' && !strchr(user, '/');
         bool names_key;
         if (user == arn) {
@@ -463,7 +463,7 @@ static bool reduce_arns(struct s3_condition *c, struct http_arena *a, struct s3_
     return true;
 }
 
-bool s3_condition_init(struct s3_condition *c, struct http_arena *a, const char *test, const char *key,
+bool s3_condition_init(struct s3_condition *c, struct http_arena *arena, const char *test, const char *key,
                        struct s3_texts values, struct s3_refusal *why) {
     *c = (struct s3_condition){.values = values};
     find_operator(c, test);
@@ -495,7 +495,7 @@ bool s3_condition_init(struct s3_condition *c, struct http_arena *a, const char 
         }
     }
     if (c->key->source == FROM_USER_ARN) {
-        return reduce_arns(c, a, why);
+        return reduce_arns(c, arena, why);
     }
     return true;
 }
@@ -515,12 +515,12 @@ static bool operator_suits_key(const struct s3_condition *c) {
 
 /* An action may lack a key that describes the request, as long as another action of the statement has it. A key that
  * selects objects is different: an action on objects that lacked it would ignore the selection. */
-const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct http_arena *a) {
+const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct http_arena *arena) {
     const bool selects_objects = c->key->source == FROM_OBJECT_TAG || (c->key->source == FROM_PREFIX && !c->if_exists);
     const uint64_t missing = actions & ~c->key->actions;
     if (!operator_suits_key(c)) {
         c->unenforceable = actions;
-        return http_arena_printf(a, "The operator %s cannot compare %s%s; use IpAddress with aws:SourceIp.",
+        return http_arena_printf(arena, "The operator %s cannot compare %s%s; use IpAddress with aws:SourceIp.",
                                  c->test->name, c->key->name, c->tag);
     }
     if (missing == actions) {
@@ -532,7 +532,7 @@ const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct h
     }
     for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
         if (c->unenforceable & S3_ACTION_BIT(action)) {
-            return http_arena_printf(a,
+            return http_arena_printf(arena,
                                      "The condition key %s%s does not apply to s3:%s; give that action a statement "
                                      "without this key.",
                                      c->key->name, c->tag, s3_action_info(action)->name);

@@ -20,7 +20,7 @@ bool s3_pattern_check(const char *pattern, bool has_variables, struct s3_refusal
 
 #define S3_PRINCIPAL_PREFIX "arn:aws:iam::"
 /* Returns the NAME in arn:aws:iam::NAME:root or in arn:aws:iam::ACCOUNT:user/NAME, and otherwise `principal` itself. */
-const char *s3_principal_user(struct http_arena *a, const char *principal);
+const char *s3_principal_user(struct http_arena *arena, const char *principal);
 
 struct s3_condition {
     const struct condition_operator *test;
@@ -31,10 +31,10 @@ struct s3_condition {
     uint64_t unenforceable; /* the actions for which it cannot mean what it states */
 };
 /* `key` and the values must outlive the condition. */
-bool s3_condition_init(struct s3_condition *c, struct http_arena *a, const char *test, const char *key,
+bool s3_condition_init(struct s3_condition *c, struct http_arena *arena, const char *test, const char *key,
                        struct s3_texts values, struct s3_refusal *why);
 /* Sets `unenforceable` for a statement with this set of actions. Returns the reason if there are any, or NULL. */
-const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct http_arena *a);
+const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct http_arena *arena);
 bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *attempt);
 /* Whether only known users, or a narrow range of addresses, can satisfy it. */
 bool s3_condition_identifies(const struct s3_condition *c);

@@ -11,24 +11,24 @@
 
 #define TEXT_SIZE_MAX ((size_t)256 * 1024) /* a list of signed headers may repeat a long one */
 
-static void put(struct buf *b, const char *text) {
+static void put(struct buf *buf, const char *text) {
     if (text) {
-        buf_append(b, text, strlen(text));
+        buf_append(buf, text, strlen(text));
     }
 }
 
-static void put_line(struct buf *b, const char *text) {
-    put(b, text);
-    put(b, "\n");
+static void put_line(struct buf *buf, const char *text) {
+    put(buf, text);
+    put(buf, "\n");
 }
 
 /* A text above the limit becomes NULL. */
-static const char *keep(struct s3_request *r, struct buf *b) {
+static const char *keep(struct s3_request *r, struct buf *buf) {
     const char *text = NULL;
-    if (!b->error) {
-        text = http_arena_copy(&r->arena, b->bytes, b->size);
+    if (!buf->error) {
+        text = http_arena_copy(&r->arena, buf->bytes, buf->size);
     }
-    buf_release(b);
+    buf_release(buf);
     return text;
 }
 
@@ -73,7 +73,7 @@ static void sign_v4(const struct s3_credentials *c, const char *text, char out[S
     http_hex(mac, sizeof(mac), out);
 }
 
-static void put_v4_query(struct s3_request *r, struct buf *b) {
+static void put_v4_query(struct s3_request *r, struct buf *buf) {
     struct http_pair *pairs = s3_alloc(r, r->query_count * sizeof(*pairs));
     size_t count = 0;
     for (size_t i = 0; i < r->query_count; i++) {
@@ -85,21 +85,21 @@ static void put_v4_query(struct s3_request *r, struct buf *b) {
     qsort(pairs, count, sizeof(*pairs), compare_pairs);
     for (size_t i = 0; i < count; i++) {
         if (i > 0) {
-            put(b, "&");
+            put(buf, "&");
         }
-        put(b, pairs[i].name);
-        put(b, "=");
-        put(b, pairs[i].value);
+        put(buf, pairs[i].name);
+        put(buf, "=");
+        put(buf, pairs[i].value);
     }
 }
 
 /* A run of white space is signed as one space. */
-static void put_v4_value(struct buf *b, const char *value) {
-    while (value && *value && !b->error) {
+static void put_v4_value(struct buf *buf, const char *value) {
+    while (value && *value && !buf->error) {
         size_t word = strcspn(value, " \t"), gap = strspn(value + word, " \t");
-        buf_append(b, value, word);
+        buf_append(buf, value, word);
         if (gap > 0) {
-            put(b, " ");
+            put(buf, " ");
         }
         value += word + gap;
     }
@@ -174,7 +174,7 @@ static bool matches_v2_text(const struct s3_credentials *c, const char *text, co
 }
 
 /* A presigned URL may carry the x-amz- headers in its query. A header takes precedence over a parameter. */
-static void put_v2_headers(struct s3_request *r, const struct s3_credentials *c, struct buf *b) {
+static void put_v2_headers(struct s3_request *r, const struct s3_credentials *c, struct buf *buf) {
     struct http_pair *pairs = s3_alloc(r, (r->header_count + r->query_count) * sizeof(*pairs));
     size_t count = 0;
     for (size_t i = 0; i < r->header_count; i++) {
@@ -190,9 +190,9 @@ static void put_v2_headers(struct s3_request *r, const struct s3_credentials *c,
     }
     qsort(pairs, count, sizeof(*pairs), compare_pairs);
     for (size_t i = 0; i < count; i++) {
-        put(b, pairs[i].name);
-        put(b, ":");
-        put_line(b, pairs[i].value);
+        put(buf, pairs[i].name);
+        put(buf, ":");
+        put_line(buf, pairs[i].value);
     }
 }
 
@@ -203,7 +203,7 @@ static bool is_signed_in_v2(const char *name) {
            strcmp(name, "versionId") == 0 || strcmp(name, "partNumber") == 0;
 }
 
-static void put_v2_query(struct s3_request *r, struct buf *b) {
+static void put_v2_query(struct s3_request *r, struct buf *buf) {
     struct http_pair *pairs = s3_alloc(r, r->query_count * sizeof(*pairs));
     size_t count = 0;
     for (size_t i = 0; i < r->query_count; i++) {
@@ -213,11 +213,11 @@ static void put_v2_query(struct s3_request *r, struct buf *b) {
     }
     qsort(pairs, count, sizeof(*pairs), compare_pairs);
     for (size_t i = 0; i < count; i++) {
-        put(b, i > 0 ? "&" : "?");
-        put(b, pairs[i].name);
+        put(buf, i > 0 ? "&" : "?");
+        put(buf, pairs[i].name);
         if (pairs[i].value[0]) {
-            put(b, "=");
-            put(b, pairs[i].value);
+            put(buf, "=");
+            put(buf, pairs[i].value);
         }
     }
 }

@@ -10,7 +10,7 @@
 
 /* Returns a parameter of a header such as `form-data; name="key"`, which ends at a carriage return. Browsers do not
  * escape backslashes in quoted values, so these stay as they are. */
-static const char *parameter(struct http_arena *a, const char *text, const char *name) {
+static const char *parameter(struct http_arena *arena, const char *text, const char *name) {
     for (text += strcspn(text, ";\r"); *text == ';'; text += strcspn(text, ";\r")) {
         text += strspn(text, "; \t");
         size_t name_size = strcspn(text, "=;\r");
@@ -20,21 +20,21 @@ static const char *parameter(struct http_arena *a, const char *text, const char 
         text += quoted;
         size_t size = strcspn(text, quoted ? "\"\r" : "; \t\r");
         if (wanted) {
-            return http_arena_copy(a, text, size);
+            return http_arena_copy(arena, text, size);
         }
         text += size;
     }
     return NULL;
 }
 
-void s3_form_init(struct s3_form *f, struct http_arena *a, const char *content_type) {
+void s3_form_init(struct s3_form *f, struct http_arena *arena, const char *content_type) {
     bool is_form = content_type && strncasecmp(content_type, "multipart/form-data", strlen("multipart/form-data")) == 0;
     const char *boundary = NULL;
     if (is_form) {
-        boundary = parameter(a, content_type, "boundary");
+        boundary = parameter(arena, content_type, "boundary");
     }
     /* The first delimiter needs no line break before it. */
-    *f = (struct s3_form){.arena = a, .head = "\r\n", .head_size = 2};
+    *f = (struct s3_form){.arena = arena, .head = "\r\n", .head_size = 2};
     if (!boundary || !boundary[0] || strlen(boundary) > S3_FORM_BOUNDARY_MAX) {
         f->verdict = (struct s3_verdict){is_form ? S3_MalformedPOSTRequest : S3_PreconditionFailed,
                                          "A POST to a bucket must be multipart/form-data with a boundary."};

@@ -33,7 +33,7 @@ struct s3_form {
 };
 
 /* Refuses another content type. */
-void s3_form_init(struct s3_form *f, struct http_arena *a, const char *content_type);
+void s3_form_init(struct s3_form *f, struct http_arena *arena, const char *content_type);
 /* Returns the number of bytes used. It stops where the file begins, so that the caller can check the fields. */
 size_t s3_form_feed_fields(struct s3_form *f, const uint8_t *bytes, size_t size);
 /* Continues from there. It uses less than `size` after a refusal, or if `data` has taken less than it was offered. */

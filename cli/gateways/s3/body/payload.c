@@ -6,8 +6,8 @@
 #define CHECKSUM_PREFIX "x-amz-checksum-"
 #define AWS_CHUNKED "aws-chunked"
 
-const char *s3_stored_encoding(struct http_arena *a, const char *encoding) {
-    char *kept = http_arena_alloc(a, strlen(encoding) + 1);
+const char *s3_stored_encoding(struct http_arena *arena, const char *encoding) {
+    char *kept = http_arena_alloc(arena, strlen(encoding) + 1);
     size_t kept_size = 0;
     for (const char *at = encoding; *at;) {
         size_t gap = strspn(at, ", \t"), size = strcspn(at + gap, ", \t");
@@ -102,17 +102,18 @@ struct s3_verdict s3_parse_object_checksum(struct s3_request *r, enum s3_algorit
     return S3_ACCEPT;
 }
 
-static struct s3_verdict parse_checksum_header(struct s3_request *r, const struct http_pair *h, struct s3_payload *p) {
-    if (strcmp(h->name, "x-amz-sdk-checksum-algorithm") == 0) {
-        return set_algorithm(r, h->value, p);
+static struct s3_verdict parse_checksum_header(struct s3_request *r, const struct http_pair *pair,
+                                               struct s3_payload *p) {
+    if (strcmp(pair->name, "x-amz-sdk-checksum-algorithm") == 0) {
+        return set_algorithm(r, pair->value, p);
     }
-    const char *name = algorithm_of_header(h->name);
+    const char *name = algorithm_of_header(pair->name);
     if (!name) {
         return S3_ACCEPT;
     }
     p->checksum_place = S3_VALUE_IN_HEADER;
     S3_TRY(set_algorithm(r, name, p));
-    return s3_parse_checksum_value(r, h->value, &p->checksum);
+    return s3_parse_checksum_value(r, pair->value, &p->checksum);
 }
 
 static struct s3_verdict parse_trailer(struct s3_request *r, const char *trailer, struct s3_payload *p) {

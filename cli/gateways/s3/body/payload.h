@@ -23,6 +23,6 @@ struct s3_verdict s3_parse_object_checksum(struct s3_request *r, enum s3_algorit
 /* Decodes the base64 of a checksum whose algorithm is set. */
 struct s3_verdict s3_parse_checksum_value(struct s3_request *r, const char *text, struct s3_checksum *checksum);
 /* Returns a Content-Encoding without "aws-chunked", or NULL if nothing else is in it. */
-const char *s3_stored_encoding(struct http_arena *a, const char *encoding);
+const char *s3_stored_encoding(struct http_arena *arena, const char *encoding);
 
 #endif

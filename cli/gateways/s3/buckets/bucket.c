@@ -43,8 +43,8 @@ struct s3_bucket *s3_bucket_draft(struct s3_request *r, const struct shoal_bucke
     return b;
 }
 
-bool s3_bucket_is_visible(const struct shoal_bucket *b) {
-    return b->record.created_ms != 0 || b->files > 0;
+bool s3_bucket_is_visible(const struct shoal_bucket *bucket) {
+    return bucket->record.created_ms != 0 || bucket->files > 0;
 }
 
 bool s3_bucket_name_is_valid(const char *name) {

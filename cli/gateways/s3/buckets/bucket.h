@@ -56,7 +56,7 @@ void s3_bucket_keep(struct s3_request *r, struct s3_bucket *b);
 const char *s3_setting_name(enum s3_setting setting);
 
 /* Whether S3 sees the bucket: it has a record, or files that commands have stored. */
-bool s3_bucket_is_visible(const struct shoal_bucket *b);
+bool s3_bucket_is_visible(const struct shoal_bucket *bucket);
 /* Whether the name follows the rules of S3 for new buckets, which are stricter than the swarm's. */
 bool s3_bucket_name_is_valid(const char *name);
 struct s3_key;

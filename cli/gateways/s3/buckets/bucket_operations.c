@@ -81,8 +81,8 @@ static void send_created(struct s3_request *r) {
     s3_send(r, 200);
 }
 
-static bool has_settings(const struct s3_bucket *b) {
-    return b->acl[0] != '\0' || b->documents[S3_SETTING_OWNERSHIP] || b->record.object_lock;
+static bool has_settings(const struct s3_bucket *bucket) {
+    return bucket->acl[0] != '\0' || bucket->documents[S3_SETTING_OWNERSHIP] || bucket->record.object_lock;
 }
 
 /* Clients such as rclone create their bucket before each upload, and accept only success or 409. As in us-east-1, an

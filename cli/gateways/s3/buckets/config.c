@@ -169,20 +169,21 @@ struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name) {
     return e->bucket;
 }
 
-static void apply_rows(const struct s3_config *c, struct s3_bucket *b) {
+static void apply_rows(const struct s3_config *c, struct s3_bucket *bucket) {
     for (unsigned i = 0; i < S3_SETTINGS; i++) {
         char key[SHOAL_KEY_MAX];
         struct setting_row *row;
         struct s3_refusal why;
-        (void)snprintf(key, sizeof(key), S3_BUCKET_ROW_FORMAT, b->name, b->record.created_ms, s3_setting_name(i));
+        (void)snprintf(key, sizeof(key), S3_BUCKET_ROW_FORMAT, bucket->name, bucket->record.created_ms,
+                       s3_setting_name(i));
         HASH_FIND_STR(c->rows, key, row);
-        if (row && !s3_bucket_apply(b, i, row->document, strlen(row->document), &why)) {
-            cli_error("s3: bucket %s: cannot read its %s; set it again, or upgrade this gateway: %s", b->name,
+        if (row && !s3_bucket_apply(bucket, i, row->document, strlen(row->document), &why)) {
+            cli_error("s3: bucket %s: cannot read its %s; set it again, or upgrade this gateway: %s", bucket->name,
                       s3_setting_name(i), why.message);
-            b->unreadable = b->unreadable || i <= S3_SETTING_OWNERSHIP;
-        } else if (row && i == S3_SETTING_POLICY && s3_policy_flaw(b->policy) && !row->flaw_reported) {
-            cli_error("s3: bucket %s: replace its policy, which may refuse more requests than it states: %s", b->name,
-                      s3_policy_flaw(b->policy));
+            bucket->unreadable = bucket->unreadable || i <= S3_SETTING_OWNERSHIP;
+        } else if (row && i == S3_SETTING_POLICY && s3_policy_flaw(bucket->policy) && !row->flaw_reported) {
+            cli_error("s3: bucket %s: replace its policy, which may refuse more requests than it states: %s",
+                      bucket->name, s3_policy_flaw(bucket->policy));
             row->flaw_reported = true;
         }
     }
@@ -194,8 +195,8 @@ struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct s
     return b;
 }
 
-void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *b, uint64_t changes) {
-    s3_config_forget_bucket(c, b->name);
+void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *bucket, uint64_t changes) {
+    s3_config_forget_bucket(c, bucket->name);
     if (changes != c->changes) { /* the record may be older than one of those changes */
         return;
     }
@@ -204,11 +205,11 @@ void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *b, uint64_t cha
     }
     struct cached_bucket *e = malloc(sizeof(*e));
     CHECK(e);
-    *e = (struct cached_bucket){.bucket = b,
+    *e = (struct cached_bucket){.bucket = bucket,
                                 .refresh_at_ms = shoal_now_ms() + RECORD_REFRESH_MS,
                                 .expires_at_ms = shoal_now_ms() + RECORD_TRUST_MS};
-    HASH_ADD_KEYPTR(hh, c->buckets, b->name, strlen(b->name), e);
-    b->references++;
+    HASH_ADD_KEYPTR(hh, c->buckets, bucket->name, strlen(bucket->name), e);
+    bucket->references++;
 }
 
 bool s3_config_next_with(const struct s3_config *c, enum s3_setting setting, char name[SHOAL_BUCKET_MAX + 1]) {
@@ -301,10 +302,10 @@ bool s3_config_includes(const struct s3_config *c, uint64_t revision) {
     return c->revision >= revision && s3_config_is_current(c);
 }
 
-struct s3_config *s3_config_open(struct shoal *s, uv_loop_t *loop) {
+struct s3_config *s3_config_open(struct shoal *shoal, uv_loop_t *loop) {
     struct s3_config *c = calloc(1, sizeof(*c));
     CHECK(c);
-    c->shoal = s;
+    c->shoal = shoal;
     (void)uv_timer_init(loop, &c->retry);
     c->retry.data = c;
     start_watch(&c->retry);

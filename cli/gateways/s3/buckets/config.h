@@ -21,7 +21,7 @@
 #define S3_CONFIG_TRUST_MS 12000 /* an idle watch is confirmed every 5 seconds */
 
 struct s3_config;
-struct s3_config *s3_config_open(struct shoal *s, uv_loop_t *loop);
+struct s3_config *s3_config_open(struct shoal *shoal, uv_loop_t *loop);
 /* Call it before shoal_close. The loop must run once more. */
 void s3_config_close(struct s3_config *c);
 bool s3_config_is_current(const struct s3_config *c);
@@ -41,7 +41,7 @@ uint64_t s3_config_changes(const struct s3_config *c);
 /* Returns a reference to the bucket with the settings of its rows. */
 struct s3_bucket *s3_config_new_bucket(const struct s3_config *c, const struct shoal_bucket *found);
 /* Caches such a bucket. `changes` is the count from before its record was requested. */
-void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *b, uint64_t changes);
+void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *bucket, uint64_t changes);
 void s3_config_forget_bucket(struct s3_config *c, const char *name);
 
 /* Finds the first bucket after `name`, which may be empty, that has a row for the setting. Overwrites `name`. */

@@ -12,8 +12,9 @@
 #define RETRY_MS 5000
 #define MODE_PROTOCOL 11 /* the first version whose records have the mode */
 
-static struct shoal_op *set_mode(struct shoal *s, const char *bucket, uint64_t created_ms, enum shoal_sse sse) {
-    return shoal_bucket_update(s, bucket, SHOAL_OPTIONS(shoal_bucket_options, .if_created_ms = created_ms, .sse = sse));
+static struct shoal_op *set_mode(struct shoal *shoal, const char *bucket, uint64_t created_ms, enum shoal_sse sse) {
+    return shoal_bucket_update(shoal, bucket,
+                               SHOAL_OPTIONS(shoal_bucket_options, .if_created_ms = created_ms, .sse = sse));
 }
 
 /* ---- requests. Their state is the document. ---------------------------------------------------------------------- */
@@ -164,10 +165,10 @@ static void tick(uv_timer_t *timer) {
     }
 }
 
-struct s3_default_migration *s3_default_migration_open(struct shoal *s, struct s3_config *config, uv_loop_t *loop) {
+struct s3_default_migration *s3_default_migration_open(struct shoal *shoal, struct s3_config *config, uv_loop_t *loop) {
     struct s3_default_migration *m = calloc(1, sizeof(*m));
     CHECK(m);
-    m->shoal = s;
+    m->shoal = shoal;
     m->config = config;
     (void)uv_timer_init(loop, &m->tick);
     m->tick.data = m;

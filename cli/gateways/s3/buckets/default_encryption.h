@@ -11,7 +11,7 @@ void s3_change_default_encryption(struct s3_request *r, const char *document);
 
 /* Copies each default that is only a row into the record, as soon as the swarm's protocol version allows it. */
 struct s3_default_migration;
-struct s3_default_migration *s3_default_migration_open(struct shoal *s, struct s3_config *config, uv_loop_t *loop);
+struct s3_default_migration *s3_default_migration_open(struct shoal *shoal, struct s3_config *config, uv_loop_t *loop);
 /* Call it before s3_config_close. The loop must run once more. */
 void s3_default_migration_close(struct s3_default_migration *m);
 

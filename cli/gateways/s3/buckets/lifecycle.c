@@ -31,10 +31,10 @@ struct s3_lifecycle {
 
 /* ---- parsing ---------------------------------------------------------------------------------------------------- */
 
-static bool has_one_child_at_most(const struct s3_element *e, struct s3_refusal *why) {
-    if (e && e->children && e->children->next) {
-        return s3_refuse(why, S3_MalformedXML, "<%s> cannot have both <%s> and <%s>.", e->name, e->children->name,
-                         e->children->next->name);
+static bool has_one_child_at_most(const struct s3_element *element, struct s3_refusal *why) {
+    if (element && element->children && element->children->next) {
+        return s3_refuse(why, S3_MalformedXML, "<%s> cannot have both <%s> and <%s>.", element->name,
+                         element->children->name, element->children->next->name);
     }
     return true;
 }
@@ -158,9 +158,9 @@ static size_t count_id(const struct s3_lifecycle *l, const char *id) {
     return count;
 }
 
-const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *a, const struct s3_element *root,
+const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *arena, const struct s3_element *root,
                                               struct s3_refusal *why) {
-    struct s3_lifecycle *l = http_arena_alloc(a, sizeof(*l));
+    struct s3_lifecycle *l = http_arena_alloc(arena, sizeof(*l));
     size_t count = s3_count_children(root, "Rule"), generated = 0;
     if (!s3_expect_children(root, "/Rule+", why)) {
         return NULL;
@@ -169,7 +169,7 @@ const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *a, const struct
         (void)s3_refuse(why, S3_InvalidRequest, "A bucket can have at most %d rules.", RULES_MAX);
         return NULL;
     }
-    l->rules = http_arena_alloc(a, count * sizeof(*l->rules));
+    l->rules = http_arena_alloc(arena, count * sizeof(*l->rules));
     for (const struct s3_element *e = root->children; e; e = e->next) {
         struct lifecycle_rule *rule = &l->rules[l->count++];
         if (!read_rule(e, rule, why)) {
@@ -182,7 +182,7 @@ const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *a, const struct
     }
     for (struct lifecycle_rule *rule = l->rules; rule < l->rules + l->count; rule++) {
         while (rule->id[0] == '\0') {
-            const char *id = http_arena_printf(a, "rule-%zu", ++generated);
+            const char *id = http_arena_printf(arena, "rule-%zu", ++generated);
             if (count_id(l, id) == 0) {
                 rule->id = id;
             }
@@ -191,19 +191,19 @@ const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *a, const struct
     return l;
 }
 
-void s3_lifecycle_write(struct s3_xml *x, const struct s3_lifecycle *l) {
+void s3_lifecycle_write(struct s3_xml *xml, const struct s3_lifecycle *l) {
     for (const struct lifecycle_rule *rule = l->rules; rule < l->rules + l->count; rule++) {
-        s3_xml_open(x, "Rule");
-        s3_xml_text(x, "ID", rule->id);
+        s3_xml_open(xml, "Rule");
+        s3_xml_text(xml, "ID", rule->id);
         for (const struct s3_element *e = rule->element->children; e; e = e->next) {
             if (strcmp(e->name, "ID") != 0) {
-                s3_xml_open(x, e->name);
-                s3_xml_content(x, e->text);
-                s3_copy_children(x, e);
-                s3_xml_close(x);
+                s3_xml_open(xml, e->name);
+                s3_xml_content(xml, e->text);
+                s3_copy_children(xml, e);
+                s3_xml_close(xml);
             }
         }
-        s3_xml_close(x);
+        s3_xml_close(xml);
     }
 }
 
@@ -274,7 +274,7 @@ uint64_t s3_lifecycle_due_ms(const struct s3_lifecycle *l, const struct s3_lifec
     return earliest_ms;
 }
 
-const char *s3_lifecycle_prefix(struct http_arena *a, const struct s3_lifecycle *l, bool uploads) {
+const char *s3_lifecycle_prefix(struct http_arena *arena, const struct s3_lifecycle *l, bool uploads) {
     char *common = NULL;
     for (size_t i = 0; l && i < l->count; i++) {
         const struct lifecycle_rule *rule = &l->rules[i];
@@ -283,7 +283,7 @@ const char *s3_lifecycle_prefix(struct http_arena *a, const struct s3_lifecycle 
         if (rule->enabled && (uploads ? rule->upload_days > 0 : on_objects)) {
             size_t size = 0;
             if (!common) {
-                common = http_arena_copy(a, rule->prefix, strlen(rule->prefix));
+                common = http_arena_copy(arena, rule->prefix, strlen(rule->prefix));
             }
             while (common[size] != '\0' && common[size] == rule->prefix[size]) {
                 size++;

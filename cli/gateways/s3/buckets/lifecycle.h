@@ -9,10 +9,10 @@
 
 struct s3_lifecycle;
 /* Returns NULL if the <LifecycleConfiguration> is refused. The result points into `root`, and lives in the arena. */
-const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *a, const struct s3_element *root,
+const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *arena, const struct s3_element *root,
                                               struct s3_refusal *why);
 /* Writes the rules, each with an ID. */
-void s3_lifecycle_write(struct s3_xml *x, const struct s3_lifecycle *l);
+void s3_lifecycle_write(struct s3_xml *xml, const struct s3_lifecycle *l);
 
 enum s3_item_kind {
     S3_ITEM_CURRENT,
@@ -33,7 +33,7 @@ struct s3_lifecycle_item {
 uint64_t s3_lifecycle_due_ms(const struct s3_lifecycle *l, const struct s3_lifecycle_item *item,
                              const char **ret_rule_id);
 /* Returns the longest prefix of all keys whose uploads, or else whose objects, a rule can remove; NULL if none can. */
-const char *s3_lifecycle_prefix(struct http_arena *a, const struct s3_lifecycle *l, bool uploads);
+const char *s3_lifecycle_prefix(struct http_arena *arena, const struct s3_lifecycle *l, bool uploads);
 
 /* Adds x-amz-expiration to the response if a rule of the request's bucket will expire this current version. */
 void s3_lifecycle_add_header(struct s3_request *r, const char *key, uint64_t size, uint64_t modified_ms,

@@ -260,11 +260,11 @@ static void advance(struct shoal_op *op, void *ctx) {
     }
 }
 
-struct s3_sweep *s3_sweep_new(struct shoal *s, struct s3_bucket *bucket, const struct s3_lifecycle_time *time,
+struct s3_sweep *s3_sweep_new(struct shoal *shoal, struct s3_bucket *bucket, const struct s3_lifecycle_time *time,
                               s3_sweep_callback *swept, void *ctx) {
     struct s3_sweep *sweep = calloc(1, sizeof(*sweep));
     CHECK(sweep);
-    sweep->shoal = s;
+    sweep->shoal = shoal;
     sweep->bucket = bucket;
     sweep->time = *time;
     sweep->swept = swept;

@@ -203,10 +203,10 @@ static void tick(uv_timer_t *timer) {
     }
 }
 
-struct s3_lifecycle_worker *s3_lifecycle_worker_open(struct shoal *s, struct s3_config *config, uv_loop_t *loop) {
+struct s3_lifecycle_worker *s3_lifecycle_worker_open(struct shoal *shoal, struct s3_config *config, uv_loop_t *loop) {
     struct s3_lifecycle_worker *w = calloc(1, sizeof(*w));
     CHECK(w);
-    w->shoal = s;
+    w->shoal = shoal;
     w->config = config;
     (void)uv_timer_init(loop, &w->tick);
     w->tick.data = w;

@@ -7,7 +7,7 @@
 #include "cli/gateways/s3/buckets/config.h"
 
 struct s3_lifecycle_worker;
-struct s3_lifecycle_worker *s3_lifecycle_worker_open(struct shoal *s, struct s3_config *config, uv_loop_t *loop);
+struct s3_lifecycle_worker *s3_lifecycle_worker_open(struct shoal *shoal, struct s3_config *config, uv_loop_t *loop);
 /* Call it before s3_config_close. The loop must run once more. */
 void s3_lifecycle_worker_close(struct s3_lifecycle_worker *w);
 

@@ -254,16 +254,16 @@ void s3_list_objects_v2(struct s3_request *r) {
     }
 }
 
-static bool read_version_marker(const char *text, struct shoal_list_options *o) {
+static bool read_version_marker(const char *text, struct shoal_list_options *options) {
     static const struct shoal_version none;
     struct version_marker marker;
     if (strlen(text) != 2 * sizeof(marker) || !http_parse_hex(text, sizeof(marker), (uint8_t *)&marker)) {
-        return s3_version_id_parse(text, &o->after_version);
+        return s3_version_id_parse(text, &options->after_version);
     }
     if (memcmp(&marker.next, &none, sizeof(none)) != 0) {
-        o->after_version = marker.last;
-        o->after_ms = get_u64(marker.modified_ms);
-        o->next_version = marker.next;
+        options->after_version = marker.last;
+        options->after_ms = get_u64(marker.modified_ms);
+        options->next_version = marker.next;
     }
     return true;
 }

@@ -96,11 +96,12 @@ static bool read_documents(const struct s3_element *root, struct s3_website *w, 
     return true;
 }
 
-const struct s3_website *s3_website_parse(struct http_arena *a, const struct s3_element *root, struct s3_refusal *why) {
+const struct s3_website *s3_website_parse(struct http_arena *arena, const struct s3_element *root,
+                                          struct s3_refusal *why) {
     const struct s3_element *all = s3_xml_child(root, "RedirectAllRequestsTo");
     const struct s3_element *rules = s3_xml_child(root, "RoutingRules");
-    struct s3_website *w = http_arena_alloc(a, sizeof(*w));
-    w->rules = http_arena_alloc(a, ROUTING_RULES_MAX * sizeof(*w->rules));
+    struct s3_website *w = http_arena_alloc(arena, sizeof(*w));
+    w->rules = http_arena_alloc(arena, ROUTING_RULES_MAX * sizeof(*w->rules));
     if (all) {
         w->rules[w->rule_count++] = (struct website_rule){.prefix = "", .status = 301};
         if (!s3_expect_children(root, "/RedirectAllRequestsTo", why) ||
@@ -130,7 +131,7 @@ const struct s3_website *s3_website_parse(struct http_arena *a, const struct s3_
 /* ---- redirects -------------------------------------------------------------------------------------------------- */
 
 /* A replacement is not encoded, because it may hold a query or a fragment. The request's port suits only its scheme. */
-static const char *location_of(struct http_arena *a, const struct website_rule *rule, const struct s3_url *url) {
+static const char *location_of(struct http_arena *arena, const struct website_rule *rule, const struct s3_url *url) {
     const char *scheme = rule->scheme ? rule->scheme : url->scheme;
     const char *host = rule->host ? rule->host : url->host;
     const char *start = "", *rest = url->key;
@@ -147,15 +148,15 @@ static const char *location_of(struct http_arena *a, const struct website_rule *
     } else {
         host_size = strcspn(host, ":");
     }
-    return http_arena_printf(a, "%s://%.*s/%s%s%s", scheme, (int)host_size, host, start, http_url_encode(a, rest, true),
-                             strchr(start, '?') ? "" : url->query);
+    return http_arena_printf(arena, "%s://%.*s/%s%s%s", scheme, (int)host_size, host, start,
+                             http_url_encode(arena, rest, true), strchr(start, '?') ? "" : url->query);
 }
 
-unsigned s3_website_redirect(struct http_arena *a, const struct s3_website *website, const struct s3_url *url,
+unsigned s3_website_redirect(struct http_arena *arena, const struct s3_website *website, const struct s3_url *url,
                              unsigned error_status, const char **ret_location) {
     for (const struct website_rule *rule = website->rules; rule < website->rules + website->rule_count; rule++) {
         if (rule->error_status == error_status && http_starts_with(url->key, rule->prefix)) {
-            *ret_location = location_of(a, rule, url);
+            *ret_location = location_of(arena, rule, url);
             return (unsigned)rule->status;
         }
     }

@@ -12,7 +12,8 @@ struct s3_website {
 };
 
 /* Returns NULL if the <WebsiteConfiguration> is refused. The result lives in the arena, and refers to `root`. */
-const struct s3_website *s3_website_parse(struct http_arena *a, const struct s3_element *root, struct s3_refusal *why);
+const struct s3_website *s3_website_parse(struct http_arena *arena, const struct s3_element *root,
+                                          struct s3_refusal *why);
 
 /* The parts of the URL of a request. */
 struct s3_url {
@@ -22,7 +23,7 @@ struct s3_url {
 };
 /* Applies the first rule for this URL and this status of an error, which is 0 before the object has been looked up.
  * Returns the status of the redirect, or 0 if there is no such rule. */
-unsigned s3_website_redirect(struct http_arena *a, const struct s3_website *website, const struct s3_url *url,
+unsigned s3_website_redirect(struct http_arena *arena, const struct s3_website *website, const struct s3_url *url,
                              unsigned error_status, const char **ret_location);
 
 #endif

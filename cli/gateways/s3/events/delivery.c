@@ -286,21 +286,23 @@ static void feed_stopped(struct shoal_op *op, void *ctx) {
 }
 
 /* Whether it has no rules, or has delivered the last event of a deleted bucket. */
-static bool is_over(const struct subscription *u) {
+static bool is_over(const struct subscription *subscription) {
     size_t drained = 0;
-    while (drained < u->lane_count && u->lanes[drained].drained) {
+    while (drained < subscription->lane_count && subscription->lanes[drained].drained) {
         drained++;
     }
-    return drained == u->lane_count;
+    return drained == subscription->lane_count;
 }
 
 /* A feed needs a start here if a request has failed halfway, or after a restore from a backup. */
-static void maintain(struct subscription *u) {
-    if (is_over(u)) {
-        u->op = follow(shoal_feed_stop(u->delivery->shoal, &u->feed), feed_stopped, u);
-    } else if (u->needs_start) {
-        u->needs_start = false;
-        u->op = follow(shoal_feed_start(u->delivery->shoal, &u->feed), change_done, u);
+static void maintain(struct subscription *subscription) {
+    if (is_over(subscription)) {
+        subscription->op =
+            follow(shoal_feed_stop(subscription->delivery->shoal, &subscription->feed), feed_stopped, subscription);
+    } else if (subscription->needs_start) {
+        subscription->needs_start = false;
+        subscription->op =
+            follow(shoal_feed_start(subscription->delivery->shoal, &subscription->feed), change_done, subscription);
     }
 }
 
@@ -322,19 +324,19 @@ static void tick(uv_timer_t *timer) {
 
 /* ---- subscriptions ---------------------------------------------------------------------------------------------- */
 
-/* Returns the first lane of the webhook, or NULL. `u` may be NULL. */
-static const struct event_lane *find_lanes(const struct subscription *u, const char *webhook) {
-    for (size_t i = 0; u && i < u->lane_count; i += SHOAL_FEED_PARTITIONS) {
-        if (strcmp(u->lanes[i].webhook, webhook) == 0) {
-            return &u->lanes[i];
+/* Returns the first lane of the webhook, or NULL. `subscription` may be NULL. */
+static const struct event_lane *find_lanes(const struct subscription *subscription, const char *webhook) {
+    for (size_t i = 0; subscription && i < subscription->lane_count; i += SHOAL_FEED_PARTITIONS) {
+        if (strcmp(subscription->lanes[i].webhook, webhook) == 0) {
+            return &subscription->lanes[i];
         }
     }
     return NULL;
 }
 
 /* A webhook that the old rules also named continues where it was. */
-static void add_lanes(struct subscription *u, const char *name, const struct subscription *old) {
-    struct s3_delivery *d = u->delivery;
+static void add_lanes(struct subscription *subscription, const char *name, const struct subscription *old) {
+    struct s3_delivery *d = subscription->delivery;
     const struct s3_webhook *webhook = s3_webhook_find(d->webhooks, name);
     const struct event_lane *before = find_lanes(old, name);
     struct destination *to = &d->destinations[d->webhooks->count];
@@ -342,8 +344,8 @@ static void add_lanes(struct subscription *u, const char *name, const struct sub
         to = &d->destinations[webhook - d->webhooks->list];
     }
     for (uint32_t i = 0; i < SHOAL_FEED_PARTITIONS; i++) {
-        struct event_lane *lane = &u->lanes[u->lane_count++];
-        *lane = (struct event_lane){.subscription = u,
+        struct event_lane *lane = &subscription->lanes[subscription->lane_count++];
+        *lane = (struct event_lane){.subscription = subscription,
                                     .destination = to,
                                     .webhook = name,
                                     .partition = i,
@@ -352,23 +354,23 @@ static void add_lanes(struct subscription *u, const char *name, const struct sub
     }
 }
 
-static bool read_row(struct subscription *u, const struct shoal_key *row) {
+static bool read_row(struct subscription *subscription, const struct shoal_key *row) {
     const char *path = row->key + strlen(S3_NOTIFY_ROW), *slash = strchr(path, '/'), *cause;
-    const struct s3_element *root = s3_xml_parse(&u->arena, row->value, row->value_size, &cause);
+    const struct s3_element *root = s3_xml_parse(&subscription->arena, row->value, row->value_size, &cause);
     struct s3_refusal why;
-    u->row = http_arena_copy(&u->arena, row->key, row->key_size);
-    u->feed.bucket = http_arena_copy(&u->arena, path, strcspn(path, "/"));
-    u->feed.serial = row->revision;
+    subscription->row = http_arena_copy(&subscription->arena, row->key, row->key_size);
+    subscription->feed.bucket = http_arena_copy(&subscription->arena, path, strcspn(path, "/"));
+    subscription->feed.serial = row->revision;
     if (!slash) {
         return false;
     }
-    if (!http_parse_number(slash + 1, &u->feed.created_ms)) {
+    if (!http_parse_number(slash + 1, &subscription->feed.created_ms)) {
         return false;
     }
     if (!root) {
         return false;
     }
-    return s3_event_rules_parse(&u->arena, root, &u->rules, &why);
+    return s3_event_rules_parse(&subscription->arena, root, &subscription->rules, &why);
 }
 
 static struct subscription *subscription_new(struct s3_delivery *d, const struct shoal_key *row,
@@ -392,9 +394,9 @@ static struct subscription *subscription_new(struct s3_delivery *d, const struct
     return u;
 }
 
-static void subscription_remove(struct s3_delivery *d, struct subscription *u) {
-    struct http_arena arena = u->arena;
-    for (struct event_lane *lane = u->lanes; lane < u->lanes + u->lane_count; lane++) {
+static void subscription_remove(struct s3_delivery *d, struct subscription *subscription) {
+    struct http_arena arena = subscription->arena;
+    for (struct event_lane *lane = subscription->lanes; lane < subscription->lanes + subscription->lane_count; lane++) {
         if (lane->sender && lane->sender->is_posting) {
             s3_poster_interrupt(lane->sender->poster);
         }
@@ -403,8 +405,8 @@ static void subscription_remove(struct s3_delivery *d, struct subscription *u) {
         }
         TAILQ_REMOVE(&lane->destination->waiting, lane, link);
     }
-    shoal_op_free(u->op);
-    HASH_DELETE(hh, d->subscriptions, u);
+    shoal_op_free(subscription->op);
+    HASH_DELETE(hh, d->subscriptions, subscription);
     http_arena_release(&arena);
 }
 
@@ -434,30 +436,32 @@ void s3_delivery_clear(struct s3_delivery *d) {
 
 /* ---- the whole -------------------------------------------------------------------------------------------------- */
 
-void s3_delivery_write_metrics(const struct s3_delivery *d, struct prometheus *p) {
+void s3_delivery_write_metrics(const struct s3_delivery *d, struct prometheus *prometheus) {
     uint64_t backlog = 0;
     for (const struct subscription *u = d->subscriptions; u; u = u->hh.next) {
         for (size_t i = 0; i < SHOAL_FEED_PARTITIONS; i++) {
             backlog += u->counts[i];
         }
     }
-    prometheus_family(p, "shoal_s3_event_backlog", "gauge", "Changes that wait for delivery by this gateway.");
-    prometheus_sample(p, NULL, backlog);
-    prometheus_family(p, "shoal_s3_events_delivered_total", "counter", "Events that a webhook has accepted.");
+    prometheus_family(prometheus, "shoal_s3_event_backlog", "gauge", "Changes that wait for delivery by this gateway.");
+    prometheus_sample(prometheus, NULL, backlog);
+    prometheus_family(prometheus, "shoal_s3_events_delivered_total", "counter", "Events that a webhook has accepted.");
     for (size_t i = 0; i < d->webhooks->count; i++) {
-        prometheus_sample(p, PROMETHEUS_LABELS("webhook", d->webhooks->list[i].name), d->destinations[i].delivered);
+        prometheus_sample(prometheus, PROMETHEUS_LABELS("webhook", d->webhooks->list[i].name),
+                          d->destinations[i].delivered);
     }
-    prometheus_family(p, "shoal_s3_event_failures_total", "counter", "Failed attempts to post an event.");
+    prometheus_family(prometheus, "shoal_s3_event_failures_total", "counter", "Failed attempts to post an event.");
     for (size_t i = 0; i < d->webhooks->count; i++) {
-        prometheus_sample(p, PROMETHEUS_LABELS("webhook", d->webhooks->list[i].name), d->destinations[i].failures);
+        prometheus_sample(prometheus, PROMETHEUS_LABELS("webhook", d->webhooks->list[i].name),
+                          d->destinations[i].failures);
     }
 }
 
-struct s3_delivery *s3_delivery_open(struct shoal *s, uv_loop_t *loop, const struct s3_webhooks *webhooks,
+struct s3_delivery *s3_delivery_open(struct shoal *shoal, uv_loop_t *loop, const struct s3_webhooks *webhooks,
                                      const char *region) {
     struct s3_delivery *d = calloc(1, sizeof(*d));
     CHECK(d);
-    d->shoal = s;
+    d->shoal = shoal;
     d->webhooks = webhooks;
     d->region = region;
     (void)uv_timer_init(loop, &d->tick);

@@ -18,7 +18,7 @@
 
 struct s3_delivery;
 /* The arguments must outlive it. */
-struct s3_delivery *s3_delivery_open(struct shoal *s, uv_loop_t *loop, const struct s3_webhooks *webhooks,
+struct s3_delivery *s3_delivery_open(struct shoal *shoal, uv_loop_t *loop, const struct s3_webhooks *webhooks,
                                      const char *region);
 /* Call it before shoal_close. The loop must run once more. */
 void s3_delivery_close(struct s3_delivery *d);
@@ -27,6 +27,6 @@ void s3_delivery_close(struct s3_delivery *d);
 void s3_delivery_update(struct s3_delivery *d, const struct shoal_key *row);
 /* Removes all subscriptions. */
 void s3_delivery_clear(struct s3_delivery *d);
-void s3_delivery_write_metrics(const struct s3_delivery *d, struct prometheus *p);
+void s3_delivery_write_metrics(const struct s3_delivery *d, struct prometheus *prometheus);
 
 #endif

@@ -11,8 +11,8 @@
 #define META_PREFIX "x-amz-meta-"
 
 /* Keys are encoded as in a form: a space is a plus sign. */
-static const char *encode_key(struct http_arena *a, const char *key) {
-    char *text = http_url_encode(a, key, false), *to = text;
+static const char *encode_key(struct http_arena *arena, const char *key) {
+    char *text = http_url_encode(arena, key, false), *to = text;
     for (const char *from = text; *from; to++) {
         if (http_starts_with(from, "%20")) {
             *to = '+';
@@ -26,11 +26,11 @@ static const char *encode_key(struct http_arena *a, const char *key) {
 }
 
 /* JSON must be UTF-8, but a header can have any byte. A receiver would refuse such an event, and so stall its feed. */
-static const char *as_utf8(struct http_arena *a, const char *text) {
+static const char *as_utf8(struct http_arena *arena, const char *text) {
     if (http_is_utf8(text, strlen(text))) {
         return text;
     }
-    char *converted = http_arena_alloc(a, 2 * strlen(text) + 1), *to = converted;
+    char *converted = http_arena_alloc(arena, 2 * strlen(text) + 1), *to = converted;
     for (const uint8_t *latin1 = (const uint8_t *)text; *latin1; latin1++) {
         if (*latin1 >= 0x80) {
             *to++ = (char)(0xc0 | *latin1 >> 6);
@@ -43,65 +43,65 @@ static const char *as_utf8(struct http_arena *a, const char *text) {
 }
 
 /* Receivers that were written for MinIO look for X-Amz-Meta-Name, but for content-type. */
-static void put_metadata(struct json_writer *w, struct http_arena *a, const char *header, const char *value) {
-    char *name = http_lowercase(a, header, strlen(header));
+static void put_metadata(struct json_writer *writer, struct http_arena *arena, const char *header, const char *value) {
+    char *name = http_lowercase(arena, header, strlen(header));
     for (size_t i = 0; name[i] && http_starts_with(header, META_PREFIX); i++) {
         if (i == 0 || name[i - 1] == '-') {
             name[i] = (char)toupper((unsigned char)name[i]);
         }
     }
-    JSON_PUT(w, json_text(as_utf8(a, name), as_utf8(a, value)));
+    JSON_PUT(writer, json_text(as_utf8(arena, name), as_utf8(arena, value)));
 }
 
-static void put_content(struct json_writer *w, struct http_arena *a, const struct shoal_file *file,
-                        const struct s3_object *o) {
-    const char *type = http_pair_value(o->headers, o->header_count, "content-type");
+static void put_content(struct json_writer *writer, struct http_arena *arena, const struct shoal_file *file,
+                        const struct s3_object *object) {
+    const char *type = http_pair_value(object->headers, object->header_count, "content-type");
     char etag[S3_ETAG_SIZE];
-    s3_etag_text(&o->summary, etag);
-    json_open_object(w, "userMetadata");
-    for (size_t i = 0; i < o->header_count; i++) {
-        put_metadata(w, a, o->headers[i].name, o->headers[i].value);
+    s3_etag_text(&object->summary, etag);
+    json_open_object(writer, "userMetadata");
+    for (size_t i = 0; i < object->header_count; i++) {
+        put_metadata(writer, arena, object->headers[i].name, object->headers[i].value);
     }
     for (size_t i = 0; i < file->meta_count; i++) {
         const struct shoal_meta *m = &file->meta[i];
-        put_metadata(w, a, http_arena_printf(a, META_PREFIX "%s", m->key), m->value);
+        put_metadata(writer, arena, http_arena_printf(arena, META_PREFIX "%s", m->key), m->value);
         if (!type && file->system.summary_size == 0 && strcasecmp(m->key, "content-type") == 0) {
             type = m->value;
         }
     }
-    json_close(w);
+    json_close(writer);
     if (!type) {
         type = "binary/octet-stream";
     }
-    JSON_PUT(w, json_uint("size", o->summary.size), json_sized_text("eTag", etag + 1, strlen(etag) - 2),
-             json_text("contentType", as_utf8(a, type)));
+    JSON_PUT(writer, json_uint("size", object->summary.size), json_sized_text("eTag", etag + 1, strlen(etag) - 2),
+             json_text("contentType", as_utf8(arena, type)));
 }
 
 /* A change has no request, so the members that describe one are present but empty. */
-static void put_record(struct json_writer *w, struct http_arena *a, const char *bucket, const char *rule_id,
+static void put_record(struct json_writer *writer, struct http_arena *arena, const char *bucket, const char *rule_id,
                        const struct shoal_change *change) {
     const struct shoal_file *file = change->file;
     struct s3_object o;
     char time[HTTP_DATE_SIZE];
-    const bool has_content = change->kind <= SHOAL_CHANGE_COMPLETED && s3_object_decode(a, file, &o) == 0;
+    const bool has_content = change->kind <= SHOAL_CHANGE_COMPLETED && s3_object_decode(arena, file, &o) == 0;
     http_format_iso_date(change->time_ms, time);
-    JSON_PUT(w, json_text("eventTime", time), json_text("eventName", s3_event_name(change->kind)));
-    JSON_PUT_OBJECT(w, "userIdentity", json_text("principalId", has_content ? o.summary.owner : ""));
-    JSON_PUT_OBJECT(w, "requestParameters", json_text("sourceIPAddress", ""));
-    JSON_PUT_OBJECT(w, "responseElements", json_text("x-amz-request-id", ""), json_text("x-amz-id-2", ""));
-    JSON_PUT_OBJECT(w, "source", json_text("host", ""), json_text("port", ""), json_text("userAgent", ""));
-    json_open_object(w, "s3");
-    JSON_PUT(w, json_text("s3SchemaVersion", "1.0"), json_text("configurationId", rule_id));
-    json_open_object(w, "bucket");
-    JSON_PUT(w, json_text("name", bucket), json_text("arn", http_arena_printf(a, "arn:aws:s3:::%s", bucket)));
-    JSON_PUT_OBJECT(w, "ownerIdentity", json_text("principalId", ""));
-    json_close(w);
-    json_open_object(w, "object");
-    JSON_PUT(w, json_text("key", encode_key(a, file->key)),
+    JSON_PUT(writer, json_text("eventTime", time), json_text("eventName", s3_event_name(change->kind)));
+    JSON_PUT_OBJECT(writer, "userIdentity", json_text("principalId", has_content ? o.summary.owner : ""));
+    JSON_PUT_OBJECT(writer, "requestParameters", json_text("sourceIPAddress", ""));
+    JSON_PUT_OBJECT(writer, "responseElements", json_text("x-amz-request-id", ""), json_text("x-amz-id-2", ""));
+    JSON_PUT_OBJECT(writer, "source", json_text("host", ""), json_text("port", ""), json_text("userAgent", ""));
+    json_open_object(writer, "s3");
+    JSON_PUT(writer, json_text("s3SchemaVersion", "1.0"), json_text("configurationId", rule_id));
+    json_open_object(writer, "bucket");
+    JSON_PUT(writer, json_text("name", bucket), json_text("arn", http_arena_printf(arena, "arn:aws:s3:::%s", bucket)));
+    JSON_PUT_OBJECT(writer, "ownerIdentity", json_text("principalId", ""));
+    json_close(writer);
+    json_open_object(writer, "object");
+    JSON_PUT(writer, json_text("key", encode_key(arena, file->key)),
              json_if(file->is_versioned, json_hex("versionId", file->version.bytes, sizeof(file->version.bytes))),
-             json_text("sequencer", http_arena_printf(a, "%016" PRIX64, change->sequence)));
+             json_text("sequencer", http_arena_printf(arena, "%016" PRIX64, change->sequence)));
     if (has_content) {
-        put_content(w, a, file, &o);
+        put_content(writer, arena, file, &o);
     }
 }
 

@@ -58,10 +58,10 @@ static void tick(uv_timer_t *timer) {
     }
 }
 
-struct s3_notifier *s3_notifier_open(struct shoal *s, uv_loop_t *loop, struct s3_delivery *delivery) {
+struct s3_notifier *s3_notifier_open(struct shoal *shoal, uv_loop_t *loop, struct s3_delivery *delivery) {
     struct s3_notifier *n = calloc(1, sizeof(*n));
     CHECK(n);
-    n->shoal = s;
+    n->shoal = shoal;
     n->delivery = delivery;
     (void)uv_timer_init(loop, &n->tick);
     n->tick.data = n;

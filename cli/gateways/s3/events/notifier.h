@@ -6,7 +6,7 @@
 #include "cli/gateways/s3/events/delivery.h"
 
 struct s3_notifier;
-struct s3_notifier *s3_notifier_open(struct shoal *s, uv_loop_t *loop, struct s3_delivery *delivery);
+struct s3_notifier *s3_notifier_open(struct shoal *shoal, uv_loop_t *loop, struct s3_delivery *delivery);
 /* Call it before s3_delivery_close. The loop must run once more. NULL is fine. */
 void s3_notifier_close(struct s3_notifier *n);
 

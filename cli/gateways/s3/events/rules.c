@@ -85,8 +85,8 @@ static bool read_filter(const struct s3_element *filter, struct s3_event_rule *r
 }
 
 /* Any partition and region are accepted, so the ARNs of MinIO stay valid. */
-static bool read_arn(struct http_arena *a, const char *arn, struct s3_event_rule *rule, struct s3_refusal *why) {
-    char *rest = http_arena_copy(a, arn, strlen(arn));
+static bool read_arn(struct http_arena *arena, const char *arn, struct s3_event_rule *rule, struct s3_refusal *why) {
+    char *rest = http_arena_copy(arena, arn, strlen(arn));
     const char *fields[ARN_FIELDS];
     size_t count = 0;
     while (rest && count < ARN_FIELDS) {
@@ -101,7 +101,7 @@ static bool read_arn(struct http_arena *a, const char *arn, struct s3_event_rule
     return true;
 }
 
-bool s3_event_rules_parse(struct http_arena *a, const struct s3_element *root, struct s3_event_rules *out,
+bool s3_event_rules_parse(struct http_arena *arena, const struct s3_element *root, struct s3_event_rules *out,
                           struct s3_refusal *why) {
     const size_t count = s3_count_children(root, "QueueConfiguration");
     if (s3_xml_child(root, "TopicConfiguration") || s3_xml_child(root, "CloudFunctionConfiguration") ||
@@ -116,7 +116,7 @@ bool s3_event_rules_parse(struct http_arena *a, const struct s3_element *root, s
     }
     *out = (struct s3_event_rules){0};
     if (count > 0) {
-        out->rules = http_arena_alloc(a, count * sizeof(*out->rules));
+        out->rules = http_arena_alloc(arena, count * sizeof(*out->rules));
     }
     for (const struct s3_element *e = root->children; out->count < count; e = e->next) {
         struct s3_event_rule *rule = &out->rules[out->count++];
@@ -131,7 +131,7 @@ bool s3_event_rules_parse(struct http_arena *a, const struct s3_element *root, s
         if (!read_filter(s3_xml_child(e, "Filter"), rule, why)) {
             return false;
         }
-        if (!read_arn(a, s3_xml_child_text(e, "Queue"), rule, why)) {
+        if (!read_arn(arena, s3_xml_child_text(e, "Queue"), rule, why)) {
             return false;
         }
     }

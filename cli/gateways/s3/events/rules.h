@@ -25,7 +25,7 @@ struct s3_event_rules {
 };
 
 /* The rules point into the arena and the document. */
-bool s3_event_rules_parse(struct http_arena *a, const struct s3_element *root, struct s3_event_rules *out,
+bool s3_event_rules_parse(struct http_arena *arena, const struct s3_element *root, struct s3_event_rules *out,
                           struct s3_refusal *why);
 /* Returns the first rule that sends the change to this webhook, or NULL. */
 const struct s3_event_rule *s3_event_rules_match(const struct s3_event_rules *rules, const char *webhook,

@@ -56,12 +56,12 @@ static int read_named(const struct cli_value *v, bool is_url) {
     return CLI_END;
 }
 
-int s3_webhooks_read_url(const struct cli_value *v) {
-    return read_named(v, true);
+int s3_webhooks_read_url(const struct cli_value *value) {
+    return read_named(value, true);
 }
 
-int s3_webhooks_read_token_path(const struct cli_value *v) {
-    return read_named(v, false);
+int s3_webhooks_read_token_path(const struct cli_value *value) {
+    return read_named(value, false);
 }
 
 /* As in MinIO, a token with a space includes its scheme. Returns NULL, or the cause of a failure. */

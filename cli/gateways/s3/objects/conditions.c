@@ -20,12 +20,12 @@ static const char *condition(const struct s3_request *r, const char *source_head
 }
 
 /* Returns `otherwise` without a valid date (RFC 9110 §13.1.3). HTTP dates have whole seconds. */
-static bool is_modified_since(const struct s3_object *o, const char *date, bool otherwise) {
+static bool is_modified_since(const struct s3_object *object, const char *date, bool otherwise) {
     uint64_t time_ms = 0;
     if (!date || !http_parse_date(date, &time_ms)) {
         return otherwise;
     }
-    return o->modified_ms / 1000 > time_ms / 1000;
+    return object->modified_ms / 1000 > time_ms / 1000;
 }
 
 static enum s3_outcome fail_condition(struct s3_request *r, const char *header, bool is_source) {
@@ -41,29 +41,29 @@ static enum s3_outcome not_modified(struct s3_request *r, const char *header, bo
     return S3_NOT_MODIFIED;
 }
 
-enum s3_outcome s3_check_read_conditions(struct s3_request *r, const struct s3_object *o, bool is_source) {
+enum s3_outcome s3_check_read_conditions(struct s3_request *r, const struct s3_object *object, bool is_source) {
     const char *match = condition(r, SOURCE_PREFIX "if-match", is_source);
     const char *none_match = condition(r, SOURCE_PREFIX "if-none-match", is_source);
-    if (match && !s3_etag_matches(match, &o->summary, false)) {
+    if (match && !s3_etag_matches(match, &object->summary, false)) {
         return fail_condition(r, "If-Match", is_source);
     }
-    if (!match && is_modified_since(o, condition(r, SOURCE_PREFIX "if-unmodified-since", is_source), false)) {
+    if (!match && is_modified_since(object, condition(r, SOURCE_PREFIX "if-unmodified-since", is_source), false)) {
         return fail_condition(r, "If-Unmodified-Since", is_source);
     }
-    if (none_match && s3_etag_matches(none_match, &o->summary, true)) {
+    if (none_match && s3_etag_matches(none_match, &object->summary, true)) {
         return not_modified(r, "If-None-Match", is_source);
     }
-    if (!none_match && !is_modified_since(o, condition(r, SOURCE_PREFIX "if-modified-since", is_source), true)) {
+    if (!none_match && !is_modified_since(object, condition(r, SOURCE_PREFIX "if-modified-since", is_source), true)) {
         return not_modified(r, "If-Modified-Since", is_source);
     }
     return S3_PROCEED;
 }
 
-bool s3_range_applies(const struct s3_request *r, const struct s3_object *o) {
+bool s3_range_applies(const struct s3_request *r, const struct s3_object *object) {
     const char *validator = s3_header(r, "if-range");
     uint64_t time_ms = 0;
     if (validator && http_parse_date(validator, &time_ms)) {
-        return time_ms / 1000 == o->modified_ms / 1000;
+        return time_ms / 1000 == object->modified_ms / 1000;
     }
-    return !validator || s3_etag_matches(validator, &o->summary, false);
+    return !validator || s3_etag_matches(validator, &object->summary, false);
 }

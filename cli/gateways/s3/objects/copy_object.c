@@ -286,16 +286,17 @@ static void copy_part(struct s3_request *r, struct s3_copy *c) {
     }
 }
 
-static void source_found(struct s3_request *r, struct s3_object *o) {
+static void source_found(struct s3_request *r, struct s3_object *object) {
     struct s3_copy *c = r->state;
-    c->source = o;
-    c->range = (struct http_range){0, o->summary.size};
+    c->source = object;
+    c->range = (struct http_range){0, object->summary.size};
     c->target.object = c->requested;
     c->target.cipher = c->requested_cipher;
-    if (!s3_cipher_unlock(r, o, true, &c->source_cipher) || s3_check_read_conditions(r, o, true) != S3_PROCEED) {
+    if (!s3_cipher_unlock(r, object, true, &c->source_cipher) ||
+        s3_check_read_conditions(r, object, true) != S3_PROCEED) {
         return;
     }
-    s3_cipher_mask_checksum(c->source_cipher, &o->summary);
+    s3_cipher_mask_checksum(c->source_cipher, &object->summary);
     if (is_part(c)) {
         copy_part(r, c);
     } else {

@@ -67,8 +67,8 @@ static bool read_key(struct s3_request *r, bool is_source, uint8_t out[S3_KEY_SI
     return true;
 }
 
-void s3_add_encryption_headers(struct s3_request *r, const struct s3_object *o) {
-    if (s3_has_master_key(o)) {
+void s3_add_encryption_headers(struct s3_request *r, const struct s3_object *object) {
+    if (s3_has_master_key(object)) {
         s3_add_header(r, SSE_HEADER, "AES256");
     }
     s3_add_header(r, HEADER "algorithm", s3_header(r, HEADER "algorithm"));
@@ -109,10 +109,10 @@ static bool check_requested_encryption(struct s3_request *r) {
 }
 
 /* Another gateway may have a key that this one lacks, so the client should retry. */
-static bool unwrap_key(struct s3_request *r, const struct s3_object *o, const char *subject, bool is_upload,
+static bool unwrap_key(struct s3_request *r, const struct s3_object *object, const char *subject, bool is_upload,
                        uint8_t out[S3_KEY_SIZE]) {
-    const struct s3_master_key *master = s3_master_key_find(r->master_keys, o->encryption.master);
-    const char *name = http_url_encode(&r->arena, o->encryption.master, false);
+    const struct s3_master_key *master = s3_master_key_find(r->master_keys, object->encryption.master);
+    const char *name = http_url_encode(&r->arena, object->encryption.master, false);
     if (!master) {
         s3_failf(r, S3_ServiceUnavailable,
                  "The %s is encrypted with the master key '%s', which this gateway lacks; give it the other gateways' "
@@ -120,7 +120,7 @@ static bool unwrap_key(struct s3_request *r, const struct s3_object *o, const ch
                  subject, name);
         return false;
     }
-    if (!s3_unwrap_key(master, o, is_upload, out)) {
+    if (!s3_unwrap_key(master, object, is_upload, out)) {
         s3_failf(r, S3_InternalError, "The %s is corrupt, or was encrypted with another master key named '%s'.",
                  subject, name);
         return false;
@@ -128,9 +128,10 @@ static bool unwrap_key(struct s3_request *r, const struct s3_object *o, const ch
     return true;
 }
 
-void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, bool is_provisional, struct s3_object *o) {
-    if (s3_has_master_key(o)) {
-        s3_wrap_key(r->master_keys, c->key, is_provisional, o);
+void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, bool is_provisional,
+                    struct s3_object *object) {
+    if (s3_has_master_key(object)) {
+        s3_wrap_key(r->master_keys, c->key, is_provisional, object);
     }
 }
 
@@ -143,13 +144,14 @@ static void cipher_release(void *ctx) {
     sodium_memzero(c->digest_key, sizeof(c->digest_key));
 }
 
-static struct s3_cipher *cipher_new(struct s3_request *r, const uint8_t key[S3_KEY_SIZE], const struct s3_object *o) {
+static struct s3_cipher *cipher_new(struct s3_request *r, const uint8_t key[S3_KEY_SIZE],
+                                    const struct s3_object *object) {
     struct s3_cipher *c = s3_alloc(r, sizeof(*c));
     s3_defer(r, cipher_release, c);
     memcpy(c->key, key, sizeof(c->key));
-    c->hides_md5 = !s3_has_master_key(o);
-    sse_derive(key, SSE_FOR_DIGESTS, o->encryption.salt, c->digest_key);
-    if (sse_cipher_new(key, &o->encryption, &c->content) != 0) {
+    c->hides_md5 = !s3_has_master_key(object);
+    sse_derive(key, SSE_FOR_DIGESTS, object->encryption.salt, c->digest_key);
+    if (sse_cipher_new(key, &object->encryption, &c->content) != 0) {
         s3_failf(r, S3_InternalError, "The gateway's libcrypto does not provide AES-256-GCM.");
         return NULL;
     }
@@ -157,39 +159,40 @@ static struct s3_cipher *cipher_new(struct s3_request *r, const uint8_t key[S3_K
 }
 
 /* Takes the client's key, or generates one and wraps it with the master key. */
-static bool choose_key(struct s3_request *r, struct s3_object *o, uint8_t out[S3_KEY_SIZE]) {
+static bool choose_key(struct s3_request *r, struct s3_object *object, uint8_t out[S3_KEY_SIZE]) {
     if (has_key(r, false)) {
         return read_key(r, false, out);
     }
     if (s3_require_master_key(r)) {
         randombytes_buf(out, S3_KEY_SIZE);
-        s3_wrap_key(r->master_keys, out, true, o);
+        s3_wrap_key(r->master_keys, out, true, object);
     }
-    return s3_has_master_key(o);
+    return s3_has_master_key(object);
 }
 
-bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_cipher **ret_cipher) {
+bool s3_cipher_create(struct s3_request *r, struct s3_object *object, struct s3_cipher **ret_cipher) {
     uint8_t key[S3_KEY_SIZE];
     *ret_cipher = NULL;
-    o->summary.encrypted = has_key(r, false) || s3_header(r, SSE_HEADER) || r->settings->encrypts;
+    object->summary.encrypted = has_key(r, false) || s3_header(r, SSE_HEADER) || r->settings->encrypts;
     if (!check_requested_encryption(r)) {
         return false;
     }
-    if (!o->summary.encrypted) {
+    if (!object->summary.encrypted) {
         return true;
     }
-    if (choose_key(r, o, key)) {
-        randombytes_buf(o->encryption.salt, sizeof(o->encryption.salt));
-        sse_set_check(key, &o->encryption);
-        *ret_cipher = cipher_new(r, key, o);
+    if (choose_key(r, object, key)) {
+        randombytes_buf(object->encryption.salt, sizeof(object->encryption.salt));
+        sse_set_check(key, &object->encryption);
+        *ret_cipher = cipher_new(r, key, object);
     }
     sodium_memzero(key, sizeof(key));
     return *ret_cipher != NULL;
 }
 
-bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_source, struct s3_cipher **ret_cipher) {
+bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *object, bool is_source,
+                      struct s3_cipher **ret_cipher) {
     /* A repeated completion names the upload, but finds the object. */
-    const bool is_upload = !is_source && s3_query(r, "uploadId") && o->summary.part_count == 0;
+    const bool is_upload = !is_source && s3_query(r, "uploadId") && object->summary.part_count == 0;
     const char *subject;
     if (is_source) {
         subject = "source";
@@ -200,25 +203,25 @@ bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_s
     }
     uint8_t key[S3_KEY_SIZE], check[S3_SHA256_SIZE];
     *ret_cipher = NULL;
-    if (has_key(r, is_source) && !s3_needs_customer_key(o)) {
+    if (has_key(r, is_source) && !s3_needs_customer_key(object)) {
         s3_failf(r, S3_InvalidRequest, "The %s is not encrypted with SSE-C; send no key.", subject);
         return false;
     }
-    if (!has_key(r, is_source) && s3_needs_customer_key(o)) {
+    if (!has_key(r, is_source) && s3_needs_customer_key(object)) {
         s3_failf(r, S3_InvalidRequest, "The %s is encrypted with SSE-C; send its key.", subject);
         return false;
     }
-    if (!o->summary.encrypted) {
+    if (!object->summary.encrypted) {
         return true;
     }
-    if (s3_has_master_key(o)) {
-        if (unwrap_key(r, o, subject, is_upload, key)) {
-            *ret_cipher = cipher_new(r, key, o);
+    if (s3_has_master_key(object)) {
+        if (unwrap_key(r, object, subject, is_upload, key)) {
+            *ret_cipher = cipher_new(r, key, object);
         }
     } else if (read_key(r, is_source, key)) {
-        sse_derive(key, SSE_FOR_CHECK, o->encryption.salt, check);
-        if (s3_secrets_equal(check, o->encryption.key_check, sizeof(o->encryption.key_check))) {
-            *ret_cipher = cipher_new(r, key, o);
+        sse_derive(key, SSE_FOR_CHECK, object->encryption.salt, check);
+        if (s3_secrets_equal(check, object->encryption.key_check, sizeof(object->encryption.key_check))) {
+            *ret_cipher = cipher_new(r, key, object);
         } else {
             s3_failf(r, S3_InvalidArgument, "The %s is encrypted with another SSE-C key.", subject);
         }

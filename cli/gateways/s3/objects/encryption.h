@@ -15,14 +15,16 @@ bool s3_copy_keeps_key(const struct s3_request *r);
 /* Both set *ret_cipher to NULL for an object without encryption, and return false after responding with an error. The
  * first marks a new object as encrypted if the request or the bucket's default demands it. The second needs an existing
  * object or upload as it is stored. It takes an SSE-C key from the x-amz-copy-source- headers if `is_source`. */
-bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_cipher **ret_cipher);
-bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_source, struct s3_cipher **ret_cipher);
+bool s3_cipher_create(struct s3_request *r, struct s3_object *object, struct s3_cipher **ret_cipher);
+bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *object, bool is_source,
+                      struct s3_cipher **ret_cipher);
 /* Wraps the key of an SSE-S3 object for its present size and parts. It does nothing for other objects. */
-void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, bool is_provisional, struct s3_object *o);
+void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, bool is_provisional,
+                    struct s3_object *object);
 /* Responds with an error and returns false if the gateway has no master key. */
 bool s3_require_master_key(struct s3_request *r);
 /* Confirms the encryption of the object in the response. */
-void s3_add_encryption_headers(struct s3_request *r, const struct s3_object *o);
+void s3_add_encryption_headers(struct s3_request *r, const struct s3_object *object);
 
 /* As sse_seal, with a random nonce. */
 bool s3_cipher_seal(struct s3_cipher *c, const struct s3_segment *segment, uint8_t *bytes);

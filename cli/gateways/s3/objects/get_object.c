@@ -59,10 +59,10 @@ static void add_checksum_headers(struct s3_request *r, const struct s3_get *g) {
     s3_add_header(r, "x-amz-checksum-type", s3_checksum_type(whole));
 }
 
-static void add_validators(struct s3_request *r, const struct s3_object *o) {
-    s3_add_etag_header(r, &o->summary);
-    s3_add_date_header(r, o);
-    s3_add_version_header(r, "x-amz-version-id", r->settings, &o->version, o->is_versioned);
+static void add_validators(struct s3_request *r, const struct s3_object *object) {
+    s3_add_etag_header(r, &object->summary);
+    s3_add_date_header(r, object);
+    s3_add_version_header(r, "x-amz-version-id", r->settings, &object->version, object->is_versioned);
 }
 
 /* Returns the status of the response. */
@@ -133,17 +133,17 @@ static bool select_range(struct s3_request *r, struct s3_get *g) {
 }
 
 /* Returns false if the request has its response. */
-static bool accept_object(struct s3_request *r, struct s3_get *g, struct s3_object *o) {
-    g->object = o;
-    if (!s3_cipher_unlock(r, o, false, &g->cipher)) {
+static bool accept_object(struct s3_request *r, struct s3_get *g, struct s3_object *object) {
+    g->object = object;
+    if (!s3_cipher_unlock(r, object, false, &g->cipher)) {
         return false;
     }
-    s3_cipher_mask_checksum(g->cipher, &o->summary);
-    enum s3_outcome outcome = s3_check_read_conditions(r, o, false);
+    s3_cipher_mask_checksum(g->cipher, &object->summary);
+    enum s3_outcome outcome = s3_check_read_conditions(r, object, false);
     if (outcome == S3_NOT_MODIFIED) {
-        add_validators(r, o);
-        s3_add_cache_headers(r, o);
-        s3_send_stream(r, 304, o->summary.size, NULL);
+        add_validators(r, object);
+        s3_add_cache_headers(r, object);
+        s3_send_stream(r, 304, object->summary.size, NULL);
     }
     if (outcome != S3_PROCEED) {
         return false;
@@ -220,9 +220,9 @@ static void await_prefix(struct s3_request *r, struct s3_get *g) {
 
 /* ---- starting --------------------------------------------------------------------------------------------------- */
 
-static void object_found(struct s3_request *r, struct s3_object *o) {
+static void object_found(struct s3_request *r, struct s3_object *object) {
     struct s3_get *g = r->state;
-    if (!accept_object(r, g, o)) {
+    if (!accept_object(r, g, object)) {
         return;
     }
     if (strcmp(r->method, "HEAD") == 0) {
@@ -230,7 +230,7 @@ static void object_found(struct s3_request *r, struct s3_object *o) {
     } else if (g->range.length == 0) {
         s3_send(r, add_headers(r, g));
     } else {
-        s3_reader_start(&g->reader, r, r->name, o, g->cipher, g->range);
+        s3_reader_start(&g->reader, r, r->name, object, g->cipher, g->range);
         await_prefix(r, g);
     }
 }
@@ -310,10 +310,10 @@ void s3_head_object(struct s3_request *r) {
     }
 }
 
-void s3_send_object(struct s3_request *r, struct s3_object *o, unsigned status) {
+void s3_send_object(struct s3_request *r, struct s3_object *object, unsigned status) {
     struct s3_get *g = parse_request(r);
     if (g) {
         g->status = status;
-        object_found(r, o);
+        object_found(r, object);
     }
 }

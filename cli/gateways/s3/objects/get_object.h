@@ -4,7 +4,8 @@
 
 #include "cli/gateways/s3/objects/object_lookup.h"
 
-/* `o` is the object at the request's key, and the caller may read it. `status` replaces 200. Takes over r->state. */
-void s3_send_object(struct s3_request *r, struct s3_object *o, unsigned status);
+/* `object` is the object at the request's key, and the caller may read it. `status` replaces 200. Takes over r->state.
+ */
+void s3_send_object(struct s3_request *r, struct s3_object *object, unsigned status);
 
 #endif

@@ -26,13 +26,13 @@ bool s3_master_keys_load(const char *path, struct s3_master_keys *out, char erro
 }
 
 void s3_wrap_key(const struct s3_master_keys *keys, const uint8_t key[S3_KEY_SIZE], bool is_provisional,
-                 struct s3_object *o) {
+                 struct s3_object *object) {
     CHECK(keys->current < keys->count);
-    randombytes_buf(o->encryption.wrapped_key, S3_WRAP_NONCE_SIZE);
-    sse_wrap(&keys->at[keys->current], key, s3_layout_of(o), is_provisional, &o->encryption);
+    randombytes_buf(object->encryption.wrapped_key, S3_WRAP_NONCE_SIZE);
+    sse_wrap(&keys->at[keys->current], key, s3_layout_of(object), is_provisional, &object->encryption);
 }
 
-bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *o, bool is_provisional,
+bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *object, bool is_provisional,
                    uint8_t out[S3_KEY_SIZE]) {
-    return sse_unwrap(master, &o->encryption, s3_layout_of(o), is_provisional, out);
+    return sse_unwrap(master, &object->encryption, s3_layout_of(object), is_provisional, out);
 }

@@ -10,8 +10,8 @@ void s3_master_key_generate(char out[S3_KEY_DIGITS_SIZE]);
 
 /* As sse_wrap with the current master key, and sse_unwrap. */
 void s3_wrap_key(const struct s3_master_keys *keys, const uint8_t key[S3_KEY_SIZE], bool is_provisional,
-                 struct s3_object *o);
-bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *o, bool is_provisional,
+                 struct s3_object *object);
+bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *object, bool is_provisional,
                    uint8_t out[S3_KEY_SIZE]);
 
 #endif

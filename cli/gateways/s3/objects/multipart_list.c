@@ -10,14 +10,14 @@
 
 #define PAGE_MAX 1000
 
-static void write_upload_fields(const struct s3_request *r, struct s3_xml *x, const struct s3_summary *upload) {
+static void write_upload_fields(const struct s3_request *r, struct s3_xml *xml, const struct s3_summary *upload) {
     const char *owner = s3_object_owner(r->settings, upload->owner);
-    s3_xml_user(x, "Initiator", owner);
-    s3_xml_user(x, "Owner", owner);
-    s3_xml_text(x, "StorageClass", "STANDARD");
+    s3_xml_user(xml, "Initiator", owner);
+    s3_xml_user(xml, "Owner", owner);
+    s3_xml_text(xml, "StorageClass", "STANDARD");
     if (upload->checksum.algorithm != S3_NO_CHECKSUM) {
-        s3_xml_text(x, "ChecksumAlgorithm", s3_algorithm_info(upload->checksum.algorithm)->name);
-        s3_xml_text(x, "ChecksumType", s3_checksum_type(upload));
+        s3_xml_text(xml, "ChecksumAlgorithm", s3_algorithm_info(upload->checksum.algorithm)->name);
+        s3_xml_text(xml, "ChecksumType", s3_checksum_type(upload));
     }
 }
 

@@ -39,72 +39,72 @@ static bool parse_attributes(struct s3_request *r, struct s3_attribute_query *q)
     return is_valid;
 }
 
-static void write_part(struct s3_request *r, struct s3_xml *x, const struct s3_part_cursor *parts,
+static void write_part(struct s3_request *r, struct s3_xml *xml, const struct s3_part_cursor *parts,
                        enum s3_algorithm algorithm) {
     struct s3_summary summary = {.checksum.algorithm = algorithm};
-    s3_xml_open(x, "Part");
-    s3_xml_number(x, "PartNumber", parts->index);
-    s3_xml_number(x, "Size", parts->part.size);
+    s3_xml_open(xml, "Part");
+    s3_xml_number(xml, "PartNumber", parts->index);
+    s3_xml_number(xml, "Size", parts->part.size);
     if (parts->part.checksum) {
         memcpy(summary.checksum.bytes, parts->part.checksum, s3_algorithm_info(algorithm)->size);
-        s3_xml_checksum(r, x, &summary);
+        s3_xml_checksum(r, xml, &summary);
     }
-    s3_xml_close(x);
+    s3_xml_close(xml);
 }
 
-static void write_parts(struct s3_request *r, struct s3_xml *x, const struct s3_object *o) {
+static void write_parts(struct s3_request *r, struct s3_xml *xml, const struct s3_object *object) {
     const struct s3_attribute_query *q = r->state;
     struct s3_part_cursor parts;
-    s3_xml_open(x, "ObjectParts");
-    s3_xml_number(x, "PartsCount", o->summary.part_count);
-    if (o->part_table) {
-        s3_part_cursor_init(&parts, o);
+    s3_xml_open(xml, "ObjectParts");
+    s3_xml_number(xml, "PartsCount", object->summary.part_count);
+    if (object->part_table) {
+        s3_part_cursor_init(&parts, object);
         while (parts.index < q->after + q->page_size && s3_part_cursor_next(&parts)) {
             if (parts.index > q->after) {
-                write_part(r, x, &parts, o->summary.checksum.algorithm);
+                write_part(r, xml, &parts, object->summary.checksum.algorithm);
             }
         }
-        s3_xml_number(x, "PartNumberMarker", q->after);
-        s3_xml_number(x, "NextPartNumberMarker", parts.index);
-        s3_xml_number(x, "MaxParts", q->page_size);
-        s3_xml_bool(x, "IsTruncated", parts.index < o->summary.part_count);
+        s3_xml_number(xml, "PartNumberMarker", q->after);
+        s3_xml_number(xml, "NextPartNumberMarker", parts.index);
+        s3_xml_number(xml, "MaxParts", q->page_size);
+        s3_xml_bool(xml, "IsTruncated", parts.index < object->summary.part_count);
     }
-    s3_xml_close(x);
+    s3_xml_close(xml);
 }
 
-static void send_attributes(struct s3_request *r, struct s3_object *o) {
+static void send_attributes(struct s3_request *r, struct s3_object *object) {
     const struct s3_attribute_query *q = r->state;
     struct s3_cipher *cipher = NULL;
     char etag[S3_ETAG_SIZE];
-    if (!s3_allows_object(r, &q->address, q->address.has_version ? S3_GET_OBJECT_VERSION : S3_GET_OBJECT, o)) {
+    if (!s3_allows_object(r, &q->address, q->address.has_version ? S3_GET_OBJECT_VERSION : S3_GET_OBJECT, object)) {
         s3_fail(r, S3_AccessDenied);
         return;
     }
-    if (!s3_cipher_unlock(r, o, false, &cipher)) {
+    if (!s3_cipher_unlock(r, object, false, &cipher)) {
         return;
     }
-    s3_cipher_mask_checksum(cipher, &o->summary);
-    s3_add_date_header(r, o);
-    s3_add_version_header(r, "x-amz-version-id", r->settings, &o->version, o->is_versioned);
+    s3_cipher_mask_checksum(cipher, &object->summary);
+    s3_add_date_header(r, object);
+    s3_add_version_header(r, "x-amz-version-id", r->settings, &object->version, object->is_versioned);
     struct s3_xml *x = s3_begin_xml(r, "GetObjectAttributesResponse");
     if (q->wanted[WANT_ETAG]) {
-        s3_etag_text(&o->summary, etag);
+        s3_etag_text(&object->summary, etag);
         s3_xml_text(x, "ETag", http_arena_copy(&r->arena, etag + 1, strlen(etag) - 2)); /* only here without quotes */
     }
-    if (q->wanted[WANT_CHECKSUM] && o->summary.checksum.algorithm != S3_NO_CHECKSUM) {
+    if (q->wanted[WANT_CHECKSUM] && object->summary.checksum.algorithm != S3_NO_CHECKSUM) {
         s3_xml_open(x, "Checksum");
-        s3_xml_checksum(r, x, &o->summary);
-        s3_xml_text(x, "ChecksumType", s3_checksum_type(&o->summary));
+        s3_xml_checksum(r, x, &object->summary);
+        s3_xml_text(x, "ChecksumType", s3_checksum_type(&object->summary));
         s3_xml_close(x);
     }
-    if (q->wanted[WANT_PARTS] && (o->part_table || o->summary.part_count > 1)) {
-        write_parts(r, x, o);
+    if (q->wanted[WANT_PARTS] && (object->part_table || object->summary.part_count > 1)) {
+        write_parts(r, x, object);
     }
     if (q->wanted[WANT_CLASS]) {
         s3_xml_text(x, "StorageClass", "STANDARD");
     }
     if (q->wanted[WANT_SIZE]) {
-        s3_xml_number(x, "ObjectSize", o->summary.size);
+        s3_xml_number(x, "ObjectSize", object->summary.size);
     }
     s3_send_xml(r, 200);
 }

@@ -48,15 +48,15 @@ static bool append_user_pair(struct buf *items, const char *key, const char *val
     return true;
 }
 
-static bool set_user_pairs(struct s3_request *r, struct s3_object *o, const struct buf *items, size_t count) {
+static bool set_user_pairs(struct s3_request *r, struct s3_object *object, const struct buf *items, size_t count) {
     struct buf array;
     buf_init(&array, SHOAL_ATTRIBUTES_MAX);
     cbor_put_array(&array, 2 * (uint64_t)count);
     buf_append(&array, items->bytes, items->size);
     bool ok = !array.error;
     if (ok) {
-        o->attributes.user = (const uint8_t *)http_arena_copy(&r->arena, array.bytes, array.size);
-        o->attributes.user_size = array.size;
+        object->attributes.user = (const uint8_t *)http_arena_copy(&r->arena, array.bytes, array.size);
+        object->attributes.user_size = array.size;
     } else {
         s3_fail(r, S3_InternalError);
     }
@@ -65,7 +65,7 @@ static bool set_user_pairs(struct s3_request *r, struct s3_object *o, const stru
 }
 
 /* S3 limits only the text of the pairs, and allows any bytes. So some pairs may have to be stored with the headers. */
-static bool read_user_metadata(struct s3_request *r, struct s3_object *o, struct http_pair *headers) {
+static bool read_user_metadata(struct s3_request *r, struct s3_object *object, struct http_pair *headers) {
     size_t total = 0, count = 0;
     struct buf items;
     buf_init(&items, SIZE_MAX);
@@ -78,7 +78,7 @@ static bool read_user_metadata(struct s3_request *r, struct s3_object *o, struct
         if (append_user_pair(&items, h->name + META_PREFIX_SIZE, h->value)) {
             count++;
         } else {
-            headers[o->header_count++] = *h;
+            headers[object->header_count++] = *h;
         }
     }
     if (total > S3_METADATA_MAX) {
@@ -86,22 +86,22 @@ static bool read_user_metadata(struct s3_request *r, struct s3_object *o, struct
     }
     bool ok = total <= S3_METADATA_MAX;
     if (ok && count > 0) {
-        ok = set_user_pairs(r, o, &items, count);
+        ok = set_user_pairs(r, object, &items, count);
     }
     buf_release(&items);
     return ok;
 }
 
-bool s3_metadata_from_request(struct s3_request *r, struct s3_object *o) {
+bool s3_metadata_from_request(struct s3_request *r, struct s3_object *object) {
     struct http_pair *headers = s3_alloc(r, (r->header_count + 1) * sizeof(*headers));
     size_t total = 0;
-    o->headers = headers;
-    o->header_count = 0;
-    o->attributes = (struct shoal_attributes){0};
+    object->headers = headers;
+    object->header_count = 0;
+    object->attributes = (struct shoal_attributes){0};
     for (size_t i = 0; i < CONTENT_HEADER_COUNT; i++) {
         const char *value = s3_header(r, content_headers[i].name);
         if (value && value[0]) {
-            headers[o->header_count++] = (struct http_pair){content_headers[i].name, value};
+            headers[object->header_count++] = (struct http_pair){content_headers[i].name, value};
             total += strlen(value);
         }
     }
@@ -109,32 +109,32 @@ bool s3_metadata_from_request(struct s3_request *r, struct s3_object *o) {
         s3_failf(r, S3_MetadataTooLarge, "The content headers exceed %d bytes.", HEADERS_MAX);
         return false;
     }
-    return read_user_metadata(r, o, headers);
+    return read_user_metadata(r, object, headers);
 }
 
 /* ---- responses -------------------------------------------------------------------------------------------------- */
 
-/* Reads the next pair of the user metadata, which `c` has been opened on. Returns false at the end. */
-static bool next_user_pair(struct s3_request *r, const struct s3_object *o, struct cbor_reader *c, uint64_t *left,
-                           struct http_pair *out) {
+/* Reads the next pair of the user metadata, which `reader` has been opened on. Returns false at the end. */
+static bool next_user_pair(struct s3_request *r, const struct s3_object *object, struct cbor_reader *reader,
+                           uint64_t *left, struct http_pair *out) {
     size_t key_size = 0, value_size = 0;
     if (*left == 0) {
         return false;
     }
     --*left;
-    const char *key = cbor_get_text(c, o->attributes.user_size, &key_size);
-    const char *value = cbor_get_text(c, o->attributes.user_size, &value_size);
-    if (!c->error) {
+    const char *key = cbor_get_text(reader, object->attributes.user_size, &key_size);
+    const char *value = cbor_get_text(reader, object->attributes.user_size, &value_size);
+    if (!reader->error) {
         *out =
             (struct http_pair){s3_printf(r, "%.*s", (int)key_size, key), s3_printf(r, "%.*s", (int)value_size, value)};
     }
-    return !c->error;
+    return !reader->error;
 }
 
 /* Returns the number of pairs. */
-static uint64_t open_user_pairs(const struct s3_object *o, struct cbor_reader *out) {
-    const size_t size = o->attributes.user_size;
-    cbor_reader_init(out, o->attributes.user, size);
+static uint64_t open_user_pairs(const struct s3_object *object, struct cbor_reader *out) {
+    const size_t size = object->attributes.user_size;
+    cbor_reader_init(out, object->attributes.user, size);
     if (size == 0) {
         return 0;
     }
@@ -143,14 +143,14 @@ static uint64_t open_user_pairs(const struct s3_object *o, struct cbor_reader *o
 
 /* The commands and the library have only user metadata, as in `put --meta content-type=text/html`. Their files are
  * recognized by an ETag with the suffix -1 that no multipart upload has produced. */
-static const char *header_of_commands(struct s3_request *r, const struct s3_object *o, const char *name) {
+static const char *header_of_commands(struct s3_request *r, const struct s3_object *object, const char *name) {
     static const struct shoal_version no_upload;
     struct cbor_reader c;
     struct http_pair pair;
-    if (o->summary.part_count != 1 || memcmp(&o->upload, &no_upload, sizeof(no_upload)) != 0) {
+    if (object->summary.part_count != 1 || memcmp(&object->upload, &no_upload, sizeof(no_upload)) != 0) {
         return NULL;
     }
-    for (uint64_t left = open_user_pairs(o, &c); next_user_pair(r, o, &c, &left, &pair);) {
+    for (uint64_t left = open_user_pairs(object, &c); next_user_pair(r, object, &c, &left, &pair);) {
         if (strcasecmp(pair.name, name) == 0 && pair.value[0] != '\0') {
             return pair.value;
         }
@@ -158,22 +158,22 @@ static const char *header_of_commands(struct s3_request *r, const struct s3_obje
     return NULL;
 }
 
-static const char *response_value(struct s3_request *r, const struct s3_object *o,
+static const char *response_value(struct s3_request *r, const struct s3_object *object,
                                   const struct s3_content_header *header) {
     const char *value = NULL;
     if (header->override) {
         value = s3_query(r, header->override);
     }
-    for (size_t i = 0; !value && i < o->header_count; i++) {
-        if (strcmp(o->headers[i].name, header->name) == 0) {
-            value = o->headers[i].value;
+    for (size_t i = 0; !value && i < object->header_count; i++) {
+        if (strcmp(object->headers[i].name, header->name) == 0) {
+            value = object->headers[i].value;
         }
     }
     if (!value && header->override) {
-        value = header_of_commands(r, o, header->name);
+        value = header_of_commands(r, object, header->name);
     }
     if (!value && strcmp(header->name, "content-type") == 0) {
-        bool is_folder = o->summary.size == 0 && r->key[strlen(r->key) - 1] == '/';
+        bool is_folder = object->summary.size == 0 && r->key[strlen(r->key) - 1] == '/';
         return is_folder ? "application/x-directory" : "binary/octet-stream";
     }
     return value;
@@ -188,20 +188,20 @@ static bool add_user_pair(struct s3_request *r, const char *name, const char *va
     return is_token;
 }
 
-static void add_user_metadata(struct s3_request *r, const struct s3_object *o) {
+static void add_user_metadata(struct s3_request *r, const struct s3_object *object) {
     unsigned missing = 0;
     struct cbor_reader c;
     struct http_pair pair;
-    for (uint64_t left = open_user_pairs(o, &c); next_user_pair(r, o, &c, &left, &pair);) {
+    for (uint64_t left = open_user_pairs(object, &c); next_user_pair(r, object, &c, &left, &pair);) {
         if (!add_user_pair(r, s3_printf(r, META_PREFIX "%s", pair.name), pair.value)) {
             missing++;
         }
     }
-    for (size_t i = 0; i < o->header_count; i++) {
-        if (!is_metadata(o->headers[i].name)) {
+    for (size_t i = 0; i < object->header_count; i++) {
+        if (!is_metadata(object->headers[i].name)) {
             continue;
         }
-        if (!add_user_pair(r, o->headers[i].name, o->headers[i].value)) {
+        if (!add_user_pair(r, object->headers[i].name, object->headers[i].value)) {
             missing++;
         }
     }
@@ -210,17 +210,17 @@ static void add_user_metadata(struct s3_request *r, const struct s3_object *o) {
     }
 }
 
-void s3_add_metadata_headers(struct s3_request *r, const struct s3_object *o) {
+void s3_add_metadata_headers(struct s3_request *r, const struct s3_object *object) {
     for (size_t i = 0; i < CONTENT_HEADER_COUNT; i++) {
-        s3_add_header(r, content_headers[i].response_name, response_value(r, o, &content_headers[i]));
+        s3_add_header(r, content_headers[i].response_name, response_value(r, object, &content_headers[i]));
     }
-    add_user_metadata(r, o);
+    add_user_metadata(r, object);
 }
 
-void s3_add_cache_headers(struct s3_request *r, const struct s3_object *o) {
+void s3_add_cache_headers(struct s3_request *r, const struct s3_object *object) {
     for (size_t i = 0; i < CONTENT_HEADER_COUNT; i++) {
         if (content_headers[i].is_for_caches) {
-            s3_add_header(r, content_headers[i].response_name, response_value(r, o, &content_headers[i]));
+            s3_add_header(r, content_headers[i].response_name, response_value(r, object, &content_headers[i]));
         }
     }
 }
@@ -240,9 +240,9 @@ void s3_add_etag_header(struct s3_request *r, const struct s3_summary *summary) 
     s3_add_header(r, "ETag", etag);
 }
 
-void s3_add_date_header(struct s3_request *r, const struct s3_object *o) {
+void s3_add_date_header(struct s3_request *r, const struct s3_object *object) {
     char date[HTTP_DATE_SIZE];
-    http_format_date(o->modified_ms, date);
+    http_format_date(object->modified_ms, date);
     s3_add_header(r, "Last-Modified", date);
 }
 
@@ -253,41 +253,41 @@ void s3_add_checksum_header(struct s3_request *r, const struct s3_summary *summa
     }
 }
 
-void s3_xml_checksum(struct s3_request *r, struct s3_xml *x, const struct s3_summary *summary) {
+void s3_xml_checksum(struct s3_request *r, struct s3_xml *xml, const struct s3_summary *summary) {
     const char *text = s3_checksum_text(&r->arena, summary);
     if (text) {
-        s3_xml_text(x, s3_algorithm_info(summary->checksum.algorithm)->element, text);
+        s3_xml_text(xml, s3_algorithm_info(summary->checksum.algorithm)->element, text);
     }
 }
 
-void s3_xml_etag(struct s3_xml *x, const struct s3_summary *summary) {
+void s3_xml_etag(struct s3_xml *xml, const struct s3_summary *summary) {
     char etag[S3_ETAG_SIZE];
     s3_etag_text(summary, etag);
-    s3_xml_text(x, "ETag", etag);
+    s3_xml_text(xml, "ETag", etag);
 }
 
 /* ---- copies ------------------------------------------------------------------------------------------------------ */
 
 /* As in S3, a website redirect is never copied, and always comes from the request. */
-void s3_inherit_metadata(struct s3_request *r, struct s3_object *o, const struct s3_object *source) {
-    const char *redirect = http_pair_value(o->headers, o->header_count, S3_REDIRECT_HEADER);
+void s3_inherit_metadata(struct s3_request *r, struct s3_object *object, const struct s3_object *source) {
+    const char *redirect = http_pair_value(object->headers, object->header_count, S3_REDIRECT_HEADER);
     struct http_pair *headers = s3_alloc(r, (source->header_count + CONTENT_HEADER_COUNT) * sizeof(*headers));
-    o->headers = headers;
-    o->header_count = 0;
+    object->headers = headers;
+    object->header_count = 0;
     for (size_t i = 0; i < source->header_count; i++) {
         if (strcmp(source->headers[i].name, S3_REDIRECT_HEADER) != 0) {
-            headers[o->header_count++] = source->headers[i];
+            headers[object->header_count++] = source->headers[i];
         }
     }
     /* A copy that gets a new ETag no longer counts as a file of the commands. */
     for (size_t i = 0; i < CONTENT_HEADER_COUNT; i++) {
         const char *name = content_headers[i].name, *value = header_of_commands(r, source, name);
-        if (value && content_headers[i].override && !http_pair_value(headers, o->header_count, name)) {
-            headers[o->header_count++] = (struct http_pair){name, value};
+        if (value && content_headers[i].override && !http_pair_value(headers, object->header_count, name)) {
+            headers[object->header_count++] = (struct http_pair){name, value};
         }
     }
     if (redirect) {
-        headers[o->header_count++] = (struct http_pair){S3_REDIRECT_HEADER, redirect};
+        headers[object->header_count++] = (struct http_pair){S3_REDIRECT_HEADER, redirect};
     }
-    o->attributes = source->attributes;
+    object->attributes = source->attributes;
 }

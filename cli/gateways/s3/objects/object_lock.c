@@ -72,14 +72,15 @@ bool s3_lock_from_request(struct s3_request *r, struct shoal_object_lock *out) {
     return require_lock_bucket(r);
 }
 
-void s3_add_lock_headers(struct s3_request *r, const struct s3_address *address, const struct s3_object *o) {
+void s3_add_lock_headers(struct s3_request *r, const struct s3_address *address, const struct s3_object *object) {
     char date[HTTP_DATE_SIZE];
-    if (o->lock.retention != SHOAL_RETENTION_NONE && s3_allows_object(r, address, S3_GET_OBJECT_RETENTION, o)) {
-        http_format_iso_date(o->lock.until_ms, date);
-        s3_add_header(r, MODE_HEADER, mode_name(o->lock.retention));
+    if (object->lock.retention != SHOAL_RETENTION_NONE &&
+        s3_allows_object(r, address, S3_GET_OBJECT_RETENTION, object)) {
+        http_format_iso_date(object->lock.until_ms, date);
+        s3_add_header(r, MODE_HEADER, mode_name(object->lock.retention));
         s3_add_header(r, DATE_HEADER, date);
     }
-    if (o->lock.legal_hold && s3_allows_object(r, address, S3_GET_OBJECT_LEGAL_HOLD, o)) {
+    if (object->lock.legal_hold && s3_allows_object(r, address, S3_GET_OBJECT_LEGAL_HOLD, object)) {
         s3_add_header(r, HOLD_HEADER, "ON");
     }
 }
@@ -100,17 +101,17 @@ static void find_for(struct s3_request *r, enum s3_action action, s3_object_step
     }
 }
 
-static void send_retention(struct s3_request *r, struct s3_object *o) {
+static void send_retention(struct s3_request *r, struct s3_object *object) {
     if (!require_lock_bucket(r)) {
         return;
     }
-    if (o->lock.retention == SHOAL_RETENTION_NONE) {
+    if (object->lock.retention == SHOAL_RETENTION_NONE) {
         s3_fail(r, S3_NoSuchObjectLockConfiguration);
         return;
     }
     struct s3_xml *x = s3_begin_xml(r, "Retention");
-    s3_xml_text(x, "Mode", mode_name(o->lock.retention));
-    s3_xml_date(x, "RetainUntilDate", o->lock.until_ms);
+    s3_xml_text(x, "Mode", mode_name(object->lock.retention));
+    s3_xml_date(x, "RetainUntilDate", object->lock.until_ms);
     s3_send_xml(r, 200);
 }
 
@@ -118,9 +119,9 @@ void s3_get_object_retention(struct s3_request *r) {
     find_for(r, S3_GET_OBJECT_RETENTION, send_retention);
 }
 
-static void send_legal_hold(struct s3_request *r, struct s3_object *o) {
+static void send_legal_hold(struct s3_request *r, struct s3_object *object) {
     if (require_lock_bucket(r)) {
-        s3_xml_text(s3_begin_xml(r, "LegalHold"), "Status", o->lock.legal_hold ? "ON" : "OFF");
+        s3_xml_text(s3_begin_xml(r, "LegalHold"), "Status", object->lock.legal_hold ? "ON" : "OFF");
         s3_send_xml(r, 200);
     }
 }
@@ -151,13 +152,13 @@ static const struct s3_element *read_lock(struct s3_request *r, const char *name
     return root;
 }
 
-static void store_retention(struct s3_request *r, struct s3_object *o) {
+static void store_retention(struct s3_request *r, struct s3_object *object) {
     const struct s3_element *root = read_lock(r, "Retention", "Mode? RetainUntilDate?");
     struct shoal_object_lock lock = {0};
     if (root && parse_retention(r, s3_xml_child_text(root, "Mode"), s3_xml_child_text(root, "RetainUntilDate"),
                                 S3_MalformedXML, &lock)) {
         const struct shoal_update_options *options =
-            SHOAL_OPTIONS(shoal_update_options, .version = o->version, .as_object = true, .retention = &lock,
+            SHOAL_OPTIONS(shoal_update_options, .version = object->version, .as_object = true, .retention = &lock,
                           .bypass_governance = s3_bypasses_governance(r, r->key));
         s3_await(r, shoal_update(r->shoal, r->name, options), lock_stored);
     }
@@ -167,12 +168,12 @@ void s3_put_object_retention(struct s3_request *r) {
     find_for(r, S3_PUT_OBJECT_RETENTION, store_retention);
 }
 
-static void store_legal_hold(struct s3_request *r, struct s3_object *o) {
+static void store_legal_hold(struct s3_request *r, struct s3_object *object) {
     const struct s3_element *root = read_lock(r, "LegalHold", "Status");
     bool hold = false;
     if (root && parse_hold(r, s3_xml_child_text(root, "Status"), S3_MalformedXML, &hold)) {
         const struct shoal_update_options *options =
-            SHOAL_OPTIONS(shoal_update_options, .version = o->version, .as_object = true, .legal_hold = &hold);
+            SHOAL_OPTIONS(shoal_update_options, .version = object->version, .as_object = true, .legal_hold = &hold);
         s3_await(r, shoal_update(r->shoal, r->name, options), lock_stored);
     }
 }

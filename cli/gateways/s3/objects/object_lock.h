@@ -7,7 +7,7 @@
 /* Reads the x-amz-object-lock- headers of a new object. Returns false after responding with an error. */
 bool s3_lock_from_request(struct s3_request *r, struct shoal_object_lock *out);
 /* Adds those of the headers that the caller may read. */
-void s3_add_lock_headers(struct s3_request *r, const struct s3_address *address, const struct s3_object *o);
+void s3_add_lock_headers(struct s3_request *r, const struct s3_address *address, const struct s3_object *object);
 /* Whether the request bypasses governance retention, and may do so for this key. */
 bool s3_bypasses_governance(const struct s3_request *r, const char *key);
 

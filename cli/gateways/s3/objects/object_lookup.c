@@ -63,12 +63,12 @@ struct s3_object *s3_decode_or_fail(struct s3_request *r, const struct shoal_fil
 }
 
 bool s3_allows_object(struct s3_request *r, const struct s3_address *address, enum s3_action action,
-                      const struct s3_object *o) {
+                      const struct s3_object *object) {
     char version_id[S3_VERSION_ID_SIZE];
-    s3_version_id_text(&o->version, o->is_versioned, version_id);
-    const struct s3_object_facts facts = {.owner = o->summary.owner,
-                                          .acl = o->acl,
-                                          .tags = s3_tags_text(&r->arena, o->tags, o->tag_count),
+    s3_version_id_text(&object->version, object->is_versioned, version_id);
+    const struct s3_object_facts facts = {.owner = object->summary.owner,
+                                          .acl = object->acl,
+                                          .tags = s3_tags_text(&r->arena, object->tags, object->tag_count),
                                           .new_tags = address->new_tags,
                                           .version_id = version_id};
     return s3_allows(r, address->bucket, action, address->key, &facts);
@@ -163,24 +163,24 @@ static void change_stored(struct s3_request *r, struct shoal_op *op, int status)
     }
 }
 
-static void apply_change(struct s3_request *r, struct s3_object *o) {
+static void apply_change(struct s3_request *r, struct s3_object *object) {
     struct s3_changing *c = r->state;
     struct shoal_system system;
     r->state = c->state;
-    c->change(r, o);
+    c->change(r, object);
     r->state = c;
     if (s3_is_over(r)) {
         return;
     }
-    if (!s3_object_encode(&r->arena, o, &system)) {
+    if (!s3_object_encode(&r->arena, object, &system)) {
         s3_failf(r, S3_MetadataTooLarge, "The headers, tags and ACL of the object exceed %d bytes.", SHOAL_DETAILS_MAX);
         return;
     }
-    c->object = o;
+    c->object = object;
     s3_await(r,
              shoal_update(r->shoal, r->name,
-                          SHOAL_OPTIONS(shoal_update_options, .version = o->version, .as_object = true,
-                                        .if_revision = true, .revision = o->revision, .system = &system)),
+                          SHOAL_OPTIONS(shoal_update_options, .version = object->version, .as_object = true,
+                                        .if_revision = true, .revision = object->revision, .system = &system)),
              change_stored);
 }
 

@@ -29,7 +29,7 @@ struct s3_object *s3_decode_or_fail(struct s3_request *r, const struct shoal_fil
  * an error and returns NULL if the object is missing, is a delete marker, or is not allowed to the caller. */
 struct s3_object *s3_take_object(struct s3_request *r, const struct s3_address *address, struct shoal_op *op);
 bool s3_allows_object(struct s3_request *r, const struct s3_address *address, enum s3_action action,
-                      const struct s3_object *o);
+                      const struct s3_object *object);
 
 /* These borrow r->state while they wait, so the request must not wait for anything else meanwhile. */
 typedef void s3_object_step(struct s3_request *r, struct s3_object *o);

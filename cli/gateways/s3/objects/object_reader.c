@@ -3,23 +3,23 @@
 #include "crypto/check.h"
 
 /* The get is not made `as_object`, so it also finds a version that was just replaced and is kept for undo. */
-void s3_reader_start(struct s3_reader *reader, struct s3_request *r, const char *name, const struct s3_object *o,
+void s3_reader_start(struct s3_reader *reader, struct s3_request *r, const char *name, const struct s3_object *object,
                      struct s3_cipher *cipher, struct http_range range) {
     *reader = (struct s3_reader){.left = range.length};
     if (cipher) {
         reader->decoder.cipher = s3_content_cipher(cipher);
     }
-    CHECK(range.offset <= o->summary.size && range.length <= o->summary.size - range.offset);
+    CHECK(range.offset <= object->summary.size && range.length <= object->summary.size - range.offset);
     if (cipher && range.length > 0) {
-        reader->decoder.segment = s3_alloc(r, sse_decoder_buffer_size(o->summary.size));
-        sse_decoder_seek(&reader->decoder, s3_layout_of(o), &range.offset, &range.length);
+        reader->decoder.segment = s3_alloc(r, sse_decoder_buffer_size(object->summary.size));
+        sse_decoder_seek(&reader->decoder, s3_layout_of(object), &range.offset, &range.length);
     }
     if (range.length == 0) {
         range = (struct http_range){0, 1}; /* the library takes a length of 0 for the whole file */
     }
     reader->op =
         shoal_get(r->shoal, name,
-                  SHOAL_OPTIONS(shoal_get_options, .version = o->version, .offset = range.offset,
+                  SHOAL_OPTIONS(shoal_get_options, .version = object->version, .offset = range.offset,
                                 .length = range.length, .window = s3_read_window(r), .raw = true, .hash_once = true));
 }
 

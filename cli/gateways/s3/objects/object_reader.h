@@ -20,7 +20,7 @@ struct s3_reader {
 };
 
 /* Starts reading a range of exactly this version. `cipher` may be NULL. */
-void s3_reader_start(struct s3_reader *reader, struct s3_request *r, const char *name, const struct s3_object *o,
+void s3_reader_start(struct s3_reader *reader, struct s3_request *r, const char *name, const struct s3_object *object,
                      struct s3_cipher *cipher, struct http_range range);
 /* Continues a get, without encryption, that delivers `length` bytes. */
 void s3_reader_adopt(struct s3_reader *reader, struct shoal_op *op, uint64_t length);

@@ -79,41 +79,42 @@ int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out) {
     return 0;
 }
 
-static const char *get_string(struct http_arena *a, struct cbor_reader *c) {
+static const char *get_string(struct http_arena *arena, struct cbor_reader *reader) {
     size_t size = 0;
-    const uint8_t *bytes = cbor_get_bytes(c, c->size, &size);
-    if (c->error || size == 0) {
+    const uint8_t *bytes = cbor_get_bytes(reader, reader->size, &size);
+    if (reader->error || size == 0) {
         return "";
     }
-    return http_arena_copy(a, bytes, size);
+    return http_arena_copy(arena, bytes, size);
 }
 
 /* Returns false if the list has a name without a value. */
-static bool get_pairs(struct http_arena *a, struct s3_record_bytes list, const struct http_pair **ret_pairs,
+static bool get_pairs(struct http_arena *arena, struct s3_record_bytes list, const struct http_pair **ret_pairs,
                       size_t *ret_count) {
     struct cbor_reader c;
     cbor_reader_init(&c, list.bytes, list.size);
     const size_t items = (size_t)cbor_get_array(&c, c.size), count = items / 2;
     struct http_pair *pairs = NULL;
     if (count > 0) {
-        pairs = http_arena_alloc(a, count * sizeof(*pairs));
+        pairs = http_arena_alloc(arena, count * sizeof(*pairs));
     }
     for (size_t i = 0; i < count; i++) {
-        pairs[i].name = get_string(a, &c);
-        pairs[i].value = get_string(a, &c);
+        pairs[i].name = get_string(arena, &c);
+        pairs[i].value = get_string(arena, &c);
     }
     *ret_pairs = pairs;
     *ret_count = count;
     return items % 2 == 0;
 }
 
-static int decode_details(struct http_arena *a, const struct shoal_system *system, struct s3_object *o) {
+static int decode_details(struct http_arena *arena, const struct shoal_system *system, struct s3_object *o) {
     struct s3_record_details d;
     int rc = s3_record_details_decode(system->details, system->details_size, &d);
     if (rc != 0) {
         return decode_error(rc);
     }
-    if (!get_pairs(a, d.headers, &o->headers, &o->header_count) || !get_pairs(a, d.tags, &o->tags, &o->tag_count)) {
+    if (!get_pairs(arena, d.headers, &o->headers, &o->header_count) ||
+        !get_pairs(arena, d.tags, &o->tags, &o->tag_count)) {
         return SHOAL_ERR_CORRUPT;
     }
     const size_t encryption_size_max = o->summary.encrypted ? sizeof(o->encryption) - 1 : 0;
@@ -121,7 +122,7 @@ static int decode_details(struct http_arena *a, const struct shoal_system *syste
         return SHOAL_ERR_CORRUPT;
     }
     if (d.acl.size > 0) {
-        o->acl = http_arena_copy(a, d.acl.bytes, d.acl.size);
+        o->acl = http_arena_copy(arena, d.acl.bytes, d.acl.size);
     } else {
         o->acl = "";
     }
@@ -129,7 +130,7 @@ static int decode_details(struct http_arena *a, const struct shoal_system *syste
     copy_bytes(o->upload.bytes, d.upload);
     o->part_table_size = d.part_table.size;
     if (d.part_table.size > 0) {
-        o->part_table = (const uint8_t *)http_arena_copy(a, d.part_table.bytes, d.part_table.size);
+        o->part_table = (const uint8_t *)http_arena_copy(arena, d.part_table.bytes, d.part_table.size);
     }
     if (d.encryption.size != encryption_size(o)) {
         return SHOAL_ERR_CORRUPT;
@@ -137,7 +138,7 @@ static int decode_details(struct http_arena *a, const struct shoal_system *syste
     return 0;
 }
 
-int s3_object_decode(struct http_arena *a, const struct shoal_file *file, struct s3_object *out) {
+int s3_object_decode(struct http_arena *arena, const struct shoal_file *file, struct s3_object *out) {
     *out = (struct s3_object){.acl = "",
                               .attributes = file->attributes,
                               .lock = file->lock,
@@ -147,7 +148,7 @@ int s3_object_decode(struct http_arena *a, const struct shoal_file *file, struct
                               .is_versioned = file->is_versioned};
     size_t user_size = file->attributes.user_size;
     if (user_size > 0) {
-        out->attributes.user = (const uint8_t *)http_arena_copy(a, file->attributes.user, user_size);
+        out->attributes.user = (const uint8_t *)http_arena_copy(arena, file->attributes.user, user_size);
     } else {
         out->attributes.user = NULL;
     }
@@ -155,33 +156,34 @@ int s3_object_decode(struct http_arena *a, const struct shoal_file *file, struct
     if (!has_record(file)) {
         return 0;
     }
-    return decode_details(a, &file->system, out);
+    return decode_details(arena, &file->system, out);
 }
 
 /* ---- encoding --------------------------------------------------------------------------------------------------- */
 
-static void encode_summary(struct buf *b, const struct s3_summary *s) {
-    const struct s3_record_summary record = {.md5 = {s->md5, sizeof(s->md5)},
-                                             .part_count = s->part_count,
-                                             .algorithm = s->checksum.algorithm,
-                                             .checksum = {s->checksum.bytes, checksum_size(s->checksum.algorithm)},
-                                             .composite = s->composite,
-                                             .owner = {(const uint8_t *)s->owner, strlen(s->owner)},
-                                             .encrypted = s->encrypted,
-                                             .size = s->size};
-    s3_record_summary_encode(&record, b);
+static void encode_summary(struct buf *buf, const struct s3_summary *summary) {
+    const struct s3_record_summary record = {
+        .md5 = {summary->md5, sizeof(summary->md5)},
+        .part_count = summary->part_count,
+        .algorithm = summary->checksum.algorithm,
+        .checksum = {summary->checksum.bytes, checksum_size(summary->checksum.algorithm)},
+        .composite = summary->composite,
+        .owner = {(const uint8_t *)summary->owner, strlen(summary->owner)},
+        .encrypted = summary->encrypted,
+        .size = summary->size};
+    s3_record_summary_encode(&record, buf);
 }
 
 /* Header values need not be UTF-8, so they are byte strings. */
-static void put_pairs(struct buf *b, const struct http_pair *pairs, size_t count) {
-    cbor_put_array(b, 2 * (uint64_t)count);
+static void put_pairs(struct buf *buf, const struct http_pair *pairs, size_t count) {
+    cbor_put_array(buf, 2 * (uint64_t)count);
     for (size_t i = 0; i < count; i++) {
-        cbor_put_bytes(b, pairs[i].name, strlen(pairs[i].name));
-        cbor_put_bytes(b, pairs[i].value, strlen(pairs[i].value));
+        cbor_put_bytes(buf, pairs[i].name, strlen(pairs[i].name));
+        cbor_put_bytes(buf, pairs[i].value, strlen(pairs[i].value));
     }
 }
 
-static void encode_details(struct buf *b, const struct s3_object *o) {
+static void encode_details(struct buf *buf, const struct s3_object *o) {
     struct buf headers, tags;
     bool has_upload = memcmp(&o->upload, &(const struct shoal_version){0}, sizeof(o->upload)) != 0;
     buf_init(&headers, SHOAL_DETAILS_MAX);
@@ -195,15 +197,15 @@ static void encode_details(struct buf *b, const struct s3_object *o) {
                                              .encryption = {(const uint8_t *)&o->encryption, encryption_size(o)},
                                              .upload = {o->upload.bytes, has_upload ? sizeof(o->upload) : 0},
                                              .part_table = {o->part_table, o->part_table_size}};
-    s3_record_details_encode(&record, b);
+    s3_record_details_encode(&record, buf);
     if (headers.error || tags.error) {
-        b->error = ERR_TOO_LARGE;
+        buf->error = ERR_TOO_LARGE;
     }
     buf_release(&headers);
     buf_release(&tags);
 }
 
-bool s3_object_encode(struct http_arena *a, const struct s3_object *o, struct shoal_system *out) {
+bool s3_object_encode(struct http_arena *arena, const struct s3_object *o, struct shoal_system *out) {
     struct buf b;
     buf_init(&b, SHOAL_SUMMARY_MAX + SHOAL_DETAILS_MAX);
     encode_summary(&b, &o->summary);
@@ -211,7 +213,7 @@ bool s3_object_encode(struct http_arena *a, const struct s3_object *o, struct sh
     encode_details(&b, o);
     bool fits = !b.error && summary_size <= SHOAL_SUMMARY_MAX && b.size - summary_size <= SHOAL_DETAILS_MAX;
     if (fits) {
-        const uint8_t *bytes = (const uint8_t *)http_arena_copy(a, b.bytes, b.size);
+        const uint8_t *bytes = (const uint8_t *)http_arena_copy(arena, b.bytes, b.size);
         *out = (struct shoal_system){.summary = bytes,
                                      .summary_size = summary_size,
                                      .details = bytes + summary_size,
@@ -251,16 +253,16 @@ bool s3_version_id_parse(const char *text, struct shoal_version *out) {
            text[strspn(text, "0")] != '\0';
 }
 
-const char *s3_checksum_text(struct http_arena *a, const struct s3_summary *summary) {
+const char *s3_checksum_text(struct http_arena *arena, const struct s3_summary *summary) {
     char text[HTTP_BASE64_SIZE(S3_HASH_MAX)];
     if (summary->checksum.algorithm == S3_NO_CHECKSUM) {
         return NULL;
     }
     http_base64(summary->checksum.bytes, checksum_size(summary->checksum.algorithm), text);
     if (summary->composite) {
-        return http_arena_printf(a, "%s-%" PRIu32, text, summary->part_count);
+        return http_arena_printf(arena, "%s-%" PRIu32, text, summary->part_count);
     }
-    return http_arena_copy(a, text, strlen(text));
+    return http_arena_copy(arena, text, strlen(text));
 }
 
 const char *s3_checksum_type(const struct s3_summary *summary) {

@@ -60,9 +60,9 @@ static inline bool s3_needs_customer_key(const struct s3_object *o) {
 /* Both return 0, SHOAL_ERR_VERSION for the format of a later release, or SHOAL_ERR_CORRUPT. A summary can also be read
  * from the entry of a listing. An object has copies of everything in the arena. */
 int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out);
-int s3_object_decode(struct http_arena *a, const struct shoal_file *file, struct s3_object *out);
+int s3_object_decode(struct http_arena *arena, const struct shoal_file *file, struct s3_object *out);
 /* Returns false if the object exceeds the limits of a system part. */
-bool s3_object_encode(struct http_arena *a, const struct s3_object *o, struct shoal_system *out);
+bool s3_object_encode(struct http_arena *arena, const struct s3_object *o, struct shoal_system *out);
 
 /* With quotes. */
 void s3_etag_text(const struct s3_summary *summary, char out[S3_ETAG_SIZE]);
@@ -71,7 +71,7 @@ void s3_version_id_text(const struct shoal_version *version, bool is_versioned, 
 /* "null" gives SHOAL_VERSION_NULL. Returns false if the text is no version id. */
 bool s3_version_id_parse(const char *text, struct shoal_version *out);
 /* The base64 of the checksum, with "-N" if it is composite. Returns NULL if there is none. */
-const char *s3_checksum_text(struct http_arena *a, const struct s3_summary *summary);
+const char *s3_checksum_text(struct http_arena *arena, const struct s3_summary *summary);
 /* "COMPOSITE" or "FULL_OBJECT". */
 const char *s3_checksum_type(const struct s3_summary *summary);
 

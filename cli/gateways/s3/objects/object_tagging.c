@@ -8,9 +8,9 @@ struct s3_new_tags {
     size_t count;
 };
 
-static void send_tags(struct s3_request *r, struct s3_object *o) {
-    s3_add_version_header(r, "x-amz-version-id", r->settings, &o->version, o->is_versioned);
-    s3_send_tags(r, o->tags, o->tag_count);
+static void send_tags(struct s3_request *r, struct s3_object *object) {
+    s3_add_version_header(r, "x-amz-version-id", r->settings, &object->version, object->is_versioned);
+    s3_send_tags(r, object->tags, object->tag_count);
 }
 
 void s3_get_object_tagging(struct s3_request *r) {
@@ -20,10 +20,10 @@ void s3_get_object_tagging(struct s3_request *r) {
     }
 }
 
-static void replace_tags(struct s3_request *r, struct s3_object *o) {
+static void replace_tags(struct s3_request *r, struct s3_object *object) {
     const struct s3_new_tags *t = r->state;
-    o->tags = t->tags;
-    o->tag_count = t->count;
+    object->tags = t->tags;
+    object->tag_count = t->count;
 }
 
 void s3_put_object_tagging(struct s3_request *r) {

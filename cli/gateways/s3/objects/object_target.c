@@ -32,7 +32,7 @@ static bool check_storage_class(struct s3_request *r) {
 }
 
 /* A POST form has its tags as an XML document in a field. */
-static bool read_tags(struct s3_request *r, struct s3_object *o) {
+static bool read_tags(struct s3_request *r, struct s3_object *object) {
     const char *text = s3_header(r, "x-amz-tagging"), *cause = NULL;
     const char *document = NULL;
     if (r->route->body == S3_BODY_FORM) {
@@ -40,25 +40,25 @@ static bool read_tags(struct s3_request *r, struct s3_object *o) {
     }
     if (document) {
         const struct s3_element *root = s3_xml_parse(&r->arena, document, strlen(document), &cause);
-        return s3_tags_from_xml(r, s3_xml_child(root, "TagSet"), S3_OBJECT_TAGS_MAX, &o->tags, &o->tag_count);
+        return s3_tags_from_xml(r, s3_xml_child(root, "TagSet"), S3_OBJECT_TAGS_MAX, &object->tags, &object->tag_count);
     }
     if (text) {
-        return s3_tags_from_text(r, text, &o->tags, &o->tag_count);
+        return s3_tags_from_text(r, text, &object->tags, &object->tag_count);
     }
     return true;
 }
 
-bool s3_target_is_allowed(struct s3_request *r, const struct s3_object *o) {
+bool s3_target_is_allowed(struct s3_request *r, const struct s3_object *object) {
     struct s3_object_facts facts = {.new_tags = ""};
-    if (o->tag_count > 0) {
-        facts.new_tags = s3_tags_text(&r->arena, o->tags, o->tag_count);
+    if (object->tag_count > 0) {
+        facts.new_tags = s3_tags_text(&r->arena, object->tags, object->tag_count);
     }
     enum s3_action refused = S3_ACTION_NONE;
     if (!s3_allows(r, r->settings, S3_PUT_OBJECT, r->key, &facts)) {
         refused = S3_PUT_OBJECT;
-    } else if (o->acl[0] != '\0' && !s3_put_may_also(r, S3_PUT_OBJECT_ACL, &facts)) {
+    } else if (object->acl[0] != '\0' && !s3_put_may_also(r, S3_PUT_OBJECT_ACL, &facts)) {
         refused = S3_PUT_OBJECT_ACL;
-    } else if (o->tag_count > 0 && !s3_put_may_also(r, S3_PUT_OBJECT_TAGGING, &facts)) {
+    } else if (object->tag_count > 0 && !s3_put_may_also(r, S3_PUT_OBJECT_TAGGING, &facts)) {
         refused = S3_PUT_OBJECT_TAGGING;
     }
     if (refused != S3_ACTION_NONE) {

@@ -22,7 +22,7 @@ struct s3_target {
 /* Reads the metadata, the tags, the ACL, the lock and the encryption of a new object. */
 bool s3_target_from_request(struct s3_request *r, struct s3_target *t);
 /* Authorizes the ACL and the tags of a new object. The function above includes this. */
-bool s3_target_is_allowed(struct s3_request *r, const struct s3_object *o);
+bool s3_target_is_allowed(struct s3_request *r, const struct s3_object *object);
 /* Fills the options from the object, and keeps their conditions and their part. */
 bool s3_target_encode(struct s3_request *r, struct s3_target *t);
 /* The same for an object whose content is still to come. */

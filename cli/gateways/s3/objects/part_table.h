@@ -9,8 +9,9 @@
 
 /* Sets the table of an object whose summary is complete. If the table is too large, it loses the checksums. Returns
  * false, and sets no table, if it is still too large. */
-bool s3_part_table_encode(struct http_arena *a, const struct s3_part *parts, size_t count, struct s3_object *o);
+bool s3_part_table_encode(struct http_arena *arena, const struct s3_part *parts, size_t count,
+                          struct s3_object *object);
 
-void s3_part_cursor_init(struct s3_part_cursor *c, const struct s3_object *o);
+void s3_part_cursor_init(struct s3_part_cursor *c, const struct s3_object *object);
 
 #endif

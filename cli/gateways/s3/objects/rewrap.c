@@ -7,55 +7,55 @@
 
 #define ATTEMPTS_MAX 8
 
-static int leave(struct s3_rewrap *w, const char *name, const struct s3_object *o, const char *cause) {
+static int leave(struct s3_rewrap *w, const char *name, const struct s3_object *object, const char *cause) {
     char version[S3_VERSION_ID_SIZE];
-    s3_version_id_text(&o->version, true, version);
-    cli_error("%s, version %s, keeps the key '%s': %s", name, version, o->encryption.master, cause);
+    s3_version_id_text(&object->version, true, version);
+    cli_error("%s, version %s, keeps the key '%s': %s", name, version, object->encryption.master, cause);
     w->left++;
     return 0;
 }
 
-static int store_wrapped(struct s3_rewrap *w, struct http_arena *a, const char *name, const struct s3_object *o,
-                         const uint8_t key[S3_KEY_SIZE]) {
-    struct s3_object changed = *o;
+static int store_wrapped(struct s3_rewrap *w, struct http_arena *arena, const char *name,
+                         const struct s3_object *object, const uint8_t key[S3_KEY_SIZE]) {
+    struct s3_object changed = *object;
     struct shoal_system system;
     s3_wrap_key(w->keys, key, false, &changed);
-    if (!s3_object_encode(a, &changed, &system)) {
-        return leave(w, name, o, "its headers and tags leave no space for a longer key name");
+    if (!s3_object_encode(arena, &changed, &system)) {
+        return leave(w, name, object, "its headers and tags leave no space for a longer key name");
     }
     const int rc =
         shoal_finish(shoal_update(w->shoal, name,
-                                  SHOAL_OPTIONS(shoal_update_options, .version = o->version, .if_revision = true,
-                                                .revision = o->revision, .system = &system)));
+                                  SHOAL_OPTIONS(shoal_update_options, .version = object->version, .if_revision = true,
+                                                .revision = object->revision, .system = &system)));
     w->rewrapped += rc == 0;
     /* A version that is kept only for undo cannot be updated, but can become current again. */
     if (rc == SHOAL_ERR_NOT_FOUND) {
-        const int found = shoal_finish(shoal_stat(w->shoal, name, &o->version));
+        const int found = shoal_finish(shoal_stat(w->shoal, name, &object->version));
         if (found == 0) {
-            return leave(w, name, o, "it is kept for undo; let it expire, or use 'shoal rm --version'");
+            return leave(w, name, object, "it is kept for undo; let it expire, or use 'shoal rm --version'");
         }
         return found;
     }
     return rc;
 }
 
-static int rewrap_object(struct s3_rewrap *w, struct http_arena *a, const char *name, const struct s3_object *o,
-                         bool is_upload) {
-    const struct s3_master_key *master = s3_master_key_find(w->keys, o->encryption.master);
+static int rewrap_object(struct s3_rewrap *w, struct http_arena *arena, const char *name,
+                         const struct s3_object *object, bool is_upload) {
+    const struct s3_master_key *master = s3_master_key_find(w->keys, object->encryption.master);
     uint8_t key[S3_KEY_SIZE];
     int rc = 0;
     if (!master) {
-        return leave(w, name, o, "the file has no such key");
+        return leave(w, name, object, "the file has no such key");
     }
-    if (!s3_unwrap_key(master, o, is_upload, key)) {
-        return leave(w, name, o, "the file's key of that name does not open it");
+    if (!s3_unwrap_key(master, object, is_upload, key)) {
+        return leave(w, name, object, "the file's key of that name does not open it");
     }
     if (master == &w->keys->at[w->keys->current]) {
         w->current++;
     } else if (is_upload) {
-        rc = leave(w, name, o, "it is an open multipart upload; complete or abort it");
+        rc = leave(w, name, object, "it is an open multipart upload; complete or abort it");
     } else {
-        rc = store_wrapped(w, a, name, o, key);
+        rc = store_wrapped(w, arena, name, object, key);
     }
     explicit_bzero(key, sizeof(key));
     return rc;
@@ -87,10 +87,10 @@ static int rewrap_version(struct s3_rewrap *w, const struct shoal_file *listed, 
     return rc;
 }
 
-static void rewrap_entry(struct s3_rewrap *w, const struct shoal_file *f, bool is_upload) {
+static void rewrap_entry(struct s3_rewrap *w, const struct shoal_file *file, bool is_upload) {
     int rc = SHOAL_ERR_PRECONDITION;
     for (unsigned attempt = 0; rc == SHOAL_ERR_PRECONDITION && attempt < ATTEMPTS_MAX; attempt++) {
-        rc = rewrap_version(w, f, is_upload);
+        rc = rewrap_version(w, file, is_upload);
     }
     if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
         w->exit_code = cli_report_last(rc);
@@ -116,9 +116,9 @@ static void rewrap_listed(struct s3_rewrap *w, const char *prefix, bool uploads)
 }
 
 /* Listings omit the names that a client cannot read, so a success would not mean that the old key is unused. */
-static int require_all_names(struct shoal *s) {
+static int require_all_names(struct shoal *shoal) {
     const struct shoal_client *client = NULL;
-    struct shoal_op *op = shoal_whoami(s);
+    struct shoal_op *op = shoal_whoami(shoal);
     int exit_code = cli_report(op, shoal_whoami_result(op, &client));
     if (exit_code == CLI_DONE && client->prefix_count > 0) {
         cli_error("sse-key: rewrap must see all buckets, and client %s is limited to prefixes; run it on a node, or "

@@ -103,7 +103,7 @@ void s3_send_tags(struct s3_request *r, const struct http_pair *tags, size_t cou
     s3_send_xml(r, 200);
 }
 
-const char *s3_tags_text(struct http_arena *a, const struct http_pair *tags, size_t count) {
+const char *s3_tags_text(struct http_arena *arena, const struct http_pair *tags, size_t count) {
     if (count == 0) {
         return NULL;
     }
@@ -111,10 +111,11 @@ const char *s3_tags_text(struct http_arena *a, const struct http_pair *tags, siz
     for (size_t i = 0; i < count; i++) {
         size += 3 * (strlen(tags[i].name) + strlen(tags[i].value)) + 2;
     }
-    char *text = http_arena_alloc(a, size);
+    char *text = http_arena_alloc(arena, size);
     for (size_t i = 0, used = 0; i < count; i++) {
-        used += (size_t)snprintf(text + used, size - used, "%s%s=%s", i > 0 ? "&" : "",
-                                 http_url_encode(a, tags[i].name, false), http_url_encode(a, tags[i].value, false));
+        used +=
+            (size_t)snprintf(text + used, size - used, "%s%s=%s", i > 0 ? "&" : "",
+                             http_url_encode(arena, tags[i].name, false), http_url_encode(arena, tags[i].value, false));
     }
     return text;
 }

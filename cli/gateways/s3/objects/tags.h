@@ -18,6 +18,6 @@ bool s3_bucket_tags_from_xml(struct s3_request *r, const struct s3_element *set,
 /* Responds with a <Tagging> document. */
 void s3_send_tags(struct s3_request *r, const struct http_pair *tags, size_t count);
 /* The format of x-amz-tagging, or NULL without tags. */
-const char *s3_tags_text(struct http_arena *a, const struct http_pair *tags, size_t count);
+const char *s3_tags_text(struct http_arena *arena, const struct http_pair *tags, size_t count);
 
 #endif

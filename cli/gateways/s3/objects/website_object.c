@@ -17,8 +17,8 @@
 #include "cli/gateways/s3/objects/object_headers.h"
 #include "cli/gateways/s3/routes.h"
 
-/* `o` is NULL if the object is missing or private. */
-typedef void lookup_step(struct s3_request *r, struct s3_object *o);
+/* `object` is NULL if the object is missing or private. */
+typedef void lookup_step(struct s3_request *r, struct s3_object *object);
 
 struct s3_visit {
     struct s3_url url;
@@ -103,9 +103,9 @@ static void look_up(struct s3_request *r, const char *key, lookup_step *next) {
     }
 }
 
-static void send_document(struct s3_request *r, struct s3_object *o, unsigned status) {
+static void send_document(struct s3_request *r, struct s3_object *object, unsigned status) {
     if (!s3_rejected(r, s3_set_key(r, r->visit->key))) {
-        s3_send_object(r, o, status);
+        s3_send_object(r, object, status);
     }
 }
 
@@ -114,15 +114,15 @@ static void send_document(struct s3_request *r, struct s3_object *o, unsigned st
 #define POLICY_HEADERS "referer user-agent"
 
 /* The range and the conditions of the request concern another object. */
-static void error_document_found(struct s3_request *r, struct s3_object *o) {
+static void error_document_found(struct s3_request *r, struct s3_object *object) {
     const struct s3_error_info *error = s3_error_info(r->visit->error);
-    if (!o) {
+    if (!object) {
         s3_fail(r, r->visit->error);
         return;
     }
     s3_keep_headers(r, POLICY_HEADERS);
     s3_add_header(r, "x-amz-error-code", error->code);
-    send_document(r, o, error->status);
+    send_document(r, object, error->status);
 }
 
 static void report_error(struct s3_request *r) {
@@ -134,9 +134,9 @@ static void report_error(struct s3_request *r) {
 }
 
 /* A location that began with two slashes would name another host. */
-static void folder_found(struct s3_request *r, struct s3_object *o) {
+static void folder_found(struct s3_request *r, struct s3_object *object) {
     const struct s3_url *url = &r->visit->url;
-    if (o) {
+    if (object) {
         redirect(r, 302, s3_printf(r, "/%s/%s", http_url_encode(&r->arena, url->key, url->key[0] != '/'), url->query));
     } else {
         report_error(r);
@@ -147,17 +147,17 @@ static bool is_folder(const char *key) {
     return key[0] == '\0' || key[strlen(key) - 1] == '/';
 }
 
-static void page_found(struct s3_request *r, struct s3_object *o) {
+static void page_found(struct s3_request *r, struct s3_object *object) {
     struct s3_visit *v = r->visit;
     const char *location = NULL;
-    if (o) {
-        location = http_pair_value(o->headers, o->header_count, S3_REDIRECT_HEADER);
+    if (object) {
+        location = http_pair_value(object->headers, object->header_count, S3_REDIRECT_HEADER);
     }
     v->error = v->failure;
     if (location) {
         redirect(r, 301, location);
-    } else if (o) {
-        send_document(r, o, 200);
+    } else if (object) {
+        send_document(r, object, 200);
     } else if (is_folder(v->url.key)) {
         report_error(r);
     } else {

@@ -104,32 +104,32 @@ bool s3_child_bool(const struct s3_element *element, const char *name, bool *ret
     return true;
 }
 
-void s3_copy_children(struct s3_xml *x, const struct s3_element *element) {
+void s3_copy_children(struct s3_xml *xml, const struct s3_element *element) {
     const struct s3_element *parents[S3_XML_DEPTH_MAX], *e = element->children;
     size_t depth = 0;
     while (e || depth > 0) {
         if (!e) {
-            s3_xml_close(x);
+            s3_xml_close(xml);
             e = parents[--depth]->next;
         } else if (e->children) {
-            s3_xml_open(x, e->name);
+            s3_xml_open(xml, e->name);
             parents[depth++] = e;
             e = e->children;
         } else {
-            s3_xml_text(x, e->name, e->text);
+            s3_xml_text(xml, e->name, e->text);
             e = e->next;
         }
     }
 }
 
-const char *s3_finish_document(struct http_arena *a, struct s3_xml *x, const char *root, struct s3_refusal *why) {
-    s3_xml_finish(x);
-    const bool fits = !x->text.error && x->text.size <= SHOAL_VALUE_MAX;
+const char *s3_finish_document(struct http_arena *arena, struct s3_xml *xml, const char *root, struct s3_refusal *why) {
+    s3_xml_finish(xml);
+    const bool fits = !xml->text.error && xml->text.size <= SHOAL_VALUE_MAX;
     const char *text = NULL;
     if (fits) {
-        text = http_arena_copy(a, x->text.bytes, x->text.size);
+        text = http_arena_copy(arena, xml->text.bytes, xml->text.size);
     }
-    s3_xml_release(x);
+    s3_xml_release(xml);
     if (!fits) {
         (void)s3_refuse(why, S3_MaxMessageLengthExceeded, "The <%s> is larger than 32 KiB.", root);
     }

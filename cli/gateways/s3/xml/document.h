@@ -25,8 +25,8 @@ bool s3_child_number(const struct s3_element *element, const char *name, uint64_
 bool s3_child_bool(const struct s3_element *element, const char *name, bool *ret_value, struct s3_refusal *why);
 
 /* Writes the children of a validated element. */
-void s3_copy_children(struct s3_xml *x, const struct s3_element *element);
-/* Finishes and releases `x`. Returns a copy of its text, or NULL if that does not fit into a row of a space. */
-const char *s3_finish_document(struct http_arena *a, struct s3_xml *x, const char *root, struct s3_refusal *why);
+void s3_copy_children(struct s3_xml *xml, const struct s3_element *element);
+/* Finishes and releases `xml`. Returns a copy of its text, or NULL if that does not fit into a row of a space. */
+const char *s3_finish_document(struct http_arena *arena, struct s3_xml *xml, const char *root, struct s3_refusal *why);
 
 #endif

@@ -42,7 +42,7 @@ struct s3_element {
     struct s3_element *children, *next;
 };
 /* Returns the root. Returns NULL and the cause if the document is malformed, has a DOCTYPE or exceeds a limit. */
-const struct s3_element *s3_xml_parse(struct http_arena *a, const void *bytes, size_t size, const char **ret_cause);
+const struct s3_element *s3_xml_parse(struct http_arena *arena, const void *bytes, size_t size, const char **ret_cause);
 /* The first child with this name, the next sibling with the same name, and the text of a child. All three accept NULL,
  * and return NULL if there is none. */
 const struct s3_element *s3_xml_child(const struct s3_element *parent, const char *name);

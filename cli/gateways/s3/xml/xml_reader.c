@@ -74,8 +74,9 @@ static void doctype_found(void *ctx, const char *name, const char *system_id, co
     refuse(ctx, "a DOCTYPE is not allowed");
 }
 
-const struct s3_element *s3_xml_parse(struct http_arena *a, const void *bytes, size_t size, const char **ret_cause) {
-    struct xml_reader x = {.arena = a};
+const struct s3_element *s3_xml_parse(struct http_arena *arena, const void *bytes, size_t size,
+                                      const char **ret_cause) {
+    struct xml_reader x = {.arena = arena};
     if (size <= INT_MAX) {
         x.parser = XML_ParserCreate(NULL);
     }
@@ -102,11 +103,11 @@ const struct s3_element *s3_xml_parse(struct http_arena *a, const void *bytes, s
     return x.root;
 }
 
-static const struct s3_element *first_named(const struct s3_element *e, const char *name) {
-    while (e && strcmp(e->name, name) != 0) {
-        e = e->next;
+static const struct s3_element *first_named(const struct s3_element *element, const char *name) {
+    while (element && strcmp(element->name, name) != 0) {
+        element = element->next;
     }
-    return e;
+    return element;
 }
 
 const struct s3_element *s3_xml_child(const struct s3_element *parent, const char *name) {
