@@ -15,6 +15,8 @@
 #include "cli/term/command.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define HEADER "shoal-backup"
@@ -33,20 +35,21 @@ int archive_fail(const struct archive *a, const char *action, const char *name) 
 
 /* ---- files ------------------------------------------------------------------------------------------------------ */
 
-char *archive_read(const struct archive *a, const char *name, size_t size_max, size_t *ret_size) {
+static char *read_whole(int fd, size_t size_max, size_t *ret_size) {
     struct stat st;
-    char *bytes = NULL;
-    int fd = openat(a->fd, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0) {
+    if (fstat(fd, &st) != 0) {
         return NULL;
     }
-    if (fstat(fd, &st) == 0) {
-        *ret_size = (size_t)st.st_size;
+    *ret_size = (size_t)st.st_size;
+    if ((uint64_t)st.st_size > size_max) {
         errno = EFBIG;
-        bytes = (uint64_t)st.st_size <= size_max ? malloc(*ret_size + 1) : NULL;
+        return NULL;
     }
-    const ssize_t count = bytes ? sys_read_all(fd, bytes, *ret_size) : -1;
-    sys_close(fd);
+    char *bytes = malloc(*ret_size + 1);
+    if (!bytes) {
+        return NULL;
+    }
+    const ssize_t count = sys_read_all(fd, bytes, *ret_size);
     if (count < 0 || (size_t)count < *ret_size) {
         const int cause = count < 0 ? errno : EIO;
         free(bytes);
@@ -57,8 +60,21 @@ char *archive_read(const struct archive *a, const char *name, size_t size_max, s
     return bytes;
 }
 
+char *archive_read(const struct archive *a, const char *name, size_t size_max, size_t *ret_size) {
+    int fd = openat(a->fd, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) {
+        return NULL;
+    }
+    char *bytes = read_whole(fd, size_max, ret_size);
+    sys_close(fd);
+    return bytes;
+}
+
 static int sync_directory(const struct archive *a, const char *name) {
-    return sys_sync_directory(a->fd, name) ? CLI_DONE : archive_fail(a, "sync", name);
+    if (!sys_sync_directory(a->fd, name)) {
+        return archive_fail(a, "sync", name);
+    }
+    return CLI_DONE;
 }
 
 /* One syncfs replaces an fsync for each block. It uses the descriptor that was open before all writes, because it
@@ -67,7 +83,10 @@ int archive_write(struct archive *a, const char *name, const void *bytes, size_t
     char temporary[NAME_SIZE];
     (void)snprintf(temporary, sizeof(temporary), TEMPORARY "/%" PRIu64, (uint64_t)a->temporary_count++);
     const struct sys_file file = {.bytes = bytes, .size = size, .mode = 0600, .no_sync = !durable};
-    if ((durable && syncfs(a->fd) != 0) || !sys_replace_file(a->fd, temporary, name, &file)) {
+    if (durable && syncfs(a->fd) != 0) {
+        return archive_fail(a, "write", name);
+    }
+    if (!sys_replace_file(a->fd, temporary, name, &file)) {
         return archive_fail(a, "write", name);
     }
     a->written_bytes += size;
@@ -81,8 +100,14 @@ static const char *system_temporary(void) {
 
 int archive_open_temporary(const struct archive *a) {
     char path[PATH_MAX];
-    if ((size_t)snprintf(path, sizeof(path), "%s/%sshoal-XXXXXX", a->is_prepared ? a->path : system_temporary(),
-                         a->is_prepared ? TEMPORARY "/" : "") >= sizeof(path)) {
+    const char *directory;
+    if (a->is_prepared) {
+        directory = a->path;
+    } else {
+        directory = system_temporary();
+    }
+    const char *folder = a->is_prepared ? TEMPORARY "/" : "";
+    if ((size_t)snprintf(path, sizeof(path), "%s/%sshoal-XXXXXX", directory, folder) >= sizeof(path)) {
         errno = ENAMETOOLONG;
         return -1;
     }
@@ -105,19 +130,25 @@ int archive_fail_temporary(const struct archive *a) {
 static json_t *read_sealed(const struct archive *a, const char *name, struct digest *ret_id) {
     size_t size = 0;
     char *line = archive_read(a, name, SEALED_MAX, &size);
-    const char *text = line ? record_unseal(line, size) : NULL;
-    json_t *value = text ? json_loads(text, 0, NULL) : NULL;
+    if (!line) {
+        return NULL;
+    }
+    const char *text = record_unseal(line, size);
+    json_t *value = NULL;
+    if (text) {
+        value = json_loads(text, 0, NULL);
+    }
     if (value) {
         digest_of(text, strlen(text), ret_id);
     }
-    int cause = line ? EBADMSG : errno;
     free(line);
-    errno = cause;
+    errno = EBADMSG;
     return value;
 }
 
 static int write_sealed(struct archive *a, const char *name, json_t *value) {
-    char *text = record_text(value), *line = record_seal(text);
+    char *text = record_text(value);
+    char *line = record_seal(text);
     int rc = archive_write(a, name, line, strlen(line), true);
     free(line);
     free(text);
@@ -130,26 +161,38 @@ static int write_header(struct archive *a) {
         record_pack("{soso}", "format", record_number(a->format), "swarm", record_hex(&a->swarm, DIGEST_SIZE)));
 }
 
-int archive_each(struct archive *a, const char *directory, archive_visitor *visit, void *ctx) {
-    int fd = openat(a->fd, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *entries = fd >= 0 ? fdopendir(fd) : NULL;
-    if (!entries) {
-        int rc = errno == ENOENT ? CLI_DONE : archive_fail(a, "read", directory);
-        sys_close(fd);
-        return rc;
-    }
-    int rc = CLI_DONE;
-    while (rc == CLI_DONE) {
+static int visit_entries(struct archive *a, const char *directory, DIR *entries, archive_visitor *visit, void *ctx) {
+    for (;;) {
         errno = 0;
         const struct dirent *e = readdir(entries);
         if (!e) {
-            rc = errno == 0 ? CLI_DONE : archive_fail(a, "read", directory);
             break;
         }
         if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0) {
-            rc = visit(a, fd, e->d_name, ctx);
+            TRY(visit(a, dirfd(entries), e->d_name, ctx));
         }
     }
+    if (errno != 0) {
+        return archive_fail(a, "read", directory);
+    }
+    return CLI_DONE;
+}
+
+int archive_each(struct archive *a, const char *directory, archive_visitor *visit, void *ctx) {
+    int fd = openat(a->fd, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *entries = NULL;
+    if (fd >= 0) {
+        entries = fdopendir(fd);
+    }
+    if (!entries) {
+        int rc = CLI_DONE;
+        if (errno != ENOENT) {
+            rc = archive_fail(a, "read", directory);
+        }
+        sys_close(fd);
+        return rc;
+    }
+    const int rc = visit_entries(a, directory, entries, visit, ctx);
     (void)closedir(entries);
     return rc;
 }
@@ -203,7 +246,9 @@ static bool try_snapshot(const struct archive *a, uint64_t number, struct saved_
                  out->era < UINT16_MAX && record_get_number(v, "keep", &out->keep) && out->keep > 0 &&
                  json_is_array(json_object_get(v, "catalog")) &&
                  (out->format == ARCHIVE_FORMAT_LOG || record_get_number(v, "lost_versions", &out->lost_versions));
-    out->catalog = valid ? json_incref(json_object_get(v, "catalog")) : NULL;
+    if (valid) {
+        out->catalog = json_incref(json_object_get(v, "catalog"));
+    }
     json_decref(v);
     errno = EBADMSG;
     return valid;
@@ -228,26 +273,22 @@ int snapshot_read(const struct archive *a, uint64_t number, struct saved_snapsho
     return CLI_DONE;
 }
 
-int snapshot_commit(struct archive *a, struct saved_snapshot *s) {
+int snapshot_commit(struct archive *a, struct saved_snapshot *snapshot) {
     char name[NAME_SIZE];
-    s->number = a->count > 0 ? a->numbers[a->count - 1] + 1 : 1;
-    snapshot_name(s->number, name);
-    int rc = CLI_DONE;
-    if (s->format > a->format) {
-        a->format = s->format;
-        rc = write_header(a);
+    snapshot->number = a->count > 0 ? a->numbers[a->count - 1] + 1 : 1;
+    snapshot_name(snapshot->number, name);
+    if (snapshot->format > a->format) {
+        a->format = snapshot->format;
+        TRY(write_header(a));
     }
-    rc = rc ? rc
-            : write_sealed(a, name,
-                           record_pack("{sosososososososO}", "format", record_number(s->format), "swarm",
-                                       record_hex(&a->swarm, DIGEST_SIZE), "began_ms", record_number(s->began_ms),
-                                       "era", record_number(s->era), "keep", record_number(s->keep), "release",
-                                       json_string(SHOAL_VERSION), "lost_versions", record_number(s->lost_versions),
-                                       "catalog", s->catalog));
-    if (rc == CLI_DONE) {
-        add_number(a, s->number);
-    }
-    return rc;
+    json_t *record = record_pack("{sosososososososO}", "format", record_number(snapshot->format), "swarm",
+                                 record_hex(&a->swarm, DIGEST_SIZE), "began_ms", record_number(snapshot->began_ms),
+                                 "era", record_number(snapshot->era), "keep", record_number(snapshot->keep), "release",
+                                 json_string(SHOAL_VERSION), "lost_versions", record_number(snapshot->lost_versions),
+                                 "catalog", snapshot->catalog);
+    TRY(write_sealed(a, name, record));
+    add_number(a, snapshot->number);
+    return CLI_DONE;
 }
 
 int snapshots_trim(struct archive *a, const bool *kept) {
@@ -279,8 +320,10 @@ static int recover_header(struct archive *a, enum archive_use use) {
         struct saved_snapshot s;
         if (try_snapshot(a, a->numbers[i], &s)) {
             json_decref(s.catalog);
-            a->swarm = a->header_corrupt ? a->swarm : s.swarm;
-            a->format = s.format > a->format ? s.format : a->format;
+            if (!a->header_corrupt) {
+                a->swarm = s.swarm;
+            }
+            a->format = MAX(a->format, s.format);
             a->header_corrupt = true;
         }
     }
@@ -309,7 +352,10 @@ static int read_header(struct archive *a, enum archive_use use) {
         return CLI_FAILED;
     }
     a->format = has_format ? format : ARCHIVE_FORMAT_LOG;
-    return has_format && has_swarm ? CLI_DONE : recover_header(a, use);
+    if (!has_format || !has_swarm) {
+        return recover_header(a, use);
+    }
+    return CLI_DONE;
 }
 
 int archive_open(struct archive *a, const char *path, enum archive_use use) {
@@ -329,13 +375,13 @@ int archive_open(struct archive *a, const char *path, enum archive_use use) {
         cli_error("%s is in use by another backup, restore or verification; retry when that has ended", path);
         return CLI_FAILED;
     }
-    int rc = archive_each(a, SNAPSHOTS, note_snapshot, NULL);
-    rc = rc ? rc : read_header(a, use);
-    if (rc == CLI_DONE && use != ARCHIVE_WRITE && a->count == 0) {
+    TRY(archive_each(a, SNAPSHOTS, note_snapshot, NULL));
+    TRY(read_header(a, use));
+    if (use != ARCHIVE_WRITE && a->count == 0) {
         cli_error("%s has no complete backup; run 'shoal backup' again to finish the first one", path);
         return CLI_NOT_FOUND;
     }
-    return rc;
+    return CLI_DONE;
 }
 
 void archive_close(struct archive *a) {
@@ -344,12 +390,18 @@ void archive_close(struct archive *a) {
 }
 
 int archive_make_directory(const struct archive *a, const char *name) {
-    return sys_make_directory(a->fd, name, 0700) ? CLI_DONE : archive_fail(a, "create", name);
+    if (!sys_make_directory(a->fd, name, 0700)) {
+        return archive_fail(a, "create", name);
+    }
+    return CLI_DONE;
 }
 
 static int remove_temporary(struct archive *a, int directory_fd, const char *name, void *ctx) {
     (void)ctx;
-    return unlinkat(directory_fd, name, 0) == 0 ? CLI_DONE : archive_fail(a, "empty", TEMPORARY);
+    if (unlinkat(directory_fd, name, 0) != 0) {
+        return archive_fail(a, "empty", TEMPORARY);
+    }
+    return CLI_DONE;
 }
 
 int archive_prepare(struct archive *a, const struct digest *swarm) {
@@ -359,14 +411,16 @@ int archive_prepare(struct archive *a, const struct digest *swarm) {
         return CLI_PRECONDITION;
     }
     a->swarm = *swarm;
-    a->format = a->is_new ? ARCHIVE_FORMAT_PACKS : a->format;
-    a->is_prepared = true;
-    int rc = archive_make_directory(a, TEMPORARY);
-    rc = rc ? rc : archive_each(a, TEMPORARY, remove_temporary, NULL);
-    if (rc == CLI_DONE && (a->is_new || a->header_corrupt)) {
-        rc = write_header(a);
+    if (a->is_new) {
+        a->format = ARCHIVE_FORMAT_PACKS;
     }
-    rc = rc ? rc : archive_make_directory(a, SNAPSHOTS);
-    rc = rc ? rc : archive_make_directory(a, ARCHIVE_PACKS);
-    return rc ? rc : archive_make_directory(a, ARCHIVE_BLOCKS);
+    a->is_prepared = true;
+    TRY(archive_make_directory(a, TEMPORARY));
+    TRY(archive_each(a, TEMPORARY, remove_temporary, NULL));
+    if (a->is_new || a->header_corrupt) {
+        TRY(write_header(a));
+    }
+    TRY(archive_make_directory(a, SNAPSHOTS));
+    TRY(archive_make_directory(a, ARCHIVE_PACKS));
+    return archive_make_directory(a, ARCHIVE_BLOCKS);
 }

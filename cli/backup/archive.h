@@ -73,8 +73,8 @@ typedef int archive_visitor(struct archive *a, int directory_fd, const char *nam
 int archive_each(struct archive *a, const char *directory, archive_visitor *visit, void *ctx);
 
 int snapshot_read(const struct archive *a, uint64_t number, struct saved_snapshot *out);
-/* Completes a backup, and sets s->number. */
-int snapshot_commit(struct archive *a, struct saved_snapshot *s);
+/* Completes a backup, and sets snapshot->number. */
+int snapshot_commit(struct archive *a, struct saved_snapshot *snapshot);
 /* Durably removes each snapshot a->numbers[i] for which kept[i] is false. Only blocks_sweep and archive_close may
  * follow. */
 int snapshots_trim(struct archive *a, const bool *kept);

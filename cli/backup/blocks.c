@@ -9,20 +9,22 @@
 
 #include "cli/term/command.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define CUT_BITS 17 /* a block has BLOCK_MIN + 2^CUT_BITS bytes on average */
 #define DIRECTORY_SIZE (sizeof(ARCHIVE_BLOCKS "/xx"))
 #define PATH_SIZE (DIRECTORY_SIZE + HEX_SIZE(DIGEST_SIZE))
 
-static void block_path(const struct digest *d, char out[PATH_SIZE]) {
+static void block_path(const struct digest *digest, char out[PATH_SIZE]) {
     char hex[HEX_SIZE(DIGEST_SIZE)];
-    hex_encode(d->bytes, DIGEST_SIZE, hex);
+    hex_encode(digest->bytes, DIGEST_SIZE, hex);
     (void)snprintf(out, PATH_SIZE, ARCHIVE_BLOCKS "/%.2s/%s", hex, hex);
 }
 
 int blocks_open(struct archive *a, const char *path, enum archive_use use) {
-    const int rc = archive_open(a, path, use);
-    return rc ? rc : packs_open(a);
+    TRY(archive_open(a, path, use));
+    return packs_open(a);
 }
 
 void blocks_close(struct archive *a) {
@@ -34,10 +36,10 @@ void blocks_close(struct archive *a) {
 
 /* An existing block is compared, because a power cut may have torn it before its backup was complete. In
  * format 1 a small block is a file too. */
-static int store_block(struct archive *a, const struct digest *d, const uint8_t *bytes, size_t size) {
+static int store_block(struct archive *a, const struct digest *digest, const uint8_t *bytes, size_t size) {
     char path[PATH_SIZE], directory[DIRECTORY_SIZE] = "";
     size_t stored_size = 0;
-    block_path(d, path);
+    block_path(digest, path);
     char *stored = archive_read(a, path, BLOCK_MAX, &stored_size);
     bool same = stored && stored_size == size && memcmp(stored, bytes, size) == 0;
     free(stored);
@@ -45,11 +47,11 @@ static int store_block(struct archive *a, const struct digest *d, const uint8_t 
         return CLI_DONE;
     }
     if (size <= PACKED_MAX) {
-        return packs_add(a, d, bytes, size);
+        return packs_add(a, digest, bytes, size);
     }
     memcpy(directory, path, sizeof(directory) - 1);
-    int rc = archive_make_directory(a, directory);
-    return rc ? rc : archive_write(a, path, bytes, size, false);
+    TRY(archive_make_directory(a, directory));
+    return archive_write(a, path, bytes, size, false);
 }
 
 static void end_block(struct block_writer *w) {
@@ -75,7 +77,8 @@ static uint64_t roll(uint64_t hash, uint8_t byte) {
 void block_writer_add(struct block_writer *w, const void *bytes, size_t size) {
     const uint8_t *next = bytes;
     while (size > 0 && w->status == CLI_DONE) {
-        const size_t filled = w->size, most = size < BLOCK_MAX - filled ? size : BLOCK_MAX - filled;
+        const size_t filled = w->size;
+        const size_t most = MIN(size, BLOCK_MAX - filled);
         uint64_t hash = w->hash;
         size_t count = 0;
         bool cut = false;
@@ -180,15 +183,17 @@ static int sweep_block(struct archive *a, int directory_fd, const char *name, vo
     if (hex_decode(name, DIGEST_SIZE, d.bytes) != 0 || s->is_used(s->ctx, &d)) {
         return CLI_DONE;
     }
-    return unlinkat(directory_fd, name, 0) == 0 ? CLI_DONE : archive_fail(a, "remove a block from", ARCHIVE_BLOCKS);
+    if (unlinkat(directory_fd, name, 0) != 0) {
+        return archive_fail(a, "remove a block from", ARCHIVE_BLOCKS);
+    }
+    return CLI_DONE;
 }
 
 int blocks_sweep(struct archive *a, block_filter *is_used, void *ctx) {
     char directory[DIRECTORY_SIZE];
-    int rc = CLI_DONE;
-    for (unsigned first = 0; first <= UINT8_MAX && rc == CLI_DONE; first++) {
+    for (unsigned first = 0; first <= UINT8_MAX; first++) {
         (void)snprintf(directory, sizeof(directory), ARCHIVE_BLOCKS "/%02x", first);
-        rc = archive_each(a, directory, sweep_block, &(struct block_sweep){is_used, ctx});
+        TRY(archive_each(a, directory, sweep_block, &(struct block_sweep){is_used, ctx}));
     }
-    return rc ? rc : packs_sweep(a, is_used, ctx);
+    return packs_sweep(a, is_used, ctx);
 }

@@ -18,8 +18,8 @@
 /* Returns whether the survey must continue. */
 typedef bool version_visitor(void *ctx, const struct saved_version *v);
 
-static void survey_versions(struct catalog *c, const char *bucket, version_visitor *visit, void *ctx) {
-    struct catalog_cursor *cursor = catalog_scan_bucket(c, bucket);
+static void survey_versions(struct catalog *catalog, const char *bucket, version_visitor *visit, void *ctx) {
+    struct catalog_cursor *cursor = catalog_scan_bucket(catalog, bucket);
     bool continues = true;
     for (const struct catalog_entry *e; continues && (e = catalog_next(cursor));) {
         json_t *file = json_loads(e->value, 0, NULL);
@@ -27,7 +27,9 @@ static void survey_versions(struct catalog *c, const char *bucket, version_visit
         for (size_t i = 0; continues && i < json_array_size(versions); i++) {
             struct saved_version v;
             CHECK(catalog_get_version(json_array_get(versions, i), &v));
-            continues = v.is_marker || v.is_lost || visit(ctx, &v);
+            if (!v.is_marker && !v.is_lost) {
+                continues = visit(ctx, &v);
+            }
         }
         json_decref(file);
     }
@@ -41,13 +43,13 @@ struct seal_survey {
     bool has_seal, has_other;
 };
 
-static bool note_seal(void *ctx, const struct saved_version *v) {
+static bool note_seal(void *ctx, const struct saved_version *version) {
     struct seal_survey *s = ctx;
-    if (!seal_is_present(v->summary, v->system.summary_size, s->has_seal ? s->id.bytes : NULL)) {
+    if (!seal_is_present(version->summary, version->system.summary_size, s->has_seal ? s->id.bytes : NULL)) {
         s->has_other = true;
         return false;
     }
-    s->has_seal = seal_key_id(v->summary, v->system.summary_size, s->id.bytes);
+    s->has_seal = seal_key_id(version->summary, version->system.summary_size, s->id.bytes);
     return true;
 }
 
@@ -60,14 +62,17 @@ static bool find_local_key(const char *bucket, struct shoal_key_id *out) {
 
 /* Every seal names its key. An empty bucket has no seal, so only a key on this machine can show its kind. Later formats
  * are examined too, because their swarm may have been restored from format 1 by an earlier release. */
-static bool find_key_id(struct catalog *c, const char *bucket, uint64_t format, struct shoal_key_id *out) {
+static bool find_key_id(struct catalog *catalog, const char *bucket, uint64_t format, struct shoal_key_id *out) {
     struct seal_survey s = {0};
-    survey_versions(c, bucket, note_seal, &s);
+    survey_versions(catalog, bucket, note_seal, &s);
     if (s.has_other) {
         return false;
     }
     *out = s.id;
-    return s.has_seal || (format == ARCHIVE_FORMAT_LOG && find_local_key(bucket, out));
+    if (s.has_seal) {
+        return true;
+    }
+    return format == ARCHIVE_FORMAT_LOG && find_local_key(bucket, out);
 }
 
 /* ---- file systems ----------------------------------------------------------------------------------------------- */
@@ -100,65 +105,69 @@ static void add_inode_ids(struct digest_map *ids) {
     }
 }
 
-static bool note_layout(void *ctx, const struct saved_version *v) {
+static bool note_layout(void *ctx, const struct saved_version *version) {
     static const char label[] = "shoal fs version";
     struct layout_survey *s = ctx;
     const struct digest_part parts[] = {
-        {label, strlen(label)}, {&v->id, sizeof(v->id)}, {s->bucket, strlen(s->bucket)}};
-    const struct digest id = padded_id(v->id.bytes);
+        {label, strlen(label)}, {&version->id, sizeof(version->id)}, {s->bucket, strlen(s->bucket)}};
+    const struct digest id = padded_id(version->id.bytes);
     struct digest from_mount;
     digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &from_mount);
-    s->is_fs = digest_equal(&from_mount, &v->swarm_digest) || digest_map_get(&s->inode_ids, &id) != 0;
+    s->is_fs = digest_equal(&from_mount, &version->swarm_digest) || digest_map_get(&s->inode_ids, &id) != 0;
     return !s->is_fs;
 }
 
-static bool was_file_system(struct catalog *c, const char *bucket, struct layout_survey *s) {
-    s->bucket = bucket;
-    s->is_fs = false;
-    survey_versions(c, bucket, note_layout, s);
-    return s->is_fs;
+static bool was_file_system(struct catalog *catalog, const char *bucket, struct layout_survey *survey) {
+    survey->bucket = bucket;
+    survey->is_fs = false;
+    survey_versions(catalog, bucket, note_layout, survey);
+    return survey->is_fs;
 }
 
 bool kinds_is_flattened(const json_t *bucket) {
     return json_is_true(json_object_get(bucket, "flattened"));
 }
 
-static void drop_old_versions(struct catalog *c, const char *bucket, struct catalog *changes) {
-    struct catalog_cursor *cursor = catalog_scan_bucket(c, bucket);
+static void drop_old_versions(struct catalog *catalog, const char *bucket, struct catalog *changes) {
+    struct catalog_cursor *cursor = catalog_scan_bucket(catalog, bucket);
     for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
         struct catalog_item file;
         catalog_item_init(&file, e);
         const json_t *current = catalog_current_version(file.value);
-        catalog_set(changes, catalog_key("file", file.name, NULL),
-                    current ? record_text(record_pack("{sbs[O]}", "removed", false, "versions", current)) : NULL);
+        char *value = NULL;
+        if (current) {
+            value = record_text(record_pack("{sbs[O]}", "removed", false, "versions", current));
+        }
+        catalog_set(changes, catalog_key("file", file.name, NULL), value);
         catalog_item_release(&file);
     }
     catalog_cursor_free(cursor);
 }
 
-void kinds_drop_old_paths(struct catalog *c) {
-    struct catalog_cursor *cursor = catalog_scan(c, CATALOG_KIND("bucket"));
+void kinds_drop_old_paths(struct catalog *catalog) {
+    struct catalog_cursor *cursor = catalog_scan(catalog, CATALOG_KIND("bucket"));
     struct catalog changes;
-    catalog_init(&changes, c->files.archive);
+    catalog_init(&changes, catalog->files.archive);
     for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
         struct catalog_item bucket;
         catalog_item_init(&bucket, e);
         if (kinds_is_flattened(bucket.value)) {
-            drop_old_versions(c, bucket.name, &changes);
+            drop_old_versions(catalog, bucket.name, &changes);
         }
         catalog_item_release(&bucket);
     }
     catalog_cursor_free(cursor);
-    catalog_move(c, &changes);
+    catalog_move(catalog, &changes);
 }
 
 /* ---- all kinds -------------------------------------------------------------------------------------------------- */
 
 /* Release 0.4.0 keeps the default encryption only among the settings of the S3 gateways. */
-static bool has_gateway_encryption(struct catalog *c, const char *bucket, uint64_t created_ms) {
+static bool has_gateway_encryption(struct catalog *catalog, const char *bucket, uint64_t created_ms) {
     char row[SHOAL_KEY_MAX + 1];
     (void)snprintf(row, sizeof(row), S3_BUCKET_ROW_FORMAT, bucket, created_ms, S3_ENCRYPTION_SETTING);
-    char *key = catalog_key("space", S3_CONFIG_SPACE, row), *value = catalog_get(c, key);
+    char *key = catalog_key("space", S3_CONFIG_SPACE, row);
+    char *value = catalog_get(catalog, key);
     const bool exists = value != NULL;
     free(value);
     free(key);
@@ -166,7 +175,7 @@ static bool has_gateway_encryption(struct catalog *c, const char *bucket, uint64
 }
 
 /* Returns the members that the bucket's entry lacks. Only a bucket with a record has a kind. */
-static json_t *find_missing(struct catalog *c, const struct catalog_item *bucket, uint64_t format,
+static json_t *find_missing(struct catalog *catalog, const struct catalog_item *bucket, uint64_t format,
                             struct layout_survey *layouts) {
     struct shoal_bucket_options record;
     struct shoal_key_id id;
@@ -174,28 +183,28 @@ static json_t *find_missing(struct catalog *c, const struct catalog_item *bucket
     if (record.created_ms == 0 || catalog_get_key_id(bucket->value, &id)) {
         return record_pack("{}");
     }
-    if (find_key_id(c, bucket->name, format, &id)) {
+    if (find_key_id(catalog, bucket->name, format, &id)) {
         return record_pack("{so}", "key_id", record_hex(id.bytes, sizeof(id.bytes)));
     }
-    const bool is_flattened = format == ARCHIVE_FORMAT_LOG && was_file_system(c, bucket->name, layouts);
+    const bool is_flattened = format == ARCHIVE_FORMAT_LOG && was_file_system(catalog, bucket->name, layouts);
     const bool lacks_sse =
-        record.sse == SHOAL_SSE_UNCHANGED && has_gateway_encryption(c, bucket->name, record.created_ms);
+        record.sse == SHOAL_SSE_UNCHANGED && has_gateway_encryption(catalog, bucket->name, record.created_ms);
     return record_pack("{so*so*}", "flattened", is_flattened ? json_true() : NULL, "sse",
                        lacks_sse ? record_number(SHOAL_SSE_DEFAULT) : NULL);
 }
 
-void kinds_recover(const struct saved_snapshot *s, struct catalog *c) {
-    struct catalog_cursor *cursor = catalog_scan(c, CATALOG_KIND("bucket"));
+void kinds_recover(const struct saved_snapshot *snapshot, struct catalog *catalog) {
+    struct catalog_cursor *cursor = catalog_scan(catalog, CATALOG_KIND("bucket"));
     struct layout_survey layouts = {0};
     struct catalog changes;
-    catalog_init(&changes, c->files.archive);
-    if (s->format == ARCHIVE_FORMAT_LOG) {
+    catalog_init(&changes, catalog->files.archive);
+    if (snapshot->format == ARCHIVE_FORMAT_LOG) {
         add_inode_ids(&layouts.inode_ids);
     }
     for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
         struct catalog_item bucket;
         catalog_item_init(&bucket, e);
-        json_t *missing = find_missing(c, &bucket, s->format, &layouts);
+        json_t *missing = find_missing(catalog, &bucket, snapshot->format, &layouts);
         if (json_object_size(missing) > 0) {
             CHECK(json_object_update(bucket.value, missing) == 0);
             catalog_set(&changes, catalog_key("bucket", bucket.name, NULL), record_text(json_incref(bucket.value)));
@@ -205,5 +214,5 @@ void kinds_recover(const struct saved_snapshot *s, struct catalog *c) {
     }
     catalog_cursor_free(cursor);
     digest_map_clear(&layouts.inode_ids);
-    catalog_move(c, &changes);
+    catalog_move(catalog, &changes);
 }

@@ -6,11 +6,11 @@
 #include "cli/backup/entries.h"
 
 /* Completes the buckets' entries in the whole catalogue of a snapshot. */
-void kinds_recover(const struct saved_snapshot *s, struct catalog *c);
+void kinds_recover(const struct saved_snapshot *snapshot, struct catalog *catalog);
 /* Whether the bucket is a file system whose files were saved by path, without inodes. */
 bool kinds_is_flattened(const json_t *bucket);
 /* Drops the old versions of such buckets, whose paths may collide with current ones. No other backup of a file system
  * has old versions. */
-void kinds_drop_old_paths(struct catalog *c);
+void kinds_drop_old_paths(struct catalog *catalog);
 
 #endif

@@ -33,13 +33,16 @@ struct catalog_cursor {
 };
 
 static char *copy_text(const char *text) {
-    char *copy = text && text[0] ? strdup(text) : NULL;
-    CHECK(copy || !text || !text[0]);
+    if (!text || !text[0]) {
+        return NULL;
+    }
+    char *copy = strdup(text);
+    CHECK(copy);
     return copy;
 }
 
-void catalog_init(struct catalog *c, const struct archive *a) {
-    *c = (struct catalog){.files.archive = a, .lock = PTHREAD_MUTEX_INITIALIZER};
+void catalog_init(struct catalog *c, const struct archive *archive) {
+    *c = (struct catalog){.files.archive = archive, .lock = PTHREAD_MUTEX_INITIALIZER};
 }
 
 static struct sorted_run *add_run(struct catalog *c) {
@@ -51,13 +54,14 @@ static struct sorted_run *add_run(struct catalog *c) {
 }
 
 bool catalog_open(struct catalog *c, json_t *runs, char fault[BLOCK_FAULT_SIZE]) {
-    bool valid = true;
     CHECK(c->count == 0 && !c->changes);
     c->stored = json_incref(runs);
-    for (size_t i = 0; valid && i < json_array_size(runs); i++) {
-        valid = run_open(&c->files, json_array_get(runs, i), add_run(c), &c->stored_bytes, fault);
+    for (size_t i = 0; i < json_array_size(runs); i++) {
+        if (!run_open(&c->files, json_array_get(runs, i), add_run(c), &c->stored_bytes, fault)) {
+            return false;
+        }
     }
-    return valid;
+    return true;
 }
 
 /* ---- changes ---------------------------------------------------------------------------------------------------- */
@@ -172,17 +176,28 @@ void catalog_clear(struct catalog *c) {
 
 /* ---- reading ---------------------------------------------------------------------------------------------------- */
 
+/* Returns the newest value, which may be a removal. The caller holds the lock. */
+static const char *find_value(struct catalog *c, const char *key) {
+    const struct catalog_change *change = find_change(c, key);
+    if (change) {
+        return change->value;
+    }
+    for (size_t i = c->count; i-- > 0;) {
+        struct catalog_layer *layer = &c->layers[i];
+        if (!run_may_have(&layer->run, key)) {
+            continue;
+        }
+        const struct catalog_entry *e = run_seek(&c->files, &layer->run, &layer->lookup, key);
+        if (e && strcmp(e->key, key) == 0) {
+            return e->value;
+        }
+    }
+    return NULL;
+}
+
 char *catalog_get(struct catalog *c, const char *key) {
     pthread_mutex_lock(&c->lock);
-    const struct catalog_change *change = find_change(c, key);
-    const char *value = change ? change->value : NULL;
-    for (size_t i = change ? 0 : c->count; !value && i-- > 0;) {
-        struct catalog_layer *l = &c->layers[i];
-        const struct catalog_entry *e =
-            run_may_have(&l->run, key) ? run_seek(&c->files, &l->run, &l->lookup, key) : NULL;
-        value = e && strcmp(e->key, key) == 0 ? e->value : NULL;
-    }
-    char *copy = copy_text(value);
+    char *copy = copy_text(find_value(c, key));
     pthread_mutex_unlock(&c->lock);
     return copy;
 }
@@ -213,13 +228,20 @@ struct catalog_cursor *catalog_scan(struct catalog *c, const char *prefix) {
 static const struct catalog_entry *next_change(struct catalog_cursor *cursor) {
     const struct catalog_entry *lowest = NULL;
     for (struct cursor_source *s = cursor->sources; s < cursor->sources + cursor->count; s++) {
-        s->entry = s->is_taken ? run_next(&cursor->catalog->files, s->run, &s->reader) : s->entry;
-        lowest = s->entry && (!lowest || strcmp(s->entry->key, lowest->key) <= 0) ? s->entry : lowest;
+        if (s->is_taken) {
+            s->entry = run_next(&cursor->catalog->files, s->run, &s->reader);
+        }
+        if (s->entry && (!lowest || strcmp(s->entry->key, lowest->key) <= 0)) {
+            lowest = s->entry;
+        }
     }
     for (struct cursor_source *s = cursor->sources; s < cursor->sources + cursor->count; s++) {
         s->is_taken = s->entry && lowest && strcmp(s->entry->key, lowest->key) == 0;
     }
-    return lowest && strncmp(lowest->key, cursor->prefix, strlen(cursor->prefix)) == 0 ? lowest : NULL;
+    if (!lowest || strncmp(lowest->key, cursor->prefix, strlen(cursor->prefix)) != 0) {
+        return NULL;
+    }
+    return lowest;
 }
 
 const struct catalog_entry *catalog_next(struct catalog_cursor *cursor) {

@@ -30,7 +30,7 @@ struct catalog {
 };
 
 /* The archive decides where temporary files go. */
-void catalog_init(struct catalog *c, const struct archive *a);
+void catalog_init(struct catalog *c, const struct archive *archive);
 void catalog_clear(struct catalog *c); /* also releases it */
 /* Fills an empty catalogue from the runs of a snapshot. Otherwise as run_open. */
 bool catalog_open(struct catalog *c, json_t *runs, char fault[BLOCK_FAULT_SIZE]);

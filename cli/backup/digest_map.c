@@ -6,17 +6,18 @@
 #include <sys/random.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define SLOTS_MIN 256
 #define KEY_WORDS (DIGEST_SIZE / sizeof(uint64_t))
 
-static uint64_t hash_of(const struct digest_map *m, const struct digest *d) {
+static uint64_t hash_of(const struct digest_map *m, const struct digest *digest) {
     uint64_t words[KEY_WORDS], hash = 0;
-    memcpy(words, d->bytes, sizeof(words));
+    memcpy(words, digest->bytes, sizeof(words));
     for (size_t i = 0; i < KEY_WORDS; i++) {
         hash += words[i] * (m->key[i] | 1);
     }
-    return hash ? hash : 1;
+    return MAX(hash, 1);
 }
 
 static size_t shard_of(uint64_t hash) {
@@ -37,7 +38,9 @@ static struct digest_slot *probe(const struct digest_shard *s, uint64_t hash, bo
 }
 
 static void release(struct digest_shard *s) {
-    CHECK(!s->slots || munmap(s->slots, s->capacity * sizeof(*s->slots)) == 0);
+    if (s->slots) {
+        CHECK(munmap(s->slots, s->capacity * sizeof(*s->slots)) == 0);
+    }
 }
 
 /* The slots are mapped, because malloc would keep the old ones in the heap of each thread. */
@@ -55,31 +58,33 @@ static void grow(struct digest_shard *s) {
     *s = larger;
 }
 
-static uint64_t *insert(struct digest_map *m, const struct digest *d, bool reuse) {
+static uint64_t *insert(struct digest_map *m, const struct digest *digest, bool reuse) {
     while (m->key[0] == 0) {
         CHECK(getrandom(m->key, sizeof(m->key), 0) == (ssize_t)sizeof(m->key));
     }
-    const uint64_t hash = hash_of(m, d);
+    const uint64_t hash = hash_of(m, digest);
     struct digest_shard *s = &m->shards[shard_of(hash)];
     if (s->count >= s->capacity / 8 * 7) {
         grow(s);
     }
     struct digest_slot *slot = probe(s, hash, reuse);
-    s->count += slot->hash == 0;
+    if (slot->hash == 0) {
+        s->count++;
+    }
     slot->hash = hash;
     return &slot->value;
 }
 
-void digest_map_add(struct digest_map *m, const struct digest *d, uint64_t value) {
-    *insert(m, d, false) = value;
+void digest_map_add(struct digest_map *m, const struct digest *digest, uint64_t value) {
+    *insert(m, digest, false) = value;
 }
 
-uint64_t *digest_map_at(struct digest_map *m, const struct digest *d) {
-    return insert(m, d, true);
+uint64_t *digest_map_at(struct digest_map *m, const struct digest *digest) {
+    return insert(m, digest, true);
 }
 
-size_t digest_map_find(const struct digest_map *m, const struct digest *d, size_t most, uint64_t *out) {
-    const uint64_t hash = hash_of(m, d);
+size_t digest_map_find(const struct digest_map *m, const struct digest *digest, size_t most, uint64_t *out) {
+    const uint64_t hash = hash_of(m, digest);
     const struct digest_shard *s = &m->shards[shard_of(hash)];
     size_t count = 0;
     if (s->count == 0) {
@@ -93,9 +98,9 @@ size_t digest_map_find(const struct digest_map *m, const struct digest *d, size_
     return count;
 }
 
-uint64_t digest_map_get(const struct digest_map *m, const struct digest *d) {
+uint64_t digest_map_get(const struct digest_map *m, const struct digest *digest) {
     uint64_t value = 0;
-    (void)digest_map_find(m, d, 1, &value);
+    (void)digest_map_find(m, digest, 1, &value);
     return value;
 }
 

@@ -24,13 +24,13 @@ struct digest_map { /* all zeros: empty */
 };
 
 /* Adds a value, beside any that the digest has. */
-void digest_map_add(struct digest_map *m, const struct digest *d, uint64_t value);
+void digest_map_add(struct digest_map *m, const struct digest *digest, uint64_t value);
 /* Copies up to `most` values of the digest, and returns their number. */
-size_t digest_map_find(const struct digest_map *m, const struct digest *d, size_t most, uint64_t *out);
+size_t digest_map_find(const struct digest_map *m, const struct digest *digest, size_t most, uint64_t *out);
 
 /* For digests with one value, which is 0 at first. The pointer is valid until the next insertion. */
-uint64_t digest_map_get(const struct digest_map *m, const struct digest *d);
-uint64_t *digest_map_at(struct digest_map *m, const struct digest *d);
+uint64_t digest_map_get(const struct digest_map *m, const struct digest *digest);
+uint64_t *digest_map_at(struct digest_map *m, const struct digest *digest);
 
 void digest_map_clear(struct digest_map *m);
 

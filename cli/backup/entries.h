@@ -19,10 +19,10 @@ json_t *catalog_get_value(struct catalog *c, const char *key);
 struct catalog_cursor *catalog_scan_bucket(struct catalog *c, const char *bucket);
 
 /* entries_store.c: reads and validates a snapshot's catalogue. It initializes `out`, which is empty after a failure. */
-int catalog_load(const struct archive *a, const struct saved_snapshot *s, struct catalog *out);
+int catalog_load(const struct archive *archive, const struct saved_snapshot *snapshot, struct catalog *out);
 /* entries_store.c: stores `c`, as its differences from the loaded or empty catalogue `previous` if that is shorter.
  * Sets *ret_runs for the caller to release, also after a failure. */
-int catalog_store(struct archive *a, struct catalog *c, struct catalog *previous, json_t **ret_runs);
+int catalog_store(struct archive *archive, struct catalog *c, struct catalog *previous, json_t **ret_runs);
 
 /* One element of "versions" in the value of a file. */
 struct saved_version {
@@ -52,13 +52,14 @@ const json_t *catalog_current_version(const json_t *file);
 bool catalog_ends_with_marker(const json_t *versions);
 /* These decode other entries, and also return false for a malformed one. */
 #define CATALOG_FENCE_ID_MAX 512
-bool catalog_get_fence(const json_t *key, const json_t *v, uint8_t id[CATALOG_FENCE_ID_MAX], struct shoal_fence *out);
-bool catalog_get_bucket(const json_t *v, struct shoal_bucket_settings *out);
-/* Without a record, `created_ms` is 0. The owner points into `v`. */
-bool catalog_get_record(const json_t *v, struct shoal_bucket_options *out);
+bool catalog_get_fence(const json_t *key, const json_t *value, uint8_t id[CATALOG_FENCE_ID_MAX],
+                       struct shoal_fence *out);
+bool catalog_get_bucket(const json_t *value, struct shoal_bucket_settings *out);
+/* Without a record, `created_ms` is 0. The owner points into `value`. */
+bool catalog_get_record(const json_t *value, struct shoal_bucket_options *out);
 /* A bucket with the default policy has none in the backup. */
-bool catalog_get_storage(const json_t *v, struct shoal_storage_policy *out);
-bool catalog_storage_is_default(const struct shoal_storage_policy *p);
+bool catalog_get_storage(const json_t *value, struct shoal_storage_policy *out);
+bool catalog_storage_is_default(const struct shoal_storage_policy *policy);
 
 bool catalog_is_valid(struct catalog *c);
 /* The catalogue must be valid. It remembers the result until it changes. */
@@ -69,7 +70,7 @@ struct catalog_item {
     json_t *key, *value;
     const char *kind, *name, *part; /* `part` may be NULL */
 };
-void catalog_item_init(struct catalog_item *item, const struct catalog_entry *e);
+void catalog_item_init(struct catalog_item *item, const struct catalog_entry *entry);
 void catalog_item_release(struct catalog_item *item);
 /* Runs `work` on a pool for each entry whose key starts with `prefix`. Returns as pool_finish. */
 struct catalog_work {
@@ -79,7 +80,7 @@ struct catalog_work {
     void *ctx;
     uint64_t failed; /* output: the number of entries for which it has failed */
 };
-int catalog_each_item(struct catalog *c, const char *prefix, struct catalog_work *w);
+int catalog_each_item(struct catalog *c, const char *prefix, struct catalog_work *work);
 
 /* Visits all versions of all files, in the order of the catalogue and then oldest first. */
 typedef void catalog_visitor(void *ctx, const char *name, const struct saved_version *v, bool is_current);

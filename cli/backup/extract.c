@@ -8,19 +8,22 @@
 #include "cli/tree/remote_index.h"
 #include "cli/tree/transfer.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/codec.h"
 #include "node/base/s3_record.h"
 
 #define OWN_XATTRS "shoal." /* a mount hides them too */
 
 /* Returns the JSON value into which `out` points, for the caller to release. */
-static json_t *find_current(const struct partial_params *p, const struct tree_entry *e, struct saved_version *out) {
-    char *key = catalog_key("file", e->name, NULL);
-    json_t *file = catalog_get_value(p->catalog, key);
+static json_t *find_current(const struct partial_params *params, const struct tree_entry *entry,
+                            struct saved_version *out) {
+    char *key = catalog_key("file", entry->name, NULL);
+    json_t *file = catalog_get_value(params->catalog, key);
     if (!file) { /* it is listed without the default bucket */
         free(key);
-        key = catalog_key("file", strchr(e->name, '/') + 1, NULL);
-        file = catalog_get_value(p->catalog, key);
+        key = catalog_key("file", strchr(entry->name, '/') + 1, NULL);
+        file = catalog_get_value(params->catalog, key);
     }
     CHECK(catalog_get_version(catalog_current_version(file), out));
     free(key);
@@ -28,13 +31,18 @@ static json_t *find_current(const struct partial_params *p, const struct tree_en
 }
 
 /* Hard links belong together within their bucket. */
-static void describe_inode(const char *name, const struct saved_version *v, struct file_metadata *out) {
+static void describe_inode(const char *name, const struct saved_version *version, struct file_metadata *out) {
     struct shoal_fs_stat stat;
     struct saved_xattr x;
     struct buf xattrs;
-    CHECK(inode_get_stat(v, &stat));
-    out->flags = METADATA_ESCAPED | METADATA_OWNER | (v->extents ? METADATA_SPARSE : 0) |
-                 (stat.links > 1 && !S_ISDIR(stat.mode) ? METADATA_LINKED : 0);
+    CHECK(inode_get_stat(version, &stat));
+    out->flags = METADATA_ESCAPED | METADATA_OWNER;
+    if (version->extents) {
+        out->flags |= METADATA_SPARSE;
+    }
+    if (stat.links > 1 && !S_ISDIR(stat.mode)) {
+        out->flags |= METADATA_LINKED;
+    }
     out->uid = stat.uid;
     out->gid = stat.gid;
     put_u64(out->link_id, stat.inode);
@@ -42,7 +50,7 @@ static void describe_inode(const char *name, const struct saved_version *v, stru
         out->link_depth++;
     }
     buf_init(&xattrs, SIZE_MAX);
-    for (size_t i = 0; inode_get_xattr(v, i, &x); i++) {
+    for (size_t i = 0; inode_get_xattr(version, i, &x); i++) {
         uint8_t size[sizeof(uint16_t)];
         if (strncmp(x.name, OWN_XATTRS, strlen(OWN_XATTRS)) == 0) {
             continue;
@@ -57,17 +65,17 @@ static void describe_inode(const char *name, const struct saved_version *v, stru
     out->xattrs_size = xattrs.size;
 }
 
-static void describe(const char *name, const struct saved_version *v, struct file_metadata *out) {
-    metadata_decode(&v->attributes, out);
-    if (v->inode) {
-        describe_inode(name, v, out);
+static void describe(const char *name, const struct saved_version *version, struct file_metadata *out) {
+    metadata_decode(&version->attributes, out);
+    if (version->inode) {
+        describe_inode(name, version, out);
     }
 }
 
-static void read_metadata(const void *ctx, const struct tree_entry *e, struct file_metadata *out) {
+static void read_metadata(const void *ctx, const struct tree_entry *entry, struct file_metadata *out) {
     struct saved_version v;
-    json_t *file = find_current(ctx, e, &v);
-    describe(e->name, &v, out);
+    json_t *file = find_current(ctx, entry, &v);
+    describe(entry->name, &v, out);
     json_decref(file);
 }
 
@@ -79,29 +87,29 @@ struct extracted_file {
 
 static int pass_bytes(void *ctx, uint64_t offset, const uint8_t *bytes, size_t size) {
     struct extracted_file *f = ctx;
-    int rc = CLI_DONE;
-    for (size_t hole; rc == CLI_DONE && f->offset < offset; f->offset += hole) {
-        hole = offset - f->offset < SIZE_MAX ? (size_t)(offset - f->offset) : SIZE_MAX;
-        rc = f->sink(f->ctx, NULL, hole);
+    while (f->offset < offset) {
+        const size_t hole = (size_t)MIN(offset - f->offset, SIZE_MAX);
+        TRY(f->sink(f->ctx, NULL, hole));
+        f->offset += hole;
     }
     f->offset += size;
-    return rc ? rc : f->sink(f->ctx, bytes, size);
+    return f->sink(f->ctx, bytes, size);
 }
 
-static int read_content(const void *ctx, const struct tree_entry *e, tree_sink *sink, void *sink_ctx) {
+static int read_content(const void *ctx, const struct tree_entry *entry, tree_sink *sink, void *sink_ctx) {
     const struct partial_params *p = ctx;
     struct saved_version v;
-    json_t *file = find_current(p, e, &v);
-    const int rc =
-        version_read(p->archive, e->name, &v, pass_bytes, &(struct extracted_file){sink, sink_ctx, 0}, &(bool){false});
+    json_t *file = find_current(p, entry, &v);
+    const int rc = version_read(p->archive, entry->name, &v, pass_bytes, &(struct extracted_file){sink, sink_ctx, 0},
+                                &(bool){false});
     json_decref(file);
     return rc;
 }
 
 /* A file system keeps the system part in an extended attribute (struct fs_description in node/machine/fs). */
-static bool is_encrypted(const struct saved_version *v) {
+static bool is_encrypted(const struct saved_version *version) {
     struct saved_xattr x;
-    for (size_t i = 0; v->inode && inode_get_xattr(v, i, &x); i++) {
+    for (size_t i = 0; version->inode && inode_get_xattr(version, i, &x); i++) {
         if (strcmp(x.name, OWN_XATTRS "object") == 0) {
             struct cbor_reader r;
             size_t size = 0;
@@ -118,21 +126,31 @@ static bool is_encrypted(const struct saved_version *v) {
             return !r.error && s3_record_is_encrypted(summary, size);
         }
     }
-    return s3_record_is_encrypted(v->system.summary, v->system.summary_size);
+    return s3_record_is_encrypted(version->system.summary, version->system.summary_size);
 }
 
 /* Returns NULL unless 'get -r' cannot write such a file. */
-static const char *find_obstacle(const char *name, const struct saved_version *v) {
-    const uint32_t mode = v->attributes.mode;
+static const char *find_obstacle(const char *name, const struct saved_version *version, bool is_current) {
+    const uint32_t mode = version->attributes.mode;
     struct saved_xattr x;
-    for (size_t i = 0; inode_get_xattr(v, i, &x); i++) {
+    if (is_current && version->size > 0 && is_encrypted(version)) {
+        return "an object with server-side encryption";
+    }
+    if (!version->inode) {
+        return NULL;
+    }
+    for (size_t i = 0; inode_get_xattr(version, i, &x); i++) {
         if (x.size > UINT16_MAX) {
             return "an extended attribute of 64 KiB";
         }
     }
-    return strlen(name) > SHOAL_NAME_MAX                     ? "such a long path"
-           : S_ISREG(mode) || S_ISDIR(mode) || S_ISLNK(mode) ? NULL
-                                                             : "a device, socket or named pipe";
+    if (strlen(name) > SHOAL_NAME_MAX) {
+        return "such a long path";
+    }
+    if (!S_ISREG(mode) && !S_ISDIR(mode) && !S_ISLNK(mode)) {
+        return "a device, socket or named pipe";
+    }
+    return NULL;
 }
 
 struct extraction {
@@ -140,35 +158,33 @@ struct extraction {
     bool is_incomplete;
 };
 
-static void add_entry(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+static void add_entry(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
     struct extraction *x = ctx;
-    struct shoal_file listed = {.name = name, .size = v->size};
-    const char *obstacle = is_current && v->size > 0 && is_encrypted(v) ? "an object with server-side encryption"
-                           : v->inode                                   ? find_obstacle(name, v)
-                                                                        : NULL;
-    memcpy(listed.digest.bytes, v->digest.bytes, DIGEST_SIZE);
-    listed.attributes.mode = v->attributes.mode | (v->inode ? METADATA_ESCAPED : 0);
+    struct shoal_file listed = {.name = name, .size = version->size};
+    const char *obstacle = find_obstacle(name, version, is_current);
+    memcpy(listed.digest.bytes, version->digest.bytes, DIGEST_SIZE);
+    listed.attributes.mode = version->attributes.mode | (version->inode ? METADATA_ESCAPED : 0);
     if (obstacle) {
         cli_error("%s is left out: --to does not write %s; restore it into a swarm", name, obstacle);
         x->is_incomplete = true;
     } else if (is_current) {
         struct tree_entry *e = remote_index_add(&x->entries, &listed);
-        describe(name, v, &e->metadata);
+        describe(name, version, &e->metadata);
         e->has_record = false;
     }
 }
 
-int partial_extract(const struct partial_params *p, const char *directory) {
-    const struct tree_source source = {.ctx = p, .read_metadata = read_metadata, .read_content = read_content};
+int partial_extract(const struct partial_params *params, const char *directory) {
+    const struct tree_source source = {.ctx = params, .read_metadata = read_metadata, .read_content = read_content};
     struct extraction x = {0};
     struct tree_options o;
-    tree_options_init(&o, p->args, PLAN_RESTORE);
+    tree_options_init(&o, params->args, PLAN_RESTORE);
     o.source = &source;
     o.plan.skip_unchanged = o.plan.checksum = true;
-    o.plan.keep_existing = !p->overwrite;
-    o.dry_run = p->dry_run;
-    o.json = p->json;
-    catalog_each_version(p->catalog, add_entry, &x);
+    o.plan.keep_existing = !params->overwrite;
+    o.dry_run = params->dry_run;
+    o.json = params->json;
+    catalog_each_version(params->catalog, add_entry, &x);
     entries_finish(&x.entries);
     const int rc = tree_restore_entries(&o, &x.entries, directory);
     tree_options_release(&o);

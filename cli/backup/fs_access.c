@@ -8,6 +8,7 @@
 #include "cli/backup/inodes.h"
 #include "cli/backup/listing.h"
 #include "cli/term/command.h"
+#include "crypto/errors.h"
 #include "node/base/name_escape.h"
 #include "crypto/check.h"
 #include "node/base/buf.h"
@@ -18,10 +19,11 @@
 #define NS_PER_MS 1000000
 #define ESCAPED_NAME_SIZE (3 * SHOAL_FS_NAME_MAX + 1)
 
-void access_open(struct fs_access *a, struct shoal *s, const char *bucket, uint64_t snapshot) {
-    a->fs = shoal_fs_open(s, bucket, SHOAL_OPTIONS(shoal_fs_options, .snapshot = snapshot));
+void access_open(struct fs_access *a, struct shoal *shoal, const char *bucket, uint64_t snapshot) {
+    a->fs = shoal_fs_open(shoal, bucket, SHOAL_OPTIONS(shoal_fs_options, .snapshot = snapshot));
     a->bucket = bucket;
-    CHECK(a->fs && sem_init(&a->large_reads, 0, LARGE_READS_MAX) == 0);
+    CHECK(a->fs);
+    CHECK(sem_init(&a->large_reads, 0, LARGE_READS_MAX) == 0);
 }
 
 void access_close(struct fs_access *a) {
@@ -36,16 +38,18 @@ int access_call(struct fs_access *a, struct shoal_fs_call call, struct fs_reply 
     shoal_op_free(reply->op);
     reply->op = shoal_fs_call(a->fs, &call);
     const int status = shoal_fs_result(reply->op, &r);
-    reply->r = status == 0
-                   ? *r
-                   : (struct shoal_fs_result){.error = EIO, .status = status, .message = shoal_op_error(reply->op)};
+    if (status == 0) {
+        reply->r = *r;
+    } else {
+        reply->r = (struct shoal_fs_result){.error = EIO, .status = status, .message = shoal_op_error(reply->op)};
+    }
     return reply->r.error;
 }
 
-void access_release(struct fs_access *a, struct shoal_fs_handle *h) {
+void access_release(struct fs_access *a, struct shoal_fs_handle *handle) {
     struct fs_reply reply = {0};
-    if (h) {
-        (void)access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE, .handle = h}, &reply);
+    if (handle) {
+        (void)access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE, .handle = handle}, &reply);
     }
     shoal_op_free(reply.op);
 }
@@ -54,8 +58,12 @@ int access_report(const struct fs_reply *reply, const char *name) {
     if (reply->r.error == 0) {
         return CLI_DONE;
     }
-    cli_error("%s: %s", name, reply->r.status ? reply->r.message : strerror(reply->r.error));
-    return reply->r.status ? cli_exit_of(reply->r.status) : CLI_FAILED;
+    if (reply->r.status != 0) {
+        cli_error("%s: %s", name, reply->r.message);
+        return cli_exit_of(reply->r.status);
+    }
+    cli_error("%s: %s", name, strerror(reply->r.error));
+    return CLI_FAILED;
 }
 
 int access_do(struct fs_access *a, struct shoal_fs_call call, const char *name) {
@@ -91,18 +99,19 @@ static const char *path_set(struct buf *path, size_t kept, const char *name, boo
 
 static struct open_level *descend(struct fs_access *a, struct open_level *above, uint64_t inode, size_t path_size) {
     struct open_level *l = calloc(1, sizeof(*l));
-    CHECK(l && access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_OPENDIR, .inode = inode}, &l->page) == 0);
+    CHECK(l);
+    CHECK(access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_OPENDIR, .inode = inode}, &l->page) == 0);
     l->above = above;
     l->handle = l->page.r.handle;
     l->path_size = path_size;
     return l;
 }
 
-static struct open_level *ascend(struct fs_access *a, struct open_level *l) {
-    struct open_level *above = l->above;
-    shoal_op_free(l->page.op);
-    access_release(a, l->handle);
-    free(l);
+static struct open_level *ascend(struct fs_access *a, struct open_level *level) {
+    struct open_level *above = level->above;
+    shoal_op_free(level->page.op);
+    access_release(a, level->handle);
+    free(level);
     return above;
 }
 
@@ -113,21 +122,23 @@ int access_walk(struct fs_access *a, access_visitor *visit, void *ctx) {
     buf_init(&path, SIZE_MAX);
     (void)access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR, .inode = SHOAL_FS_ROOT}, &root);
     int rc = access_report(&root, a->bucket);
-    if (rc == CLI_DONE) {
-        visit(ctx, path_set(&path, 0, a->bucket, true), &root.r.stat);
-        l = descend(a, NULL, SHOAL_FS_ROOT, path.size);
+    if (rc != CLI_DONE) {
+        goto done;
     }
+    visit(ctx, path_set(&path, 0, a->bucket, true), &root.r.stat);
+    l = descend(a, NULL, SHOAL_FS_ROOT, path.size);
     while (l) {
-        if (rc == CLI_DONE && l->next == l->page.r.number) {
-            (void)access_call(
-                a,
-                (struct shoal_fs_call){
-                    .kind = SHOAL_FS_READDIR, .handle = l->handle, .offset = l->offset, .length = ENTRIES_MAX},
-                &l->page);
+        if (l->next == l->page.r.number) {
+            const struct shoal_fs_call call = {
+                .kind = SHOAL_FS_READDIR, .handle = l->handle, .offset = l->offset, .length = ENTRIES_MAX};
+            (void)access_call(a, call, &l->page);
             rc = access_report(&l->page, path_set(&path, l->path_size, "", false));
+            if (rc != CLI_DONE) {
+                goto done;
+            }
             l->next = 0;
         }
-        if (rc != CLI_DONE || l->page.r.number == 0) {
+        if (l->page.r.number == 0) {
             l = ascend(a, l);
             continue;
         }
@@ -136,8 +147,14 @@ int access_walk(struct fs_access *a, access_visitor *visit, void *ctx) {
         if (strcmp(e->name, ".") != 0 && strcmp(e->name, "..") != 0) {
             CHECK(e->stat.links > 0); /* only a change through this access leaves the attributes out */
             visit(ctx, path_set(&path, l->path_size, e->name, S_ISDIR(e->stat.mode)), &e->stat);
-            l = S_ISDIR(e->stat.mode) ? descend(a, l, e->stat.inode, path.size) : l;
+            if (S_ISDIR(e->stat.mode)) {
+                l = descend(a, l, e->stat.inode, path.size);
+            }
         }
+    }
+done:
+    while (l) {
+        l = ascend(a, l);
     }
     shoal_op_free(root.op);
     buf_release(&path);
@@ -159,68 +176,87 @@ static void add_extent(json_t *extents, uint64_t offset, uint64_t size) {
 
 /* The swarm reports holes only in whole blocks. Trimming each block also makes the extents depend only on the content.
  */
-static void take_block(struct content_read *c, struct shoal_hasher *hasher, uint64_t offset, const uint8_t *bytes,
+static void take_block(struct content_read *content, struct shoal_hasher *hasher, uint64_t offset, const uint8_t *bytes,
                        size_t size) {
     size_t first = 0;
-    while (c->extents && size > 0 && bytes[size - 1] == 0) {
+    while (content->extents && size > 0 && bytes[size - 1] == 0) {
         size--;
     }
-    while (c->extents && first < size && bytes[first] == 0) {
+    while (content->extents && first < size && bytes[first] == 0) {
         first++;
     }
     if (first == size) {
         return;
     }
-    if (c->extents) {
-        add_extent(c->extents, offset + first, size - first);
+    if (content->extents) {
+        add_extent(content->extents, offset + first, size - first);
     }
-    if (c->writer) {
-        block_writer_add(c->writer, bytes + first, size - first);
+    if (content->writer) {
+        block_writer_add(content->writer, bytes + first, size - first);
     }
     shoal_hasher_add(hasher, bytes + first, size - first);
-    progress_add(c->progress, size - first);
-    c->size += size - first;
+    progress_add(content->progress, size - first);
+    content->size += size - first;
 }
 
-static void read_file(struct fs_access *a, struct content_read *c, struct shoal_hasher *hasher,
-                      struct fs_reply *reply) {
-    int error = access_call(
-        a, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .flags = SHOAL_FS_RAW, .inode = c->stat->inode}, reply);
-    struct shoal_fs_call call = {.handle = reply->r.handle, .length = SHOAL_FS_BLOCK};
-    for (; error == 0 && call.offset < c->stat->size && (!c->writer || c->writer->status == CLI_DONE);
-         call.offset += SHOAL_FS_BLOCK) {
-        call.kind = SHOAL_FS_SEEK;
-        if (c->extents && (error = access_call(a, call, reply)) == 0) {
+/* Returns 0 or an errno value. */
+static int read_blocks(struct fs_access *a, struct shoal_fs_handle *handle, struct content_read *content,
+                       struct shoal_hasher *hasher, struct fs_reply *reply) {
+    struct shoal_fs_call call = {.handle = handle, .length = SHOAL_FS_BLOCK};
+    for (; call.offset < content->stat->size; call.offset += SHOAL_FS_BLOCK) {
+        if (content->writer && content->writer->status != CLI_DONE) {
+            break;
+        }
+        if (content->extents) {
+            call.kind = SHOAL_FS_SEEK;
+            TRY(access_call(a, call, reply));
             call.offset = reply->r.number;
         }
         call.kind = SHOAL_FS_READ;
-        if (error == 0 && (error = access_call(a, call, reply)) == 0) {
-            take_block(c, hasher, call.offset, reply->r.data, reply->r.data_size);
-        }
+        TRY(access_call(a, call, reply));
+        take_block(content, hasher, call.offset, reply->r.data, reply->r.data_size);
     }
-    reply->r.error = error == ENXIO ? 0 : error; /* the rest is a hole */
-    access_release(a, call.handle);
+    return 0;
 }
 
-int access_read(struct fs_access *a, struct content_read *c) {
-    const bool is_large = c->stat->stored > SHOAL_FS_BLOCK;
+static void read_file(struct fs_access *a, struct content_read *content, struct shoal_hasher *hasher,
+                      struct fs_reply *reply) {
+    int error = access_call(
+        a, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .flags = SHOAL_FS_RAW, .inode = content->stat->inode}, reply);
+    struct shoal_fs_handle *handle = reply->r.handle;
+    if (error == 0) {
+        error = read_blocks(a, handle, content, hasher, reply);
+    }
+    reply->r.error = error == ENXIO ? 0 : error; /* the rest is a hole */
+    access_release(a, handle);
+}
+
+int access_read(struct fs_access *a, struct content_read *content) {
+    const bool is_large = content->stat->stored > SHOAL_FS_BLOCK;
     struct fs_reply reply = {0};
     struct shoal_digest digest;
     while (is_large && sem_wait(&a->large_reads) != 0) {
     }
     struct shoal_hasher *hasher = shoal_hasher_new();
     CHECK(hasher);
-    if (S_ISREG(c->stat->mode) && c->stat->size > 0) {
-        read_file(a, c, hasher, &reply);
-    } else if (S_ISLNK(c->stat->mode) &&
-               access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_READLINK, .inode = c->stat->inode}, &reply) ==
-                   0) {
-        take_block(c, hasher, 0, reply.r.data, reply.r.data_size);
+    if (S_ISREG(content->stat->mode) && content->stat->size > 0) {
+        read_file(a, content, hasher, &reply);
+    } else if (S_ISLNK(content->stat->mode)) {
+        const struct shoal_fs_call call = {.kind = SHOAL_FS_READLINK, .inode = content->stat->inode};
+        if (access_call(a, call, &reply) == 0) {
+            take_block(content, hasher, 0, reply.r.data, reply.r.data_size);
+        }
     }
-    CHECK(shoal_hasher_finish(hasher, &digest) == 0 && (!is_large || sem_post(&a->large_reads) == 0));
-    memcpy(c->digest.bytes, digest.bytes, DIGEST_SIZE);
-    c->is_lost = status_is_corrupt(reply.r.status);
-    const int rc = c->is_lost ? CLI_DONE : access_report(&reply, c->name);
+    CHECK(shoal_hasher_finish(hasher, &digest) == 0);
+    if (is_large) {
+        CHECK(sem_post(&a->large_reads) == 0);
+    }
+    memcpy(content->digest.bytes, digest.bytes, DIGEST_SIZE);
+    content->is_lost = status_is_corrupt(reply.r.status);
+    int rc = CLI_DONE;
+    if (!content->is_lost) {
+        rc = access_report(&reply, content->name);
+    }
     shoal_op_free(reply.op);
     return rc;
 }

@@ -15,7 +15,7 @@ struct fs_access {
     const char *bucket;
     sem_t large_reads; /* the digest of a large file needs large buffers */
 };
-void access_open(struct fs_access *a, struct shoal *s, const char *bucket, uint64_t snapshot /* or 0 */);
+void access_open(struct fs_access *a, struct shoal *shoal, const char *bucket, uint64_t snapshot /* or 0 */);
 void access_close(struct fs_access *a);
 
 struct fs_reply { /* all zeros at first; the caller frees the last `op` */
@@ -24,7 +24,7 @@ struct fs_reply { /* all zeros at first; the caller frees the last `op` */
 };
 /* Replaces the reply, and returns its value of errno. Neither of these prints anything. */
 int access_call(struct fs_access *a, struct shoal_fs_call call, struct fs_reply *reply);
-void access_release(struct fs_access *a, struct shoal_fs_handle *h);
+void access_release(struct fs_access *a, struct shoal_fs_handle *handle);
 /* Prints the error of a reply, if it has one. */
 int access_report(const struct fs_reply *reply, const char *name);
 /* Makes a call whose result is not needed. */
@@ -46,6 +46,6 @@ struct content_read {
     bool is_lost;         /* the swarm cannot supply some of them, which is no failure */
 };
 /* Reads a file or the target of a link. Other inodes are empty. */
-int access_read(struct fs_access *a, struct content_read *c);
+int access_read(struct fs_access *a, struct content_read *content);
 
 #endif

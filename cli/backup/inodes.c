@@ -8,6 +8,8 @@
 
 #include "cli/term/command.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/codec.h"
 
 #define NS_PER_MS 1000000
@@ -40,23 +42,24 @@ static bool get_small(const json_t *object, const char *member, uint32_t *out) {
     return valid;
 }
 
-bool inode_get_stat(const struct saved_version *v, struct shoal_fs_stat *out) {
+bool inode_get_stat(const struct saved_version *version, struct shoal_fs_stat *out) {
     uint64_t accessed_ns = 0;
-    *out = (struct shoal_fs_stat){.inode = get_u64(v->id.bytes),
-                                  .content = get_u64(v->id.bytes + sizeof(out->inode)),
-                                  .mode = v->attributes.mode,
-                                  .size = v->size,
-                                  .modified_ns = (int64_t)v->attributes.mtime_ns};
-    const bool valid = get_small(v->inode, "links", &out->links) && get_small(v->inode, "uid", &out->uid) &&
-                       get_small(v->inode, "gid", &out->gid) && record_get_number(v->inode, "device", &out->device) &&
-                       record_get_number(v->inode, "atime_ns", &accessed_ns) &&
-                       record_get_number(v->inode, "change", &out->change);
+    *out = (struct shoal_fs_stat){.inode = get_u64(version->id.bytes),
+                                  .content = get_u64(version->id.bytes + sizeof(out->inode)),
+                                  .mode = version->attributes.mode,
+                                  .size = version->size,
+                                  .modified_ns = (int64_t)version->attributes.mtime_ns};
+    const bool valid = get_small(version->inode, "links", &out->links) && get_small(version->inode, "uid", &out->uid) &&
+                       get_small(version->inode, "gid", &out->gid) &&
+                       record_get_number(version->inode, "device", &out->device) &&
+                       record_get_number(version->inode, "atime_ns", &accessed_ns) &&
+                       record_get_number(version->inode, "change", &out->change);
     out->accessed_ns = (int64_t)accessed_ns;
     return valid;
 }
 
-bool inode_get_xattr(const struct saved_version *v, size_t index, struct saved_xattr *out) {
-    const json_t *pair = json_array_get(json_object_get(v->inode, "xattrs"), index);
+bool inode_get_xattr(const struct saved_version *version, size_t index, struct saved_xattr *out) {
+    const json_t *pair = json_array_get(json_object_get(version->inode, "xattrs"), index);
     size_t size = 0;
     const bool valid = pair && record_get_bytes(json_array_get(pair, 0), out->name, SHOAL_FS_NAME_MAX, &size) &&
                        record_get_bytes(json_array_get(pair, 1), out->value, sizeof(out->value), &out->size);
@@ -73,16 +76,16 @@ bool inode_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset,
     return valid && offset >= 0 && size > 0;
 }
 
-bool inode_is_valid(const char *name, const struct saved_version *v) {
-    const json_t *xattrs = json_object_get(v->inode, "xattrs");
+bool inode_is_valid(const char *name, const struct saved_version *version) {
+    const json_t *xattrs = json_object_get(version->inode, "xattrs");
     const char *last_slash = strrchr(name, '/');
     struct shoal_fs_stat stat;
     struct saved_xattr xattr;
     size_t count = 0;
-    while (inode_get_xattr(v, count, &xattr)) {
+    while (inode_get_xattr(version, count, &xattr)) {
         count++;
     }
-    return inode_get_stat(v, &stat) && json_is_array(xattrs) && count == json_array_size(xattrs) && last_slash &&
+    return inode_get_stat(version, &stat) && json_is_array(xattrs) && count == json_array_size(xattrs) && last_slash &&
            strcspn(name, "/") <= SHOAL_BUCKET_MAX && (last_slash[1] == '\0') == S_ISDIR(stat.mode);
 }
 
@@ -94,40 +97,46 @@ struct extent_cursor {
 };
 
 static int pass_block(struct extent_cursor *at, const uint8_t *bytes, size_t size, content_sink *sink, void *ctx) {
-    int rc = CLI_DONE;
-    for (size_t done = 0, part; rc == CLI_DONE && done < size; done += part) {
-        CHECK(at->size > 0 || inode_get_extent(at->extents, at->next++, &at->offset, &at->size));
-        part = size - done < at->size ? size - done : (size_t)at->size;
-        rc = sink(ctx, at->offset, bytes + done, part);
+    for (size_t done = 0; done < size;) {
+        if (at->size == 0) {
+            CHECK(inode_get_extent(at->extents, at->next++, &at->offset, &at->size));
+        }
+        const size_t part = (size_t)MIN(size - done, at->size);
+        TRY(sink(ctx, at->offset, bytes + done, part));
+        done += part;
         at->offset += part;
         at->size -= part;
     }
-    return rc;
+    return CLI_DONE;
 }
 
-int version_read(const struct archive *a, const char *name, const struct saved_version *v, content_sink *sink,
-                 void *ctx, bool *ret_corrupt) {
-    struct extent_cursor at = {.extents = v->extents, .size = v->extents ? 0 : v->size};
+int version_read(const struct archive *archive, const char *name, const struct saved_version *version,
+                 content_sink *sink, void *ctx, bool *ret_corrupt) {
+    struct extent_cursor at = {.extents = version->extents, .size = version->extents ? 0 : version->size};
     char fault[BLOCK_FAULT_SIZE];
     uint64_t total = 0;
-    int rc = CLI_DONE;
     *ret_corrupt = false;
-    for (size_t i = 0, size = 0; rc == CLI_DONE && i < json_array_size(v->blocks); i++) {
-        char *bytes = block_read(a, json_array_get(v->blocks, i), &size, fault);
+    for (size_t i = 0, size = 0; i < json_array_size(version->blocks); i++) {
+        char *bytes = block_read(archive, json_array_get(version->blocks, i), &size, fault);
         total += size;
         if (!bytes) {
-            cli_error("cannot restore %s: %s/%s", name, a->path, fault);
+            cli_error("cannot restore %s: %s/%s", name, archive->path, fault);
             *ret_corrupt = true;
-            rc = CLI_FAILED;
-        } else if (total <= v->data_size) {
+            return CLI_FAILED;
+        }
+        int rc = CLI_DONE;
+        if (total <= version->data_size) {
             rc = pass_block(&at, (const uint8_t *)bytes, size, sink, ctx);
         }
         free(bytes);
+        if (rc != CLI_DONE) {
+            return rc;
+        }
     }
-    if (rc == CLI_DONE && total != v->data_size) {
+    if (total != version->data_size) {
         cli_error("cannot restore %s: its blocks do not add up to its size", name);
         *ret_corrupt = true;
-        rc = CLI_FAILED;
+        return CLI_FAILED;
     }
-    return rc;
+    return CLI_DONE;
 }

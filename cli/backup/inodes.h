@@ -15,20 +15,21 @@ char *inode_key(uint64_t number);
 /* Returns a version without a digest and blocks. Takes `xattrs`, an array of [name, value]. */
 json_t *inode_describe(const struct shoal_fs_stat *stat, json_t *xattrs);
 /* Returns false if the version's inode is malformed. */
-bool inode_get_stat(const struct saved_version *v, struct shoal_fs_stat *out);
+bool inode_get_stat(const struct saved_version *version, struct shoal_fs_stat *out);
 
 struct saved_xattr {
     char name[SHOAL_FS_NAME_MAX + 1];
     uint8_t value[INODE_XATTR_MAX];
     size_t size;
 };
-bool inode_get_xattr(const struct saved_version *v, size_t index, struct saved_xattr *out); /* false after the last */
+bool inode_get_xattr(const struct saved_version *version, size_t index,
+                     struct saved_xattr *out); /* false after the last */
 bool inode_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset, uint64_t *ret_size);
-bool inode_is_valid(const char *name, const struct saved_version *v);
+bool inode_is_valid(const char *name, const struct saved_version *version);
 
 /* Passes the content of any version to `sink`, in order and without its holes. */
 typedef int content_sink(void *ctx, uint64_t offset, const uint8_t *bytes, size_t size);
-int version_read(const struct archive *a, const char *name, const struct saved_version *v, content_sink *sink,
-                 void *ctx, bool *ret_corrupt);
+int version_read(const struct archive *archive, const char *name, const struct saved_version *version,
+                 content_sink *sink, void *ctx, bool *ret_corrupt);
 
 #endif

@@ -11,14 +11,14 @@
 /* A value is two flags, and then the array of versions as it is in memory, in hexadecimal. */
 enum { FLAG_EXISTS, FLAG_VERSIONED, FLAGS };
 
-static void store(struct catalog *listing, const struct listed_name *n) {
-    const size_t size = n->count * sizeof(*n->versions);
+static void store(struct catalog *listing, const struct listed_name *listed) {
+    const size_t size = listed->count * sizeof(*listed->versions);
     char *value = malloc(FLAGS + HEX_SIZE(size));
     CHECK(value);
-    value[FLAG_EXISTS] = n->exists ? '1' : '0';
-    value[FLAG_VERSIONED] = n->is_versioned ? '1' : '0';
-    hex_encode((const uint8_t *)n->versions, size, value + FLAGS);
-    catalog_set(listing, catalog_key("file", n->name, NULL), value);
+    value[FLAG_EXISTS] = listed->exists ? '1' : '0';
+    value[FLAG_VERSIONED] = listed->is_versioned ? '1' : '0';
+    hex_encode((const uint8_t *)listed->versions, size, value + FLAGS);
+    catalog_set(listing, catalog_key("file", listed->name, NULL), value);
 }
 
 /* Without a value, the name has no versions. */
@@ -32,32 +32,34 @@ static struct listed_name *decode(const char *name, const char *value) {
         n->is_versioned = value[FLAG_VERSIONED] == '1';
         n->count = strlen(value + FLAGS) / 2 / sizeof(*n->versions);
         n->versions = calloc(n->count, sizeof(*n->versions));
-        CHECK(n->versions && hex_decode(value + FLAGS, n->count * sizeof(*n->versions), (uint8_t *)n->versions) == 0);
+        CHECK(n->versions);
+        CHECK(hex_decode(value + FLAGS, n->count * sizeof(*n->versions), (uint8_t *)n->versions) == 0);
     }
     return n;
 }
 
 static struct listed_name *load(struct catalog *listing, const char *name) {
-    char *key = catalog_key("file", name, NULL), *value = catalog_get(listing, key);
+    char *key = catalog_key("file", name, NULL);
+    char *value = catalog_get(listing, key);
     struct listed_name *n = decode(name, value);
     free(value);
     free(key);
     return n;
 }
 
-void listed_name_free(struct listed_name *n) {
-    if (n) {
-        free(n->name);
-        free(n->versions);
-        free(n);
+void listed_name_free(struct listed_name *listed) {
+    if (listed) {
+        free(listed->name);
+        free(listed->versions);
+        free(listed);
     }
 }
 
 /* A listing starts a name again if its cursor is removed. The versions after a repeated one then follow again. */
-static bool rewind_to(struct listed_name *n, const struct shoal_version *old) {
-    for (size_t i = n->exists ? 1 : 0; i < n->count; i++) {
-        if (memcmp(&n->versions[i].version, old, sizeof(*old)) == 0) {
-            n->count = i + 1;
+static bool rewind_to(struct listed_name *listed, const struct shoal_version *old) {
+    for (size_t i = listed->exists ? 1 : 0; i < listed->count; i++) {
+        if (memcmp(&listed->versions[i].version, old, sizeof(*old)) == 0) {
+            listed->count = i + 1;
             return true;
         }
     }
@@ -65,31 +67,34 @@ static bool rewind_to(struct listed_name *n, const struct shoal_version *old) {
 }
 
 /* The old versions of long names are not listed next to their name. */
-static void add_version(struct listed_name *n, const struct shoal_file *f) {
-    if (f->is_old && rewind_to(n, &f->version)) {
+static void add_version(struct listed_name *listed, const struct shoal_file *file) {
+    if (file->is_old && rewind_to(listed, &file->version)) {
         return;
     }
-    struct listed_version *versions = reallocarray(n->versions, n->count + 1, sizeof(*versions));
+    struct listed_version *versions = reallocarray(listed->versions, listed->count + 1, sizeof(*versions));
     CHECK(versions);
-    n->versions = versions;
-    size_t at = f->is_old ? n->count : 0;
-    memmove(versions + at + 1, versions + at, (n->count++ - at) * sizeof(*versions));
-    versions[at] = (struct listed_version){.version = f->version,
-                                           .size = f->size,
-                                           .modified_ms = f->modified_ms,
-                                           .revision = f->revision,
-                                           .is_marker = f->is_marker};
-    memcpy(versions[at].digest.bytes, f->digest.bytes, DIGEST_SIZE);
-    n->exists = n->exists || (!f->is_old && !f->is_marker);
+    listed->versions = versions;
+    size_t at = file->is_old ? listed->count : 0;
+    memmove(versions + at + 1, versions + at, (listed->count - at) * sizeof(*versions));
+    listed->count++;
+    versions[at] = (struct listed_version){.version = file->version,
+                                           .size = file->size,
+                                           .modified_ms = file->modified_ms,
+                                           .revision = file->revision,
+                                           .is_marker = file->is_marker};
+    memcpy(versions[at].digest.bytes, file->digest.bytes, DIGEST_SIZE);
+    if (!file->is_old && !file->is_marker) {
+        listed->exists = true;
+    }
 }
 
 /* Current and old versions are read at different times. If the current one is among the old ones, it was replaced in
  * between, and the versions before it in the list are from after that. */
-static void drop_later_versions(struct listed_name *n) {
-    for (size_t i = 1; n->exists && i < n->count; i++) {
-        if (memcmp(&n->versions[i].version, &n->versions[0].version, sizeof(struct shoal_version)) == 0) {
-            n->count -= i;
-            memmove(n->versions, n->versions + i, n->count * sizeof(*n->versions));
+static void drop_later_versions(struct listed_name *listed) {
+    for (size_t i = 1; listed->exists && i < listed->count; i++) {
+        if (memcmp(&listed->versions[i].version, &listed->versions[0].version, sizeof(struct shoal_version)) == 0) {
+            listed->count -= i;
+            memmove(listed->versions, listed->versions + i, listed->count * sizeof(*listed->versions));
             break;
         }
     }
@@ -105,26 +110,27 @@ struct listed_name *listing_find(struct catalog *listing, const char *name) {
     return n;
 }
 
-struct listed_name *listing_decode(const struct catalog_entry *e) {
-    json_t *key = json_loads(e->key, 0, NULL);
-    struct listed_name *n = decode(json_string_value(json_array_get(key, 1)), e->value);
+struct listed_name *listing_decode(const struct catalog_entry *entry) {
+    json_t *key = json_loads(entry->key, 0, NULL);
+    struct listed_name *n = decode(json_string_value(json_array_get(key, 1)), entry->value);
     json_decref(key);
     drop_later_versions(n);
     return n;
 }
 
-int listing_add_bucket(struct shoal *s, const char *bucket, bool is_versioned, struct catalog *listing) {
+int listing_add_bucket(struct shoal *shoal, const char *bucket, bool is_versioned, struct catalog *listing) {
     char prefix[SHOAL_BUCKET_MAX + 2];
     const struct shoal_file *f;
     (void)snprintf(prefix, sizeof(prefix), "%s/", bucket);
-    struct shoal_op *op = shoal_list(s, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = true));
+    struct shoal_op *op = shoal_list(shoal, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = true));
     int rc = shoal_file_next(op, &f);
     while (rc == 0) {
         struct listed_name *n = load(listing, f->name);
         n->is_versioned = is_versioned;
         do {
             add_version(n, f);
-        } while ((rc = shoal_file_next(op, &f)) == 0 && strcmp(f->name, n->name) == 0);
+            rc = shoal_file_next(op, &f);
+        } while (rc == 0 && strcmp(f->name, n->name) == 0);
         store(listing, n);
         listed_name_free(n);
     }

@@ -21,11 +21,11 @@ struct listed_name {
 };
 
 /* Adds the names of the bucket to `listing`, under the keys of their files. Only the next functions know its values. */
-int listing_add_bucket(struct shoal *s, const char *bucket, bool is_versioned, struct catalog *listing);
+int listing_add_bucket(struct shoal *shoal, const char *bucket, bool is_versioned, struct catalog *listing);
 /* The caller frees the results. */
 struct listed_name *listing_find(struct catalog *listing, const char *name); /* or NULL */
-struct listed_name *listing_decode(const struct catalog_entry *e);
-void listed_name_free(struct listed_name *n); /* NULL is fine */
+struct listed_name *listing_decode(const struct catalog_entry *entry);
+void listed_name_free(struct listed_name *listed); /* NULL is fine */
 
 /* Whether a request has failed because no reachable node has an intact copy. */
 bool status_is_corrupt(int status);

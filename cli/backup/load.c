@@ -17,6 +17,7 @@
 #include "cli/term/web_spaces.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define FILES_KEY "files-complete"
 #define CLAIM_SIZE 96
@@ -25,15 +26,23 @@
 
 /* ---- the claim -------------------------------------------------------------------------------------------------- */
 
-/* Leaves `out` empty if the key does not exist. */
-static int read_claim(struct shoal *s, const char *key, char out[CLAIM_SIZE]) {
-    const struct shoal_key *k;
-    struct shoal_op *op = shoal_kv_get(s, LOAD_SPACE, key, NULL);
-    int status = shoal_key_next(op, &k);
-    (void)snprintf(out, CLAIM_SIZE, "%s", status == 0 ? k->value : "");
-    int rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+/* Frees the operation. It is no error if nothing was found. */
+static int end_lookup(struct shoal_op *op, int status) {
+    int rc = CLI_DONE;
+    if (status != SHOAL_ERR_NOT_FOUND) {
+        rc = cli_report(op, status);
+    }
     shoal_op_free(op);
     return rc;
+}
+
+/* Leaves `out` empty if the key does not exist. */
+static int read_claim(struct shoal *shoal, const char *key, char out[CLAIM_SIZE]) {
+    const struct shoal_key *k;
+    struct shoal_op *op = shoal_kv_get(shoal, LOAD_SPACE, key, NULL);
+    int status = shoal_key_next(op, &k);
+    (void)snprintf(out, CLAIM_SIZE, "%s", status == 0 ? k->value : "");
+    return end_lookup(op, status);
 }
 
 static int refuse_data(const char *kind, const char *name) {
@@ -43,7 +52,12 @@ static int refuse_data(const char *kind, const char *name) {
 
 /* Ends a listing that stops at the first item with data. */
 static int end_search(struct shoal_op *op, int status, const char *kind, const char *name) {
-    int rc = status == 0 ? refuse_data(kind, name) : cli_report(op, status);
+    int rc;
+    if (status == 0) {
+        rc = refuse_data(kind, name);
+    } else {
+        rc = cli_report(op, status);
+    }
     shoal_op_free(op);
     return rc;
 }
@@ -53,26 +67,20 @@ static bool has_data(const struct shoal_space *space) {
     return space->keys > 0 && !is_web_space(space->name);
 }
 
-static int check_empty(struct shoal *s) {
+static int check_empty(struct shoal *shoal) {
     const struct shoal_bucket *bucket = NULL;
     const struct shoal_space *space = NULL;
     const struct shoal_fence *fence;
     int status;
-    struct shoal_op *op = shoal_bucket_list(s, NULL);
+    struct shoal_op *op = shoal_bucket_list(shoal, NULL);
     while ((status = shoal_bucket_next(op, &bucket)) == 0 && bucket->files == 0 && bucket->old_versions == 0) {
     }
-    int rc = end_search(op, status, "files in the bucket ", status == 0 ? bucket->name : "");
-    if (rc != CLI_DONE) {
-        return rc;
-    }
-    op = shoal_space_list_current(s);
+    TRY(end_search(op, status, "files in the bucket ", status == 0 ? bucket->name : ""));
+    op = shoal_space_list_current(shoal);
     while ((status = shoal_space_next(op, &space)) == 0 && !has_data(space)) {
     }
-    rc = end_search(op, status, "keys in the space ", status == 0 ? space->name : "");
-    if (rc != CLI_DONE) {
-        return rc;
-    }
-    op = shoal_fence_list(s);
+    TRY(end_search(op, status, "keys in the space ", status == 0 ? space->name : ""));
+    op = shoal_fence_list(shoal);
     return end_search(op, shoal_fence_next(op, &fence), "a guarded name", "");
 }
 
@@ -80,119 +88,123 @@ static int claim_swarm(const struct load_params *p, bool *ret_resumed) {
     char id[HEX_SIZE(DIGEST_SIZE)], claim[CLAIM_SIZE], found[CLAIM_SIZE];
     hex_encode(p->snapshot->id.bytes, DIGEST_SIZE, id);
     (void)snprintf(claim, sizeof(claim), "%" PRIu64 " %s", p->snapshot->number, id);
-    int rc = read_claim(p->shoal, LOAD_KEY, found);
+    const int rc = read_claim(p->shoal, LOAD_KEY, found);
     *ret_resumed = found[0] != '\0';
-    if (rc == CLI_DONE && *ret_resumed && strcmp(found, claim) != 0) {
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    if (*ret_resumed && strcmp(found, claim) != 0) {
         cli_error("the swarm has an unfinished restore of another snapshot; resume it with its backup and --snapshot "
                   "%.*s, or restore into a new swarm",
                   (int)strcspn(found, " "), found);
         return CLI_PRECONDITION;
     }
-    rc = rc || *ret_resumed ? rc : check_empty(p->shoal);
-    rc = rc ? rc : load_check_keys(p->args, p->catalog, true);
-    if (rc != CLI_DONE || *ret_resumed) {
-        return rc;
+    if (*ret_resumed) {
+        return load_check_keys(p->args, p->catalog, true);
     }
-    rc = p->force ? CLI_DONE : load_check_space(p);
-    return rc ? rc
-              : cli_finish(shoal_kv_put(p->shoal, LOAD_SPACE, LOAD_KEY, claim, strlen(claim),
-                                        SHOAL_OPTIONS(shoal_write_options, .if_absent = true)));
+    TRY(check_empty(p->shoal));
+    TRY(load_check_keys(p->args, p->catalog, true));
+    if (!p->force) {
+        TRY(load_check_space(p));
+    }
+    return cli_finish(shoal_kv_put(p->shoal, LOAD_SPACE, LOAD_KEY, claim, strlen(claim),
+                                   SHOAL_OPTIONS(shoal_write_options, .if_absent = true)));
 }
 
 /* ---- buckets, spaces and fences --------------------------------------------------------------------------------- */
 
 /* NULL selects the defaults. */
-static int set_bucket(struct shoal *s, const char *name, struct shoal_bucket_settings *settings) {
+static int set_bucket(struct shoal *shoal, const char *name, struct shoal_bucket_settings *settings) {
     const struct shoal_bucket *b;
-    struct shoal_op *op = shoal_bucket_list(s, name);
+    struct shoal_op *op = shoal_bucket_list(shoal, name);
     int status = shoal_bucket_next(op, &b);
     if (settings) {
         settings->changed_ms = status == 0 ? b->settings.changed_ms : 0;
     }
-    int rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
-    shoal_op_free(op);
-    return rc ? rc : cli_finish(shoal_bucket_set(s, name, settings));
+    TRY(end_lookup(op, status));
+    return cli_finish(shoal_bucket_set(shoal, name, settings));
 }
 
 /* The policy is set before the files are loaded, so that they take no more space than they did. */
-static int set_storage(struct shoal *s, const struct catalog_item *item) {
+static int set_storage(struct shoal *shoal, const struct catalog_item *item) {
     const struct shoal_storage_policy *found;
     struct shoal_storage_policy saved;
     CHECK(catalog_get_storage(item->value, &saved));
-    struct shoal_op *op = shoal_bucket_storage(s, item->name);
+    struct shoal_op *op = shoal_bucket_storage(shoal, item->name);
     int status = shoal_bucket_storage_result(op, &found);
     saved.changed_ms = status == 0 ? found->changed_ms : 0;
-    int rc = status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, status);
-    shoal_op_free(op);
-    if (rc != CLI_DONE || (saved.changed_ms == 0 && catalog_storage_is_default(&saved))) {
-        return rc;
+    TRY(end_lookup(op, status == SHOAL_ERR_VERSION ? SHOAL_ERR_NOT_FOUND : status));
+    if (saved.changed_ms == 0 && catalog_storage_is_default(&saved)) {
+        return CLI_DONE;
     }
-    return cli_finish(shoal_bucket_set_storage(s, item->name, &saved));
+    return cli_finish(shoal_bucket_set_storage(shoal, item->name, &saved));
 }
 
 static bool has_default_settings(const struct catalog_item *item) {
     struct shoal_bucket_settings settings;
     struct shoal_storage_policy policy;
-    CHECK(catalog_get_bucket(item->value, &settings) && catalog_get_storage(item->value, &policy));
+    CHECK(catalog_get_bucket(item->value, &settings));
+    CHECK(catalog_get_storage(item->value, &policy));
     return settings.changed_ms == 0 && catalog_storage_is_default(&policy);
 }
 
 /* Restoring the defaults also resets the storage policy. */
-static int restore_settings(struct shoal *s, const struct catalog_item *item) {
+static int restore_settings(struct shoal *shoal, const struct catalog_item *item) {
     struct shoal_bucket_settings settings;
     CHECK(catalog_get_bucket(item->value, &settings));
-    return set_bucket(s, item->name, has_default_settings(item) ? NULL : &settings);
+    return set_bucket(shoal, item->name, has_default_settings(item) ? NULL : &settings);
 }
 
-static int create_file_system(struct shoal *s, const struct catalog_item *item,
+static int create_file_system(struct shoal *shoal, const struct catalog_item *item,
                               const struct shoal_bucket_options *saved) {
     if (kinds_is_flattened(item->value)) {
         cli_error("warning: release 0.3.0 has saved the file system %s without its hard links, extended attributes and "
                   "the mode of its root, which is now 1777",
                   item->name);
     }
-    return cli_finish(shoal_bucket_create(s, item->name,
+    return cli_finish(shoal_bucket_create(shoal, item->name,
                                           SHOAL_OPTIONS(shoal_bucket_options, .adopt = true, .owner = saved->owner,
                                                         .created_ms = saved->created_ms, .layout = SHOAL_LAYOUT_FS)));
 }
 
 /* Gateways bind a bucket's policy to the date of its record, so that date is restored. Until the files are complete,
  * versioning is not suspended, and there is no default retention or encryption. */
-static int create_record(struct shoal *s, const struct catalog_item *item) {
+static int create_record(struct shoal *shoal, const struct catalog_item *item) {
     const struct shoal_bucket *b;
     struct shoal_bucket_options saved;
     CHECK(catalog_get_record(item->value, &saved));
-    struct shoal_op *op = shoal_bucket_list(s, item->name);
+    struct shoal_op *op = shoal_bucket_list(shoal, item->name);
     int status = shoal_bucket_next(op, &b);
     const uint64_t found_ms = status == 0 ? b->record.created_ms : 0;
-    int rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
-    shoal_op_free(op);
-    if (rc == CLI_DONE && found_ms != 0 && found_ms != saved.created_ms) {
-        rc = cli_finish(shoal_bucket_delete(s, item->name, NULL));
+    TRY(end_lookup(op, status));
+    const bool is_restored = found_ms != 0 && found_ms == saved.created_ms;
+    if (found_ms != 0 && !is_restored) {
+        TRY(cli_finish(shoal_bucket_delete(shoal, item->name, NULL)));
     }
     const bool is_fs = catalog_bucket_is_fs(item->value) || kinds_is_flattened(item->value);
-    if (rc == CLI_DONE && is_fs && (found_ms == 0 || found_ms != saved.created_ms)) {
-        return create_file_system(s, item, &saved);
+    if (!is_restored && is_fs) {
+        return create_file_system(shoal, item, &saved);
     }
     struct shoal_key_id key_id;
-    if (rc == CLI_DONE && catalog_get_key_id(item->value, &key_id) && (found_ms == 0 || found_ms != saved.created_ms)) {
-        rc = cli_finish(shoal_bucket_create(s, item->name,
-                                            SHOAL_OPTIONS(shoal_bucket_options, .owner = saved.owner,
-                                                          .created_ms = saved.created_ms, .key_id = key_id)));
+    if (!is_restored && catalog_get_key_id(item->value, &key_id)) {
+        TRY(cli_finish(shoal_bucket_create(shoal, item->name,
+                                           SHOAL_OPTIONS(shoal_bucket_options, .owner = saved.owner,
+                                                         .created_ms = saved.created_ms, .key_id = key_id))));
     }
-    if (rc != CLI_DONE || saved.created_ms == 0) {
-        return rc;
+    if (saved.created_ms == 0) {
+        return CLI_DONE;
     }
     return cli_finish(shoal_bucket_update(
-        s, item->name,
+        shoal, item->name,
         SHOAL_OPTIONS(shoal_bucket_options, .adopt = true, .owner = saved.owner, .created_ms = saved.created_ms,
                       .versioning = saved.versioning ? SHOAL_VERSIONING_ENABLED : SHOAL_VERSIONING_OFF,
                       .object_lock = saved.object_lock)));
 }
 
 /* Before protocol version 11, a default exists only among the gateways' settings, which a whole restore loads. */
-static int restore_sse(struct shoal *s, const char *bucket, uint64_t sse) {
-    const int status = shoal_finish(shoal_bucket_update(s, bucket, SHOAL_OPTIONS(shoal_bucket_options, .sse = sse)));
+static int restore_sse(struct shoal *shoal, const char *bucket, uint64_t sse) {
+    const int status =
+        shoal_finish(shoal_bucket_update(shoal, bucket, SHOAL_OPTIONS(shoal_bucket_options, .sse = sse)));
     if (status == SHOAL_ERR_VERSION && sse == SHOAL_SSE_DEFAULT) {
         cli_error("warning: this swarm cannot record the default encryption of bucket %s; upgrade it, and run 'shoal "
                   "bucket set %s sse=default'",
@@ -202,18 +214,21 @@ static int restore_sse(struct shoal *s, const char *bucket, uint64_t sse) {
     return cli_report_last(status);
 }
 
-static int complete_record(struct shoal *s, const struct catalog_item *item) {
+static int complete_record(struct shoal *shoal, const struct catalog_item *item) {
     struct shoal_bucket_options saved;
     CHECK(catalog_get_record(item->value, &saved));
     if (saved.sse > SHOAL_SSE_OFF) {
-        TRY(restore_sse(s, item->name, saved.sse));
+        TRY(restore_sse(shoal, item->name, saved.sse));
     }
     saved.sse = SHOAL_SSE_UNCHANGED;
     bool differs = saved.versioning == SHOAL_VERSIONING_SUSPENDED || saved.default_retention != SHOAL_RETENTION_NONE;
-    return differs ? cli_finish(shoal_bucket_update(s, item->name, &saved)) : CLI_DONE;
+    if (differs) {
+        return cli_finish(shoal_bucket_update(shoal, item->name, &saved));
+    }
+    return CLI_DONE;
 }
 
-static int check_key(void *ctx, struct shoal *s, const struct catalog_item *bucket) {
+static int check_key(void *ctx, struct shoal *shoal, const struct catalog_item *bucket) {
     const bool *replaces_records = ctx;
     struct shoal_key_id saved = {0}, found;
     const bool was_encrypted = catalog_get_key_id(bucket->value, &saved);
@@ -224,22 +239,22 @@ static int check_key(void *ctx, struct shoal *s, const struct catalog_item *buck
                   bucket->name);
         return CLI_FAILED;
     }
-    int rc = bucket_keys_find_id(s, bucket->name, &found, &is_encrypted);
+    int rc = bucket_keys_find_id(shoal, bucket->name, &found, &is_encrypted);
     bool differs = is_encrypted && memcmp(&saved, &found, sizeof(found)) != 0;
     if (rc == CLI_DONE && was_encrypted && !is_encrypted && !*replaces_records) {
         const struct shoal_bucket *b;
-        struct shoal_op *op = shoal_bucket_list(s, bucket->name);
+        struct shoal_op *op = shoal_bucket_list(shoal, bucket->name);
         const int status = shoal_bucket_next(op, &b);
         differs = status == 0;
-        rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
-        shoal_op_free(op);
+        rc = end_lookup(op, status);
     }
     if (differs) {
         cli_error("bucket %s is not encrypted with the same key in the backup and in the swarm; restore into a swarm "
                   "without that bucket",
                   bucket->name);
+        return CLI_FAILED;
     }
-    return differs ? CLI_FAILED : rc;
+    return rc;
 }
 
 int load_check_keys(const struct cli_args *args, struct catalog *catalog, bool replaces_records) {
@@ -248,19 +263,20 @@ int load_check_keys(const struct cli_args *args, struct catalog *catalog, bool r
     return catalog_each_item(catalog, CATALOG_KIND("bucket"), &w);
 }
 
-int load_missing_bucket(struct shoal *s, const struct catalog_item *bucket) {
+int load_missing_bucket(struct shoal *shoal, const struct catalog_item *bucket) {
     const struct shoal_bucket *b;
-    struct shoal_op *op = shoal_bucket_list(s, bucket->name);
+    struct shoal_op *op = shoal_bucket_list(shoal, bucket->name);
     const int status = shoal_bucket_next(op, &b);
-    int rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
-    shoal_op_free(op);
-    if (rc != CLI_DONE || status == 0) {
-        return rc;
+    TRY(end_lookup(op, status));
+    if (status == 0) {
+        return CLI_DONE;
     }
-    rc = create_record(s, bucket);
-    rc = rc ? rc : complete_record(s, bucket);
-    rc = rc || has_default_settings(bucket) ? rc : restore_settings(s, bucket);
-    return rc ? rc : set_storage(s, bucket);
+    TRY(create_record(shoal, bucket));
+    TRY(complete_record(shoal, bucket));
+    if (!has_default_settings(bucket)) {
+        TRY(restore_settings(shoal, bucket));
+    }
+    return set_storage(shoal, bucket);
 }
 
 struct key_batch {
@@ -269,102 +285,115 @@ struct key_batch {
     char bytes[BATCH_BYTES + SHOAL_KEY_MAX + 1 + SHOAL_VALUE_MAX];
 };
 
-static void batch_add(struct key_batch *b, const struct catalog_entry *e) {
+static void batch_add(struct key_batch *batch, const struct catalog_entry *entry) {
     struct catalog_item item;
-    struct shoal_step *step = &b->steps[b->count++];
-    catalog_item_init(&item, e);
-    CHECK(item.part && b->size < BATCH_BYTES);
+    struct shoal_step *step = &batch->steps[batch->count++];
+    catalog_item_init(&item, entry);
+    CHECK(item.part && batch->size < BATCH_BYTES);
     const size_t key_size = strlen(item.part) + 1;
     CHECK(key_size <= SHOAL_KEY_MAX + 1);
-    char *key = memcpy(b->bytes + b->size, item.part, key_size), *value = key + key_size;
+    char *key = memcpy(batch->bytes + batch->size, item.part, key_size);
+    char *value = key + key_size;
     *step = (struct shoal_step){.kind = SHOAL_STEP_PUT, .key = key, .value = value};
     CHECK(record_get_bytes(json_object_get(item.value, "value"), value, SHOAL_VALUE_MAX, &step->value_size));
-    b->size += key_size + step->value_size;
+    batch->size += key_size + step->value_size;
     catalog_item_release(&item);
 }
 
 /* A quota may have been set below the size of its space, so it comes last. */
-static int load_space(struct shoal *s, struct catalog *c, const struct catalog_item *item) {
+static int load_space(struct shoal *shoal, struct catalog *catalog, const struct catalog_item *item) {
     struct key_batch *b = malloc(sizeof(*b));
     char *prefix = catalog_key("space", item->name, NULL);
     uint64_t quota = 0;
-    CHECK(b && record_get_number(item->value, "quota_bytes", &quota));
+    CHECK(b);
+    CHECK(record_get_number(item->value, "quota_bytes", &quota));
     prefix[strlen(prefix) - 1] = ',';
-    struct catalog_cursor *keys = catalog_scan(c, prefix);
+    struct catalog_cursor *keys = catalog_scan(catalog, prefix);
     const struct catalog_entry *e = catalog_next(keys);
-    int rc = cli_finish(shoal_space_set_quota(s, item->name, QUOTA_LIFTED));
+    int rc = cli_finish(shoal_space_set_quota(shoal, item->name, QUOTA_LIFTED));
     while (rc == CLI_DONE && e) {
         b->count = b->size = 0;
         for (; e && b->count < SHOAL_TXN_STEPS_MAX && b->size < BATCH_BYTES; e = catalog_next(keys)) {
             batch_add(b, e);
         }
-        rc = cli_finish(shoal_txn(s, item->name, b->steps, b->count, NULL));
+        rc = cli_finish(shoal_txn(shoal, item->name, b->steps, b->count, NULL));
     }
     catalog_cursor_free(keys);
     free(prefix);
     free(b);
-    return rc ? rc : cli_finish(shoal_space_set_quota(s, item->name, quota));
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    return cli_finish(shoal_space_set_quota(shoal, item->name, quota));
 }
 
 /* No client of the old swarm holds a lock in the new one. So the fence rises to the start of the new era, which also
  * refuses the old swarm's last token, and those that it issued after the backup. */
-static int load_fence(struct shoal *s, const struct catalog_item *item, uint64_t era) {
+static int load_fence(struct shoal *shoal, const struct catalog_item *item, uint64_t era) {
     uint8_t id[CATALOG_FENCE_ID_MAX];
     struct shoal_fence fence;
     CHECK(catalog_get_fence(item->key, item->value, id, &fence));
-    fence.token = fence.token > SHOAL_ERA_START(era) ? fence.token : SHOAL_ERA_START(era);
-    int status = shoal_finish(shoal_fence_load(s, &fence));
-    return status == SHOAL_ERR_STALE ? CLI_DONE : cli_report_last(status);
+    fence.token = MAX(fence.token, SHOAL_ERA_START(era));
+    int status = shoal_finish(shoal_fence_load(shoal, &fence));
+    if (status == SHOAL_ERR_STALE) {
+        return CLI_DONE;
+    }
+    return cli_report_last(status);
 }
 
 static uint32_t new_era(const struct load_params *p) {
     return (uint32_t)p->snapshot->era + 1;
 }
 
-static int lift_limits(void *ctx, struct shoal *s, const struct catalog_item *item) {
+static int lift_limits(void *ctx, struct shoal *shoal, const struct catalog_item *item) {
     (void)ctx;
-    int rc = create_record(s, item);
-    rc = rc ? rc : set_bucket(s, item->name, &(struct shoal_bucket_settings){.versions = SHOAL_VERSIONS_MAX});
-    return rc ? rc : set_storage(s, item);
+    TRY(create_record(shoal, item));
+    TRY(set_bucket(shoal, item->name, &(struct shoal_bucket_settings){.versions = SHOAL_VERSIONS_MAX}));
+    return set_storage(shoal, item);
 }
 
-static int load_entry(void *ctx, struct shoal *s, const struct catalog_item *item) {
+static int load_entry(void *ctx, struct shoal *shoal, const struct catalog_item *item) {
     const struct load_params *p = ctx;
     if (strcmp(item->kind, "bucket") == 0) {
-        const int rc = restore_settings(s, item);
-        return rc ? rc : complete_record(s, item);
+        TRY(restore_settings(shoal, item));
+        return complete_record(shoal, item);
     }
     if (strcmp(item->kind, "fence") == 0) {
-        return load_fence(s, item, new_era(p));
+        return load_fence(shoal, item, new_era(p));
     }
-    return item->part ? CLI_DONE : load_space(s, p->catalog, item);
+    if (item->part) {
+        return CLI_DONE;
+    }
+    return load_space(shoal, p->catalog, item);
 }
 
 static int for_each(const struct load_params *p, const char *prefix,
-                    int (*work)(void *ctx, struct shoal *s, const struct catalog_item *item)) {
+                    int (*work)(void *ctx, struct shoal *shoal, const struct catalog_item *item)) {
     struct load_params ctx = *p;
     struct catalog_work w = {.args = p->args, .workers_max = POOL_WORKERS_PER_HANDLE, .work = work, .ctx = &ctx};
     return catalog_each_item(p->catalog, prefix, &w);
 }
 
-int load_snapshot(const struct load_params *p, struct load_result *out) {
+/* The steps after the claim. */
+static int load_claimed(const struct load_params *p, struct load_result *out) {
     char files_complete[CLAIM_SIZE] = "";
+    TRY(cli_finish(shoal_era(p->shoal, new_era(p))));
+    TRY(read_claim(p->shoal, FILES_KEY, files_complete));
+    if (files_complete[0] == '\0') {
+        TRY(for_each(p, CATALOG_KIND("bucket"), lift_limits));
+        TRY(load_files(p, &out->sent_bytes));
+        TRY(cli_finish(shoal_kv_put(p->shoal, LOAD_SPACE, FILES_KEY, "1", 1, NULL)));
+    }
+    TRY(for_each(p, CATALOG_KIND("bucket"), load_entry));
+    TRY(for_each(p, CATALOG_KIND("space"), load_entry));
+    TRY(for_each(p, CATALOG_KIND("fence"), load_entry));
+    return cli_finish(shoal_space_remove(p->shoal, LOAD_SPACE, true));
+}
+
+int load_snapshot(const struct load_params *p, struct load_result *out) {
     *out = (struct load_result){0};
-    int rc = claim_swarm(p, &out->resumed);
-    if (rc != CLI_DONE) {
-        return rc;
-    }
-    rc = cli_finish(shoal_era(p->shoal, new_era(p)));
-    rc = rc ? rc : read_claim(p->shoal, FILES_KEY, files_complete);
-    if (rc == CLI_DONE && files_complete[0] == '\0') {
-        rc = for_each(p, CATALOG_KIND("bucket"), lift_limits);
-        rc = rc ? rc : load_files(p, &out->sent_bytes);
-        rc = rc ? rc : cli_finish(shoal_kv_put(p->shoal, LOAD_SPACE, FILES_KEY, "1", 1, NULL));
-    }
-    rc = rc ? rc : for_each(p, CATALOG_KIND("bucket"), load_entry);
-    rc = rc ? rc : for_each(p, CATALOG_KIND("space"), load_entry);
-    rc = rc ? rc : for_each(p, CATALOG_KIND("fence"), load_entry);
-    rc = rc ? rc : cli_finish(shoal_space_remove(p->shoal, LOAD_SPACE, true));
+    TRY(claim_swarm(p, &out->resumed));
+    const int rc = load_claimed(p, out);
     if (rc != CLI_DONE) {
         cli_error("the restore is unfinished; run the command again to resume it");
     }

@@ -28,13 +28,13 @@ struct load_result {
 int load_snapshot(const struct load_params *p, struct load_result *out);
 
 /* load_check.c: refuses a snapshot that cannot fit, and warns of one that may not. */
-int load_check_space(const struct load_params *p);
+int load_check_space(const struct load_params *params);
 
 /* A restore sends names and bytes as they were saved. This refuses buckets that are now encrypted differently. */
 int load_check_keys(const struct cli_args *args, struct catalog *catalog, bool replaces_records);
 
 /* Gives a bucket that the swarm does not have its saved record, settings and storage policy. */
-int load_missing_bucket(struct shoal *s, const struct catalog_item *bucket);
+int load_missing_bucket(struct shoal *shoal, const struct catalog_item *bucket);
 
 /* The state that the uploads of one restore share between threads. */
 struct load_sender {
@@ -44,7 +44,7 @@ struct load_sender {
     atomic_bool corrupt; /* a block of the backup is */
 };
 /* load_files.c: stores the content of a saved version. It does not report CLI_PRECONDITION. */
-int load_content(struct load_sender *sender, struct shoal *s, const char *name, const struct saved_version *v,
+int load_content(struct load_sender *sender, struct shoal *shoal, const char *name, const struct saved_version *version,
                  struct shoal_change_options *options, struct shoal_version *ret_version);
 
 struct tree_load {
@@ -56,10 +56,10 @@ struct tree_load {
     atomic_uint_fast64_t restored, repaired, unchanged, failed; /* output */
 };
 /* load_tree.c: stores the files of the buckets with the layout fs, which must exist unless it is a dry run. */
-int load_trees(struct tree_load *p);
+int load_trees(struct tree_load *params);
 
 /* load_files.c: stores the versions that the swarm lacks, and then compares the digests of all. The buckets must keep
  * all old versions meanwhile. */
-int load_files(const struct load_params *p, uint64_t *ret_sent_bytes);
+int load_files(const struct load_params *params, uint64_t *ret_sent_bytes);
 
 #endif

@@ -17,43 +17,52 @@ struct lower_bound {
     uint64_t bytes;
 };
 
-static struct shoal_storage_policy policy_of(struct catalog *c, const char *name) {
+static struct shoal_storage_policy policy_of(struct catalog *catalog, const char *name) {
     char bucket[FULL_NAME_SIZE];
     struct shoal_storage_policy policy = {0};
     bucket[strcspn(selection_full_name(name, bucket), "/")] = '\0';
     char *key = catalog_key("bucket", bucket, NULL);
-    json_t *value = catalog_get_value(c, key);
-    CHECK(!value || catalog_get_storage(value, &policy));
+    json_t *value = catalog_get_value(catalog, key);
+    if (value) {
+        CHECK(catalog_get_storage(value, &policy));
+    }
     json_decref(value);
     free(key);
     return policy;
 }
 
-static void add_version(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+static void add_version(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
     struct lower_bound *b = ctx;
     const struct shoal_storage_policy policy = policy_of(b->params->catalog, name);
     (void)is_current;
-    for (size_t i = 0; policy.compression == SHOAL_COMPRESS_NONE && i < json_array_size(v->blocks); i++) {
-        const json_t *id = json_array_get(v->blocks, i);
+    if (policy.compression != SHOAL_COMPRESS_NONE) {
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(version->blocks); i++) {
+        const json_t *id = json_array_get(version->blocks, i);
         char fault[BLOCK_FAULT_SIZE];
         struct digest d;
         size_t size = 0;
-        if (record_get_digest(id, &d) && (*digest_map_at(&b->seen, &d))++ == 0 &&
-            block_measure(b->params->archive, id, false, &size, fault)) {
+        if (!record_get_digest(id, &d)) {
+            continue;
+        }
+        uint64_t *uses = digest_map_at(&b->seen, &d);
+        *uses += 1;
+        if (*uses == 1 && block_measure(b->params->archive, id, false, &size, fault)) {
             b->bytes += policy.storage_class == SHOAL_CLASS_CODED ? size / b->shards : size;
         }
     }
 }
 
-static int compare(const struct load_params *p, const struct shoal_swarm *swarm) {
+static int compare(const struct load_params *params, const struct shoal_swarm *swarm) {
     char needed[FORMAT_SIZE_MAX], usable[FORMAT_SIZE_MAX];
-    struct lower_bound least = {.params = p, .shards = swarm->replicas / 2 + 1};
+    struct lower_bound least = {.params = params, .shards = swarm->replicas / 2 + 1};
     struct catalog_totals totals;
-    catalog_count(p->catalog, &totals);
+    catalog_count(params->catalog, &totals);
     if (totals.bytes + totals.old_bytes <= swarm->usable) {
         return CLI_DONE;
     }
-    catalog_each_version(p->catalog, add_version, &least);
+    catalog_each_version(params->catalog, add_version, &least);
     digest_map_clear(&least.seen);
     const bool may_fit = least.bytes <= swarm->usable;
     format_size(may_fit ? totals.bytes + totals.old_bytes : least.bytes, needed);
@@ -70,11 +79,16 @@ static int compare(const struct load_params *p, const struct shoal_swarm *swarm)
     return CLI_FAILED;
 }
 
-int load_check_space(const struct load_params *p) {
+int load_check_space(const struct load_params *params) {
     const struct shoal_swarm *swarm;
-    struct shoal_op *op = shoal_status_get(p->shoal, true);
+    struct shoal_op *op = shoal_status_get(params->shoal, true);
     const int status = shoal_status_result(op, &swarm);
-    const int rc = status == 0 ? compare(p, swarm) : cli_report(op, status);
+    int rc;
+    if (status == 0) {
+        rc = compare(params, swarm);
+    } else {
+        rc = cli_report(op, status);
+    }
     shoal_op_free(op);
     return rc;
 }

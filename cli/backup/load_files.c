@@ -7,6 +7,7 @@
 #include "cli/backup/listing.h"
 #include "cli/backup/load.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 
 #define ROUNDS_MAX 5
 #define REWINDS_MAX 10
@@ -20,34 +21,36 @@ struct file_loader {
 };
 
 /* Returns a status of libshoal. It is SHOAL_ERR_CORRUPT, with a `fault`, if the backup is. */
-static int send_content(struct load_sender *sender, struct shoal_op *op, const struct saved_version *v,
+static int send_content(struct load_sender *sender, struct shoal_op *op, const struct saved_version *version,
                         char fault[BLOCK_FAULT_SIZE]) {
     const struct shoal_file *f;
-    int rc = 0;
-    for (size_t i = 0, size = 0; rc == 0 && i < json_array_size(v->blocks); i++) {
-        char *bytes = block_read(sender->archive, json_array_get(v->blocks, i), &size, fault);
+    for (size_t i = 0, size = 0; i < json_array_size(version->blocks); i++) {
+        char *bytes = block_read(sender->archive, json_array_get(version->blocks, i), &size, fault);
         if (!bytes) {
             return SHOAL_ERR_CORRUPT;
         }
-        rc = shoal_write(op, bytes, size, NULL);
+        const int rc = shoal_write(op, bytes, size, NULL);
         free(bytes);
         sender->sent_bytes += size;
         progress_add(&sender->progress, size);
+        if (rc != 0) {
+            return rc;
+        }
     }
-    rc = rc ? rc : shoal_write_end(op);
-    return rc ? rc : shoal_file_info(op, &f);
+    TRY(shoal_write_end(op));
+    return shoal_file_info(op, &f);
 }
 
-int load_content(struct load_sender *sender, struct shoal *s, const char *name, const struct saved_version *v,
+int load_content(struct load_sender *sender, struct shoal *shoal, const char *name, const struct saved_version *version,
                  struct shoal_change_options *options, struct shoal_version *ret_version) {
     char fault[BLOCK_FAULT_SIZE] = "";
     const struct shoal_file *f;
-    options->expected_size = v->size;
+    options->expected_size = version->size;
     options->rewindable = true;
-    struct shoal_op *op = shoal_put(s, name, options);
+    struct shoal_op *op = shoal_put(shoal, name, options);
     int status = SHOAL_REWIND, rc;
     for (int i = 0; status == SHOAL_REWIND && i < REWINDS_MAX; i++) {
-        status = send_content(sender, op, v, fault);
+        status = send_content(sender, op, version, fault);
     }
     if (fault[0]) {
         cli_error("cannot restore %s: %s/%s", name, sender->archive->path, fault);
@@ -56,90 +59,117 @@ int load_content(struct load_sender *sender, struct shoal *s, const char *name, 
     } else if (status == 0 && shoal_file_info(op, &f) == 0) {
         *ret_version = f->version;
         rc = CLI_DONE;
+    } else if (status == SHOAL_ERR_PRECONDITION || status >= 0) {
+        rc = CLI_PRECONDITION;
     } else {
-        rc = status == SHOAL_ERR_PRECONDITION || status >= 0 ? CLI_PRECONDITION : cli_report(op, status);
+        rc = cli_report(op, status);
     }
     shoal_op_free(op);
     return rc;
 }
 
 /* A marker on top of another one has no condition. */
-static int put_marker(struct shoal *s, const char *name, struct shoal_version *version) {
+static int put_marker(struct shoal *shoal, const char *name, struct shoal_version *version) {
     int status = shoal_finish(
-        shoal_remove(s, name, SHOAL_OPTIONS(shoal_change_options, .as_object = true, .if_version = *version)));
+        shoal_remove(shoal, name, SHOAL_OPTIONS(shoal_change_options, .as_object = true, .if_version = *version)));
     *version = (struct shoal_version){0};
-    return status == SHOAL_ERR_PRECONDITION ? CLI_PRECONDITION : cli_report_last(status);
+    if (status == SHOAL_ERR_PRECONDITION) {
+        return CLI_PRECONDITION;
+    }
+    return cli_report_last(status);
 }
 
 /* Replaces *version, which is zero if the name must not exist. CLI_PRECONDITION is not reported. */
-static int put_version(struct file_loader *l, struct shoal *s, const char *name, const json_t *saved,
+static int put_version(struct file_loader *l, struct shoal *shoal, const char *name, const json_t *saved,
                        struct shoal_version *version) {
     struct saved_version v;
     CHECK(catalog_get_version(saved, &v));
     if (v.is_marker) {
-        return put_marker(s, name, version);
+        return put_marker(shoal, name, version);
     }
     const bool first = memcmp(version, &(const struct shoal_version){0}, sizeof(*version)) == 0;
-    return load_content(&l->sender, s, name, &v,
+    return load_content(&l->sender, shoal, name, &v,
                         SHOAL_OPTIONS(shoal_change_options, .if_absent = first, .if_version = *version,
                                       .attributes = v.attributes, .system = v.system, .lock = v.lock),
                         version);
 }
 
 /* Whether the swarm has the first versions of the file, and nothing else under its name. */
-static bool is_beginning(const struct listed_name *n, const json_t *versions, bool removed) {
+static bool is_beginning(const struct listed_name *listed, const json_t *versions, bool removed) {
     struct saved_version v;
-    bool same = n->count <= json_array_size(versions) &&
-                (n->exists || n->versions[0].is_marker || (removed && n->count == json_array_size(versions)));
-    for (size_t i = 0; same && i < n->count; i++) {
-        same = catalog_get_version(json_array_get(versions, i), &v) &&
-               v.is_marker == n->versions[n->count - 1 - i].is_marker &&
-               digest_equal(&v.digest, &n->versions[n->count - 1 - i].digest);
+    if (listed->count > json_array_size(versions)) {
+        return false;
     }
-    return same;
+    const bool may_be_removed = removed && listed->count == json_array_size(versions);
+    if (!listed->exists && !listed->versions[0].is_marker && !may_be_removed) {
+        return false;
+    }
+    for (size_t i = 0; i < listed->count; i++) {
+        const struct listed_version *found = &listed->versions[listed->count - 1 - i];
+        if (!catalog_get_version(json_array_get(versions, i), &v)) {
+            return false;
+        }
+        if (v.is_marker != found->is_marker || !digest_equal(&v.digest, &found->digest)) {
+            return false;
+        }
+    }
+    return true;
 }
 
-static int complete_name(struct file_loader *l, struct shoal *s, const struct catalog_item *file,
-                         const struct listed_name *n) {
+/* Stores the versions after those that the swarm has, and then the removal. `listed` may be NULL. */
+static int put_missing(struct file_loader *l, struct shoal *shoal, const struct catalog_item *file,
+                       const struct listed_name *listed) {
+    const json_t *versions = json_object_get(file->value, "versions");
+    struct shoal_version version = {0};
+    if (listed && listed->exists) {
+        version = listed->versions[0].version;
+    }
+    for (size_t i = listed ? listed->count : 0; i < json_array_size(versions); i++) {
+        TRY(put_version(l, shoal, file->name, json_array_get(versions, i), &version));
+    }
+    if (!json_is_true(json_object_get(file->value, "removed")) || catalog_ends_with_marker(versions)) {
+        return CLI_DONE;
+    }
+    const int status =
+        shoal_finish(shoal_remove(shoal, file->name, SHOAL_OPTIONS(shoal_change_options, .if_version = version)));
+    if (status == SHOAL_ERR_PRECONDITION || status == SHOAL_ERR_NOT_FOUND) {
+        return CLI_DONE;
+    }
+    return cli_report_last(status);
+}
+
+static int complete_name(struct file_loader *l, struct shoal *shoal, const struct catalog_item *file,
+                         const struct listed_name *listed) {
     const json_t *versions = json_object_get(file->value, "versions");
     const bool removed = json_is_true(json_object_get(file->value, "removed"));
     struct listed_name unmarked;
-    if (n && removed && n->versions[0].is_marker && n->count > json_array_size(versions) &&
+    if (listed && removed && listed->versions[0].is_marker && listed->count > json_array_size(versions) &&
         !catalog_ends_with_marker(versions)) {
-        unmarked = (struct listed_name){.count = n->count - 1, .versions = n->versions + 1};
-        n = &unmarked; /* the removal below has added that marker */
+        unmarked = (struct listed_name){.count = listed->count - 1, .versions = listed->versions + 1};
+        listed = &unmarked; /* the removal below has added that marker */
     }
-    if (n && !is_beginning(n, versions, removed)) {
+    if (listed && !is_beginning(listed, versions, removed)) {
         cli_error("%s differs from the backup; if no client has written it, or to discard that, run 'shoal rm --now' "
                   "on it and restore again",
                   file->name);
         return CLI_FAILED;
     }
-    if (n && n->count == json_array_size(versions) && n->exists != removed) {
+    if (listed && listed->count == json_array_size(versions) && listed->exists != removed) {
         return CLI_DONE;
     }
-    struct shoal_version version = n && n->exists ? n->versions[0].version : (struct shoal_version){0};
-    int rc = CLI_DONE;
     l->incomplete = true;
-    for (size_t i = n ? n->count : 0; rc == CLI_DONE && i < json_array_size(versions); i++) {
-        rc = put_version(l, s, file->name, json_array_get(versions, i), &version);
-    }
-    if (rc == CLI_DONE && removed && !catalog_ends_with_marker(versions)) {
-        int status =
-            shoal_finish(shoal_remove(s, file->name, SHOAL_OPTIONS(shoal_change_options, .if_version = version)));
-        rc = status == SHOAL_ERR_PRECONDITION || status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report_last(status);
-    }
+    const int rc = put_missing(l, shoal, file, listed);
     progress_add_file(&l->sender.progress, 0);
     return rc == CLI_PRECONDITION ? CLI_DONE : rc; /* the next round sees the new state */
 }
 
-static int load_name(void *ctx, struct shoal *s, const struct catalog_item *file) {
+static int load_name(void *ctx, struct shoal *shoal, const struct catalog_item *file) {
     struct file_loader *l = ctx;
     if (catalog_file_is_fs(file->value)) {
         return CLI_DONE;
     }
     struct listed_name *n = listing_find(&l->stored, file->name);
-    const int rc = complete_name(l, s, file, n);
+    const int rc = complete_name(l, shoal, file, n);
     listed_name_free(n);
     return rc;
 }
@@ -147,12 +177,16 @@ static int load_name(void *ctx, struct shoal *s, const struct catalog_item *file
 static int list_buckets(struct file_loader *l) {
     struct catalog_cursor *cursor = catalog_scan(l->params->catalog, CATALOG_KIND("bucket"));
     int rc = CLI_DONE;
-    for (const struct catalog_entry *e; rc == CLI_DONE && (e = catalog_next(cursor));) {
+    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
         struct catalog_item bucket;
         catalog_item_init(&bucket, e);
-        rc = catalog_bucket_is_fs(bucket.value) ? CLI_DONE
-                                                : listing_add_bucket(l->params->shoal, bucket.name, false, &l->stored);
+        if (!catalog_bucket_is_fs(bucket.value)) {
+            rc = listing_add_bucket(l->params->shoal, bucket.name, false, &l->stored);
+        }
         catalog_item_release(&bucket);
+        if (rc != CLI_DONE) {
+            break;
+        }
     }
     catalog_cursor_free(cursor);
     return rc;
@@ -163,23 +197,28 @@ static int run_round(struct file_loader *l) {
     l->incomplete = false;
     catalog_init(&l->stored, l->params->archive);
     int rc = list_buckets(l);
-    rc = rc ? rc : catalog_each_item(l->params->catalog, CATALOG_KIND("file"), &work);
+    if (rc == CLI_DONE) {
+        rc = catalog_each_item(l->params->catalog, CATALOG_KIND("file"), &work);
+    }
     catalog_clear(&l->stored);
     return rc;
 }
 
-int load_files(const struct load_params *p, uint64_t *ret_sent_bytes) {
-    struct file_loader l = {.params = p, .sender.archive = p->archive, .incomplete = true};
-    struct catalog_totals totals;
-    int rc = CLI_DONE;
-    catalog_count(p->catalog, &totals);
-    progress_init(&l.sender.progress, "restore", totals.bytes + totals.old_bytes);
-    for (int round = 0; rc == CLI_DONE && l.incomplete && round < ROUNDS_MAX; round++) {
-        rc = run_round(&l);
+static int load_all(struct file_loader *l) {
+    for (int round = 0; l->incomplete && round < ROUNDS_MAX; round++) {
+        TRY(run_round(l));
     }
-    rc = rc ? rc
-            : load_trees(
-                  &(struct tree_load){.args = p->args, .catalog = p->catalog, .sender = &l.sender, .is_whole = true});
+    struct tree_load trees = {
+        .args = l->params->args, .catalog = l->params->catalog, .sender = &l->sender, .is_whole = true};
+    return load_trees(&trees);
+}
+
+int load_files(const struct load_params *params, uint64_t *ret_sent_bytes) {
+    struct file_loader l = {.params = params, .sender.archive = params->archive, .incomplete = true};
+    struct catalog_totals totals;
+    catalog_count(params->catalog, &totals);
+    progress_init(&l.sender.progress, "restore", totals.bytes + totals.old_bytes);
+    int rc = load_all(&l);
     progress_clear(&l.sender.progress);
     if (l.sender.corrupt) {
         cli_error("the backup is corrupt; use --skip-corrupt to finish the restore without these versions");

@@ -16,6 +16,8 @@
 #include "cli/backup/inodes.h"
 #include "cli/backup/load.h"
 #include "cli/term/format.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/name_escape.h"
 #include "crypto/check.h"
 #include "node/base/buf.h"
@@ -73,7 +75,9 @@ static json_t *find_file(const struct tree_loader *l, const char *kind, const ch
 static int count_failure(struct tree_loader *l, int rc) {
     if (rc != CLI_DONE) {
         l->params->failed++;
-        l->failure = l->failure == CLI_UNAVAILABLE ? CLI_UNAVAILABLE : rc;
+        if (l->failure != CLI_UNAVAILABLE) {
+            l->failure = rc;
+        }
     }
     return rc;
 }
@@ -100,11 +104,9 @@ static int write_bytes(void *ctx, uint64_t offset, const uint8_t *bytes, size_t 
         CHECK(!j->target.error);
         return CLI_DONE;
     }
-    return access_do(
-        &j->loader->access,
-        (struct shoal_fs_call){
-            .kind = SHOAL_FS_WRITE, .handle = j->handle, .offset = offset, .data = bytes, .data_size = size},
-        j->name);
+    const struct shoal_fs_call call = {
+        .kind = SHOAL_FS_WRITE, .handle = j->handle, .offset = offset, .data = bytes, .data_size = size};
+    return access_do(&j->loader->access, call, j->name);
 }
 
 static int write_content(struct name_job *j) {
@@ -120,19 +122,14 @@ static int write_content(struct name_job *j) {
 static int set_attributes(struct name_job *j, uint64_t inode) {
     struct fs_access *a = &j->loader->access;
     struct saved_xattr x;
-    int rc = CLI_DONE;
-    for (size_t i = 0; rc == CLI_DONE && inode_get_xattr(&j->version, i, &x); i++) {
-        rc = access_do(
-            a,
-            (struct shoal_fs_call){
-                .kind = SHOAL_FS_SETXATTR, .inode = inode, .name = x.name, .data = x.value, .data_size = x.size},
-            j->name);
+    for (size_t i = 0; inode_get_xattr(&j->version, i, &x); i++) {
+        const struct shoal_fs_call set_xattr = {
+            .kind = SHOAL_FS_SETXATTR, .inode = inode, .name = x.name, .data = x.value, .data_size = x.size};
+        TRY(access_do(a, set_xattr, j->name));
     }
-    return rc ? rc
-              : access_do(a,
-                          (struct shoal_fs_call){
-                              .kind = SHOAL_FS_SETATTR, .inode = inode, .parts = ATTRIBUTES, .to = j->stat},
-                          j->name);
+    const struct shoal_fs_call set_stat = {
+        .kind = SHOAL_FS_SETATTR, .inode = inode, .parts = ATTRIBUTES, .to = j->stat};
+    return access_do(a, set_stat, j->name);
 }
 
 /* The content comes before the extended attributes, because its change deletes those that describe it. */
@@ -142,11 +139,15 @@ static int write_file(struct name_job *j, uint64_t inode) {
         .kind = SHOAL_FS_SETATTR, .inode = inode, .parts = SHOAL_FS_SIZE, .to = j->stat};
     const struct shoal_fs_call sync = {.kind = SHOAL_FS_FSYNC, .handle = j->handle};
     struct saved_xattr first;
-    int rc = write_content(j);
-    rc = rc || !j->version.extents ? rc : access_do(a, resize, j->name);
-    rc = rc || !inode_get_xattr(&j->version, 0, &first) ? rc : access_do(a, sync, j->name);
-    rc = rc ? rc : set_attributes(j, inode);
-    return rc ? rc : access_do(a, sync, j->name);
+    TRY(write_content(j));
+    if (j->version.extents) {
+        TRY(access_do(a, resize, j->name));
+    }
+    if (inode_get_xattr(&j->version, 0, &first)) {
+        TRY(access_do(a, sync, j->name));
+    }
+    TRY(set_attributes(j, inode));
+    return access_do(a, sync, j->name);
 }
 
 /* Creates the inode under a temporary name, or links the inode *inode there unless that is ABSENT. */
@@ -154,26 +155,36 @@ static int create_temporary(struct name_job *j, const char *temporary, uint64_t 
     struct fs_access *a = &j->loader->access;
     struct fs_reply reply = {0};
     const bool is_new = *inode == ABSENT;
-    int rc = is_new && S_ISLNK(j->stat.mode) ? write_content(j) : CLI_DONE;
-    const struct shoal_fs_call call = {.kind = !is_new                 ? SHOAL_FS_LINK
-                                               : S_ISREG(j->stat.mode) ? SHOAL_FS_CREATE
-                                                                       : SHOAL_FS_MAKE,
-                                       .inode = j->inode,
-                                       .name = temporary,
-                                       .to_inode = *inode,
-                                       .to = j->stat,
-                                       .data = j->target.bytes,
-                                       .data_size = j->target.size};
-    if (rc == CLI_DONE && access_call(a, call, &reply) == EEXIST &&
-        access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_UNLINK, .inode = j->inode, .name = temporary}, &reply) ==
-            0) {
-        (void)access_call(a, call, &reply);
+    if (is_new && S_ISLNK(j->stat.mode)) {
+        TRY(write_content(j));
     }
-    rc = rc ? rc : access_report(&reply, j->name);
+    struct shoal_fs_call call = {.kind = SHOAL_FS_LINK,
+                                 .inode = j->inode,
+                                 .name = temporary,
+                                 .to_inode = *inode,
+                                 .to = j->stat,
+                                 .data = j->target.bytes,
+                                 .data_size = j->target.size};
+    if (is_new) {
+        call.kind = S_ISREG(j->stat.mode) ? SHOAL_FS_CREATE : SHOAL_FS_MAKE;
+    }
+    if (access_call(a, call, &reply) == EEXIST) {
+        const struct shoal_fs_call unlink_leftover = {.kind = SHOAL_FS_UNLINK, .inode = j->inode, .name = temporary};
+        if (access_call(a, unlink_leftover, &reply) == 0) {
+            (void)access_call(a, call, &reply);
+        }
+    }
+    int rc = access_report(&reply, j->name);
     *inode = reply.r.stat.inode;
     j->handle = reply.r.handle;
     shoal_op_free(reply.op);
-    rc = rc || !is_new ? rc : (j->handle ? write_file : set_attributes)(j, *inode);
+    if (rc == CLI_DONE && is_new) {
+        if (j->handle) {
+            rc = write_file(j, *inode);
+        } else {
+            rc = set_attributes(j, *inode);
+        }
+    }
     access_release(a, j->handle);
     return rc;
 }
@@ -191,7 +202,9 @@ static int put_name(struct name_job *j, bool replaces, uint64_t *inode) {
                                  .to_inode = j->inode,
                                  .to_name = j->base};
     int rc = create_temporary(j, temporary, inode);
-    rc = rc ? rc : access_do(&j->loader->access, call, j->name);
+    if (rc == CLI_DONE) {
+        rc = access_do(&j->loader->access, call, j->name);
+    }
     if (rc != CLI_DONE && rc != CLI_UNAVAILABLE) {
         call.kind = SHOAL_FS_UNLINK;
         (void)access_call(&j->loader->access, call, &reply);
@@ -211,7 +224,9 @@ static int compare(const struct name_job *j, const struct shoal_fs_stat *found, 
         found->device != j->stat.device) {
         return CLI_DONE;
     }
-    c.extents = j->version.extents ? record_pack("[]") : NULL;
+    if (j->version.extents) {
+        c.extents = record_pack("[]");
+    }
     const int rc = access_read(&j->loader->access, &c);
     if (c.is_lost) {
         *out = found->modified_ns == j->stat.modified_ns ? NAME_UNREADABLE : NAME_DIFFERS;
@@ -230,7 +245,9 @@ static int examine(const struct name_job *j, enum name_state *out, uint64_t *ret
     *out = NAME_ABSENT;
     if (j->inode != ABSENT && access_call(&j->loader->access, lookup, &found) != ENOENT) {
         rc = access_report(&found, j->name);
-        rc = rc ? rc : compare(j, &found.r.stat, out);
+        if (rc == CLI_DONE) {
+            rc = compare(j, &found.r.stat, out);
+        }
     }
     *ret_inode = found.r.stat.inode;
     shoal_op_free(found.op);
@@ -238,8 +255,8 @@ static int examine(const struct name_job *j, enum name_state *out, uint64_t *ret
 }
 
 /* Returns BLOCKED if there is no entry. */
-static uint64_t find_inode(struct catalog *c, const char *key) {
-    char *text = catalog_get(c, key);
+static uint64_t find_inode(struct catalog *catalog, const char *key) {
+    char *text = catalog_get(catalog, key);
     const uint64_t inode = text ? strtoull(text, NULL, 16) : BLOCKED;
     free(text);
     return inode;
@@ -251,31 +268,36 @@ static int restore_name(struct name_job *j) {
     struct tree_loader *l = j->loader;
     enum name_state state;
     uint64_t inode;
-    int rc = examine(j, &state, &inode);
-    if (rc == CLI_DONE && state != NAME_SAME && j->defers) {
+    TRY(examine(j, &state, &inode));
+    if (state != NAME_SAME && j->defers) {
         catalog_set(&l->first_links, copy_text(j->name, SIZE_MAX), inode_key(j->inode));
         return CLI_DONE;
     }
-    if (rc == CLI_DONE && state == NAME_DIFFERS && !l->params->overwrite) {
+    if (state == NAME_DIFFERS && !l->params->overwrite) {
         cli_error("%s has other content in the swarm, and was not replaced; %s", j->name,
                   l->params->is_whole ? "remove it and restore again" : "use --overwrite, or restore it with --to");
-        rc = CLI_FAILED;
+        return CLI_FAILED;
     }
-    if (rc == CLI_DONE && state != NAME_SAME && !only_plans(l, verbs[state], j->name)) {
+    if (state != NAME_SAME && !only_plans(l, verbs[state], j->name)) {
         char *key = inode_key(j->stat.inode);
-        inode = j->stat.links > 1 ? find_inode(&l->linked, key) : ABSENT;
+        if (j->stat.links > 1) {
+            inode = find_inode(&l->linked, key);
+        } else {
+            inode = ABSENT;
+        }
         free(key);
-        rc = put_name(j, state != NAME_ABSENT, &inode);
-    }
-    if (rc != CLI_DONE) {
-        return rc;
+        TRY(put_name(j, state != NAME_ABSENT, &inode));
     }
     if (j->stat.links > 1) {
         catalog_set(&l->linked, inode_key(j->stat.inode), inode_key(inode));
     }
-    *(state == NAME_SAME         ? &l->params->unchanged
-      : state == NAME_UNREADABLE ? &l->params->repaired
-                                 : &l->params->restored) += 1;
+    if (state == NAME_SAME) {
+        l->params->unchanged++;
+    } else if (state == NAME_UNREADABLE) {
+        l->params->repaired++;
+    } else {
+        l->params->restored++;
+    }
     progress_add_file(&l->params->sender->progress, 0);
     return CLI_DONE;
 }
@@ -283,10 +305,13 @@ static int restore_name(struct name_job *j) {
 /* A directory above a selected file may be in the catalogue only as its parent; see selection.h. */
 static struct name_job *job_new(struct tree_loader *l, const char *name, uint64_t inode) {
     json_t *file = find_file(l, "file", name);
-    file = file ? file : find_file(l, "parent", name);
+    if (!file) {
+        file = find_file(l, "parent", name);
+    }
     struct name_job *j = calloc(1, sizeof(*j));
     const size_t end = strlen(name) - (name[strlen(name) - 1] == '/');
-    const char *slash = memrchr(name, '/', end), *base = slash ? slash + 1 : name;
+    const char *slash = memrchr(name, '/', end);
+    const char *base = slash ? slash + 1 : name;
     CHECK(j);
     j->loader = l;
     j->name = copy_text(name, SIZE_MAX);
@@ -311,13 +336,17 @@ static void job_free(void *job) {
     free(j);
 }
 
-static int run_job(void *ctx, struct pool_worker *w, void *job) {
+static int run_job(void *ctx, struct pool_worker *worker, void *job) {
     struct tree_loader *l = ctx;
     struct name_job *j = job;
     int rc = CLI_FAILED;
-    (void)w;
+    (void)worker;
     if (j->inode != BLOCKED && l->failure != CLI_UNAVAILABLE) {
-        rc = S_ISDIR(j->stat.mode) ? set_attributes(j, j->inode) : restore_name(j);
+        if (S_ISDIR(j->stat.mode)) {
+            rc = set_attributes(j, j->inode);
+        } else {
+            rc = restore_name(j);
+        }
     }
     job_free(j);
     return count_failure(l, rc);
@@ -332,34 +361,59 @@ static bool is_selected(const struct tree_loader *l, const char *name) {
     return has_file;
 }
 
+/* On success `reply` describes the directory, unless it is missing in a dry run. */
+static int ensure_directory(const struct name_job *j, bool is_root, struct fs_reply *reply, bool *ret_missing) {
+    struct tree_loader *l = j->loader;
+    struct shoal_fs_call call = {
+        .kind = is_root ? SHOAL_FS_GETATTR : SHOAL_FS_LOOKUP, .inode = j->inode, .name = j->base, .to = j->stat};
+    if (j->inode == BLOCKED) {
+        return CLI_FAILED;
+    }
+    *ret_missing = true;
+    if (j->inode != ABSENT) {
+        const int error = access_call(&l->access, call, reply);
+        *ret_missing = error == ENOENT || (l->params->dry_run && reply->r.status == SHOAL_ERR_NO_BUCKET);
+    }
+    if (*ret_missing) {
+        if (only_plans(l, "restore", j->name)) {
+            return CLI_DONE;
+        }
+        call.kind = SHOAL_FS_MAKE;
+        (void)access_call(&l->access, call, reply);
+    }
+    TRY(access_report(reply, j->name));
+    if (!S_ISDIR(reply->r.stat.mode)) {
+        cli_error("%s is no directory in the swarm, so nothing below it is restored; move it away", j->name);
+        return CLI_FAILED;
+    }
+    return CLI_DONE;
+}
+
 /* Finds or creates a directory. A root that was never changed counts as new. */
 static uint64_t open_directory(struct tree_loader *l, const char *name, uint64_t parent, bool is_root) {
     struct name_job *j = job_new(l, name, parent);
-    struct shoal_fs_call call = {
-        .kind = is_root ? SHOAL_FS_GETATTR : SHOAL_FS_LOOKUP, .inode = parent, .name = j->base, .to = j->stat};
     struct fs_reply reply = {0};
-    int rc = j->inode == BLOCKED ? CLI_FAILED : CLI_DONE;
-    const bool is_missing = rc == CLI_DONE && (parent == ABSENT || access_call(&l->access, call, &reply) == ENOENT ||
-                                               (l->params->dry_run && reply.r.status == SHOAL_ERR_NO_BUCKET));
-    const bool is_planned = is_missing && only_plans(l, "restore", name);
-    if (is_missing && !is_planned) {
-        call.kind = SHOAL_FS_MAKE;
-        (void)access_call(&l->access, call, &reply);
+    bool is_missing = false;
+    uint64_t inode = BLOCKED;
+    if (count_failure(l, ensure_directory(j, is_root, &reply, &is_missing)) != CLI_DONE) {
+        goto done;
     }
-    rc = rc || is_planned ? rc : access_report(&reply, name);
-    if (rc == CLI_DONE && !is_planned && !S_ISDIR(reply.r.stat.mode)) {
-        cli_error("%s is no directory in the swarm, so nothing below it is restored; move it away", name);
-        rc = CLI_FAILED;
+    if (is_missing && !is_root) {
+        l->params->restored++;
     }
+    if (l->params->dry_run) {
+        inode = is_missing ? ABSENT : reply.r.stat.inode;
+        goto done;
+    }
+    inode = reply.r.stat.inode;
     const bool is_new = is_missing || reply.r.stat.change == 0;
-    if (count_failure(l, rc) == CLI_DONE && !l->params->dry_run &&
-        (is_new || l->params->is_whole || (l->params->overwrite && is_selected(l, name)))) {
-        catalog_set(&l->directories, copy_text(name, SIZE_MAX), inode_key(reply.r.stat.inode));
+    if (is_new || l->params->is_whole || (l->params->overwrite && is_selected(l, name))) {
+        catalog_set(&l->directories, copy_text(name, SIZE_MAX), inode_key(inode));
     }
-    l->params->restored += rc == CLI_DONE && is_missing && !is_root;
+done:
     shoal_op_free(reply.op);
     job_free(j);
-    return rc ? BLOCKED : is_planned ? ABSENT : reply.r.stat.inode;
+    return inode;
 }
 
 static struct directory_level last_level(const struct tree_loader *l) {
@@ -389,8 +443,8 @@ static uint64_t find_directory(struct tree_loader *l, const char *name) {
 
 /* ---- the steps -------------------------------------------------------------------------------------------------- */
 
-static void submit_file(struct tree_loader *l, const struct catalog_entry *e) {
-    json_t *key = json_loads(e->key, 0, NULL);
+static void submit_file(struct tree_loader *l, const struct catalog_entry *entry) {
+    json_t *key = json_loads(entry->key, 0, NULL);
     const char *name = json_string_value(json_array_get(key, 1));
     const uint64_t directory = find_directory(l, name);
     if (name[strlen(name) - 1] != '/') {
@@ -401,8 +455,8 @@ static void submit_file(struct tree_loader *l, const struct catalog_entry *e) {
     json_decref(key);
 }
 
-static void submit_first_link(struct tree_loader *l, const struct catalog_entry *e) {
-    struct name_job *j = job_new(l, e->key, strtoull(e->value, NULL, 16));
+static void submit_first_link(struct tree_loader *l, const struct catalog_entry *entry) {
+    struct name_job *j = job_new(l, entry->key, strtoull(entry->value, NULL, 16));
     char *key = inode_key(j->stat.inode);
     if (find_inode(&l->linked, key) == BLOCKED) {
         catalog_set(&l->linked, key, inode_key(ABSENT));
@@ -414,32 +468,34 @@ static void submit_first_link(struct tree_loader *l, const struct catalog_entry 
     }
 }
 
-static void submit_later(struct tree_loader *l, const struct catalog_entry *e) {
-    (void)pool_submit(&l->pool, job_new(l, e->key, strtoull(e->value, NULL, 16)));
+static void submit_later(struct tree_loader *l, const struct catalog_entry *entry) {
+    (void)pool_submit(&l->pool, job_new(l, entry->key, strtoull(entry->value, NULL, 16)));
 }
 
 /* Takes the cursor. */
 static void run_step(struct tree_loader *l, struct catalog_cursor *cursor,
-                     void (*submit)(struct tree_loader *l, const struct catalog_entry *e)) {
+                     void (*submit)(struct tree_loader *l, const struct catalog_entry *entry)) {
     pool_start(&l->pool, &(const struct pool_params){.interrupt_fd = -1, .work = run_job, .drop = job_free, .ctx = l});
-    l->pool.workers_max = l->pool.workers_max < ACCESS_WORKERS ? l->pool.workers_max : ACCESS_WORKERS;
-    for (const struct catalog_entry *e; l->failure != CLI_UNAVAILABLE && (e = catalog_next(cursor));) {
-        submit(l, e);
+    l->pool.workers_max = MIN(l->pool.workers_max, ACCESS_WORKERS);
+    for (const struct catalog_entry *entry; l->failure != CLI_UNAVAILABLE && (entry = catalog_next(cursor));) {
+        submit(l, entry);
     }
     catalog_cursor_free(cursor);
     const int rc = pool_finish(&l->pool);
-    l->failure = l->failure ? l->failure : rc;
+    if (!l->failure) {
+        l->failure = rc;
+    }
 }
 
-static int load_tree(struct tree_load *p, struct shoal *s, const char *bucket) {
-    struct tree_loader l = {.params = p};
+static int load_tree(struct tree_load *params, struct shoal *shoal, const char *bucket) {
+    struct tree_loader l = {.params = params};
     struct catalog *const tables[] = {&l.linked, &l.first_links, &l.later_links, &l.directories};
-    access_open(&l.access, s, bucket, 0);
+    access_open(&l.access, shoal, bucket, 0);
     buf_init(&l.levels, SIZE_MAX);
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
-        catalog_init(tables[i], p->sender->archive);
+        catalog_init(tables[i], params->sender->archive);
     }
-    run_step(&l, catalog_scan_bucket(p->catalog, bucket), submit_file);
+    run_step(&l, catalog_scan_bucket(params->catalog, bucket), submit_file);
     run_step(&l, catalog_scan(&l.first_links, ""), submit_first_link);
     run_step(&l, catalog_scan(&l.later_links, ""), submit_later);
     run_step(&l, catalog_scan(&l.directories, ""), submit_later);
@@ -452,17 +508,24 @@ static int load_tree(struct tree_load *p, struct shoal *s, const char *bucket) {
     return l.failure;
 }
 
-int load_trees(struct tree_load *p) {
-    struct catalog_cursor *cursor = catalog_scan(p->catalog, CATALOG_KIND("bucket"));
+int load_trees(struct tree_load *params) {
+    struct catalog_cursor *cursor = catalog_scan(params->catalog, CATALOG_KIND("bucket"));
     struct shoal *s = NULL;
     int rc = CLI_DONE;
     for (const struct catalog_entry *e; rc != CLI_UNAVAILABLE && (e = catalog_next(cursor));) {
         struct catalog_item bucket;
         catalog_item_init(&bucket, e);
         if (catalog_bucket_is_fs(bucket.value)) {
-            int loaded = s ? CLI_DONE : cli_connect(p->args, NULL, -1, &s);
-            loaded = loaded ? loaded : load_tree(p, s, bucket.name);
-            rc = loaded ? loaded : rc;
+            int loaded = CLI_DONE;
+            if (!s) {
+                loaded = cli_connect(params->args, NULL, -1, &s);
+            }
+            if (loaded == CLI_DONE) {
+                loaded = load_tree(params, s, bucket.name);
+            }
+            if (loaded != CLI_DONE) {
+                rc = loaded;
+            }
         }
         catalog_item_release(&bucket);
     }

@@ -8,55 +8,60 @@
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
-void maintain_print_snapshot(const struct saved_snapshot *s, const struct catalog_totals *t) {
+void maintain_print_snapshot(const struct saved_snapshot *snapshot, const struct catalog_totals *totals) {
     char time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
-    format_time(s->began_ms, time);
-    format_size(t->bytes, size);
+    format_time(snapshot->began_ms, time);
+    format_size(totals->bytes, size);
     printf("snapshot %" PRIu64 " of %s: files %" PRIu64 " (%s), old versions %" PRIu64 ", spaces %" PRIu64
            ", keys %" PRIu64 ", fences %" PRIu64,
-           s->number, time, t->files, size, t->old_versions, t->spaces, t->keys, t->fences);
-    if (t->lost_versions > 0) {
-        printf(", LOST versions %" PRIu64, t->lost_versions);
+           snapshot->number, time, totals->files, size, totals->old_versions, totals->spaces, totals->keys,
+           totals->fences);
+    if (totals->lost_versions > 0) {
+        printf(", LOST versions %" PRIu64, totals->lost_versions);
     }
 }
 
-void maintain_put_snapshot(struct json_writer *w, const struct saved_snapshot *s, const struct catalog_totals *t) {
-    JSON_PUT(w, json_uint("snapshot", s->number), json_time("began", s->began_ms), json_uint("files", t->files),
-             json_big_uint("bytes", t->bytes), json_uint("old_versions", t->old_versions),
-             json_big_uint("old_bytes", t->old_bytes), json_uint("buckets", t->buckets), json_uint("spaces", t->spaces),
-             json_uint("keys", t->keys), json_uint("fences", t->fences), json_uint("lost_versions", t->lost_versions));
+void maintain_put_snapshot(struct json_writer *writer, const struct saved_snapshot *snapshot,
+                           const struct catalog_totals *totals) {
+    JSON_PUT(writer, json_uint("snapshot", snapshot->number), json_time("began", snapshot->began_ms),
+             json_uint("files", totals->files), json_big_uint("bytes", totals->bytes),
+             json_uint("old_versions", totals->old_versions), json_big_uint("old_bytes", totals->old_bytes),
+             json_uint("buckets", totals->buckets), json_uint("spaces", totals->spaces),
+             json_uint("keys", totals->keys), json_uint("fences", totals->fences),
+             json_uint("lost_versions", totals->lost_versions));
 }
 
 struct loss_report {
     uint64_t snapshot, count;
 };
 
-static void report_if_lost(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+static void report_if_lost(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
     struct loss_report *r = ctx;
-    char id[HEX_SIZE(sizeof(v->id))];
-    if (v->is_lost) {
-        hex_encode(v->id.bytes, sizeof(v->id), id);
+    char id[HEX_SIZE(sizeof(version->id))];
+    if (version->is_lost) {
+        hex_encode(version->id.bytes, sizeof(version->id), id);
         cli_error("snapshot %" PRIu64 " lacks %s, %s version %s: the swarm had lost its data", r->snapshot, name,
                   is_current ? "current" : "old", id);
         r->count++;
     }
 }
 
-uint64_t maintain_report_lost(const struct saved_snapshot *s, struct catalog *c) {
-    struct loss_report r = {.snapshot = s->number};
+uint64_t maintain_report_lost(const struct saved_snapshot *snapshot, struct catalog *catalog) {
+    struct loss_report r = {.snapshot = snapshot->number};
     struct catalog_totals totals;
-    catalog_count(c, &totals);
+    catalog_count(catalog, &totals);
     if (totals.lost_versions > 0) {
-        catalog_each_version(c, report_if_lost, &r);
+        catalog_each_version(catalog, report_if_lost, &r);
     }
     return r.count;
 }
 
 /* ---- verification ----------------------------------------------------------------------------------------------- */
 
-void verifier_init(struct verifier *v, const struct archive *a) {
-    *v = (struct verifier){.archive = a};
+void verifier_init(struct verifier *v, const struct archive *archive) {
+    *v = (struct verifier){.archive = archive};
     progress_init(&v->progress, "verify", PROGRESS_SIZE_UNKNOWN);
 }
 
@@ -70,14 +75,17 @@ static bool blocks_are_intact(struct verifier *v, const struct saved_version *sa
     for (size_t i = 0; i < json_array_size(saved->blocks); i++) {
         const json_t *id = json_array_get(saved->blocks, i);
         struct digest d = {0};
-        const uint64_t marks = record_get_digest(id, &d) ? digest_map_get(&v->marks, &d) : 0;
+        uint64_t marks = 0;
+        if (record_get_digest(id, &d)) {
+            marks = digest_map_get(&v->marks, &d);
+        }
         size_t size = marks & MARK_SIZE_MASK;
         if (!(marks & MARK_INTACT)) {
             const bool trusted = v->trusted_shares > 0 && marks >> MARK_SHARED_SHIFT == v->trusted_shares;
             if (!block_measure(v->archive, id, !trusted, &size, fault)) {
                 return false;
             }
-            *digest_map_at(&v->marks, &d) |= MARK_INTACT | (size < MARK_SIZE_MASK ? size : MARK_SIZE_MASK);
+            *digest_map_at(&v->marks, &d) |= MARK_INTACT | MIN(size, MARK_SIZE_MASK);
             progress_add(&v->progress, size);
         }
         total += size;
@@ -99,70 +107,82 @@ bool verifier_check(struct verifier *v, uint64_t snapshot, const char *name, con
 }
 
 /* If the current version is dropped, the file counts as removed, so that an old version does not pass for it. */
-static uint64_t drop_versions(struct verifier *v, const struct saved_snapshot *s, const struct catalog_item *file) {
+static uint64_t drop_versions(struct verifier *v, const struct saved_snapshot *snapshot,
+                              const struct catalog_item *file) {
     json_t *versions = json_object_get(file->value, "versions");
     const size_t count = json_array_size(versions);
     struct saved_version saved;
     for (size_t i = count; i-- > 0;) {
         const bool current = json_array_get(versions, i) == catalog_current_version(file->value);
         CHECK(catalog_get_version(json_array_get(versions, i), &saved));
-        if (v ? !verifier_check(v, s->number, file->name, &saved, current) : saved.is_lost) {
+        bool is_dropped = saved.is_lost;
+        if (v) {
+            is_dropped = !verifier_check(v, snapshot->number, file->name, &saved, current);
+        }
+        if (is_dropped) {
             CHECK(json_array_remove(versions, i) == 0);
-            CHECK(!current || json_object_set_new(file->value, "removed", json_true()) == 0);
+            if (current) {
+                CHECK(json_object_set_new(file->value, "removed", json_true()) == 0);
+            }
         }
     }
     return count - json_array_size(versions);
 }
 
 /* Drops the corrupt versions, or without a verifier the lost ones. */
-static uint64_t drop(struct verifier *v, const struct saved_snapshot *s, struct catalog *c) {
-    struct catalog_cursor *cursor = catalog_scan(c, CATALOG_KIND("file"));
+static uint64_t drop(struct verifier *v, const struct saved_snapshot *snapshot, struct catalog *catalog) {
+    struct catalog_cursor *cursor = catalog_scan(catalog, CATALOG_KIND("file"));
     struct catalog changes;
     uint64_t total = 0;
-    catalog_init(&changes, c->files.archive);
+    catalog_init(&changes, catalog->files.archive);
     for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
         struct catalog_item file;
         catalog_item_init(&file, e);
-        uint64_t dropped = drop_versions(v, s, &file);
+        uint64_t dropped = drop_versions(v, snapshot, &file);
         if (dropped > 0) {
             bool any = json_array_size(json_object_get(file.value, "versions")) > 0;
             char *key = strdup(e->key);
             CHECK(key);
-            catalog_set(&changes, key, any ? record_text(json_incref(file.value)) : NULL);
+            char *value = NULL;
+            if (any) {
+                value = record_text(json_incref(file.value));
+            }
+            catalog_set(&changes, key, value);
         }
         total += dropped;
         catalog_item_release(&file);
     }
     catalog_cursor_free(cursor);
-    catalog_move(c, &changes);
+    catalog_move(catalog, &changes);
     return total;
 }
 
-void maintain_drop_lost(const struct saved_snapshot *s, struct catalog *c) {
+void maintain_drop_lost(const struct saved_snapshot *snapshot, struct catalog *catalog) {
     struct catalog_totals totals;
-    catalog_count(c, &totals);
+    catalog_count(catalog, &totals);
     if (totals.lost_versions > 0) {
-        (void)drop(NULL, s, c);
+        (void)drop(NULL, snapshot, catalog);
     }
 }
 
-uint64_t maintain_drop_corrupt(const struct archive *a, const struct saved_snapshot *s, struct catalog *c) {
+uint64_t maintain_drop_corrupt(const struct archive *archive, const struct saved_snapshot *snapshot,
+                               struct catalog *catalog) {
     struct verifier v;
-    verifier_init(&v, a);
-    uint64_t dropped = drop(&v, s, c);
+    verifier_init(&v, archive);
+    uint64_t dropped = drop(&v, snapshot, catalog);
     verifier_release(&v);
     return dropped;
 }
 
 /* Prints a line, or else an object into `json`. Without a verifier it reads only the catalogue. Returns whether that is
  * all intact. */
-static bool report_snapshot(const struct archive *a, struct verifier *v, uint64_t number, struct json_writer *json,
-                            uint64_t *lost) {
+static bool report_snapshot(const struct archive *archive, struct verifier *v, uint64_t number,
+                            struct json_writer *json, uint64_t *lost) {
     struct catalog_totals totals = {0};
     struct saved_snapshot s;
     struct catalog c;
-    catalog_init(&c, a);
-    const bool readable = snapshot_read(a, number, &s) == CLI_DONE && catalog_load(a, &s, &c) == CLI_DONE;
+    catalog_init(&c, archive);
+    const bool readable = snapshot_read(archive, number, &s) == CLI_DONE && catalog_load(archive, &s, &c) == CLI_DONE;
     uint64_t corrupt = 0;
     if (readable && v) {
         corrupt = drop(v, &s, &c);
@@ -184,7 +204,12 @@ static bool report_snapshot(const struct archive *a, struct verifier *v, uint64_
         printf("snapshot %" PRIu64 ": UNREADABLE\n", number);
     } else {
         maintain_print_snapshot(&s, &totals);
-        printf(corrupt > 0 ? "; CORRUPT versions %" PRIu64 "\n" : v ? "; intact\n" : "\n", corrupt);
+        if (corrupt > 0) {
+            printf("; CORRUPT versions %" PRIu64, corrupt);
+        } else if (v) {
+            printf("; intact");
+        }
+        putchar('\n');
     }
     (void)fflush(stdout);
     catalog_clear(&c);
@@ -209,7 +234,9 @@ int maintain_report(const char *path, bool verify, bool json) {
         json_set_gap(&w, JSON_ONE_PER_LINE);
     }
     for (size_t i = 0; i < a.count; i++) {
-        intact = report_snapshot(&a, verify ? &v : NULL, a.numbers[i], json ? &w : NULL, &lost) && intact;
+        if (!report_snapshot(&a, verify ? &v : NULL, a.numbers[i], json ? &w : NULL, &lost)) {
+            intact = false;
+        }
     }
     if (json) {
         json_close(&w);
@@ -223,5 +250,8 @@ int maintain_report(const char *path, bool verify, bool json) {
     }
     verifier_release(&v);
     blocks_close(&a);
-    return !intact ? CLI_FAILED : rc == CLI_DONE && lost > 0 ? CLI_DEGRADED : rc;
+    if (!intact) {
+        return CLI_FAILED;
+    }
+    return rc == CLI_DONE && lost > 0 ? CLI_DEGRADED : rc;
 }

@@ -20,7 +20,7 @@ struct verifier {
     uint64_t trusted_shares; /* unless it is 0: of a block that so many snapshots share, only the size is checked */
     struct progress progress;
 };
-void verifier_init(struct verifier *v, const struct archive *a);
+void verifier_init(struct verifier *v, const struct archive *archive);
 void verifier_release(struct verifier *v);
 /* Reports a version with a corrupt or missing block, and returns false. A lost version has no blocks, and passes. */
 bool verifier_check(struct verifier *v, uint64_t snapshot, const char *name, const struct saved_version *saved,
@@ -29,16 +29,18 @@ bool verifier_check(struct verifier *v, uint64_t snapshot, const char *name, con
 /* Prints the snapshots of a backup. With `verify` it reads all their blocks. */
 int maintain_report(const char *path, bool verify, bool json);
 /* Removes the versions with a corrupt or missing block from a catalogue, reports them, and returns their number. */
-uint64_t maintain_drop_corrupt(const struct archive *a, const struct saved_snapshot *s, struct catalog *c);
+uint64_t maintain_drop_corrupt(const struct archive *archive, const struct saved_snapshot *snapshot,
+                               struct catalog *catalog);
 /* Reports the versions that the swarm had lost, and returns their number. */
-uint64_t maintain_report_lost(const struct saved_snapshot *s, struct catalog *c);
-void maintain_drop_lost(const struct saved_snapshot *s, struct catalog *c);
+uint64_t maintain_report_lost(const struct saved_snapshot *snapshot, struct catalog *catalog);
+void maintain_drop_lost(const struct saved_snapshot *snapshot, struct catalog *catalog);
 /* prune.c: removes the snapshots that are no longer needed, and then the blocks that no other one uses. Fails if a
  * snapshot that stays is corrupt. */
-int maintain_prune(struct archive *a, uint64_t keep);
+int maintain_prune(struct archive *archive, uint64_t keep);
 
 /* A snapshot's number, time and totals: as a line without its end, or as members of a JSON object. */
-void maintain_print_snapshot(const struct saved_snapshot *s, const struct catalog_totals *t);
-void maintain_put_snapshot(struct json_writer *w, const struct saved_snapshot *s, const struct catalog_totals *t);
+void maintain_print_snapshot(const struct saved_snapshot *snapshot, const struct catalog_totals *totals);
+void maintain_put_snapshot(struct json_writer *writer, const struct saved_snapshot *snapshot,
+                           const struct catalog_totals *totals);
 
 #endif

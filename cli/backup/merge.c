@@ -15,6 +15,7 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 
 #define MERGE_WORKERS 48
 
@@ -53,39 +54,48 @@ static int read_version(const struct name_merge *m, struct shoal_version id, enu
     while ((status = shoal_read(op, &bytes, &size)) == 0) {
         progress_add(&m->merger->sender.progress, size);
     }
-    *out = status == SHOAL_DONE ? VERSION_READABLE : status_is_corrupt(status) ? VERSION_CORRUPT : VERSION_ABSENT;
-    const int rc = *out != VERSION_ABSENT || status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+    int rc = CLI_DONE;
+    *out = VERSION_ABSENT;
+    if (status == SHOAL_DONE) {
+        *out = VERSION_READABLE;
+    } else if (status_is_corrupt(status)) {
+        *out = VERSION_CORRUPT;
+    } else if (status != SHOAL_ERR_NOT_FOUND) {
+        rc = cli_report(op, status);
+    }
     shoal_op_free(op);
     return rc;
 }
 
-static int send_chunks(const struct name_merge *m, const struct saved_version *v) {
+static int send_chunks(const struct name_merge *m, const struct saved_version *version) {
     const struct shoal_file *upload;
     struct shoal_version part;
     struct shoal_op *op = shoal_upload_begin(m->shoal, m->name, NULL);
     int rc = cli_report(op, shoal_file_info(op, &upload));
     if (rc == CLI_DONE) {
-        rc = load_content(&m->merger->sender, m->shoal, m->name, v,
+        rc = load_content(&m->merger->sender, m->shoal, m->name, version,
                           SHOAL_OPTIONS(shoal_change_options, .upload = upload->version, .part = 1), &part);
         const int aborted = cli_finish(shoal_upload_abort(m->shoal, m->name, &upload->version));
-        rc = rc ? rc : aborted;
+        if (rc == CLI_DONE) {
+            rc = aborted;
+        }
     }
     shoal_op_free(op);
     return rc;
 }
 
-/* Reads the swarm's version `id`, which has the content of `v`, and tries to repair it. */
-static int check_version(const struct name_merge *m, struct shoal_version id, const struct saved_version *v,
+/* Reads the swarm's version `id`, which has the content of `version`, and tries to repair it. */
+static int check_version(const struct name_merge *m, struct shoal_version id, const struct saved_version *version,
                          enum health *out) {
-    int rc = read_version(m, id, out);
-    if (rc != CLI_DONE || *out != VERSION_CORRUPT) {
-        return rc;
+    TRY(read_version(m, id, out));
+    if (*out != VERSION_CORRUPT) {
+        return CLI_DONE;
     }
     if (!only_plans(m, "repair")) {
-        rc = send_chunks(m, v);
-        rc = rc ? rc : read_version(m, id, out);
-        if (rc != CLI_DONE || *out != VERSION_READABLE) {
-            return rc;
+        TRY(send_chunks(m, version));
+        TRY(read_version(m, id, out));
+        if (*out != VERSION_READABLE) {
+            return CLI_DONE;
         }
     }
     *out = VERSION_REPAIRED;
@@ -103,7 +113,10 @@ static int fit_lock(const struct name_merge *m, struct shoal_object_lock *lock) 
     bucket[strcspn(selection_full_name(m->name, bucket), "/")] = '\0';
     struct shoal_op *op = shoal_bucket_head(m->shoal, bucket);
     const int status = shoal_bucket_next(op, &b);
-    const int rc = status == SHOAL_ERR_NO_BUCKET ? CLI_DONE : cli_report(op, status);
+    int rc = CLI_DONE;
+    if (status != SHOAL_ERR_NO_BUCKET) {
+        rc = cli_report(op, status);
+    }
     if (rc == CLI_DONE && (status != 0 || !b->record.object_lock)) {
         cli_error("warning: %s is restored without its object lock, because its bucket has none", m->name);
         *lock = (struct shoal_object_lock){0};
@@ -112,10 +125,13 @@ static int fit_lock(const struct name_merge *m, struct shoal_object_lock *lock) 
     return rc;
 }
 
-static int store(const struct name_merge *m, const struct saved_version *v, struct shoal_change_options *options) {
+static int store(const struct name_merge *m, const struct saved_version *version,
+                 struct shoal_change_options *options) {
     struct shoal_version stored;
     int rc = fit_lock(m, &options->lock);
-    rc = rc ? rc : load_content(&m->merger->sender, m->shoal, m->name, v, options, &stored);
+    if (rc == CLI_DONE) {
+        rc = load_content(&m->merger->sender, m->shoal, m->name, version, options, &stored);
+    }
     if (rc == CLI_PRECONDITION) {
         cli_error("%s was written during the restore, and was not replaced", m->name);
     }
@@ -123,23 +139,23 @@ static int store(const struct name_merge *m, const struct saved_version *v, stru
 }
 
 /* The swarm's current version has the saved content. Its metadata may be newer than the saved one, and stays. */
-static int check_current(const struct name_merge *m, const struct shoal_file *current, const struct saved_version *v) {
+static int check_current(const struct name_merge *m, const struct shoal_file *current,
+                         const struct saved_version *version) {
     enum health health;
-    int rc = check_version(m, current->version, v, &health);
-    if (rc != CLI_DONE || health == VERSION_READABLE || health == VERSION_REPAIRED) {
-        m->merger->unchanged += rc == CLI_DONE && health == VERSION_READABLE;
-        return rc;
+    TRY(check_version(m, current->version, version, &health));
+    if (health == VERSION_READABLE) {
+        m->merger->unchanged++;
+    } else if (health != VERSION_REPAIRED) {
+        TRY(store(m, version,
+                  SHOAL_OPTIONS(shoal_change_options, .if_version = current->version, .attributes = current->attributes,
+                                .system = current->system, .lock = current->lock)));
+        m->merger->repaired++;
     }
-    rc = store(m, v,
-               SHOAL_OPTIONS(shoal_change_options, .if_version = current->version, .attributes = current->attributes,
-                             .system = current->system, .lock = current->lock));
-    m->merger->repaired += rc == CLI_DONE;
-    return rc;
+    return CLI_DONE;
 }
 
-static int restore_version(const struct name_merge *m, const struct saved_version *v, bool if_absent,
+static int restore_version(const struct name_merge *m, const struct saved_version *version, bool if_absent,
                            struct shoal_version if_version) {
-    int rc = CLI_DONE;
     if (!if_absent && !m->merger->params->overwrite) {
         cli_error("%s has other content in the swarm, and was not replaced; use --overwrite, or restore it with --to",
                   m->name);
@@ -147,12 +163,12 @@ static int restore_version(const struct name_merge *m, const struct saved_versio
         return CLI_DONE;
     }
     if (!only_plans(m, if_absent ? "restore" : "overwrite")) {
-        rc = store(m, v,
-                   SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .if_version = if_version,
-                                 .attributes = v->attributes, .system = v->system, .lock = v->lock));
+        TRY(store(m, version,
+                  SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .if_version = if_version,
+                                .attributes = version->attributes, .system = version->system, .lock = version->lock)));
     }
-    m->merger->restored += rc == CLI_DONE;
-    return rc;
+    m->merger->restored++;
+    return CLI_DONE;
 }
 
 /* Repairs the saved versions that are old ones in the swarm. *ret_last is the state of the newest. */
@@ -168,7 +184,9 @@ static int check_old(const struct name_merge *m, const json_t *versions, struct 
             continue;
         }
         const int checked = check_version(m, v.id, &v, ret_last);
-        rc = rc ? rc : checked;
+        if (rc == CLI_DONE) {
+            rc = checked;
+        }
         if (checked == CLI_DONE && *ret_last == VERSION_CORRUPT) {
             hex_encode(v.id.bytes, sizeof(v.id), id);
             cli_error("the old version %s of %s cannot be repaired in place; restore it with --version and --to", id,
@@ -179,49 +197,66 @@ static int check_old(const struct name_merge *m, const json_t *versions, struct 
     return rc;
 }
 
-static bool has_content(const struct shoal_file *f, const struct saved_version *v) {
-    return memcmp(f->digest.bytes, v->digest.bytes, DIGEST_SIZE) == 0 ||
-           memcmp(f->digest.bytes, v->swarm_digest.bytes, DIGEST_SIZE) == 0;
+static bool has_content(const struct shoal_file *file, const struct saved_version *version) {
+    return memcmp(file->digest.bytes, version->digest.bytes, DIGEST_SIZE) == 0 ||
+           memcmp(file->digest.bytes, version->swarm_digest.bytes, DIGEST_SIZE) == 0;
 }
 
 /* Corrupt metadata hides the current version, which may be newer than the saved one. */
-static int merge_file(const struct name_merge *m, const json_t *file) {
+static int merge_with_head(const struct name_merge *m, const json_t *file, struct shoal_op *head) {
     const struct shoal_file *current;
     struct saved_version v;
     enum health as_old = VERSION_ABSENT;
-    struct shoal_op *op = shoal_head(m->shoal, m->name, NULL);
-    const int status = shoal_file_info(op, &current);
+    const int status = shoal_file_info(head, &current);
     const bool exists = status == 0 && !current->is_marker;
     const bool absent =
-        status == 0 ? current->is_marker : status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_NO_BUCKET;
+        (status == 0 && current->is_marker) || status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_NO_BUCKET;
     const struct shoal_version id = exists ? current->version : (struct shoal_version){0};
     const bool is_hidden = status_is_corrupt(status);
-    int rc = absent || is_hidden ? CLI_DONE : cli_report(op, status);
+    if (!absent && !is_hidden) {
+        TRY(cli_report(head, status));
+    }
     if (is_hidden && !m->merger->params->overwrite) {
         cli_error("%s has corrupt metadata in the swarm, and may have been newer; use --overwrite to replace it",
                   m->name);
-        rc = CLI_FAILED;
+        return CLI_FAILED;
     }
-    const int old_rc = rc || is_hidden ? rc : check_old(m, json_object_get(file, "versions"), id, &as_old);
-    if (rc == CLI_DONE && catalog_current_version(file)) {
-        CHECK(catalog_get_version(catalog_current_version(file), &v));
-        if (exists && has_content(current, &v)) {
-            rc = check_current(m, current, &v);
-        } else if (absent || as_old != VERSION_REPAIRED || m->merger->params->overwrite) {
-            rc = restore_version(m, &v, absent, id);
-        }
+    /* The current version is restored even if an old one fails. */
+    int old_rc = CLI_DONE;
+    if (!is_hidden) {
+        old_rc = check_old(m, json_object_get(file, "versions"), id, &as_old);
     }
-    shoal_op_free(op);
-    return rc ? rc : old_rc;
+    if (!catalog_current_version(file)) {
+        return old_rc;
+    }
+    CHECK(catalog_get_version(catalog_current_version(file), &v));
+    if (exists && has_content(current, &v)) {
+        TRY(check_current(m, current, &v));
+    } else if (absent || as_old != VERSION_REPAIRED || m->merger->params->overwrite) {
+        TRY(restore_version(m, &v, absent, id));
+    }
+    return old_rc;
 }
 
-static int merge_entry(void *ctx, struct shoal *s, const struct catalog_item *item) {
+static int merge_file(const struct name_merge *m, const json_t *file) {
+    struct shoal_op *head = shoal_head(m->shoal, m->name, NULL);
+    const int rc = merge_with_head(m, file, head);
+    shoal_op_free(head);
+    return rc;
+}
+
+static int merge_entry(void *ctx, struct shoal *shoal, const struct catalog_item *item) {
     struct merger *merger = ctx;
-    const struct name_merge m = {.merger = merger, .shoal = s, .name = item->name};
+    const struct name_merge m = {.merger = merger, .shoal = shoal, .name = item->name};
     if (catalog_file_is_fs(item->value)) {
         return CLI_DONE;
     }
-    const int rc = strcmp(item->kind, "file") == 0 ? merge_file(&m, item->value) : load_missing_bucket(s, item);
+    int rc;
+    if (strcmp(item->kind, "file") == 0) {
+        rc = merge_file(&m, item->value);
+    } else {
+        rc = load_missing_bucket(shoal, item);
+    }
     if (rc != CLI_DONE) {
         merger->failure = rc;
     }
@@ -235,36 +270,42 @@ static int merge_all(struct merger *m, const char *prefix, uint64_t *ret_failed)
     return m->failure ? m->failure : rc;
 }
 
-int partial_merge(const struct partial_params *p) {
-    struct merger m = {.params = p, .sender.archive = p->archive};
-    struct tree_load trees = {.args = p->args,
-                              .catalog = p->catalog,
+int partial_merge(const struct partial_params *params) {
+    struct merger m = {.params = params, .sender.archive = params->archive};
+    struct tree_load trees = {.args = params->args,
+                              .catalog = params->catalog,
                               .sender = &m.sender,
-                              .overwrite = p->overwrite,
-                              .dry_run = p->dry_run,
-                              .json = p->json};
+                              .overwrite = params->overwrite,
+                              .dry_run = params->dry_run,
+                              .json = params->json};
     uint64_t failed = 0;
     progress_init(&m.sender.progress, "restore", PROGRESS_SIZE_UNKNOWN);
-    int rc = load_check_keys(p->args, p->catalog, false);
-    rc = rc || p->dry_run ? rc : merge_all(&m, CATALOG_KIND("bucket"), &failed);
-    if (rc != CLI_DONE) {
-        return rc;
+    TRY(load_check_keys(params->args, params->catalog, false));
+    if (!params->dry_run) {
+        TRY(merge_all(&m, CATALOG_KIND("bucket"), &failed));
     }
-    rc = merge_all(&m, CATALOG_KIND("file"), &failed);
-    const int loaded = rc == CLI_UNAVAILABLE ? rc : load_trees(&trees);
-    rc = rc ? rc : loaded;
+    int rc = merge_all(&m, CATALOG_KIND("file"), &failed);
+    if (rc != CLI_UNAVAILABLE) {
+        const int loaded = load_trees(&trees);
+        if (rc == CLI_DONE) {
+            rc = loaded;
+        }
+    }
     m.restored += trees.restored;
     m.repaired += trees.repaired;
     m.unchanged += trees.unchanged;
     failed += trees.failed;
     progress_clear(&m.sender.progress);
-    if (p->json) {
+    if (params->json) {
         JSON_LINE(stdout, json_uint("restored", m.restored), json_uint("repaired", m.repaired),
                   json_uint("unchanged", m.unchanged), json_uint("failed", failed + m.differing));
-    } else if (!p->dry_run) {
+    } else if (!params->dry_run) {
         printf("%" PRIu64 " restored; %" PRIu64 " repaired; %" PRIu64 " unchanged; %" PRIu64 " failed\n",
                (uint64_t)m.restored, (uint64_t)m.repaired, (uint64_t)m.unchanged, failed + m.differing);
     }
     const int written = cli_finish_output();
-    return rc ? rc : m.differing > 0 ? CLI_FAILED : written;
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    return m.differing > 0 ? CLI_FAILED : written;
 }

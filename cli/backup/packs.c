@@ -13,6 +13,8 @@
 #include "cli/term/command.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define SIZE_BITS 15
@@ -47,8 +49,8 @@ struct block_place {
     uint32_t pack, offset, size;
 };
 
-static uint64_t place_encode(struct block_place p) {
-    return ((uint64_t)p.pack << OFFSET_BITS | p.offset) << SIZE_BITS | p.size;
+static uint64_t place_encode(struct block_place place) {
+    return ((uint64_t)place.pack << OFFSET_BITS | place.offset) << SIZE_BITS | place.size;
 }
 
 static struct block_place place_decode(uint64_t value) {
@@ -63,25 +65,27 @@ static const char *pack_path(uint32_t number, enum pack_file file, char out[PATH
     return out;
 }
 
-static void list_add(struct pack_list *l, uint32_t number) {
-    uint32_t *numbers = reallocarray(l->numbers, l->count + 1, sizeof(*numbers));
+static void list_add(struct pack_list *list, uint32_t number) {
+    uint32_t *numbers = reallocarray(list->numbers, list->count + 1, sizeof(*numbers));
     CHECK(numbers);
-    numbers[l->count++] = number;
-    l->numbers = numbers;
+    numbers[list->count++] = number;
+    list->numbers = numbers;
 }
 
-static bool list_has(const struct pack_list *l, uint32_t number) {
-    size_t i = 0;
-    while (i < l->count && l->numbers[i] != number) {
-        i++;
+static bool list_has(const struct pack_list *list, uint32_t number) {
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->numbers[i] == number) {
+            return true;
+        }
     }
-    return i < l->count;
+    return false;
 }
 
 /* ---- indexes ---------------------------------------------------------------------------------------------------- */
 
 static bool parse_line(char *line, struct digest *ret_digest, struct block_place *out) {
-    const char *digest = strsep(&line, " "), *offset = strsep(&line, " ");
+    const char *digest = strsep(&line, " ");
+    const char *offset = strsep(&line, " ");
     uint64_t at = 0, size = 0;
     const bool valid = line && hex_decode(digest, DIGEST_SIZE, ret_digest->bytes) == 0 &&
                        parse_count(offset, 0, PACK_BYTES - 1, &at) == 0 && parse_count(line, 1, PACKED_MAX, &size) == 0;
@@ -100,20 +104,25 @@ static int each_block(struct archive *a, uint32_t number, block_visitor *visit, 
         return archive_fail(a, "read", path);
     }
     int rc = CLI_DONE;
-    for (char *line = text, *end; rc == CLI_DONE && (end = memchr(line, '\n', (size_t)(text + size - line)));
-         line = end + 1) {
+    for (char *line = text, *end; (end = memchr(line, '\n', (size_t)(text + size - line))); line = end + 1) {
         struct block_place place = {.pack = number};
         struct digest d;
         *end = '\0';
-        rc = parse_line(line, &d, &place) ? visit(a, &d, place, ctx) : CLI_DONE;
+        if (!parse_line(line, &d, &place)) {
+            continue;
+        }
+        rc = visit(a, &d, place, ctx);
+        if (rc != CLI_DONE) {
+            break;
+        }
     }
     free(text);
     return rc;
 }
 
-static int note_block(struct archive *a, const struct digest *d, struct block_place place, void *data) {
+static int note_block(struct archive *a, const struct digest *digest, struct block_place place, void *data) {
     if (place.offset + place.size <= ((const struct stat *)data)->st_size) {
-        digest_map_add(&a->packs->places, d, place_encode(place));
+        digest_map_add(&a->packs->places, digest, place_encode(place));
     }
     return CLI_DONE;
 }
@@ -123,11 +132,14 @@ static int note_pack(struct archive *a, int directory_fd, const char *name, void
     struct stat data = {.st_size = 0};
     uint64_t number = 0;
     (void)ctx;
-    if (strspn(name, "0123456789") != DIGITS ||
-        parse_count(memcpy(digits, name, DIGITS), 1, NUMBER_MAX, &number) != 0) {
+    if (strspn(name, "0123456789") != DIGITS) {
         return CLI_DONE;
     }
-    a->packs->highest = number > a->packs->highest ? (uint32_t)number : a->packs->highest;
+    memcpy(digits, name, DIGITS);
+    if (parse_count(digits, 1, NUMBER_MAX, &number) != 0) {
+        return CLI_DONE;
+    }
+    a->packs->highest = MAX(a->packs->highest, (uint32_t)number);
     if (strcmp(name + DIGITS, INDEX_SUFFIX) != 0) {
         return CLI_DONE;
     }
@@ -162,10 +174,14 @@ void packs_close(struct archive *a) {
 
 /* Returns the unverified bytes, for the caller to free, or NULL with errno set. */
 static char *read_place(const struct archive *a, struct block_place place) {
-    char path[PATH_SIZE], *bytes = malloc(place.size);
+    char path[PATH_SIZE];
+    char *bytes = malloc(place.size);
     CHECK(bytes);
     const int fd = openat(a->fd, pack_path(place.pack, PACK_DATA, path), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    const ssize_t count = fd >= 0 ? pread(fd, bytes, place.size, place.offset) : -1;
+    ssize_t count = -1;
+    if (fd >= 0) {
+        count = pread(fd, bytes, place.size, place.offset);
+    }
     const int cause = count < 0 ? errno : EIO;
     sys_close(fd);
     if (count != (ssize_t)place.size) {
@@ -177,7 +193,7 @@ static char *read_place(const struct archive *a, struct block_place place) {
 }
 
 /* Returns the first intact copy outside the packs that are being replaced. */
-static char *read_intact(const struct archive *a, const struct digest *d, const uint64_t *copies, size_t count,
+static char *read_intact(const struct archive *a, const struct digest *digest, const uint64_t *copies, size_t count,
                          size_t *ret_size, char fault[BLOCK_FAULT_SIZE]) {
     char path[PATH_SIZE];
     for (size_t i = 0; i < count; i++) {
@@ -191,7 +207,7 @@ static char *read_intact(const struct archive *a, const struct digest *d, const 
         if (bytes) {
             digest_of(bytes, place.size, &found);
         }
-        if (bytes && digest_equal(&found, d)) {
+        if (bytes && digest_equal(&found, digest)) {
             *ret_size = place.size;
             return bytes;
         }
@@ -202,23 +218,23 @@ static char *read_intact(const struct archive *a, const struct digest *d, const 
     return NULL;
 }
 
-static size_t find_copies(const struct archive *a, const struct digest *d, size_t most, uint64_t *out) {
+static size_t find_copies(const struct archive *a, const struct digest *digest, size_t most, uint64_t *out) {
     pthread_mutex_lock(&a->packs->lock);
-    const size_t count = digest_map_find(&a->packs->places, d, most, out);
+    const size_t count = digest_map_find(&a->packs->places, digest, most, out);
     pthread_mutex_unlock(&a->packs->lock);
     return count;
 }
 
-bool packs_find(const struct archive *a, const struct digest *d, size_t *ret_size) {
+bool packs_find(const struct archive *a, const struct digest *digest, size_t *ret_size) {
     uint64_t copy = 0;
-    const bool found = find_copies(a, d, 1, &copy) > 0;
+    const bool found = find_copies(a, digest, 1, &copy) > 0;
     *ret_size = place_decode(copy).size;
     return found;
 }
 
-char *packs_read(const struct archive *a, const struct digest *d, size_t *ret_size, char fault[BLOCK_FAULT_SIZE]) {
+char *packs_read(const struct archive *a, const struct digest *digest, size_t *ret_size, char fault[BLOCK_FAULT_SIZE]) {
     uint64_t copies[COPIES_MAX];
-    return read_intact(a, d, copies, find_copies(a, d, COPIES_MAX, copies), ret_size, fault);
+    return read_intact(a, digest, copies, find_copies(a, digest, COPIES_MAX, copies), ret_size, fault);
 }
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
@@ -274,37 +290,43 @@ static int write_to(struct archive *a, enum pack_file file, const void *bytes, s
     return CLI_DONE;
 }
 
-static int append(struct archive *a, const struct digest *d, const void *bytes, size_t size) {
+static int append(struct archive *a, const struct digest *digest, const void *bytes, size_t size) {
     struct packs *p = a->packs;
     char line[LINE_SIZE], hex[HEX_SIZE(DIGEST_SIZE)];
     CHECK(size > 0 && size <= PACKED_MAX);
-    int rc = p->fds[PACK_DATA] < 0 ? begin_pack(a) : CLI_DONE;
-    const struct block_place place = {p->highest, (uint32_t)p->sizes[PACK_DATA], (uint32_t)size};
-    hex_encode(d->bytes, DIGEST_SIZE, hex);
-    (void)snprintf(line, sizeof(line), "%s %" PRIu32 " %zu\n", hex, place.offset, size);
-    rc = rc ? rc : write_to(a, PACK_DATA, bytes, size);
-    rc = rc ? rc : write_to(a, PACK_INDEX, line, strlen(line));
-    if (rc != CLI_DONE) {
-        return rc;
+    if (p->fds[PACK_DATA] < 0) {
+        TRY(begin_pack(a));
     }
-    digest_map_add(&p->places, d, place_encode(place));
-    return p->sizes[PACK_DATA] + p->sizes[PACK_INDEX] >= PACK_BYTES ? packs_finish(a) : CLI_DONE;
+    const struct block_place place = {p->highest, (uint32_t)p->sizes[PACK_DATA], (uint32_t)size};
+    hex_encode(digest->bytes, DIGEST_SIZE, hex);
+    (void)snprintf(line, sizeof(line), "%s %" PRIu32 " %zu\n", hex, place.offset, size);
+    TRY(write_to(a, PACK_DATA, bytes, size));
+    TRY(write_to(a, PACK_INDEX, line, strlen(line)));
+    digest_map_add(&p->places, digest, place_encode(place));
+    if (p->sizes[PACK_DATA] + p->sizes[PACK_INDEX] >= PACK_BYTES) {
+        return packs_finish(a);
+    }
+    return CLI_DONE;
 }
 
 /* The caller holds the lock, or is the only thread. */
-static bool has_intact(const struct archive *a, const struct digest *d) {
+static bool has_intact(const struct archive *a, const struct digest *digest) {
     char fault[BLOCK_FAULT_SIZE];
     uint64_t copies[COPIES_MAX];
     size_t size = 0;
-    char *bytes = read_intact(a, d, copies, digest_map_find(&a->packs->places, d, COPIES_MAX, copies), &size, fault);
+    char *bytes =
+        read_intact(a, digest, copies, digest_map_find(&a->packs->places, digest, COPIES_MAX, copies), &size, fault);
     const bool intact = bytes != NULL;
     free(bytes);
     return intact;
 }
 
-int packs_add(struct archive *a, const struct digest *d, const void *bytes, size_t size) {
+int packs_add(struct archive *a, const struct digest *digest, const void *bytes, size_t size) {
     pthread_mutex_lock(&a->packs->lock);
-    const int rc = has_intact(a, d) ? CLI_DONE : append(a, d, bytes, size);
+    int rc = CLI_DONE;
+    if (!has_intact(a, digest)) {
+        rc = append(a, digest, bytes, size);
+    }
     pthread_mutex_unlock(&a->packs->lock);
     return rc;
 }
@@ -317,25 +339,30 @@ struct pack_usage {
     uint64_t bytes, used_bytes;
 };
 
-static int weigh_block(struct archive *a, const struct digest *d, struct block_place place, void *ctx) {
+static int weigh_block(struct archive *a, const struct digest *digest, struct block_place place, void *ctx) {
     struct pack_usage *u = ctx;
     (void)a;
     u->bytes += place.size + LINE_SIZE;
-    u->used_bytes += u->is_used(u->ctx, d) ? place.size + LINE_SIZE : 0;
+    if (u->is_used(u->ctx, digest)) {
+        u->used_bytes += place.size + LINE_SIZE;
+    }
     return CLI_DONE;
 }
 
 /* An interrupted sweep may have copied the block already. A block beyond the end of its pack was missing before. */
-static int copy_block(struct archive *a, const struct digest *d, struct block_place place, void *ctx) {
+static int copy_block(struct archive *a, const struct digest *digest, struct block_place place, void *ctx) {
     const struct pack_usage *u = ctx;
     char path[PATH_SIZE];
     size_t size = 0;
-    if (!u->is_used(u->ctx, d) || !packs_find(a, d, &size) || has_intact(a, d)) {
+    if (!u->is_used(u->ctx, digest) || !packs_find(a, digest, &size) || has_intact(a, digest)) {
         return CLI_DONE;
     }
     (void)pack_path(place.pack, PACK_DATA, path);
     char *bytes = read_place(a, place);
-    const int rc = bytes ? append(a, d, bytes, place.size) : archive_fail(a, "read", path);
+    if (!bytes) {
+        return archive_fail(a, "read", path);
+    }
+    const int rc = append(a, digest, bytes, place.size);
     free(bytes);
     return rc;
 }
@@ -352,35 +379,51 @@ static int remove_pack(const struct archive *a, uint32_t number) {
 
 static int remove_replaced(struct archive *a) {
     struct pack_list *replaced = &a->packs->replaced;
-    int rc = packs_finish(a);
-    rc = rc || syncfs(a->fd) == 0 ? rc : archive_fail(a, "sync", ARCHIVE_PACKS);
-    while (rc == CLI_DONE && replaced->count > 0) {
-        rc = remove_pack(a, replaced->numbers[--replaced->count]);
+    TRY(packs_finish(a));
+    if (syncfs(a->fd) != 0) {
+        return archive_fail(a, "sync", ARCHIVE_PACKS);
     }
-    return rc;
+    while (replaced->count > 0) {
+        replaced->count--;
+        TRY(remove_pack(a, replaced->numbers[replaced->count]));
+    }
+    return CLI_DONE;
+}
+
+/* Also lists the packs that are worth rewriting. */
+static int remove_unused(struct archive *a, struct pack_usage *usage, struct pack_list *sparse) {
+    for (size_t i = 0; i < a->packs->readable.count; i++) {
+        const uint32_t number = a->packs->readable.numbers[i];
+        usage->bytes = usage->used_bytes = 0;
+        TRY(each_block(a, number, weigh_block, usage));
+        if (usage->used_bytes == 0) {
+            TRY(remove_pack(a, number));
+        } else if (usage->used_bytes < usage->bytes / 4 * 3) {
+            list_add(sparse, number);
+        }
+    }
+    return CLI_DONE;
+}
+
+static int rewrite_sparse(struct archive *a, struct pack_usage *usage, const struct pack_list *sparse) {
+    for (size_t i = 0; i < sparse->count; i++) {
+        list_add(&a->packs->replaced, sparse->numbers[i]);
+        TRY(each_block(a, sparse->numbers[i], copy_block, usage));
+        if (a->packs->replaced.count == REPLACED_MAX || i + 1 == sparse->count) {
+            TRY(remove_replaced(a));
+        }
+    }
+    return CLI_DONE;
 }
 
 /* Unused packs go first, because rewriting the others needs space. */
 int packs_sweep(struct archive *a, block_filter *is_used, void *ctx) {
-    struct packs *p = a->packs;
     struct pack_list sparse = {0};
     struct pack_usage usage = {.is_used = is_used, .ctx = ctx};
-    int rc = packs_finish(a);
-    for (size_t i = 0; rc == CLI_DONE && i < p->readable.count; i++) {
-        usage.bytes = usage.used_bytes = 0;
-        rc = each_block(a, p->readable.numbers[i], weigh_block, &usage);
-        if (rc == CLI_DONE && usage.used_bytes == 0) {
-            rc = remove_pack(a, p->readable.numbers[i]);
-        } else if (usage.used_bytes < usage.bytes / 4 * 3) {
-            list_add(&sparse, p->readable.numbers[i]);
-        }
-    }
-    for (size_t i = 0; rc == CLI_DONE && i < sparse.count; i++) {
-        list_add(&p->replaced, sparse.numbers[i]);
-        rc = each_block(a, sparse.numbers[i], copy_block, &usage);
-        if (rc == CLI_DONE && (p->replaced.count == REPLACED_MAX || i + 1 == sparse.count)) {
-            rc = remove_replaced(a);
-        }
+    TRY(packs_finish(a));
+    int rc = remove_unused(a, &usage, &sparse);
+    if (rc == CLI_DONE) {
+        rc = rewrite_sparse(a, &usage, &sparse);
     }
     free(sparse.numbers);
     return rc;

@@ -15,11 +15,11 @@ int packs_open(struct archive *a);
 void packs_close(struct archive *a);
 
 /* Whether a pack has the block, without reading it. */
-bool packs_find(const struct archive *a, const struct digest *d, size_t *ret_size);
+bool packs_find(const struct archive *a, const struct digest *digest, size_t *ret_size);
 /* Returns the verified block, for the caller to free, or NULL. `fault` is set only if a pack should have it. */
-char *packs_read(const struct archive *a, const struct digest *d, size_t *ret_size, char fault[BLOCK_FAULT_SIZE]);
+char *packs_read(const struct archive *a, const struct digest *digest, size_t *ret_size, char fault[BLOCK_FAULT_SIZE]);
 /* Stores the block, unless a pack has an intact copy. It does not sync. */
-int packs_add(struct archive *a, const struct digest *d, const void *bytes, size_t size);
+int packs_add(struct archive *a, const struct digest *digest, const void *bytes, size_t size);
 /* Closes the pack that is being written. NFS may report a failed write only then. */
 int packs_finish(struct archive *a);
 

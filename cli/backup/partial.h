@@ -14,8 +14,8 @@ struct partial_params {
 };
 
 /* merge.c: into a running swarm. It also repairs the saved versions that the swarm has but cannot read. */
-int partial_merge(const struct partial_params *p);
+int partial_merge(const struct partial_params *params);
 /* extract.c: into DIRECTORY/BUCKET/KEY, without a swarm. */
-int partial_extract(const struct partial_params *p, const char *directory);
+int partial_extract(const struct partial_params *params, const char *directory);
 
 #endif

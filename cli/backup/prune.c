@@ -30,9 +30,10 @@ struct pruner {
     bool is_recent;                 /* fewer than `keep` newer ones have verified */
 };
 
-static bool load(const struct archive *a, uint64_t number, struct saved_snapshot *s, struct catalog *c) {
-    catalog_init(c, a);
-    return snapshot_read(a, number, s) == CLI_DONE && catalog_load(a, s, c) == CLI_DONE;
+static bool load(const struct archive *archive, uint64_t number, struct saved_snapshot *snapshot,
+                 struct catalog *catalog) {
+    catalog_init(catalog, archive);
+    return snapshot_read(archive, number, snapshot) == CLI_DONE && catalog_load(archive, snapshot, catalog) == CLI_DONE;
 }
 
 /* Returns false if the snapshot is unreadable. */
@@ -61,76 +62,82 @@ static void mark_used(struct pruner *p, const json_t *blocks) {
     }
 }
 
-static bool is_used(void *marks, const struct digest *d) {
-    return (digest_map_get(marks, d) & MARK_USED) != 0;
+static bool is_used(void *marks, const struct digest *digest) {
+    return (digest_map_get(marks, digest) & MARK_USED) != 0;
 }
 
 /* Counts a snapshot for the blocks that all earlier ones have too. */
-static void count_shared(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+static void count_shared(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
     struct verifier *verifier = &((struct pruner *)ctx)->verifier;
     struct digest d;
     (void)name;
     (void)is_current;
-    for (size_t i = 0; i < json_array_size(v->blocks); i++) {
-        if (record_get_digest(json_array_get(v->blocks, i), &d) &&
+    for (size_t i = 0; i < json_array_size(version->blocks); i++) {
+        if (record_get_digest(json_array_get(version->blocks, i), &d) &&
             digest_map_get(&verifier->marks, &d) >> MARK_SHARED_SHIFT == verifier->trusted_shares) {
             *digest_map_at(&verifier->marks, &d) += UINT64_C(1) << MARK_SHARED_SHIFT;
         }
     }
 }
 
-static void note_loss(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+static void note_loss(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
     struct pruner *p = ctx;
     struct digest name_digest;
     (void)is_current;
-    if (v->is_lost) {
+    if (version->is_lost) {
         digest_of(name, strlen(name), &name_digest);
-        *digest_map_at(&p->losses, &v->swarm_digest) = LOSS_KNOWN;
+        *digest_map_at(&p->losses, &version->swarm_digest) = LOSS_KNOWN;
         *digest_map_at(&p->losses, &name_digest) = LOSS_KNOWN;
     }
 }
 
-static void mark_held(struct pruner *p, const struct digest *d) {
-    if (digest_map_get(&p->losses, d) != 0) {
-        *digest_map_at(&p->losses, d) |= LOSS_HELD;
+static void mark_held(struct pruner *p, const struct digest *digest) {
+    if (digest_map_get(&p->losses, digest) != 0) {
+        *digest_map_at(&p->losses, digest) |= LOSS_HELD;
     }
 }
 
-static bool is_missed(const struct pruner *p, const struct digest *d) {
-    return (digest_map_get(&p->losses, d) & (LOSS_WANTED | LOSS_HELD)) == LOSS_WANTED;
+static bool is_missed(const struct pruner *p, const struct digest *digest) {
+    return (digest_map_get(&p->losses, digest) & (LOSS_WANTED | LOSS_HELD)) == LOSS_WANTED;
 }
 
-static void find_last_copy(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+static void find_last_copy(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
     struct pruner *p = ctx;
     struct digest name_digest;
     digest_of(name, strlen(name), &name_digest);
-    if (!p->has_last_copy && !v->is_lost && !v->is_marker &&
-        (is_missed(p, &name_digest) || is_missed(p, &v->swarm_digest)) &&
-        verifier_check(&p->verifier, p->number, name, v, is_current)) {
+    if (p->has_last_copy || version->is_lost || version->is_marker) {
+        return;
+    }
+    if (!is_missed(p, &name_digest) && !is_missed(p, &version->swarm_digest)) {
+        return;
+    }
+    if (verifier_check(&p->verifier, p->number, name, version, is_current)) {
         cli_error("note: snapshot %" PRIu64 " is kept, because it has the last good copy of %s", p->number, name);
         p->has_last_copy = true;
     }
 }
 
-static void keep_version(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+static void keep_version(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
     struct pruner *p = ctx;
     struct digest name_digest;
     digest_of(name, strlen(name), &name_digest);
-    mark_used(p, v->blocks);
-    if (p->verifies && !verifier_check(&p->verifier, p->number, name, v, is_current)) {
+    mark_used(p, version->blocks);
+    if (p->verifies && !verifier_check(&p->verifier, p->number, name, version, is_current)) {
         p->is_corrupt = true;
-    } else if (v->is_lost && p->is_recent) {
-        *digest_map_at(&p->losses, &v->swarm_digest) |= LOSS_WANTED;
-        *digest_map_at(&p->losses, is_current ? &name_digest : &v->swarm_digest) |= LOSS_WANTED;
+    } else if (version->is_lost && p->is_recent) {
+        *digest_map_at(&p->losses, &version->swarm_digest) |= LOSS_WANTED;
+        if (is_current) {
+            *digest_map_at(&p->losses, &name_digest) |= LOSS_WANTED;
+        }
         p->has_wanted = true;
-    } else if (!v->is_lost && !v->is_marker) {
-        mark_held(p, &v->swarm_digest);
+    } else if (!version->is_lost && !version->is_marker) {
+        mark_held(p, &version->swarm_digest);
         mark_held(p, &name_digest);
     }
 }
 
 /* Returns whether the snapshot stays. An unreadable one may become readable again. */
-static bool visit_snapshot(struct pruner *p, const struct archive *a, uint64_t number) {
+static bool visit_snapshot(struct pruner *p, const struct archive *archive, uint64_t number) {
     struct saved_snapshot s;
     struct catalog c;
     p->number = number;
@@ -138,9 +145,9 @@ static bool visit_snapshot(struct pruner *p, const struct archive *a, uint64_t n
     if (!p->is_recent && !p->has_wanted) {
         return false;
     }
-    if (!load(a, number, &s, &c)) {
-        cli_error("no space was freed in %s; delete %s/snapshots/%08" PRIu64 " if it stays unreadable", a->path,
-                  a->path, number);
+    if (!load(archive, number, &s, &c)) {
+        cli_error("no space was freed in %s; delete %s/snapshots/%08" PRIu64 " if it stays unreadable", archive->path,
+                  archive->path, number);
         p->is_corrupt = p->has_unreadable = true;
     } else if (!p->is_recent) {
         catalog_each_version(&c, find_last_copy, p);
@@ -155,29 +162,38 @@ static bool visit_snapshot(struct pruner *p, const struct archive *a, uint64_t n
     return stays;
 }
 
-int maintain_prune(struct archive *a, uint64_t keep) {
-    struct pruner p = {.verifies = a->count > keep};
-    bool *kept = calloc(a->count, sizeof(*kept)), any_corrupt = false;
+int maintain_prune(struct archive *archive, uint64_t keep) {
+    struct pruner p = {.verifies = archive->count > keep};
+    bool *kept = calloc(archive->count, sizeof(*kept));
+    bool any_corrupt = false;
     uint64_t verified = 0;
     CHECK(kept && keep > 0);
-    verifier_init(&p.verifier, a);
-    for (size_t i = 0; p.verifies && i < a->count; i++) {
-        p.verifier.trusted_shares += i < a->count - keep && visit_versions(&p, a->numbers[i], false, count_shared);
-        (void)visit_versions(&p, a->numbers[i], true, note_loss);
+    verifier_init(&p.verifier, archive);
+    for (size_t i = 0; p.verifies && i < archive->count; i++) {
+        const bool is_removable = i < archive->count - keep;
+        if (is_removable && visit_versions(&p, archive->numbers[i], false, count_shared)) {
+            p.verifier.trusted_shares++;
+        }
+        (void)visit_versions(&p, archive->numbers[i], true, note_loss);
     }
-    for (size_t i = a->count; i-- > 0;) {
+    for (size_t i = archive->count; i-- > 0;) {
         p.is_recent = verified < keep;
-        kept[i] = visit_snapshot(&p, a, a->numbers[i]);
-        verified += !p.is_corrupt;
-        any_corrupt = any_corrupt || p.is_corrupt;
+        kept[i] = visit_snapshot(&p, archive, archive->numbers[i]);
+        if (p.is_corrupt) {
+            any_corrupt = true;
+        } else {
+            verified++;
+        }
     }
     progress_clear(&p.verifier.progress);
-    int rc = snapshots_trim(a, kept);
-    rc = rc || p.has_unreadable ? rc : blocks_sweep(a, is_used, &p.verifier.marks);
+    int rc = snapshots_trim(archive, kept);
+    if (rc == CLI_DONE && !p.has_unreadable) {
+        rc = blocks_sweep(archive, is_used, &p.verifier.marks);
+    }
     if (any_corrupt) {
         cli_error("%s has corrupt snapshots, which --keep does not count; 'shoal backup --full' repairs the files that "
                   "the swarm still has",
-                  a->path);
+                  archive->path);
     }
     verifier_release(&p.verifier);
     digest_map_clear(&p.losses);

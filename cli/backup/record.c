@@ -32,7 +32,10 @@ char *record_text(json_t *value) {
 }
 
 json_t *record_number(uint64_t number) {
-    return number <= EXACT_MAX ? json_integer((json_int_t)number) : json_sprintf("%" PRIu64, number);
+    if (number <= EXACT_MAX) {
+        return json_integer((json_int_t)number);
+    }
+    return json_sprintf("%" PRIu64, number);
 }
 
 json_t *record_hex(const void *bytes, size_t size) {
@@ -84,5 +87,8 @@ char *record_unseal(char *line, size_t size) {
     }
     line[size - 1] = '\0';
     seal_of(line + SEAL_SIZE, size - 1 - SEAL_SIZE, seal);
-    return memcmp(seal, line, SEAL_SIZE - 1) == 0 ? line + SEAL_SIZE : NULL;
+    if (memcmp(seal, line, SEAL_SIZE - 1) != 0) {
+        return NULL;
+    }
+    return line + SEAL_SIZE;
 }

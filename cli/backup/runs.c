@@ -53,9 +53,11 @@ void run_release(struct sorted_run *r) {
     free(r->last);
 }
 
-void run_files_release(struct run_files *f) {
-    sys_close(f->has_temporary ? f->temporary_fd : -1);
-    *f = (struct run_files){.archive = f->archive};
+void run_files_release(struct run_files *files) {
+    if (files->has_temporary) {
+        sys_close(files->temporary_fd);
+    }
+    *files = (struct run_files){.archive = files->archive};
 }
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
@@ -93,20 +95,24 @@ static void end_page(struct run_writer *w) {
         CHECK(frame);
         const size_t size = ZSTD_compress(frame, most, w->text.bytes, w->text.size, LEVEL);
         CHECK(!ZSTD_isError(size));
-        (w->pages ? write_blocks : write_temporary)(w, frame, size);
+        if (w->pages) {
+            write_blocks(w, frame, size);
+        } else {
+            write_temporary(w, frame, size);
+        }
         free(frame);
     }
     buf_clear(&w->text);
 }
 
-void run_writer_add(struct run_writer *w, const struct catalog_entry *e) {
+void run_writer_add(struct run_writer *w, const struct catalog_entry *entry) {
     if (!w->text.bytes) {
         buf_init(&w->text, PAGE_BYTES_MAX);
     }
     w->last_line = w->text.size;
-    buf_append(&w->text, e->key, strlen(e->key));
+    buf_append(&w->text, entry->key, strlen(entry->key));
     buf_append(&w->text, "\t", 1);
-    buf_append(&w->text, e->value, strlen(e->value));
+    buf_append(&w->text, entry->value, strlen(entry->value));
     buf_append(&w->text, "\n", 1);
     if (w->text.size >= PAGE_BYTES || w->text.error) {
         end_page(w);
@@ -129,19 +135,19 @@ void run_reader_release(struct run_reader *reader) {
     *reader = (struct run_reader){0};
 }
 
-static bool read_frame(const struct run_files *f, const struct run_page *page, struct buf *out,
+static bool read_frame(const struct run_files *files, const struct run_page *page, struct buf *out,
                        char fault[BLOCK_FAULT_SIZE]) {
     if (!page->blocks) {
         uint8_t *bytes = buf_extend(out, page->size);
         CHECK(bytes);
-        const ssize_t count = pread(f->temporary_fd, bytes, page->size, (off_t)page->offset);
+        const ssize_t count = pread(files->temporary_fd, bytes, page->size, (off_t)page->offset);
         if (count < 0) {
             (void)snprintf(fault, BLOCK_FAULT_SIZE, "its temporary file: %s", strerror(errno));
         }
         return count == (ssize_t)page->size;
     }
     for (size_t i = 0, size = 0; i < json_array_size(page->blocks); i++) {
-        char *bytes = block_read(f->archive, json_array_get(page->blocks, i), &size, fault);
+        char *bytes = block_read(files->archive, json_array_get(page->blocks, i), &size, fault);
         if (!bytes) {
             return false;
         }
@@ -175,29 +181,47 @@ static bool split_lines(struct run_reader *reader, size_t size) {
     return reader->count > 0;
 }
 
+/* Returns the size of the text, or 0 if it is malformed. */
+static size_t unpack_frame(const struct buf *frame, struct run_reader *reader) {
+    const unsigned long long size = ZSTD_getFrameContentSize(frame->bytes, frame->size);
+    if (size == 0 || size > PAGE_BYTES_MAX) {
+        return 0;
+    }
+    reader->text = malloc((size_t)size);
+    if (!reader->text) {
+        return 0;
+    }
+    if (ZSTD_decompress(reader->text, (size_t)size, frame->bytes, frame->size) != size) {
+        return 0;
+    }
+    if (!split_lines(reader, (size_t)size)) {
+        return 0;
+    }
+    return (size_t)size;
+}
+
 /* Returns the size of the page's text, or 0 if it is unreadable. */
-static size_t read_page(const struct run_files *f, const struct run_page *page, struct run_reader *reader,
+static size_t read_page(const struct run_files *files, const struct run_page *page, struct run_reader *reader,
                         char fault[BLOCK_FAULT_SIZE]) {
     struct buf frame;
     buf_init(&frame, PAGE_BYTES_MAX);
     run_reader_release(reader);
-    const unsigned long long size =
-        read_frame(f, page, &frame, fault) ? ZSTD_getFrameContentSize(frame.bytes, frame.size) : 0;
-    reader->text = size > 0 && size <= PAGE_BYTES_MAX ? malloc((size_t)size) : NULL;
-    const bool valid = reader->text && ZSTD_decompress(reader->text, (size_t)size, frame.bytes, frame.size) == size &&
-                       split_lines(reader, (size_t)size);
+    size_t size = 0;
+    if (read_frame(files, page, &frame, fault)) {
+        size = unpack_frame(&frame, reader);
+    }
     buf_release(&frame);
-    return valid ? (size_t)size : 0;
+    return size;
 }
 
-bool run_open(const struct run_files *f, const json_t *pages, struct sorted_run *out, uint64_t *bytes,
+bool run_open(const struct run_files *files, const json_t *pages, struct sorted_run *out, uint64_t *bytes,
               char fault[BLOCK_FAULT_SIZE]) {
     struct run_reader reader = {0};
     bool valid = json_array_size(pages) > 0;
     *out = (struct sorted_run){0};
     for (size_t i = 0; valid && i < json_array_size(pages); i++) {
         const struct run_page page = {.blocks = json_array_get(pages, i)};
-        const size_t size = read_page(f, &page, &reader, fault);
+        const size_t size = read_page(files, &page, &reader, fault);
         valid = size > 0 && (!out->last || strcmp(out->last, reader.entries[0].key) < 0);
         if (valid) {
             add_page(out, page, reader.entries[0].key, reader.entries[reader.count - 1].key);
@@ -208,9 +232,9 @@ bool run_open(const struct run_files *f, const json_t *pages, struct sorted_run 
     return valid;
 }
 
-static void turn_to(const struct run_files *f, const struct sorted_run *r, struct run_reader *reader, size_t page) {
+static void turn_to(const struct run_files *files, const struct sorted_run *r, struct run_reader *reader, size_t page) {
     char fault[BLOCK_FAULT_SIZE] = "a page is malformed";
-    if ((!reader->text || reader->page != page) && read_page(f, &r->pages[page], reader, fault) == 0) {
+    if ((!reader->text || reader->page != page) && read_page(files, &r->pages[page], reader, fault) == 0) {
         give_up("read", fault);
     }
     reader->page = page;
@@ -225,15 +249,19 @@ bool run_may_have(const struct sorted_run *r, const char *key) {
     return r->count > 0 && strcmp(key, r->last) <= 0 && strcmp(key, r->pages[0].first) >= 0;
 }
 
-const struct catalog_entry *run_seek(const struct run_files *f, const struct sorted_run *r, struct run_reader *reader,
-                                     const char *key) {
+const struct catalog_entry *run_seek(const struct run_files *files, const struct sorted_run *r,
+                                     struct run_reader *reader, const char *key) {
     size_t low = 0, high = r->count;
     while (high - low > 1) {
         const size_t middle = low + (high - low) / 2;
-        *(strcmp(r->pages[middle].first, key) <= 0 ? &low : &high) = middle;
+        if (strcmp(r->pages[middle].first, key) <= 0) {
+            low = middle;
+        } else {
+            high = middle;
+        }
     }
     if (r->count > 0) {
-        turn_to(f, r, reader, low);
+        turn_to(files, r, reader, low);
     }
     for (low = 0, high = reader->count; low < high;) {
         const size_t middle = low + (high - low) / 2;
@@ -247,10 +275,13 @@ const struct catalog_entry *run_seek(const struct run_files *f, const struct sor
     return current(reader);
 }
 
-const struct catalog_entry *run_next(const struct run_files *f, const struct sorted_run *r, struct run_reader *reader) {
-    reader->at += reader->at < reader->count;
+const struct catalog_entry *run_next(const struct run_files *files, const struct sorted_run *r,
+                                     struct run_reader *reader) {
+    if (reader->at < reader->count) {
+        reader->at++;
+    }
     if (reader->at == reader->count && reader->page + 1 < r->count) {
-        turn_to(f, r, reader, reader->page + 1);
+        turn_to(files, r, reader, reader->page + 1);
     }
     return current(reader);
 }

@@ -19,7 +19,7 @@ struct run_files {
     int temporary_fd;
     uint64_t temporary_bytes;
 };
-void run_files_release(struct run_files *f);
+void run_files_release(struct run_files *files);
 
 struct sorted_run { /* all zeros: empty */
     struct run_page *pages;
@@ -28,7 +28,7 @@ struct sorted_run { /* all zeros: empty */
 };
 /* Reads and checks a stored run. `pages` must outlive it. Adds the size of its text to *bytes. After a failure, `fault`
  * has the cause if a block is unreadable. run_release must follow in both cases. */
-bool run_open(const struct run_files *f, const json_t *pages, struct sorted_run *out, uint64_t *bytes,
+bool run_open(const struct run_files *files, const json_t *pages, struct sorted_run *out, uint64_t *bytes,
               char fault[BLOCK_FAULT_SIZE]);
 void run_release(struct sorted_run *r);
 
@@ -42,7 +42,7 @@ struct run_writer {
     size_t last_line; /* its offset */
     int status;       /* the first failure to store a block */
 };
-void run_writer_add(struct run_writer *w, const struct catalog_entry *e);
+void run_writer_add(struct run_writer *w, const struct catalog_entry *entry);
 int run_writer_finish(struct run_writer *w);
 
 struct run_reader { /* all zeros: not positioned */
@@ -52,9 +52,11 @@ struct run_reader { /* all zeros: not positioned */
 };
 /* Both return the reader's new entry, which is valid until the next call, or NULL at the end. run_seek also returns
  * NULL for a key between two pages; run_next then continues. A reader of an empty run moves within borrowed entries. */
-const struct catalog_entry *run_seek(const struct run_files *f, const struct sorted_run *r, struct run_reader *reader,
+const struct catalog_entry *run_seek(const struct run_files *files, const struct sorted_run *r,
+                                     struct run_reader *reader,
                                      const char *key); /* the first one that is not below the key */
-const struct catalog_entry *run_next(const struct run_files *f, const struct sorted_run *r, struct run_reader *reader);
+const struct catalog_entry *run_next(const struct run_files *files, const struct sorted_run *r,
+                                     struct run_reader *reader);
 bool run_may_have(const struct sorted_run *r, const char *key);
 void run_reader_release(struct run_reader *reader);
 

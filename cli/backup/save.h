@@ -16,7 +16,7 @@ struct save_params {
 
 /* Adds the buckets and the files, with a mark on each lost version. Sets *ret_read_bytes to the size of the content
  * that was downloaded. */
-int save_files(const struct save_params *p, struct catalog *out, uint64_t *ret_read_bytes);
+int save_files(const struct save_params *params, struct catalog *out, uint64_t *ret_read_bytes);
 
 struct tree_save {
     const struct save_params *save;
@@ -27,10 +27,10 @@ struct tree_save {
     void *ctx;
 };
 /* save_tree.c, for save_files: adds the files of a bucket with the layout fs. */
-int save_tree(const struct tree_save *p, const char *bucket);
+int save_tree(const struct tree_save *params, const char *bucket);
 
 /* Adds the spaces, each at one revision. Counts the keys that it leaves out because they have a lease. */
-int save_spaces(struct shoal *s, struct catalog *out, uint64_t *ret_leased_keys);
-int save_fences(struct shoal *s, struct catalog *out);
+int save_spaces(struct shoal *shoal, struct catalog *out, uint64_t *ret_leased_keys);
+int save_fences(struct shoal *shoal, struct catalog *out);
 
 #endif

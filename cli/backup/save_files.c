@@ -19,6 +19,8 @@
 #include "cli/term/progress.h"
 #include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define PROTOCOL_OF_LOSSES 10 /* from this version on, a get reports corruption only if no replica has the chunk */
 #define FULL_PASSES 2
@@ -57,10 +59,14 @@ static int open_journal(struct file_saver *s) {
     for (ssize_t size; (size = getline(&line, &capacity, s->journal)) > 0;) {
         torn = line[size - 1] != '\n';
         const char *text = record_unseal(line, (size_t)size);
-        (void)(text && catalog_apply(&s->resumed, text));
+        if (text) {
+            (void)catalog_apply(&s->resumed, text);
+        }
     }
     free(line);
-    (void)fputs(torn ? "\n" : "", s->journal);
+    if (torn) {
+        (void)fputs("\n", s->journal);
+    }
     return CLI_DONE;
 }
 
@@ -85,49 +91,52 @@ static void add_member(json_t *object, const char *name, json_t *value) {
 }
 
 /* These members are omitted while they are zero. */
-static void describe_system(const struct shoal_file *f, json_t *v) {
-    if (f->system.summary_size > 0 || f->system.details_size > 0) {
-        add_member(v, "summary", record_hex(f->system.summary, f->system.summary_size));
-        add_member(v, "details", record_hex(f->system.details, f->system.details_size));
+static void describe_system(const struct shoal_file *file, json_t *value) {
+    if (file->system.summary_size > 0 || file->system.details_size > 0) {
+        add_member(value, "summary", record_hex(file->system.summary, file->system.summary_size));
+        add_member(value, "details", record_hex(file->system.details, file->system.details_size));
     }
-    if (f->lock.retention != SHOAL_RETENTION_NONE || f->lock.legal_hold) {
-        add_member(v, "lock",
-                   record_pack("{sisosb}", "retention", f->lock.retention, "until_ms", record_number(f->lock.until_ms),
-                               "legal_hold", f->lock.legal_hold));
+    if (file->lock.retention != SHOAL_RETENTION_NONE || file->lock.legal_hold) {
+        add_member(value, "lock",
+                   record_pack("{sisosb}", "retention", file->lock.retention, "until_ms",
+                               record_number(file->lock.until_ms), "legal_hold", file->lock.legal_hold));
     }
-    if (f->revision > 0) {
-        add_member(v, "revision", record_number(f->revision));
+    if (file->revision > 0) {
+        add_member(value, "revision", record_number(file->revision));
     }
-    if (f->is_marker) {
-        add_member(v, "marker", json_true());
+    if (file->is_marker) {
+        add_member(value, "marker", json_true());
     }
 }
 
-static json_t *describe_version(const struct shoal_file *f) {
-    json_t *v = record_pack("{sososososososos[]}", "version", record_hex(&f->version, sizeof(f->version)), "size",
-                            record_number(f->size), "modified_ms", record_number(f->modified_ms), "digest",
-                            record_hex(&f->digest, DIGEST_SIZE), "mode", record_number(f->attributes.mode), "mtime_ns",
-                            record_number(f->attributes.mtime_ns), "user",
-                            record_hex(f->attributes.user, f->attributes.user_size), "blocks");
-    if (f->composed) {
+static json_t *describe_version(const struct shoal_file *file) {
+    json_t *v = record_pack("{sososososososos[]}", "version", record_hex(&file->version, sizeof(file->version)), "size",
+                            record_number(file->size), "modified_ms", record_number(file->modified_ms), "digest",
+                            record_hex(&file->digest, DIGEST_SIZE), "mode", record_number(file->attributes.mode),
+                            "mtime_ns", record_number(file->attributes.mtime_ns), "user",
+                            record_hex(file->attributes.user, file->attributes.user_size), "blocks");
+    if (file->composed) {
         CHECK(json_object_set(v, "composed", json_object_get(v, "digest")) == 0);
     }
-    describe_system(f, v);
+    describe_system(file, v);
     return v;
 }
 
 /* Returns a status of libshoal. The swarm's digest of a composed file is not that of its content, which a restore
  * compares. */
-static int copy_content(struct file_saver *s, struct shoal_op *op, struct block_writer *w, json_t *version) {
+static int copy_content(struct file_saver *s, struct shoal_op *op, struct block_writer *writer, json_t *version) {
     const bool composed = json_object_get(version, "composed") != NULL;
-    struct shoal_hasher *hasher = composed ? shoal_hasher_new() : NULL;
+    struct shoal_hasher *hasher = NULL;
+    if (composed) {
+        hasher = shoal_hasher_new();
+    }
     struct shoal_digest digest;
     const uint8_t *bytes;
     size_t size;
     int rc = 0;
     CHECK(hasher || !composed);
-    while (w->status == CLI_DONE && (rc = shoal_read(op, &bytes, &size)) == 0) {
-        block_writer_add(w, bytes, size);
+    while (writer->status == CLI_DONE && (rc = shoal_read(op, &bytes, &size)) == 0) {
+        block_writer_add(writer, bytes, size);
         if (hasher) {
             shoal_hasher_add(hasher, bytes, size);
         }
@@ -145,47 +154,59 @@ enum download { DOWNLOAD_SAVED, DOWNLOAD_ABSENT, DOWNLOAD_DROPPED /* while it wa
 
 /* Appends the version to `versions`. A zero `wanted` selects the current one. Of a bucket with versioning, only
  * the object view is saved, because a restore would turn the undo versions into retained ones. */
-static int download(struct file_saver *s, struct shoal *shoal, const struct listed_name *n, struct shoal_version wanted,
-                    json_t *versions, enum download *out) {
+static int download(struct file_saver *s, struct shoal *shoal, const struct listed_name *listed,
+                    struct shoal_version wanted, json_t *versions, enum download *out) {
     const struct shoal_file *f;
     struct block_writer w;
-    struct shoal_op *op = shoal_get(
-        shoal, n->name, SHOAL_OPTIONS(shoal_get_options, .version = wanted, .as_object = n->is_versioned, .raw = true));
-    int status = shoal_file_info(op, &f), rc = CLI_DONE;
-    *out = status_is_corrupt(status) ? DOWNLOAD_CORRUPT : DOWNLOAD_ABSENT;
+    json_t *version = NULL;
+    struct shoal_op *op =
+        shoal_get(shoal, listed->name,
+                  SHOAL_OPTIONS(shoal_get_options, .version = wanted, .as_object = listed->is_versioned, .raw = true));
+    int status = shoal_file_info(op, &f);
+    int rc = CLI_DONE;
+    *out = DOWNLOAD_ABSENT;
+    if (status_is_corrupt(status)) {
+        *out = DOWNLOAD_CORRUPT;
+        goto done;
+    }
     if (status != 0) {
         const bool absent = status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_NO_BUCKET;
-        rc = absent || *out == DOWNLOAD_CORRUPT ? CLI_DONE : cli_report(op, status);
-        shoal_op_free(op);
-        return rc;
+        if (!absent) {
+            rc = cli_report(op, status);
+        }
+        goto done;
     }
     wanted = f->version;
-    json_t *version = describe_version(f);
+    version = describe_version(f);
     block_writer_init(&w, s->params.archive, json_object_get(version, "blocks"));
     status = copy_content(s, op, &w, version);
     rc = block_writer_finish(&w, status == SHOAL_DONE);
-    if (rc == CLI_DONE && status == SHOAL_DONE) {
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    if (status == SHOAL_DONE) {
         *out = DOWNLOAD_SAVED;
         record_append(versions, json_incref(version));
-    } else if (rc == CLI_DONE && shoal_finish(shoal_stat(shoal, n->name, &wanted)) == SHOAL_ERR_NOT_FOUND) {
+    } else if (shoal_finish(shoal_stat(shoal, listed->name, &wanted)) == SHOAL_ERR_NOT_FOUND) {
         *out = DOWNLOAD_DROPPED;
-    } else if (rc == CLI_DONE && status_is_corrupt(status)) {
+    } else if (status_is_corrupt(status)) {
         *out = DOWNLOAD_CORRUPT;
-    } else if (rc == CLI_DONE) {
+    } else {
         rc = cli_report(op, status);
     }
+done:
     json_decref(version);
     shoal_op_free(op);
     return rc;
 }
 
 /* A change in place keeps the id, and raises the revision. */
-static bool is_version(const json_t *saved, const struct listed_version *v) {
+static bool is_version(const json_t *saved, const struct listed_version *version) {
     struct shoal_version found;
     size_t size = 0;
     return record_get_bytes(json_object_get(saved, "version"), &found, sizeof(found), &size) && size == sizeof(found) &&
-           memcmp(&found, &v->version, size) == 0 &&
-           json_integer_value(json_object_get(saved, "revision")) == v->revision;
+           memcmp(&found, &version->version, size) == 0 &&
+           json_integer_value(json_object_get(saved, "revision")) == version->revision;
 }
 
 /* The records of a name from which versions can be taken over. Each may be NULL. */
@@ -193,14 +214,18 @@ enum source { SOURCE_THIS_RUN, SOURCE_PREVIOUS, SOURCE_RESUMED, SOURCES };
 
 /* A version that an earlier run found lost is tried again. With `verify`, the blocks are read. */
 static bool reuse(const struct file_saver *s, json_t *const sources[SOURCES], enum source source, bool verify,
-                  const struct listed_version *v, json_t *versions) {
+                  const struct listed_version *version, json_t *versions) {
     const json_t *known = json_object_get(sources[source], "versions");
     struct saved_version saved;
     for (size_t i = 0; i < json_array_size(known); i++) {
         json_t *candidate = json_array_get(known, i);
-        if (is_version(candidate, v) && catalog_get_version(candidate, &saved) && !saved.inode &&
-            (saved.is_lost ? source == SOURCE_THIS_RUN
-                           : blocks_are_stored(s->params.archive, saved.blocks, saved.size, verify))) {
+        if (!is_version(candidate, version) || !catalog_get_version(candidate, &saved) || saved.inode) {
+            continue;
+        }
+        if (saved.is_lost && source != SOURCE_THIS_RUN) {
+            continue;
+        }
+        if (saved.is_lost || blocks_are_stored(s->params.archive, saved.blocks, saved.size, verify)) {
             record_append(versions, json_incref(candidate));
             return true;
         }
@@ -221,7 +246,10 @@ static int check_all_reachable(struct shoal *shoal, const char *name) {
     const struct shoal_swarm *swarm;
     struct shoal_op *op = shoal_status_get(shoal, false);
     int rc = cli_report(op, shoal_status_result(op, &swarm));
-    for (size_t i = 0; rc == CLI_DONE && i < swarm->node_count; i++) {
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    for (size_t i = 0; i < swarm->node_count; i++) {
         const struct shoal_node *node = swarm->nodes[i];
         if (node->replicas > 0 && node->state != SHOAL_NODE_GONE &&
             (!node->reachable || strcmp(node->disk, "hung") == 0)) {
@@ -232,16 +260,20 @@ static int check_all_reachable(struct shoal *shoal, const char *name) {
                       "bring that node back, or remove it if it is gone for good",
                       name, node->number);
             rc = CLI_UNAVAILABLE;
+            break;
         }
     }
+done:
     shoal_op_free(op);
     return rc;
 }
 
-static json_t *describe_lost(const struct listed_version *v) {
-    struct shoal_file f = {
-        .version = v->version, .size = v->size, .modified_ms = v->modified_ms, .revision = v->revision};
-    memcpy(f.digest.bytes, v->digest.bytes, DIGEST_SIZE);
+static json_t *describe_lost(const struct listed_version *listed) {
+    struct shoal_file f = {.version = listed->version,
+                           .size = listed->size,
+                           .modified_ms = listed->modified_ms,
+                           .revision = listed->revision};
+    memcpy(f.digest.bytes, listed->digest.bytes, DIGEST_SIZE);
     json_t *version = describe_version(&f);
     add_member(version, "lost", json_true());
     return version;
@@ -249,29 +281,33 @@ static json_t *describe_lost(const struct listed_version *v) {
 
 /* Appends a listed version to `versions`, or a record of its loss (I18). The blocks of an interrupted run were not
  * synced, so they are verified. */
-static int save_version(struct file_saver *s, struct shoal *shoal, const struct listed_name *n,
-                        const struct listed_version *v, json_t *const sources[SOURCES], json_t *versions,
+static int save_version(struct file_saver *s, struct shoal *shoal, const struct listed_name *listed,
+                        const struct listed_version *version, json_t *const sources[SOURCES], json_t *versions,
                         enum download *out) {
     *out = DOWNLOAD_SAVED;
-    if (reuse(s, sources, SOURCE_THIS_RUN, false, v, versions) ||
-        (!s->params.full && reuse(s, sources, SOURCE_PREVIOUS, false, v, versions)) ||
-        reuse(s, sources, SOURCE_RESUMED, true, v, versions)) {
+    if (reuse(s, sources, SOURCE_THIS_RUN, false, version, versions)) {
         return CLI_DONE;
     }
-    int rc = download(s, shoal, n, v->version, versions, out);
-    if (rc != CLI_DONE || *out != DOWNLOAD_CORRUPT) {
-        return rc;
+    if (!s->params.full && reuse(s, sources, SOURCE_PREVIOUS, false, version, versions)) {
+        return CLI_DONE;
+    }
+    if (reuse(s, sources, SOURCE_RESUMED, true, version, versions)) {
+        return CLI_DONE;
+    }
+    TRY(download(s, shoal, listed, version->version, versions, out));
+    if (*out != DOWNLOAD_CORRUPT) {
+        return CLI_DONE;
     }
     *out = DOWNLOAD_SAVED;
     progress_clear(&s->progress);
-    if (reuse(s, sources, SOURCE_PREVIOUS, true, v, versions)) {
+    if (reuse(s, sources, SOURCE_PREVIOUS, true, version, versions)) {
         cli_error("warning: the swarm cannot read a version of %s, so the snapshot takes it from the previous one; "
                   "'shoal restore BACKUP NAME' repairs it",
-                  n->name);
+                  listed->name);
         return CLI_DONE;
     }
-    record_append(versions, describe_lost(v));
-    return check_all_reachable(shoal, n->name);
+    record_append(versions, describe_lost(version));
+    return check_all_reachable(shoal, listed->name);
 }
 
 /* ---- one name --------------------------------------------------------------------------------------------------- */
@@ -283,46 +319,46 @@ static void displace(struct file_saver *s, const struct digest *content) {
     pthread_mutex_unlock(&s->lock);
 }
 
-static bool is_settled(struct file_saver *s, const struct listed_name *n, const json_t *saved) {
+static bool is_settled(struct file_saver *s, const struct listed_name *listed, const json_t *saved) {
     const json_t *current = catalog_current_version(saved);
-    if (!saved || (n->exists && !current)) {
+    if (!saved || (listed->exists && !current)) {
         return false;
     }
-    if (!n->exists || is_version(current, &n->versions[0])) {
+    if (!listed->exists || is_version(current, &listed->versions[0])) {
         return true;
     }
     pthread_mutex_lock(&s->lock);
-    bool settled = s->pass > FULL_PASSES && !digest_map_get(&s->displaced, &n->versions[0].digest);
+    bool settled = s->pass > FULL_PASSES && !digest_map_get(&s->displaced, &listed->versions[0].digest);
     pthread_mutex_unlock(&s->lock);
     return settled;
 }
 
 /* Fills `versions`, oldest first. If the listed current version is gone, its successor takes its place. */
-static int collect_versions(struct file_saver *s, struct shoal *shoal, const struct listed_name *n,
+static int collect_versions(struct file_saver *s, struct shoal *shoal, const struct listed_name *listed,
                             json_t *const sources[SOURCES], json_t *versions, bool *ret_exists) {
-    const size_t most = n->is_versioned ? n->count : (size_t)SHOAL_VERSIONS_MAX + n->exists;
+    const size_t most = listed->is_versioned ? listed->count : (size_t)SHOAL_VERSIONS_MAX + listed->exists;
     enum download result = DOWNLOAD_SAVED;
-    int rc = CLI_DONE;
-    for (size_t i = n->count < most ? n->count : most; rc == CLI_DONE && i-- > 0;) {
-        rc = save_version(s, shoal, n, &n->versions[i], sources, versions, &result);
+    for (size_t i = MIN(listed->count, most); i-- > 0;) {
+        TRY(save_version(s, shoal, listed, &listed->versions[i], sources, versions, &result));
     }
-    if (rc == CLI_DONE && n->exists && result != DOWNLOAD_SAVED) {
-        displace(s, &n->versions[0].digest);
+    if (listed->exists && result != DOWNLOAD_SAVED) {
+        displace(s, &listed->versions[0].digest);
         result = DOWNLOAD_DROPPED;
-        for (int attempt = 0; rc == CLI_DONE && result == DOWNLOAD_DROPPED && attempt < READ_ATTEMPTS_MAX; attempt++) {
-            rc = download(s, shoal, n, (struct shoal_version){0}, versions, &result);
+        for (int attempt = 0; result == DOWNLOAD_DROPPED && attempt < READ_ATTEMPTS_MAX; attempt++) {
+            TRY(download(s, shoal, listed, (struct shoal_version){0}, versions, &result));
         }
-        if (rc == CLI_DONE && result == DOWNLOAD_DROPPED) {
+        if (result == DOWNLOAD_DROPPED) {
             cli_error("%s is replaced faster than it can be read; keep more old versions with 'shoal bucket set'",
-                      n->name);
-            rc = CLI_FAILED;
-        } else if (rc == CLI_DONE && result == DOWNLOAD_CORRUPT) {
-            cli_error("%s was replaced during the backup, and its new version cannot be read", n->name);
-            rc = CLI_FAILED;
+                      listed->name);
+            return CLI_FAILED;
+        }
+        if (result == DOWNLOAD_CORRUPT) {
+            cli_error("%s was replaced during the backup, and its new version cannot be read", listed->name);
+            return CLI_FAILED;
         }
     }
-    *ret_exists = n->exists && result == DOWNLOAD_SAVED && !catalog_ends_with_marker(versions);
-    return rc;
+    *ret_exists = listed->exists && result == DOWNLOAD_SAVED && !catalog_ends_with_marker(versions);
+    return CLI_DONE;
 }
 
 /* Takes `key` and `versions`. */
@@ -357,16 +393,17 @@ static void free_job(void *job) {
     free(j);
 }
 
-static int save_name(void *ctx, struct pool_worker *w, void *job) {
+static int save_name(void *ctx, struct pool_worker *worker, void *job) {
     struct file_saver *s = ctx;
     struct save_job *j = job;
-    json_t *sources[SOURCES] = {[SOURCE_THIS_RUN] = j->saved}, *versions = record_pack("[]");
+    json_t *sources[SOURCES] = {[SOURCE_THIS_RUN] = j->saved};
+    json_t *versions = record_pack("[]");
     bool exists = false;
     int rc = CLI_DONE;
     if (!s->failure) {
         sources[SOURCE_PREVIOUS] = catalog_get_value(s->params.previous, j->key);
         sources[SOURCE_RESUMED] = catalog_get_value(&s->resumed, j->key);
-        rc = collect_versions(s, w->shoal, j->name, sources, versions, &exists);
+        rc = collect_versions(s, worker->shoal, j->name, sources, versions, &exists);
         progress_add_file(&s->progress, 0);
     }
     if (rc != CLI_DONE) {
@@ -397,7 +434,8 @@ static bool submit_name(struct file_saver *s, struct worker_pool *pool, const st
 
 /* ---- passes ----------------------------------------------------------------------------------------------------- */
 
-static json_t *describe_bucket(const struct shoal_bucket *bucket, const struct shoal_storage_policy *p, bool is_fs) {
+static json_t *describe_bucket(const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy,
+                               bool is_fs) {
     const struct shoal_bucket_settings *b = &bucket->settings;
     const struct shoal_bucket_record *r = &bucket->record;
     json_t *v = record_pack("{sososososo}", "changed_ms", record_number(b->changed_ms), "versions",
@@ -413,39 +451,46 @@ static json_t *describe_bucket(const struct shoal_bucket *bucket, const struct s
                                r->default_retention, "days", record_number(r->default_days), "years",
                                record_number(r->default_years)));
     }
-    if (p && !catalog_storage_is_default(p)) {
+    if (policy && !catalog_storage_is_default(policy)) {
         add_member(v, "storage",
-                   record_pack("{sisosi}", "class", p->storage_class, "after_ms", record_number(p->after_ms),
-                               "compression", p->compression));
+                   record_pack("{sisosi}", "class", policy->storage_class, "after_ms", record_number(policy->after_ms),
+                               "compression", policy->compression));
     }
     return v;
 }
 
-static int describe_encryption(struct shoal *s, const char *bucket, json_t *out) {
-    struct shoal_op *op = shoal_bucket_key_id(s, bucket);
+static int describe_encryption(struct shoal *shoal, const char *bucket, json_t *out) {
+    struct shoal_op *op = shoal_bucket_key_id(shoal, bucket);
     struct shoal_key_id id;
     int sse = SHOAL_SSE_OFF;
     const int rc = cli_report(op, shoal_bucket_key_id_result(op, &id));
-    if (rc == CLI_DONE && memcmp(&id, &(const struct shoal_key_id){0}, sizeof(id)) != 0) {
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    if (memcmp(&id, &(const struct shoal_key_id){0}, sizeof(id)) != 0) {
         add_member(out, "key_id", record_hex(id.bytes, sizeof(id.bytes)));
     }
-    if (rc == CLI_DONE && shoal_bucket_sse_result(op, &sse) == 0 && sse != SHOAL_SSE_OFF) {
+    if (shoal_bucket_sse_result(op, &sse) == 0 && sse != SHOAL_SSE_OFF) {
         add_member(out, "sse", record_number((uint64_t)sse));
     }
+done:
     shoal_op_free(op);
     return rc;
 }
 
 /* The bucket may have been removed since it was listed. */
-static int save_bucket(struct file_saver *s, const struct shoal_bucket *b, bool is_fs) {
+static int save_bucket(struct file_saver *s, const struct shoal_bucket *bucket, bool is_fs) {
     const struct shoal_storage_policy *policy;
-    struct shoal_op *op = shoal_bucket_storage(s->params.shoal, b->name);
+    struct shoal_op *op = shoal_bucket_storage(s->params.shoal, bucket->name);
     int status = shoal_bucket_storage_result(op, &policy);
-    int rc = status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, status);
+    int rc = CLI_DONE;
+    if (status != SHOAL_ERR_NOT_FOUND && status != SHOAL_ERR_VERSION) {
+        rc = cli_report(op, status);
+    }
     if (rc == CLI_DONE) {
-        json_t *v = describe_bucket(b, status == 0 ? policy : NULL, is_fs);
-        rc = describe_encryption(s->params.shoal, b->name, v);
-        catalog_set(s->catalog, catalog_key("bucket", b->name, NULL), record_text(v));
+        json_t *v = describe_bucket(bucket, status == 0 ? policy : NULL, is_fs);
+        rc = describe_encryption(s->params.shoal, bucket->name, v);
+        catalog_set(s->catalog, catalog_key("bucket", bucket->name, NULL), record_text(v));
     }
     shoal_op_free(op);
     return rc;
@@ -457,15 +502,29 @@ static int check_layout(struct file_saver *s, const char *bucket, bool *ret_is_f
     char *key = catalog_key("bucket", bucket, NULL);
     json_t *earlier = catalog_get_value(s->catalog, key);
     int rc = fs_check_layout(s->params.shoal, bucket, ret_is_fs);
-    if (rc == CLI_DONE && earlier && catalog_bucket_is_fs(earlier) != *ret_is_fs) {
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    if (earlier && catalog_bucket_is_fs(earlier) != *ret_is_fs) {
         cli_error("the bucket %s was removed during the backup", bucket);
         rc = CLI_FAILED;
-    } else if (rc == CLI_DONE && !earlier && *ret_is_fs) {
+    } else if (!earlier && *ret_is_fs) {
         record_append(s->trees, json_string(bucket));
     }
+done:
     json_decref(earlier);
     free(key);
     return rc;
+}
+
+static int list_bucket(struct file_saver *s, const struct shoal_bucket *bucket, struct catalog *names) {
+    bool is_fs = false;
+    TRY(check_layout(s, bucket->name, &is_fs));
+    TRY(save_bucket(s, bucket, is_fs));
+    if (is_fs) {
+        return CLI_DONE;
+    }
+    return listing_add_bucket(s->params.shoal, bucket->name, bucket->record.versioning != SHOAL_VERSIONING_OFF, names);
 }
 
 /* All names are listed before any is read, which keeps the time short in which a move goes unnoticed. */
@@ -473,44 +532,60 @@ static int list_names(struct file_saver *s, struct catalog *names) {
     const struct shoal_bucket *b;
     struct shoal_op *op = shoal_bucket_list(s->params.shoal, NULL);
     int status = 0, rc = CLI_DONE;
-    while (rc == CLI_DONE && (status = shoal_bucket_next(op, &b)) == 0) {
-        bool is_fs = false;
-        rc = check_layout(s, b->name, &is_fs);
-        rc = rc ? rc : save_bucket(s, b, is_fs);
-        rc = rc || is_fs
-                 ? rc
-                 : listing_add_bucket(s->params.shoal, b->name, b->record.versioning != SHOAL_VERSIONING_OFF, names);
+    while ((status = shoal_bucket_next(op, &b)) == 0) {
+        rc = list_bucket(s, b, names);
+        if (rc != CLI_DONE) {
+            goto done;
+        }
     }
-    rc = rc ? rc : cli_report(op, status);
+    rc = cli_report(op, status);
+done:
     shoal_op_free(op);
     return rc;
 }
 
+static int save_names(struct file_saver *s, struct catalog *names) {
+    struct worker_pool pool;
+    pool_start(&pool, &(const struct pool_params){
+                          .args = s->params.args, .interrupt_fd = -1, .work = save_name, .drop = free_job, .ctx = s});
+    pool.workers_max = MIN(pool.workers_max, SAVE_WORKERS);
+    struct catalog_cursor *cursor = catalog_scan(names, "");
+    for (const struct catalog_entry *e; !s->failure && (e = catalog_next(cursor));) {
+        if (!submit_name(s, &pool, e)) {
+            break;
+        }
+    }
+    catalog_cursor_free(cursor);
+    const int rc = pool_finish(&pool);
+    return s->failure ? s->failure : rc;
+}
+
 static int run_pass(struct file_saver *s) {
     struct catalog names;
-    struct worker_pool pool;
     catalog_init(&names, s->params.archive);
     s->needs_pass = s->pass < FULL_PASSES;
     int rc = list_names(s, &names);
     if (rc == CLI_DONE) {
-        pool_start(&pool,
-                   &(const struct pool_params){
-                       .args = s->params.args, .interrupt_fd = -1, .work = save_name, .drop = free_job, .ctx = s});
-        pool.workers_max = pool.workers_max < SAVE_WORKERS ? pool.workers_max : SAVE_WORKERS;
-        struct catalog_cursor *cursor = catalog_scan(&names, "");
-        for (const struct catalog_entry *e; !s->failure && (e = catalog_next(cursor)) && submit_name(s, &pool, e);) {
-        }
-        catalog_cursor_free(cursor);
-        rc = pool_finish(&pool);
-        rc = s->failure ? s->failure : rc;
+        rc = save_names(s, &names);
     }
     catalog_clear(&names);
     return rc;
 }
 
-int save_files(const struct save_params *p, struct catalog *out, uint64_t *ret_read_bytes) {
-    struct file_saver s = {.params = *p, .lock = PTHREAD_MUTEX_INITIALIZER, .catalog = out, .needs_pass = true};
-    const struct tree_save trees = {.save = p,
+static int save_all(struct file_saver *s, const struct tree_save *trees) {
+    TRY(open_journal(s));
+    for (s->pass = 1; s->needs_pass && s->pass <= PASSES_MAX; s->pass++) {
+        TRY(run_pass(s));
+    }
+    for (size_t i = 0; i < json_array_size(s->trees); i++) {
+        TRY(save_tree(trees, json_string_value(json_array_get(s->trees, i))));
+    }
+    return CLI_DONE;
+}
+
+int save_files(const struct save_params *params, struct catalog *out, uint64_t *ret_read_bytes) {
+    struct file_saver s = {.params = *params, .lock = PTHREAD_MUTEX_INITIALIZER, .catalog = out, .needs_pass = true};
+    const struct tree_save trees = {.save = params,
                                     .resumed = &s.resumed,
                                     .out = out,
                                     .progress = &s.progress,
@@ -518,15 +593,9 @@ int save_files(const struct save_params *p, struct catalog *out, uint64_t *ret_r
                                     .journal = journal_file,
                                     .ctx = &s};
     s.trees = record_pack("[]");
-    catalog_init(&s.resumed, p->archive);
+    catalog_init(&s.resumed, params->archive);
     progress_init(&s.progress, "backup", PROGRESS_SIZE_UNKNOWN);
-    int rc = open_journal(&s);
-    for (s.pass = 1; rc == CLI_DONE && s.needs_pass && s.pass <= PASSES_MAX; s.pass++) {
-        rc = run_pass(&s);
-    }
-    for (size_t i = 0; rc == CLI_DONE && i < json_array_size(s.trees); i++) {
-        rc = save_tree(&trees, json_string_value(json_array_get(s.trees, i)));
-    }
+    const int rc = save_all(&s, &trees);
     json_decref(s.trees);
     progress_clear(&s.progress);
     if (s.journal) {

@@ -1,6 +1,7 @@
 /* Saves the spaces and the fences. */
 #include "cli/backup/save.h"
 #include "cli/term/web_spaces.h"
+#include "crypto/errors.h"
 
 #define SPACE_ATTEMPTS_MAX 10
 
@@ -18,23 +19,25 @@ static int read_keys(struct shoal_op *op, const struct shoal_space *space, struc
                         record_text(record_pack("{so}", "value", record_hex(k->value, k->value_size))));
         }
     }
-    rc = rc == SHOAL_DONE ? shoal_kv_revision(op, &revision, &age_ms) : rc;
-    if (rc == 0) {
-        catalog_set(out, catalog_key("space", space->name, NULL),
-                    record_text(record_pack("{soso}", "quota_bytes", record_number(space->quota_bytes), "revision",
-                                            record_number(revision))));
+    if (rc != SHOAL_DONE) {
+        return rc;
     }
-    return rc;
+    TRY(shoal_kv_revision(op, &revision, &age_ms));
+    catalog_set(out, catalog_key("space", space->name, NULL),
+                record_text(record_pack("{soso}", "quota_bytes", record_number(space->quota_bytes), "revision",
+                                        record_number(revision))));
+    return 0;
 }
 
 /* A busy space may forget the revision before its last page is read. A space that is gone was empty. */
-static int save_space(struct shoal *s, const struct shoal_space *space, struct catalog *out, uint64_t *leased_keys) {
+static int save_space(struct shoal *shoal, const struct shoal_space *space, struct catalog *out,
+                      uint64_t *leased_keys) {
     int status = SHOAL_ERR_STALE, rc = CLI_DONE;
     for (int attempt = 1; status == SHOAL_ERR_STALE && rc == CLI_DONE; attempt++) {
         struct catalog keys;
         uint64_t leased = 0;
         catalog_init(&keys, out->files.archive);
-        struct shoal_op *op = shoal_kv_list(s, space->name, "", NULL);
+        struct shoal_op *op = shoal_kv_list(shoal, space->name, "", NULL);
         status = read_keys(op, space, &keys, &leased);
         if (status == 0) {
             catalog_move(out, &keys);
@@ -48,22 +51,29 @@ static int save_space(struct shoal *s, const struct shoal_space *space, struct c
     return rc;
 }
 
-int save_spaces(struct shoal *s, struct catalog *out, uint64_t *ret_leased_keys) {
+int save_spaces(struct shoal *shoal, struct catalog *out, uint64_t *ret_leased_keys) {
     const struct shoal_space *space;
-    struct shoal_op *op = shoal_space_list_current(s);
+    struct shoal_op *op = shoal_space_list_current(shoal);
     int status = 0, rc = CLI_DONE;
     *ret_leased_keys = 0;
-    while (rc == CLI_DONE && (status = shoal_space_next(op, &space)) == 0) {
-        rc = is_web_space(space->name) ? CLI_DONE : save_space(s, space, out, ret_leased_keys);
+    while ((status = shoal_space_next(op, &space)) == 0) {
+        if (is_web_space(space->name)) {
+            continue;
+        }
+        rc = save_space(shoal, space, out, ret_leased_keys);
+        if (rc != CLI_DONE) {
+            goto done;
+        }
     }
-    rc = rc ? rc : cli_report(op, status);
+    rc = cli_report(op, status);
+done:
     shoal_op_free(op);
     return rc;
 }
 
-int save_fences(struct shoal *s, struct catalog *out) {
+int save_fences(struct shoal *shoal, struct catalog *out) {
     const struct shoal_fence *f;
-    struct shoal_op *op = shoal_fence_list(s);
+    struct shoal_op *op = shoal_fence_list(shoal);
     int rc;
     while ((rc = shoal_fence_next(op, &f)) == 0) {
         catalog_set(out, record_text(record_pack("[so]", "fence", record_hex(f->id, f->id_size))),

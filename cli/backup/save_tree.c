@@ -11,6 +11,8 @@
 #include "cli/backup/inodes.h"
 #include "cli/backup/save.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define SNAPSHOT_START "shoal-backup-"
@@ -44,15 +46,22 @@ static int read_xattrs(struct tree_saver *s, const struct shoal_fs_stat *stat, c
     struct shoal_fs_call call = {.kind = SHOAL_FS_LISTXATTR, .inode = stat->inode};
     (void)access_call(&s->access, call, &list);
     int rc = access_report(&list, name);
+    if (rc != CLI_DONE) {
+        goto done;
+    }
     call.kind = SHOAL_FS_GETXATTR;
-    for (size_t at = 0; rc == CLI_DONE && at < list.r.data_size; at += strlen(call.name) + 1) {
+    for (size_t at = 0; at < list.r.data_size; at += strlen(call.name) + 1) {
         call.name = (const char *)list.r.data + at;
         CHECK(memchr(call.name, '\0', list.r.data_size - at));
         (void)access_call(&s->access, call, &value);
         rc = access_report(&value, name);
+        if (rc != CLI_DONE) {
+            goto done;
+        }
         record_append(out, record_pack("[oo]", record_hex(call.name, strlen(call.name)),
                                        record_hex(value.r.data, value.r.data_size)));
     }
+done:
     shoal_op_free(list.op);
     shoal_op_free(value.op);
     return rc;
@@ -65,9 +74,16 @@ static int describe(struct tree_saver *s, const struct shoal_fs_stat *stat, cons
     uint64_t change = 0;
     const bool is_unchanged = !s->params->save->full && stat->inode != SHOAL_FS_ROOT &&
                               record_get_number(inode, "change", &change) && change == stat->change;
-    json_t *xattrs = is_unchanged ? json_incref(json_object_get(inode, "xattrs")) : record_pack("[]");
+    if (is_unchanged) {
+        *ret_version = inode_describe(stat, json_incref(json_object_get(inode, "xattrs")));
+        return CLI_DONE;
+    }
+    json_t *xattrs = record_pack("[]");
     *ret_version = inode_describe(stat, xattrs);
-    return is_unchanged || stat->xattr_bytes == 0 ? CLI_DONE : read_xattrs(s, stat, name, xattrs);
+    if (stat->xattr_bytes == 0) {
+        return CLI_DONE;
+    }
+    return read_xattrs(s, stat, name, xattrs);
 }
 
 /* Takes the content over if the saved file has it. With `verify`, the blocks are read. */
@@ -102,18 +118,20 @@ static int download(struct tree_saver *s, const struct shoal_fs_stat *stat, cons
                     json_t *version) {
     struct block_writer w;
     json_t *blocks = record_pack("[]");
-    struct content_read c = {.name = name,
-                             .stat = stat,
-                             .extents = S_ISREG(stat->mode) && stat->stored < stat->size ? record_pack("[]") : NULL,
-                             .writer = &w,
-                             .progress = s->params->progress};
+    struct content_read c = {.name = name, .stat = stat, .writer = &w, .progress = s->params->progress};
+    if (S_ISREG(stat->mode) && stat->stored < stat->size) {
+        c.extents = record_pack("[]");
+    }
     block_writer_init(&w, s->params->save->archive, blocks);
-    const int rc = access_read(&s->access, &c), written = block_writer_finish(&w, rc == CLI_DONE && !c.is_lost);
+    const int rc = access_read(&s->access, &c);
+    const int written = block_writer_finish(&w, rc == CLI_DONE && !c.is_lost);
     *s->params->read_bytes += c.size;
     if (!c.is_lost) {
         set_member(version, "digest", record_hex(&c.digest, DIGEST_SIZE));
         set_member(version, "blocks", json_incref(blocks));
-        CHECK(!c.extents || json_object_set(version, "extents", c.extents) == 0);
+        if (c.extents) {
+            CHECK(json_object_set(version, "extents", c.extents) == 0);
+        }
     } else if (reuse(s, previous, true, version)) {
         cli_error("warning: the swarm cannot read %s, so the snapshot takes it from the previous one; "
                   "'shoal restore BACKUP NAME' repairs it",
@@ -123,7 +141,10 @@ static int download(struct tree_saver *s, const struct shoal_fs_stat *stat, cons
     }
     json_decref(blocks);
     json_decref(c.extents);
-    return rc ? rc : written;
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    return written;
 }
 
 static void record_names(const struct tree_saver *s, const json_t *names, json_t *version, bool is_new) {
@@ -144,21 +165,39 @@ static void free_job(void *job) {
 }
 
 /* The blocks of an interrupted run were not synced, so they are verified. */
-static int save_inode(void *ctx, struct pool_worker *w, void *job) {
+static int save_inode(void *ctx, struct pool_worker *worker, void *job) {
     struct tree_saver *s = ctx;
     const struct inode_job *j = job;
     const char *name = json_string_value(json_array_get(j->names, 0));
     char *key = inode_key(j->stat.inode);
     json_t *previous = catalog_get_value(&s->saved[SAVED_PREVIOUS], key);
-    json_t *resumed = catalog_get_value(&s->saved[SAVED_RESUMED], key), *version = NULL;
-    (void)w;
-    int rc = s->failure ? s->failure : describe(s, &j->stat, name, previous, &version);
-    const bool is_new = rc == CLI_DONE && (s->params->save->full || !reuse(s, previous, false, version)) &&
-                        !reuse(s, resumed, true, version);
-    rc = is_new ? download(s, &j->stat, name, previous, version) : rc;
-    if (rc == CLI_DONE) {
-        record_names(s, j->names, version, is_new);
-    } else {
+    json_t *resumed = catalog_get_value(&s->saved[SAVED_RESUMED], key);
+    json_t *version = NULL;
+    (void)worker;
+    int rc = s->failure;
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    rc = describe(s, &j->stat, name, previous, &version);
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    bool is_reused = false;
+    if (!s->params->save->full) {
+        is_reused = reuse(s, previous, false, version);
+    }
+    if (!is_reused) {
+        is_reused = reuse(s, resumed, true, version);
+    }
+    if (!is_reused) {
+        rc = download(s, &j->stat, name, previous, version);
+        if (rc != CLI_DONE) {
+            goto done;
+        }
+    }
+    record_names(s, j->names, version, !is_reused);
+done:
+    if (rc != CLI_DONE) {
         s->failure = rc;
     }
     json_decref(version);
@@ -171,8 +210,8 @@ static int save_inode(void *ctx, struct pool_worker *w, void *job) {
 
 /* ---- the tree --------------------------------------------------------------------------------------------------- */
 
-static void index_files(struct catalog *c, const char *bucket, struct catalog *out) {
-    struct catalog_cursor *cursor = catalog_scan_bucket(c, bucket);
+static void index_files(struct catalog *catalog, const char *bucket, struct catalog *out) {
+    struct catalog_cursor *cursor = catalog_scan_bucket(catalog, bucket);
     for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
         json_t *file = json_loads(e->value, 0, NULL);
         struct saved_version v;
@@ -188,8 +227,10 @@ static void index_files(struct catalog *c, const char *bucket, struct catalog *o
 }
 
 static void note_name(void *found, const char *name, const struct shoal_fs_stat *stat) {
-    char *key = NULL, *value = malloc(HEX_SIZE(sizeof(*stat)));
-    CHECK(value && asprintf(&key, "%016" PRIx64 "%s", stat->inode, name) > 0);
+    char *key = NULL;
+    char *value = malloc(HEX_SIZE(sizeof(*stat)));
+    CHECK(value);
+    CHECK(asprintf(&key, "%016" PRIx64 "%s", stat->inode, name) > 0);
     hex_encode((const uint8_t *)stat, sizeof(*stat), value);
     catalog_set(found, key, value);
 }
@@ -199,34 +240,40 @@ static int save_inodes(struct tree_saver *s) {
     const struct catalog_entry *e = catalog_next(cursor);
     struct worker_pool pool;
     pool_start(&pool, &(const struct pool_params){.interrupt_fd = -1, .work = save_inode, .drop = free_job, .ctx = s});
-    pool.workers_max = pool.workers_max < ACCESS_WORKERS ? pool.workers_max : ACCESS_WORKERS;
-    for (bool more = true; more && e && !s->failure;) {
+    pool.workers_max = MIN(pool.workers_max, ACCESS_WORKERS);
+    while (e && !s->failure) {
         char inode[INODE_KEY_SIZE - 1];
         struct inode_job *j = malloc(sizeof(*j));
-        CHECK(j && hex_decode(e->value, sizeof(j->stat), (uint8_t *)&j->stat) == 0);
+        CHECK(j);
+        CHECK(hex_decode(e->value, sizeof(j->stat), (uint8_t *)&j->stat) == 0);
         j->names = record_pack("[]");
         memcpy(inode, e->key, sizeof(inode));
         for (; e && memcmp(e->key, inode, sizeof(inode)) == 0; e = catalog_next(cursor)) {
             record_append(j->names, json_string(e->key + sizeof(inode)));
         }
-        more = pool_submit(&pool, j);
+        if (!pool_submit(&pool, j)) {
+            break;
+        }
     }
     catalog_cursor_free(cursor);
     const int rc = pool_finish(&pool);
     return s->failure ? s->failure : rc;
 }
 
-static int save_snapshot(const struct tree_save *p, const char *bucket, uint64_t snapshot) {
-    struct tree_saver s = {.params = p};
-    struct catalog *const sources[SAVED_SOURCES] = {[SAVED_PREVIOUS] = p->save->previous, [SAVED_RESUMED] = p->resumed};
-    access_open(&s.access, p->save->shoal, bucket, snapshot);
-    catalog_init(&s.found, p->save->archive);
+static int save_snapshot(const struct tree_save *params, const char *bucket, uint64_t snapshot) {
+    struct tree_saver s = {.params = params};
+    struct catalog *const sources[SAVED_SOURCES] = {
+        [SAVED_PREVIOUS] = params->save->previous, [SAVED_RESUMED] = params->resumed};
+    access_open(&s.access, params->save->shoal, bucket, snapshot);
+    catalog_init(&s.found, params->save->archive);
     for (size_t i = 0; i < SAVED_SOURCES; i++) {
-        catalog_init(&s.saved[i], p->save->archive);
+        catalog_init(&s.saved[i], params->save->archive);
         index_files(sources[i], bucket, &s.saved[i]);
     }
     int rc = access_walk(&s.access, note_name, &s.found);
-    rc = rc ? rc : save_inodes(&s);
+    if (rc == CLI_DONE) {
+        rc = save_inodes(&s);
+    }
     for (size_t i = 0; i < SAVED_SOURCES; i++) {
         catalog_clear(&s.saved[i]);
     }
@@ -238,12 +285,12 @@ static int save_snapshot(const struct tree_save *p, const char *bucket, uint64_t
 /* ---- the snapshot ----------------------------------------------------------------------------------------------- */
 
 /* The name belongs to the backup's directory, whose lock therefore shows that no other run is using it. */
-static int name_snapshot(const struct archive *a, char out[SNAPSHOT_NAME_SIZE]) {
-    char *path = realpath(a->path, NULL);
+static int name_snapshot(const struct archive *archive, char out[SNAPSHOT_NAME_SIZE]) {
+    char *path = realpath(archive->path, NULL);
     struct stat st;
     struct digest tag;
-    if (!path || fstat(a->fd, &st) != 0) {
-        const int rc = archive_fail(a, "read", ".");
+    if (!path || fstat(archive->fd, &st) != 0) {
+        const int rc = archive_fail(archive, "read", ".");
         free(path);
         return rc;
     }
@@ -253,44 +300,58 @@ static int name_snapshot(const struct archive *a, char out[SNAPSHOT_NAME_SIZE]) 
     return CLI_DONE;
 }
 
-static int remove_snapshot(struct fs_access *a, const char *name) {
+static int remove_snapshot(struct fs_access *access, const char *name) {
     struct fs_reply reply = {0};
-    const int error = access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOT_REMOVE, .name = name}, &reply);
-    const int rc = error == ENOENT ? CLI_DONE : access_report(&reply, a->bucket);
+    const int error =
+        access_call(access, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOT_REMOVE, .name = name}, &reply);
+    int rc = CLI_DONE;
+    if (error != ENOENT) {
+        rc = access_report(&reply, access->bucket);
+    }
     shoal_op_free(reply.op);
     return rc;
 }
 
-static int remove_leftovers(struct fs_access *a, const char *own) {
+static int remove_leftovers(struct fs_access *access, const char *own) {
     struct fs_reply list = {0};
-    (void)access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOTS}, &list);
-    int rc = access_report(&list, a->bucket);
-    for (uint64_t i = 0; rc == CLI_DONE && i < list.r.number; i++) {
+    (void)access_call(access, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOTS}, &list);
+    int rc = access_report(&list, access->bucket);
+    if (rc != CLI_DONE) {
+        goto done;
+    }
+    for (uint64_t i = 0; i < list.r.number; i++) {
         const struct shoal_fs_snapshot *s = &list.r.snapshots[i];
         const bool is_of_backup = strlen(s->name) == strlen(own) && strncmp(s->name, own, strlen(SNAPSHOT_START)) == 0;
         if (is_of_backup && (strcmp(s->name, own) == 0 || s->created_ms + ABANDONED_MS < sys_wall_ms())) {
-            rc = remove_snapshot(a, s->name);
+            rc = remove_snapshot(access, s->name);
+            if (rc != CLI_DONE) {
+                goto done;
+            }
         }
     }
+done:
     shoal_op_free(list.op);
     return rc;
 }
 
-int save_tree(const struct tree_save *p, const char *bucket) {
+static int take_snapshot(const struct archive *archive, struct fs_access *present, char name[SNAPSHOT_NAME_SIZE],
+                         struct fs_reply *reply) {
+    TRY(name_snapshot(archive, name));
+    TRY(remove_leftovers(present, name));
+    (void)access_call(present, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOT, .name = name}, reply);
+    return access_report(reply, present->bucket);
+}
+
+int save_tree(const struct tree_save *params, const char *bucket) {
     char name[SNAPSHOT_NAME_SIZE] = "";
     struct fs_access present;
     struct fs_reply taken = {0};
-    access_open(&present, p->save->shoal, bucket, 0);
-    int rc = name_snapshot(p->save->archive, name);
-    rc = rc ? rc : remove_leftovers(&present, name);
-    if (rc == CLI_DONE) {
-        (void)access_call(&present, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOT, .name = name}, &taken);
-        rc = access_report(&taken, bucket);
-    }
+    access_open(&present, params->save->shoal, bucket, 0);
+    int rc = take_snapshot(params->save->archive, &present, name, &taken);
     if (rc != CLI_DONE) {
         cli_error("cannot take a snapshot of the bucket %s; see 'shoal snapshot ls %s'", bucket, bucket);
     } else {
-        rc = save_snapshot(p, bucket, taken.r.number);
+        rc = save_snapshot(params, bucket, taken.r.number);
         if (remove_snapshot(&present, name) != CLI_DONE) {
             cli_error("warning: the bucket %s keeps its snapshot %s until the next backup", bucket, name);
         }

@@ -28,29 +28,39 @@ static json_t *find_version(const json_t *file, const struct shoal_version *id) 
     return NULL;
 }
 
-static void add_parents(struct catalog *c, const char *name, struct catalog *out) {
+static void add_parents(struct catalog *catalog, const char *name, struct catalog *out) {
     char *path = strdup(name);
     bool is_known = false;
     CHECK(path);
     for (char *slash; !is_known && (slash = strrchr(path, '/')); *slash = '\0') {
         slash[1] = '\0';
-        char *key = catalog_key("parent", path, NULL), *known = catalog_get(out, key);
+        char *key = catalog_key("parent", path, NULL);
+        char *known = catalog_get(out, key);
         char *file = catalog_key("file", path, NULL);
         is_known = known != NULL;
-        catalog_set(out, key, is_known ? known : catalog_get(c, file));
+        if (is_known) {
+            catalog_set(out, key, known);
+        } else {
+            catalog_set(out, key, catalog_get(catalog, file));
+        }
         free(file);
     }
     free(path);
 }
 
 /* Takes `text`, the value of the file. Returns false if that is NULL, or lacks the selected version. */
-static bool add_file(const struct file_selection *s, struct catalog *c, const char *name, char *text,
+static bool add_file(const struct file_selection *s, struct catalog *catalog, const char *name, char *text,
                      struct catalog *out) {
     char full[FULL_NAME_SIZE];
     if (text && memcmp(&s->version, &(const struct shoal_version){0}, sizeof(s->version)) != 0) {
-        json_t *file = json_loads(text, 0, NULL), *version = find_version(file, &s->version);
+        json_t *file = json_loads(text, 0, NULL);
+        json_t *version = find_version(file, &s->version);
         free(text);
-        text = version ? record_text(record_pack("{s[O]sb}", "versions", version, "removed", false)) : NULL;
+        if (version) {
+            text = record_text(record_pack("{s[O]sb}", "versions", version, "removed", false));
+        } else {
+            text = NULL;
+        }
         json_decref(file);
     }
     if (!text) {
@@ -59,25 +69,27 @@ static bool add_file(const struct file_selection *s, struct catalog *c, const ch
     catalog_set(out, catalog_key("file", name, NULL), text);
     full[strcspn(selection_full_name(name, full), "/")] = '\0';
     char *bucket = catalog_key("bucket", full, NULL);
-    json_t *settings = catalog_get_value(c, bucket);
+    json_t *settings = catalog_get_value(catalog, bucket);
     if (catalog_bucket_is_fs(settings)) {
-        add_parents(c, name, out);
+        add_parents(catalog, name, out);
     }
     json_decref(settings);
-    catalog_set(out, bucket, catalog_get(c, bucket));
+    catalog_set(out, bucket, catalog_get(catalog, bucket));
     return true;
 }
 
-static bool add_named_file(const struct file_selection *s, struct catalog *c, const char *name, struct catalog *out) {
-    char *key = catalog_key("file", name, NULL), *text = catalog_get(c, key);
+static bool add_named_file(const struct file_selection *s, struct catalog *catalog, const char *name,
+                           struct catalog *out) {
+    char *key = catalog_key("file", name, NULL);
+    char *text = catalog_get(catalog, key);
     free(key);
-    return add_file(s, c, name, text, out);
+    return add_file(s, catalog, name, text, out);
 }
 
 /* A name in the default bucket matches with and without its bucket. */
-static bool add_prefix(const struct file_selection *s, struct catalog *c, const char *prefix, size_t size,
+static bool add_prefix(const struct file_selection *s, struct catalog *catalog, const char *prefix, size_t size,
                        struct catalog *out) {
-    struct catalog_cursor *cursor = catalog_scan(c, CATALOG_KIND("file"));
+    struct catalog_cursor *cursor = catalog_scan(catalog, CATALOG_KIND("file"));
     char full[FULL_NAME_SIZE];
     bool any = false;
     for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
@@ -87,7 +99,9 @@ static bool add_prefix(const struct file_selection *s, struct catalog *c, const 
         if (strncmp(name, prefix, size) == 0 || strncmp(selection_full_name(name, full), prefix, size) == 0) {
             char *text = strdup(e->value);
             CHECK(text);
-            any = add_file(s, c, name, text, out) || any;
+            if (add_file(s, catalog, name, text, out)) {
+                any = true;
+            }
         }
         json_decref(key);
     }
@@ -95,45 +109,56 @@ static bool add_prefix(const struct file_selection *s, struct catalog *c, const 
     return any;
 }
 
-static bool add_name(const struct file_selection *s, struct catalog *c, const char *text, struct catalog *out) {
+static bool add_name(const struct file_selection *s, struct catalog *catalog, const char *text, struct catalog *out) {
     char name[SHOAL_NAME_MAX + 2], full[FULL_NAME_SIZE];
     const bool has_scheme = strncmp(text, SCHEME, strlen(SCHEME)) == 0;
-    text += has_scheme ? strlen(SCHEME) : 0;
+    if (has_scheme) {
+        text += strlen(SCHEME);
+    }
     const size_t size = strlen(text);
     if (size == 0 || size > SHOAL_NAME_MAX) {
         return false;
     }
     const bool is_folder = text[size - 1] == '/' || (has_scheme && !strchr(text, '/'));
+    if (!is_folder && shoal_check_name(text, size, name) == 0 && add_named_file(s, catalog, name, out)) {
+        return true;
+    }
     /* With the layout fs, a name keeps even the bucket "default". */
-    if (!is_folder && ((shoal_check_name(text, size, name) == 0 && add_named_file(s, c, name, out)) ||
-                       (name_is_plain(text) && add_named_file(s, c, selection_full_name(text, full), out)))) {
+    if (!is_folder && name_is_plain(text) && add_named_file(s, catalog, selection_full_name(text, full), out)) {
         return true;
     }
     (void)snprintf(name, sizeof(name), "%s%s", text, text[size - 1] == '/' ? "" : "/");
-    return add_prefix(s, c, name, strlen(name), out) ||
-           (text[size - 1] == '*' && add_prefix(s, c, text, size - 1, out));
+    if (add_prefix(s, catalog, name, strlen(name), out)) {
+        return true;
+    }
+    if (text[size - 1] != '*') {
+        return false;
+    }
+    return add_prefix(s, catalog, text, size - 1, out);
 }
 
 /* The tree commands store a local name with escapes, and the library stores control characters as they are. */
-static bool add_either_spelling(const struct file_selection *s, struct catalog *c, const char *text,
+static bool add_either_spelling(const struct file_selection *s, struct catalog *catalog, const char *text,
                                 struct catalog *out) {
     char raw[FULL_NAME_SIZE], escaped[FULL_NAME_SIZE];
-    if (add_name(s, c, text, out)) {
+    if (add_name(s, catalog, text, out)) {
         return true;
     }
     if (name_is_plain(text) || (size_t)snprintf(raw, sizeof(raw), "%s", text) >= sizeof(raw)) {
         return false;
     }
     name_unescape(raw);
-    return name_escape(raw, escaped, sizeof(escaped)) && add_name(s, c, escaped, out);
+    return name_escape(raw, escaped, sizeof(escaped)) && add_name(s, catalog, escaped, out);
 }
 
-void selection_apply(const struct file_selection *s, struct catalog *c, bool *matched, struct catalog *out) {
+void selection_apply(const struct file_selection *s, struct catalog *catalog, bool *matched, struct catalog *out) {
     if (s->count == 0) {
-        (void)add_prefix(s, c, "", 0, out);
+        (void)add_prefix(s, catalog, "", 0, out);
     }
     for (size_t i = 0; i < s->count; i++) {
-        matched[i] = add_either_spelling(s, c, s->names[i], out) || matched[i];
+        if (add_either_spelling(s, catalog, s->names[i], out)) {
+            matched[i] = true;
+        }
     }
 }
 
@@ -142,23 +167,33 @@ struct version_printer {
     struct json_writer *json;
 };
 
-static void print_version(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+static const char *state_name(const struct saved_version *version, bool is_current) {
+    if (version->is_lost) {
+        return "lost";
+    }
+    if (version->is_marker) {
+        return "marker";
+    }
+    return is_current ? "current" : "old";
+}
+
+static void print_version(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
     const struct version_printer *p = ctx;
-    char id[HEX_SIZE(sizeof(v->id))], modified[FORMAT_TIME_MAX];
-    const char *state = v->is_lost ? "lost" : v->is_marker ? "marker" : is_current ? "current" : "old";
-    hex_encode(v->id.bytes, sizeof(v->id), id);
-    format_time(v->modified_ms, modified);
+    char id[HEX_SIZE(sizeof(version->id))], modified[FORMAT_TIME_MAX];
+    const char *state = state_name(version, is_current);
+    hex_encode(version->id.bytes, sizeof(version->id), id);
+    format_time(version->modified_ms, modified);
     if (p->json) {
         JSON_PUT_OBJECT(p->json, NULL, json_uint("snapshot", p->snapshot), json_text("name", name),
-                        json_big_uint("size", v->size), json_text("modified", modified), json_text("version", id),
-                        json_hex("digest", v->digest.bytes, DIGEST_SIZE), json_text("state", state));
+                        json_big_uint("size", version->size), json_text("modified", modified), json_text("version", id),
+                        json_hex("digest", version->digest.bytes, DIGEST_SIZE), json_text("state", state));
     } else {
-        printf("%-4" PRIu64 "%14" PRIu64 "  %-20s  %s  %-7s  ", p->snapshot, v->size, modified, id, state);
+        printf("%-4" PRIu64 "%14" PRIu64 "  %-20s  %s  %-7s  ", p->snapshot, version->size, modified, id, state);
         format_name(stdout, name, strlen(name));
         putchar('\n');
     }
 }
 
-void selection_print(struct catalog *c, uint64_t snapshot, struct json_writer *json) {
-    catalog_each_version(c, print_version, &(struct version_printer){.snapshot = snapshot, .json = json});
+void selection_print(struct catalog *catalog, uint64_t snapshot, struct json_writer *json) {
+    catalog_each_version(catalog, print_version, &(struct version_printer){.snapshot = snapshot, .json = json});
 }

@@ -15,9 +15,9 @@ struct file_selection {
 /* Copies the selected files and their buckets into the empty catalogue `out`. Sets matched[i] if names[i] selects a
  * file, and leaves it unchanged otherwise. In a bucket with the layout fs, the directories above a file are copied too,
  * as entries of the kind "parent". */
-void selection_apply(const struct file_selection *s, struct catalog *c, bool *matched, struct catalog *out);
+void selection_apply(const struct file_selection *s, struct catalog *catalog, bool *matched, struct catalog *out);
 /* Prints each version as an element of the array `json`, or as a line if that is NULL. */
-void selection_print(struct catalog *c, uint64_t snapshot, struct json_writer *json);
+void selection_print(struct catalog *catalog, uint64_t snapshot, struct json_writer *json);
 
 /* Writes a listed name with its bucket. */
 #define FULL_NAME_SIZE (SHOAL_NAME_MAX + sizeof("default/"))
