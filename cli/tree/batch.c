@@ -27,34 +27,39 @@ struct batch_job {
     char name[SHOAL_NAME_MAX + 1];
 };
 
-static int work(void *ctx, struct pool_worker *w, void *job) {
+static int work(void *ctx, struct pool_worker *worker, void *job) {
     struct batch *b = ctx;
     struct batch_job *j = job;
-    int rc = shoal_finish(b->params->change(w->shoal, j->name, &j->options));
-    b->done += rc == 0 && !j->is_directory;
+    int rc = shoal_finish(b->params->change(worker->shoal, j->name, &j->options));
+    if (rc == 0 && !j->is_directory) {
+        b->done++;
+    }
     free(j);
-    return rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_PRECONDITION ? CLI_DONE : cli_report_last(rc);
+    if (rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_PRECONDITION) {
+        return CLI_DONE;
+    }
+    return cli_report_last(rc);
 }
 
-static bool each(void *ctx, const struct shoal_file *e) {
+static bool each(void *ctx, const struct shoal_file *file) {
     struct batch *b = ctx;
     struct shoal_change_options options = {.size = sizeof(options)};
-    bool first = strcmp(b->last, e->name) != 0;
+    bool first = strcmp(b->last, file->name) != 0;
     if (first) {
-        b->gone = e->is_old;
-        (void)snprintf(b->last, sizeof(b->last), "%s", e->name);
+        b->gone = file->is_old;
+        (void)snprintf(b->last, sizeof(b->last), "%s", file->name);
     }
-    if (!b->params->request(b->params->ctx, e, first, b->gone, &options)) {
+    if (!b->params->request(b->params->ctx, file, first, b->gone, &options)) {
         return true;
     }
     if (b->params->dry_run) {
-        format_planned(b->params->verb, e->name);
+        format_planned(b->params->verb, file->name);
         return true;
     }
     struct batch_job *j = calloc(1, sizeof(*j));
     CHECK(j);
     j->options = options;
-    j->is_directory = e->name[strlen(e->name) - 1] == '/';
+    j->is_directory = file->name[strlen(file->name) - 1] == '/';
     memcpy(j->name, b->last, sizeof(j->name));
     return pool_submit(&b->pool, j);
 }
@@ -82,9 +87,18 @@ static int summarize(const struct batch *b, const char *command, int exit_code) 
     }
     if (!b->params->dry_run) {
         printf("%llu %s", b->done, b->params->done);
-        printf(failed > 0 ? "; %llu failed\n" : "\n", failed);
+        if (failed > 0) {
+            printf("; %llu failed", failed);
+        }
+        putchar('\n');
     }
-    return exit_code ? exit_code : failed > 0 ? CLI_FAILED : cli_finish_output();
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    if (failed > 0) {
+        return CLI_FAILED;
+    }
+    return cli_finish_output();
 }
 
 int batch_run(struct cli_args *args, const struct batch_params *params) {
@@ -98,7 +112,8 @@ int batch_run(struct cli_args *args, const struct batch_params *params) {
     }
     pool_start(&b->pool,
                &(const struct pool_params){.args = args, .interrupt_fd = -1, .work = work, .drop = free, .ctx = b});
-    int exit_code = list(b, args), failed = pool_finish(&b->pool);
+    int exit_code = list(b, args);
+    int failed = pool_finish(&b->pool);
     exit_code = summarize(b, command, exit_code ? exit_code : failed);
     free(b);
     return exit_code;
@@ -113,12 +128,15 @@ int batch_run_operands(struct cli_args *args, batch_change *change, const struct
             return args->exit;
         }
     }
-    int exit_code = cli_connect(args, NULL, -1, &s), rc = 0;
+    int exit_code = cli_connect(args, NULL, -1, &s);
+    int rc = 0;
     for (int i = 0; s && i < args->operand_count && rc != SHOAL_ERR_CLOSED && rc != SHOAL_ERR_TIMEOUT; i++) {
         CHECK(names_read_stored(args, args->operands[i], stored, &name) == CLI_END);
         rc = shoal_finish(change(s, name, options));
         int failed = cli_report_last(rc);
-        exit_code = exit_code ? exit_code : failed;
+        if (exit_code == CLI_DONE) {
+            exit_code = failed;
+        }
     }
     shoal_close(s);
     return exit_code;

@@ -17,7 +17,7 @@ struct tree_copying {
 };
 
 /* A file moves in one transaction. A folder is copied, and vacated once everything has moved. */
-static int copy_entry(void *ctx, struct pool_worker *w, void *job) {
+static int copy_entry(void *ctx, struct pool_worker *worker, void *job) {
     struct tree_copying *c = ctx;
     struct transfer *t = &c->transfer;
     const struct tree_entry *e = ((struct plan_action *)job)->entry;
@@ -30,27 +30,35 @@ static int copy_entry(void *ctx, struct pool_worker *w, void *job) {
         return transfer_error(t, "", e->name, "its new name would be too long: a key has at most 1024 bytes");
     }
     bool moves = t->options->plan.direction == PLAN_MOVE && !e->is_directory;
-    int rc = shoal_finish((moves ? shoal_move : shoal_copy)(
-        w->shoal, e->name, to, SHOAL_OPTIONS(shoal_change_options, .if_absent = c->if_absent)));
+    const struct shoal_change_options *options = SHOAL_OPTIONS(shoal_change_options, .if_absent = c->if_absent);
+    int rc;
+    if (moves) {
+        rc = shoal_finish(shoal_move(worker->shoal, e->name, to, options));
+    } else {
+        rc = shoal_finish(shoal_copy(worker->shoal, e->name, to, options));
+    }
     if (rc == 0) {
-        transfer_check_sse(t, w->shoal, e, to);
+        transfer_check_sse(t, worker->shoal, e, to);
         transfer_done(t, job);
     }
     bool is_settled = rc == 0 || rc == ERR_NOT_FOUND || (rc == ERR_PRECONDITION && e->is_directory);
-    return is_settled ? CLI_DONE : cli_report_last(rc);
+    if (is_settled) {
+        return CLI_DONE;
+    }
+    return cli_report_last(rc);
 }
 
-static int vacate_folder(void *ctx, struct pool_worker *w, void *job) {
+static int vacate_folder(void *ctx, struct pool_worker *worker, void *job) {
     bool removed;
-    return transfer_remove_name(&((struct tree_copying *)ctx)->transfer, w->shoal, ((struct plan_action *)job)->entry,
-                                &removed);
+    return transfer_remove_name(&((struct tree_copying *)ctx)->transfer, worker->shoal,
+                                ((struct plan_action *)job)->entry, &removed);
 }
 
-static bool new_names_fit(const struct transfer *t) {
+static bool new_names_fit(const struct transfer *transfer) {
     char to[2 * REMOTE_NAME_SIZE];
-    for (size_t i = 0; i < t->source.count; i++) {
-        const struct tree_entry *e = t->source.all[i];
-        int size = snprintf(to, sizeof(to), "%s%s", t->to, e->name ? e->name + strlen(t->from) : "");
+    for (size_t i = 0; i < transfer->source.count; i++) {
+        const struct tree_entry *e = transfer->source.all[i];
+        int size = snprintf(to, sizeof(to), "%s%s", transfer->to, e->name ? e->name + strlen(transfer->from) : "");
         if (shoal_check_name(to, (size_t)size, NULL) != 0) {
             return false;
         }
@@ -59,57 +67,68 @@ static bool new_names_fit(const struct transfer *t) {
 }
 
 /* Whether the whole of a directory moves to another one in the same bucket. */
-static bool may_be_rename(const struct transfer *t) {
-    const struct tree_options *o = t->options;
-    const size_t bucket = strcspn(t->from, "/") + 1;
+static bool may_be_rename(const struct transfer *transfer) {
+    const struct tree_options *o = transfer->options;
+    const size_t bucket = strcspn(transfer->from, "/") + 1;
     return o->plan.direction == PLAN_MOVE && o->filter.count == 0 && !o->dry_run &&
-           strncmp(t->from, t->to, bucket) == 0 && t->from[bucket] != '\0' && t->to[bucket] != '\0' && new_names_fit(t);
+           strncmp(transfer->from, transfer->to, bucket) == 0 && transfer->from[bucket] != '\0' &&
+           transfer->to[bucket] != '\0' && new_names_fit(transfer);
 }
 
 /* A bucket with the layout fs renames a directory in one step, unless the new one has entries. */
-static int rename_directory(struct transfer *t, bool *ret_renamed) {
+static int rename_directory(struct transfer *transfer, bool *ret_renamed) {
     char bucket[SHOAL_BUCKET_MAX + 1];
     struct shoal *s;
-    (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(t->from, "/"), t->from);
-    int exit_code = cli_connect(t->options->args, NULL, -1, &s);
-    const char *layout = exit_code == CLI_DONE ? fs_layout_name(s, bucket) : NULL;
+    (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(transfer->from, "/"), transfer->from);
+    int exit_code = cli_connect(transfer->options->args, NULL, -1, &s);
+    const char *layout = NULL;
+    if (exit_code == CLI_DONE) {
+        layout = fs_layout_name(s, bucket);
+    }
     if (layout && strcmp(layout, "fs") == 0) {
-        const int rc = shoal_finish(shoal_move(s, t->from, t->to, NULL));
+        const int rc = shoal_finish(shoal_move(s, transfer->from, transfer->to, NULL));
         *ret_renamed = rc == 0;
-        exit_code = rc == ERR_PRECONDITION ? CLI_DONE : cli_report_last(rc);
+        if (rc != ERR_PRECONDITION) {
+            exit_code = cli_report_last(rc);
+        }
     }
     shoal_close(s);
-    for (size_t i = 0; *ret_renamed && i < t->source.count; i++) {
-        struct tree_entry *e = t->source.all[i];
+    for (size_t i = 0; *ret_renamed && i < transfer->source.count; i++) {
+        struct tree_entry *e = transfer->source.all[i];
         if (!e->is_directory) {
-            transfer_done(t, &(const struct plan_action){.kind = ACTION_TRANSFER, .entry = e});
+            transfer_done(transfer, &(const struct plan_action){.kind = ACTION_TRANSFER, .entry = e});
         }
     }
     return exit_code;
 }
 
-int tree_copy(struct tree_options *o, const char *from, const char *to, bool if_absent) {
-    struct tree_copying *c = calloc(1, sizeof(*c));
-    CHECK(c);
+static int run_copy(struct tree_copying *c) {
     struct transfer *t = &c->transfer;
-    transfer_init(t, o, from, to);
-    c->if_absent = if_absent;
-    entries_finish(&t->destination); /* the node checks --if-absent for each name */
-    int exit_code = remote_index_read(o, from, &t->source);
-    if (exit_code == CLI_DONE && remote_index_is_empty(&t->source)) {
-        exit_code = names_report_empty_folder(o->command, from);
+    TRY(remote_index_read(t->options, t->from, &t->source));
+    if (remote_index_is_empty(&t->source)) {
+        return names_report_empty_folder(t->options->command, t->from);
     }
     bool renamed = false;
-    if (exit_code == CLI_DONE && may_be_rename(t)) {
-        exit_code = rename_directory(t, &renamed);
+    if (may_be_rename(t)) {
+        TRY(rename_directory(t, &renamed));
     }
-    if (exit_code == CLI_DONE && !renamed && transfer_plan(t)) {
+    if (!renamed && transfer_plan(t)) {
         transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, copy_entry, c);
         if (transfer_may_delete(t)) {
             transfer_run(t, 1 << ACTION_VACATE, vacate_folder, c);
         }
     }
-    exit_code = exit_code == CLI_DONE ? transfer_finish(t) : exit_code;
+    return transfer_finish(t);
+}
+
+int tree_copy(struct tree_options *options, const char *from, const char *to, bool if_absent) {
+    struct tree_copying *c = calloc(1, sizeof(*c));
+    CHECK(c);
+    struct transfer *t = &c->transfer;
+    transfer_init(t, options, from, to);
+    c->if_absent = if_absent;
+    entries_finish(&t->destination); /* the node checks --if-absent for each name */
+    const int exit_code = run_copy(c);
     transfer_release(t);
     free(c);
     return exit_code;

@@ -7,6 +7,7 @@
 
 #include "crypto/check.h"
 #include "cli/lib/shoal.h"
+#include "crypto/minmax.h"
 
 #define READ_SIZE (256 * 1024)
 
@@ -27,8 +28,8 @@ int digest_file(int fd, uint64_t size, struct digest *out) {
     uint8_t *bytes = malloc(READ_SIZE);
     int rc = 0;
     CHECK(bytes);
-    for (uint64_t left = size; rc == 0 && left > 0;) {
-        ssize_t got = read(fd, bytes, left < READ_SIZE ? (size_t)left : READ_SIZE);
+    for (uint64_t left = size; left > 0;) {
+        ssize_t got = read(fd, bytes, (size_t)MIN(left, READ_SIZE));
         if (got > 0) {
             shoal_hasher_add(hasher, bytes, (size_t)got);
             left -= (uint64_t)got;
@@ -36,6 +37,7 @@ int digest_file(int fd, uint64_t size, struct digest *out) {
             break;
         } else if (got == 0 || errno != EINTR) {
             rc = got == 0 ? EIO : errno;
+            break;
         }
     }
     free(bytes);

@@ -7,13 +7,13 @@
 
 #define FIRST_CAPACITY 256
 
-static void append(struct tree_entries *l, struct tree_entry *e) {
+static void append(struct tree_entries *l, struct tree_entry *entry) {
     if (l->count == l->capacity) {
         l->capacity = l->capacity > 0 ? 2 * l->capacity : FIRST_CAPACITY;
         l->all = (struct tree_entry **)reallocarray((void *)l->all, l->capacity, sizeof(struct tree_entry *));
         CHECK(l->all);
     }
-    l->all[l->count++] = e;
+    l->all[l->count++] = entry;
 }
 
 static struct tree_entry *add(struct tree_entries *l, const char *path, size_t size, bool is_directory) {
@@ -31,16 +31,19 @@ struct tree_entry *entries_add(struct tree_entries *l, const char *path, bool is
 
 /* A slash sorts before every other byte, so that "a/b" comes before "a.txt". */
 static int rank(char c) {
-    return c == '\0' ? 0 : c == '/' ? 1 : (unsigned char)c + 1;
+    if (c == '\0') {
+        return 0;
+    }
+    return c == '/' ? 1 : (unsigned char)c + 1;
 }
 
-static int compare_key(const struct tree_entry *e, const char *path, bool is_directory) {
+static int compare_key(const struct tree_entry *entry, const char *path, bool is_directory) {
     size_t i = 0;
-    while (path[i] != '\0' && e->path[i] == path[i]) {
+    while (path[i] != '\0' && entry->path[i] == path[i]) {
         i++;
     }
-    int order = rank(e->path[i]) - rank(path[i]);
-    return order != 0 ? order : e->is_directory - is_directory;
+    int order = rank(entry->path[i]) - rank(path[i]);
+    return order != 0 ? order : entry->is_directory - is_directory;
 }
 
 static int compare_entries(const void *left, const void *right) {
@@ -53,9 +56,9 @@ static int compare_entries(const void *left, const void *right) {
     return order != 0 ? order : strcmp(a->name, b->name);
 }
 
-static bool is_below(const struct tree_entry *e, const struct tree_entry *directory) {
+static bool is_below(const struct tree_entry *entry, const struct tree_entry *directory) {
     size_t size = strlen(directory->path);
-    return size == 0 || (strncmp(e->path, directory->path, size) == 0 && e->path[size] == '/');
+    return size == 0 || (strncmp(entry->path, directory->path, size) == 0 && entry->path[size] == '/');
 }
 
 static struct tree_entry *add_implied(struct tree_entries *l, const char *path, size_t size, struct tree_entry *above) {
@@ -107,7 +110,10 @@ struct tree_entry *entries_find(const struct tree_entries *l, const char *path, 
             high = middle;
         }
     }
-    return low < l->count && compare_key(l->all[low], path, is_directory) == 0 ? l->all[low] : NULL;
+    if (low >= l->count || compare_key(l->all[low], path, is_directory) != 0) {
+        return NULL;
+    }
+    return l->all[low];
 }
 
 void entries_release(struct tree_entries *l) {

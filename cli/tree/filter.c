@@ -44,37 +44,39 @@ static const char *normalize(const char *path, char out[PATH_MAX]) {
     return used < PATH_MAX ? out : path;
 }
 
-static void add_component(struct filter_rule *r, size_t *used, const char *text, size_t size) {
-    memcpy(r->components + *used, text, size);
-    r->components[*used + size] = '\0';
+static void add_component(struct filter_rule *rule, size_t *used, const char *text, size_t size) {
+    memcpy(rule->components + *used, text, size);
+    rule->components[*used + size] = '\0';
     *used += size + 1;
-    r->count++;
+    rule->count++;
 }
 
 /* A pattern without an inner slash matches at any depth. A final "**" needs at least one component. */
-static int compile(struct filter_rule *r, const char *pattern) {
+static int compile(struct filter_rule *rule, const char *pattern) {
     size_t size = strlen(pattern), used = 0;
     while (size > 0 && pattern[size - 1] == '/') {
         size--;
-        r->directories_only = true;
+        rule->directories_only = true;
     }
     const char *end = pattern + size;
     if (!memchr(pattern, '/', size)) {
-        add_component(r, &used, ANY_DEPTH, strlen(ANY_DEPTH));
-    } else {
-        pattern += pattern[0] == '/' ? 1 : strncmp(pattern, "./", 2) == 0 ? 2 : 0;
+        add_component(rule, &used, ANY_DEPTH, strlen(ANY_DEPTH));
+    } else if (pattern[0] == '/') {
+        pattern += 1;
+    } else if (strncmp(pattern, "./", 2) == 0) {
+        pattern += 2;
     }
     for (const char *at = pattern; at <= end; at += size + 1) {
         size = strcspn(at, "/");
         if (size <= 2 && strspn(at, ".") == size) {
             return ERR_INVALID;
         }
-        add_component(r, &used, at, size);
+        add_component(rule, &used, at, size);
         if (at + size == end && size == strlen(ANY_DEPTH) && memcmp(at, ANY_DEPTH, size) == 0) {
-            add_component(r, &used, "*", 1);
+            add_component(rule, &used, "*", 1);
         }
     }
-    return r->count <= FILTER_COMPONENTS_MAX ? 0 : ERR_INVALID;
+    return rule->count <= FILTER_COMPONENTS_MAX ? 0 : ERR_INVALID;
 }
 
 int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, const char *file) {
@@ -93,7 +95,9 @@ int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, con
         free(r.components);
         return rc;
     }
-    r.utf8 = strpbrk(pattern, "?[") ? newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0) : (locale_t)0;
+    if (strpbrk(pattern, "?[")) {
+        r.utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+    }
     f->rules[f->count++] = r;
     return 0;
 }
@@ -119,10 +123,10 @@ struct pattern_states {
 };
 
 /* Bytes are compared first, because a local name need not be UTF-8. */
-static bool name_matches(const struct filter_rule *r, const char *component, const char *name) {
+static bool name_matches(const struct filter_rule *rule, const char *component, const char *name) {
     bool matches = fnmatch(component, name, 0) == 0;
-    if (!matches && r->utf8 && !is_ascii(name)) {
-        locale_t before = uselocale(r->utf8);
+    if (!matches && rule->utf8 && !is_ascii(name)) {
+        locale_t before = uselocale(rule->utf8);
         matches = fnmatch(component, name, 0) == 0;
         (void)uselocale(before);
     }
@@ -130,18 +134,18 @@ static bool name_matches(const struct filter_rule *r, const char *component, con
 }
 
 /* A NULL name only follows the "**" that match no component. */
-static void advance(const struct filter_rule *r, struct pattern_states *s, const char *name) {
+static void advance(const struct filter_rule *rule, struct pattern_states *states, const char *name) {
     struct pattern_states next = {.at = {name == NULL}};
-    const char *component = r->components;
-    for (size_t i = 0; i < r->count; i++, component += strlen(component) + 1) {
+    const char *component = rule->components;
+    for (size_t i = 0; i < rule->count; i++, component += strlen(component) + 1) {
         if (strcmp(component, ANY_DEPTH) == 0) {
-            next.at[i] |= s->at[i];
+            next.at[i] |= states->at[i];
             next.at[i + 1] |= next.at[i];
-        } else if (name && s->at[i] && name_matches(r, component, name)) {
+        } else if (name && states->at[i] && name_matches(rule, component, name)) {
             next.at[i + 1] = true;
         }
     }
-    *s = next;
+    *states = next;
 }
 
 struct pattern_match {
@@ -150,21 +154,22 @@ struct pattern_match {
     bool may_follow; /* a path below it could match */
 };
 
-static struct pattern_match match(const struct filter_rule *r, const char *path, size_t size, bool is_directory) {
+static struct pattern_match match(const struct filter_rule *rule, const char *path, size_t size, bool is_directory) {
     struct pattern_states s = {0};
     struct pattern_match m = {0};
     char name[PATH_MAX];
-    advance(r, &s, NULL);
+    advance(rule, &s, NULL);
     for (size_t at = 0; at < size;) {
-        size_t length = strcspn(path + at, "/"), copied = length < sizeof(name) ? length : sizeof(name) - 1;
+        size_t length = strcspn(path + at, "/");
+        size_t copied = length < sizeof(name) ? length : sizeof(name) - 1;
         memcpy(name, path + at, copied);
         name[copied] = '\0';
         at += length + 1;
-        advance(r, &s, name);
-        m.exactly = s.at[r->count] && (at < size || is_directory || !r->directories_only);
+        advance(rule, &s, name);
+        m.exactly = s.at[rule->count] && (at < size || is_directory || !rule->directories_only);
         m.applies |= m.exactly;
     }
-    for (size_t i = 0; i < r->count; i++) {
+    for (size_t i = 0; i < rule->count; i++) {
         m.may_follow |= s.at[i];
     }
     return m;
@@ -179,13 +184,16 @@ static size_t end_of_option(const struct filter *f, size_t first) {
 }
 
 static bool file_excludes(const struct filter *f, size_t first, const char *path, bool is_directory) {
-    size_t end = end_of_option(f, first), total = strlen(path);
+    size_t end = end_of_option(f, first);
+    size_t total = strlen(path);
     for (size_t size = 0; size < total;) {
         size += 1 + strcspn(path + size + 1, "/");
         struct filter_rule *decisive = NULL;
         for (size_t i = 0; i < end - first && !decisive; i++) {
             struct filter_rule *r = &f->rules[f->rules[first].first_wins ? first + i : end - 1 - i];
-            decisive = match(r, path, size, size < total || is_directory).exactly ? r : NULL;
+            if (match(r, path, size, size < total || is_directory).exactly) {
+                decisive = r;
+            }
         }
         if (decisive) {
             decisive->had_effect = true;
@@ -199,12 +207,14 @@ static bool file_excludes(const struct filter *f, size_t first, const char *path
 
 static bool option_excludes(const struct filter *f, size_t first, const char *path, bool is_directory) {
     const struct filter_rule *r = &f->rules[first];
-    return r->file ? file_excludes(f, first, path, is_directory)
-                   : r->kind == FILTER_EXCLUDE && match(r, path, strlen(path), is_directory).applies;
+    if (r->file) {
+        return file_excludes(f, first, path, is_directory);
+    }
+    return r->kind == FILTER_EXCLUDE && match(r, path, strlen(path), is_directory).applies;
 }
 
-static bool is_include_option(const struct filter_rule *r) {
-    return r->kind == FILTER_INCLUDE && !r->file;
+static bool is_include_option(const struct filter_rule *rule) {
+    return rule->kind == FILTER_INCLUDE && !rule->file;
 }
 
 static bool is_excluded(struct filter *f, const char *path, bool is_directory) {
@@ -214,8 +224,14 @@ static bool is_excluded(struct filter *f, const char *path, bool is_directory) {
         if (!include && is_include_option(r) && match(r, path, strlen(path), is_directory).applies) {
             include = r;
         } else if (option_excludes(f, i, path, is_directory)) {
-            (include ? include : r)->had_effect |= include || !r->file; /* a file marks its own lines */
-            return !include;
+            if (include) {
+                include->had_effect = true;
+                return false;
+            }
+            if (!r->file) { /* a file marks its own lines */
+                r->had_effect = true;
+            }
+            return true;
         }
     }
     return false;
@@ -241,14 +257,14 @@ enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_dir
     return !has_only || selected ? FILTER_TAKEN : FILTER_UNSELECTED;
 }
 
-bool filter_rule_applies(const struct filter_rule *r, const char *path) {
+bool filter_rule_applies(const struct filter_rule *rule, const char *path) {
     char normal[PATH_MAX];
     path = normalize(path, normal);
-    return match(r, path, strlen(path), false).applies;
+    return match(rule, path, strlen(path), false).applies;
 }
 
-static bool may_apply_below(const struct filter_rule *r, const char *path) {
-    struct pattern_match m = match(r, path, strlen(path), true);
+static bool may_apply_below(const struct filter_rule *rule, const char *path) {
+    struct pattern_match m = match(rule, path, strlen(path), true);
     return m.applies || m.may_follow;
 }
 
@@ -268,16 +284,16 @@ bool filter_descends(const struct filter *f, const char *path) {
     return !has_only || selected;
 }
 
-static bool matches_everything(const struct filter_rule *r) {
+static bool matches_everything(const struct filter_rule *rule) {
     size_t single = 0;
-    const char *component = r->components;
-    for (size_t i = 0; i < r->count; i++, component += strlen(component) + 1) {
+    const char *component = rule->components;
+    for (size_t i = 0; i < rule->count; i++, component += strlen(component) + 1) {
         if (component[strspn(component, "*")] != '\0') {
             return false;
         }
         single += strcmp(component, ANY_DEPTH) != 0;
     }
-    return single == 1 && !r->directories_only;
+    return single == 1 && !rule->directories_only;
 }
 
 const struct filter_rule *filter_unreachable_include(const struct filter *f) {

@@ -44,7 +44,7 @@ enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_dir
 /* Returns false if nothing below the directory can be taken, so that it need not be read. */
 bool filter_descends(const struct filter *f, const char *path);
 /* Returns true if the pattern matches the file at `path` or a directory above it, whatever other rules decide. */
-bool filter_rule_applies(const struct filter_rule *r, const char *path);
+bool filter_rule_applies(const struct filter_rule *rule, const char *path);
 /* Returns the first --include that follows an --exclude of everything, or NULL. */
 const struct filter_rule *filter_unreachable_include(const struct filter *f);
 /* Returns a "- *" whose file includes names at any depth, but no directory in which to find them, or NULL. */

@@ -26,7 +26,9 @@ struct filter_reader {
 };
 
 static void refuse(struct filter_reader *r, const char *cause) {
-    r->cause = r->cause ? r->cause : cause;
+    if (!r->cause) {
+        r->cause = cause;
+    }
 }
 
 static bool starts_with(const char *text, const char *start) {
@@ -40,10 +42,14 @@ static bool ends_with(const char *text, const char *end) {
 /* ---- from a pattern to its rules --------------------------------------------------------------------------------- */
 
 static void add_rule(struct filter_reader *r, const char *pattern) {
-    int rc = r->cause ? 0 : filter_add(r->filter, r->kind, pattern, r->file);
-    if (rc != 0) {
-        refuse(r, rc == ERR_TOO_LARGE ? "there are too many patterns"
-                                      : "it matches nothing: give a path inside the tree, such as /build");
+    if (r->cause) {
+        return;
+    }
+    const int rc = filter_add(r->filter, r->kind, pattern, r->file);
+    if (rc == ERR_TOO_LARGE) {
+        refuse(r, "there are too many patterns");
+    } else if (rc != 0) {
+        refuse(r, "it matches nothing: give a path inside the tree, such as /build");
     }
 }
 
@@ -84,14 +90,19 @@ static void add_rsync_pattern(struct filter_reader *r, const char *pattern) {
  * after the last one. */
 static bool choose_alternatives(const char *pattern, size_t choice, char out[READING_SIZE]) {
     for (size_t groups = 0; *pattern != '\0';) {
-        size_t size = *pattern == '{' ? strcspn(pattern + 1, "{}") : 0, count = 1;
+        size_t size = 0;
+        if (*pattern == '{') {
+            size = strcspn(pattern + 1, "{}");
+        }
+        size_t count = 1;
         for (size_t i = 1; i <= size; i++) {
             count += pattern[i] == ',';
         }
-        if (count == 1 || pattern[size + 1] != '}' || groups++ >= BRACES_MAX) {
+        if (count == 1 || pattern[size + 1] != '}' || groups == BRACES_MAX) {
             *out++ = *pattern++;
             continue;
         }
+        groups++;
         const char *chosen = pattern + 1;
         for (size_t skipped = choice % count; skipped > 0; skipped--) {
             chosen = strchr(chosen, ',') + 1;
@@ -135,7 +146,11 @@ static void add_pattern(struct filter_reader *r, char *pattern) {
         *at = '/';
     }
     for (size_t choice = 0; !r->cause && choose_alternatives(pattern, choice, reading); choice++) {
-        (r->is_rsync ? add_rsync_pattern : add_rule)(r, reading);
+        if (r->is_rsync) {
+            add_rsync_pattern(r, reading);
+        } else {
+            add_rule(r, reading);
+        }
     }
 }
 
@@ -143,7 +158,13 @@ static void add_pattern(struct filter_reader *r, char *pattern) {
 
 /* Returns '-' or '+' for a rule of rsync, and otherwise 0. */
 static char sign_of(char *line) {
-    return (char)((line[0] == '-' || line[0] == '+') && text_skip_blanks(line + 1) > line + 1 ? line[0] : '\0');
+    if (line[0] != '-' && line[0] != '+') {
+        return '\0';
+    }
+    if (text_skip_blanks(line + 1) == line + 1) {
+        return '\0';
+    }
+    return line[0];
 }
 
 /* The '#' of a name like "Track #1.mp3" starts no comment. */
@@ -165,14 +186,20 @@ static char *find_pattern(char *text) {
                                             {"\u201c", "\u201d"}, {"\u2018", "\u2019"}, {"\u201e", "\u201c"}};
     text = text_skip_blanks(text);
     for (size_t i = 0; i < COUNT(quotes); i++) {
-        char *end = starts_with(text, quotes[i][0]) ? strstr(text + strlen(quotes[i][0]), quotes[i][1]) : NULL;
+        if (!starts_with(text, quotes[i][0])) {
+            continue;
+        }
+        char *end = strstr(text + strlen(quotes[i][0]), quotes[i][1]);
         if (end && strchr("#", *text_skip_blanks(end + strlen(quotes[i][1])))) {
             *end = '\0';
             return text + strlen(quotes[i][0]);
         }
     }
     cut_comment(text);
-    return ends_with(text, "\\ ") ? text : text_trim(text);
+    if (ends_with(text, "\\ ")) {
+        return text;
+    }
+    return text_trim(text);
 }
 
 char *filter_file_pattern(char *line) {
@@ -218,7 +245,8 @@ static void add_readings(struct filter_reader *r, const char *line) {
         refuse(r, "the line is too long: put one pattern on each line");
         return;
     }
-    char *text = text_skip_blanks(copy), sign = sign_of(text);
+    char *text = text_skip_blanks(copy);
+    char sign = sign_of(text);
     if (text[0] == '\0' || text[0] == '#' || (text[0] == ';' && (r->is_rsync || text[1] == ' '))) {
         return;
     }
@@ -233,7 +261,9 @@ static void add_readings(struct filter_reader *r, const char *line) {
         return;
     }
     bool is_plain = !r->is_rsync && text == copy;
-    text += sign != '\0' || text[0] == '!';
+    if (sign != '\0' || text[0] == '!') {
+        text++;
+    }
     char *pattern = find_pattern(text);
     is_plain = is_plain && strcmp(pattern, line + (line[0] == '!')) == 0 && !strpbrk(pattern, "\\{");
     if (!is_plain && !(sign == '+' && strchr(line, '*'))) {
@@ -267,8 +297,8 @@ static void add_line(struct filter_reader *r, char *line, size_t number) {
     }
 }
 
-bool filter_file_add(struct filter *f, const char *file, char *text, struct filter_file_error *ret_error) {
-    struct filter_reader r = {.filter = f, .file = file};
+bool filter_file_add(struct filter *filter, const char *file, char *text, struct filter_file_error *ret_error) {
+    struct filter_reader r = {.filter = filter, .file = file};
     for (char *line = text; line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
         char sign = sign_of(text_skip_blanks(line));
         r.is_rsync |= sign != '\0';

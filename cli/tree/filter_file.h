@@ -14,7 +14,7 @@ struct filter_file_error {
 };
 
 /* Adds the rules of `text`, which is TEXT_LINES and is cut up. `file` must outlive the filter. */
-bool filter_file_add(struct filter *f, const char *file, char *text, struct filter_file_error *ret_error);
+bool filter_file_add(struct filter *filter, const char *file, char *text, struct filter_file_error *ret_error);
 /* Returns the pattern of an excluding line, without its sign, quotes and comment. It is cut out of `line`. */
 char *filter_file_pattern(char *line);
 

@@ -36,7 +36,12 @@ static char *fold(const char *text, bool letters) {
     (void)utf8proc_map((const utf8proc_uint8_t *)text, 0, &folded,
                        UTF8PROC_NULLTERM | UTF8PROC_COMPOSE | UTF8PROC_COMPAT | UTF8PROC_IGNORE | UTF8PROC_LUMP |
                            UTF8PROC_STRIPCC | UTF8PROC_NLF2LF | (letters ? UTF8PROC_CASEFOLD | UTF8PROC_STRIPMARK : 0));
-    char *result = folded ? (char *)folded : strdup(text);
+    char *result;
+    if (folded) {
+        result = (char *)folded;
+    } else {
+        result = strdup(text);
+    }
     CHECK(result);
     return result;
 }
@@ -94,7 +99,12 @@ static void remove_syntax(char *text) {
     char *to = text;
     for (const char *from = text; *from != '\0'; from++) {
         char before = (char)(to > text ? to[-1] : '\0');
-        char c = (char)(*from == '\\' ? '/' : strchr("[]", *from) ? '?' : *from);
+        char c = *from;
+        if (c == '\\') {
+            c = '/';
+        } else if (c == '[' || c == ']') {
+            c = '?';
+        }
         bool quotes_dot = *from == '\\' && from[1] == '.' && before == '*';
         if (!quotes_dot && !(c == '/' && before == '/')) {
             *to++ = c;
@@ -143,7 +153,8 @@ static void read_as_path(const struct pattern_review *v, struct filter *loose, c
 
 /* Words keep their case, so that a line like "Saved Games" does not resemble a directory "games". */
 static void read_as_words(const struct pattern_review *v, struct filter *loose, const char *text) {
-    char *folded = fold(text, false), *rest = folded;
+    char *folded = fold(text, false);
+    char *rest = folded;
     remove_syntax(folded);
     for (char *word; (word = strsep(&rest, WORD_SEPARATORS)) != NULL;) {
         size_t size = strlen(word);
@@ -158,23 +169,28 @@ static void read_as_words(const struct pattern_review *v, struct filter *loose, 
 /* Skips a style of Mercurial or borg, such as "glob:" or "sh:". */
 static const char *skip_style(const char *pattern) {
     size_t size = strspn(pattern, "abcdefghijklmnopqrstuvwxyz");
-    return size > 1 && pattern[size] == ':' ? pattern + size + 1 + strspn(pattern + size + 1, " ") : pattern;
+    if (size > 1 && pattern[size] == ':') {
+        return pattern + size + 1 + strspn(pattern + size + 1, " ");
+    }
+    return pattern;
 }
 
 static bool has_any_match(const char *text, const char *const *expressions, size_t count) {
-    int rc = REG_NOMATCH;
-    for (size_t i = 0; i < count && rc == REG_NOMATCH; i++) {
+    for (size_t i = 0; i < count; i++) {
         regex_t compiled;
-        rc = regcomp(&compiled, expressions[i], REG_EXTENDED | REG_NOSUB);
+        int rc = regcomp(&compiled, expressions[i], REG_EXTENDED | REG_NOSUB);
         CHECK(rc == 0);
         rc = regexec(&compiled, text, 0, NULL, 0);
         regfree(&compiled);
+        if (rc != REG_NOMATCH) {
+            return true;
+        }
     }
-    return rc != REG_NOMATCH;
+    return false;
 }
 
 /* Returns the cause and the remedy if the pattern may mean any path, and otherwise NULL. */
-static const char *why_unreadable(const struct filter_rule *r, const char *pattern) {
+static const char *why_unreadable(const struct filter_rule *rule, const char *pattern) {
     static const char *const regular[] = {
         "^(syntax: *(rel)?re|(re|relre|regexp?|include|subinclude):)", /* Mercurial and borg */
         "^\\^|^[^*].*[$]$",                                            /* an anchor; "*.se$" is a usual glob */
@@ -186,7 +202,7 @@ static const char *why_unreadable(const struct filter_rule *r, const char *patte
         "(^|[^\\])[{][^}]*([{]|$)", /* nested or unclosed */
         "^[a-z]{2,}:.*[{]",         /* after a style */
     };
-    if (r->is_undecoded) {
+    if (rule->is_undecoded) {
         return "the line is not valid UTF-8: correct it, and save the file as UTF-8";
     }
     if (has_any_match(pattern, regular, COUNT(regular))) {
@@ -228,7 +244,9 @@ static const struct tree_entry *find_meant_path(const struct pattern_review *v, 
         const struct doomed_path *d = &v->doomed[i];
         bool is_near = unreadable || filter_judge(&path, d->folded, true) == FILTER_EXCLUDED ||
                        filter_judge(&words, d->entry->path, true) == FILTER_EXCLUDED;
-        meant = is_near && !any_applies(rules, count, d->entry->path) ? d->entry : NULL;
+        if (is_near && !any_applies(rules, count, d->entry->path)) {
+            meant = d->entry;
+        }
     }
     filter_release(&path);
     filter_release(&words);
@@ -237,13 +255,13 @@ static const struct tree_entry *find_meant_path(const struct pattern_review *v, 
 
 /* ---- messages ---------------------------------------------------------------------------------------------------- */
 
-static const char *label_of(const struct filter_rule *r, char out[LABEL_SIZE]) {
+static const char *label_of(const struct filter_rule *rule, char out[LABEL_SIZE]) {
     static const char *const options[] = {
         [FILTER_EXCLUDE] = "--exclude", [FILTER_INCLUDE] = "--include", [FILTER_ONLY] = "--only"};
-    if (r->file) {
-        (void)snprintf(out, LABEL_SIZE, "%s:%zu: '%.256s'", r->file, r->line, r->text);
+    if (rule->file) {
+        (void)snprintf(out, LABEL_SIZE, "%s:%zu: '%.256s'", rule->file, rule->line, rule->text);
     } else {
-        (void)snprintf(out, LABEL_SIZE, "%s '%s'", options[r->kind], r->text);
+        (void)snprintf(out, LABEL_SIZE, "%s '%s'", options[rule->kind], rule->text);
     }
     return out;
 }
@@ -256,7 +274,10 @@ static bool review_unused(struct pattern_review *v, const struct filter_rule *ru
     if (excludes && !v->doomed) {
         find_doomed(v);
     }
-    const struct tree_entry *meant = excludes ? find_meant_path(v, rules, count, &remedy) : NULL;
+    const struct tree_entry *meant = NULL;
+    if (excludes) {
+        meant = find_meant_path(v, rules, count, &remedy);
+    }
     if (meant) {
         cli_error("%s: nothing is changed: %s does not protect '%s', which would be deleted or overwritten; %s",
                   v->transfer->options->command, label_of(rules, label), meant->path, remedy);
@@ -269,9 +290,9 @@ static bool review_unused(struct pattern_review *v, const struct filter_rule *ru
     return !meant;
 }
 
-bool filter_review(const struct transfer *t) {
-    const struct filter *f = &t->options->filter;
-    struct pattern_review v = {.transfer = t};
+bool filter_review(const struct transfer *transfer) {
+    const struct filter *f = &transfer->options->filter;
+    struct pattern_review v = {.transfer = transfer};
     const struct filter_rule *hiding = filter_hiding_directories(f);
     char label[LABEL_SIZE];
     bool may_run = true;
@@ -281,14 +302,16 @@ bool filter_review(const struct transfer *t) {
         do {
             had_effect |= f->rules[end++].had_effect;
         } while (r->file && end < f->count && f->rules[end].file == r->file && f->rules[end].line == r->line);
-        may_run &= had_effect || review_unused(&v, r, end - first);
+        if (!had_effect && !review_unused(&v, r, end - first)) {
+            may_run = false;
+        }
     }
     if (hiding) {
         cli_error("warning: %s also excludes directories, as in rsync; put '+ */' before it to search them",
                   label_of(hiding, label));
     }
-    if (f->count > 0 && t->plan.selected == 0) {
-        cli_error("warning: the patterns select no file in %s", t->from);
+    if (f->count > 0 && transfer->plan.selected == 0) {
+        cli_error("warning: the patterns select no file in %s", transfer->from);
     }
     for (size_t i = 0; i < v.doomed_count; i++) {
         free(v.doomed[i].folded);

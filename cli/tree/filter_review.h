@@ -7,6 +7,6 @@
 
 /* Prints an error for each doubtful pattern, and a warning for each other one without effect. Returns false if the plan
  * must not run. */
-bool filter_review(const struct transfer *t);
+bool filter_review(const struct transfer *transfer);
 
 #endif

@@ -20,12 +20,12 @@ static int compare_candidates(const void *left, const void *right) {
     return order != 0 ? order : (a->index > b->index) - (a->index < b->index);
 }
 
-static void for_each_group(struct tree_entries *l, link_key_fn *key_of, link_group_fn *visit) {
-    struct link_candidate *all = calloc(l->count + 1, sizeof(*all));
+static void for_each_group(struct tree_entries *entries, link_key_fn *key_of, link_group_fn *visit) {
+    struct link_candidate *all = calloc(entries->count + 1, sizeof(*all));
     size_t count = 0;
     CHECK(all);
-    for (size_t i = 0; i < l->count; i++) {
-        const struct tree_entry *e = l->all[i];
+    for (size_t i = 0; i < entries->count; i++) {
+        const struct tree_entry *e = entries->all[i];
         if (e->taken && !e->blocked && !e->is_directory && key_of(e, &all[count].key)) {
             all[count++].index = i;
         }
@@ -36,31 +36,34 @@ static void for_each_group(struct tree_entries *l, link_key_fn *key_of, link_gro
             end++;
         }
         if (end - first > 1) {
-            visit(l, all + first, end - first);
+            visit(entries, all + first, end - first);
         }
     }
     free(all);
 }
 
-static bool local_key(const struct tree_entry *e, struct digest *out) {
-    const uint64_t identity[] = {e->device, e->inode};
-    if (e->link_count > 1) {
-        digest_of(identity, sizeof(identity), out);
+static bool local_key(const struct tree_entry *entry, struct digest *out) {
+    const uint64_t identity[] = {entry->device, entry->inode};
+    if (entry->link_count <= 1) {
+        return false;
     }
-    return e->link_count > 1;
+    digest_of(identity, sizeof(identity), out);
+    return true;
 }
 
 /* The group is in path order, so its first and last members have the deepest directory that holds all of them. */
-static void record_group(struct tree_entries *l, const struct link_candidate *group, size_t count) {
-    const char *first = l->all[group[0].index]->path, *last = l->all[group[count - 1].index]->path;
+static void record_group(struct tree_entries *entries, const struct link_candidate *group, size_t count) {
+    const char *first = entries->all[group[0].index]->path, *last = entries->all[group[count - 1].index]->path;
     struct digest id;
     size_t shared = 0;
     for (size_t i = 0; first[i] != '\0' && first[i] == last[i]; i++) {
-        shared = first[i] == '/' ? i + 1 : shared;
+        if (first[i] == '/') {
+            shared = i + 1;
+        }
     }
     digest_of(first + shared, strlen(first + shared), &id);
     for (size_t i = 0; i < count; i++) {
-        struct tree_entry *e = l->all[group[i].index];
+        struct tree_entry *e = entries->all[group[i].index];
         e->metadata.flags |= METADATA_LINKED;
         memcpy(e->metadata.link_id, id.bytes, sizeof(e->metadata.link_id));
         e->metadata.link_depth = 1;
@@ -74,29 +77,29 @@ void hard_links_record(struct tree_entries *local) {
     for_each_group(local, local_key, record_group);
 }
 
-static bool stored_key(const struct tree_entry *e, struct digest *out) {
-    const struct file_metadata *m = &e->metadata;
+static bool stored_key(const struct tree_entry *entry, struct digest *out) {
+    const struct file_metadata *m = &entry->metadata;
     if (!(m->flags & METADATA_LINKED)) {
         return false;
     }
-    const struct tree_entry *folder = e;
+    const struct tree_entry *folder = entry;
     uint64_t above_root = m->link_depth;
     for (; above_root > 0 && folder->parent; above_root--) {
         folder = folder->parent;
     }
-    const uint64_t numbers[] = {above_root, e->size, m->mode, m->mtime_ns, m->uid, m->gid};
+    const uint64_t numbers[] = {above_root, entry->size, m->mode, m->mtime_ns, m->uid, m->gid};
     const struct digest_part parts[] = {{folder->path, strlen(folder->path)},
                                         {m->link_id, sizeof(m->link_id)},
                                         {numbers, sizeof(numbers)},
-                                        {&e->digest, sizeof(e->digest)},
+                                        {&entry->digest, sizeof(entry->digest)},
                                         {m->xattrs ? m->xattrs : (const uint8_t *)"", m->xattrs_size}};
     digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), out);
     return true;
 }
 
-static void resolve_group(struct tree_entries *l, const struct link_candidate *group, size_t count) {
+static void resolve_group(struct tree_entries *entries, const struct link_candidate *group, size_t count) {
     for (size_t i = 1; i < count; i++) {
-        l->all[group[i].index]->link_target = l->all[group[0].index];
+        entries->all[group[i].index]->link_target = entries->all[group[0].index];
     }
 }
 

@@ -43,10 +43,10 @@ int metadata_encode(const struct file_metadata *m, const struct shoal_attributes
     return space->error;
 }
 
-static bool decode_record(const struct shoal_attributes *a, struct file_metadata *m) {
+static bool decode_record(const struct shoal_attributes *attributes, struct file_metadata *m) {
     struct cbor_reader r;
     size_t size = 0;
-    cbor_reader_init(&r, a->user, a->user_size);
+    cbor_reader_init(&r, attributes->user, attributes->user_size);
     for (uint64_t texts = cbor_get_array(&r, SHOAL_ATTRIBUTES_MAX); texts > 0; texts--) {
         (void)cbor_get_text(&r, SHOAL_ATTRIBUTES_MAX, &size);
     }
@@ -65,12 +65,13 @@ static bool decode_record(const struct shoal_attributes *a, struct file_metadata
     return r.error == 0;
 }
 
-void metadata_decode(const struct shoal_attributes *a, struct file_metadata *out) {
-    *out = (struct file_metadata){
-        .mode = a->mode & MODE_BITS, .flags = a->mode & ~(MODE_BITS | METADATA_RECORD), .mtime_ns = a->mtime_ns};
-    if (!(a->mode & METADATA_RECORD)) {
+void metadata_decode(const struct shoal_attributes *attributes, struct file_metadata *out) {
+    *out = (struct file_metadata){.mode = attributes->mode & MODE_BITS,
+                                  .flags = attributes->mode & ~(MODE_BITS | METADATA_RECORD),
+                                  .mtime_ns = attributes->mtime_ns};
+    if (!(attributes->mode & METADATA_RECORD)) {
         out->flags &= ~(uint32_t)METADATA_LINKED;
-    } else if (a->user_size == 0 || !decode_record(a, out)) {
+    } else if (attributes->user_size == 0 || !decode_record(attributes, out)) {
         out->flags = (out->flags & ~(uint32_t)(METADATA_OWNER | METADATA_LINKED)) | METADATA_NO_XATTRS;
     }
 }
@@ -119,13 +120,34 @@ static bool restrict_xattrs(struct file_metadata *m, const struct metadata_polic
         }
     }
     m->xattrs_size = kept;
-    m->flags |= policy->xattrs ? 0 : METADATA_NO_XATTRS;
-    return policy->xattrs && kept < before;
+    if (!policy->xattrs) {
+        m->flags |= METADATA_NO_XATTRS;
+        return false;
+    }
+    return kept < before;
+}
+
+static uint32_t restored_type(const struct file_metadata *m, bool is_directory) {
+    if (is_directory) {
+        return S_IFDIR;
+    }
+    return S_ISLNK(m->mode) ? S_IFLNK : S_IFREG;
+}
+
+/* Without its owner, a set-ID program would run with the rights of the user who restored it. */
+static uint32_t unsafe_mode_bits(const struct file_metadata *m, const struct metadata_policy *policy) {
+    if (S_ISDIR(m->mode)) {
+        return 0;
+    }
+    if (!(m->flags & METADATA_OWNER)) {
+        return S_ISUID | S_ISGID;
+    }
+    return policy->setuid ? 0 : S_ISUID;
 }
 
 bool metadata_restrict(struct file_metadata *m, bool is_directory, const struct metadata_policy *policy) {
     if (m->mode != 0) {
-        m->mode = (m->mode & ALLPERMS) | (is_directory ? S_IFDIR : S_ISLNK(m->mode) ? S_IFLNK : S_IFREG);
+        m->mode = (m->mode & ALLPERMS) | restored_type(m, is_directory);
     }
     if (policy->nothing) {
         bool is_link = S_ISLNK(m->mode);
@@ -136,10 +158,11 @@ bool metadata_restrict(struct file_metadata *m, bool is_directory, const struct 
         return false;
     }
     bool withheld = restrict_xattrs(m, policy);
-    m->flags &= policy->owners ? UINT32_MAX : ~(uint32_t)METADATA_OWNER;
-    /* Without its owner, a set-ID program would run with the rights of the user who restored it. */
+    if (!policy->owners) {
+        m->flags &= ~(uint32_t)METADATA_OWNER;
+    }
     bool has_owner = m->flags & METADATA_OWNER;
-    uint32_t cleared = S_ISDIR(m->mode) ? 0 : !has_owner ? S_ISUID | S_ISGID : policy->setuid ? 0 : S_ISUID;
+    uint32_t cleared = unsafe_mode_bits(m, policy);
     withheld |= has_owner && (m->mode & cleared) != 0;
     m->mode &= ~cleared;
     return withheld;

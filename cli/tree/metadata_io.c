@@ -26,10 +26,17 @@ static int compare_names(const void *a, const void *b) {
 
 static int append_xattr(struct metadata_file file, const char *name, struct buf *out) {
     uint8_t value[SHOAL_ATTRIBUTES_MAX], size_field[sizeof(uint16_t)];
-    ssize_t size = file.fd >= 0 ? fgetxattr(file.fd, name, value, sizeof(value))
-                                : lgetxattr(file.path, name, value, sizeof(value));
+    ssize_t size;
+    if (file.fd >= 0) {
+        size = fgetxattr(file.fd, name, value, sizeof(value));
+    } else {
+        size = lgetxattr(file.path, name, value, sizeof(value));
+    }
     if (size < 0) {
-        return errno == ENODATA ? 0 : errno == ERANGE ? E2BIG : errno;
+        if (errno == ENODATA) {
+            return 0;
+        }
+        return errno == ERANGE ? E2BIG : errno;
     }
     put_u16(size_field, (uint16_t)size);
     buf_append(out, name, strlen(name) + 1);
@@ -42,9 +49,17 @@ static int read_xattrs(struct metadata_file file, const struct metadata_policy *
     char list[NAMES_SIZE];
     const char *names[NAMES_SIZE / 2];
     size_t count = 0;
-    ssize_t size = file.fd >= 0 ? flistxattr(file.fd, list, sizeof(list)) : llistxattr(file.path, list, sizeof(list));
+    ssize_t size;
+    if (file.fd >= 0) {
+        size = flistxattr(file.fd, list, sizeof(list));
+    } else {
+        size = llistxattr(file.path, list, sizeof(list));
+    }
     if (size <= 0) {
-        return size == 0 || errno == ENOTSUP || errno == ENOSYS ? 0 : errno == ERANGE ? E2BIG : errno;
+        if (size == 0 || errno == ENOTSUP || errno == ENOSYS) {
+            return 0;
+        }
+        return errno == ERANGE ? E2BIG : errno;
     }
     for (const char *name = list; name < list + size && count < NAMES_SIZE / 2; name += strlen(name) + 1) {
         if (metadata_xattr_allowed(name, policy)) {
@@ -55,19 +70,28 @@ static int read_xattrs(struct metadata_file file, const struct metadata_policy *
     struct buf all;
     int error = 0;
     buf_init(&all, SHOAL_ATTRIBUTES_MAX);
-    for (size_t i = 0; i < count && !error; i++) {
+    for (size_t i = 0; i < count; i++) {
         error = append_xattr(file, names[i], &all);
+        if (error != 0) {
+            goto done;
+        }
     }
-    if (!error) {
-        buf_detach(&all, &m->xattrs, &m->xattrs_size);
-    }
+    buf_detach(&all, &m->xattrs, &m->xattrs_size);
+done:
     buf_release(&all);
     return error;
 }
 
 int metadata_read_xattrs(struct metadata_file file, const struct metadata_policy *policy, struct file_metadata *m) {
-    int error = policy->xattrs ? read_xattrs(file, policy, m) : 0;
-    m->flags = error || !policy->xattrs ? m->flags | METADATA_NO_XATTRS : m->flags & ~(uint32_t)METADATA_NO_XATTRS;
+    int error = 0;
+    if (policy->xattrs) {
+        error = read_xattrs(file, policy, m);
+    }
+    if (error != 0 || !policy->xattrs) {
+        m->flags |= METADATA_NO_XATTRS;
+    } else {
+        m->flags &= ~(uint32_t)METADATA_NO_XATTRS;
+    }
     return error;
 }
 
@@ -75,61 +99,74 @@ int metadata_read(struct metadata_file file, const struct stat *st, const struct
                   struct file_metadata *out) {
     *out = (struct file_metadata){
         .mode = st->st_mode, .mtime_ns = metadata_time_of(&st->st_mtim), .uid = st->st_uid, .gid = st->st_gid};
-    out->flags |= policy->owners ? METADATA_OWNER : 0;
-    out->flags |= S_ISREG(st->st_mode) && st->st_blocks * STAT_BLOCK_SIZE < st->st_size ? METADATA_SPARSE : 0;
+    if (policy->owners) {
+        out->flags |= METADATA_OWNER;
+    }
+    if (S_ISREG(st->st_mode) && st->st_blocks * STAT_BLOCK_SIZE < st->st_size) {
+        out->flags |= METADATA_SPARSE;
+    }
     return metadata_read_xattrs(file, policy, out);
 }
 
 /* ---- applying ---------------------------------------------------------------------------------------------------- */
 
-static void note(struct metadata_failure *f, int rc, const char *what, const char *remedy) {
-    if (rc != 0 && f->error == 0) {
-        *f = (struct metadata_failure){.error = errno, .what = what, .remedy = remedy};
+static void note(struct metadata_failure *failure, int rc, const char *what, const char *remedy) {
+    if (rc != 0 && failure->error == 0) {
+        *failure = (struct metadata_failure){.error = errno, .what = what, .remedy = remedy};
     }
 }
 
-static void apply_owner(int fd, const struct file_metadata *m, struct metadata_failure *f) {
+static void apply_owner(int fd, const struct file_metadata *m, struct metadata_failure *failure) {
     struct stat st;
-    if ((m->flags & METADATA_OWNER) && (fstat(fd, &st) != 0 || st.st_uid != m->uid || st.st_gid != m->gid)) {
-        note(f, fchownat(fd, "", m->uid, m->gid, AT_EMPTY_PATH), "owner", "--no-owners");
+    if (!(m->flags & METADATA_OWNER)) {
+        return;
+    }
+    if (fstat(fd, &st) != 0 || st.st_uid != m->uid || st.st_gid != m->gid) {
+        note(failure, fchownat(fd, "", m->uid, m->gid, AT_EMPTY_PATH), "owner", "--no-owners");
     }
 }
 
 /* An existing directory may have stale attributes, and a new file may have inherited an ACL. The security namespace
  * belongs to the local policy. */
-static void remove_other_xattrs(int fd, const struct file_metadata *m, struct metadata_failure *f) {
+static void remove_other_xattrs(int fd, const struct file_metadata *m, struct metadata_failure *failure) {
     static const char security[] = "security.";
     const struct metadata_policy policy = metadata_default_policy();
     char list[NAMES_SIZE];
     ssize_t size = flistxattr(fd, list, sizeof(list));
-    note(f, size < 0 && errno != ENOTSUP && errno != ENOSYS, "extended attributes", "--no-xattrs");
+    note(failure, size < 0 && errno != ENOTSUP && errno != ENOSYS, "extended attributes", "--no-xattrs");
     for (ssize_t at = 0; at < size; at += (ssize_t)strlen(list + at) + 1) {
         const char *name = list + at;
         if (strncmp(name, security, sizeof(security) - 1) != 0 && metadata_xattr_allowed(name, &policy) &&
             !metadata_has_xattr(m, name)) {
-            note(f, fremovexattr(fd, name), "extended attributes", "--no-xattrs");
+            note(failure, fremovexattr(fd, name), "extended attributes", "--no-xattrs");
         }
     }
 }
 
-static void apply_xattrs(struct metadata_file file, const struct file_metadata *m, struct metadata_failure *f) {
+static void apply_xattrs(struct metadata_file file, const struct file_metadata *m, struct metadata_failure *failure) {
     struct metadata_xattr x;
     for (size_t at = 0; metadata_next_xattr(m, &at, &x);) {
-        int rc = file.fd >= 0 ? fsetxattr(file.fd, x.name, x.value, x.size, 0)
-                              : lsetxattr(file.path, x.name, x.value, x.size, 0);
-        note(f, rc, "extended attributes", "--no-xattrs");
+        int rc;
+        if (file.fd >= 0) {
+            rc = fsetxattr(file.fd, x.name, x.value, x.size, 0);
+        } else {
+            rc = lsetxattr(file.path, x.name, x.value, x.size, 0);
+        }
+        note(failure, rc, "extended attributes", "--no-xattrs");
     }
 }
 
 /* Even the owner needs write permission to change attributes. If it cannot be granted, the change reports the error. */
-static void replace_xattrs(int fd, const struct file_metadata *m, struct metadata_failure *f) {
+static void replace_xattrs(int fd, const struct file_metadata *m, struct metadata_failure *failure) {
     struct stat st;
-    bool is_unlocked =
-        fstat(fd, &st) == 0 && !(st.st_mode & S_IWUSR) && fchmod(fd, (st.st_mode & ALLPERMS) | S_IWUSR) == 0;
-    remove_other_xattrs(fd, m, f);
-    apply_xattrs((struct metadata_file){.fd = fd}, m, f);
+    bool is_unlocked = false;
+    if (fstat(fd, &st) == 0 && !(st.st_mode & S_IWUSR)) {
+        is_unlocked = fchmod(fd, (st.st_mode & ALLPERMS) | S_IWUSR) == 0;
+    }
+    remove_other_xattrs(fd, m, failure);
+    apply_xattrs((struct metadata_file){.fd = fd}, m, failure);
     if (is_unlocked) {
-        note(f, fchmod(fd, st.st_mode & ALLPERMS), "mode", "--no-xattrs");
+        note(failure, fchmod(fd, st.st_mode & ALLPERMS), "mode", "--no-xattrs");
     }
 }
 
@@ -158,7 +195,9 @@ struct metadata_failure metadata_apply_link(int parent, const char *parent_path,
     struct stat st;
     /* The owner of the directory could have put a hard link to another user's file in the link's place. */
     int fd = openat(parent, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    errno = fd < 0 ? errno : ESTALE;
+    if (fd >= 0) {
+        errno = ESTALE;
+    }
     note(&f, fd < 0 || fstat(fd, &st) != 0 || !S_ISLNK(st.st_mode), "metadata", "--no-metadata");
     if (f.error == 0) {
         apply_owner(fd, m, &f);
@@ -178,7 +217,10 @@ struct metadata_failure metadata_apply_link(int parent, const char *parent_path,
 
 void metadata_inherit_owner(struct file_metadata *m, const struct stat *replaced) {
     if (geteuid() == 0) {
-        m->flags |= METADATA_OWNER | (metadata_knows_xattrs(m) ? 0 : METADATA_NO_XATTRS);
+        if (!metadata_knows_xattrs(m)) {
+            m->flags |= METADATA_NO_XATTRS;
+        }
+        m->flags |= METADATA_OWNER;
         m->uid = replaced->st_uid;
         m->gid = replaced->st_gid;
     }

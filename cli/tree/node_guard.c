@@ -16,7 +16,10 @@ void node_guard_init(struct node_guard *g, const char *data_directory) {
     for (int env = 0; env < DISK_ENVS; env++) {
         char path[PATH_MAX];
         int size = snprintf(path, sizeof(path), "%s/%s", data_directory, parts_env_name((enum disk_env)env));
-        g->count += size > 0 && (size_t)size < sizeof(path) && stat(path, &g->stores[g->count]) == 0;
+        const bool fits = size > 0 && (size_t)size < sizeof(path);
+        if (fits && stat(path, &g->stores[g->count]) == 0) {
+            g->count++;
+        }
     }
 }
 

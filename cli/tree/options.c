@@ -30,17 +30,23 @@ static int add_rule(struct cli_args *args, struct tree_options *o, enum filter_k
     if (rc == ERR_TOO_LARGE) {
         return cli_refuse(args, "%s: more than %d patterns", o->command, FILTER_RULES_MAX);
     }
-    return rc == 0 ? CLI_END
-                   : cli_refuse(args, "%s: pattern '%s' matches nothing: give a path inside the tree, such as /build",
-                                o->command, pattern);
+    if (rc != 0) {
+        return cli_refuse(args, "%s: pattern '%s' matches nothing: give a path inside the tree, such as /build",
+                          o->command, pattern);
+    }
+    return CLI_END;
 }
 
 static int add_file(struct cli_args *args, struct tree_options *o, const char *path) {
     struct text text;
     struct filter_file_error refused;
     size_t before = o->filter.count;
-    int error = strcmp(path, "-") == 0 ? text_read(STDIN_FILENO, PATTERN_FILE_MAX, TEXT_LINES, &text)
-                                       : text_load(path, PATTERN_FILE_MAX, &text);
+    int error;
+    if (strcmp(path, "-") == 0) {
+        error = text_read(STDIN_FILENO, PATTERN_FILE_MAX, TEXT_LINES, &text);
+    } else {
+        error = text_load(path, PATTERN_FILE_MAX, &text);
+    }
     int rc = CLI_END;
     if (error != 0) {
         rc = cli_refuse(args, "%s: --exclude-from %s: %s", o->command, path,
@@ -54,44 +60,44 @@ static int add_file(struct cli_args *args, struct tree_options *o, const char *p
     return rc;
 }
 
-static int read_rule(const struct cli_value *v, enum filter_kind kind) {
-    struct tree_options *o = v->state;
-    o->tree_option = v->option->name;
-    return add_rule(v->args, o, kind, v->text);
+static int read_rule(const struct cli_value *value, enum filter_kind kind) {
+    struct tree_options *o = value->state;
+    o->tree_option = value->option->name;
+    return add_rule(value->args, o, kind, value->text);
 }
 
-static int read_exclude(const struct cli_value *v) {
-    return read_rule(v, FILTER_EXCLUDE);
+static int read_exclude(const struct cli_value *value) {
+    return read_rule(value, FILTER_EXCLUDE);
 }
 
-static int read_include(const struct cli_value *v) {
-    return read_rule(v, FILTER_INCLUDE);
+static int read_include(const struct cli_value *value) {
+    return read_rule(value, FILTER_INCLUDE);
 }
 
-static int read_only(const struct cli_value *v) {
-    return read_rule(v, FILTER_ONLY);
+static int read_only(const struct cli_value *value) {
+    return read_rule(value, FILTER_ONLY);
 }
 
-static int read_exclude_from(const struct cli_value *v) {
-    struct tree_options *o = v->state;
-    o->tree_option = v->option->name;
-    return add_file(v->args, o, v->text);
+static int read_exclude_from(const struct cli_value *value) {
+    struct tree_options *o = value->state;
+    o->tree_option = value->option->name;
+    return add_file(value->args, o, value->text);
 }
 
-static int read_at(const struct cli_value *v) {
-    struct tree_options *o = v->state;
-    o->tree_option = o->restore_option = v->option->name;
-    return snapshot_read_time(v);
+static int read_at(const struct cli_value *value) {
+    struct tree_options *o = value->state;
+    o->tree_option = o->restore_option = value->option->name;
+    return snapshot_read_time(value);
 }
 
-static int read_tree_flag(const struct cli_value *v) {
-    ((struct tree_options *)v->state)->tree_option = v->option->name;
-    return cli_read_flag(v);
+static int read_tree_flag(const struct cli_value *value) {
+    ((struct tree_options *)value->state)->tree_option = value->option->name;
+    return cli_read_flag(value);
 }
 
-static int read_restore_flag(const struct cli_value *v) {
-    ((struct tree_options *)v->state)->restore_option = v->option->name;
-    return cli_read_flag(v);
+static int read_restore_flag(const struct cli_value *value) {
+    ((struct tree_options *)value->state)->restore_option = value->option->name;
+    return cli_read_flag(value);
 }
 
 const struct cli_option tree_common_options[] = {

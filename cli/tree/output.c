@@ -80,24 +80,42 @@ static int open_directory(struct output *o, const struct node_guard *guard) {
 
 /* A file that root replaces stays with its owner. Other users cannot give a file away, but may keep its group. */
 static int take_over(struct output *o, const struct stat *replaced) {
-    if (fchown(o->fd, replaced->st_uid, replaced->st_gid) != 0 && fchown(o->fd, (uid_t)-1, replaced->st_gid) != 0 &&
-        errno != EPERM && errno != EINVAL) {
+    int rc = fchown(o->fd, replaced->st_uid, replaced->st_gid);
+    if (rc != 0) {
+        rc = fchown(o->fd, (uid_t)-1, replaced->st_gid);
+    }
+    if (rc != 0 && errno != EPERM && errno != EINVAL) {
         return output_fail_errno(o);
     }
-    return fchmod(o->fd, replaced->st_mode & ACCESSPERMS) == 0 ? 0 : output_fail_errno(o);
+    if (fchmod(o->fd, replaced->st_mode & ACCESSPERMS) != 0) {
+        return output_fail_errno(o);
+    }
+    return 0;
 }
 
 static int set_permissions(struct output *o, const struct stat *replaced) {
-    return replaced ? take_over(o, replaced) : fchmod(o->fd, less_umask(0666)) == 0 ? 0 : output_fail_errno(o);
+    if (replaced) {
+        return take_over(o, replaced);
+    }
+    if (fchmod(o->fd, less_umask(0666)) != 0) {
+        return output_fail_errno(o);
+    }
+    return 0;
 }
 
 static int open_temp(struct output *o, const struct stat *replaced, const struct node_guard *guard) {
     int rc = open_directory(o, guard);
-    if (rc == 0) {
-        errno = temp_file_open(&o->temp, o->directory, 0600);
-        o->fd = o->temp.fd;
-        rc = o->fd < 0 ? output_fail_errno(o) : set_permissions(o, replaced);
+    if (rc != 0) {
+        goto done;
     }
+    errno = temp_file_open(&o->temp, o->directory, 0600);
+    o->fd = o->temp.fd;
+    if (o->fd < 0) {
+        rc = output_fail_errno(o);
+        goto done;
+    }
+    rc = set_permissions(o, replaced);
+done:
     if (rc != 0) {
         output_abandon(o);
     }
@@ -142,16 +160,16 @@ int output_open(struct output *o, const char *path, const char *base, const stru
         o->fd = -1;
         return output_fail(o, ERR_INVALID, "%s: %s", path, strerror(EBADF)); /* or it is one of our own */
     }
-    int rc = output_set_path(o, path, base);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(output_set_path(o, path, base));
     bool exists = stat(o->path, &st) == 0;
     if (!exists || S_ISREG(st.st_mode)) {
         return open_temp(o, exists ? &st : NULL, guard);
     }
     o->fd = open(o->path, O_WRONLY | O_CLOEXEC);
-    return o->fd < 0 ? output_fail_errno(o) : 0;
+    if (o->fd < 0) {
+        return output_fail_errno(o);
+    }
+    return 0;
 }
 
 /* A file has one part at a time. Parts of other versions differ only in the tag. A part that cannot be removed merely
@@ -186,32 +204,37 @@ static void name_part(struct output *o, const char *tag) {
     }
 }
 
+static int open_part(struct output *o, const struct node_guard *guard, const char *tag) {
+    TRY(open_directory(o, guard));
+    name_part(o, tag);
+    o->kept = true;
+    o->fd = openat(o->directory, o->part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (o->fd < 0) {
+        return output_fail_errno(o);
+    }
+    return 0;
+}
+
 int output_resume(struct output *o, const char *path, const char *base, const struct node_guard *guard, const char *tag,
                   uint64_t *ret_size) {
     struct stat replaced;
     output_clear(o);
-    int rc = output_set_path(o, path, base);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(output_set_path(o, path, base));
     bool replaces = stat(o->path, &replaced) == 0;
     if (descriptor_of(path) >= 0 || (replaces && !S_ISREG(replaced.st_mode))) {
         return output_fail(o, ERR_INVALID, "%s: --resume needs a regular file as its destination", path);
     }
-    rc = open_directory(o, guard);
-    if (rc == 0) {
-        name_part(o, tag);
-        o->kept = true;
-        o->fd = openat(o->directory, o->part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-        rc = o->fd < 0 ? output_fail_errno(o) : 0;
-    }
+    const int rc = open_part(o, guard, tag);
     if (rc != 0) {
         output_abandon(o);
         return rc;
     }
     remove_other_parts(o, strlen(tag));
     *ret_size = (uint64_t)lseek(o->fd, 0, SEEK_END);
-    return lseek(o->fd, 0, SEEK_SET) == 0 ? 0 : output_fail_errno(o);
+    if (lseek(o->fd, 0, SEEK_SET) != 0) {
+        return output_fail_errno(o);
+    }
+    return 0;
 }
 
 /* The disk begins to write while the rest of the file is still to come. This is a hint: fsync reports any error. */
@@ -228,7 +251,10 @@ int output_write(struct output *o, const uint8_t *bytes, size_t size) {
     CHECK(o->fd >= 0);
     bool sparse = o->sparse && o->directory >= 0;
     errno = file_write(o->fd, bytes, size, sparse);
-    if (errno != 0 || (sparse && ftruncate(o->fd, lseek(o->fd, 0, SEEK_CUR)) != 0)) {
+    if (errno != 0) {
+        return output_fail_errno(o);
+    }
+    if (sparse && ftruncate(o->fd, lseek(o->fd, 0, SEEK_CUR)) != 0) {
         return output_fail_errno(o);
     }
     start_writeback(o, size);
@@ -238,8 +264,11 @@ int output_write(struct output *o, const uint8_t *bytes, size_t size) {
 struct metadata_failure output_restore(struct output *o, struct file_metadata *stored) {
     struct stat replaced;
     /* A part stays private and writable until it is complete. */
-    if (o->part[0] != '\0' && set_permissions(o, stat(o->path, &replaced) == 0 ? &replaced : NULL) != 0) {
-        return (struct metadata_failure){.error = errno, .what = "mode", .remedy = "a plain get"};
+    if (o->part[0] != '\0') {
+        const bool replaces = stat(o->path, &replaced) == 0;
+        if (set_permissions(o, replaces ? &replaced : NULL) != 0) {
+            return (struct metadata_failure){.error = errno, .what = "mode", .remedy = "a plain get"};
+        }
     }
     if (o->directory < 0 || !S_ISREG(stored->mode)) {
         return (struct metadata_failure){0};
@@ -252,21 +281,42 @@ struct metadata_failure output_restore(struct output *o, struct file_metadata *s
     return metadata_apply(o->fd, stored);
 }
 
+/* Syncs the file, and gives it its final name. Returns 0 or an errno. */
+static int publish_file(struct output *o) {
+    if (fsync(o->fd) != 0) {
+        return errno;
+    }
+    if (o->part[0] == '\0') {
+        return temp_file_commit(&o->temp, base_name(o));
+    }
+    if (renameat(o->directory, o->part, o->directory, base_name(o)) != 0) {
+        return errno;
+    }
+    return 0;
+}
+
 /* A directory that may be written but not read cannot be opened for fsync, so its whole file system is flushed. */
 static int commit_file(struct output *o) {
     int file = fcntl(o->fd, F_DUPFD_CLOEXEC, 0);
     if (file < 0) {
         return errno;
     }
-    int error = fsync(o->fd) != 0    ? errno
-                : o->part[0] == '\0' ? temp_file_commit(&o->temp, base_name(o))
-                : renameat(o->directory, o->part, o->directory, base_name(o)) == 0 ? 0
-                                                                                   : errno;
-    int directory = error ? -1 : openat(o->directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (!error && (directory >= 0 ? fsync(directory) : syncfs(file)) != 0) {
+    int error = publish_file(o);
+    if (error != 0) {
+        goto done;
+    }
+    const int directory = openat(o->directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int rc;
+    if (directory >= 0) {
+        rc = fsync(directory);
+    } else {
+        rc = syncfs(file);
+    }
+    if (rc != 0) {
         error = errno;
     }
     sys_close(directory);
+done:
     close(file);
     return error;
 }
@@ -276,10 +326,16 @@ int output_commit(struct output *o) {
     int fd = o->fd;
     if (o->directory < 0) {
         o->fd = -1;
-        return fd <= STDERR_FILENO || close(fd) == 0 ? 0 : output_fail_errno(o);
+        if (fd > STDERR_FILENO && close(fd) != 0) {
+            return output_fail_errno(o);
+        }
+        return 0;
     }
     errno = commit_file(o);
-    int rc = errno != 0 ? output_fail_errno(o) : 0;
+    int rc = 0;
+    if (errno != 0) {
+        rc = output_fail_errno(o);
+    }
     output_abandon(o);
     return rc;
 }

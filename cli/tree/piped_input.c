@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
+#include "node/system/system.h"
 
 #define GRACE_MS 5000
 
@@ -22,13 +23,13 @@ int piped_start(struct piped *p) {
                                              .deadline = {SUPERVISOR_NEVER, SUPERVISOR_NEVER},
                                              .grace_ms = GRACE_MS,
                                              .background = SUPERVISOR_KEEP};
-    int rc = supervisor_start(&p->supervisor, &params), error = errno;
-    close(ends[1]);
+    int rc = supervisor_start(&p->supervisor, &params);
+    sys_close(ends[1]);
     if (rc != 0) {
-        close(ends[0]);
+        sys_close(ends[0]);
+        return -1;
     }
-    errno = error;
-    return rc ? -1 : ends[0];
+    return ends[0];
 }
 
 int piped_end(struct piped *p) {

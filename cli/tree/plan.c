@@ -13,15 +13,18 @@ struct planner {
     struct tree_plan *plan;
 };
 
-static void emit(struct planner *p, enum action_kind kind, struct tree_entry *e, const struct tree_entry *obstacle) {
+static void emit(struct planner *p, enum action_kind kind, struct tree_entry *entry,
+                 const struct tree_entry *obstacle) {
     struct tree_plan *plan = p->plan;
     if (plan->count == plan->capacity) {
         plan->capacity = 2 * plan->capacity + 64;
         plan->actions = reallocarray(plan->actions, plan->capacity, sizeof(*plan->actions));
         CHECK(plan->actions);
     }
-    plan->actions[plan->count++] = (struct plan_action){.kind = kind, .entry = e, .obstacle = obstacle};
-    plan->failures += kind == ACTION_FAIL;
+    plan->actions[plan->count++] = (struct plan_action){.kind = kind, .entry = entry, .obstacle = obstacle};
+    if (kind == ACTION_FAIL) {
+        plan->failures++;
+    }
 }
 
 static bool is_restore(const struct planner *p) {
@@ -31,9 +34,9 @@ static bool is_restore(const struct planner *p) {
 /* ---- what is taken, and what must stay --------------------------------------------------------------------------- */
 
 /* With --only, the directories that lead to a selected source entry are taken too, so that they keep their modes. */
-static void apply_filter(struct tree_entries *l, struct filter *filter, bool takes_parents) {
-    for (size_t i = 0; i < l->count; i++) {
-        struct tree_entry *e = l->all[i];
+static void apply_filter(struct tree_entries *entries, struct filter *filter, bool takes_parents) {
+    for (size_t i = 0; i < entries->count; i++) {
+        struct tree_entry *e = entries->all[i];
         bool may_hide_taken = e->state == ENTRY_UNREADABLE && e->is_directory && filter_descends(filter, e->path);
         e->taken = filter_judge(filter, e->path, e->is_directory) == FILTER_TAKEN || may_hide_taken;
         for (struct tree_entry *above = e->parent; takes_parents && e->taken && above && !above->taken;
@@ -43,8 +46,11 @@ static void apply_filter(struct tree_entries *l, struct filter *filter, bool tak
     }
 }
 
-static struct tree_entry *find_either(const struct tree_entries *l, const struct tree_entry *e) {
-    return e->counterpart ? e->counterpart : entries_find(l, e->path, !e->is_directory);
+static struct tree_entry *find_either(const struct tree_entries *entries, const struct tree_entry *entry) {
+    if (entry->counterpart) {
+        return entry->counterpart;
+    }
+    return entries_find(entries, entry->path, !entry->is_directory);
 }
 
 static void pair_entries(struct planner *p) {
@@ -59,10 +65,10 @@ static void pair_entries(struct planner *p) {
 }
 
 /* Returns true if the source does not show what is at or below the path of a destination entry. */
-static bool is_hidden_in_source(const struct planner *p, const struct tree_entry *e) {
-    for (const struct tree_entry *at = e; at; at = at->parent) {
+static bool is_hidden_in_source(const struct planner *p, const struct tree_entry *entry) {
+    for (const struct tree_entry *at = entry; at; at = at->parent) {
         const struct tree_entry *other = find_either(p->source, at);
-        if (other && (other->state != ENTRY_PRESENT || (!other->taken && (at == e || !other->is_directory)))) {
+        if (other && (other->state != ENTRY_PRESENT || (!other->taken && (at == entry || !other->is_directory)))) {
             return true;
         }
     }
@@ -84,9 +90,15 @@ static void find_files(struct planner *p) {
 }
 
 /* Returns true for a mount point in the destination of which the source shows no file, as if its disk were missing. */
-static bool is_unmounted(const struct planner *p, const struct tree_entry *e) {
-    const struct tree_entry *other = e->counterpart;
-    return e->parent && !p->options->allow_empty && (other ? other->is_mount && !other->has_files : e->is_mount);
+static bool is_unmounted(const struct planner *p, const struct tree_entry *entry) {
+    const struct tree_entry *other = entry->counterpart;
+    if (!entry->parent || p->options->allow_empty) {
+        return false;
+    }
+    if (!other) {
+        return entry->is_mount;
+    }
+    return other->is_mount && !other->has_files;
 }
 
 /* Each such mount point fails once, and only if it has a file to lose. A failure stops all deletions. */
@@ -95,7 +107,9 @@ static void find_unmounted(struct planner *p) {
     for (size_t i = 0; i < p->destination->count; i++) {
         struct tree_entry *mount = NULL, *e = p->destination->all[i];
         for (struct tree_entry *at = e; at && !e->is_protected && !e->is_directory; at = at->parent) {
-            mount = at->is_directory && is_unmounted(p, at) ? at : mount;
+            if (at->is_directory && is_unmounted(p, at)) {
+                mount = at;
+            }
         }
         if (mount && mount != reported) {
             emit(p, ACTION_FAIL, mount, mount);
@@ -153,7 +167,8 @@ static bool same_metadata(const struct planner *p, const struct file_metadata *f
                from->link_depth == to->link_depth && memcmp(from->link_id, to->link_id, sizeof(to->link_id)) == 0;
     }
     /* Set-ID bits that the restore withholds are not taken from a file that is otherwise up to date. */
-    uint32_t ignored = (S_ISUID | (S_ISDIR(to->mode) && (from->flags & METADATA_OWNER) ? 0 : S_ISGID)) & ~from->mode;
+    const bool compares_setgid = S_ISDIR(to->mode) && (from->flags & METADATA_OWNER);
+    uint32_t ignored = (compares_setgid ? S_ISUID : S_ISUID | S_ISGID) & ~from->mode;
     bool same_mode = from->mode == 0 ? !S_ISLNK(to->mode) : from->mode == (to->mode & ~ignored);
     return same_mode && same_owner(p, from, to) && (!metadata_knows_xattrs(from) || metadata_same_xattrs(from, to));
 }
@@ -162,64 +177,67 @@ static bool same_content(const struct tree_entry *a, const struct tree_entry *b)
     return a->has_digest && b->has_digest && digest_equal(&a->digest, &b->digest);
 }
 
-static bool is_unchanged(const struct planner *p, const struct tree_entry *e) {
-    const struct tree_entry *other = e->counterpart;
+static bool is_unchanged(const struct planner *p, const struct tree_entry *entry) {
+    const struct tree_entry *other = entry->counterpart;
     if (!p->options->skip_unchanged || !other || other->is_implied) {
         return false;
     }
-    if (has_only_content(other) && !S_ISLNK(e->metadata.mode)) {
-        return e->is_directory || same_content(e, other);
+    if (has_only_content(other) && !S_ISLNK(entry->metadata.mode)) {
+        return entry->is_directory || same_content(entry, other);
     }
-    if (!same_metadata(p, &e->metadata, &other->metadata)) {
+    if (!same_metadata(p, &entry->metadata, &other->metadata)) {
         return false;
     }
-    if (e->is_directory) {
-        return (is_restore(p) || e->is_mount == other->is_mount) && (e->metadata.mode == 0 || same_time(e, other));
+    if (entry->is_directory) {
+        return (is_restore(p) || entry->is_mount == other->is_mount) &&
+               (entry->metadata.mode == 0 || same_time(entry, other));
     }
-    if (plan_compares_digests(e, other, p->options)) {
-        return same_content(e, other) && (!S_ISLNK(e->metadata.mode) || same_time(e, other));
+    if (plan_compares_digests(entry, other, p->options)) {
+        return same_content(entry, other) && (!S_ISLNK(entry->metadata.mode) || same_time(entry, other));
     }
-    return e->size == other->size && same_time(e, other);
+    return entry->size == other->size && same_time(entry, other);
 }
 
-static bool is_linked_already(const struct tree_entry *e) {
-    const struct tree_entry *mine = e->counterpart, *target = e->link_target->counterpart;
-    return !e->link_target->changes && mine && target && mine->device == target->device && mine->inode == target->inode;
+static bool is_linked_already(const struct tree_entry *entry) {
+    const struct tree_entry *mine = entry->counterpart, *target = entry->link_target->counterpart;
+    return !entry->link_target->changes && mine && target && mine->device == target->device &&
+           mine->inode == target->inode;
 }
 
 /* ---- actions ----------------------------------------------------------------------------------------------------- */
 
-static void check_source_state(struct planner *p, struct tree_entry *e) {
-    if (e->state == ENTRY_UNREADABLE || e->state == ENTRY_UNNAMEABLE) {
-        emit(p, ACTION_FAIL, e, NULL);
-    } else if (e->state != ENTRY_PRESENT && e->state != ENTRY_NOT_WALKED) {
-        emit(p, ACTION_SKIP, e, NULL);
+static void check_source_state(struct planner *p, struct tree_entry *entry) {
+    if (entry->state == ENTRY_UNREADABLE || entry->state == ENTRY_UNNAMEABLE) {
+        emit(p, ACTION_FAIL, entry, NULL);
+    } else if (entry->state != ENTRY_PRESENT && entry->state != ENTRY_NOT_WALKED) {
+        emit(p, ACTION_SKIP, entry, NULL);
     }
-    e->blocked = e->state != ENTRY_PRESENT && e->state != ENTRY_MOUNT && e->state != ENTRY_NOT_WALKED;
+    entry->blocked = entry->state != ENTRY_PRESENT && entry->state != ENTRY_MOUNT && entry->state != ENTRY_NOT_WALKED;
 }
 
 /* The swarm can hold a file and a folder of one name, so the new one is stored even though that is an error. */
-static void check_stored_obstacle(struct planner *p, struct tree_entry *e) {
-    const struct tree_entry *other = entries_find(p->destination, e->path, !e->is_directory);
+static void check_stored_obstacle(struct planner *p, struct tree_entry *entry) {
+    const struct tree_entry *other = entries_find(p->destination, entry->path, !entry->is_directory);
     if (other && other->taken && !p->options->delete_extra) {
-        emit(p, ACTION_FAIL, e, other);
+        emit(p, ACTION_FAIL, entry, other);
     }
 }
 
-static void check_local_obstacle(struct planner *p, struct tree_entry *e) {
-    struct tree_entry *other = find_either(p->destination, e);
+static void check_local_obstacle(struct planner *p, struct tree_entry *entry) {
+    struct tree_entry *other = find_either(p->destination, entry);
     if (!other) {
         return;
     }
-    bool same_kind = other == e->counterpart;
+    bool same_kind = other == entry->counterpart;
+    const bool is_off_limits = other->state == ENTRY_NODE || other->state == ENTRY_UNREADABLE;
     if (same_kind && (other->state == ENTRY_MOUNT || other->state == ENTRY_SECRET)) {
         emit(p, ACTION_SKIP, other, NULL);
-        e->blocked = true;
-    } else if (same_kind ? other->state == ENTRY_NODE || other->state == ENTRY_UNREADABLE : other->is_protected) {
-        emit(p, ACTION_FAIL, e, other);
-        e->blocked = true;
+        entry->blocked = true;
+    } else if (same_kind ? is_off_limits : other->is_protected) {
+        emit(p, ACTION_FAIL, entry, other);
+        entry->blocked = true;
     } else if (!same_kind) {
-        e->staged = e;
+        entry->staged = entry;
     }
 }
 
@@ -228,12 +246,16 @@ static void find_obstacles(struct planner *p) {
         struct tree_entry *e = p->source->all[i];
         e->staged = e->parent ? e->parent->staged : NULL;
         e->blocked = e->parent && e->parent->blocked;
-        if (e->taken && !e->blocked) {
-            check_source_state(p, e);
+        if (!e->taken || e->blocked) {
+            continue;
         }
-        if (e->taken && !e->blocked && is_restore(p)) {
+        check_source_state(p, e);
+        if (e->blocked) {
+            continue;
+        }
+        if (is_restore(p)) {
             check_local_obstacle(p, e);
-        } else if (e->taken && !e->blocked) {
+        } else {
             check_stored_obstacle(p, e);
         }
     }
@@ -257,7 +279,12 @@ static void find_changes(struct planner *p) {
         if (!e->taken || e->blocked) {
             continue;
         }
-        bool unchanged = e->link_target ? is_linked_already(e) : is_unchanged(p, e);
+        bool unchanged;
+        if (e->link_target) {
+            unchanged = is_linked_already(e);
+        } else {
+            unchanged = is_unchanged(p, e);
+        }
         if (p->options->keep_existing && !unchanged && e->counterpart && !e->is_directory) {
             emit(p, ACTION_FAIL, e, e->counterpart);
             e->blocked = true;
@@ -284,8 +311,13 @@ static void emit_changes(struct planner *p) {
     for (size_t i = 0; i < p->source->count; i++) {
         struct tree_entry *e = p->source->all[i];
         bool is_existing_root = is_restore(p) && !e->parent && e->counterpart && !e->counterpart->is_implied;
-        if (e->changes && !is_existing_root) {
-            emit(p, e->is_directory ? ACTION_DIRECTORY : e->link_target ? ACTION_LINK : ACTION_TRANSFER, e, NULL);
+        if (!e->changes || is_existing_root) {
+            continue;
+        }
+        if (e->is_directory) {
+            emit(p, ACTION_DIRECTORY, e, NULL);
+        } else {
+            emit(p, e->link_target ? ACTION_LINK : ACTION_TRANSFER, e, NULL);
         }
     }
 }
@@ -345,11 +377,11 @@ void plan_make(struct tree_entries *source, struct tree_entries *destination, st
     out->refusal = out->deletions > options->max_delete ? PLAN_TOO_MANY : PLAN_ACCEPTED;
 }
 
-void plan_release(struct tree_plan *p) {
-    free(p->actions);
-    *p = (struct tree_plan){0};
+void plan_release(struct tree_plan *plan) {
+    free(plan->actions);
+    *plan = (struct tree_plan){0};
 }
 
-bool plan_may_delete(const struct tree_plan *p, bool all_succeeded) {
-    return all_succeeded && p->failures == 0 && p->refusal == PLAN_ACCEPTED;
+bool plan_may_delete(const struct tree_plan *plan, bool all_succeeded) {
+    return all_succeeded && plan->failures == 0 && plan->refusal == PLAN_ACCEPTED;
 }

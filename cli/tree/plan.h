@@ -59,9 +59,9 @@ struct tree_plan {
 /* Both listings are finished. The actions point into them, and the planner's fields in their entries are set. */
 void plan_make(struct tree_entries *source, struct tree_entries *destination, struct filter *filter,
                const struct plan_options *options, struct tree_plan *out);
-void plan_release(struct tree_plan *p);
+void plan_release(struct tree_plan *plan);
 /* `all_succeeded`: every action that is not destructive has run without error, and its result is durable. */
-bool plan_may_delete(const struct tree_plan *p, bool all_succeeded);
+bool plan_may_delete(const struct tree_plan *plan, bool all_succeeded);
 /* Returns true if the planner will compare the digests of two files or links, so the local one has to be computed. */
 bool plan_compares_digests(const struct tree_entry *source, const struct tree_entry *destination,
                            const struct plan_options *options);

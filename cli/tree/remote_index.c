@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "cli/lib/shoal_gateway.h"
+#include "crypto/minmax.h"
 #include "node/base/name_escape.h"
 #include "cli/tree/sse.h"
 #include "cli/tree/worker_pool.h"
@@ -16,15 +17,16 @@
 #define SUBSTITUTE_STEM_MAX 200 /* bytes of the original component */
 #define SUBSTITUTE_TAG_SIZE 4   /* bytes of a digest */
 
-bool remote_name(const char *prefix, const struct tree_entry *e, char out[REMOTE_NAME_SIZE]) {
-    size_t size = strlen(prefix), bucket_size = strcspn(prefix, "/") + 1;
+bool remote_name(const char *prefix, const struct tree_entry *entry, char out[REMOTE_NAME_SIZE]) {
+    size_t size = strlen(prefix);
+    size_t bucket_size = strcspn(prefix, "/") + 1;
     CHECK(size < REMOTE_NAME_SIZE - 1 && bucket_size <= size);
     memcpy(out, prefix, size);
-    if (!name_escape(e->path, out + size, REMOTE_NAME_SIZE - size - 1)) {
+    if (!name_escape(entry->path, out + size, REMOTE_NAME_SIZE - size - 1)) {
         return false;
     }
     size = strlen(out);
-    if (e->is_directory && e->path[0] != '\0') {
+    if (entry->is_directory && entry->path[0] != '\0') {
         out[size++] = '/';
         out[size] = '\0';
     }
@@ -51,7 +53,9 @@ static bool normalize(const char *name, char *out) {
             used = slash ? (size_t)(slash - out) : 0;
         } else if (size > 1 || (size == 1 && name[0] != '.')) {
             used += (size_t)snprintf(out + used, size + 2, "%s%.*s", used > 0 ? "/" : "", (int)size, name);
-            outside = is_up ? used : outside;
+            if (is_up) {
+                outside = used;
+            }
         }
     }
     out[used] = '\0';
@@ -109,11 +113,11 @@ static bool add_entry(void *ctx, const struct shoal_file *listed) {
     return true;
 }
 
-int remote_index_read(const struct tree_options *o, const char *prefix, struct tree_entries *out) {
-    bool for_local_paths = o->plan.direction == PLAN_STORE || o->plan.direction == PLAN_RESTORE;
+int remote_index_read(const struct tree_options *options, const char *prefix, struct tree_entries *out) {
+    bool for_local_paths = options->plan.direction == PLAN_STORE || options->plan.direction == PLAN_RESTORE;
     struct index_reader r = {.prefix = prefix, .for_local_paths = for_local_paths, .entries = out};
     const struct listing_params params = {.prefix = prefix, .each = add_entry, .ctx = &r};
-    int exit_code = snapshot_list(o->args, &params, o->at_ms, &out->is_incomplete);
+    int exit_code = snapshot_list(options->args, &params, options->at_ms, &out->is_incomplete);
     entries_finish(out);
     return exit_code;
 }
@@ -142,9 +146,9 @@ static void mark_unlisted(const struct shoal_client *rights, const char *prefix,
     }
 }
 
-int remote_index_find_unlisted(const struct tree_options *o, const char *prefix, struct tree_entries *local) {
+int remote_index_find_unlisted(const struct tree_options *options, const char *prefix, struct tree_entries *local) {
     struct shoal *s;
-    int exit_code = cli_connect(o->args, &(const struct cli_connect_params){.lazy = true}, -1, &s);
+    int exit_code = cli_connect(options->args, &(const struct cli_connect_params){.lazy = true}, -1, &s);
     if (exit_code == CLI_DONE && shoal_is_remote(s)) {
         const struct shoal_client *rights;
         struct shoal_op *op = shoal_rights(s);
@@ -158,17 +162,17 @@ int remote_index_find_unlisted(const struct tree_options *o, const char *prefix,
     return exit_code;
 }
 
-struct tree_entry *remote_index_add(struct tree_entries *l, const struct shoal_file *listed) {
+struct tree_entry *remote_index_add(struct tree_entries *entries, const struct shoal_file *listed) {
     char bucket[REMOTE_NAME_SIZE];
     const char *name = strchr(listed->name, '/') ? listed->name : "default/";
     (void)snprintf(bucket, sizeof(bucket), "%.*s/", (int)strcspn(name, "/"), name);
-    struct index_reader r = {.prefix = bucket, .for_local_paths = true, .keeps_prefix = true, .entries = l};
+    struct index_reader r = {.prefix = bucket, .for_local_paths = true, .keeps_prefix = true, .entries = entries};
     (void)add_entry(&r, listed);
-    return l->all[l->count - 1];
+    return entries->all[entries->count - 1];
 }
 
-bool remote_index_is_empty(const struct tree_entries *l) {
-    return l->count == 1 && l->all[0]->is_implied;
+bool remote_index_is_empty(const struct tree_entries *entries) {
+    return entries->count == 1 && entries->all[0]->is_implied;
 }
 
 /* ---- substitute paths -------------------------------------------------------------------------------------------- */
@@ -176,7 +180,7 @@ bool remote_index_is_empty(const struct tree_entries *l) {
 static size_t append_substitute(char *out, const char *component, size_t size, const char *seed, size_t seed_size) {
     char tag[HEX_SIZE(SUBSTITUTE_TAG_SIZE)];
     struct digest digest;
-    size_t stem = size < SUBSTITUTE_STEM_MAX ? size : SUBSTITUTE_STEM_MAX;
+    size_t stem = MIN(size, SUBSTITUTE_STEM_MAX);
     while (stem > 0 && stem < size && (component[stem] & 0xc0) == 0x80) {
         stem--;
     }
@@ -185,12 +189,12 @@ static size_t append_substitute(char *out, const char *component, size_t size, c
     return (size_t)snprintf(out, NAME_MAX + 1, "%.*s~%s", (int)stem, component, tag);
 }
 
-static void substitute_path(const struct tree_entry *e, bool collides, char out[PATH_MAX]) {
+static void substitute_path(const struct tree_entry *entry, bool collides, char out[PATH_MAX]) {
     size_t used = 0;
-    for (const char *at = e->path;; at++) {
+    for (const char *at = entry->path;; at++) {
         size_t size = strcspn(at, "/");
         if (at[size] == '\0' && collides) {
-            used += append_substitute(out + used, at, size, e->name, strlen(e->name));
+            used += append_substitute(out + used, at, size, entry->name, strlen(entry->name));
         } else if (size > NAME_MAX) {
             used += append_substitute(out + used, at, size, at, size);
         } else {
@@ -205,16 +209,16 @@ static void substitute_path(const struct tree_entry *e, bool collides, char out[
     }
 }
 
-void remote_index_make_restorable(struct tree_entries *l) {
-    struct tree_entries result = {.is_incomplete = l->is_incomplete};
-    for (size_t i = 0; i < l->count; i++) {
-        struct tree_entry *e = l->all[i];
+void remote_index_make_restorable(struct tree_entries *entries) {
+    struct tree_entries result = {.is_incomplete = entries->is_incomplete};
+    for (size_t i = 0; i < entries->count; i++) {
+        struct tree_entry *e = entries->all[i];
         char path[PATH_MAX];
-        bool is_first = entries_find(l, e->path, e->is_directory) == e;
+        bool is_first = entries_find(entries, e->path, e->is_directory) == e;
         if (e->is_implied || (e->is_directory && !is_first)) {
             continue;
         }
-        substitute_path(e, !is_first || (!e->is_directory && entries_find(l, e->path, true)), path);
+        substitute_path(e, !is_first || (!e->is_directory && entries_find(entries, e->path, true)), path);
         if (strcmp(path, e->path) != 0 && !e->is_directory && e->state == ENTRY_PRESENT) {
             cli_error("warning: %s has no valid local path of its own; its path is %s", e->name, path);
         }
@@ -223,37 +227,44 @@ void remote_index_make_restorable(struct tree_entries *l) {
         e->name = NULL;
         e->metadata.xattrs = NULL;
     }
-    entries_release(l);
+    entries_release(entries);
     entries_finish(&result);
-    *l = result;
+    *entries = result;
 }
 
 /* ---- records ----------------------------------------------------------------------------------------------------- */
 
 /* A version that was replaced since the listing keeps its incomplete metadata, and so counts as changed. */
-static int load_record(void *ctx, struct pool_worker *w, void *job) {
+static int load_record(void *ctx, struct pool_worker *worker, void *job) {
     struct tree_entry *e = job;
     const struct shoal_file *f;
-    struct shoal_op *op = shoal_stat(w->shoal, e->name, &e->version);
+    struct shoal_op *op = shoal_stat(worker->shoal, e->name, &e->version);
     int rc = shoal_file_info(op, &f);
     (void)ctx;
     if (rc == 0) {
         metadata_decode(&f->attributes, &e->metadata);
     }
-    int exit_code = rc == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, rc);
+    int exit_code = CLI_DONE;
+    if (rc != SHOAL_ERR_NOT_FOUND) {
+        exit_code = cli_report(op, rc);
+    }
     shoal_op_free(op);
     return exit_code;
 }
 
-int remote_index_load_records(const struct tree_options *o, struct tree_entries *l, const struct tree_entries *local) {
+int remote_index_load_records(const struct tree_options *options, struct tree_entries *entries,
+                              const struct tree_entries *local) {
     struct worker_pool *pool = malloc(sizeof(*pool));
     CHECK(pool);
-    pool_start(pool, &(const struct pool_params){.args = o->args, .interrupt_fd = -1, .work = load_record});
-    for (size_t i = 0; i < l->count; i++) {
-        struct tree_entry *e = l->all[i];
-        bool is_compared = o->plan.skip_unchanged && entries_find(local, e->path, e->is_directory);
-        bool is_planned = o->plan.direction == PLAN_RESTORE && (e->is_directory || e->is_hard_link);
-        if (e->has_record && (is_compared || is_planned) && !pool_submit(pool, e)) {
+    pool_start(pool, &(const struct pool_params){.args = options->args, .interrupt_fd = -1, .work = load_record});
+    for (size_t i = 0; i < entries->count; i++) {
+        struct tree_entry *e = entries->all[i];
+        bool is_compared = options->plan.skip_unchanged && entries_find(local, e->path, e->is_directory);
+        bool is_planned = options->plan.direction == PLAN_RESTORE && (e->is_directory || e->is_hard_link);
+        if (!e->has_record || (!is_compared && !is_planned)) {
+            continue;
+        }
+        if (!pool_submit(pool, e)) {
             break;
         }
     }

@@ -7,6 +7,7 @@
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/restore_internal.h"
 #include "cli/tree/snapshot_listing.h"
+#include "crypto/errors.h"
 #include "node/system/system.h"
 
 #define STAGE_TAG_SIZE 8 /* bytes of a digest */
@@ -24,17 +25,18 @@ struct file_restoring {
     struct metadata_failure failure;
 };
 
-const char *restore_path(const struct tree_restoring *r, const struct tree_entry *e, char out[PATH_MAX]) {
+const char *restore_path(const struct tree_restoring *tree, const struct tree_entry *entry, char out[PATH_MAX]) {
     char tag[HEX_SIZE(STAGE_TAG_SIZE)];
     struct digest digest;
-    if (!e->staged || r->swapped) {
-        return e->path;
+    if (!entry->staged || tree->swapped) {
+        return entry->path;
     }
-    const char *above = e->staged->parent->path;
-    size_t size = strlen(e->staged->path);
-    digest_of(e->staged->path, size, &digest);
+    const char *above = entry->staged->parent->path;
+    size_t size = strlen(entry->staged->path);
+    digest_of(entry->staged->path, size, &digest);
     hex_encode(digest.bytes, STAGE_TAG_SIZE, tag);
-    (void)snprintf(out, PATH_MAX, "%s%s%s-%s%s", above, above[0] != '\0' ? "/" : "", r->stage, tag, e->path + size);
+    (void)snprintf(out, PATH_MAX, "%s%s%s-%s%s", above, above[0] != '\0' ? "/" : "", tree->stage, tag,
+                   entry->path + size);
     return out;
 }
 
@@ -44,14 +46,19 @@ static int fail(struct file_restoring *f, const char *cause) {
 
 static int fail_request(struct file_restoring *f, int rc) {
     progress_clear(&f->tree->transfer.progress);
-    return rc == SHOAL_ERR_ABORTED ? CLI_FAILED : cli_report(f->get, rc);
+    if (rc == SHOAL_ERR_ABORTED) {
+        return CLI_FAILED;
+    }
+    return cli_report(f->get, rc);
 }
 
 static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     struct file_restoring *f = ctx;
     int error = 0;
     if (!bytes) {
-        error = lseek(f->temp.fd, (off_t)size, SEEK_CUR) < 0 ? errno : 0;
+        if (lseek(f->temp.fd, (off_t)size, SEEK_CUR) < 0) {
+            error = errno;
+        }
     } else if (f->temp.fd >= 0) {
         error = file_write(f->temp.fd, bytes, size, f->metadata.flags & METADATA_SPARSE);
     } else {
@@ -59,7 +66,10 @@ static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     }
     f->taken += size;
     progress_add(&f->tree->transfer.progress, size);
-    return error ? fail(f, strerror(error)) : CLI_DONE;
+    if (error) {
+        return fail(f, strerror(error));
+    }
+    return CLI_DONE;
 }
 
 static int receive(struct file_restoring *f) {
@@ -75,19 +85,25 @@ static int receive(struct file_restoring *f) {
             return CLI_FAILED;
         }
     }
-    return rc == SHOAL_DONE ? CLI_DONE : fail_request(f, rc);
+    if (rc != SHOAL_DONE) {
+        return fail_request(f, rc);
+    }
+    return CLI_DONE;
 }
 
 static int write_link(struct file_restoring *f, uint64_t size) {
     char *target = (char *)f->worker->block, above[2 * PATH_MAX], path[PATH_MAX];
-    int exit_code = size < PATH_MAX ? receive(f) : fail(f, "the target of the link is too long");
-    if (exit_code != CLI_DONE) {
-        return exit_code;
+    if (size >= PATH_MAX) {
+        return fail(f, "the target of the link is too long");
     }
+    TRY(receive(f));
     target[size] = '\0';
     temp_name(f->temp.name);
-    if (strlen(target) != size || symlinkat(target, f->parent, f->temp.name) != 0) {
-        return fail(f, strerror(strlen(target) != size ? EINVAL : errno));
+    if (strlen(target) != size) {
+        return fail(f, strerror(EINVAL));
+    }
+    if (symlinkat(target, f->parent, f->temp.name) != 0) {
+        return fail(f, strerror(errno));
     }
     f->temp.is_named = true;
     (void)snprintf(above, sizeof(above), "%s/%s", f->tree->transfer.to, restore_path(f->tree, f->entry->parent, path));
@@ -104,10 +120,10 @@ static int write_file(struct file_restoring *f, uint64_t size) {
     const struct tree_entry *replaced = f->entry->counterpart;
     bool keeps_mode = f->metadata.mode == 0 && replaced && S_ISREG(replaced->metadata.mode);
     int error = temp_file_open(&f->temp, f->parent, f->metadata.mode != 0 || keeps_mode ? 0600 : 0666);
-    int exit_code = error ? fail(f, strerror(error)) : receive(f);
-    if (exit_code != CLI_DONE) {
-        return exit_code;
+    if (error) {
+        return fail(f, strerror(error));
     }
+    TRY(receive(f));
     if ((f->metadata.flags & METADATA_SPARSE) && ftruncate(f->temp.fd, (off_t)size) != 0) {
         return fail(f, strerror(errno));
     }
@@ -119,15 +135,24 @@ static int write_file(struct file_restoring *f, uint64_t size) {
     if (keeps_mode && fchmod(f->temp.fd, replaced->metadata.mode & ACCESSPERMS) != 0) {
         return fail(f, strerror(errno));
     }
-    error = replaced && fsync(f->temp.fd) != 0 ? errno : temp_file_commit(&f->temp, f->base);
-    return error ? fail(f, strerror(error)) : CLI_DONE;
+    if (replaced && fsync(f->temp.fd) != 0) {
+        return fail(f, strerror(errno));
+    }
+    error = temp_file_commit(&f->temp, f->base);
+    if (error) {
+        return fail(f, strerror(error));
+    }
+    return CLI_DONE;
 }
 
 static int write_entry(struct file_restoring *f, uint64_t size) {
     if (metadata_restrict(&f->metadata, false, &f->tree->transfer.options->policy)) {
         f->tree->withheld = true;
     }
-    return (S_ISLNK(f->metadata.mode) ? write_link : write_file)(f, size);
+    if (S_ISLNK(f->metadata.mode)) {
+        return write_link(f, size);
+    }
+    return write_file(f, size);
 }
 
 /* The metadata comes with the content, so the two match even if the name was written since the listing. */
@@ -151,12 +176,17 @@ static int fetch(struct file_restoring *f) {
     return write_entry(f, stored->size);
 }
 
-int restore_file(void *ctx, struct pool_worker *w, void *action) {
+int restore_file(void *ctx, struct pool_worker *worker, void *action) {
     char path[PATH_MAX], shown[2 * PATH_MAX];
-    struct file_restoring f = {.tree = ctx, .entry = ((struct plan_action *)action)->entry, .worker = w};
+    struct file_restoring f = {.tree = ctx, .entry = ((struct plan_action *)action)->entry, .worker = worker};
     f.parent = safe_open_parent(f.tree->root, restore_path(f.tree, f.entry, path), &f.base);
     f.temp = (struct temp_file){.directory = f.parent, .fd = -1};
-    int exit_code = f.parent < 0 ? fail(&f, strerror(errno)) : fetch(&f);
+    int exit_code;
+    if (f.parent < 0) {
+        exit_code = fail(&f, strerror(errno));
+    } else {
+        exit_code = fetch(&f);
+    }
     shoal_op_free(f.get);
     temp_file_close(&f.temp);
     metadata_release(&f.metadata);
@@ -171,36 +201,41 @@ int restore_file(void *ctx, struct pool_worker *w, void *action) {
 }
 
 /* Returns 0 or an errno. */
-static int make_hard_link(struct tree_restoring *r, const struct tree_entry *e) {
+static int make_hard_link(struct tree_restoring *tree, const struct tree_entry *entry) {
     char path[PATH_MAX], target_path[PATH_MAX], temp[TEMP_NAME_SIZE];
     const char *base, *target_base;
-    int target_parent = safe_open_parent(r->root, restore_path(r, e->link_target, target_path), &target_base);
+    int target_parent = safe_open_parent(tree->root, restore_path(tree, entry->link_target, target_path), &target_base);
     if (target_parent < 0) {
         return errno;
     }
     temp_name(temp);
-    int parent = safe_open_parent(r->root, restore_path(r, e, path), &base);
-    int error = parent < 0 || linkat(target_parent, target_base, parent, temp, 0) != 0 ? errno : 0;
-    if (!error) {
-        error = renameat(parent, temp, parent, base) == 0 ? 0 : errno;
-        (void)unlinkat(parent, temp, 0); /* rename keeps both names if they are the same file already */
+    int parent = safe_open_parent(tree->root, restore_path(tree, entry, path), &base);
+    int error = 0;
+    if (parent < 0 || linkat(target_parent, target_base, parent, temp, 0) != 0) {
+        error = errno;
+        goto done;
     }
+    if (renameat(parent, temp, parent, base) != 0) {
+        error = errno;
+    }
+    (void)unlinkat(parent, temp, 0); /* rename keeps both names if they are the same file already */
+done:
     sys_close(parent);
     close(target_parent);
     return error;
 }
 
-int restore_hard_link(void *ctx, struct pool_worker *w, void *action) {
+int restore_hard_link(void *ctx, struct pool_worker *worker, void *action) {
     struct tree_restoring *r = ctx;
     const struct tree_entry *e = ((struct plan_action *)action)->entry;
     if (e->link_target->blocked) {
-        return restore_file(ctx, w, action);
+        return restore_file(ctx, worker, action);
     }
     int error = make_hard_link(r, e);
     if (error) {
         cli_error("warning: %s/%s: cannot make a hard link: %s; restoring a copy", r->transfer.to, e->path,
                   strerror(error));
-        return restore_file(ctx, w, action);
+        return restore_file(ctx, worker, action);
     }
     transfer_done(&r->transfer, action);
     return CLI_DONE;

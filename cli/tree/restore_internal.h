@@ -16,9 +16,9 @@ struct tree_restoring {
 };
 
 /* Returns the path below the root at which a source entry is written. */
-const char *restore_path(const struct tree_restoring *r, const struct tree_entry *e, char out[PATH_MAX]);
+const char *restore_path(const struct tree_restoring *tree, const struct tree_entry *entry, char out[PATH_MAX]);
 /* The transfer_work for ACTION_TRANSFER and ACTION_LINK. */
-int restore_file(void *ctx, struct pool_worker *w, void *action);
-int restore_hard_link(void *ctx, struct pool_worker *w, void *action);
+int restore_file(void *ctx, struct pool_worker *worker, void *action);
+int restore_hard_link(void *ctx, struct pool_worker *worker, void *action);
 
 #endif

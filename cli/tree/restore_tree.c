@@ -18,11 +18,12 @@
 #include "cli/tree/scan.h"
 #include "cli/tree/sse.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/system/system.h"
 
-static void fail_if(struct tree_restoring *r, const struct tree_entry *e, int error) {
+static void fail_if(struct tree_restoring *r, const struct tree_entry *entry, int error) {
     if (error) {
-        (void)transfer_error(&r->transfer, r->transfer.to, e->path, strerror(error));
+        (void)transfer_error(&r->transfer, r->transfer.to, entry->path, strerror(error));
         r->transfer.failed++;
     }
 }
@@ -33,16 +34,28 @@ static int at_parent(const struct tree_restoring *r, const char *path,
                      const struct tree_entry *e) {
     const char *base;
     int parent = safe_open_parent(r->root, path, &base);
-    int error = parent < 0 || call(parent, base, e) != 0 ? errno : 0;
+    if (parent < 0) {
+        return errno;
+    }
+    int error = 0;
+    if (call(parent, base, e) != 0) {
+        error = errno;
+    }
     sys_close(parent);
     return error;
 }
 
 /* ---- directories ------------------------------------------------------------------------------------------------- */
 
-static int change_mode(const struct tree_restoring *r, const struct tree_entry *e, mode_t mode) {
-    int fd = safe_open(r->root, e->path, O_RDONLY | O_DIRECTORY);
-    int error = fd < 0 || fchmod(fd, mode & ALLPERMS) != 0 ? errno : 0;
+static int change_mode(const struct tree_restoring *r, const struct tree_entry *entry, mode_t mode) {
+    int fd = safe_open(r->root, entry->path, O_RDONLY | O_DIRECTORY);
+    if (fd < 0) {
+        return errno;
+    }
+    int error = 0;
+    if (fchmod(fd, mode & ALLPERMS) != 0) {
+        error = errno;
+    }
     sys_close(fd);
     return error;
 }
@@ -54,8 +67,11 @@ static void unlock_directories(struct tree_restoring *r) {
         struct tree_entry *e = t->destination.all[i];
         const struct tree_entry *stored = e->counterpart;
         bool is_written = stored ? stored->changes && stored->metadata.mode != 0 : e->taken;
-        if (e->is_directory && !e->is_implied && e->state == ENTRY_PRESENT && is_written &&
-            (e->metadata.mode & S_IRWXU) != S_IRWXU && (stored || t->options->plan.delete_extra)) {
+        if (!e->is_directory || e->is_implied || e->state != ENTRY_PRESENT) {
+            continue;
+        }
+        const bool is_locked = (e->metadata.mode & S_IRWXU) != S_IRWXU;
+        if (is_written && is_locked && (stored || t->options->plan.delete_extra)) {
             e->is_unlocked = change_mode(r, e, e->metadata.mode | S_IRWXU) == 0;
         }
     }
@@ -64,14 +80,22 @@ static void unlock_directories(struct tree_restoring *r) {
 static void relock_directories(struct tree_restoring *r) {
     for (size_t i = r->transfer.destination.count; i-- > 0;) {
         const struct tree_entry *e = r->transfer.destination.all[i];
-        int error = e->is_unlocked ? change_mode(r, e, e->metadata.mode) : 0;
-        fail_if(r, e, error == ENOENT || error == ENOTDIR || error == ELOOP ? 0 : error);
+        if (!e->is_unlocked) {
+            continue;
+        }
+        const int error = change_mode(r, e, e->metadata.mode);
+        if (error != ENOENT && error != ENOTDIR && error != ELOOP) {
+            fail_if(r, e, error);
+        }
     }
 }
 
 /* A directory stays private until it gets its own mode. */
-static int make_directory(int parent, const char *base, const struct tree_entry *e) {
-    return sys_make_directory(parent, base, e->metadata.mode != 0 ? S_IRWXU : ACCESSPERMS) ? 0 : -1;
+static int make_directory(int parent, const char *base, const struct tree_entry *entry) {
+    if (!sys_make_directory(parent, base, entry->metadata.mode != 0 ? S_IRWXU : ACCESSPERMS)) {
+        return -1;
+    }
+    return 0;
 }
 
 static void create_directories(struct tree_restoring *r) {
@@ -97,12 +121,15 @@ static void finish_directories(struct tree_restoring *r) {
             continue;
         }
         int fd = safe_open(r->root, e->path, O_RDONLY | O_DIRECTORY);
-        fail_if(r, e, fd < 0 ? errno : 0);
-        if (fd >= 0) {
-            (void)snprintf(shown, sizeof(shown), "%s/%s", t->to, e->path);
-            t->failed += metadata_report_failure(shown, metadata_apply(fd, &e->metadata)) != CLI_DONE;
-            close(fd);
+        if (fd < 0) {
+            fail_if(r, e, errno);
+            continue;
         }
+        (void)snprintf(shown, sizeof(shown), "%s/%s", t->to, e->path);
+        if (metadata_report_failure(shown, metadata_apply(fd, &e->metadata)) != CLI_DONE) {
+            t->failed++;
+        }
+        close(fd);
     }
 }
 
@@ -115,7 +142,12 @@ static void flush(struct tree_restoring *r) {
         if (e->parent && (!e->is_directory || e->state != ENTRY_PRESENT || e->device == e->parent->device)) {
             continue;
         }
-        int fd = e->parent ? safe_open(r->root, e->path, O_RDONLY | O_DIRECTORY) : r->root;
+        int fd;
+        if (e->parent) {
+            fd = safe_open(r->root, e->path, O_RDONLY | O_DIRECTORY);
+        } else {
+            fd = r->root;
+        }
         if (fd < 0 || syncfs(fd) != 0) {
             (void)snprintf(cause, sizeof(cause), "cannot flush to disk: %s; check the disk and retry", strerror(errno));
             (void)transfer_error(t, t->to, e->path, cause);
@@ -129,27 +161,42 @@ static void flush(struct tree_restoring *r) {
 
 /* ---- deleting ---------------------------------------------------------------------------------------------------- */
 
-static int remove_entry(int parent, const char *base, const struct tree_entry *e) {
-    return unlinkat(parent, base, e->is_directory ? AT_REMOVEDIR : 0);
+static int remove_entry(int parent, const char *base, const struct tree_entry *entry) {
+    return unlinkat(parent, base, entry->is_directory ? AT_REMOVEDIR : 0);
 }
 
 /* The file may have been written since the scan. On a file system that ignores case, it may be one just restored. */
-static int remove_if_unchanged(int parent, const char *base, const struct tree_entry *e) {
+static int remove_if_unchanged(int parent, const char *base, const struct tree_entry *entry) {
     struct stat st;
     if (fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         return -1;
     }
-    if (!e->is_directory && (st.st_ino != e->inode || (uint64_t)st.st_size != e->size ||
-                             metadata_time_of(&st.st_mtim) != e->metadata.mtime_ns)) {
+    if (!entry->is_directory && (st.st_ino != entry->inode || (uint64_t)st.st_size != entry->size ||
+                                 metadata_time_of(&st.st_mtim) != entry->metadata.mtime_ns)) {
         errno = ESTALE;
         return -1;
     }
-    return remove_entry(parent, base, e);
+    return remove_entry(parent, base, entry);
 }
 
-static int rename_to_final(int parent, const char *base, const struct tree_entry *e) {
-    const char *slash = strrchr(e->path, '/');
-    return renameat(parent, base, parent, slash ? slash + 1 : e->path);
+static int rename_to_final(int parent, const char *base, const struct tree_entry *entry) {
+    const char *slash = strrchr(entry->path, '/');
+    return renameat(parent, base, parent, slash ? slash + 1 : entry->path);
+}
+
+static void delete_entry(struct tree_restoring *r, const struct plan_action *action) {
+    struct transfer *t = &r->transfer;
+    const struct tree_entry *e = action->entry;
+    CHECK(!e->is_protected);
+    const int error = at_parent(r, e->path, remove_if_unchanged, e);
+    if (error == 0) {
+        transfer_done(t, action);
+    } else if (error == ESTALE || error == ENOTEMPTY || error == EEXIST) {
+        (void)transfer_error(t, t->to, e->path, "changed during the run: not deleted");
+        t->skipped++;
+    } else if (error != ENOENT) {
+        fail_if(r, e, error);
+    }
 }
 
 /* Signals wait until the end: the old entry of a swap must not go without the new one taking its name. */
@@ -158,16 +205,11 @@ static void delete_and_swap(struct tree_restoring *r) {
     for (size_t i = 0; i < t->plan.count; i++) {
         const struct plan_action *a = &t->plan.actions[i];
         char path[PATH_MAX];
-        int error = a->kind == ACTION_DELETE ? at_parent(r, a->entry->path, remove_if_unchanged, a->entry)
-                    : a->kind == ACTION_SWAP ? at_parent(r, restore_path(r, a->entry, path), rename_to_final, a->entry)
-                                             : 0;
-        if (a->kind == ACTION_DELETE && error == 0) {
-            transfer_done(t, a);
-        } else if (a->kind == ACTION_DELETE && (error == ESTALE || error == ENOTEMPTY || error == EEXIST)) {
-            (void)transfer_error(t, t->to, a->entry->path, "changed during the run: not deleted");
-            t->skipped++;
-        } else {
-            fail_if(r, a->entry, a->kind == ACTION_DELETE && error == ENOENT ? 0 : error);
+        if (a->kind == ACTION_DELETE) {
+            delete_entry(r, a);
+        } else if (a->kind == ACTION_SWAP) {
+            const int error = at_parent(r, restore_path(r, a->entry, path), rename_to_final, a->entry);
+            fail_if(r, a->entry, error);
         }
     }
     r->swapped = true;
@@ -178,8 +220,13 @@ static void discard_staged(struct tree_restoring *r) {
     for (size_t i = source->count; i-- > 0;) {
         const struct tree_entry *e = source->all[i];
         char path[PATH_MAX];
-        int error = e->staged && e->changes ? at_parent(r, restore_path(r, e, path), remove_entry, e) : 0;
-        fail_if(r, e, error == ENOENT ? 0 : error);
+        if (!e->staged || !e->changes) {
+            continue;
+        }
+        const int error = at_parent(r, restore_path(r, e, path), remove_entry, e);
+        if (error != ENOENT) {
+            fail_if(r, e, error);
+        }
     }
 }
 
@@ -223,16 +270,26 @@ static int open_root(struct tree_restoring *r, const struct node_guard *guard) {
     (void)snprintf(copy, sizeof(copy), "%s", t->to);
     r->root = open(t->to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     bool is_missing = r->root < 0 && errno == ENOENT && t->to[0] != '\0';
-    int nearest = is_missing ? open(dirname(copy), O_PATH | O_DIRECTORY | O_CLOEXEC) : r->root;
+    int nearest;
+    if (is_missing) {
+        nearest = open(dirname(copy), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    } else {
+        nearest = r->root;
+    }
     if (nearest < 0) {
-        return is_missing && t->options->dry_run ? CLI_DONE : transfer_error(t, t->to, "", strerror(errno));
+        if (is_missing && t->options->dry_run) {
+            return CLI_DONE;
+        }
+        return transfer_error(t, t->to, "", strerror(errno));
     }
     bool is_guarded = node_guard_encloses(guard, nearest);
     if (is_missing) {
         close(nearest);
     }
-    return is_guarded ? transfer_error(t, t->to, "", "inside the data directory of a Shoal node: restore elsewhere")
-                      : CLI_DONE;
+    if (is_guarded) {
+        return transfer_error(t, t->to, "", "inside the data directory of a Shoal node: restore elsewhere");
+    }
+    return CLI_DONE;
 }
 
 static int create_root(struct tree_restoring *r) {
@@ -240,7 +297,10 @@ static int create_root(struct tree_restoring *r) {
     if (make_directory(AT_FDCWD, t->to, t->source.all[0]) == 0) {
         r->root = open(t->to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     }
-    return r->root >= 0 ? CLI_DONE : transfer_error(t, t->to, "", strerror(errno));
+    if (r->root < 0) {
+        return transfer_error(t, t->to, "", strerror(errno));
+    }
+    return CLI_DONE;
 }
 
 /* An existing root keeps its own metadata. The exception is an empty directory, such as the mount point of a new disk,
@@ -251,13 +311,14 @@ static bool is_blank_root(const struct tree_restoring *r) {
         return false;
     }
     DIR *directory = opendir(t->to);
-    bool is_blank = directory != NULL;
+    if (!directory) {
+        return false;
+    }
+    bool is_blank = true;
     for (const struct dirent *e; is_blank && (e = readdir(directory)) != NULL;) {
         is_blank = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 || strcmp(e->d_name, "lost+found") == 0;
     }
-    if (directory) {
-        (void)closedir(directory);
-    }
+    (void)closedir(directory);
     return is_blank;
 }
 
@@ -266,7 +327,7 @@ static int read_destination(struct tree_restoring *r) {
     struct tree_options *o = t->options;
     struct node_guard guard;
     node_guard_init(&guard, o->args->dir);
-    int exit_code = open_root(r, &guard);
+    TRY(open_root(r, &guard));
     struct scan_params scan = {.root = r->root,
                                .root_path = t->to,
                                .prefix = o->source ? NULL : t->from,
@@ -277,62 +338,80 @@ static int read_destination(struct tree_restoring *r) {
                                .one_file_system = o->one_file_system,
                                .interrupt_fd = -1};
     scan.policy.xattrs &= o->plan.skip_unchanged && !o->policy.nothing;
-    if (r->root >= 0 && exit_code == CLI_DONE) {
+    if (r->root >= 0) {
         scan_tree(&scan, &t->destination);
         scan_secrets(&scan, &t->destination, &t->source);
     } else {
         entries_finish(&t->destination);
     }
-    if (exit_code == CLI_DONE && o->plan.delete_extra) {
-        exit_code = remote_index_find_unlisted(o, t->from, &t->destination);
+    if (o->plan.delete_extra) {
+        TRY(remote_index_find_unlisted(o, t->from, &t->destination));
     }
-    exit_code = exit_code ? exit_code : remote_index_load_records(o, &t->source, &t->destination);
+    TRY(remote_index_load_records(o, &t->source, &t->destination));
     for (size_t i = 0; i < t->source.count; i++) {
         struct tree_entry *e = t->source.all[i];
         (void)metadata_restrict(&e->metadata, e->is_directory, &o->policy); /* fetching gives the notice */
     }
-    if (exit_code == CLI_DONE && r->root >= 0) {
-        t->destination.all[0]->is_implied = is_blank_root(r);
+    if (r->root < 0) {
+        return CLI_DONE;
     }
-    if (exit_code == CLI_DONE && r->root >= 0 && o->plan.skip_unchanged) {
-        scan_digests(&scan, &t->destination, &t->source, &o->filter, &o->plan);
-        exit_code = sse_compare(o, &scan, &t->destination, &t->source);
-        scan_precision(r->root, &t->destination, &t->source);
+    t->destination.all[0]->is_implied = is_blank_root(r);
+    if (!o->plan.skip_unchanged) {
+        return CLI_DONE;
     }
+    scan_digests(&scan, &t->destination, &t->source, &o->filter, &o->plan);
+    const int exit_code = sse_compare(o, &scan, &t->destination, &t->source);
+    scan_precision(r->root, &t->destination, &t->source);
     return exit_code;
 }
 
+static int read_source(struct transfer *transfer) {
+    TRY(remote_index_read(transfer->options, transfer->from, &transfer->source));
+    if (remote_index_is_empty(&transfer->source) && !transfer->options->plan.allow_empty) {
+        return names_report_empty_folder(transfer->options->command, transfer->from);
+    }
+    return CLI_DONE;
+}
+
+static int plan_and_execute(struct tree_restoring *r) {
+    TRY(read_destination(r));
+    if (transfer_plan(&r->transfer)) {
+        if (r->root < 0) {
+            TRY(create_root(r));
+        }
+        execute(r);
+    }
+    return transfer_finish(&r->transfer);
+}
+
 /* Without `entries` it lists the folder. */
-static int restore(struct tree_options *o, struct tree_entries *entries, const char *folder, const char *directory) {
+static int restore(struct tree_options *options, struct tree_entries *entries, const char *folder,
+                   const char *directory) {
     struct tree_restoring *r = calloc(1, sizeof(*r));
     CHECK(r);
     struct transfer *t = &r->transfer;
-    transfer_init(t, o, folder, directory);
+    transfer_init(t, options, folder, directory);
     r->root = -1;
-    t->source = entries ? *entries : t->source;
-    int exit_code = entries ? CLI_DONE : remote_index_read(o, folder, &t->source);
-    if (exit_code == CLI_DONE && !entries && remote_index_is_empty(&t->source) && !o->plan.allow_empty) {
-        exit_code = names_report_empty_folder(o->command, folder);
+    int exit_code = CLI_DONE;
+    if (entries) {
+        t->source = *entries;
+    } else {
+        exit_code = read_source(t);
     }
     remote_index_make_restorable(&t->source);
-    exit_code = exit_code ? exit_code : read_destination(r);
-    if (exit_code == CLI_DONE && transfer_plan(t)) {
-        exit_code = r->root < 0 ? create_root(r) : CLI_DONE;
-        if (exit_code == CLI_DONE) {
-            execute(r);
-        }
+    if (exit_code == CLI_DONE) {
+        exit_code = plan_and_execute(r);
     }
-    exit_code = exit_code == CLI_DONE ? transfer_finish(t) : exit_code;
     sys_close(r->root);
     transfer_release(t);
     free(r);
     return exit_code;
 }
 
-int tree_restore(struct tree_options *o, const char *folder, const char *directory) {
-    return restore(o, NULL, folder, directory);
+int tree_restore(struct tree_options *options, const char *folder, const char *directory) {
+    return restore(options, NULL, folder, directory);
 }
 
-int tree_restore_entries(struct tree_options *o, struct tree_entries *entries, const char *directory) {
-    return restore(o, entries, "", directory);
+int tree_restore_entries(struct tree_options *options, struct tree_entries *entries, const char *directory) {
+    return restore(options, entries, "", directory);
 }

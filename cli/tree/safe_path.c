@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define HOLE_BLOCK 4096
@@ -19,8 +20,12 @@
 
 static int open_component(int at, const char *path, size_t size, int flags) {
     char name[NAME_MAX + 1];
-    if (size > NAME_MAX || size == 0 || (size == 2 && path[0] == '.' && path[1] == '.')) {
-        errno = size > NAME_MAX ? ENAMETOOLONG : EXDEV;
+    if (size > NAME_MAX) {
+        errno = ENAMETOOLONG;
+        return -1;
+    }
+    if (size == 0 || (size == 2 && path[0] == '.' && path[1] == '.')) {
+        errno = EXDEV;
         return -1;
     }
     memcpy(name, path, size);
@@ -32,7 +37,8 @@ static int open_stepwise(int root, const char *path, int flags) {
     for (int at = root;;) {
         size_t size = strcspn(path, "/");
         bool is_last = path[size] == '\0';
-        int fd = open_component(at, path, size, is_last ? flags : O_PATH | O_DIRECTORY), error = errno;
+        int fd = open_component(at, path, size, is_last ? flags : O_PATH | O_DIRECTORY);
+        int error = errno;
         if (at != root) {
             close(at);
         }
@@ -48,10 +54,15 @@ static int open_stepwise(int root, const char *path, int flags) {
 int safe_open(int root, const char *path, int flags) {
     const struct open_how how = {.flags = (uint64_t)(flags | O_CLOEXEC),
                                  .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS};
-    path = path[0] != '\0' ? path : ".";
+    if (path[0] == '\0') {
+        path = ".";
+    }
     int fd = (int)syscall(SYS_openat2, root, path, &how, sizeof(how));
     /* Old kernels and seccomp filters refuse the call. */
-    return fd < 0 && (errno == ENOSYS || errno == EPERM || errno == EAGAIN) ? open_stepwise(root, path, flags) : fd;
+    if (fd < 0 && (errno == ENOSYS || errno == EPERM || errno == EAGAIN)) {
+        return open_stepwise(root, path, flags);
+    }
+    return fd;
 }
 
 int safe_open_parent(int root, const char *path, const char **ret_base) {
@@ -59,8 +70,12 @@ int safe_open_parent(int root, const char *path, const char **ret_base) {
     const char *slash = strrchr(path, '/');
     size_t size = slash ? (size_t)(slash - path) : 0;
     *ret_base = slash ? slash + 1 : path;
-    if (size >= sizeof(parent) || strcmp(*ret_base, "..") == 0) {
-        errno = size >= sizeof(parent) ? ENAMETOOLONG : EXDEV;
+    if (size >= sizeof(parent)) {
+        errno = ENAMETOOLONG;
+        return -1;
+    }
+    if (strcmp(*ret_base, "..") == 0) {
+        errno = EXDEV;
         return -1;
     }
     memcpy(parent, path, size);
@@ -107,7 +122,10 @@ int temp_file_commit(struct temp_file *t, const char *name) {
     }
     int rc = close(t->fd);
     t->fd = -1;
-    if (rc != 0 || (t->is_named && renameat(t->directory, t->name, t->directory, name) != 0)) {
+    if (rc != 0) {
+        return errno;
+    }
+    if (t->is_named && renameat(t->directory, t->name, t->directory, name) != 0) {
         return errno;
     }
     t->is_named = false;
@@ -130,7 +148,7 @@ void temp_file_close(struct temp_file *t) {
 static size_t run_size(const uint8_t *bytes, size_t size, bool zeros) {
     size_t run = 0;
     while (run < size) {
-        size_t block = size - run < HOLE_BLOCK ? size - run : HOLE_BLOCK;
+        size_t block = MIN(size - run, HOLE_BLOCK);
         if ((bytes[run] == 0 && memcmp(bytes + run, bytes + run + 1, block - 1) == 0) != zeros) {
             break;
         }
@@ -141,9 +159,15 @@ static size_t run_size(const uint8_t *bytes, size_t size, bool zeros) {
 
 int file_write(int fd, const uint8_t *bytes, size_t size, bool sparse) {
     while (size > 0) {
-        size_t hole = sparse ? run_size(bytes, size, true) : 0;
-        size_t data = sparse ? run_size(bytes + hole, size - hole, false) : size;
-        if ((hole > 0 && lseek(fd, (off_t)hole, SEEK_CUR) < 0) || !sys_write_all(fd, bytes + hole, data)) {
+        size_t hole = 0, data = size;
+        if (sparse) {
+            hole = run_size(bytes, size, true);
+            data = run_size(bytes + hole, size - hole, false);
+        }
+        if (hole > 0 && lseek(fd, (off_t)hole, SEEK_CUR) < 0) {
+            return errno;
+        }
+        if (!sys_write_all(fd, bytes + hole, data)) {
             return errno;
         }
         bytes += hole + data;

@@ -21,23 +21,23 @@
 #define COARSEST_NS 2000000000u         /* FAT */
 #define PROBE_NS 1000000001999999999ull /* just before an even second */
 
-static void mark_unreadable(struct tree_entry *e, int error) {
-    e->state = ENTRY_UNREADABLE;
-    e->error = error;
+static void mark_unreadable(struct tree_entry *entry, int error) {
+    entry->state = ENTRY_UNREADABLE;
+    entry->error = error;
 }
 
-static void describe(const struct scan_params *p, struct tree_entry *e, const struct stat *st, int fd) {
+static void describe(const struct scan_params *params, struct tree_entry *entry, const struct stat *st, int fd) {
     char path[2 * PATH_MAX];
-    struct metadata_policy policy = p->policy;
-    policy.xattrs &= !p->defers_xattrs || !S_ISREG(st->st_mode);
+    struct metadata_policy policy = params->policy;
+    policy.xattrs &= !params->defers_xattrs || !S_ISREG(st->st_mode);
     if (policy.xattrs) {
-        (void)snprintf(path, sizeof(path), "%s/%s", p->root_path, e->path);
+        (void)snprintf(path, sizeof(path), "%s/%s", params->root_path, entry->path);
     }
-    e->size = e->is_directory ? 0 : (uint64_t)st->st_size;
-    e->device = st->st_dev;
-    e->inode = st->st_ino;
-    e->link_count = st->st_nlink;
-    e->error = metadata_read((struct metadata_file){.fd = fd, .path = path}, st, &policy, &e->metadata);
+    entry->size = entry->is_directory ? 0 : (uint64_t)st->st_size;
+    entry->device = st->st_dev;
+    entry->inode = st->st_ino;
+    entry->link_count = st->st_nlink;
+    entry->error = metadata_read((struct metadata_file){.fd = fd, .path = path}, st, &policy, &entry->metadata);
 }
 
 /* A bind mount can have the device of the directory above it. Linux reports it since version 5.8. */
@@ -48,61 +48,64 @@ static bool is_mount_root(int at, const char *name) {
 }
 
 /* Only a long path needs a look for the bucket's key. */
-static bool can_be_stored(const char *prefix, const struct tree_entry *e) {
+static bool can_be_stored(const char *prefix, const struct tree_entry *entry) {
     char name[REMOTE_NAME_SIZE];
-    return remote_name(prefix, e, name) &&
+    return remote_name(prefix, entry, name) &&
            (name_cipher_size(name + strcspn(name, "/") + 1) <= NAME_CIPHER_MAX || !bucket_keys_may_have(name));
 }
 
-static void add_child(const struct scan_params *p, struct tree_entries *l, const struct tree_entry *above, int at,
-                      const struct dirent *child) {
+static void add_child(const struct scan_params *params, struct tree_entries *entries, const struct tree_entry *above,
+                      int at, const struct dirent *child) {
     char path[PATH_MAX];
     struct stat st;
     (void)snprintf(path, sizeof(path), "%s%s%s", above->path, above->path[0] != '\0' ? "/" : "", child->d_name);
-    if (p->only && !entries_find(p->only, path, false) && !entries_find(p->only, path, true)) {
+    if (params->only && !entries_find(params->only, path, false) && !entries_find(params->only, path, true)) {
         return;
     }
     if (fstatat(at, child->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         int error = errno;
         if (error != ENOENT) {
-            mark_unreadable(entries_add(l, path, child->d_type == DT_DIR), error);
+            mark_unreadable(entries_add(entries, path, child->d_type == DT_DIR), error);
         }
         return;
     }
-    struct tree_entry *e = entries_add(l, path, S_ISDIR(st.st_mode));
-    describe(p, e, &st, -1);
+    struct tree_entry *e = entries_add(entries, path, S_ISDIR(st.st_mode));
+    describe(params, e, &st, -1);
     e->is_mount = e->is_directory && (e->device != above->device || is_mount_root(at, child->d_name));
     if (!e->is_directory && !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
         e->state = ENTRY_SPECIAL;
-    } else if (p->prefix && !can_be_stored(p->prefix, e)) {
+    } else if (params->prefix && !can_be_stored(params->prefix, e)) {
         e->state = ENTRY_UNNAMEABLE;
-    } else if (e->is_directory && !filter_descends(p->filter, path)) {
+    } else if (e->is_directory && !filter_descends(params->filter, path)) {
         e->state = ENTRY_NOT_WALKED;
-    } else if (e->is_directory && p->one_file_system && e->device != l->all[0]->device) {
+    } else if (e->is_directory && params->one_file_system && e->device != entries->all[0]->device) {
         e->state = ENTRY_MOUNT;
     }
 }
 
-static void read_directory(const struct scan_params *p, struct tree_entries *l, struct tree_entry *e) {
-    int fd = safe_open(p->root, e->path, O_RDONLY | O_DIRECTORY);
-    DIR *directory = fd >= 0 ? fdopendir(fd) : NULL;
+static void read_directory(const struct scan_params *params, struct tree_entries *entries, struct tree_entry *entry) {
+    int fd = safe_open(params->root, entry->path, O_RDONLY | O_DIRECTORY);
+    DIR *directory = NULL;
+    if (fd >= 0) {
+        directory = fdopendir(fd);
+    }
     if (!directory) {
-        mark_unreadable(e, errno);
+        mark_unreadable(entry, errno);
         sys_close(fd);
         return;
     }
-    if (node_guard_matches(p->guard, fd, &(const struct stat){.st_dev = e->device, .st_ino = e->inode})) {
-        e->state = ENTRY_NODE;
+    if (node_guard_matches(params->guard, fd, &(const struct stat){.st_dev = entry->device, .st_ino = entry->inode})) {
+        entry->state = ENTRY_NODE;
     }
-    while (e->state == ENTRY_PRESENT) {
+    while (entry->state == ENTRY_PRESENT) {
         errno = 0;
         const struct dirent *child = readdir(directory);
         if (!child && errno != 0) {
-            mark_unreadable(e, errno);
+            mark_unreadable(entry, errno);
         } else if (!child) {
             break;
         } else if (strcmp(child->d_name, ".") != 0 && strcmp(child->d_name, "..") != 0) {
-            add_child(p, l, e, fd, child);
+            add_child(params, entries, entry, fd, child);
         }
     }
     (void)closedir(directory);
@@ -119,9 +122,12 @@ void scan_tree(const struct scan_params *params, struct tree_entries *out) {
     }
     for (size_t i = 0; i < out->count; i++) {
         struct tree_entry *e = out->all[i];
-        if (e->is_directory && e->state == ENTRY_PRESENT && interrupt_came(params->interrupt_fd)) {
+        if (!e->is_directory || e->state != ENTRY_PRESENT) {
+            continue;
+        }
+        if (interrupt_came(params->interrupt_fd)) {
             mark_unreadable(e, EINTR);
-        } else if (e->is_directory && e->state == ENTRY_PRESENT) {
+        } else {
             read_directory(params, out, e);
         }
     }
@@ -143,17 +149,21 @@ void scan_secrets(const struct scan_params *params, struct tree_entries *local, 
     }
 }
 
-static bool digest_entry(int root, struct tree_entry *e) {
-    if (S_ISLNK(e->metadata.mode)) {
+static bool digest_entry(int root, struct tree_entry *entry) {
+    if (S_ISLNK(entry->metadata.mode)) {
         char target[PATH_MAX];
-        ssize_t size = safe_read_link(root, e->path, target, sizeof(target));
-        if (size >= 0) {
-            digest_bytes((const uint8_t *)target, (size_t)size, &e->digest);
+        ssize_t size = safe_read_link(root, entry->path, target, sizeof(target));
+        if (size < 0) {
+            return false;
         }
-        return size >= 0;
+        digest_bytes((const uint8_t *)target, (size_t)size, &entry->digest);
+        return true;
     }
-    int fd = safe_open(root, e->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
-    bool is_read = fd >= 0 && digest_file(fd, e->size, &e->digest) == 0;
+    int fd = safe_open(root, entry->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    if (fd < 0) {
+        return false;
+    }
+    const bool is_read = digest_file(fd, entry->size, &entry->digest) == 0;
     sys_close(fd);
     return is_read;
 }
@@ -164,9 +174,13 @@ void scan_digests(const struct scan_params *params, struct tree_entries *local, 
         struct tree_entry *e = local->all[i];
         const struct tree_entry *other = entries_find(stored, e->path, e->is_directory);
         bool stores = options->direction == PLAN_STORE;
-        if (other && !other->has_sse && e->state == ENTRY_PRESENT &&
-            plan_compares_digests(stores ? e : other, stores ? other : e, options) &&
-            filter_judge(filter, e->path, false) == FILTER_TAKEN && !interrupt_came(params->interrupt_fd)) {
+        if (!other || other->has_sse || e->state != ENTRY_PRESENT) {
+            continue;
+        }
+        if (!plan_compares_digests(stores ? e : other, stores ? other : e, options)) {
+            continue;
+        }
+        if (filter_judge(filter, e->path, false) == FILTER_TAKEN && !interrupt_came(params->interrupt_fd)) {
             e->has_digest = digest_entry(params->root, e);
         }
     }

@@ -72,7 +72,8 @@ static bool begins_with_secret(char *text) {
 
 /* A template has a reference such as $KEY or <key> in place of the value. */
 static bool assigns_secret(char *line) {
-    char *name, *value = value_of(text_skip_blanks(skip(line, "#")), &name);
+    char *name;
+    char *value = value_of(text_skip_blanks(skip(line, "#")), &name);
     if (!value) {
         return false;
     }
@@ -100,7 +101,9 @@ static enum secret_search search_text(char *text) {
         if (begins_with_secret(line)) {
             return SECRET_FOUND;
         }
-        is_environment = is_environment || value_of(line, &name);
+        if (!is_environment) {
+            is_environment = value_of(line, &name) != NULL;
+        }
         if (!is_environment && !is_comment(line)) {
             return SECRET_ABSENT;
         }
@@ -119,7 +122,10 @@ static enum secret_search search_head(int fd, size_t size_max) {
         return SECRET_ABSENT;
     }
     const int error = text_decode(head, (size_t)size, TEXT_LINES, &text);
-    const enum secret_search result = error == 0 ? search_text(text.bytes) : SECRET_ABSENT;
+    enum secret_search result = SECRET_ABSENT;
+    if (error == 0) {
+        result = search_text(text.bytes);
+    }
     explicit_bzero(head, (size_t)size);
     text_release(&text);
     return result;

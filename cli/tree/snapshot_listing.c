@@ -38,17 +38,32 @@ static bool read_date(const char *text, uint64_t *ret_ms) {
     const char *at = strptime(text, "%Y-%m-%d", &tm);
     if (at && (*at == 'T' || *at == ' ') && isdigit((unsigned char)at[1])) {
         at = strptime(at + 1, "%H:%M", &tm);
-        at = at && *at == ':' ? strptime(at + 1, "%S", &tm) : at;
-        at = at ? read_fraction(at, &fraction_ms) : NULL;
+        if (at && *at == ':') {
+            at = strptime(at + 1, "%S", &tm);
+        }
+        if (at) {
+            at = read_fraction(at, &fraction_ms);
+        }
     }
     if (!at) {
         return false;
     }
-    at += *at == ' ';
+    if (*at == ' ') {
+        at++;
+    }
     bool is_local = *at == '\0';
-    at = is_local ? at : strcmp(at, "UTC") == 0 ? "" : strptime(at, "%z", &zone);
+    if (strcmp(at, "UTC") == 0) {
+        at = "";
+    } else if (!is_local) {
+        at = strptime(at, "%z", &zone);
+    }
     int day = tm.tm_mday;
-    time_t seconds = is_local ? mktime(&tm) : timegm(&tm) - zone.tm_gmtoff;
+    time_t seconds;
+    if (is_local) {
+        seconds = mktime(&tm);
+    } else {
+        seconds = timegm(&tm) - zone.tm_gmtoff;
+    }
     *ret_ms = (uint64_t)seconds * 1000 + fraction_ms;
     return at && *at == '\0' && seconds >= 0 && tm.tm_mday == day; /* mktime turns February 30 into March */
 }
@@ -67,23 +82,35 @@ static bool read_epoch(const char *text, uint64_t *ret_ms) {
 static bool read_age(const char *text, uint64_t *ret_ms) {
     static const char suffix[] = " ago";
     char duration[TIME_TEXT_MAX];
-    uint64_t age_ms = 0, now_ms = sys_wall_ms();
+    uint64_t age_ms = 0;
+    uint64_t now_ms = sys_wall_ms();
     size_t size = strlen(text), tail = sizeof(suffix) - 1;
-    size -= size > tail && strcmp(text + size - tail, suffix) == 0 ? tail : 0;
+    if (size > tail && strcmp(text + size - tail, suffix) == 0) {
+        size -= tail;
+    }
     (void)snprintf(duration, sizeof(duration), "%.*s", (int)size, text);
     bool is_valid = strcmp(text, "now") == 0 || (parse_duration(duration, &age_ms) == 0 && age_ms <= now_ms);
     *ret_ms = now_ms - age_ms;
     return is_valid;
 }
 
-int snapshot_read_time(const struct cli_value *v) {
-    uint64_t *ms = v->field;
-    if (strlen(v->text) < TIME_TEXT_MAX &&
-        (v->text[0] == '@' ? read_epoch(v->text + 1, ms) : read_date(v->text, ms) || read_age(v->text, ms))) {
+static bool read_time(const char *text, uint64_t *ret_ms) {
+    if (strlen(text) >= TIME_TEXT_MAX) {
+        return false;
+    }
+    if (text[0] == '@') {
+        return read_epoch(text + 1, ret_ms);
+    }
+    return read_date(text, ret_ms) || read_age(text, ret_ms);
+}
+
+int snapshot_read_time(const struct cli_value *value) {
+    if (read_time(value->text, value->field)) {
         return CLI_END;
     }
-    return cli_refuse(v->args, "%s: --at '%s' is not a time: use '2026-01-31 14:00', 2026-01-31T13:00:00Z or '2h ago'",
-                      v->args->command->name, v->text);
+    return cli_refuse(value->args,
+                      "%s: --at '%s' is not a time: use '2026-01-31 14:00', 2026-01-31T13:00:00Z or '2h ago'",
+                      value->args->command->name, value->text);
 }
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
@@ -117,15 +144,15 @@ static void finish_name(struct snapshot *s) {
     s->reaches_back = false;
 }
 
-static bool collect(void *ctx, const struct shoal_file *e) {
+static bool collect(void *ctx, const struct shoal_file *file) {
     struct snapshot *s = ctx;
-    if (shoal_compare_names(e->name, s->name) != 0) {
+    if (shoal_compare_names(file->name, s->name) != 0) {
         finish_name(s);
-        (void)snprintf(s->name, sizeof(s->name), "%s", e->name);
+        (void)snprintf(s->name, sizeof(s->name), "%s", file->name);
     }
-    s->kept_count += e->is_old;
-    s->reaches_back |= e->modified_ms <= s->at_ms || e->name[strlen(e->name) - 1] == '/';
-    if (e->is_marker || e->modified_ms > s->at_ms || (e->is_old && e->ended_ms <= s->at_ms)) {
+    s->kept_count += file->is_old;
+    s->reaches_back |= file->modified_ms <= s->at_ms || file->name[strlen(file->name) - 1] == '/';
+    if (file->is_marker || file->modified_ms > s->at_ms || (file->is_old && file->ended_ms <= s->at_ms)) {
         return true;
     }
     if (s->count == s->capacity) {
@@ -134,12 +161,13 @@ static bool collect(void *ctx, const struct shoal_file *e) {
         CHECK(s->versions);
     }
     struct snapshot_version *copy = &s->versions[s->count++];
-    *copy = (struct snapshot_version){.entry = *e, .name = strdup(e->name)};
+    *copy = (struct snapshot_version){.entry = *file, .name = strdup(file->name)};
     CHECK(copy->name);
     copy->entry.name = copy->name;
     copy->entry.is_old = false;
     copy->entry.meta_count = 0;
-    copy->entry.attributes = (struct shoal_attributes){.mode = e->attributes.mode, .mtime_ns = e->attributes.mtime_ns};
+    copy->entry.attributes =
+        (struct shoal_attributes){.mode = file->attributes.mode, .mtime_ns = file->attributes.mtime_ns};
     return true;
 }
 
@@ -148,14 +176,20 @@ static int compare_versions(const void *left, const void *right) {
     const struct shoal_file *a = &((const struct snapshot_version *)left)->entry;
     const struct shoal_file *b = &((const struct snapshot_version *)right)->entry;
     int order = shoal_compare_names(a->name, b->name);
-    return order != 0 ? order : (a->modified_ms < b->modified_ms) - (a->modified_ms > b->modified_ms);
+    if (order != 0) {
+        return order;
+    }
+    return (a->modified_ms < b->modified_ms) - (a->modified_ms > b->modified_ms);
 }
 
 static void deliver(const struct snapshot *s, const struct listing_params *params) {
     const char *last = "";
     for (size_t i = 0; i < s->count; i++) {
         struct shoal_file e = s->versions[i].entry;
-        size_t folder = params->options.folders ? names_folder_size(params->prefix, e.name) : 0;
+        size_t folder = 0;
+        if (params->options.folders) {
+            folder = names_folder_size(params->prefix, e.name);
+        }
         if (folder > 0) {
             s->versions[i].name[folder] = '\0';
             e = (struct shoal_file){.name = e.name, .is_folder = true};
@@ -187,11 +221,13 @@ static int read_retention(struct shoal *shoal, const char *name, struct snapshot
     const struct shoal_bucket *bucket;
     struct shoal_op *op = shoal_bucket_list(shoal, name);
     int rc = shoal_bucket_next(op, &bucket);
-    const struct shoal_bucket_settings settings = rc == 0 ? bucket->settings : (struct shoal_bucket_settings){0},
-                                       *b = &settings;
+    const struct shoal_bucket_settings settings = rc == 0 ? bucket->settings : (struct shoal_bucket_settings){0};
+    const struct shoal_bucket_settings *b = &settings;
     const bool keeps_all = rc == 0 && bucket->record.versioning == SHOAL_VERSIONING_ENABLED;
-    int exit_code =
-        rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_DENIED ? CLI_DONE : cli_report(op, rc);
+    int exit_code = CLI_DONE;
+    if (rc != SHOAL_ERR_NOT_FOUND && rc != SHOAL_ERR_INVALID && rc != SHOAL_ERR_DENIED) {
+        exit_code = cli_report(op, rc);
+    }
     shoal_op_free(op);
     if (rc != 0) {
         return exit_code;
@@ -210,9 +246,9 @@ static int read_retention(struct shoal *shoal, const char *name, struct snapshot
 /* Refuses a time that the versions of a file system do not describe. */
 static int check_history(struct shoal *shoal, const char *bucket, uint64_t at_ms, struct fs_history *out) {
     char start[FORMAT_TIME_MAX];
-    const int exit_code = fs_read_history(shoal, bucket, out);
-    if (exit_code != CLI_DONE || !out->is_fs) {
-        return exit_code;
+    TRY(fs_read_history(shoal, bucket, out));
+    if (!out->is_fs) {
+        return CLI_DONE;
     }
     if (out->start_ms == 0) {
         cli_error("--at: the history of file system %s begins with its first change under protocol version "
@@ -274,7 +310,11 @@ int snapshot_list(const struct cli_args *args, const struct listing_params *para
     struct shoal *shoal;
     int exit_code = cli_connect(args, NULL, -1, &shoal);
     if (exit_code == CLI_DONE) {
-        exit_code = at_ms == SNAPSHOT_NOW ? list(shoal, params) : list_at_time(shoal, params, &s);
+        if (at_ms == SNAPSHOT_NOW) {
+            exit_code = list(shoal, params);
+        } else {
+            exit_code = list_at_time(shoal, params, &s);
+        }
     }
     shoal_close(shoal);
     if (ret_is_incomplete) {

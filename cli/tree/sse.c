@@ -21,30 +21,37 @@ struct sse_comparison {
     const struct tree_entries *stored;
 };
 
-void sse_describe(struct tree_entry *e, const struct shoal_file *listed) {
+void sse_describe(struct tree_entry *entry, const struct shoal_file *listed) {
     struct s3_record_summary summary;
     CHECK(s3_record_summary_decode(listed->system.summary, listed->system.summary_size, &summary) == 0);
-    e->has_sse = true;
-    digest_of(summary.md5.bytes, summary.md5.size, &e->digest);
+    entry->has_sse = true;
+    digest_of(summary.md5.bytes, summary.md5.size, &entry->digest);
 }
 
-static bool add_content(int root, const struct tree_entry *e, uint8_t block[UPLOAD_BLOCK],
+static bool add_content(int root, const struct tree_entry *entry, uint8_t block[UPLOAD_BLOCK],
                         struct s3_etag_check *check) {
     ssize_t size = -1;
-    if (S_ISLNK(e->metadata.mode)) {
-        size = safe_read_link(root, e->path, (char *)block, PATH_MAX);
+    if (S_ISLNK(entry->metadata.mode)) {
+        size = safe_read_link(root, entry->path, (char *)block, PATH_MAX);
         s3_etag_check_add(check, block, size > 0 ? (size_t)size : 0);
         return size >= 0;
     }
-    const int fd = safe_open(root, e->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
-    while (fd >= 0 && !check->is_broken && (size = sys_read_all(fd, block, UPLOAD_BLOCK)) > 0) {
+    const int fd = safe_open(root, entry->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    if (fd < 0) {
+        return false;
+    }
+    while (!check->is_broken) {
+        size = sys_read_all(fd, block, UPLOAD_BLOCK);
+        if (size <= 0) {
+            break;
+        }
         s3_etag_check_add(check, block, (size_t)size);
     }
     sys_close(fd);
     return size == 0;
 }
 
-static bool has_etag(int root, const struct tree_entry *e, uint8_t block[UPLOAD_BLOCK],
+static bool has_etag(int root, const struct tree_entry *entry, uint8_t block[UPLOAD_BLOCK],
                      const struct shoal_system *system) {
     struct s3_etag_check check;
     struct sse_object o;
@@ -52,45 +59,59 @@ static bool has_etag(int root, const struct tree_entry *e, uint8_t block[UPLOAD_
                            (struct s3_record_bytes){system->details, system->details_size}, &o)) {
         return false;
     }
-    const bool matches = s3_etag_check_init(&check, o.layout) == 0 && add_content(root, e, block, &check) &&
-                         s3_etag_check_matches(&check, o.md5);
+    bool matches = false;
+    if (s3_etag_check_init(&check, o.layout) == 0) {
+        matches = add_content(root, entry, block, &check) && s3_etag_check_matches(&check, o.md5);
+    }
     s3_etag_check_release(&check);
     return matches;
 }
 
 /* A listing lacks the sizes of the parts. */
-static int compare_entry(void *ctx, struct pool_worker *w, void *job) {
+static int compare_entry(void *ctx, struct pool_worker *worker, void *job) {
     const struct sse_comparison *c = ctx;
     struct tree_entry *e = job;
     const struct tree_entry *other = entries_find(c->stored, e->path, false);
     const struct shoal_file *f;
-    struct shoal_op *op = shoal_stat(w->shoal, other->name, &other->version);
+    struct shoal_op *op = shoal_stat(worker->shoal, other->name, &other->version);
     const int rc = shoal_file_info(op, &f);
-    if (rc == 0 && !f->has_customer_key && has_etag(c->root, e, w->block, &f->system)) {
+    if (rc == 0 && !f->has_customer_key && has_etag(c->root, e, worker->block, &f->system)) {
         e->has_digest = true;
         e->digest = other->digest;
     }
-    const int exit_code = rc == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, rc);
+    int exit_code = CLI_DONE;
+    if (rc != SHOAL_ERR_NOT_FOUND) {
+        exit_code = cli_report(op, rc);
+    }
     shoal_op_free(op);
     return exit_code;
 }
 
-int sse_compare(struct tree_options *o, const struct scan_params *scan, struct tree_entries *local,
+int sse_compare(struct tree_options *options, const struct scan_params *scan, struct tree_entries *local,
                 const struct tree_entries *stored) {
-    const bool stores = o->plan.direction == PLAN_STORE;
+    const bool stores = options->plan.direction == PLAN_STORE;
     struct sse_comparison c = {.root = scan->root, .stored = stored};
     struct worker_pool *pool = malloc(sizeof(*pool));
     CHECK(pool);
     pool_start(pool, &(const struct pool_params){
-                         .args = o->args, .interrupt_fd = scan->interrupt_fd, .work = compare_entry, .ctx = &c});
+                         .args = options->args, .interrupt_fd = scan->interrupt_fd, .work = compare_entry, .ctx = &c});
     for (size_t i = 0; i < stored->count; i++) {
         const struct tree_entry *other = stored->all[i];
         const bool is_paired = other->has_sse && entries_find(stored, other->path, false) == other;
-        struct tree_entry *e = is_paired ? entries_find(local, other->path, false) : NULL;
-        const bool is_compared = e && e->state == ENTRY_PRESENT &&
-                                 plan_compares_digests(stores ? e : other, stores ? other : e, &o->plan) &&
-                                 filter_judge(&o->filter, e->path, false) == FILTER_TAKEN;
-        if (is_compared && !pool_submit(pool, e)) {
+        if (!is_paired) {
+            continue;
+        }
+        struct tree_entry *e = entries_find(local, other->path, false);
+        if (!e || e->state != ENTRY_PRESENT) {
+            continue;
+        }
+        if (!plan_compares_digests(stores ? e : other, stores ? other : e, &options->plan)) {
+            continue;
+        }
+        if (filter_judge(&options->filter, e->path, false) != FILTER_TAKEN) {
+            continue;
+        }
+        if (!pool_submit(pool, e)) {
             break;
         }
     }
@@ -99,10 +120,11 @@ int sse_compare(struct tree_options *o, const struct scan_params *scan, struct t
     return exit_code;
 }
 
-static bool is_empty(const struct tree_options *o, const char *folder) {
+static bool is_empty(const struct tree_options *options, const char *folder) {
     const struct shoal_file *f;
     struct shoal *s;
-    if (cli_connect(o->args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
+    if (cli_connect(options->args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) !=
+        CLI_DONE) {
         return false;
     }
     struct shoal_op *op = shoal_list(s, folder, SHOAL_OPTIONS(shoal_list_options, .page_size = 1));
@@ -111,9 +133,9 @@ static bool is_empty(const struct tree_options *o, const char *folder) {
     return rc == SHOAL_DONE;
 }
 
-bool sse_may_be_replaced(const struct tree_options *o, const char *folder, const struct tree_entries *stored) {
-    if (!o->plan.skip_unchanged) {
-        return !bucket_keys_may_have(folder) && !is_empty(o, folder);
+bool sse_may_be_replaced(const struct tree_options *options, const char *folder, const struct tree_entries *stored) {
+    if (!options->plan.skip_unchanged) {
+        return !bucket_keys_may_have(folder) && !is_empty(options, folder);
     }
     for (size_t i = 0; i < stored->count; i++) {
         if (stored->all[i]->has_sse) {

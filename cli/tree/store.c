@@ -30,38 +30,47 @@ struct tree_storing {
     sem_t offering;       /* bounds the buffers of such uploads */
 };
 
-static int store_file(struct tree_storing *s, struct tree_entry *e, struct upload *u) {
-    u->fd = safe_open(s->root, e->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
-    if (u->fd < 0 || fstat(u->fd, &u->opened) != 0) {
-        return transfer_error(&s->transfer, s->transfer.from, e->path, strerror(errno));
+static int store_file(struct tree_storing *s, struct tree_entry *entry, struct upload *upload) {
+    upload->fd = safe_open(s->root, entry->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    if (upload->fd < 0 || fstat(upload->fd, &upload->opened) != 0) {
+        return transfer_error(&s->transfer, s->transfer.from, entry->path, strerror(errno));
     }
-    if (!S_ISREG(u->opened.st_mode) || u->opened.st_mode != e->metadata.mode || u->opened.st_uid != e->metadata.uid) {
-        return transfer_error(&s->transfer, s->transfer.from, e->path, "its type, mode or owner just changed; retry");
+    if (!S_ISREG(upload->opened.st_mode) || upload->opened.st_mode != entry->metadata.mode ||
+        upload->opened.st_uid != entry->metadata.uid) {
+        return transfer_error(&s->transfer, s->transfer.from, entry->path,
+                              "its type, mode or owner just changed; retry");
     }
     if (!s->transfer.options->plan.skip_unchanged) {
-        u->xattr_error =
-            metadata_read_xattrs((struct metadata_file){.fd = u->fd}, &s->transfer.options->policy, &e->metadata);
+        upload->xattr_error = metadata_read_xattrs((struct metadata_file){.fd = upload->fd},
+                                                   &s->transfer.options->policy, &entry->metadata);
     }
-    e->metadata.mtime_ns = metadata_time_of(&u->opened.st_mtim);
-    e->size = u->expected_size = (uint64_t)u->opened.st_size;
-    const bool offers = upload_offers_digests(u);
+    entry->metadata.mtime_ns = metadata_time_of(&upload->opened.st_mtim);
+    entry->size = upload->expected_size = (uint64_t)upload->opened.st_size;
+    const bool offers = upload_offers_digests(upload);
     while (offers && sem_wait(&s->offering) != 0) {
         CHECK(errno == EINTR);
     }
-    const int exit_code = upload_run(u);
-    CHECK(!offers || sem_post(&s->offering) == 0);
+    const int exit_code = upload_run(upload);
+    if (offers) {
+        CHECK(sem_post(&s->offering) == 0);
+    }
     return exit_code;
 }
 
 /* The content of a symbolic link is its target. A directory has none. */
-static int store_other(struct tree_storing *s, const struct tree_entry *e, struct upload *u) {
-    ssize_t size = e->is_directory ? 0 : safe_read_link(s->root, e->path, (char *)u->block, PATH_MAX);
-    return size < 0 ? transfer_error(&s->transfer, s->transfer.from, e->path, strerror(errno))
-                    : upload_block(u, (size_t)size);
+static int store_other(struct tree_storing *s, const struct tree_entry *entry, struct upload *upload) {
+    ssize_t size = 0;
+    if (!entry->is_directory) {
+        size = safe_read_link(s->root, entry->path, (char *)upload->block, PATH_MAX);
+    }
+    if (size < 0) {
+        return transfer_error(&s->transfer, s->transfer.from, entry->path, strerror(errno));
+    }
+    return upload_block(upload, (size_t)size);
 }
 
 /* An entry that is stored already keeps its name, whichever way that is spelled. */
-static int store_entry(void *ctx, struct pool_worker *w, void *job) {
+static int store_entry(void *ctx, struct pool_worker *worker, void *job) {
     struct tree_storing *s = ctx;
     struct transfer *t = &s->transfer;
     struct tree_entry *e = ((struct plan_action *)job)->entry;
@@ -71,14 +80,18 @@ static int store_entry(void *ctx, struct pool_worker *w, void *job) {
         return CLI_DONE; /* a bucket has no metadata */
     }
     const struct tree_entry *stored = e->counterpart && e->counterpart->name ? e->counterpart : NULL;
-    e->metadata.flags |= stored                   ? stored->metadata.flags & METADATA_ESCAPED
-                         : name_has_escapes(name) ? METADATA_ESCAPED
-                                                  : 0;
-    e->metadata.flags |= e->is_mount ? METADATA_MOUNT : 0;
+    if (stored) {
+        e->metadata.flags |= stored->metadata.flags & METADATA_ESCAPED;
+    } else if (name_has_escapes(name)) {
+        e->metadata.flags |= METADATA_ESCAPED;
+    }
+    if (e->is_mount) {
+        e->metadata.flags |= METADATA_MOUNT;
+    }
     (void)snprintf(path, sizeof(path), "%s/%s", t->from, e->path);
-    struct upload u = {.shoal = w->shoal,
+    struct upload u = {.shoal = worker->shoal,
                        .progress = &t->progress,
-                       .block = w->block,
+                       .block = worker->block,
                        .path = path,
                        .fd = -1,
                        .in_tree = true,
@@ -89,24 +102,31 @@ static int store_entry(void *ctx, struct pool_worker *w, void *job) {
     /* A name that was stored literally may spell the same as this escaped one. It must not be overwritten. */
     bool may_collide = !stored && t->options->plan.skip_unchanged && (e->metadata.flags & METADATA_ESCAPED);
     u.options.if_absent = may_collide;
-    shoal_protect_sse(w->shoal, s->may_replace_sse);
-    int exit_code = S_ISREG(e->metadata.mode) ? store_file(s, e, &u) : store_other(s, e, &u);
+    shoal_protect_sse(worker->shoal, s->may_replace_sse);
+    int exit_code;
+    if (S_ISREG(e->metadata.mode)) {
+        exit_code = store_file(s, e, &u);
+    } else {
+        exit_code = store_other(s, e, &u);
+    }
     upload_close(&u);
     t->already_stored += u.before;
     t->sent += u.sent;
     t->uploaded += u.size;
     if (exit_code == CLI_DONE) {
-        transfer_check_sse(t, w->shoal, e, u.name);
+        transfer_check_sse(t, worker->shoal, e, u.name);
         transfer_done(t, job);
     }
     return exit_code;
 }
 
 /* A name that was written since the listing stays. */
-static int delete_entry(void *ctx, struct pool_worker *w, void *job) {
+static int delete_entry(void *ctx, struct pool_worker *worker, void *job) {
     struct tree_storing *s = ctx;
+    const struct tree_entry *entry = ((struct plan_action *)job)->entry;
     bool removed;
-    int exit_code = transfer_remove_name(&s->transfer, w->shoal, ((struct plan_action *)job)->entry, &removed);
+    CHECK(!entry->is_protected);
+    int exit_code = transfer_remove_name(&s->transfer, worker->shoal, entry, &removed);
     if (removed) {
         transfer_done(&s->transfer, job);
     }
@@ -131,14 +151,10 @@ static int read_listings(struct tree_storing *s) {
     if (node_guard_encloses(&guard, s->root)) {
         return transfer_error(t, t->from, "", "belongs to the data directory of a Shoal node, which is never stored");
     }
-    int exit_code = CLI_DONE;
     if (o->plan.skip_unchanged) {
-        exit_code = remote_index_read(o, t->to, &t->destination);
+        TRY(remote_index_read(o, t->to, &t->destination));
     } else {
         entries_finish(&t->destination);
-    }
-    if (exit_code != CLI_DONE) {
-        return exit_code;
     }
     scan_tree(&scan, &t->source);
     scan_secrets(&scan, &t->source, &t->destination);
@@ -149,35 +165,44 @@ static int read_listings(struct tree_storing *s) {
 }
 
 /* Extended attributes that cannot be stored are an error in every run, not only when the file has changed. */
-static void report_incomplete(struct transfer *t) {
-    for (size_t i = 0; i < t->source.count; i++) {
-        const struct tree_entry *e = t->source.all[i];
+static void report_incomplete(struct transfer *transfer) {
+    for (size_t i = 0; i < transfer->source.count; i++) {
+        const struct tree_entry *e = transfer->source.all[i];
         if (e->taken && !e->blocked && !e->changes && e->error) {
             char path[2 * PATH_MAX];
-            (void)snprintf(path, sizeof(path), "%s/%s", t->from, e->path);
+            (void)snprintf(path, sizeof(path), "%s/%s", transfer->from, e->path);
             upload_report_xattrs(path, e->error);
-            t->failed++;
+            transfer->failed++;
         }
     }
 }
 
-int tree_store(struct tree_options *o, const char *directory, const char *folder,
-               const struct shoal_attributes *pairs) {
-    struct tree_storing *s = calloc(1, sizeof(*s));
-    CHECK(s && sem_init(&s->offering, 0, OFFERING_UPLOADS_MAX) == 0);
+static int run_store(struct tree_storing *s) {
     struct transfer *t = &s->transfer;
-    transfer_init(t, o, directory, folder);
-    s->pairs = pairs;
-    s->root = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int exit_code = s->root < 0 ? transfer_error(t, directory, "", strerror(errno)) : read_listings(s);
-    if (exit_code == CLI_DONE && transfer_plan(t)) {
+    s->root = open(t->from, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (s->root < 0) {
+        return transfer_error(t, t->from, "", strerror(errno));
+    }
+    TRY(read_listings(s));
+    if (transfer_plan(t)) {
         report_incomplete(t);
         transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, store_entry, s);
         if (transfer_may_delete(t)) {
             transfer_run(t, 1 << ACTION_DELETE, delete_entry, s);
         }
     }
-    exit_code = exit_code == CLI_DONE ? transfer_finish(t) : exit_code;
+    return transfer_finish(t);
+}
+
+int tree_store(struct tree_options *options, const char *directory, const char *folder,
+               const struct shoal_attributes *pairs) {
+    struct tree_storing *s = calloc(1, sizeof(*s));
+    CHECK(s);
+    CHECK(sem_init(&s->offering, 0, OFFERING_UPLOADS_MAX) == 0);
+    struct transfer *t = &s->transfer;
+    transfer_init(t, options, directory, folder);
+    s->pairs = pairs;
+    const int exit_code = run_store(s);
     sys_close(s->root);
     transfer_release(t);
     CHECK(sem_destroy(&s->offering) == 0);

@@ -4,12 +4,19 @@
 
 #include "cli/term/command.h"
 #include "cli/term/connect.h"
+#include "crypto/errors.h"
 
 static int collect(struct stored_sum *s, struct shoal_op **op) {
     uint64_t bytes = 0;
     bool partial = false;
-    int rc = *op ? shoal_stored_size_result(*op, &bytes, &partial) : 0;
-    int exit_code = rc == 0 || rc == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(*op, rc);
+    if (!*op) {
+        return CLI_DONE;
+    }
+    const int rc = shoal_stored_size_result(*op, &bytes, &partial);
+    int exit_code = CLI_DONE;
+    if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
+        exit_code = cli_report(*op, rc);
+    }
     shoal_op_free(*op);
     *op = NULL;
     s->bytes += bytes;
@@ -22,18 +29,24 @@ static int collect(struct stored_sum *s, struct shoal_op **op) {
 
 int stored_sum_add(struct stored_sum *s, const struct shoal_file *file) {
     struct shoal_op **op = &s->ops[s->next++ % STORED_SUM_WINDOW];
-    int exit_code = collect(s, op);
-    if (exit_code != CLI_DONE || file->size == 0) {
-        return exit_code;
+    TRY(collect(s, op));
+    if (file->size == 0) {
+        return CLI_DONE;
     }
     *op = shoal_stored_size(s->shoal, file->name, &file->version);
-    return *op ? CLI_DONE : cli_report(NULL, SHOAL_ERR_NOMEM);
+    if (!*op) {
+        return cli_report(NULL, SHOAL_ERR_NOMEM);
+    }
+    return CLI_DONE;
 }
 
 int stored_sum_take(struct stored_sum *s, uint64_t *ret_bytes) {
     int exit_code = CLI_DONE;
-    for (unsigned i = 0; i < STORED_SUM_WINDOW && exit_code == CLI_DONE; i++) {
+    for (unsigned i = 0; i < STORED_SUM_WINDOW; i++) {
         exit_code = collect(s, &s->ops[i]);
+        if (exit_code != CLI_DONE) {
+            break;
+        }
     }
     *ret_bytes = s->bytes;
     s->bytes = 0;
@@ -47,10 +60,17 @@ int stored_sum_of_bucket(struct shoal *shoal, const char *bucket, uint64_t *ret_
     int rc = 0, exit_code = CLI_DONE;
     (void)snprintf(prefix, sizeof(prefix), "%s/", bucket);
     struct shoal_op *op = shoal_list(shoal, prefix, NULL);
-    while (exit_code == CLI_DONE && (rc = shoal_file_next(op, &file)) == 0) {
+    while ((rc = shoal_file_next(op, &file)) == 0) {
         exit_code = stored_sum_add(&sum, file);
+        if (exit_code != CLI_DONE) {
+            goto done;
+        }
     }
-    exit_code = exit_code ? exit_code : cli_report(op, rc);
+    exit_code = cli_report(op, rc);
+done:
     shoal_op_free(op);
-    return exit_code ? exit_code : stored_sum_take(&sum, ret_bytes);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return stored_sum_take(&sum, ret_bytes);
 }

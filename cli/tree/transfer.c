@@ -36,8 +36,9 @@ void transfer_release(struct transfer *t) {
     entries_release(&t->destination);
 }
 
-int transfer_remove_name(struct transfer *t, struct shoal *s, const struct tree_entry *e, bool *ret_removed) {
-    int rc = shoal_finish(shoal_remove(s, e->name, SHOAL_OPTIONS(shoal_change_options, .if_version = e->version)));
+int transfer_remove_name(struct transfer *t, struct shoal *shoal, const struct tree_entry *entry, bool *ret_removed) {
+    int rc = shoal_finish(
+        shoal_remove(shoal, entry->name, SHOAL_OPTIONS(shoal_change_options, .if_version = entry->version)));
     *ret_removed = rc == 0;
     if (rc == 0 || rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) {
         return CLI_DONE;
@@ -70,8 +71,8 @@ int transfer_error(struct transfer *t, const char *root, const char *path, const
     return CLI_FAILED;
 }
 
-static const char *state_text(const struct tree_entry *e) {
-    switch (e->state) {
+static const char *state_text(const struct tree_entry *entry) {
+    switch (entry->state) {
     case ENTRY_MOUNT:
         return "on another file system: its content is left out";
     case ENTRY_SPECIAL:
@@ -79,14 +80,17 @@ static const char *state_text(const struct tree_entry *e) {
     case ENTRY_NODE:
         return "the data directory of a Shoal node: left out";
     case ENTRY_SECRET:
-        return e->counterpart ? SECRET_FILE_NOTICE
-                   "; the swarm has a file of this name: remove it, and replace the secret"
-                              : SECRET_FILE_NOTICE;
+        if (entry->counterpart) {
+            return SECRET_FILE_NOTICE "; the swarm has a file of this name: remove it, and replace the secret";
+        }
+        return SECRET_FILE_NOTICE;
     case ENTRY_UNNAMEABLE:
-        return e->name ? "this name leads outside of the destination: fetch it with 'shoal get NAME FILE'"
-                       : "the path is too long to store: a key has at most 1024 bytes, after any encryption";
+        if (entry->name) {
+            return "this name leads outside of the destination: fetch it with 'shoal get NAME FILE'";
+        }
+        return "the path is too long to store: a key has at most 1024 bytes, after any encryption";
     default:
-        return strerror(e->error);
+        return strerror(entry->error);
     }
 }
 
@@ -98,45 +102,50 @@ static const char *obstacle_text(const struct transfer *t, const struct tree_ent
         return state_text(obstacle);
     }
     if (t->options->source) {
-        return obstacle->counterpart
-                   ? "differs from the backup, and was not replaced; use --overwrite, or another directory"
-                   : "a file or link and a directory have this name: move it away";
+        if (obstacle->counterpart) {
+            return "differs from the backup, and was not replaced; use --overwrite, or another directory";
+        }
+        return "a file or link and a directory have this name: move it away";
     }
     if (t->options->plan.direction == PLAN_STORE) {
-        return obstacle->is_directory ? "the swarm still has a folder of this name: use --delete to remove it"
-                                      : "the swarm still has a file of this name: use --delete to remove it";
+        if (obstacle->is_directory) {
+            return "the swarm still has a folder of this name: use --delete to remove it";
+        }
+        return "the swarm still has a file of this name: use --delete to remove it";
     }
     if (t->options->plan.delete_extra) {
         return "in the way, but it is or contains something that may not be deleted: move it away";
     }
-    return S_ISLNK(obstacle->metadata.mode)
-               ? "a symbolic link, which could lead outside of the destination, is in the way: use 'sync --back "
-                 "--delete'"
-               : "a file and a directory have this name: move it away, or use 'sync --back --delete'";
+    if (S_ISLNK(obstacle->metadata.mode)) {
+        return "a symbolic link, which could lead outside of the destination, is in the way: use 'sync --back "
+               "--delete'";
+    }
+    return "a file and a directory have this name: move it away, or use 'sync --back --delete'";
 }
 
-static void report_problem(struct transfer *t, const struct plan_action *a) {
+static void report_problem(struct transfer *t, const struct plan_action *action) {
     const char *local_root = t->options->plan.direction == PLAN_RESTORE ? t->to : t->from;
-    if (a->obstacle == a->entry) {
-        (void)transfer_error(t, t->to, a->entry->path,
+    if (action->obstacle == action->entry) {
+        (void)transfer_error(t, t->to, action->entry->path,
                              "the source has no files for this mount point; mount its disk, exclude it, or use "
                              "--allow-empty to delete its files");
-    } else if (a->obstacle) {
-        (void)transfer_error(t, local_root, a->entry->path, obstacle_text(t, a->obstacle));
+    } else if (action->obstacle) {
+        (void)transfer_error(t, local_root, action->entry->path, obstacle_text(t, action->obstacle));
+    } else if (action->entry->name) {
+        (void)transfer_error(t, "", action->entry->name, state_text(action->entry));
     } else {
-        const struct tree_entry *e = a->entry;
-        (void)transfer_error(t, e->name ? "" : local_root, e->name ? e->name : e->path, state_text(e));
+        (void)transfer_error(t, local_root, action->entry->path, state_text(action->entry));
     }
-    t->failed += a->kind == ACTION_FAIL;
-    t->skipped += a->kind == ACTION_SKIP;
+    t->failed += action->kind == ACTION_FAIL;
+    t->skipped += action->kind == ACTION_SKIP;
 }
 
 /* Returns NULL for an action that users do not see. */
-static const char *shown_name(const struct transfer *t, const struct plan_action *a, char out[SHOWN_PATH_SIZE]) {
-    const struct tree_entry *e = a->entry;
+static const char *shown_name(const struct transfer *t, const struct plan_action *action, char out[SHOWN_PATH_SIZE]) {
+    const struct tree_entry *e = action->entry;
     enum plan_direction direction = t->options->plan.direction;
-    if (a->kind == ACTION_SKIP || a->kind == ACTION_FAIL || a->kind == ACTION_VACATE || a->kind == ACTION_SWAP ||
-        (e->is_directory && direction != PLAN_STORE)) {
+    if (action->kind == ACTION_SKIP || action->kind == ACTION_FAIL || action->kind == ACTION_VACATE ||
+        action->kind == ACTION_SWAP || (e->is_directory && direction != PLAN_STORE)) {
         return NULL;
     }
     if (e->name) {
@@ -145,20 +154,23 @@ static const char *shown_name(const struct transfer *t, const struct plan_action
     if (direction == PLAN_RESTORE) {
         return join(t->to, e->path, out);
     }
-    return remote_name(t->to, e, out) && strchr(out, '/')[1] != '\0' ? out : NULL;
+    if (!remote_name(t->to, e, out) || strchr(out, '/')[1] == '\0') {
+        return NULL;
+    }
+    return out;
 }
 
-static void print_action(struct transfer *t, const struct plan_action *a) {
+static void print_action(struct transfer *t, const struct plan_action *action) {
     char shown[SHOWN_PATH_SIZE], escaped[3 * SHOWN_PATH_SIZE];
-    const char *name = shown_name(t, a, shown);
-    const char *verb = a->kind == ACTION_DELETE ? "remove" : verbs[t->options->plan.direction].action;
+    const char *name = shown_name(t, action, shown);
+    const char *verb = action->kind == ACTION_DELETE ? "remove" : verbs[t->options->plan.direction].action;
     if (!name) {
         return;
     }
     progress_clear(&t->progress);
     flockfile(stdout);
     if (t->options->json) {
-        if (!a->entry->name && t->options->plan.direction == PLAN_RESTORE) {
+        if (!action->entry->name && t->options->plan.direction == PLAN_RESTORE) {
             CHECK(name_escape(name, escaped, sizeof(escaped))); /* JSON is UTF-8 */
             name = escaped;
         }
@@ -175,21 +187,24 @@ static void print_action(struct transfer *t, const struct plan_action *a) {
     funlockfile(stdout);
 }
 
-void transfer_check_sse(struct transfer *t, struct shoal *s, const struct tree_entry *e, const char *name) {
-    const bool is_plain_file = !e->is_directory && !S_ISLNK(e->metadata.mode) && e->size > 0 && !e->has_sse;
+void transfer_check_sse(struct transfer *t, struct shoal *shoal, const struct tree_entry *entry, const char *name) {
+    const bool is_plain_file =
+        !entry->is_directory && !S_ISLNK(entry->metadata.mode) && entry->size > 0 && !entry->has_sse;
     if (is_plain_file && !atomic_exchange(&t->has_checked_sse, true)) {
         progress_clear(&t->progress);
-        bucket_sse_warn_if_plain(s, name);
+        bucket_sse_warn_if_plain(shoal, name);
     }
 }
 
-void transfer_done(struct transfer *t, const struct plan_action *a) {
-    if (a->kind == ACTION_TRANSFER || a->kind == ACTION_LINK) {
-        progress_add_file(&t->progress, a->entry->size);
+void transfer_done(struct transfer *t, const struct plan_action *action) {
+    if (action->kind == ACTION_TRANSFER || action->kind == ACTION_LINK) {
+        progress_add_file(&t->progress, action->entry->size);
     }
-    t->removed += a->kind == ACTION_DELETE && !a->entry->is_directory;
+    if (action->kind == ACTION_DELETE && !action->entry->is_directory) {
+        t->removed++;
+    }
     if (t->options->verbose || t->options->dry_run) {
-        print_action(t, a);
+        print_action(t, action);
     }
 }
 
@@ -218,13 +233,16 @@ bool transfer_plan(struct transfer *t) {
                   o->command);
         t->failed++;
     }
-    bool shows_deletions = o->dry_run && transfer_may_delete(t);
-    for (size_t i = 0; o->dry_run && i < t->plan.count; i++) {
+    if (!o->dry_run) {
+        return true;
+    }
+    const bool shows_deletions = transfer_may_delete(t);
+    for (size_t i = 0; i < t->plan.count; i++) {
         if (t->plan.actions[i].kind != ACTION_DELETE || shows_deletions) {
             transfer_done(t, &t->plan.actions[i]);
         }
     }
-    return !o->dry_run;
+    return false;
 }
 
 void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void *ctx) {
@@ -262,12 +280,16 @@ bool transfer_may_delete(struct transfer *t) {
 
 static void print_json_summary(const struct transfer *t) {
     const struct tree_options *o = t->options;
-    struct json_writer w = t->has_listed ? t->json : json_begin_object(stdout);
+    struct json_writer w;
     if (t->has_listed) {
+        w = t->json;
         json_close(&w);
         json_set_gap(&w, JSON_ONE_PER_LINE);
-    } else if (o->verbose || o->dry_run) {
-        JSON_PUT(&w, json_texts("actions", NULL, 0));
+    } else {
+        w = json_begin_object(stdout);
+        if (o->verbose || o->dry_run) {
+            JSON_PUT(&w, json_texts("actions", NULL, 0));
+        }
     }
     JSON_PUT(&w, json_uint(verbs[o->plan.direction].done, t->progress.files));
     json_set_gap(&w, NULL);
@@ -315,7 +337,8 @@ int transfer_finish(struct transfer *t) {
         print_summary(t);
     }
     int written = cli_finish_output();
-    return t->gave_up != CLI_DONE                              ? t->gave_up
-           : t->failed > 0 || t->plan.refusal != PLAN_ACCEPTED ? CLI_FAILED
-                                                               : written;
+    if (t->gave_up != CLI_DONE) {
+        return t->gave_up;
+    }
+    return t->failed > 0 || t->plan.refusal != PLAN_ACCEPTED ? CLI_FAILED : written;
 }

@@ -42,22 +42,23 @@ void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void 
 /* Returns true if the destructive actions may run now. Otherwise it tells the user why they do not. */
 bool transfer_may_delete(struct transfer *t);
 /* Counts an action that has succeeded, and prints it with --verbose. Thread-safe. */
-void transfer_done(struct transfer *t, const struct plan_action *a);
+void transfer_done(struct transfer *t, const struct plan_action *action);
 /* Call it when this source entry has been stored under a name. It warns of plain text at most once. Thread-safe. */
-void transfer_check_sse(struct transfer *t, struct shoal *s, const struct tree_entry *e, const char *name);
+void transfer_check_sse(struct transfer *t, struct shoal *shoal, const struct tree_entry *entry, const char *name);
 /* Prints an error about a path below `root` and returns CLI_FAILED. Thread-safe. */
 int transfer_error(struct transfer *t, const char *root, const char *path, const char *cause);
 /* Prints the summary and returns the exit code of the command. */
 int transfer_finish(struct transfer *t);
 /* Removes the listed version of a stored entry. A name that has been removed or written since is no error. Prints
  * errors and returns an exit code. */
-int transfer_remove_name(struct transfer *t, struct shoal *s, const struct tree_entry *e, bool *ret_removed);
+int transfer_remove_name(struct transfer *t, struct shoal *shoal, const struct tree_entry *entry, bool *ret_removed);
 
 /* The commands. Each prints its errors and its summary, and returns an exit code. */
-int tree_store(struct tree_options *o, const char *directory, const char *folder, const struct shoal_attributes *pairs);
-int tree_restore(struct tree_options *o, const char *folder, const char *directory);
-/* The same for a finished listing of o->source, which it takes over. */
-int tree_restore_entries(struct tree_options *o, struct tree_entries *entries, const char *directory);
-int tree_copy(struct tree_options *o, const char *from, const char *to, bool if_absent);
+int tree_store(struct tree_options *options, const char *directory, const char *folder,
+               const struct shoal_attributes *pairs);
+int tree_restore(struct tree_options *options, const char *folder, const char *directory);
+/* The same for a finished listing of options->source, which it takes over. */
+int tree_restore_entries(struct tree_options *options, struct tree_entries *entries, const char *directory);
+int tree_copy(struct tree_options *options, const char *from, const char *to, bool if_absent);
 
 #endif

@@ -10,6 +10,7 @@
 #include "cli/tree/metadata_io.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define PAUSE_MS 60000                 /* without a byte to read */
 #define GENERATED_FILE_MAX (64u << 20) /* bytes of a file in a tree that reports no size, as in /proc */
@@ -22,12 +23,28 @@ struct upload_reader {
     bool at_end;
 };
 
+/* Returns false with errno set. */
+static bool open_input(struct upload *u) {
+    if (u->command.argv) {
+        u->fd = piped_start(&u->command);
+    } else if (strcmp(u->path, "-") == 0) {
+        u->fd = STDIN_FILENO;
+    } else {
+        u->fd = open(u->path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    }
+    if (u->fd < 0 || fstat(u->fd, &u->opened) != 0) {
+        return false;
+    }
+    if (!S_ISREG(u->opened.st_mode)) {
+        return true;
+    }
+    u->start = lseek(u->fd, 0, SEEK_CUR);
+    return u->start >= 0;
+}
+
 int upload_open(struct upload *u, const struct metadata_policy *policy) {
-    struct stat *st = &u->opened;
-    u->fd = u->command.argv             ? piped_start(&u->command)
-            : strcmp(u->path, "-") == 0 ? STDIN_FILENO
-                                        : open(u->path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
-    if (u->fd < 0 || fstat(u->fd, st) != 0 || (S_ISREG(st->st_mode) && (u->start = lseek(u->fd, 0, SEEK_CUR)) < 0)) {
+    const struct stat *st = &u->opened;
+    if (!open_input(u)) {
         cli_error("%s: %s", u->path, strerror(errno));
         return CLI_FAILED;
     }
@@ -65,25 +82,36 @@ static uint64_t add_to_checksum(uint64_t sum, const uint8_t *bytes, size_t size)
 
 /* Reads a full block, or less if a pipe pauses: the node waits at most ten minutes for a message. Returns 0 or an
  * errno. */
-static int read_block(struct upload *u, struct upload_reader *r, size_t *ret_size) {
-    size_t size = 0, wanted = r->limit - r->total < UPLOAD_BLOCK ? (size_t)(r->limit - r->total) : UPLOAD_BLOCK;
+static int read_block(struct upload *u, struct upload_reader *reader, size_t *ret_size) {
+    const size_t wanted = (size_t)MIN(reader->limit - reader->total, UPLOAD_BLOCK);
+    size_t size = 0;
     struct pollfd input = {.fd = u->fd, .events = POLLIN};
     bool is_file = S_ISREG(u->opened.st_mode);
-    while (size < wanted && !r->at_end) {
-        int ready = is_file ? 1 : poll(&input, 1, PAUSE_MS);
+    while (size < wanted && !reader->at_end) {
+        int ready = 1;
+        if (!is_file) {
+            ready = poll(&input, 1, PAUSE_MS);
+        }
         if (ready == 0) {
             break;
         }
-        ssize_t got = ready < 0 ? -1 : read(u->fd, u->block + size, wanted - size);
+        ssize_t got = -1;
+        if (ready >= 0) {
+            got = read(u->fd, u->block + size, wanted - size);
+        }
         if (got < 0 && errno != EINTR && (is_file || errno != EAGAIN)) {
             return errno;
         }
-        size += got > 0 ? (size_t)got : 0;
-        r->at_end = got == 0;
+        if (got > 0) {
+            size += (size_t)got;
+        }
+        reader->at_end = got == 0;
     }
-    r->total += size;
-    r->at_end |= r->total == r->limit;
-    r->checksum = is_file ? add_to_checksum(r->checksum, u->block, size) : 0;
+    reader->total += size;
+    reader->at_end |= reader->total == reader->limit;
+    if (is_file) {
+        reader->checksum = add_to_checksum(reader->checksum, u->block, size);
+    }
     *ret_size = size;
     return 0;
 }
@@ -92,11 +120,15 @@ static int read_block(struct upload *u, struct upload_reader *r, size_t *ret_siz
 static bool reads_the_same(struct upload *u, const struct upload_reader *first) {
     struct upload_reader again = {.limit = first->total};
     size_t size;
-    bool is_readable = lseek(u->fd, u->start, SEEK_SET) == u->start;
-    while (is_readable && !again.at_end) {
-        is_readable = read_block(u, &again, &size) == 0;
+    if (lseek(u->fd, u->start, SEEK_SET) != u->start) {
+        return false;
     }
-    return is_readable && again.total == first->total && again.checksum == first->checksum;
+    while (!again.at_end) {
+        if (read_block(u, &again, &size) != 0) {
+            return false;
+        }
+    }
+    return again.total == first->total && again.checksum == first->checksum;
 }
 
 static bool same_time(const struct timespec *a, const struct timespec *b) {
@@ -106,7 +138,7 @@ static bool same_time(const struct timespec *a, const struct timespec *b) {
 /* A file that is rewritten while it is read would be stored as it never was; one that only grows is stored as it was
  * when opened. A writer can restore the mtime but not the ctime, which also changes harmlessly with the mode and the
  * number of links. Returns the cause for which the file must not be stored, or NULL. */
-static const char *check_unchanged(struct upload *u, const struct upload_reader *r) {
+static const char *check_unchanged(struct upload *u, const struct upload_reader *reader) {
     const struct stat *was = &u->opened;
     struct stat st;
     if (!S_ISREG(was->st_mode)) {
@@ -115,7 +147,7 @@ static const char *check_unchanged(struct upload *u, const struct upload_reader 
     if (fstat(u->fd, &st) != 0) {
         return strerror(errno);
     }
-    if (st.st_size > was->st_size && r->total == u->expected_size && reads_the_same(u, r)) {
+    if (st.st_size > was->st_size && reader->total == u->expected_size && reads_the_same(u, reader)) {
         progress_clear(u->progress);
         cli_error("warning: %s grew while it was read; storing it as it was when opened", u->path);
         return NULL;
@@ -125,7 +157,10 @@ static const char *check_unchanged(struct upload *u, const struct upload_reader 
         (!explained && !same_time(&st.st_ctim, &was->st_ctim))) {
         return "it was changed while it was read, so it is not stored; retry";
     }
-    return was->st_size == 0 && r->total > 0 && r->total == r->limit ? "it reports no size and does not end" : NULL;
+    if (was->st_size == 0 && reader->total > 0 && reader->total == reader->limit) {
+        return "it reports no size and does not end";
+    }
+    return NULL;
 }
 
 /* A file in /proc reports size 0 and has content all the same. An empty file that gets content changes its size. */
@@ -134,10 +169,34 @@ static uint64_t read_limit(const struct upload *u) {
     uint8_t byte;
     bool is_generated = S_ISREG(u->opened.st_mode) && u->opened.st_size == 0 &&
                         pread(u->fd, &byte, sizeof(byte), 0) != 0 && fstat(u->fd, &st) == 0 && st.st_size == 0;
-    return !is_generated ? u->expected_size : u->in_tree ? GENERATED_FILE_MAX : UINT64_MAX;
+    if (!is_generated) {
+        return u->expected_size;
+    }
+    return u->in_tree ? GENERATED_FILE_MAX : UINT64_MAX;
 }
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
+
+/* Reads a block. At the end, it also checks that the input may be stored. It reports its errors. */
+static bool next_block(struct upload *u, struct upload_reader *reader, size_t *ret_size) {
+    const char *cause = NULL;
+    const int error = read_block(u, reader, ret_size);
+    if (error != 0) {
+        cause = strerror(error);
+    } else if (reader->at_end) {
+        cause = check_unchanged(u, reader);
+    }
+    if (cause) {
+        progress_clear(u->progress);
+        cli_error("%s: %s", u->path, cause);
+        return false;
+    }
+    if (reader->at_end && u->command.argv) {
+        progress_clear(u->progress);
+        return piped_end(&u->command) == 0;
+    }
+    return true;
+}
 
 /* Returns a status of libshoal. Sets *ret_exit if the input could not be read. *shown counts the bytes that the
  * progress line includes, which a second pass does not add again. */
@@ -145,21 +204,12 @@ static int send_content(struct upload *u, struct shoal_op *op, uint64_t *shown, 
     struct upload_reader r = {.limit = read_limit(u)};
     while (!r.at_end) {
         size_t size = 0;
-        int error = read_block(u, &r, &size);
-        const char *cause = error ? strerror(error) : r.at_end ? check_unchanged(u, &r) : NULL;
-        if (cause || (r.at_end && u->command.argv)) {
-            progress_clear(u->progress);
-        }
-        if (cause) {
-            cli_error("%s: %s", u->path, cause);
-        }
-        if (cause || (r.at_end && u->command.argv && piped_end(&u->command) != 0)) {
+        if (!next_block(u, &r, &size)) {
             *ret_exit = CLI_FAILED;
             return 0;
         }
-        int rc = r.at_end && size == 0 ? 0 : shoal_write(op, u->block, size, NULL);
-        if (rc != 0) {
-            return rc;
+        if (!r.at_end || size > 0) {
+            TRY(shoal_write(op, u->block, size, NULL));
         }
         if (r.total > *shown) {
             progress_add(u->progress, r.total - *shown);
@@ -201,8 +251,9 @@ static int encode_options(struct upload *u, struct buf *space, struct shoal_chan
     if (rc != 0) {
         buf_release(space);
         cli_error("%s: --meta leaves no space for the owner or hard links: shorten it, or use --no-owners", u->path);
+        return CLI_FAILED;
     }
-    return rc == 0 ? CLI_DONE : CLI_FAILED;
+    return CLI_DONE;
 }
 
 static int report_result(struct upload *u, const struct shoal_op *op, int rc, const struct shoal_file *stored) {
@@ -218,25 +269,37 @@ static int report_result(struct upload *u, const struct shoal_op *op, int rc, co
     u->sent = stored->sent;
     if (u->xattr_error) {
         upload_report_xattrs(u->path, u->xattr_error);
+        return CLI_FAILED;
     }
-    return u->xattr_error ? CLI_FAILED : CLI_DONE;
+    return CLI_DONE;
 }
 
 /* The request for a pipe leaves at once, so that a refusal need not wait for the first block. */
 static int send_all(struct upload *u, struct shoal_op *op) {
     const struct shoal_file *stored = NULL;
     uint64_t shown = 0;
-    int exit_code = CLI_DONE, rc = S_ISREG(u->opened.st_mode) ? 0 : shoal_write(op, NULL, 0, NULL);
-    while (rc == 0 && exit_code == CLI_DONE && !stored) {
-        rc = send_content(u, op, &shown, &exit_code);
-        rc = rc || exit_code ? rc : shoal_file_info(op, &stored);
-        if (rc == SHOAL_REWIND && lseek(u->fd, u->start, SEEK_SET) != u->start) {
-            cli_error("%s: cannot read it again for another node: %s", u->path, strerror(errno));
-            exit_code = CLI_FAILED;
-        }
-        rc = rc == SHOAL_REWIND ? 0 : rc;
+    int rc = 0;
+    if (!S_ISREG(u->opened.st_mode)) {
+        rc = shoal_write(op, NULL, 0, NULL);
     }
-    return exit_code ? exit_code : report_result(u, op, rc, stored);
+    while (rc == 0 && !stored) {
+        int exit_code = CLI_DONE;
+        rc = send_content(u, op, &shown, &exit_code);
+        if (exit_code != CLI_DONE) {
+            return exit_code;
+        }
+        if (rc == 0) {
+            rc = shoal_file_info(op, &stored);
+        }
+        if (rc == SHOAL_REWIND) {
+            if (lseek(u->fd, u->start, SEEK_SET) != u->start) {
+                cli_error("%s: cannot read it again for another node: %s", u->path, strerror(errno));
+                return CLI_FAILED;
+            }
+            rc = 0;
+        }
+    }
+    return report_result(u, op, rc, stored);
 }
 
 bool upload_offers_digests(const struct upload *u) {

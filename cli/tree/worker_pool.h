@@ -39,10 +39,10 @@ struct worker_pool {
     struct pool_worker workers[POOL_WORKERS];
 };
 
-void pool_start(struct worker_pool *c, const struct pool_params *params);
+void pool_start(struct worker_pool *pool, const struct pool_params *params);
 /* Blocks while the queue is full. Returns false, and drops the job, if the pool has given up. */
-bool pool_submit(struct worker_pool *c, void *job);
+bool pool_submit(struct worker_pool *pool, void *job);
 /* Waits for all jobs. Returns CLI_DONE, CLI_FAILED if a job failed, or the exit code with which the pool gave up. */
-int pool_finish(struct worker_pool *c);
+int pool_finish(struct worker_pool *pool);
 
 #endif
