@@ -36,33 +36,44 @@ static bool resolve(const char *text, struct job_account *out) {
     *out = (struct job_account){0};
     (void)snprintf(out->name, sizeof(out->name), "%.*s", (int)strcspn(text, ":"), text);
     const bool is_number = parse_count(out->name, 0, ID_MAX, &number) == 0;
-    const struct passwd *user = is_number ? getpwuid((uid_t)number) : getpwnam(out->name);
+    const struct passwd *user;
+    if (is_number) {
+        user = getpwuid((uid_t)number);
+    } else {
+        user = getpwnam(out->name);
+    }
     if (!user && !is_number) {
         cli_error("agent: there is no user '%s'; create one with 'useradd --system NAME', or give a number", out->name);
         return false;
     }
-    out->uid = user ? user->pw_uid : (uid_t)number;
-    out->gid = user ? user->pw_gid : (gid_t)number;
+    out->uid = (uid_t)number;
+    out->gid = (gid_t)number;
     if (user) {
+        out->uid = user->pw_uid;
+        out->gid = user->pw_gid;
         (void)snprintf(out->name, sizeof(out->name), "%s", user->pw_name);
     }
     if (colon && !resolve_group(colon + 1, &out->gid)) {
         return false;
     }
-    if (user && getgrouplist(out->name, out->gid, out->groups, &count) < 0) {
+    if (!user) {
+        return true;
+    }
+    if (getgrouplist(out->name, out->gid, out->groups, &count) < 0) {
         cli_error("agent: user %s is in more than %d groups", out->name, ACCOUNT_GROUPS_MAX);
         return false;
     }
-    out->group_count = user ? (size_t)count : 0;
+    out->group_count = (size_t)count;
     return true;
 }
 
 static bool has_group(const struct job_account *a, gid_t gid) {
-    bool found = a->gid == gid;
     for (size_t i = 0; i < a->group_count; i++) {
-        found |= a->groups[i] == gid;
+        if (a->groups[i] == gid) {
+            return true;
+        }
     }
-    return found;
+    return a->gid == gid;
 }
 
 bool account_adopt(const char *text, struct job_account *out) {
@@ -73,21 +84,25 @@ bool account_adopt(const char *text, struct job_account *out) {
     out->is_own = out->uid == geteuid();
     if (out->uid == 0 || has_group(out, 0)) {
         cli_error("agent: jobs never run as root or in its group; give --user an unprivileged account");
-    } else if (strcmp(out->name, NODE_ACCOUNT) == 0 || (node_group && has_group(out, node_group->gr_gid))) {
-        cli_error("agent: jobs never run as the node's user or in its group '" NODE_ACCOUNT "'; use another --user");
-    } else if (!out->is_own && (geteuid() != 0 || setgroups(out->group_count, out->groups) != 0)) {
-        cli_error("agent: only root can run jobs as the user %s; start the agent as root", out->name);
-    } else {
-        return true;
+        return false;
     }
-    return false;
+    if (strcmp(out->name, NODE_ACCOUNT) == 0 || (node_group && has_group(out, node_group->gr_gid))) {
+        cli_error("agent: jobs never run as the node's user or in its group '" NODE_ACCOUNT "'; use another --user");
+        return false;
+    }
+    if (!out->is_own && (geteuid() != 0 || setgroups(out->group_count, out->groups) != 0)) {
+        cli_error("agent: only root can run jobs as the user %s; start the agent as root", out->name);
+        return false;
+    }
+    return true;
 }
 
 /* These calls report no error, but return the previous value. */
 static void set_file_ids(uid_t uid, gid_t gid) {
     (void)setfsgid(gid);
     (void)setfsuid(uid);
-    CHECK((gid_t)setfsgid(gid) == gid && (uid_t)setfsuid(uid) == uid);
+    CHECK((gid_t)setfsgid(gid) == gid);
+    CHECK((uid_t)setfsuid(uid) == uid);
 }
 
 void account_enter(const struct job_account *a) {
@@ -111,7 +126,8 @@ bool account_may(const struct job_account *a, const char *path, int mode) {
             a->is_own || (setresgid(a->gid, a->gid, a->gid) == 0 && setresuid(a->uid, a->uid, a->uid) == 0);
         _exit(changed && access(path, mode) == 0 ? 0 : 1);
     }
-    CHECK(child > 0 && waitpid(child, &status, 0) == child);
+    CHECK(child > 0);
+    CHECK(waitpid(child, &status, 0) == child);
     return status == 0;
 }
 

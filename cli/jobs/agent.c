@@ -65,7 +65,10 @@ static void set_fault(struct agent *a, const char *reason) {
 
 static bool sync_marks(struct agent *a, char message[JOB_MESSAGE_SIZE]) {
     const int error = marks_sync(&a->marks);
-    return error == 0 || job_fail(message, "cannot write %s/%s: %s", a->site.dir, a->marks.name, strerror(error));
+    if (error != 0) {
+        return job_fail(message, "cannot write %s/%s: %s", a->site.dir, a->marks.name, strerror(error));
+    }
+    return true;
 }
 
 /* A healthy agent checks whenever it is awake anyway. Other faults than those of the disk show only in the next start.
@@ -74,14 +77,19 @@ static uint64_t check_disk(struct agent *a) {
     char message[JOB_MESSAGE_SIZE];
     if (shoal_now_ms() >= a->check_at_ms) {
         a->check_at_ms = shoal_now_ms() + CHECK_INTERVAL_MS;
-        set_fault(a, site_has_space(&a->site, message) && sync_marks(a, message) ? NULL : message);
+        const bool is_usable = site_has_space(&a->site, message) && sync_marks(a, message);
+        set_fault(a, is_usable ? NULL : message);
     }
     return a->metrics.broken ? a->check_at_ms : SHOAL_FOREVER;
 }
 
 static void note_start(struct agent *a, const struct slot_end *end) {
     if (end->is_fault && !a->metrics.broken) {
-        a->pause_ms = a->pause_ms ? earlier_ms(2 * a->pause_ms, PAUSE_MS_MAX) : CHECK_INTERVAL_MS;
+        if (a->pause_ms) {
+            a->pause_ms = earlier_ms(2 * a->pause_ms, PAUSE_MS_MAX);
+        } else {
+            a->pause_ms = CHECK_INTERVAL_MS;
+        }
         a->check_at_ms = shoal_now_ms() + a->pause_ms;
         set_fault(a, end->message);
     } else if (!end->result.not_started) {
@@ -127,10 +135,10 @@ static void start_attempt(struct agent *a, struct shoal_attempt *attempt) {
     }
 }
 
-static void stop_attempt(const struct shoal_agent_event *e) {
-    site_log("info", "job %s, task %" PRIu64 ": stopping: %s", e->attempt->spec->name, e->attempt->task,
-             shoal_stop_reason_text(e->reason));
-    runners_stop(e->attempt, e->reason, e->grace_ms);
+static void stop_attempt(const struct shoal_agent_event *event) {
+    site_log("info", "job %s, task %" PRIu64 ": stopping: %s", event->attempt->spec->name, event->attempt->task,
+             shoal_stop_reason_text(event->reason));
+    runners_stop(event->attempt, event->reason, event->grace_ms);
 }
 
 /* ---- the library's events ---------------------------------------------------------------------------------------- */
@@ -138,7 +146,8 @@ static void stop_attempt(const struct shoal_agent_event *e) {
 static void joined(struct agent *a, uint64_t lease) {
     a->lease = lease;
     lease_record_store(&a->site, a->options->pool, lease);
-    if (a->metrics.joins_total++ > 0) {
+    a->metrics.joins_total++;
+    if (a->metrics.joins_total > 1) {
         site_log("info", "registered again in the pool %s", a->options->pool);
         return;
     }
@@ -148,20 +157,20 @@ static void joined(struct agent *a, uint64_t lease) {
     notify("READY=1");
 }
 
-static void handle_event(struct agent *a, const struct shoal_agent_event *e) {
-    if (e->kind == SHOAL_AGENT_START) {
-        start_attempt(a, e->attempt);
-    } else if (e->kind == SHOAL_AGENT_STOP) {
-        stop_attempt(e);
-    } else if (e->kind == SHOAL_AGENT_DEADLINE) {
-        runners_set_deadline(&a->runners, e->deadline_at_ms);
-    } else if (e->kind == SHOAL_AGENT_SAVE) {
-        marks_change(&a->marks, e->bytes, e->size, e->replace);
-    } else if (e->kind == SHOAL_AGENT_JOINED) {
-        joined(a, e->lease);
-    } else if (e->kind == SHOAL_AGENT_NOTICE) {
+static void handle_event(struct agent *a, const struct shoal_agent_event *event) {
+    if (event->kind == SHOAL_AGENT_START) {
+        start_attempt(a, event->attempt);
+    } else if (event->kind == SHOAL_AGENT_STOP) {
+        stop_attempt(event);
+    } else if (event->kind == SHOAL_AGENT_DEADLINE) {
+        runners_set_deadline(&a->runners, event->deadline_at_ms);
+    } else if (event->kind == SHOAL_AGENT_SAVE) {
+        marks_change(&a->marks, event->bytes, event->size, event->replace);
+    } else if (event->kind == SHOAL_AGENT_JOINED) {
+        joined(a, event->lease);
+    } else if (event->kind == SHOAL_AGENT_NOTICE) {
         a->metrics.notices_total++;
-        site_log("warning", "%s", e->message);
+        site_log("warning", "%s", event->message);
     }
 }
 
@@ -177,8 +186,9 @@ static void take_events(struct agent *a) {
     }
     if (rc != SHOAL_PENDING && a->exit_at_ms == SHOAL_FOREVER) {
         a->exit_code = cli_report(a->membership, rc);
-        a->exit_at_ms = rc == SHOAL_DONE ? shoal_now_ms() + CLEANUP_WAIT_MS : 0;
+        a->exit_at_ms = 0;
         if (rc == SHOAL_DONE) {
+            a->exit_at_ms = shoal_now_ms() + CLEANUP_WAIT_MS;
             lease_record_store(&a->site, a->options->pool, 0);
             runners_retire(&a->runners);
         }
@@ -191,7 +201,10 @@ static void reload_trust(const struct agent *a) {
     struct trust trust;
     const char *path = a->options->trust;
     const bool loaded = site_may_trust(&a->site.account, path) && trust_load(path, true, &trust);
-    const int rc = loaded ? shoal_agent_trust(a->membership, trust.keys, trust.count) : SHOAL_ERR_INVALID;
+    int rc = SHOAL_ERR_INVALID;
+    if (loaded) {
+        rc = shoal_agent_trust(a->membership, trust.keys, trust.count);
+    }
     if (rc == 0) {
         site_log("info", "reloaded the trust file %s: %zu %s", path, trust.count, trust.count == 1 ? "key" : "keys");
     } else {
@@ -238,11 +251,14 @@ static void take_signal(struct agent *a) {
 
 /* The drain time and the jobs' grace periods can exceed any fixed timeout of systemd. */
 static uint64_t extend_stop_timeout(struct agent *a) {
-    if (a->leaving && shoal_now_ms() >= a->extend_at_ms) {
+    if (!a->leaving) {
+        return SHOAL_FOREVER;
+    }
+    if (shoal_now_ms() >= a->extend_at_ms) {
         a->extend_at_ms = shoal_now_ms() + EXTEND_INTERVAL_MS;
         notify(EXTEND_TIMEOUT);
     }
-    return a->leaving ? a->extend_at_ms : SHOAL_FOREVER;
+    return a->extend_at_ms;
 }
 
 static uint64_t write_metrics(struct agent *a) {
@@ -277,11 +293,16 @@ static void wait_once(struct agent *a, uint64_t due_ms) {
 }
 
 static void serve(struct agent *a) {
-    for (take_events(a); a->exit_at_ms == SHOAL_FOREVER || (a->runners.count > 0 && shoal_now_ms() < a->exit_at_ms);
-         take_events(a)) {
-        const uint64_t due_ms =
-            a->exit_at_ms == SHOAL_FOREVER ? earlier_ms(runners_step(&a->runners), check_disk(a)) : a->exit_at_ms;
+    take_events(a);
+    while (a->exit_at_ms == SHOAL_FOREVER || (a->runners.count > 0 && shoal_now_ms() < a->exit_at_ms)) {
+        uint64_t due_ms;
+        if (a->exit_at_ms == SHOAL_FOREVER) {
+            due_ms = earlier_ms(runners_step(&a->runners), check_disk(a));
+        } else {
+            due_ms = a->exit_at_ms;
+        }
         wait_once(a, earlier_ms(earlier_ms(due_ms, extend_stop_timeout(a)), write_metrics(a)));
+        take_events(a);
     }
     a->metrics_at_ms = 0;
     (void)write_metrics(a);
@@ -290,9 +311,15 @@ static void serve(struct agent *a) {
 /* Runners inherit the mask, and so does a restart. Until it has joined, an agent only postpones SIGHUP and SIGUSR2. */
 static sigset_t block_signals(bool has_joined) {
     sigset_t set;
-    CHECK(sigemptyset(&set) == 0 && sigaddset(&set, SIGHUP) == 0 && sigaddset(&set, SIGUSR2) == 0);
-    CHECK(!has_joined || (sigaddset(&set, SIGTERM) == 0 && sigaddset(&set, SIGINT) == 0));
-    CHECK(sigprocmask(SIG_SETMASK, &set, NULL) == 0 && signal(SIGPIPE, SIG_IGN) != SIG_ERR);
+    CHECK(sigemptyset(&set) == 0);
+    CHECK(sigaddset(&set, SIGHUP) == 0);
+    CHECK(sigaddset(&set, SIGUSR2) == 0);
+    if (has_joined) {
+        CHECK(sigaddset(&set, SIGTERM) == 0);
+        CHECK(sigaddset(&set, SIGINT) == 0);
+    }
+    CHECK(sigprocmask(SIG_SETMASK, &set, NULL) == 0);
+    CHECK(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
     return set;
 }
 

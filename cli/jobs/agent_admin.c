@@ -6,25 +6,28 @@
 #include "cli/jobs/polled.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define VIEW_TIMEOUT_MS 30000
 #define MILLI 1000.0
 #define CELL_SIZE 48
 
-static const char *state_of(const struct shoal_agent_info *a) {
-    if (a->drain == SHOAL_DRAIN_NONE) {
-        return a->fault ? "broken" : "active";
+static const char *state_of(const struct shoal_agent_info *agent) {
+    if (agent->drain == SHOAL_DRAIN_NONE) {
+        return agent->fault ? "broken" : "active";
     }
-    return a->attempts > 0 ? "draining" : "drained";
+    return agent->attempts > 0 ? "draining" : "drained";
 }
 
-void agent_print_json(struct json_writer *w, const struct shoal_agent_info *a) {
+void agent_print_json(struct json_writer *writer, const struct shoal_agent_info *agent) {
     JSON_PUT_OBJECT(
-        w, NULL, json_text("name", a->name), json_text("state", state_of(a)), json_text("host", a->host),
-        json_text("zone", a->zone), json_uint("attempts", a->attempts), json_decimal("cpus", a->cpu_milli / MILLI),
-        json_decimal("cpus_reserved", a->cpu_milli_reserved / MILLI), json_big_uint("memory", a->memory_bytes),
-        json_big_uint("memory_reserved", a->memory_bytes_reserved), json_texts("labels", a->labels, SIZE_MAX),
-        json_texts("features", a->features, SIZE_MAX), json_text("fault", a->fault));
+        writer, NULL, json_text("name", agent->name), json_text("state", state_of(agent)),
+        json_text("host", agent->host), json_text("zone", agent->zone), json_uint("attempts", agent->attempts),
+        json_decimal("cpus", agent->cpu_milli / MILLI),
+        json_decimal("cpus_reserved", agent->cpu_milli_reserved / MILLI), json_big_uint("memory", agent->memory_bytes),
+        json_big_uint("memory_reserved", agent->memory_bytes_reserved), json_texts("labels", agent->labels, SIZE_MAX),
+        json_texts("features", agent->features, SIZE_MAX), json_text("fault", agent->fault));
 }
 
 static void print_cell(const char *text, int width) {
@@ -33,18 +36,18 @@ static void print_cell(const char *text, int width) {
     printf("%*s", size < width ? width - size + 2 : 2, "");
 }
 
-static void print_line(const struct shoal_agent_info *a, int name_width, int host_width) {
+static void print_line(const struct shoal_agent_info *agent, int name_width, int host_width) {
     char cpus[CELL_SIZE], memory[CELL_SIZE], reserved[FORMAT_SIZE_MAX], total[FORMAT_SIZE_MAX];
-    format_size(a->memory_bytes_reserved, reserved);
-    format_size(a->memory_bytes, total);
-    (void)snprintf(cpus, sizeof(cpus), "%g/%g", a->cpu_milli_reserved / MILLI, a->cpu_milli / MILLI);
+    format_size(agent->memory_bytes_reserved, reserved);
+    format_size(agent->memory_bytes, total);
+    (void)snprintf(cpus, sizeof(cpus), "%g/%g", agent->cpu_milli_reserved / MILLI, agent->cpu_milli / MILLI);
     (void)snprintf(memory, sizeof(memory), "%s/%s", reserved, total);
-    print_cell(a->name, name_width);
-    print_cell(a->host, host_width);
-    printf("%-8s  %5" PRIu32 "  %9s  %19s", state_of(a), a->attempts, cpus, memory);
-    for (size_t i = 0; a->labels && a->labels[i]; i++) {
+    print_cell(agent->name, name_width);
+    print_cell(agent->host, host_width);
+    printf("%-8s  %5" PRIu32 "  %9s  %19s", state_of(agent), agent->attempts, cpus, memory);
+    for (size_t i = 0; agent->labels && agent->labels[i]; i++) {
         fputs(i > 0 ? "," : "  ", stdout);
-        format_name(stdout, a->labels[i], strlen(a->labels[i]));
+        format_name(stdout, agent->labels[i], strlen(agent->labels[i]));
     }
     putchar('\n');
 }
@@ -53,8 +56,8 @@ static void print_table(struct shoal_op *view) {
     const struct shoal_agent_info *a;
     int name_width = (int)strlen("NAME"), host_width = (int)strlen("HOST");
     for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
-        name_width = (int)strlen(a->name) > name_width ? (int)strlen(a->name) : name_width;
-        host_width = (int)strlen(a->host) > host_width ? (int)strlen(a->host) : host_width;
+        name_width = MAX(name_width, (int)strlen(a->name));
+        host_width = MAX(host_width, (int)strlen(a->host));
     }
     printf("%-*s  %-*s  %-8s  %5s  %9s  %19s  LABELS\n", name_width, "NAME", host_width, "HOST", "STATE", "TASKS",
            "CPUS", "MEMORY");
@@ -69,21 +72,28 @@ static void print_table(struct shoal_op *view) {
     }
 }
 
-int agent_admin_list(struct shoal *s, const char *pool, bool json) {
+int agent_admin_list(struct shoal *shoal, const char *pool, bool json) {
     const struct shoal_agent_info *a;
-    struct shoal_op *view = shoal_op_set_timeout(shoal_pool_watch(s, pool), VIEW_TIMEOUT_MS);
+    struct shoal_op *view = shoal_op_set_timeout(shoal_pool_watch(shoal, pool), VIEW_TIMEOUT_MS);
     const int exit_code = cli_report(view, shoal_pool_next(view, NULL));
-    if (exit_code == CLI_DONE && json) {
+    if (exit_code != CLI_DONE) {
+        goto done;
+    }
+    if (json) {
         struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
         for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
             agent_print_json(&list, a);
         }
         json_end(&list);
-    } else if (exit_code == CLI_DONE) {
+    } else {
         print_table(view);
     }
+done:
     shoal_op_free(view);
-    return exit_code != CLI_DONE ? exit_code : cli_finish_output();
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return cli_finish_output();
 }
 
 /* Returns NULL if the agent is not registered. */
@@ -105,29 +115,34 @@ static void print_outcome(const char *name, const char *state, uint32_t attempts
     }
 }
 
-int agent_admin_drain(struct shoal *s, const char *pool, const char *name, int drain, uint64_t wait_ms, bool json) {
+int agent_admin_drain(struct shoal *shoal, const char *pool, const char *name, int drain, uint64_t wait_ms, bool json) {
     const struct shoal_agent_info *a = NULL;
-    int exit_code = cli_finish(shoal_agent_drain(s, pool, name, drain));
-    if (exit_code != CLI_DONE) {
-        return exit_code;
-    }
+    int exit_code;
+    TRY(cli_finish(shoal_agent_drain(shoal, pool, name, drain)));
     const bool waits = drain != SHOAL_DRAIN_NONE && wait_ms > 0;
     const uint64_t began_ms = shoal_now_ms();
-    struct shoal_op *view = shoal_op_set_wait(shoal_pool_watch(s, pool), VIEW_TIMEOUT_MS);
+    struct shoal_op *view = shoal_op_set_wait(shoal_pool_watch(shoal, pool), VIEW_TIMEOUT_MS);
     int rc = shoal_pool_next(view, NULL);
-    rc = rc == SHOAL_PENDING ? SHOAL_ERR_TIMEOUT : rc;
-    while (rc >= 0 && (a = find_agent(view, name)) && waits && a->attempts > 0 && a->drain != SHOAL_DRAIN_NONE &&
-           shoal_now_ms() - began_ms < wait_ms) {
+    if (rc == SHOAL_PENDING) {
+        rc = SHOAL_ERR_TIMEOUT;
+    }
+    while (rc >= 0) {
+        a = find_agent(view, name);
+        const bool is_draining = a && a->attempts > 0 && a->drain != SHOAL_DRAIN_NONE;
+        if (!waits || !is_draining || shoal_now_ms() - began_ms >= wait_ms) {
+            break;
+        }
         rc = shoal_pool_next(shoal_op_set_wait(view, wait_ms - earlier_ms(wait_ms, shoal_now_ms() - began_ms)), NULL);
     }
     if (rc < 0) {
         cli_error("agent drain %s: the request is stored, but its progress is unknown: %s", name,
                   shoal_status_text(rc));
         exit_code = cli_exit_of(rc);
-    } else if (waits && a && (a->attempts > 0 || a->drain == SHOAL_DRAIN_NONE)) {
-        cli_error(a->drain == SHOAL_DRAIN_NONE
-                      ? "agent drain %s: another client has cancelled the drain"
-                      : "agent drain %s: timeout; tasks are still running, and the drain continues; --force stops them",
+    } else if (waits && a && a->drain == SHOAL_DRAIN_NONE) {
+        cli_error("agent drain %s: another client has cancelled the drain", name);
+        exit_code = CLI_FAILED;
+    } else if (waits && a && a->attempts > 0) {
+        cli_error("agent drain %s: timeout; tasks are still running, and the drain continues; --force stops them",
                   name);
         exit_code = CLI_FAILED;
     } else {

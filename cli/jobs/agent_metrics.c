@@ -16,9 +16,12 @@ int agent_metrics_write(const struct agent_metrics *m, int directory, const char
     prometheus_sample(&p, PROMETHEUS_LABELS("pool", pool, "agent", agent), m->name);
     AGENT_METRICS(WRITE_METRIC)
     const struct sys_file file = {.bytes = text.bytes, .size = text.size, .mode = 0644, .no_sync = true};
-    const int error = text.error                                                                          ? ENOMEM
-                      : sys_replace_file(directory, AGENT_METRICS_FILE ".new", AGENT_METRICS_FILE, &file) ? 0
-                                                                                                          : errno;
+    int error = 0;
+    if (text.error) {
+        error = ENOMEM;
+    } else if (!sys_replace_file(directory, AGENT_METRICS_FILE ".new", AGENT_METRICS_FILE, &file)) {
+        error = errno;
+    }
     buf_release(&text);
     return error;
 }

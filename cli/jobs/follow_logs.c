@@ -12,6 +12,8 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 
 #define LINE_MAX_SIZE 65536 /* a longer line is printed in pieces */
@@ -38,9 +40,9 @@ static FILE *file_of(enum log_stream stream) {
     return stream == LOG_STDERR ? stderr : stdout;
 }
 
-static void print_line(struct followed_attempt *a, enum log_stream stream) {
-    struct buf *line = &a->partial[stream == LOG_STDERR];
-    format_name(file_of(stream), a->label, strlen(a->label));
+static void print_line(struct followed_attempt *attempt, enum log_stream stream) {
+    struct buf *line = &attempt->partial[stream == LOG_STDERR];
+    format_name(file_of(stream), attempt->label, strlen(attempt->label));
     fputs(": ", file_of(stream));
     format_name(file_of(stream), (const char *)line->bytes,
                 line->size - (line->size > 0 && line->bytes[line->size - 1] == '\r'));
@@ -48,16 +50,16 @@ static void print_line(struct followed_attempt *a, enum log_stream stream) {
     buf_clear(line);
 }
 
-static void print_lines(struct followed_attempt *a, enum log_stream stream, const uint8_t *bytes, size_t size) {
-    struct buf *line = &a->partial[stream == LOG_STDERR];
+static void print_lines(struct followed_attempt *attempt, enum log_stream stream, const uint8_t *bytes, size_t size) {
+    struct buf *line = &attempt->partial[stream == LOG_STDERR];
     while (size > 0) {
-        const size_t most = size < LINE_MAX_SIZE - line->size ? size : LINE_MAX_SIZE - line->size;
+        const size_t most = MIN(size, LINE_MAX_SIZE - line->size);
         const uint8_t *end = memchr(bytes, '\n', most);
         const size_t taken = end ? (size_t)(end - bytes) + 1 : most;
         buf_append(line, bytes, taken - (end != NULL));
         CHECK(line->error == 0);
         if (end || line->size == LINE_MAX_SIZE) {
-            print_line(a, stream);
+            print_line(attempt, stream);
         }
         bytes += taken;
         size -= taken;
@@ -97,8 +99,8 @@ static bool output_arrived(void *ctx, enum log_stream stream, const uint8_t *byt
 
 /* ---- attempts ---------------------------------------------------------------------------------------------------- */
 
-void follow_init(struct follow *f, struct shoal *s, const char *files, enum follow_style style) {
-    *f = (struct follow){.shoal = s, .style = style};
+void follow_init(struct follow *f, struct shoal *shoal, const char *files, enum follow_style style) {
+    *f = (struct follow){.shoal = shoal, .style = style};
     (void)snprintf(f->files, sizeof(f->files), "%s", files);
     TAILQ_INIT(&f->open);
 }
@@ -115,12 +117,12 @@ static struct followed_task *find_task(struct follow *f, uint64_t task) {
     return t;
 }
 
-static void open_attempt(struct follow *f, struct followed_task *t, const char *agent) {
+static void open_attempt(struct follow *f, struct followed_task *task, const char *agent) {
     char folder[SHOAL_NAME_MAX + 64];
-    struct followed_attempt *a = t->open = calloc(1, sizeof(*a));
+    struct followed_attempt *a = task->open = calloc(1, sizeof(*a));
     CHECK(a);
     a->follow = f;
-    a->id = t->latest;
+    a->id = task->latest;
     if (f->style == FOLLOW_BY_AGENT && agent) {
         (void)snprintf(a->label, sizeof(a->label), "%s", agent);
     } else {
@@ -133,8 +135,8 @@ static void open_attempt(struct follow *f, struct followed_task *t, const char *
     TAILQ_INSERT_TAIL(&f->open, a, link);
 }
 
-static void close_attempt(struct follow *f, struct followed_task *t) {
-    struct followed_attempt *a = t->open;
+static void close_attempt(struct follow *f, struct followed_task *task) {
+    struct followed_attempt *a = task->open;
     for (int i = 0; i < 2; i++) {
         if (a->partial[i].size > 0) {
             print_line(a, i == 0 ? LOG_STDOUT : LOG_STDERR);
@@ -144,23 +146,27 @@ static void close_attempt(struct follow *f, struct followed_task *t) {
     flush(f);
     TAILQ_REMOVE(&f->open, a, link);
     free(a);
-    t->open = NULL;
+    task->open = NULL;
 }
 
-static int read_log(struct follow *f, struct followed_attempt *a) {
-    const int rc = f->write_error ? 0 : log_reader_poll(&a->reader, f->shoal, output_arrived, a, f->error);
+static int read_log(struct follow *f, struct followed_attempt *attempt) {
+    if (f->write_error) {
+        return 0;
+    }
+    const int rc = log_reader_poll(&attempt->reader, f->shoal, output_arrived, attempt, f->error);
     return f->write_error ? 0 : rc;
 }
 
-static int finish_attempt(struct follow *f, struct followed_task *t) {
-    const int rc = t->open ? read_log(f, t->open) : 0;
-    if (rc == 0 && t->open) {
-        if (f->write_error == 0 && t->open->reader.offset < t->open->log_size) {
-            (void)output_arrived(t->open, LOG_STDOUT, NULL, 0, t->open->log_size - t->open->reader.offset);
-        }
-        close_attempt(f, t);
+static int finish_attempt(struct follow *f, struct followed_task *task) {
+    if (!task->open) {
+        return 0;
     }
-    return rc;
+    TRY(read_log(f, task->open));
+    if (f->write_error == 0 && task->open->reader.offset < task->open->log_size) {
+        (void)output_arrived(task->open, LOG_STDOUT, NULL, 0, task->open->log_size - task->open->reader.offset);
+    }
+    close_attempt(f, task);
+    return 0;
 }
 
 void follow_release(struct follow *f) {
@@ -176,31 +182,39 @@ void follow_release(struct follow *f) {
 }
 
 /* Makes the attempt the task's open one, unless it has been that before. */
-static int advance(struct follow *f, struct followed_task *t, uint64_t token, const char *agent) {
-    const int rc = token > t->latest.token ? finish_attempt(f, t) : 0;
-    if (rc == 0 && token > t->latest.token) {
-        t->latest.token = token;
-        open_attempt(f, t, agent);
+static int advance(struct follow *f, struct followed_task *task, uint64_t token, const char *agent) {
+    if (token <= task->latest.token) {
+        return 0;
     }
-    return rc;
+    TRY(finish_attempt(f, task));
+    task->latest.token = token;
+    open_attempt(f, task, agent);
+    return 0;
 }
 
 int follow_attempt(struct follow *f, struct attempt_id id, const char *agent, bool ended) {
     struct followed_task *t = find_task(f, id.task);
-    const int rc = advance(f, t, id.token, agent);
-    if (rc != 0 || !t->open || id.token != t->latest.token) {
-        return rc;
+    TRY(advance(f, t, id.token, agent));
+    if (!t->open || id.token != t->latest.token) {
+        return 0;
     }
-    return ended ? finish_attempt(f, t) : read_log(f, t->open);
+    if (ended) {
+        return finish_attempt(f, t);
+    }
+    return read_log(f, t->open);
 }
 
 int follow_task(struct follow *f, const struct shoal_task_info *task) {
     struct followed_task *t = find_task(f, task->task);
-    const int rc = advance(f, t, task->token, task->agent);
-    if (rc != 0 || !t->open || task->token != t->latest.token || task->state == SHOAL_STATE_RUNNING) {
-        return rc;
+    TRY(advance(f, t, task->token, task->agent));
+    if (!t->open || task->token != t->latest.token || task->state == SHOAL_STATE_RUNNING) {
+        return 0;
     }
-    t->open->log_size = task->state == SHOAL_STATE_SUCCEEDED || task->state == SHOAL_STATE_FAILED ? task->log_size : 0;
+    if (task->state == SHOAL_STATE_SUCCEEDED || task->state == SHOAL_STATE_FAILED) {
+        t->open->log_size = task->log_size;
+    } else {
+        t->open->log_size = 0;
+    }
     if (task->state == SHOAL_STATE_SUCCEEDED && task->log_size == 0) {
         close_attempt(f, t);
     }
@@ -211,36 +225,42 @@ int follow_poll(struct follow *f, uint64_t *ret_next_at_ms) {
     struct followed_attempt *a;
     *ret_next_at_ms = SHOAL_FOREVER;
     TAILQ_FOREACH(a, &f->open, link) {
-        const int rc = a->reader.next_at_ms <= shoal_now_ms() ? read_log(f, a) : 0;
-        if (rc != 0 || f->write_error) {
-            return rc;
+        if (a->reader.next_at_ms <= shoal_now_ms()) {
+            TRY(read_log(f, a));
         }
-        *ret_next_at_ms = a->reader.next_at_ms < *ret_next_at_ms ? a->reader.next_at_ms : *ret_next_at_ms;
+        if (f->write_error) {
+            return 0;
+        }
+        *ret_next_at_ms = MIN(a->reader.next_at_ms, *ret_next_at_ms);
     }
     return 0;
 }
 
 int follow_finish(struct follow *f) {
-    int rc = 0;
-    while (rc == 0 && !TAILQ_EMPTY(&f->open)) {
-        rc = finish_attempt(f, find_task(f, TAILQ_FIRST(&f->open)->id.task));
+    while (!TAILQ_EMPTY(&f->open)) {
+        TRY(finish_attempt(f, find_task(f, TAILQ_FIRST(&f->open)->id.task)));
     }
-    return rc;
+    return 0;
 }
 
 /* ---- stored logs ------------------------------------------------------------------------------------------------- */
 
 static int compare_ids(const void *first, const void *second) {
     const struct attempt_id *a = first, *b = second;
-    return a->task != b->task ? (a->task > b->task) - (a->task < b->task)
-                              : (a->token > b->token) - (a->token < b->token);
+    if (a->task != b->task) {
+        return (a->task > b->task) - (a->task < b->task);
+    }
+    return (a->token > b->token) - (a->token < b->token);
 }
 
 /* Reads "TASK/TOKEN/log/". */
 static bool parse_id(const char *text, struct attempt_id *out) {
     char *end;
     out->task = strtoull(text, &end, 10);
-    out->token = *end == '/' ? strtoull(end + 1, &end, 16) : 0;
+    if (*end != '/') {
+        return false;
+    }
+    out->token = strtoull(end + 1, &end, 16);
     return out->token != 0 && strncmp(end, "/log/", strlen("/log/")) == 0;
 }
 

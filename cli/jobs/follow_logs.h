@@ -29,7 +29,7 @@ struct follow {
     struct followed_task *tasks; /* the latest token of each task that has been opened */
 };
 
-void follow_init(struct follow *f, struct shoal *s, const char *files, enum follow_style style);
+void follow_init(struct follow *f, struct shoal *shoal, const char *files, enum follow_style style);
 void follow_release(struct follow *f);
 
 /* The following functions return 0, or an error of shoal.h with its message in `error`. A retry is safe. */

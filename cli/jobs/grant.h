@@ -6,9 +6,9 @@
 #include "cli/jobs/launch.h"
 
 /* Creates the client, and writes its credentials for the job. Returns false with a message. */
-bool grant_issue(struct shoal *s, const struct workspace *w, const struct shoal_job_spec *spec,
+bool grant_issue(struct shoal *shoal, const struct workspace *workspace, const struct shoal_job_spec *spec,
                  const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]);
 /* Revokes the workspace's client, if it has one. Returns false if that must be retried. */
-bool grant_revoke(struct shoal *s, const struct workspace *w);
+bool grant_revoke(struct shoal *shoal, const struct workspace *workspace);
 
 #endif

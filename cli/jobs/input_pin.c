@@ -15,23 +15,38 @@ static bool needs_hashing(const struct shoal_file *file) {
     return file->composed || file->has_sse;
 }
 
-int input_fetch(struct shoal *s, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
+int input_fetch(struct shoal *shoal, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
                 char error[INPUT_ERROR_SIZE]) {
     const struct shoal_file *file = NULL;
     const uint8_t *bytes;
     size_t size;
-    struct shoal_op *op = shoal_get(s, name, SHOAL_OPTIONS(shoal_get_options, .version = version));
-    int rc = shoal_file_info(op, &file), write_error = 0;
+    struct shoal_op *op = shoal_get(shoal, name, SHOAL_OPTIONS(shoal_get_options, .version = version));
+    int rc = shoal_file_info(op, &file);
+    int write_error = 0;
     const bool hashes = rc == 0 && needs_hashing(file);
-    struct shoal_hasher *hasher = hashes ? shoal_hasher_new() : NULL;
+    struct shoal_hasher *hasher = NULL;
+    if (hashes) {
+        hasher = shoal_hasher_new();
+    }
     if (rc == 0) {
         *out = file->digest;
     }
-    while (rc == 0 && write_error == 0 && (rc = shoal_read(op, &bytes, &size)) == 0) {
+    while (rc == 0 && write_error == 0) {
+        rc = shoal_read(op, &bytes, &size);
+        if (rc != 0) {
+            break;
+        }
         shoal_hasher_add(hasher, bytes, size);
-        write_error = fd >= 0 ? file_write(fd, bytes, size, false) : 0;
+        if (fd >= 0) {
+            write_error = file_write(fd, bytes, size, false);
+        }
     }
-    const int hashed = !hashes ? 0 : hasher ? shoal_hasher_finish(hasher, out) : SHOAL_ERR_NOMEM;
+    int hashed = 0;
+    if (hasher) {
+        hashed = shoal_hasher_finish(hasher, out);
+    } else if (hashes) {
+        hashed = SHOAL_ERR_NOMEM;
+    }
     if (write_error != 0) {
         rc = SHOAL_ERR_IO;
         (void)snprintf(error, INPUT_ERROR_SIZE, "cannot write a local copy of %s: %s", name, strerror(write_error));
@@ -45,19 +60,22 @@ int input_fetch(struct shoal *s, const char *name, struct shoal_version version,
     return rc;
 }
 
-int input_pin(struct shoal *s, const char *name, const struct shoal_file *file, struct shoal_digest *out,
+int input_pin(struct shoal *shoal, const char *name, const struct shoal_file *file, struct shoal_digest *out,
               char error[INPUT_ERROR_SIZE]) {
     *out = file->digest;
-    return needs_hashing(file) ? input_fetch(s, name, file->version, -1, out, error) : 0;
+    if (needs_hashing(file)) {
+        return input_fetch(shoal, name, file->version, -1, out, error);
+    }
+    return 0;
 }
 
-int input_pin_stat(struct shoal *s, const char *name, struct shoal_op *stat, struct shoal_job_pin *out,
+int input_pin_stat(struct shoal *shoal, const char *name, struct shoal_op *stat, struct shoal_job_pin *out,
                    char error[INPUT_ERROR_SIZE]) {
     const struct shoal_file *file;
     const int rc = shoal_file_info(stat, &file);
     if (rc == 0) {
         out->version = file->version;
-        return input_pin(s, name, file, &out->digest, error);
+        return input_pin(shoal, name, file, &out->digest, error);
     }
     if (rc == SHOAL_ERR_NOT_FOUND) {
         (void)snprintf(error, INPUT_ERROR_SIZE,
@@ -80,10 +98,10 @@ static int compare_names(const void *a, const void *b) {
 }
 
 /* The order of a listing depends on the kind of bucket, so this sorts it. */
-static int list_files(struct shoal *s, const char *directory, char ***ret_names, size_t *ret_count,
+static int list_files(struct shoal *shoal, const char *directory, char ***ret_names, size_t *ret_count,
                       char error[INPUT_ERROR_SIZE]) {
     const size_t key_size = strlen(strchr(directory, '/') + 1);
-    struct shoal_op *op = shoal_list(s, directory, NULL);
+    struct shoal_op *op = shoal_list(shoal, directory, NULL);
     const struct shoal_file *file;
     char **names = NULL;
     size_t count = 0;
@@ -95,7 +113,8 @@ static int list_files(struct shoal *s, const char *directory, char ***ret_names,
         if ((count & (count + 1)) == 0) {
             names = (char **)reallocarray((void *)names, 2 * count + 2, sizeof(*names));
         }
-        CHECK(names && asprintf(&names[count++], "%s%s", directory, file->key + key_size) >= 0);
+        CHECK(names);
+        CHECK(asprintf(&names[count++], "%s%s", directory, file->key + key_size) >= 0);
     }
     if (rc < 0) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(op));
@@ -107,25 +126,31 @@ static int list_files(struct shoal *s, const char *directory, char ***ret_names,
     shoal_op_free(op);
     *ret_names = names;
     *ret_count = count;
-    return rc < 0 ? rc : names ? 0 : SHOAL_ERR_NOT_FOUND;
+    if (rc < 0) {
+        return rc;
+    }
+    return names ? 0 : SHOAL_ERR_NOT_FOUND;
 }
 
-int input_walk(struct shoal *s, const char *directory, input_visitor *visit, void *ctx, struct shoal_digest *out,
+int input_walk(struct shoal *shoal, const char *directory, input_visitor *visit, void *ctx, struct shoal_digest *out,
                char error[INPUT_ERROR_SIZE]) {
     struct shoal_hasher *hasher = shoal_hasher_new();
     char **names;
     size_t count;
-    int rc = list_files(s, directory, &names, &count, error);
+    int rc = list_files(shoal, directory, &names, &count, error);
     for (size_t i = 0; i < count; i++) {
         const char *path = names[i] + strlen(directory);
         struct shoal_digest digest = {0};
-        rc = rc ? rc : visit(ctx, names[i], path, &digest, error);
+        if (rc == 0) {
+            rc = visit(ctx, names[i], path, &digest, error);
+        }
         shoal_hasher_add(hasher, path, strlen(path) + 1);
         shoal_hasher_add(hasher, &digest, sizeof(digest));
         free(names[i]);
     }
     free((void *)names);
-    CHECK(hasher && shoal_hasher_finish(hasher, out) == 0);
+    CHECK(hasher);
+    CHECK(shoal_hasher_finish(hasher, out) == 0);
     return rc;
 }
 
@@ -140,9 +165,9 @@ static int pin_member(void *s, const char *name, const char *path, struct shoal_
     return rc;
 }
 
-int input_pin_directory(struct shoal *s, const char *directory, struct shoal_digest *out,
+int input_pin_directory(struct shoal *shoal, const char *directory, struct shoal_digest *out,
                         char error[INPUT_ERROR_SIZE]) {
-    return input_walk(s, directory, pin_member, s, out, error);
+    return input_walk(shoal, directory, pin_member, shoal, out, error);
 }
 
 struct input_copies input_copies_of(const char *files, const char *input, const struct shoal_job_pin *pin) {

@@ -8,13 +8,13 @@
 
 /* `file` comes from shoal_stat or shoal_get. Its digest is the pin unless it is composed; such a file is read once and
  * hashed. Returns 0 or an error of shoal.h, with a message. */
-int input_pin(struct shoal *s, const char *name, const struct shoal_file *file, struct shoal_digest *out,
+int input_pin(struct shoal *shoal, const char *name, const struct shoal_file *file, struct shoal_digest *out,
               char error[INPUT_ERROR_SIZE]);
 /* The same, with the pending result of shoal_stat. */
-int input_pin_stat(struct shoal *s, const char *name, struct shoal_op *stat, struct shoal_job_pin *out,
+int input_pin_stat(struct shoal *shoal, const char *name, struct shoal_op *stat, struct shoal_job_pin *out,
                    char error[INPUT_ERROR_SIZE]);
 /* Writes the content to `fd`, or nowhere if that is -1, and computes its digest. `version` may be all zeros. */
-int input_fetch(struct shoal *s, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
+int input_fetch(struct shoal *shoal, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
                 char error[INPUT_ERROR_SIZE]);
 
 /* An input or an output whose name ends with a slash stands for all files below it. */
@@ -24,9 +24,10 @@ typedef int input_visitor(void *ctx, const char *name, const char *path, struct 
                           char error[INPUT_ERROR_SIZE]);
 /* Visits the files of a stored directory. Its pin is the digest of their paths and digests, in the order of the paths.
  * The error is SHOAL_ERR_NOT_FOUND if it has none. */
-int input_walk(struct shoal *s, const char *directory, input_visitor *visit, void *ctx, struct shoal_digest *out,
+int input_walk(struct shoal *shoal, const char *directory, input_visitor *visit, void *ctx, struct shoal_digest *out,
                char error[INPUT_ERROR_SIZE]);
-int input_pin_directory(struct shoal *s, const char *directory, struct shoal_digest *out, char error[INPUT_ERROR_SIZE]);
+int input_pin_directory(struct shoal *shoal, const char *directory, struct shoal_digest *out,
+                        char error[INPUT_ERROR_SIZE]);
 
 /* The names under which a service or a periodic job may keep a copy of an input; see node/base/job_copy.h. */
 struct input_copies {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cli/jobs/polled.h"
+#include "crypto/minmax.h"
 
 #define INFO_PASSING "{\"state\":\"passing\",\"weight\":1,\"tags\":[]}"
 #define INFO_CRITICAL "{\"state\":\"critical\",\"weight\":1,\"tags\":[]}"
@@ -19,10 +20,10 @@
 #define LEAVE_TIMEOUT_MS 3000
 #define LEAVE_LINGER_MS 500
 
-void instance_init(struct job_instance *i, struct shoal *s, const struct shoal_job_spec *spec,
+void instance_init(struct job_instance *i, struct shoal *shoal, const struct shoal_job_spec *spec,
                    const struct job_settings *settings, const struct launch *launch) {
     const uint64_t now_ms = shoal_now_ms();
-    *i = (struct job_instance){.shoal = s,
+    *i = (struct job_instance){.shoal = shoal,
                                .settings = settings,
                                .service = spec->kind == SHOAL_SERVICE && launch->first_port != 0 ? spec->name : NULL,
                                .confinement = launch->confinement,
@@ -31,7 +32,10 @@ void instance_init(struct job_instance *i, struct shoal *s, const struct shoal_j
                                .check_at_ms = now_ms + (settings->check ? FIRST_CHECK_MS : UNCHECKED_UPTIME_MS)};
     i->confinement.shares_cgroup = true;
     (void)snprintf(i->address, sizeof(i->address), "%s:%u", launch->workspace->site->host, launch->first_port);
-    const char *path = settings->check ? job_check_path(settings->check) : NULL;
+    const char *path = NULL;
+    if (settings->check) {
+        path = job_check_path(settings->check);
+    }
     if (path) {
         (void)snprintf(i->check_text, sizeof(i->check_text), "http://%s%s", i->address, path);
     } else if (settings->check) {
@@ -52,10 +56,18 @@ void instance_poll_fds(const struct job_instance *i, struct pollfd out[INSTANCE_
 
 /* Checks are frequent at first, so that a quick start is noticed quickly. */
 static void check_finished(struct job_instance *i) {
-    const uint64_t now_ms = shoal_now_ms(), every_ms = i->settings->check_every_ms;
-    i->failures = i->check.passed ? 0 : i->failures + 1;
-    i->healthy = i->check.passed || (i->healthy && i->failures < FAILURES_UNTIL_CRITICAL);
-    i->passed_ms = i->check.passed ? now_ms : i->passed_ms;
+    const uint64_t now_ms = shoal_now_ms();
+    const uint64_t every_ms = i->settings->check_every_ms;
+    if (i->check.passed) {
+        i->failures = 0;
+        i->healthy = true;
+        i->passed_ms = now_ms;
+    } else {
+        i->failures++;
+        if (i->failures >= FAILURES_UNTIL_CRITICAL) {
+            i->healthy = false;
+        }
+    }
     const bool starting = i->passed_ms == 0;
     i->check_at_ms = now_ms + (starting ? earlier_ms(every_ms, (now_ms - i->started_ms) / 2) : every_ms);
     i->hopeless = i->failures >= FAILURES_UNTIL_RESTART && (!starting || now_ms - i->started_ms >= START_PERIOD_MS);
@@ -77,12 +89,11 @@ static uint64_t step_check(struct job_instance *i) {
         i->healthy = true;
         i->check_at_ms = SHOAL_FOREVER;
     } else if (!i->check.running && shoal_now_ms() >= i->check_at_ms) {
-        health_check_start(&i->check, &(const struct health_check_params){.check = i->check_text,
-                                                                          .address = i->address,
-                                                                          .timeout_ms = every_ms > CHECK_TIMEOUT_MIN_MS
-                                                                                            ? every_ms
-                                                                                            : CHECK_TIMEOUT_MIN_MS,
-                                                                          .confinement = &i->confinement});
+        health_check_start(&i->check,
+                           &(const struct health_check_params){.check = i->check_text,
+                                                               .address = i->address,
+                                                               .timeout_ms = MAX(every_ms, CHECK_TIMEOUT_MIN_MS),
+                                                               .confinement = &i->confinement});
         if (!i->check.running) {
             check_finished(i);
         }
@@ -119,7 +130,10 @@ uint64_t instance_step(struct job_instance *i) {
         i->left_at_ms = shoal_now_ms() + LEAVE_LINGER_MS;
     }
     if (i->leaving) {
-        return instance_has_left(i) ? SHOAL_FOREVER : i->left_at_ms;
+        if (instance_has_left(i)) {
+            return SHOAL_FOREVER;
+        }
+        return i->left_at_ms;
     }
     const uint64_t check_ms = step_check(i);
     if (!i->service) {
@@ -134,7 +148,11 @@ void instance_leave(struct job_instance *i) {
         health_check_cancel(&i->check);
         i->leaving = true;
         i->ready = false;
-        i->left_at_ms = i->registration ? shoal_now_ms() + LEAVE_TIMEOUT_MS : 0;
+        if (i->registration) {
+            i->left_at_ms = shoal_now_ms() + LEAVE_TIMEOUT_MS;
+        } else {
+            i->left_at_ms = 0;
+        }
     }
 }
 

@@ -28,7 +28,7 @@ struct job_instance {
     bool hopeless;                 /* it has failed its check for so long that it must be restarted; see check.reason */
 };
 
-void instance_init(struct job_instance *i, struct shoal *s, const struct shoal_job_spec *spec,
+void instance_init(struct job_instance *i, struct shoal *shoal, const struct shoal_job_spec *spec,
                    const struct job_settings *settings, const struct launch *launch);
 void instance_release(struct job_instance *i);
 uint64_t instance_step(struct job_instance *i);

@@ -28,7 +28,11 @@ static const char *escape(const char *item, char out[ESCAPED_SIZE]) {
     for (size_t i = 0; i < TASK_ITEM_MAX && item[i] != '\0'; i++) {
         const unsigned char c = (unsigned char)item[i];
         const bool is_outer_space = c == ' ' && (i == 0 || item[i + 1] == '\0'); /* an editor may trim it */
-        to += snprintf(to, sizeof("\\x00"), is_outer_space || c < ' ' || c == 0x7f || c == '\\' ? "\\x%02x" : "%c", c);
+        if (is_outer_space || c < ' ' || c == 0x7f || c == '\\') {
+            to += snprintf(to, sizeof("\\x00"), "\\x%02x", c);
+        } else {
+            *to++ = item[i];
+        }
     }
     *to = '\0';
     return out;
@@ -62,9 +66,14 @@ static void write_line(const struct item_log *log, const struct shoal_task_info 
 /* `task` is NULL if the view does not list it. */
 static void visit(struct item_log *log, const struct shoal_job_info *job, struct task_sight sight,
                   const struct shoal_task_info *task) {
-    const int state = sight.task < job->opened         ? SHOAL_STATE_SUCCEEDED
-                      : job_state_is_final(job->state) ? SHOAL_STATE_STOPPED
-                                                       : SHOAL_STATE_PENDING;
+    int state;
+    if (sight.task < job->opened) {
+        state = SHOAL_STATE_SUCCEEDED;
+    } else if (job_state_is_final(job->state)) {
+        state = SHOAL_STATE_STOPPED;
+    } else {
+        state = SHOAL_STATE_PENDING;
+    }
     const struct shoal_task_info unlisted = {.task = sight.task,
                                              .state = state,
                                              .agent = sight.agent,
@@ -120,7 +129,10 @@ bool item_log_open(struct item_log *log, const char *path, bool resumes, struct 
         return false;
     }
     log->out = fopen(path, "ae");
-    if (!log->out || (!has_content && (fputs(HEADER, log->out) < 0 || fflush(log->out) != 0))) {
+    if (!log->out) {
+        return item_log_refuse(path, strerror(errno));
+    }
+    if (!has_content && (fputs(HEADER, log->out) < 0 || fflush(log->out) != 0)) {
         return item_log_refuse(path, strerror(errno));
     }
     return true;
@@ -133,8 +145,13 @@ void item_log_begin(struct item_log *log) {
 }
 
 bool item_log_close(struct item_log *log) {
-    const bool has_failed = log->out && ferror(log->out);
-    const bool is_complete = (!log->out || fclose(log->out) == 0) && !has_failed;
+    bool is_complete = true;
+    if (log->out) {
+        is_complete = !ferror(log->out);
+        if (fclose(log->out) != 0) {
+            is_complete = false;
+        }
+    }
     buf_release(&log->open);
     if (!is_complete) {
         cli_error("run: the job log is incomplete, because a write has failed; 'shoal job items' prints it again");
@@ -144,15 +161,15 @@ bool item_log_close(struct item_log *log) {
 
 /* ---- a stored list ----------------------------------------------------------------------------------------------- */
 
-static int fetch_list(struct shoal *s, const struct shoal_job_info *job, struct buf *out) {
-    struct shoal_op *op = shoal_get(s, job->list_file, NULL);
+static int fetch_list(struct shoal *shoal, const struct shoal_job_info *job, struct buf *out) {
+    struct shoal_op *op = shoal_get(shoal, job->list_file, NULL);
     const uint8_t *bytes;
     size_t size;
     int rc = 0;
     while (!out->error && (rc = shoal_read(op, &bytes, &size)) == 0) {
         buf_append(out, bytes, size);
     }
-    const int exit_code = rc < 0 ? cli_report(op, rc) : CLI_DONE;
+    const int exit_code = cli_report(op, rc);
     shoal_op_free(op);
     return exit_code;
 }
@@ -172,21 +189,34 @@ static bool index_list(const struct shoal_job_spec *spec, const struct buf *stor
     return out->count == spec->item_count;
 }
 
-int item_log_print(struct shoal *s, struct shoal_op *view, const struct shoal_job_info *job, bool json) {
+int item_log_print(struct shoal *shoal, struct shoal_op *view, const struct shoal_job_info *job, bool json) {
     struct task_list list = {0};
     struct item_log log = {.out = stdout, .list = &list, .json = json, .lists_all = true};
     struct buf stored;
     buf_init(&stored, job->list_size);
-    buf_append(&stored, job->list, job->list ? job->list_size : 0);
-    int exit_code = job->list ? CLI_DONE : fetch_list(s, job, &stored);
-    if (exit_code == CLI_DONE && index_list(job->spec, &stored, &list)) {
-        fputs(json ? "" : HEADER, stdout);
-        item_log_update(&log, view, job);
-    } else if (exit_code == CLI_DONE) {
+    int exit_code = CLI_DONE;
+    if (job->list) {
+        buf_append(&stored, job->list, job->list_size);
+    } else {
+        exit_code = fetch_list(shoal, job, &stored);
+        if (exit_code != CLI_DONE) {
+            goto done;
+        }
+    }
+    if (!index_list(job->spec, &stored, &list)) {
         cli_error("the stored list of job %s is corrupt", job->spec->name);
         exit_code = CLI_FAILED;
+        goto done;
     }
+    if (!json) {
+        fputs(HEADER, stdout);
+    }
+    item_log_update(&log, view, job);
+done:
     task_list_release(&list);
     buf_release(&stored);
-    return exit_code ? exit_code : cli_finish_output();
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return cli_finish_output();
 }

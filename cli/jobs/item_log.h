@@ -28,6 +28,6 @@ void item_log_update(struct item_log *log, struct shoal_op *view, const struct s
 /* Closes the file, if there is one. Prints an error and returns false if it is incomplete. */
 bool item_log_close(struct item_log *log);
 /* Prints the log of all tasks, from the job's stored list. Returns an exit code. */
-int item_log_print(struct shoal *s, struct shoal_op *view, const struct shoal_job_info *job, bool json);
+int item_log_print(struct shoal *shoal, struct shoal_op *view, const struct shoal_job_info *job, bool json);
 
 #endif

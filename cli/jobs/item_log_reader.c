@@ -91,7 +91,10 @@ static struct listed_item *find_escaped(const struct log_reading *r, const char 
 /* Release 0.4.0 did not escape the blanks around an item. */
 static struct listed_item *find_item(const struct log_reading *r, char *escaped) {
     struct listed_item *exact = find_escaped(r, escaped);
-    return exact ? exact : find_escaped(r, text_trim(escaped));
+    if (exact) {
+        return exact;
+    }
+    return find_escaped(r, text_trim(escaped));
 }
 
 static bool begins_unfinished_item(const struct log_reading *r, const struct listed_item *start) {
@@ -108,7 +111,10 @@ static bool begins_unfinished_item(const struct log_reading *r, const struct lis
 static bool take_line(struct log_reading *r, char *line, bool has_newline, bool *ret_is_torn) {
     char *escaped = NULL;
     const enum item_line kind = parse_line(line, &escaped);
-    struct listed_item *item = kind == LINE_SUCCESS ? find_item(r, escaped) : NULL;
+    struct listed_item *item = NULL;
+    if (kind == LINE_SUCCESS) {
+        item = find_item(r, escaped);
+    }
     *ret_is_torn = kind == LINE_INVALID && !has_newline;
     if (*ret_is_torn) {
         cli_error("run: warning: %s, line %zu: dropping an incomplete line; its item runs again", r->path, r->line);
@@ -127,8 +133,11 @@ static bool take_line(struct log_reading *r, char *line, bool has_newline, bool 
     }
     if (item) {
         item->succeeded++;
-    } else if (kind == LINE_SUCCESS && r->unlisted++ == 0) {
-        r->first_unlisted_line = r->line;
+    } else if (kind == LINE_SUCCESS) {
+        if (r->unlisted == 0) {
+            r->first_unlisted_line = r->line;
+        }
+        r->unlisted++;
     }
     return true;
 }
@@ -146,17 +155,19 @@ static char *next_line(const char **at) {
 
 /* The lines may have been sorted, so the header can be anywhere. */
 static bool has_header(const struct text *text) {
-    bool found = false;
-    for (const char *at = text->bytes; *at != '\0' && !found;) {
-        char *line = next_line(&at), *item;
+    for (const char *at = text->bytes; *at != '\0';) {
+        char *line = next_line(&at);
+        char *item;
         const enum item_line kind = parse_line(line, &item);
         free(line);
         if (kind == LINE_INVALID) {
             return false;
         }
-        found = kind == LINE_HEADER;
+        if (kind == LINE_HEADER) {
+            return true;
+        }
     }
-    return found;
+    return false;
 }
 
 /* Returns the size of the text without a torn line. */
@@ -242,7 +253,10 @@ static bool resume(const char *path, const struct sys_file *stored, struct text 
     if (file.size == stored->size && memcmp(file.bytes, stored->bytes, file.size) == 0) {
         return true;
     }
-    return rewrite(path, &file) || item_log_refuse(path, strerror(errno));
+    if (!rewrite(path, &file)) {
+        return item_log_refuse(path, strerror(errno));
+    }
+    return true;
 }
 
 static bool read_stored(const char *path, const struct sys_file *stored, struct task_list *list) {
@@ -257,7 +271,10 @@ static bool read_stored(const char *path, const struct sys_file *stored, struct 
         text_release(&text);
         return item_log_refuse(path, "it is another kind of file: a log begins with the header of 'shoal job items'");
     }
-    const bool is_usable = !list || resume(path, stored, &text, list);
+    bool is_usable = true;
+    if (list) {
+        is_usable = resume(path, stored, &text, list);
+    }
     text_release(&text);
     return is_usable;
 }
@@ -274,7 +291,12 @@ bool item_log_read(const char *path, struct task_list *list) {
     CHECK(bytes);
     const ssize_t size = sys_read_file(AT_FDCWD, path, 0, bytes, (size_t)st.st_size);
     const struct sys_file stored = {.bytes = bytes, .size = (size_t)size, .mode = st.st_mode & ACCESSPERMS};
-    const bool is_usable = size >= 0 ? read_stored(path, &stored, list) : item_log_refuse(path, strerror(errno));
+    bool is_usable;
+    if (size >= 0) {
+        is_usable = read_stored(path, &stored, list);
+    } else {
+        is_usable = item_log_refuse(path, strerror(errno));
+    }
     free(bytes);
     return is_usable;
 }

@@ -28,7 +28,7 @@ static struct json_member optional_list(const char *key, shoal_strings list) {
     return json_if(list && list[0], json_texts(key, list, SIZE_MAX));
 }
 
-static void print_setting(struct json_writer *w, shoal_strings settings, const char *name) {
+static void print_setting(struct json_writer *writer, shoal_strings settings, const char *name) {
     const size_t size = strlen(name);
     struct submit_list values = {0};
     for (; settings && *settings; settings++) {
@@ -36,10 +36,12 @@ static void print_setting(struct json_writer *w, shoal_strings settings, const c
             submit_list_add(&values, *settings + size + 1, NULL);
         }
     }
-    if (values.count > 0) {
-        JSON_PUT(w, is_flag(name)       ? json_bool(name, true)
-                    : values.count == 1 ? json_text(name, values.items[0])
-                                        : optional_list(name, (shoal_strings)values.items));
+    if (values.count > 0 && is_flag(name)) {
+        JSON_PUT(writer, json_bool(name, true));
+    } else if (values.count == 1) {
+        JSON_PUT(writer, json_text(name, values.items[0]));
+    } else if (values.count > 1) {
+        JSON_PUT(writer, optional_list(name, (shoal_strings)values.items));
     }
     submit_list_release(&values);
 }
@@ -49,8 +51,11 @@ void job_file_print(const struct shoal_job_spec *spec) {
     const bool is_service = spec->kind == SHOAL_SERVICE;
     const bool in_seconds = spec->grace_ms % 1000 == 0;
     char grace[WORD_SIZE];
-    (void)snprintf(grace, sizeof(grace), "%" PRIu64 "%s", spec->grace_ms / (in_seconds ? 1000 : 1),
-                   in_seconds ? "s" : "ms");
+    if (in_seconds) {
+        (void)snprintf(grace, sizeof(grace), "%" PRIu64 "s", spec->grace_ms / 1000);
+    } else {
+        (void)snprintf(grace, sizeof(grace), "%" PRIu64 "ms", spec->grace_ms);
+    }
     json_set_gap(&w, JSON_ONE_PER_LINE);
     JSON_PUT(&w, json_text("name", spec->name), json_texts("command", spec->command, SIZE_MAX),
              is_service ? json_uint("count", spec->count) : json_text("cron", spec->schedule),
@@ -82,6 +87,19 @@ static bool add_option(struct submit_list *words, const char *name, const json_t
     return true;
 }
 
+/* An array repeats the option. */
+static bool add_options(struct submit_list *words, const char *name, const json_t *value) {
+    if (!json_is_array(value)) {
+        return add_option(words, name, value);
+    }
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        if (!add_option(words, name, json_array_get(value, i))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Returns NULL, or the problem with the member. */
 static const char *add_member(struct submit_list *words, const char *name, const json_t *value) {
     shoal_strings known = option_names;
@@ -91,16 +109,15 @@ static const char *add_member(struct submit_list *words, const char *name, const
     if (!*known) {
         return "is no option that describes a job; see 'shoal help job'";
     }
-    for (size_t i = 0; i < (json_is_array(value) ? json_array_size(value) : 1); i++) {
-        if (!add_option(words, name, json_is_array(value) ? json_array_get(value, i) : value)) {
-            return "has the wrong type: a flag takes true or false, and another option a string or a number";
-        }
+    if (!add_options(words, name, value)) {
+        return "has the wrong type: a flag takes true or false, and another option a string or a number";
     }
     return NULL;
 }
 
 static bool add_job(const char *path, json_t *job, struct submit_list *words) {
-    const char *name = json_string_value(json_object_get(job, "name")), *key, *problem;
+    const char *name = json_string_value(json_object_get(job, "name"));
+    const char *key;
     const json_t *command = json_object_get(job, "command");
     json_t *value;
     bool is_valid = name && name[0] != '-' && json_array_size(command) > 0;
@@ -115,7 +132,11 @@ static bool add_job(const char *path, json_t *job, struct submit_list *words) {
     submit_list_add(words, "add", NULL);
     submit_list_add(words, name, NULL);
     json_object_foreach(job, key, value) {
-        if (strcmp(key, "name") != 0 && value != command && (problem = add_member(words, key, value)) != NULL) {
+        if (strcmp(key, "name") == 0 || value == command) {
+            continue;
+        }
+        const char *problem = add_member(words, key, value);
+        if (problem) {
             cli_error("%s: \"%.64s\" %s", path, key, problem);
             return false;
         }
@@ -130,17 +151,23 @@ static bool add_job(const char *path, json_t *job, struct submit_list *words) {
 bool job_file_read(const char *path, struct submit_list *words) {
     struct text text;
     json_error_t error;
-    const int cause = strcmp(path, "-") == 0 ? text_read(STDIN_FILENO, FILE_SIZE_MAX, TEXT_LINES, &text)
-                                             : text_load(path, FILE_SIZE_MAX, &text);
+    int cause;
+    if (strcmp(path, "-") == 0) {
+        cause = text_read(STDIN_FILENO, FILE_SIZE_MAX, TEXT_LINES, &text);
+    } else {
+        cause = text_load(path, FILE_SIZE_MAX, &text);
+    }
     if (cause != 0) {
         cli_error("cannot read the job file %s: %s", path, text_strerror(cause));
         return false;
     }
     json_t *job = json_loadb(text.bytes, text.size, JSON_REJECT_DUPLICATES, &error);
-    if (!job) {
+    bool is_valid = false;
+    if (job) {
+        is_valid = add_job(path, job, words);
+    } else {
         cli_error("%s, line %d: invalid JSON: %s", path, error.line, error.text);
     }
-    const bool is_valid = job && add_job(path, job, words);
     json_decref(job);
     text_release(&text);
     return is_valid;

@@ -9,6 +9,7 @@
 #include "cli/jobs/job_print.h"
 #include "cli/term/connect.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 
 #define RETRY_MS 1000
 
@@ -26,27 +27,32 @@ static bool is_selected(const struct job_logs *l, uint64_t task) {
 /* An attempt that is newer than the view counts as running. A task that the view omits has succeeded, or is such. */
 static bool may_be_running(const struct job_logs *l, struct attempt_id id, uint64_t revision) {
     const struct shoal_task_info *task;
-    for (size_t i = 0; id.token <= revision && shoal_pool_task(l->view, l->name, i, &task) == 0; i++) {
+    if (id.token > revision) {
+        return true;
+    }
+    for (size_t i = 0; shoal_pool_task(l->view, l->name, i, &task) == 0; i++) {
         if (task->token == id.token && task->task == id.task) {
             return task->state == SHOAL_STATE_RUNNING;
         }
     }
-    return id.token > revision;
+    return false;
 }
 
 /* Prints the finished tasks from the index `*next` up to the attempt `last`. Their results have the sizes of their
  * logs, which reveal a missing end. */
 static int print_finished(struct job_logs *l, size_t *next, struct attempt_id last) {
     const struct shoal_task_info *task;
-    int rc = 0;
-    while (rc == 0 && shoal_pool_task(l->view, l->name, *next, &task) == 0 &&
-           (task->task < last.task || (task->task == last.task && task->token <= last.token))) {
+    for (; shoal_pool_task(l->view, l->name, *next, &task) == 0; ++*next) {
+        if (task->task > last.task || (task->task == last.task && task->token > last.token)) {
+            break;
+        }
         const bool has_output = job_state_is_final(task->state) && task->log_size > 0;
         const bool is_same_job = strncmp(task->files, l->follow.files, strlen(l->follow.files)) == 0;
-        rc = has_output && is_same_job && is_selected(l, task->task) ? follow_task(&l->follow, task) : 0;
-        ++*next;
+        if (has_output && is_same_job && is_selected(l, task->task)) {
+            TRY(follow_task(&l->follow, task));
+        }
     }
-    return rc;
+    return 0;
 }
 
 static int list_stored(struct job_logs *l, struct attempt_id **ret_list, size_t *ret_count) {
@@ -75,27 +81,36 @@ static bool is_task_missing(struct job_logs *l, const struct shoal_job_info *job
     return rc == 0 && count == 0;
 }
 
+static int print_attempts(struct job_logs *l, const struct attempt_id *list, size_t count, uint64_t revision) {
+    size_t next = 0;
+    for (size_t i = 0; i < count; i++) {
+        TRY(print_finished(l, &next, list[i]));
+        const bool has_ended = revision == 0 || !may_be_running(l, list[i], revision);
+        TRY(follow_attempt(&l->follow, list[i], NULL, has_ended));
+    }
+    return print_finished(l, &next, (struct attempt_id){UINT64_MAX, UINT64_MAX});
+}
+
 /* A `revision` of 0 closes every attempt. */
 static int print_stored(struct job_logs *l, uint64_t revision) {
     struct attempt_id *list;
-    size_t count, next = 0;
+    size_t count;
     int rc = list_stored(l, &list, &count);
-    for (size_t i = 0; rc == 0 && i < count; i++) {
-        rc = print_finished(l, &next, list[i]);
-        rc =
-            rc ? rc : follow_attempt(&l->follow, list[i], NULL, revision == 0 || !may_be_running(l, list[i], revision));
+    if (rc == 0) {
+        rc = print_attempts(l, list, count, revision);
     }
     free(list);
-    return rc ? rc : print_finished(l, &next, (struct attempt_id){UINT64_MAX, UINT64_MAX});
+    return rc;
 }
 
 static int print_current(struct job_logs *l, uint64_t *ret_next_at_ms) {
     const struct shoal_task_info *task;
-    int rc = 0;
-    for (size_t i = 0; rc == 0 && shoal_pool_task(l->view, l->name, i, &task) == 0; i++) {
-        rc = is_selected(l, task->task) ? follow_task(&l->follow, task) : 0;
+    for (size_t i = 0; shoal_pool_task(l->view, l->name, i, &task) == 0; i++) {
+        if (is_selected(l, task->task)) {
+            TRY(follow_task(&l->follow, task));
+        }
     }
-    return rc ? rc : follow_poll(&l->follow, ret_next_at_ms);
+    return follow_poll(&l->follow, ret_next_at_ms);
 }
 
 static bool is_unfinished(const struct job_logs *l) {
@@ -113,7 +128,8 @@ static int print_until_finished(struct job_logs *l, uint64_t revision) {
         if (rc != 0 && !shoal_status_is_transient(rc)) {
             return rc;
         }
-        const uint64_t now_ms = shoal_now_ms(), wait_ms = next_at_ms > now_ms ? next_at_ms - now_ms : 0;
+        const uint64_t now_ms = shoal_now_ms();
+        const uint64_t wait_ms = next_at_ms > now_ms ? next_at_ms - now_ms : 0;
         rc = shoal_pool_next(shoal_op_set_wait(l->view, rc != 0 || wait_ms > RETRY_MS ? RETRY_MS : wait_ms), NULL);
         if (rc < 0) {
             (void)snprintf(l->follow.error, sizeof(l->follow.error), "%s", shoal_op_error(l->view));
@@ -122,24 +138,33 @@ static int print_until_finished(struct job_logs *l, uint64_t revision) {
     return rc < 0 ? rc : 0;
 }
 
-int job_logs_print(struct shoal *s, struct shoal_op *view, uint64_t revision, const struct job_logs_params *p) {
+static int print_all(struct job_logs *l, uint64_t revision, bool follows) {
+    if (follows) {
+        TRY(print_until_finished(l, revision));
+    }
+    TRY(print_stored(l, 0));
+    return follow_finish(&l->follow);
+}
+
+int job_logs_print(struct shoal *shoal, struct shoal_op *view, uint64_t revision,
+                   const struct job_logs_params *params) {
     const struct shoal_job_info *job;
-    CHECK(shoal_pool_job(view, p->name, 0, &job) == 0);
-    struct job_logs l = {.view = view, .name = p->name, .task = p->task, .id = job->id};
-    const bool single = p->task != JOB_ALL_TASKS || (job->spec->kind != SHOAL_PERIODIC && job->tasks <= 1);
-    follow_init(&l.follow, s, job->files, p->json ? FOLLOW_JSON : single ? FOLLOW_RAW : FOLLOW_BY_TASK);
-    if (is_task_missing(&l, job, p->follow)) {
+    CHECK(shoal_pool_job(view, params->name, 0, &job) == 0);
+    struct job_logs l = {.view = view, .name = params->name, .task = params->task, .id = job->id};
+    const bool single = params->task != JOB_ALL_TASKS || (job->spec->kind != SHOAL_PERIODIC && job->tasks <= 1);
+    const enum follow_style text_style = single ? FOLLOW_RAW : FOLLOW_BY_TASK;
+    follow_init(&l.follow, shoal, job->files, params->json ? FOLLOW_JSON : text_style);
+    if (is_task_missing(&l, job, params->follow)) {
         follow_release(&l.follow);
-        cli_error("job %s has no task %" PRIu64 "; tasks are numbered from 0, see 'shoal job show %s'", p->name,
-                  p->task, p->name);
+        cli_error("job %s has no task %" PRIu64 "; tasks are numbered from 0, see 'shoal job show %s'", params->name,
+                  params->task, params->name);
         return CLI_NOT_FOUND;
     }
-    int rc = p->follow ? print_until_finished(&l, revision) : 0;
-    rc = rc ? rc : print_stored(&l, 0);
-    rc = rc ? rc : follow_finish(&l.follow);
+    const int rc = print_all(&l, revision, params->follow);
     follow_release(&l.follow);
     if (rc != 0) {
         cli_error("job logs: %s", l.follow.error);
+        return cli_exit_of(rc);
     }
-    return rc ? cli_exit_of(rc) : cli_finish_output();
+    return cli_finish_output();
 }

@@ -14,6 +14,6 @@ struct job_logs_params {
 
 /* `view` is an operation of shoal_pool_watch whose view, of this revision, has the job. Prints any error, and returns
  * the exit status. */
-int job_logs_print(struct shoal *s, struct shoal_op *view, uint64_t revision, const struct job_logs_params *p);
+int job_logs_print(struct shoal *shoal, struct shoal_op *view, uint64_t revision, const struct job_logs_params *params);
 
 #endif

@@ -8,13 +8,17 @@
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "crypto/digest.h"
+#include "crypto/minmax.h"
 
 #define EXIT_NOT_STARTED 126
 #define OBSTACLES_SHOWN 5
 #define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=/.,:@%{}"
 
 static const char *kind_name(int kind) {
-    return kind == SHOAL_SERVICE ? "service" : kind == SHOAL_PERIODIC ? "periodic" : "batch";
+    if (kind == SHOAL_SERVICE) {
+        return "service";
+    }
+    return kind == SHOAL_PERIODIC ? "periodic" : "batch";
 }
 
 /* An agent starts a new schedule by the swarm's clock. Until then, the local clock gives an estimate. */
@@ -31,7 +35,8 @@ uint64_t job_next_ms(const struct shoal_job_info *job) {
 /* ---- results ----------------------------------------------------------------------------------------------------- */
 
 void job_task_result(const struct shoal_task_info *task, char out[JOB_RESULT_SIZE]) {
-    const char *message = task->message ? task->message : "", *name = sigabbrev_np(task->signal);
+    const char *message = task->message ? task->message : "";
+    const char *name = sigabbrev_np(task->signal);
     char end[48] = "";
     if (task->state == SHOAL_STATE_LOST || task->unhealthy) {
         end[0] = '\0'; /* the status may be that of an earlier attempt */
@@ -42,8 +47,11 @@ void job_task_result(const struct shoal_task_info *task, char out[JOB_RESULT_SIZ
     } else if (task->exit_status > 0 || (task->exit_status == 0 && message[0] == '\0')) {
         (void)snprintf(end, sizeof(end), "exit status %d", task->exit_status);
     }
-    const bool both = message[0] != '\0' && end[0] != '\0';
-    (void)snprintf(out, JOB_RESULT_SIZE, "%s%s%s%s", message, both ? " (" : "", end, both ? ")" : "");
+    if (message[0] != '\0' && end[0] != '\0') {
+        (void)snprintf(out, JOB_RESULT_SIZE, "%s (%s)", message, end);
+    } else {
+        (void)snprintf(out, JOB_RESULT_SIZE, "%s%s", message, end);
+    }
 }
 
 struct job_history job_history(struct shoal_op *view, const struct shoal_job_info *job) {
@@ -58,25 +66,34 @@ struct job_history job_history(struct shoal_op *view, const struct shoal_job_inf
             history.state = is_last_run ? task->state : SHOAL_STATE_FAILED;
             job_task_result(task, history.result);
         }
-        history.succeeded_ms = task->state == SHOAL_STATE_SUCCEEDED ? task->ended_ms : history.succeeded_ms;
+        if (task->state == SHOAL_STATE_SUCCEEDED) {
+            history.succeeded_ms = task->ended_ms;
+        }
     }
     return history;
 }
 
 int job_task_exit_code(const struct shoal_task_info *task) {
     if (task->state != SHOAL_STATE_FAILED) {
-        return task->state == SHOAL_STATE_SUCCEEDED ? CLI_DONE
-               : task->state == SHOAL_STATE_LOST    ? CLI_UNSURE
-                                                    : CLI_FAILED;
+        if (task->state == SHOAL_STATE_SUCCEEDED) {
+            return CLI_DONE;
+        }
+        return task->state == SHOAL_STATE_LOST ? CLI_UNSURE : CLI_FAILED;
     }
-    return task->signal > 0 && task->signal < 128             ? 128 + task->signal
-           : task->exit_status > 0 && task->exit_status < 256 ? task->exit_status
-           : task->exit_status < 0                            ? EXIT_NOT_STARTED
-                                                              : CLI_FAILED;
+    if (task->signal > 0 && task->signal < 128) {
+        return 128 + task->signal;
+    }
+    if (task->exit_status > 0 && task->exit_status < 256) {
+        return task->exit_status;
+    }
+    return task->exit_status < 0 ? EXIT_NOT_STARTED : CLI_FAILED;
 }
 
 int job_exit_code(const struct shoal_job_info *job) {
-    return job->state == SHOAL_STATE_SUCCEEDED ? CLI_DONE : job->state == SHOAL_STATE_LOST ? CLI_UNSURE : CLI_FAILED;
+    if (job->state == SHOAL_STATE_SUCCEEDED) {
+        return CLI_DONE;
+    }
+    return job->state == SHOAL_STATE_LOST ? CLI_UNSURE : CLI_FAILED;
 }
 
 bool job_print_obstacles(struct shoal_op *view, const char *name) {
@@ -109,36 +126,39 @@ static struct json_member optional_time(const char *key, uint64_t ms) {
     return json_or_null(ms != 0, json_time(key, ms));
 }
 
-void job_print_members(struct json_writer *w, const struct shoal_job_info *job) {
+void job_print_members(struct json_writer *writer, const struct shoal_job_info *job) {
     const struct shoal_job_spec *spec = job->spec;
-    JSON_PUT(w, json_text("name", spec->name), optional_text("kind", kind_name(spec->kind)),
+    JSON_PUT(writer, json_text("name", spec->name), optional_text("kind", kind_name(spec->kind)),
              optional_text("state", shoal_job_state_name(job->state)), json_texts("command", spec->command, SIZE_MAX),
              json_big_uint("generation", job->generation), optional_time("submitted", job->submitted_ms));
-    JSON_PUT_OBJECT(w, "counts", json_big_uint("total", job->tasks), json_big_uint("pending", job->pending),
+    JSON_PUT_OBJECT(writer, "counts", json_big_uint("total", job->tasks), json_big_uint("pending", job->pending),
                     json_big_uint("running", job->running), json_big_uint("ready", job->ready),
                     json_big_uint("outdated", job->outdated), json_big_uint("succeeded", job->succeeded),
                     json_big_uint("failed", job->failed), json_big_uint("lost", job->lost),
                     json_big_uint("stopped", job->stopped));
-    JSON_PUT(w, optional_text("obstacle", job->obstacle));
+    JSON_PUT(writer, optional_text("obstacle", job->obstacle));
     if (spec->kind == SHOAL_SERVICE) {
-        JSON_PUT(w, json_bool("updating", job->updating), json_bool("rolled_back", job->rolled_back),
+        JSON_PUT(writer, json_bool("updating", job->updating), json_bool("rolled_back", job->rolled_back),
                  optional_text("update_failure", job->update_failure));
     }
     if (spec->kind == SHOAL_PERIODIC) {
-        JSON_PUT(w, optional_text("schedule", spec->schedule), optional_text("time_zone", spec->zone),
+        JSON_PUT(writer, optional_text("schedule", spec->schedule), optional_text("time_zone", spec->zone),
                  optional_time("next", job_next_ms(job)), json_big_uint("skipped", job->skipped));
     }
 }
 
-static void print_history_members(struct json_writer *w, struct shoal_op *view, const struct shoal_job_info *job) {
+static void print_history_members(struct json_writer *writer, struct shoal_op *view, const struct shoal_job_info *job) {
     const struct job_history history = job_history(view, job);
-    const char *state = history.state != SHOAL_STATE_PENDING ? shoal_job_state_name(history.state) : NULL;
-    JSON_PUT(w, optional_text("last_state", state), optional_text("last_result", history.result),
+    const char *state = NULL;
+    if (history.state != SHOAL_STATE_PENDING) {
+        state = shoal_job_state_name(history.state);
+    }
+    JSON_PUT(writer, optional_text("last_state", state), optional_text("last_result", history.result),
              optional_time("last_success", history.succeeded_ms));
 }
 
-void job_print_task_members(struct json_writer *w, const struct shoal_task_info *task) {
-    JSON_PUT(w, json_big_uint("task", task->task), optional_text("state", shoal_job_state_name(task->state)),
+void job_print_task_members(struct json_writer *writer, const struct shoal_task_info *task) {
+    JSON_PUT(writer, json_big_uint("task", task->task), optional_text("state", shoal_job_state_name(task->state)),
              json_bool("ready", task->ready), json_bool("moving", task->moving), optional_text("agent", task->agent),
              json_big_uint("token", task->token), json_big_uint("generation", task->generation),
              optional_time("tick", task->tick_ms), optional_time("started", task->started_ms),
@@ -149,43 +169,45 @@ void job_print_task_members(struct json_writer *w, const struct shoal_task_info 
              optional_text("message", task->message));
 }
 
-void job_print_detail_members(struct json_writer *w, struct shoal_op *view, const char *name,
+void job_print_detail_members(struct json_writer *writer, struct shoal_op *view, const char *name,
                               const struct shoal_job_info *job) {
     const struct shoal_job_spec *spec = job->spec;
     const struct shoal_task_info *task;
     const struct shoal_agent_info *agent;
-    job_print_members(w, job);
-    print_history_members(w, view, job);
-    JSON_PUT(w, json_hex("key", job->key.bytes, sizeof(job->key.bytes)), optional_time("expires", job->expires_ms),
+    job_print_members(writer, job);
+    print_history_members(writer, view, job);
+    JSON_PUT(writer, json_hex("key", job->key.bytes, sizeof(job->key.bytes)), optional_time("expires", job->expires_ms),
              json_texts("on", spec->selector, SIZE_MAX), json_texts("environment", spec->environment, SIZE_MAX),
              json_texts("inputs", spec->inputs, SIZE_MAX), json_texts("outputs", spec->outputs, SIZE_MAX),
              json_texts("settings", spec->settings, SIZE_MAX), json_decimal("cpus", spec->cpu_milli / 1000.0),
              json_big_uint("memory", spec->memory_bytes), json_big_uint("tries", spec->tries),
              json_big_uint("grace_ms", spec->grace_ms), json_bool("movable", spec->movable),
              json_bool("exclusive", spec->exclusive));
-    json_set_gap(w, JSON_ONE_PER_LINE);
-    json_open_array(w, "tasks");
-    json_set_gap(w, JSON_ONE_PER_LINE " ");
+    json_set_gap(writer, JSON_ONE_PER_LINE);
+    json_open_array(writer, "tasks");
+    json_set_gap(writer, JSON_ONE_PER_LINE " ");
     for (size_t i = 0; shoal_pool_task(view, name, i, &task) == 0; i++) {
-        json_open_object(w, NULL);
-        job_print_task_members(w, task);
-        json_close(w);
+        json_open_object(writer, NULL);
+        job_print_task_members(writer, task);
+        json_close(writer);
     }
-    json_close(w);
-    json_open_array(w, "agents");
-    json_set_gap(w, JSON_ONE_PER_LINE " ");
+    json_close(writer);
+    json_open_array(writer, "agents");
+    json_set_gap(writer, JSON_ONE_PER_LINE " ");
     for (size_t i = 0; shoal_pool_agent(view, name, i, &agent) == 0; i++) {
-        JSON_PUT_OBJECT(w, NULL, json_text("name", agent->name), json_bool("fits", !agent->reason),
+        JSON_PUT_OBJECT(writer, NULL, json_text("name", agent->name), json_bool("fits", !agent->reason),
                         optional_text("reason", agent->reason));
     }
-    json_close(w);
+    json_close(writer);
 }
 
 /* ---- tables ------------------------------------------------------------------------------------------------------ */
 
 /* A width of 0 ends the line. */
 static void cell(const char *text, int width) {
-    text = text[0] != '\0' ? text : "-";
+    if (text[0] == '\0') {
+        text = "-";
+    }
     format_name(stdout, text, strlen(text));
     if (width == 0) {
         putchar('\n');
@@ -196,18 +218,21 @@ static void cell(const char *text, int width) {
 
 static int wider(int width, const char *text) {
     const int size = (int)strnlen(text, SHOAL_JOB_NAME_MAX);
-    return size > width ? size : width;
+    return MAX(size, width);
 }
 
 /* Ends the line with words that are quoted as for a shell, so that their boundaries show. */
 static void print_words(shoal_strings words) {
     for (size_t i = 0; words && words[i]; i++) {
-        const char *at = words[i], *quote = at[0] == '\0' || at[strspn(at, PLAIN_CHARACTERS)] != '\0' ? "'" : "";
+        const char *at = words[i];
+        const char *quote = at[0] == '\0' || at[strspn(at, PLAIN_CHARACTERS)] != '\0' ? "'" : "";
         printf("%s%s", i > 0 ? " " : "", quote);
         for (size_t size; *at != '\0'; at += size + (at[size] != '\0')) {
             size = strcspn(at, "'");
             format_name(stdout, at, size);
-            fputs(at[size] != '\0' ? "'\\''" : "", stdout);
+            if (at[size] != '\0') {
+                fputs("'\\''", stdout);
+            }
         }
         fputs(quote, stdout);
     }
@@ -226,6 +251,23 @@ static void describe_progress(const struct shoal_job_info *job, char *out, size_
     }
 }
 
+static const char *update_note(const struct shoal_job_info *job) {
+    if (job->rolled_back) {
+        return ", rolled back";
+    }
+    return job->update_failure ? ", update failed" : "";
+}
+
+static const char *history_note(const struct shoal_job_info *job, const struct job_history *history) {
+    if (history->state < SHOAL_STATE_FAILED) {
+        return "";
+    }
+    if (job->spec->kind == SHOAL_SERVICE) {
+        return ", failing";
+    }
+    return history->state == SHOAL_STATE_LOST ? ", last run lost" : ", last run failed";
+}
+
 /* A job without problems has no notes. */
 static void append_problems(struct shoal_op *view, const struct shoal_job_info *job, char *out, size_t size) {
     const struct job_history history = job_history(view, job);
@@ -234,14 +276,7 @@ static void append_problems(struct shoal_op *view, const struct shoal_job_info *
     if (job->outdated > 0 && job->spec->kind == SHOAL_SERVICE) {
         (void)snprintf(outdated, sizeof(outdated), ", %" PRIu64 " outdated", job->outdated);
     }
-    (void)snprintf(out + used, size - used, "%s%s%s%s", outdated,
-                   job->rolled_back      ? ", rolled back"
-                   : job->update_failure ? ", update failed"
-                                         : "",
-                   history.state < SHOAL_STATE_FAILED  ? ""
-                   : job->spec->kind == SHOAL_SERVICE  ? ", failing"
-                   : history.state == SHOAL_STATE_LOST ? ", last run lost"
-                                                       : ", last run failed",
+    (void)snprintf(out + used, size - used, "%s%s%s%s", outdated, update_note(job), history_note(job, &history),
                    job->obstacle && job->spec->kind != SHOAL_BATCH ? ", no agent fits" : "");
 }
 
@@ -255,19 +290,24 @@ void job_print_list(struct shoal_op *view, bool all, bool json) {
     int width = (int)strlen("NAME");
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
-        width = is_listed(job, all) ? wider(width, job->spec->name) : width;
+        if (is_listed(job, all)) {
+            width = wider(width, job->spec->name);
+        }
     }
     if (!json) {
         printf("%-*s  %-8s  %-9s  %-25s  COMMAND\n", width, "NAME", "KIND", "STATE", "PROGRESS");
     }
     for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
         char progress[128];
-        if (is_listed(job, all) && json) {
+        if (!is_listed(job, all)) {
+            continue;
+        }
+        if (json) {
             json_open_object(&list, NULL);
             job_print_members(&list, job);
             print_history_members(&list, view, job);
             json_close(&list);
-        } else if (is_listed(job, all)) {
+        } else {
             describe_progress(job, progress, sizeof(progress));
             append_problems(view, job, progress, sizeof(progress));
             cell(job->spec->name, width);
@@ -311,7 +351,9 @@ static void print_fields(struct shoal_op *view, const struct shoal_job_info *job
         printf("outdated:    %" PRIu64 " of the running tasks\n", job->outdated);
     }
     print_note("update:", job->rolled_back ? "rolled back, because " : "failed, because ", job->update_failure);
-    print_note("update:", "", job->updating && !job->update_failure ? "in progress" : NULL);
+    if (job->updating && !job->update_failure) {
+        print_note("update:", "", "in progress");
+    }
     print_note("last result:", "", job_history(view, job).result);
     print_note("obstacle:", "", job->obstacle);
     print_field("command:", spec->command);
@@ -324,25 +366,34 @@ static void print_fields(struct shoal_op *view, const struct shoal_job_info *job
     print_field("inputs:", spec->inputs);
     print_field("outputs:", spec->outputs);
     print_field("settings:", spec->settings);
-    printf("reserves:    %g cores%s%s\n", spec->cpu_milli / 1000.0, spec->memory_bytes ? ", " : "",
-           spec->memory_bytes ? memory : "");
+    printf("reserves:    %g cores", spec->cpu_milli / 1000.0);
+    if (spec->memory_bytes != 0) {
+        printf(", %s", memory);
+    }
+    putchar('\n');
     printf("submitted:   %s, generation %" PRIu64 "\nkey:         %s\n", time, job->generation, key);
+}
+
+static const char *task_state_name(const struct shoal_task_info *task) {
+    if (task->state == SHOAL_STATE_RUNNING && task->moving) {
+        return "moving";
+    }
+    if (task->state == SHOAL_STATE_RUNNING && task->ready) {
+        return "ready";
+    }
+    return shoal_job_state_name(task->state);
 }
 
 static void print_tasks(struct shoal_op *view, const char *name, int width) {
     const struct shoal_task_info *task;
     for (size_t i = 0; shoal_pool_task(view, name, i, &task) == 0; i++) {
         char result[JOB_RESULT_SIZE], started[FORMAT_TIME_MAX];
-        const bool running = task->state == SHOAL_STATE_RUNNING;
         if (i == 0) {
             printf("\n%-6s  %-9s  %-*s  %-20s  ATTEMPTS  LAST RESULT\n", "TASK", "STATE", width, "AGENT", "STARTED");
         }
         job_task_result(task, result);
         format_time(task->started_ms, started);
-        printf("%-6" PRIu64 "  %-9s  ", task->task,
-               running && task->moving  ? "moving"
-               : running && task->ready ? "ready"
-                                        : shoal_job_state_name(task->state));
+        printf("%-6" PRIu64 "  %-9s  ", task->task, task_state_name(task));
         cell(task->agent, width);
         printf("%-20s  %-8" PRIu32 "  ", task->started_ms != 0 ? started : "-", task->attempts);
         cell(result, 0);
@@ -375,8 +426,12 @@ void job_print_details(struct shoal_op *view, const char *name, bool json) {
         printf("\n%-*s  CAN TAKE A FURTHER TASK\n", width, "AGENT");
         for (size_t i = 0; shoal_pool_agent(view, name, i, &agent) == 0; i++) {
             cell(agent->name, width);
-            fputs(agent->reason ? "no: " : "", stdout);
-            cell(agent->reason ? agent->reason : "yes", 0);
+            if (agent->reason) {
+                fputs("no: ", stdout);
+                cell(agent->reason, 0);
+            } else {
+                cell("yes", 0);
+            }
         }
     }
 }

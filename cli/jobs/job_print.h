@@ -22,10 +22,10 @@ void job_print_list(struct shoal_op *view, bool all, bool json);
 /* Prints the job, its tasks, and each agent with the reason why it does not fit. */
 void job_print_details(struct shoal_op *view, const char *name, bool json);
 /* Print the members of a JSON object, without its braces. */
-void job_print_detail_members(struct json_writer *w, struct shoal_op *view, const char *name,
+void job_print_detail_members(struct json_writer *writer, struct shoal_op *view, const char *name,
                               const struct shoal_job_info *job);
-void job_print_members(struct json_writer *w, const struct shoal_job_info *job);
-void job_print_task_members(struct json_writer *w, const struct shoal_task_info *task);
+void job_print_members(struct json_writer *writer, const struct shoal_job_info *job);
+void job_print_task_members(struct json_writer *writer, const struct shoal_task_info *task);
 /* Prints on standard error why no agent takes the job. Prints nothing and returns false if one fits. */
 bool job_print_obstacles(struct shoal_op *view, const char *name);
 

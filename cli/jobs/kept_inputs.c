@@ -77,55 +77,57 @@ static bool is_copy_of(const char *name, const char *files, const struct shoal_j
 }
 
 /* A failure leaves the copies to the next update. */
-static void prune(const struct kept_inputs *k, struct shoal *s, const char *files, const char *folder,
+static void prune(const struct kept_inputs *k, struct shoal *shoal, const char *files, const char *folder,
                   const struct shoal_job_pin *pins, size_t count) {
     char prefix[SHOAL_NAME_MAX + 1];
     const struct shoal_file *file;
     (void)snprintf(prefix, sizeof(prefix), "%s%s", files, folder);
-    struct shoal_op *list = shoal_list(s, prefix, NULL);
+    struct shoal_op *list = shoal_list(shoal, prefix, NULL);
     while (shoal_file_next(list, &file) == 0) {
         if (!is_copy_of(file->name, files, pins, count) && !is_copy_of(file->name, files, k->old, k->old_count)) {
-            (void)shoal_finish(shoal_remove(s, file->name, SHOAL_OPTIONS(shoal_change_options, .purge = true)));
+            (void)shoal_finish(shoal_remove(shoal, file->name, SHOAL_OPTIONS(shoal_change_options, .purge = true)));
         }
     }
     shoal_op_free(list);
 }
 
-static int copy_input(struct shoal *s, const char *name, const char *to, char error[INPUT_ERROR_SIZE]) {
-    struct input_copy copy = {s, to};
+static int copy_input(struct shoal *shoal, const char *name, const char *to, char error[INPUT_ERROR_SIZE]) {
+    struct input_copy copy = {shoal, to};
     struct shoal_digest unused;
-    return input_is_directory(name) ? input_walk(s, name, copy_file, &copy, &unused, error)
-                                    : copy_file(&copy, name, "", &unused, error);
+    if (input_is_directory(name)) {
+        return input_walk(shoal, name, copy_file, &copy, &unused, error);
+    }
+    return copy_file(&copy, name, "", &unused, error);
 }
 
 /* The name of release 0.4.0 is shorter, so it also serves an input whose name is too long for the other. */
-static int keep_input(const struct kept_inputs *k, struct shoal *s, const char *name, const struct input_copies *copies,
-                      char error[INPUT_ERROR_SIZE]) {
-    if (shoal_finish(shoal_check_plain(s, name)) == SHOAL_ERR_ENCRYPTED) {
+static int keep_input(const struct kept_inputs *k, struct shoal *shoal, const char *name,
+                      const struct input_copies *copies, char error[INPUT_ERROR_SIZE]) {
+    if (shoal_finish(shoal_check_plain(shoal, name)) == SHOAL_ERR_ENCRYPTED) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "its bucket is encrypted");
         return SHOAL_ERR_ENCRYPTED;
     }
-    const int rc = copy_input(s, name, copies->name, error);
+    const int rc = copy_input(shoal, name, copies->name, error);
     if (rc == SHOAL_ERR_TOO_LARGE || rc == SHOAL_ERR_INVALID || (rc == 0 && k->serves_0_4)) {
-        return copy_input(s, name, copies->name_0_4, error);
+        return copy_input(shoal, name, copies->name_0_4, error);
     }
     return rc;
 }
 
-void kept_inputs_store(const struct kept_inputs *k, struct shoal *s, const struct shoal_job_spec *spec,
+void kept_inputs_store(const struct kept_inputs *k, struct shoal *shoal, const struct shoal_job_spec *spec,
                        const struct shoal_submission *submission) {
     size_t count = 0;
     for (; spec->inputs && spec->inputs[count]; count++) {
         const char *name = spec->inputs[count];
         const struct input_copies copies = input_copies_of(submission->files, name, &spec->pins[count]);
         char error[INPUT_ERROR_SIZE];
-        if (keep_input(k, s, name, &copies, error) != 0) {
+        if (keep_input(k, shoal, name, &copies, error) != 0) {
             cli_error("warning: cannot keep a copy of the input %s: %s; add the job again when that input changes",
                       name, error);
         }
     }
     if (k->may_prune && !submission->unchanged) {
-        prune(k, s, submission->files, "from/", spec->pins, count);
-        prune(k, s, submission->files, "in/", spec->pins, count);
+        prune(k, shoal, submission->files, "from/", spec->pins, count);
+        prune(k, shoal, submission->files, "in/", spec->pins, count);
     }
 }

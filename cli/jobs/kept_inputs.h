@@ -17,7 +17,7 @@ struct kept_inputs {
 void kept_inputs_init(struct kept_inputs *k, struct shoal_op *view, const char *job, struct shoal_job_pin *pins,
                       size_t count);
 /* Makes the copies, and removes those that are no longer needed. It prints a warning if a copy fails. */
-void kept_inputs_store(const struct kept_inputs *k, struct shoal *s, const struct shoal_job_spec *spec,
+void kept_inputs_store(const struct kept_inputs *k, struct shoal *shoal, const struct shoal_job_spec *spec,
                        const struct shoal_submission *submission);
 
 #endif

@@ -98,8 +98,14 @@ static int bind_port(uint16_t *port) {
         address.v4 = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(*port)};
         fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     }
-    if (fd >= 0 && ((*port != 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)) != 0) ||
-                    bind(fd, &address.any, size) != 0 || getsockname(fd, &address.any, &size) != 0)) {
+    if (fd < 0) {
+        return -1;
+    }
+    int rc = 0;
+    if (*port != 0) {
+        rc = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
+    }
+    if (rc != 0 || bind(fd, &address.any, size) != 0 || getsockname(fd, &address.any, &size) != 0) {
         close(fd);
         return -1;
     }
@@ -113,7 +119,8 @@ static bool add_ports(struct launch *l, const struct job_settings *settings, cha
     size_t count = 0;
     for (; count < settings->port_count; count++) {
         uint16_t port = settings->ports[count].number;
-        if ((fds[count] = bind_port(&port)) < 0) {
+        fds[count] = bind_port(&port);
+        if (fds[count] < 0) {
             (void)job_fail(message, "cannot use port %u: %s", port, strerror(errno));
             break;
         }
@@ -130,28 +137,28 @@ static bool add_ports(struct launch *l, const struct job_settings *settings, cha
     return count == settings->port_count;
 }
 
-static void add_variables(struct launch *l, const struct shoal_attempt *a, const struct job_settings *settings) {
+static void add_variables(struct launch *l, const struct shoal_attempt *attempt, const struct job_settings *settings) {
     const struct workspace *w = l->workspace;
     struct launch_words *env = &l->environment;
     add_words(env, (const char *const[]){JOB_PATH, "LANG=C.UTF-8", NULL});
     add_word(env, "USER=%s", w->site->account.name);
     add_word(env, "HOME=%s", l->directory);
     add_word(env, "TMPDIR=%s/tmp", w->path);
-    add_words(env, a->spec->environment);
-    add_word(env, "SHOAL_POOL=%s", a->pool);
-    add_word(env, "SHOAL_JOB=%s", a->spec->name);
+    add_words(env, attempt->spec->environment);
+    add_word(env, "SHOAL_POOL=%s", attempt->pool);
+    add_word(env, "SHOAL_JOB=%s", attempt->spec->name);
     add_word(env, "SHOAL_AGENT=%s", w->site->name);
     add_word(env, "SHOAL_HOST=%s", w->site->host);
-    add_word(env, "SHOAL_RANK=%" PRIu64, a->task);
-    add_word(env, "SHOAL_COUNT=%" PRIu64, a->task_count);
-    add_word(env, "SHOAL_TRY=%" PRIu32, a->number);
-    add_word(env, "SHOAL_TOKEN=%" PRIu64, a->token);
+    add_word(env, "SHOAL_RANK=%" PRIu64, attempt->task);
+    add_word(env, "SHOAL_COUNT=%" PRIu64, attempt->task_count);
+    add_word(env, "SHOAL_TRY=%" PRIu32, attempt->number);
+    add_word(env, "SHOAL_TOKEN=%" PRIu64, attempt->token);
     add_word(env, "SHOAL_STATE=%s/state", w->path);
-    if (a->item[0] != '\0') {
-        add_word(env, "SHOAL_ITEM=%s", a->item);
+    if (attempt->item[0] != '\0') {
+        add_word(env, "SHOAL_ITEM=%s", attempt->item);
     }
-    if (a->tick_ms != 0) {
-        add_word(env, "SHOAL_TICK=%" PRIu64, a->tick_ms / 1000);
+    if (attempt->tick_ms != 0) {
+        add_word(env, "SHOAL_TICK=%" PRIu64, attempt->tick_ms / 1000);
     }
     if (settings->grant_count > 0) {
         add_word(env, "SHOAL_CREDENTIALS_FILE=%s/" LAUNCH_CREDENTIALS_NAME, w->path);
@@ -210,8 +217,11 @@ static void cut_at_unreadable(const struct job_account *account, char *path, siz
 /* Hides the secrets below a directory that the sandbox shows. The directory may be a symbolic link. */
 static void add_masks(struct launch *l, const char *visible) {
     char real[PATH_MAX], path[PATH_MAX];
-    const size_t size = realpath(visible, real) ? strlen(real) : 0;
-    for (char **secret = l->hidden.all; size > 0 && *secret; secret++) {
+    if (!realpath(visible, real)) {
+        return;
+    }
+    const size_t size = strlen(real);
+    for (char **secret = l->hidden.all; *secret; secret++) {
         struct stat st;
         if (strncmp(*secret, real, size) != 0 || (*secret)[size] != '/') {
             continue;
@@ -219,8 +229,11 @@ static void add_masks(struct launch *l, const char *visible) {
         (void)snprintf(path, sizeof(path), "%s", *secret);
         cut_at_unreadable(&l->workspace->site->account, path, size);
         if (stat(path, &st) == 0) {
-            add_words(&l->wrapper, S_ISDIR(st.st_mode) ? (const char *const[]){"--tmpfs", NULL}
-                                                       : (const char *const[]){"--ro-bind", "/dev/null", NULL});
+            if (S_ISDIR(st.st_mode)) {
+                add_words(&l->wrapper, (const char *const[]){"--tmpfs", NULL});
+            } else {
+                add_words(&l->wrapper, (const char *const[]){"--ro-bind", "/dev/null", NULL});
+            }
             add_word(&l->wrapper, "%s%s", visible, path + size);
         }
     }
@@ -229,11 +242,15 @@ static void add_masks(struct launch *l, const char *visible) {
 static bool is_visible(const char *path) {
     char copy[PATH_MAX], real[PATH_MAX];
     (void)snprintf(copy, sizeof(copy), "%s", path);
-    bool found = false;
-    for (shoal_strings dir = realpath(dirname(copy), real) ? visible_directories : NULL; dir && *dir; dir++) {
-        found |= strncmp(real, *dir, strlen(*dir)) == 0 && strchr("/", real[strlen(*dir)]);
+    if (!realpath(dirname(copy), real)) {
+        return false;
     }
-    return found;
+    for (shoal_strings dir = visible_directories; *dir; dir++) {
+        if (strncmp(real, *dir, strlen(*dir)) == 0 && strchr("/", real[strlen(*dir)])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* The file is often a link into /run. It is then mounted where the link leaves the visible directories. */
@@ -241,9 +258,16 @@ static void add_resolver(struct launch_words *words) {
     char path[PATH_MAX] = RESOLVER_FILE, target[PATH_MAX], copy[PATH_MAX];
     for (int links = 0; links < LINKS_MAX && is_visible(path); links++) {
         const ssize_t size = readlink(path, target, sizeof(target));
-        memcpy(copy, path, sizeof(copy));
-        if (size <= 0 || snprintf(path, sizeof(path), "%s%s%.*s", target[0] == '/' ? "" : dirname(copy),
-                                  target[0] == '/' ? "" : "/", (int)size, target) >= PATH_MAX) {
+        if (size <= 0) {
+            return;
+        }
+        const char *directory = "", *slash = "";
+        if (target[0] != '/') {
+            memcpy(copy, path, sizeof(copy));
+            directory = dirname(copy);
+            slash = "/";
+        }
+        if (snprintf(path, sizeof(path), "%s%s%.*s", directory, slash, (int)size, target) >= PATH_MAX) {
             return;
         }
     }
@@ -290,12 +314,12 @@ static void release_attempt(struct launch *l) {
     release_words(&l->wrapper_environment);
 }
 
-bool launch_prepare(struct launch *l, const struct workspace *w, const struct shoal_attempt *attempt,
+bool launch_prepare(struct launch *l, const struct workspace *workspace, const struct shoal_attempt *attempt,
                     const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]) {
-    const struct job_account *a = &w->site->account;
+    const struct job_account *a = &workspace->site->account;
     release_attempt(l);
-    l->workspace = w;
-    (void)snprintf(l->directory, sizeof(l->directory), "%s/work", w->path);
+    l->workspace = workspace;
+    (void)snprintf(l->directory, sizeof(l->directory), "%s/work", workspace->path);
     add_variables(l, attempt, settings);
     if (!add_ports(l, settings, message)) {
         return false;
@@ -307,16 +331,17 @@ bool launch_prepare(struct launch *l, const struct workspace *w, const struct sh
                                           .group_count = a->group_count,
                                           .environment = l->environment.all,
                                           .directory = l->directory,
-                                          .cgroup = w->cgroup,
+                                          .cgroup = workspace->cgroup,
                                           .namespaces = l->confinement.namespaces};
     if (l->hidden.count == 0) {
         find_secrets(l);
-        if (w->site->separates && !namespaces_open(&l->confinement.namespaces, l->hidden.all, w->path)) {
+        if (workspace->site->separates &&
+            !namespaces_open(&l->confinement.namespaces, l->hidden.all, workspace->path)) {
             l->lacks_namespaces = true;
             return job_fail(message, "cannot create namespaces: %s", strerror(errno));
         }
     }
-    if (settings->sandbox || w->site->always_sandbox) {
+    if (settings->sandbox || workspace->site->always_sandbox) {
         add_sandbox(l);
     }
     return true;
@@ -336,7 +361,9 @@ static void read_line(int fd, char out[JOB_MESSAGE_SIZE]) {
     out[size > 0 ? size : 0] = '\0';
     out[strcspn(out, "\n")] = '\0';
     for (char *c = out; *c != '\0'; c++) {
-        *c = isascii(*c) && isprint(*c) ? *c : '?';
+        if (!isascii(*c) || !isprint(*c)) {
+            *c = '?';
+        }
     }
 }
 
@@ -354,7 +381,10 @@ bool launch_start(const struct launch *l, shoal_strings command, struct supervis
     params.argv = argv.all;
     params.confinement = &confinement;
     params.hold_fd = l->workspace->fd;
-    const int error = supervisor_start(out, &params) == 0 ? 0 : errno;
+    int error = 0;
+    if (supervisor_start(out, &params) != 0) {
+        error = errno;
+    }
     release_words(&argv);
     close(ends[1]);
     read_line(ends[0], report);
@@ -388,8 +418,11 @@ static bool run_with(const struct launch *l, shoal_strings command, const int st
     }
     supervisor_wait(&supervisor);
     read_line(error_fd, line);
-    return supervisor.result.status == 0 || job_fail(message, "%s exited with status %d: %s", command[0],
-                                                     process_exit_code(supervisor.result.status), line);
+    if (supervisor.result.status != 0) {
+        return job_fail(message, "%s exited with status %d: %s", command[0],
+                        process_exit_code(supervisor.result.status), line);
+    }
+    return true;
 }
 
 /* Both ends of the pipe are non-blocking, so the command cannot wait for ever to write its errors. */

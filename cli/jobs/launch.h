@@ -24,7 +24,7 @@ struct launch {
 
 /* A zeroed launch can serve several attempts of one job in one workspace, which then share the namespaces. Returns
  * false with a message; call launch_release in any case. */
-bool launch_prepare(struct launch *l, const struct workspace *w, const struct shoal_attempt *attempt,
+bool launch_prepare(struct launch *l, const struct workspace *workspace, const struct shoal_attempt *attempt,
                     const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]);
 void launch_release(struct launch *l);
 /* Starts a command, and waits until it has been executed. The caller fills in `params`, except for the command and the

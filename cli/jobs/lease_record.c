@@ -16,9 +16,13 @@
 static bool format_record(const struct site *site, const char *pool, uint64_t lease, char out[RECORD_SIZE]) {
     char boot[BOOT_ID_SIZE + 1] = "";
     struct stat st;
-    return sys_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", 0, boot, BOOT_ID_SIZE) == BOOT_ID_SIZE &&
-           fstat(site->dir_fd, &st) == 0 &&
-           snprintf(out, RECORD_SIZE, "%" PRIu64 " %s %ju %ju %s %s %" PRIu64, lease, boot, (uintmax_t)st.st_dev,
+    if (sys_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", 0, boot, BOOT_ID_SIZE) != BOOT_ID_SIZE) {
+        return false;
+    }
+    if (fstat(site->dir_fd, &st) != 0) {
+        return false;
+    }
+    return snprintf(out, RECORD_SIZE, "%" PRIu64 " %s %ju %ju %s %s %" PRIu64, lease, boot, (uintmax_t)st.st_dev,
                     (uintmax_t)st.st_ino, pool, site->name, site->ttl_ms) < RECORD_SIZE;
 }
 
@@ -26,13 +30,19 @@ uint64_t lease_record_load(const struct site *site, const char *pool) {
     char stored[RECORD_SIZE] = "", expected[RECORD_SIZE];
     (void)(readlinkat(site->dir_fd, RECORD_NAME, stored, sizeof(stored) - 1) > 0);
     const uint64_t lease = strtoull(stored, NULL, 10);
-    return format_record(site, pool, lease, expected) && strcmp(stored, expected) == 0 ? lease : 0;
+    if (format_record(site, pool, lease, expected) && strcmp(stored, expected) == 0) {
+        return lease;
+    }
+    return 0;
 }
 
 void lease_record_store(const struct site *site, const char *pool, uint64_t lease) {
     char text[RECORD_SIZE];
-    if (lease == 0 || lease != lease_record_load(site, pool)) {
-        (void)unlinkat(site->dir_fd, RECORD_NAME, 0);
-        (void)(lease != 0 && format_record(site, pool, lease, text) && symlinkat(text, site->dir_fd, RECORD_NAME) == 0);
+    if (lease != 0 && lease == lease_record_load(site, pool)) {
+        return;
+    }
+    (void)unlinkat(site->dir_fd, RECORD_NAME, 0);
+    if (lease != 0 && format_record(site, pool, lease, text)) {
+        (void)(symlinkat(text, site->dir_fd, RECORD_NAME) == 0);
     }
 }

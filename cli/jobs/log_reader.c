@@ -1,6 +1,8 @@
 #include "cli/jobs/log_reader.h"
 
 #include "cli/jobs/log_format.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 
 #define DELAY_MIN_MS 10
@@ -11,11 +13,11 @@ void log_reader_init(struct log_reader *r, const char *folder) {
     (void)snprintf(r->folder, sizeof(r->folder), "%s", folder);
 }
 
-static int read_segment(struct shoal *s, const char *name, struct buf *out, char error[LOG_ERROR_SIZE]) {
+static int read_segment(struct shoal *shoal, const char *name, struct buf *out, char error[LOG_ERROR_SIZE]) {
     const uint8_t *bytes;
     size_t size;
     int rc;
-    struct shoal_op *op = shoal_get(s, name, NULL);
+    struct shoal_op *op = shoal_get(shoal, name, NULL);
     buf_clear(out);
     while ((rc = shoal_read(op, &bytes, &size)) == 0 && !out->error) {
         buf_append(out, bytes, size);
@@ -66,15 +68,15 @@ int log_reader_take(struct log_reader *r, const struct buf *file, log_sink *sink
         r->segment = segment - LOG_RING_SEGMENTS + 1;
         return 0;
     }
-    const int rc = deliver(r, file, sink, ctx);
-    if (rc != 0 || !file->bytes[LOG_AT_CLOSED]) {
-        return rc ? rc : SHOAL_DONE;
+    TRY(deliver(r, file, sink, ctx));
+    if (!file->bytes[LOG_AT_CLOSED]) {
+        return SHOAL_DONE;
     }
     r->segment++;
     return 0;
 }
 
-int log_reader_poll(struct log_reader *r, struct shoal *s, log_sink *sink, void *ctx, char error[LOG_ERROR_SIZE]) {
+int log_reader_poll(struct log_reader *r, struct shoal *shoal, log_sink *sink, void *ctx, char error[LOG_ERROR_SIZE]) {
     const uint64_t offset_before = r->offset;
     char name[LOG_FILE_NAME_SIZE];
     struct buf file;
@@ -82,8 +84,12 @@ int log_reader_poll(struct log_reader *r, struct shoal *s, log_sink *sink, void 
     buf_init(&file, LOG_SEGMENT_MAX);
     while (rc == 0) {
         log_segment_name(r->folder, r->segment, name);
-        rc = read_segment(s, name, &file, error);
-        if (rc == 0 && (rc = log_reader_take(r, &file, sink, ctx)) < 0) {
+        rc = read_segment(shoal, name, &file, error);
+        if (rc != 0) {
+            break;
+        }
+        rc = log_reader_take(r, &file, sink, ctx);
+        if (rc < 0) {
             (void)snprintf(error, LOG_ERROR_SIZE, "%.300s: %s", name,
                            rc == SHOAL_ERR_PROTOCOL ? "the log is corrupt, or was written by a newer release"
                                                     : shoal_status_text(rc));
@@ -91,7 +97,7 @@ int log_reader_poll(struct log_reader *r, struct shoal *s, log_sink *sink, void 
     }
     buf_release(&file);
     r->delay_ms = r->offset != offset_before ? DELAY_MIN_MS : r->delay_ms + r->delay_ms / 2;
-    r->delay_ms = r->delay_ms < DELAY_MAX_MS ? r->delay_ms : DELAY_MAX_MS;
+    r->delay_ms = MIN(r->delay_ms, DELAY_MAX_MS);
     r->next_at_ms = shoal_now_ms() + r->delay_ms;
     return rc == SHOAL_DONE || rc == SHOAL_ERR_NOT_FOUND ? 0 : rc;
 }

@@ -26,7 +26,7 @@ void log_reader_init(struct log_reader *r, const char *folder);
  * before it commits the result, so one call after the result completes the log. Returns 0, SHOAL_ERR_ABORTED if the
  * sink has returned false, or another error; shoal_error has no message for it, `error` has. A retry is safe. */
 #define LOG_ERROR_SIZE 512
-int log_reader_poll(struct log_reader *r, struct shoal *s, log_sink *sink, void *ctx, char error[LOG_ERROR_SIZE]);
+int log_reader_poll(struct log_reader *r, struct shoal *shoal, log_sink *sink, void *ctx, char error[LOG_ERROR_SIZE]);
 /* One step of that, for a caller that must not block: delivers from the file of the segment `r->segment`. Returns 0 if
  * a further segment may follow, SHOAL_DONE, or an error. */
 int log_reader_take(struct log_reader *r, const struct buf *file, log_sink *sink, void *ctx);

@@ -5,6 +5,7 @@
 
 #include "cli/jobs/log_format.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define SPOOL_NAME "spool"
@@ -13,26 +14,38 @@
 /* Returns how many of `size` bytes lie before the end of the file. */
 static size_t first_part(const struct log_spool *s, uint64_t at, size_t size) {
     const uint64_t left = s->capacity - at % s->capacity;
-    return size < left ? size : (size_t)left;
+    return (size_t)MIN(size, left);
 }
 
 static bool read_at(const struct log_spool *s, uint64_t at, uint8_t *out, size_t size) {
     const size_t first = first_part(s, at, size);
-    return pread(s->fd, out, first, (off_t)(at % s->capacity)) == (ssize_t)first &&
-           (first == size || pread(s->fd, out + first, size - first, 0) == (ssize_t)(size - first));
+    if (pread(s->fd, out, first, (off_t)(at % s->capacity)) != (ssize_t)first) {
+        return false;
+    }
+    if (first == size) {
+        return true;
+    }
+    return pread(s->fd, out + first, size - first, 0) == (ssize_t)(size - first);
 }
 
 static bool write_at(const struct log_spool *s, uint64_t at, const uint8_t *bytes, size_t size) {
     const size_t first = first_part(s, at, size);
-    return pwrite(s->fd, bytes, first, (off_t)(at % s->capacity)) == (ssize_t)first &&
-           (first == size || pwrite(s->fd, bytes + first, size - first, 0) == (ssize_t)(size - first));
+    if (pwrite(s->fd, bytes, first, (off_t)(at % s->capacity)) != (ssize_t)first) {
+        return false;
+    }
+    if (first == size) {
+        return true;
+    }
+    return pwrite(s->fd, bytes + first, size - first, 0) == (ssize_t)(size - first);
 }
 
 /* Returns the size of the oldest frame, or 0 if it is unreadable. */
 static size_t oldest_size(const struct log_spool *s) {
     uint8_t header[LOG_FRAME_HEADER_SIZE];
-    const size_t size =
-        read_at(s, s->head, header, sizeof(header)) ? sizeof(header) + get_u32(header + LOG_AT_SIZE) : 0;
+    if (!read_at(s, s->head, header, sizeof(header))) {
+        return 0;
+    }
+    const size_t size = sizeof(header) + get_u32(header + LOG_AT_SIZE);
     return size <= FRAME_SIZE_MAX && size <= s->tail - s->head ? size : 0;
 }
 

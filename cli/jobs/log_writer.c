@@ -126,8 +126,11 @@ uint64_t job_log_step(struct job_log *w) {
         w->due_ms = shoal_now_ms() + (w->knows_version ? RETRY_MS : 0);
         start_request(w);
     }
-    return earlier_ms(w->op ? SHOAL_FOREVER : w->due_ms,
-                      job_log_is_busy(w) ? w->progress_ms + STALL_MS : SHOAL_FOREVER);
+    const uint64_t due_ms = w->op ? SHOAL_FOREVER : w->due_ms;
+    if (job_log_is_busy(w)) {
+        return earlier_ms(due_ms, w->progress_ms + STALL_MS);
+    }
+    return due_ms;
 }
 
 static bool is_refused(int status) {
@@ -140,7 +143,9 @@ bool job_log_flush(struct job_log *w, uint64_t timeout_ms) {
     w->status = 0;
     w->progress_ms = shoal_now_ms();
     for (;;) {
-        const uint64_t due_ms = job_log_step(w), now_ms = shoal_now_ms(), end_ms = w->progress_ms + timeout_ms;
+        const uint64_t due_ms = job_log_step(w);
+        const uint64_t now_ms = shoal_now_ms();
+        const uint64_t end_ms = w->progress_ms + timeout_ms;
         if (!has_backlog(w) || is_refused(w->status) || now_ms >= end_ms) {
             return !has_backlog(w);
         }

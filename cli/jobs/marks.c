@@ -25,7 +25,14 @@ int marks_load(struct marks *m, int directory, const char *pool) {
     while ((size = read(fd, block, sizeof(block))) > 0 && !m->content.error) {
         buf_append(&m->content, block, (size_t)size);
     }
-    const int error = size < 0 ? errno : m->content.error ? EFBIG : 0;
+    int error;
+    if (size < 0) {
+        error = errno;
+    } else if (m->content.error) {
+        error = EFBIG;
+    } else {
+        error = 0;
+    }
     close(fd);
     m->durable_size = m->content.size;
     return error;
@@ -41,9 +48,11 @@ void marks_change(struct marks *m, const void *bytes, size_t size, bool replace)
 
 static bool append_new_marks(const struct marks *m) {
     const int fd = openat(m->directory, m->name, O_WRONLY | O_APPEND | O_CLOEXEC);
-    const bool written = fd >= 0 &&
-                         sys_write_all(fd, m->content.bytes + m->durable_size, m->content.size - m->durable_size) &&
-                         fdatasync(fd) == 0;
+    if (fd < 0) {
+        return false;
+    }
+    const bool written =
+        sys_write_all(fd, m->content.bytes + m->durable_size, m->content.size - m->durable_size) && fdatasync(fd) == 0;
     sys_close(fd);
     return written;
 }
@@ -53,10 +62,18 @@ int marks_sync(struct marks *m) {
     if (m->content.error) {
         return ENOMEM;
     }
-    const bool synced = m->durable_size == SIZE_MAX ? sys_replace_file(m->directory, NEW_NAME, m->name, &file)
-                                                    : m->durable_size >= m->content.size || append_new_marks(m);
-    m->durable_size = synced ? m->content.size : SIZE_MAX;
-    return synced ? 0 : errno;
+    bool synced = true;
+    if (m->durable_size == SIZE_MAX) {
+        synced = sys_replace_file(m->directory, NEW_NAME, m->name, &file);
+    } else if (m->durable_size < m->content.size) {
+        synced = append_new_marks(m);
+    }
+    if (!synced) {
+        m->durable_size = SIZE_MAX;
+        return errno;
+    }
+    m->durable_size = m->content.size;
+    return 0;
 }
 
 void marks_release(struct marks *m) {

@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
-int output_check(struct output_check *c, struct shoal *s, const char *name) {
+int output_check(struct output_check *c, struct shoal *shoal, const char *name) {
     char bucket[SHOAL_BUCKET_MAX + 1];
     (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(name, "/"), name);
     if (!strchr(name, '/') || strcmp(bucket, c->plain) == 0) {
         return 0;
     }
-    struct shoal_op *op = shoal_check_plain(s, name);
+    struct shoal_op *op = shoal_check_plain(shoal, name);
     const int rc = shoal_wait(op);
     if (rc == SHOAL_ERR_ENCRYPTED) {
         (void)snprintf(c->error, sizeof(c->error),

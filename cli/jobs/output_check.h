@@ -13,6 +13,6 @@ struct output_check {
 };
 
 /* Returns a status of libshoal, which is SHOAL_ERR_ENCRYPTED if the name's bucket is, and then sets `error`. */
-int output_check(struct output_check *c, struct shoal *s, const char *name);
+int output_check(struct output_check *c, struct shoal *shoal, const char *name);
 
 #endif

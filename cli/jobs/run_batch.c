@@ -8,6 +8,8 @@
 
 #include "cli/jobs/job_print.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define GROUP 100 /* tasks whose logs one listing finds, because their numbers differ only in the last two digits */
 
@@ -43,11 +45,13 @@ void run_batch_note(struct run_batch *b, const struct shoal_task_info *task) {
                                                .state = task->state,
                                                .has_result = finished,
                                                .has_log = finished && !has_no_output};
-    b->opened = task->task >= b->opened ? task->task + 1 : b->opened;
+    if (task->task >= b->opened) {
+        b->opened = task->task + 1;
+    }
 }
 
 /* Finds the last attempts of the tasks from `printed` to `end`, which are in one group. */
-static int find_logs(struct run_batch *b, struct follow *f, uint64_t end) {
+static int find_logs(struct run_batch *b, struct follow *follow, uint64_t end) {
     char digits[24] = "";
     struct attempt_id *list;
     size_t count;
@@ -56,10 +60,13 @@ static int find_logs(struct run_batch *b, struct follow *f, uint64_t end) {
     } else if (b->printed >= GROUP) {
         (void)snprintf(digits, sizeof(digits), "%" PRIu64, b->printed / GROUP);
     }
-    const int rc = follow_list(f, digits, &list, &count);
+    const int rc = follow_list(follow, digits, &list, &count);
     for (size_t i = 0; i < count; i++) {
-        struct batch_task *t = list[i].task >= b->printed && list[i].task < end ? &b->tasks[list[i].task] : NULL;
-        if (t && !t->has_result && list[i].token >= t->token) {
+        if (list[i].task < b->printed || list[i].task >= end) {
+            continue;
+        }
+        struct batch_task *t = &b->tasks[list[i].task];
+        if (!t->has_result && list[i].token >= t->token) {
             t->token = list[i].token;
             t->has_log = true;
         }
@@ -69,36 +76,43 @@ static int find_logs(struct run_batch *b, struct follow *f, uint64_t end) {
 }
 
 /* A result has the size of the log, which reveals a missing end. */
-static int print_task(struct follow *f, uint64_t number, const struct batch_task *t) {
+static int print_task(struct follow *follow, uint64_t number, const struct batch_task *t) {
     const struct shoal_task_info task = {.task = number, .state = t->state, .token = t->token, .log_size = t->log_size};
-    return t->has_result ? follow_task(f, &task) : follow_attempt(f, (struct attempt_id){number, t->token}, NULL, true);
+    if (t->has_result) {
+        return follow_task(follow, &task);
+    }
+    return follow_attempt(follow, (struct attempt_id){number, t->token}, NULL, true);
 }
 
-static int print_group(struct run_batch *b, struct follow *f, uint64_t end) {
+static int print_group(struct run_batch *b, struct follow *follow, uint64_t end) {
     bool known = true;
     for (uint64_t i = b->printed; i < end; i++) {
         known &= b->tasks[i].has_result;
     }
-    int rc = known ? 0 : find_logs(b, f, end);
-    while (rc == 0 && b->printed < end) {
-        const struct batch_task *t = &b->tasks[b->printed];
-        rc = t->has_log ? print_task(f, b->printed, t) : 0;
-        b->printed += rc == 0;
+    if (!known) {
+        TRY(find_logs(b, follow, end));
     }
-    return rc;
+    for (; b->printed < end; b->printed++) {
+        const struct batch_task *t = &b->tasks[b->printed];
+        if (t->has_log) {
+            TRY(print_task(follow, b->printed, t));
+        }
+    }
+    return 0;
 }
 
-int run_batch_print(struct run_batch *b, struct follow *f, uint64_t finished_tasks, bool ended) {
+int run_batch_print(struct run_batch *b, struct follow *follow, uint64_t finished_tasks, bool ended) {
     uint64_t end = b->printed;
-    int rc = 0;
-    b->opened = finished_tasks > b->opened && finished_tasks <= b->count ? finished_tasks : b->opened;
+    if (finished_tasks > b->opened && finished_tasks <= b->count) {
+        b->opened = finished_tasks;
+    }
     while (end < b->opened && (ended || b->tasks[end].open_in != b->view)) {
         end++;
     }
     b->view++;
-    while (rc == 0 && b->printed < end) {
+    while (b->printed < end) {
         const uint64_t group_end = b->printed - b->printed % GROUP + GROUP;
-        rc = print_group(b, f, group_end < end ? group_end : end);
+        TRY(print_group(b, follow, MIN(group_end, end)));
     }
-    return rc;
+    return 0;
 }

@@ -18,6 +18,6 @@ void run_batch_release(struct run_batch *b);
 void run_batch_note(struct run_batch *b, const struct shoal_task_info *task);
 /* `finished_tasks` counts the job's finished tasks. With `ended`, unfinished tasks hold up no later ones. Errors are
  * those of follow_logs.h. */
-int run_batch_print(struct run_batch *b, struct follow *f, uint64_t finished_tasks, bool ended);
+int run_batch_print(struct run_batch *b, struct follow *follow, uint64_t finished_tasks, bool ended);
 
 #endif

@@ -14,6 +14,7 @@
 #include "cli/jobs/run_progress.h"
 #include "cli/term/json.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define TICK_MS 250              /* between checks of the deadline and of standard input */
 #define EXPLAIN_AFTER_MS 1000    /* without a running task */
@@ -62,7 +63,8 @@ static void report_failure(const struct run_monitor *m, const struct shoal_task_
 
 static void report_task(struct run_monitor *m, const struct shoal_task_info *task) {
     struct task_reports *r = &m->reports[task->task];
-    const bool finished = job_state_is_final(task->state), alone = !m->p.list && !m->p.args->spec.all;
+    const bool finished = job_state_is_final(task->state);
+    const bool alone = !m->p.list && !m->p.args->spec.all;
     const uint32_t ended = task->attempts - (task->state == SHOAL_STATE_RUNNING && task->attempts > 0);
     /* A single command's exit status speaks for itself, as it does in a shell. */
     const bool plain_exit = alone && finished && task->exit_status > 0 && (!task->message || task->message[0] == '\0');
@@ -115,7 +117,9 @@ static void print_summary(struct run_monitor *m, const struct shoal_job_info *jo
         json_open_array(&w, "tasks");
     }
     for (size_t i = 0; shoal_pool_task(m->p.view, m->name, i, &task) == 0; i++) {
-        m->outcome.exit_code = several ? m->outcome.exit_code : job_task_exit_code(task);
+        if (!several) {
+            m->outcome.exit_code = job_task_exit_code(task);
+        }
         if (m->p.args->json) {
             json_open_object(&w, NULL);
             job_print_task_members(&w, task);
@@ -142,7 +146,10 @@ static void explain_targets(struct run_monitor *m, const struct shoal_job_info *
     const struct shoal_agent_info *agent;
     const bool is_late = shoal_now_ms() - m->began_ms >= EXPLAIN_AFTER_MS && job->pending > 0;
     for (size_t i = 0; (is_late || !m->has_targets) && shoal_pool_agent(m->p.view, m->name, i, &agent) == 0; i++) {
-        const struct shoal_task_info *task = agent->reason ? task_on(m, agent->name) : NULL;
+        const struct shoal_task_info *task = NULL;
+        if (agent->reason) {
+            task = task_on(m, agent->name);
+        }
         if (!task && !m->has_targets && agent->drain != SHOAL_DRAIN_NONE && agent->is_selected) {
             cli_error("warning: agent %s is draining, so the command does not run there", agent->name);
         } else if (task && is_late && task->state == SHOAL_STATE_PENDING && !m->reports[task->task].explained) {
@@ -164,7 +171,9 @@ static void note_progress(struct run_monitor *m, const struct shoal_job_info *jo
         m->explained = job_print_obstacles(m->p.view, m->name);
     }
     if (!m->has_started && !m->stopping && now_ms >= m->start_by_ms) {
-        m->explained = m->explained || job_print_obstacles(m->p.view, m->name);
+        if (!m->explained) {
+            m->explained = job_print_obstacles(m->p.view, m->name);
+        }
         cli_error("job %s has not started within the time of --wait, and is cancelled", m->name);
         m->stopping = m->gave_up = true;
     }
@@ -176,7 +185,9 @@ static bool logs_are_settled(struct run_monitor *m, int rc, bool finished) {
         m->logs_failing_since_ms = 0;
         return rc == 0;
     }
-    m->logs_failing_since_ms = m->logs_failing_since_ms ? m->logs_failing_since_ms : shoal_now_ms();
+    if (!m->logs_failing_since_ms) {
+        m->logs_failing_since_ms = shoal_now_ms();
+    }
     if ((shoal_status_is_transient(rc) || rc == SHOAL_ERR_ABORTED) &&
         shoal_now_ms() - m->logs_failing_since_ms < LOG_OUTAGE_MAX_MS) {
         return false;
@@ -208,7 +219,11 @@ static bool inspect(struct run_monitor *m, uint64_t *next_at_ms) {
     if (m->p.list) {
         rc = run_batch_print(&m->batch, &m->follow, finished_tasks, finished);
     } else if (rc == 0) {
-        rc = finished ? follow_finish(&m->follow) : follow_poll(&m->follow, next_at_ms);
+        if (finished) {
+            rc = follow_finish(&m->follow);
+        } else {
+            rc = follow_poll(&m->follow, next_at_ms);
+        }
     }
     m->outcome.finished = finished;
     const bool has_ended = logs_are_settled(m, rc, finished) && finished;
@@ -225,9 +240,11 @@ static bool inspect(struct run_monitor *m, uint64_t *next_at_ms) {
 /* ---- stopping ---------------------------------------------------------------------------------------------------- */
 
 static void explain_departure(const struct run_monitor *m, const char *cause) {
-    cli_error(m->p.args->spec.attached || m->stop_sent ? "%s; job %s will stop by itself; see 'shoal job show %s'"
-                                                       : "%s; job %s continues; see 'shoal job wait %s'",
-              cause, m->name, m->name);
+    if (m->p.args->spec.attached || m->stop_sent) {
+        cli_error("%s; job %s will stop by itself; see 'shoal job show %s'", cause, m->name, m->name);
+    } else {
+        cli_error("%s; job %s continues; see 'shoal job wait %s'", cause, m->name, m->name);
+    }
 }
 
 /* The first signal stops the job. Returns false after the second, which ends the wait for that. */
@@ -260,9 +277,10 @@ static void stop_if_needed(struct run_monitor *m) {
 
 static void watch(struct run_monitor *m) {
     for (uint64_t next_at_ms = SHOAL_FOREVER;;) {
-        const uint64_t now_ms = shoal_now_ms(), wait_ms = next_at_ms > now_ms ? next_at_ms - now_ms : 0;
+        const uint64_t now_ms = shoal_now_ms();
+        const uint64_t wait_ms = next_at_ms > now_ms ? next_at_ms - now_ms : 0;
         uint64_t revision;
-        const int rc = shoal_pool_next(shoal_op_set_wait(m->p.view, wait_ms < TICK_MS ? wait_ms : TICK_MS), &revision);
+        const int rc = shoal_pool_next(shoal_op_set_wait(m->p.view, MIN(wait_ms, TICK_MS)), &revision);
         run_progress_clear(&m->progress);
         if (rc < 0 && rc != SHOAL_ERR_ABORTED) {
             explain_departure(m, shoal_op_error(m->p.view));
@@ -271,7 +289,10 @@ static void watch(struct run_monitor *m) {
         }
         m->has_view |= rc == 0 && revision >= m->p.submission->revision;
         next_at_ms = SHOAL_FOREVER;
-        if (!take_signal(m) || (m->has_view && inspect(m, &next_at_ms))) {
+        if (!take_signal(m)) {
+            return;
+        }
+        if (m->has_view && inspect(m, &next_at_ms)) {
             return;
         }
         stop_if_needed(m);
@@ -287,10 +308,8 @@ struct run_outcome run_monitor(const struct run_monitor_params *params) {
                             .start_by_ms = submit_args_deadline(a),
                             .idle_since_ms = shoal_now_ms()};
     CHECK(m.reports);
-    follow_init(&m.follow, params->shoal, params->submission->files,
-                a->json       ? FOLLOW_JSON
-                : a->spec.all ? FOLLOW_BY_AGENT
-                              : FOLLOW_RAW);
+    const enum follow_style text_style = a->spec.all ? FOLLOW_BY_AGENT : FOLLOW_RAW;
+    follow_init(&m.follow, params->shoal, params->submission->files, a->json ? FOLLOW_JSON : text_style);
     run_batch_init(&m.batch, params->list ? params->list->count : 0);
     watch(&m);
     follow_release(&m.follow);

@@ -4,11 +4,15 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "crypto/minmax.h"
+
 #define BAR "####################"
 #define LINE_EVERY_MS 5000
 
 void run_progress_show(struct run_progress *p, const struct shoal_job_info *job, bool is_last) {
-    const uint64_t now_ms = shoal_now_ms(), failed = job->failed + job->lost, done = job->succeeded + failed;
+    const uint64_t now_ms = shoal_now_ms();
+    const uint64_t failed = job->failed + job->lost;
+    const uint64_t done = job->succeeded + failed;
     const uint64_t left_s = (eta_update(&p->eta, now_ms, (uint32_t)(job->pending + job->running)) + 999) / 1000;
     const int width = (int)sizeof(BAR) - 1;
     char left[40] = "";
@@ -21,8 +25,8 @@ void run_progress_show(struct run_progress *p, const struct shoal_job_info *job,
         (void)snprintf(left, sizeof(left), ", %" PRIu64 ":%02" PRIu64 " left", left_s / 60, left_s % 60);
     }
     fprintf(stderr, "[%-*.*s] %" PRIu64 "/%" PRIu64 " done, %" PRIu64 " failed, %" PRIu64 " running%s%s", width,
-            (int)(done * (uint64_t)width / (job->tasks ? job->tasks : 1)), BAR, done, job->tasks, failed, job->running,
-            left, p->is_visible ? "" : "\n");
+            (int)(done * (uint64_t)width / MAX(job->tasks, 1)), BAR, done, job->tasks, failed, job->running, left,
+            p->is_visible ? "" : "\n");
 }
 
 void run_progress_clear(struct run_progress *p) {

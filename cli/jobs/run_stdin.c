@@ -33,14 +33,21 @@ bool run_stdin_has_data(void) {
     if (fstat(STDIN_FILENO, &st) != 0) {
         return false;
     }
-    return S_ISREG(st.st_mode) ? lseek(STDIN_FILENO, 0, SEEK_CUR) < st.st_size
-                               : S_ISFIFO(st.st_mode) && poll(&input, 1, 0) >= 0 && input.revents != POLLHUP;
+    if (S_ISREG(st.st_mode)) {
+        return lseek(STDIN_FILENO, 0, SEEK_CUR) < st.st_size;
+    }
+    return S_ISFIFO(st.st_mode) && poll(&input, 1, 0) >= 0 && input.revents != POLLHUP;
 }
 
 /* Waits for input, and takes as much as is there. Returns false after an error, or if the thread must stop. */
 static bool read_segment(struct run_stdin *in, uint8_t *bytes, size_t *ret_size, bool *ret_ended) {
     struct pollfd fds[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = in->stop_fd, .events = POLLIN}};
-    for (*ret_size = 0; !*ret_ended && *ret_size < STDIN_SEGMENT_MAX && poll(fds, 2, *ret_size > 0 ? 1 : -1) != 0;) {
+    *ret_size = 0;
+    while (!*ret_ended && *ret_size < STDIN_SEGMENT_MAX) {
+        const int timeout_ms = *ret_size > 0 ? 1 : -1;
+        if (poll(fds, 2, timeout_ms) == 0) {
+            break;
+        }
         if (fds[1].revents != 0) {
             return false;
         }
@@ -51,7 +58,9 @@ static bool read_segment(struct run_stdin *in, uint8_t *bytes, size_t *ret_size,
             return false;
         }
         *ret_ended = got == 0;
-        *ret_size += got > 0 ? (size_t)got : 0;
+        if (got > 0) {
+            *ret_size += (size_t)got;
+        }
     }
     return true;
 }
@@ -79,12 +88,19 @@ static bool send_segment(struct run_stdin *in, const uint8_t *bytes, size_t size
 
 static bool send_all(struct run_stdin *in) {
     uint8_t *bytes = malloc(STDIN_SEGMENT_MAX);
-    bool ended = false, sent;
+    bool ended = false, sent = false;
     size_t size;
     CHECK(bytes);
     do {
-        sent = read_segment(in, bytes, &size, &ended) && send_segment(in, bytes, size);
-    } while (sent && size > 0);
+        if (!read_segment(in, bytes, &size, &ended)) {
+            goto done;
+        }
+        if (!send_segment(in, bytes, size)) {
+            goto done;
+        }
+    } while (size > 0);
+    sent = true;
+done:
     free(bytes);
     return sent;
 }
@@ -94,19 +110,24 @@ static void *forward(void *in) {
     return NULL;
 }
 
-bool run_stdin_send(struct shoal *s, const struct shoal_job_secret *secret, const char *files, const char *nonce,
+bool run_stdin_send(struct shoal *shoal, const struct shoal_job_secret *secret, const char *files, const char *nonce,
                     int stop_fd) {
     return send_all(&(struct run_stdin){
-        .shoal = s, .secret = secret, .stream = {.files = files, .nonce = nonce}, .stop_fd = stop_fd});
+        .shoal = shoal, .secret = secret, .stream = {.files = files, .nonce = nonce}, .stop_fd = stop_fd});
 }
 
-void run_stdin_start(struct run_stdin *in, struct shoal *s, const struct shoal_job_secret *secret, const char *files,
-                     const char *nonce) {
-    in->shoal = s;
+void run_stdin_start(struct run_stdin *in, struct shoal *shoal, const struct shoal_job_secret *secret,
+                     const char *files, const char *nonce) {
+    in->shoal = shoal;
     in->secret = secret;
     in->stream = (struct stdin_stream){.files = files, .nonce = nonce};
     in->stop_fd = eventfd(0, EFD_CLOEXEC);
-    const int error = in->stop_fd < 0 ? errno : pthread_create(&in->thread, NULL, forward, in);
+    int error;
+    if (in->stop_fd < 0) {
+        error = errno;
+    } else {
+        error = pthread_create(&in->thread, NULL, forward, in);
+    }
     in->started = error == 0;
     if (!in->started) {
         cli_error("run: cannot pass on standard input: %s", strerror(error));

@@ -23,11 +23,11 @@ bool run_stdin_is_present(void);
 /* Whether it is a file or a pipe that has not reached its end. */
 bool run_stdin_has_data(void);
 /* Passes on all input without a thread. Returns false after printing an error, or if `stop_fd` became readable. */
-bool run_stdin_send(struct shoal *s, const struct shoal_job_secret *secret, const char *files, const char *nonce,
+bool run_stdin_send(struct shoal *shoal, const struct shoal_job_secret *secret, const char *files, const char *nonce,
                     int stop_fd);
 /* `secret`, `files` and `nonce` must outlive the thread. */
-void run_stdin_start(struct run_stdin *in, struct shoal *s, const struct shoal_job_secret *secret, const char *files,
-                     const char *nonce);
+void run_stdin_start(struct run_stdin *in, struct shoal *shoal, const struct shoal_job_secret *secret,
+                     const char *files, const char *nonce);
 /* Ends the thread, if it was started. With `discard`, it removes the stored input. */
 void run_stdin_stop(struct run_stdin *in, bool discard);
 

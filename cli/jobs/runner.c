@@ -19,6 +19,7 @@
 #include "cli/proc/process.h"
 #include "cli/term/format.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define SPOOL_BYTES ((uint64_t)64 << 20)
@@ -77,7 +78,9 @@ static bool is_orphaned(struct runner *r) {
     if (poll(&reader, 1, 0) <= 0) {
         r->alone_since_ms = 0;
     } else {
-        r->alone_since_ms = r->alone_since_ms ? r->alone_since_ms : shoal_now_ms();
+        if (!r->alone_since_ms) {
+            r->alone_since_ms = shoal_now_ms();
+        }
         r->is_orphaned |= r->slot->assigned == 0 || shoal_now_ms() >= r->alone_since_ms + r->site.ttl_ms;
     }
     return r->is_orphaned;
@@ -99,11 +102,30 @@ static void fail(struct runner *r, const char *message) {
 
 /* A service waits for requests, and must then run at once, however many tasks of a list keep the processors busy. */
 static struct cgroup_limits limits_of(const struct runner *r) {
-    const uint64_t share = r->spec->cpu_milli > MILLI_PER_WEIGHT ? r->spec->cpu_milli / MILLI_PER_WEIGHT : 1;
+    const uint64_t share = MAX(r->spec->cpu_milli / MILLI_PER_WEIGHT, 1);
     const uint64_t weight = r->spec->kind == SHOAL_SERVICE ? share * SERVICE_WEIGHT_FACTOR : share;
     return (struct cgroup_limits){.memory_bytes = r->spec->memory_bytes,
                                   .pids = r->settings.pids,
                                   .cpu_weight = r->site.controllers.cpu ? earlier_ms(weight, CPU_WEIGHT_MAX) : 0};
+}
+
+static bool prepare_launch(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
+    if (must_stop(r)) {
+        return false;
+    }
+    if (!launch_prepare(&r->launch, &r->workspace, r->attempt, &r->settings, message)) {
+        return false;
+    }
+    if (!task_files_fetch(&r->files, message)) {
+        return false;
+    }
+    if (r->attempt->state_from && !task_files_restore_state(&r->files, message)) {
+        return false;
+    }
+    if (r->settings.grant_count == 0) {
+        return true;
+    }
+    return grant_issue(r->shoal, &r->workspace, r->spec, &r->settings, message);
 }
 
 /* A stop interrupts the downloads. */
@@ -123,14 +145,14 @@ static bool prepare(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
     }
     r->files = (struct task_files){.shoal = r->shoal, .attempt = a, .launch = &r->launch};
     CHECK(shoal_set_interrupt(r->shoal, r->stop_fd) == 0);
-    const bool prepared =
-        !must_stop(r) && launch_prepare(&r->launch, &r->workspace, a, &r->settings, message) &&
-        task_files_fetch(&r->files, message) && (!a->state_from || task_files_restore_state(&r->files, message)) &&
-        (r->settings.grant_count == 0 || grant_issue(r->shoal, &r->workspace, r->spec, &r->settings, message));
+    const bool prepared = prepare_launch(r, message);
     CHECK(shoal_set_interrupt(r->shoal, -1) == 0);
     r->end.result.permanent = r->files.permanent;
     r->end.is_fault = r->launch.lacks_namespaces;
-    return must_stop(r) ? job_fail(message, "stopped before the start") : prepared;
+    if (must_stop(r)) {
+        return job_fail(message, "stopped before the start");
+    }
+    return prepared;
 }
 
 static struct supervisor_deadline deadline_of(const struct runner *r) {
@@ -165,7 +187,28 @@ static bool open_pipe(const struct runner *r, int own_end, int *ret_own, int *re
 /* How long processes may outlive the command. Unless they may be writing outputs, they must not cause a timeout. */
 static uint64_t linger_ms(const struct runner *r) {
     const bool has_outputs = r->spec->outputs && r->spec->outputs[0];
-    return r->spec->kind == SHOAL_SERVICE || (r->settings.timeout_ms != 0 && !has_outputs) ? 0 : r->spec->grace_ms;
+    if (r->spec->kind == SHOAL_SERVICE || (r->settings.timeout_ms != 0 && !has_outputs)) {
+        return 0;
+    }
+    return r->spec->grace_ms;
+}
+
+/* Returns false with errno. The caller closes the descriptors, also after a failure. */
+static bool open_streams(struct runner *r, int stdio[3], int *ret_input) {
+    if (r->settings.stdin_nonce) {
+        if (!open_pipe(r, 1, ret_input, &stdio[0])) {
+            return false;
+        }
+    } else {
+        stdio[0] = open("/dev/null", O_RDONLY | O_CLOEXEC);
+        if (stdio[0] < 0) {
+            return false;
+        }
+    }
+    if (!open_pipe(r, 0, &r->output_fds[0], &stdio[1])) {
+        return false;
+    }
+    return open_pipe(r, 0, &r->output_fds[1], &stdio[2]);
 }
 
 static bool start_command(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
@@ -177,19 +220,22 @@ static bool start_command(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
                                   .in_series = r->spec->item_count > 0,
                                   .stop_signal = r->settings.stop_signal};
     int input = -1;
-    const bool opened = (r->settings.stdin_nonce ? open_pipe(r, 1, &input, &p.stdio[0])
-                                                 : (p.stdio[0] = open("/dev/null", O_RDONLY | O_CLOEXEC)) >= 0) &&
-                        open_pipe(r, 0, &r->output_fds[0], &p.stdio[1]) &&
-                        open_pipe(r, 0, &r->output_fds[1], &p.stdio[2]);
-    const bool started = opened
-                             ? launch_start(&r->launch, r->spec->command, p, r->output_fds[1], &r->supervisor, message)
-                             : job_fail(message, "cannot create a pipe: %s", strerror(errno));
+    bool started;
+    if (open_streams(r, p.stdio, &input)) {
+        started = launch_start(&r->launch, r->spec->command, p, r->output_fds[1], &r->supervisor, message);
+    } else {
+        started = job_fail(message, "cannot create a pipe: %s", strerror(errno));
+    }
     for (int fd = 0; fd <= STDERR_FILENO; fd++) {
         (void)close(p.stdio[fd]);
     }
     r->end.is_fault = !started && r->supervisor.result.status == 0;
     r->deadline = p.deadline;
-    r->timeout_at_ms = r->settings.timeout_ms ? shoal_now_ms() + r->settings.timeout_ms : SHOAL_FOREVER;
+    if (r->settings.timeout_ms) {
+        r->timeout_at_ms = shoal_now_ms() + r->settings.timeout_ms;
+    } else {
+        r->timeout_at_ms = SHOAL_FOREVER;
+    }
     stdin_feeder_init(&r->feeder, r->shoal, r->attempt, r->settings.stdin_nonce, input);
     return started;
 }
@@ -234,7 +280,10 @@ static uint64_t step_stop(struct runner *r) {
     if (r->instance.leaving) {
         return due_ms;
     }
-    return r->instance.hopeless ? 0 : earlier_ms(due_ms, r->timeout_at_ms);
+    if (r->instance.hopeless) {
+        return 0;
+    }
+    return earlier_ms(due_ms, r->timeout_at_ms);
 }
 
 static uint64_t step(struct runner *r) {
@@ -253,7 +302,10 @@ static uint64_t step(struct runner *r) {
 /* Returns whether it has read something. */
 static bool read_output(struct runner *r, int index) {
     int *fd = &r->output_fds[index];
-    const ssize_t size = *fd >= 0 ? job_log_read(&r->log, index == 0 ? LOG_STDOUT : LOG_STDERR, *fd) : -1;
+    if (*fd < 0) {
+        return false;
+    }
+    const ssize_t size = job_log_read(&r->log, index == 0 ? LOG_STDOUT : LOG_STDERR, *fd);
     if (size == 0) {
         close(*fd);
         *fd = -1;
@@ -277,9 +329,13 @@ static void watch_command(struct runner *r) {
         if (fds[SUPERVISOR].revents) {
             return;
         }
-        (void)(fds[STOP].revents && slot_drain(r->stop_fd));
+        if (fds[STOP].revents) {
+            (void)slot_drain(r->stop_fd);
+        }
         for (int i = OUTPUT; i <= ERROR; i++) {
-            (void)(fds[i].revents && !job_log_is_busy(&r->log) && read_output(r, i - OUTPUT));
+            if (fds[i].revents && !job_log_is_busy(&r->log)) {
+                (void)read_output(r, i - OUTPUT);
+            }
         }
     }
 }
@@ -297,8 +353,11 @@ static void take_result(struct runner *r) {
     r->end.out_of_memory = cgroup_was_out_of_memory(r->workspace.cgroup);
     if (r->end.out_of_memory) {
         format_size(r->spec->memory_bytes, size);
-        (void)(r->spec->memory_bytes ? job_fail(message, "out of memory: the job exceeded its limit of %s", size)
-                                     : job_fail(message, "out of memory: the kernel killed a process of the job"));
+        if (r->spec->memory_bytes) {
+            (void)job_fail(message, "out of memory: the job exceeded its limit of %s", size);
+        } else {
+            (void)job_fail(message, "out of memory: the kernel killed a process of the job");
+        }
         fail(r, message);
     } else if (s->start_error != 0) {
         (void)job_fail(message, "cannot start a process: %s", strerror(s->start_error));
@@ -320,12 +379,16 @@ static void finish_streams(struct runner *r) {
     instance_leave(&r->instance);
     while (r->instance.registration && !instance_has_left(&r->instance)) {
         (void)instance_step(&r->instance);
-        (void)(r->instance.registration && shoal_run(r->shoal, LOG_DELAY_MS));
+        if (r->instance.registration) {
+            (void)shoal_run(r->shoal, LOG_DELAY_MS);
+        }
     }
     instance_release(&r->instance);
     for (int index = 0; index < 2; index++) {
         for (int reads = 0; reads < PIPE_READS_MAX; reads++) {
-            (void)(job_log_is_busy(&r->log) && job_log_flush(&r->log, LOG_FLUSH_TIMEOUT_MS));
+            if (job_log_is_busy(&r->log)) {
+                (void)job_log_flush(&r->log, LOG_FLUSH_TIMEOUT_MS);
+            }
             if (!read_output(r, index)) {
                 break;
             }
@@ -367,7 +430,8 @@ static void store_files(struct runner *r) {
     }
     if (!result->failed && result->unsignalled && result->exit_status == 0) {
         result->lost = !may_commit && r->spec->outputs && r->spec->outputs[0];
-        if (result->lost || !collect_outputs(r, message)) {
+        const bool collected = !result->lost && collect_outputs(r, message);
+        if (!collected) { /* the lease may also have ended during the upload */
             fail(r, result->lost ? "the agent has lost its lease" : message);
         }
     }
@@ -420,26 +484,33 @@ static void run_attempt(struct runner *r) {
     r->attempt = slot_get_attempt(r->slot);
     r->spec = r->attempt->spec;
     if (!r->shoal && site_connect(&r->site, &r->shoal) != 0) {
-        r->end.is_fault = !job_fail(message, "%s", shoal_error());
+        (void)job_fail(message, "%s", shoal_error());
+        r->end.is_fault = true;
     }
     if (r->shoal && prepare(r, message) && start_command(r, message)) {
         run_command(r);
     } else {
         fail(r, message);
         r->end.result.not_started = true;
-        r->end.result.exit_status =
-            r->supervisor.result.status != 0 ? process_exit_code(r->supervisor.result.status) : -1;
+        if (r->supervisor.result.status != 0) {
+            r->end.result.exit_status = process_exit_code(r->supervisor.result.status);
+        } else {
+            r->end.result.exit_status = -1;
+        }
         r->end.result.unsignalled = !must_stop(r);
     }
     sys_close(r->output_fds[0]);
     sys_close(r->output_fds[1]);
     const bool limits_memory = r->spec->memory_bytes != 0;
     r->end.result.lost |= r->is_orphaned && !r->end.result.unsignalled;
-    const bool reusable = grant_revoke(r->shoal, &r->workspace) && r->supervisor.next && !r->end.result.failed;
+    const bool revoked = grant_revoke(r->shoal, &r->workspace);
+    const bool reusable = revoked && r->supervisor.next && !r->end.result.failed;
     r->slot->reusable = reusable && !r->is_orphaned;
     report_end(r);
     r->has_leftovers = !workspace_clear(&r->workspace);
-    cgroup_remove(limits_memory ? r->workspace.cgroup : "");
+    if (limits_memory) {
+        cgroup_remove(r->workspace.cgroup);
+    }
 }
 
 static void replace_runner(struct runner *r) {
@@ -467,10 +538,13 @@ static bool await_attempt(struct runner *r) {
 static _Noreturn void finish(struct runner *r) {
     supervisor_end_series(&r->supervisor);
     launch_release(&r->launch);
-    (void)(r->shoal || site_connect(&r->site, &r->shoal) == 0);
-    bool revoked;
-    while (!(revoked = grant_revoke(r->shoal, &r->workspace)) && !is_orphaned(r)) {
+    if (!r->shoal) {
+        (void)site_connect(&r->site, &r->shoal);
+    }
+    bool revoked = grant_revoke(r->shoal, &r->workspace);
+    while (!revoked && !is_orphaned(r)) {
         (void)poll(NULL, 0, REVOKE_RETRY_MS);
+        revoked = grant_revoke(r->shoal, &r->workspace);
     }
     shoal_close(r->shoal);
     if (revoked && (r->slot->retires || (r->slot->assigned == 0 && !r->slot->replaces))) {
@@ -493,7 +567,9 @@ void runner_main(const char *name, const char *number) {
     r.site.dir_fd = -1;
     r.site.attempts_fd = openat(RUNNER_WORKSPACE_FD, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     r.stop_fd = openat(RUNNER_WORKSPACE_FD, SLOT_STOP, O_RDWR | O_NONBLOCK | O_CLOEXEC);
-    CHECK(r.site.attempts_fd >= 0 && r.stop_fd >= 0 && signal(SIGPIPE, SIG_IGN) != SIG_ERR);
+    CHECK(r.site.attempts_fd >= 0);
+    CHECK(r.stop_fd >= 0);
+    CHECK(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
     workspace_init(&r.workspace, &r.site, name);
     r.workspace.fd = RUNNER_WORKSPACE_FD;
     if (r.slot->replaces) {

@@ -15,6 +15,7 @@
 #include "cli/jobs/runner.h"
 #include "cli/proc/process.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/system/system.h"
 
 #define IDLE_MS 1000 /* for which a runner waits for another task of its list */
@@ -73,18 +74,19 @@ static void order_stop(const struct runner_handle *h, int reason, uint64_t grace
 static _Noreturn void become_runner(int fds[], const char *name, int number) {
     enum { COUNT = RUNNER_FDS_END - RUNNER_WORKSPACE_FD };
     char text[NUMBER_SIZE];
-    bool ready = setsid() > 0;
+    if (setsid() <= 0) {
+        _exit(1);
+    }
     (void)snprintf(text, sizeof(text), "%d", number);
     for (int i = 0; i < COUNT; i++) {
         fds[i] = fcntl(fds[i], F_DUPFD, RUNNER_FDS_END);
     }
     for (int i = 0; i < COUNT; i++) {
-        ready = ready && dup2(fds[i], RUNNER_WORKSPACE_FD + i) >= 0;
+        if (dup2(fds[i], RUNNER_WORKSPACE_FD + i) < 0) {
+            _exit(1);
+        }
     }
-    if (ready) {
-        execl(process_has_proc() ? "/proc/self/exe" : process_program(), "shoal", "agent", RUNNER_VERB, name, text,
-              NULL);
-    }
+    execl(process_has_proc() ? "/proc/self/exe" : process_program(), "shoal", "agent", RUNNER_VERB, name, text, NULL);
     _exit(1);
 }
 
@@ -92,22 +94,34 @@ static _Noreturn void become_runner(int fds[], const char *name, int number) {
 static int spawn(const struct runners *all, struct runner_handle *h, int directory, bool replaces) {
     int number;
     struct slot *slot = slot_new(h->workspace.name, &number);
-    const int reports = slot ? open_fifo(directory, SLOT_REPORTS, O_RDONLY) : -1;
-    const int orders = reports >= 0 ? open_fifo(directory, SLOT_ORDERS, O_RDWR) : -1;
-    int fds[] = {directory, orders, orders >= 0 ? open_fifo(directory, SLOT_REPORTS, O_WRONLY) : -1};
+    if (!slot) {
+        return -1;
+    }
+    int orders = -1, reports_writer = -1;
     pid_t pid = -1;
-    if (slot && fds[2] >= 0) {
-        CHECK(slot_put_site(slot, all->site));
-        slot->deadline_at_ms = all->deadline_at_ms;
-        slot->replaces = replaces;
-        slot->assigned = replaces && h->attempt;
-        pid = fork();
+    const int reports = open_fifo(directory, SLOT_REPORTS, O_RDONLY);
+    if (reports < 0) {
+        goto done;
     }
+    orders = open_fifo(directory, SLOT_ORDERS, O_RDWR);
+    if (orders < 0) {
+        goto done;
+    }
+    reports_writer = open_fifo(directory, SLOT_REPORTS, O_WRONLY);
+    if (reports_writer < 0) {
+        goto done;
+    }
+    CHECK(slot_put_site(slot, all->site));
+    slot->deadline_at_ms = all->deadline_at_ms;
+    slot->replaces = replaces;
+    slot->assigned = replaces && h->attempt;
+    pid = fork();
     if (pid == 0) {
-        become_runner(fds, h->workspace.name, number);
+        become_runner((int[]){directory, orders, reports_writer}, h->workspace.name, number);
     }
-    sys_close(fds[1]);
-    sys_close(fds[2]);
+done:
+    sys_close(orders);
+    sys_close(reports_writer);
     if (pid < 0) {
         sys_close(reports);
         slot_detach(slot);
@@ -119,24 +133,41 @@ static int spawn(const struct runners *all, struct runner_handle *h, int directo
     return number;
 }
 
+/* Creates the FIFOs, the process and the link to its slot in a new workspace. Returns false with errno. */
+static bool launch_runner(const struct runners *all, struct runner_handle *h, int directory) {
+    static const char *const fifos[] = {SLOT_ORDERS, SLOT_STOP, SLOT_REPORTS};
+    char text[NUMBER_SIZE];
+    if (!workspace_guard(all->site)) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof(fifos) / sizeof(fifos[0]); i++) {
+        if (mkfifoat(directory, fifos[i], 0600) != 0) {
+            return false;
+        }
+    }
+    const int number = spawn(all, h, directory, false);
+    if (number < 0) {
+        return false;
+    }
+    (void)snprintf(text, sizeof(text), "%d", number);
+    return symlinkat(text, directory, SLOT_LINK) == 0;
+}
+
 /* Returns NULL with a message. */
 static struct runner_handle *start_runner(struct runners *all, char message[JOB_MESSAGE_SIZE]) {
-    char name[WORKSPACE_NAME_SIZE], text[NUMBER_SIZE];
+    char name[WORKSPACE_NAME_SIZE];
     uint64_t unique;
-    int number;
     CHECK(getrandom(&unique, sizeof(unique), 0) == sizeof(unique));
     (void)snprintf(name, sizeof(name), "%016" PRIx64, unique);
     struct runner_handle *h = handle_new(all, name);
     struct workspace w = h->workspace;
-    const bool created = site_has_space(all->site, message) && workspace_create(&w, message);
-    if (created && workspace_guard(all->site) && mkfifoat(w.fd, SLOT_ORDERS, 0600) == 0 &&
-        mkfifoat(w.fd, SLOT_STOP, 0600) == 0 && mkfifoat(w.fd, SLOT_REPORTS, 0600) == 0 &&
-        (number = spawn(all, h, w.fd, false)) >= 0 && snprintf(text, sizeof(text), "%d", number) > 0 &&
-        symlinkat(text, w.fd, SLOT_LINK) == 0) {
-        close(w.fd);
-        return h;
+    if (site_has_space(all->site, message) && workspace_create(&w, message)) {
+        if (launch_runner(all, h, w.fd)) {
+            close(w.fd);
+            return h;
+        }
+        (void)job_fail(message, "cannot start a runner: %s", strerror(errno));
     }
-    (void)(created && job_fail(message, "cannot start a runner: %s", strerror(errno)));
     handle_free(all, h);
     workspace_remove(&w);
     return NULL;
@@ -160,7 +191,9 @@ bool runners_start(struct runners *all, struct shoal_attempt *attempt, struct sl
             break;
         }
     }
-    h = h ? h : start_runner(all, out->message);
+    if (!h) {
+        h = start_runner(all, out->message);
+    }
     if (!h) {
         out->is_fault = true;
         return false;
@@ -197,13 +230,16 @@ void runners_set_deadline(struct runners *all, uint64_t deadline_at_ms) {
 
 static void take_report(struct runners *all, struct runner_handle *h) {
     struct shoal_attempt *attempt = h->attempt;
-    if (attempt && h->slot->ended == h->slot->assigned) {
+    if (!attempt) {
+        return;
+    }
+    if (h->slot->ended == h->slot->assigned) {
         h->attempt = NULL;
         h->due_ms = shoal_now_ms() + IDLE_MS;
         all->ended(all, attempt, &h->slot->end);
-    } else if (attempt && !h->slot->ready && h->slot->health[0] != '\0') {
+    } else if (!h->slot->ready && h->slot->health[0] != '\0') {
         (void)shoal_attempt_unhealthy(all->membership, attempt, h->slot->health);
-    } else if (attempt) {
+    } else {
         (void)shoal_attempt_ready(all->membership, attempt, h->slot->ready);
     }
 }
@@ -263,7 +299,9 @@ uint64_t runners_step(struct runners *all) {
         } else if ((!is_reusable(h) || now_ms >= h->due_ms) && is_idle(all, h)) {
             retire(h);
         }
-        due_ms = h->due_ms > now_ms ? earlier_ms(due_ms, h->due_ms) : due_ms;
+        if (h->due_ms > now_ms) {
+            due_ms = earlier_ms(due_ms, h->due_ms);
+        }
     }
     return due_ms;
 }
@@ -288,18 +326,30 @@ void runners_release(struct runners *all) {
 /* ---- runners of an earlier agent --------------------------------------------------------------------------------- */
 
 /* A FIFO reports the end of its writer only if it had one when it was opened, so the test for life comes last. */
-static bool attend(struct runners *all, const struct workspace *w) {
+static bool attach(struct runner_handle *h, const struct workspace *workspace) {
     char text[NUMBER_SIZE] = "";
-    struct runner_handle *h = handle_new(all, w->name);
-    if (readlinkat(w->fd, SLOT_LINK, text, sizeof(text) - 1) > 0 &&
-        (h->slot = slot_attach((int)strtol(text, NULL, 10), w->name)) != NULL &&
-        (h->fd = open_fifo(w->fd, SLOT_REPORTS, O_RDONLY)) >= 0 && slot_wake(w, SLOT_ORDERS)) {
-        all->deadline_at_ms =
-            h->slot->deadline_at_ms > all->deadline_at_ms ? h->slot->deadline_at_ms : all->deadline_at_ms;
-        return true;
+    if (readlinkat(workspace->fd, SLOT_LINK, text, sizeof(text) - 1) <= 0) {
+        return false;
     }
-    handle_free(all, h);
-    return false;
+    h->slot = slot_attach((int)strtol(text, NULL, 10), workspace->name);
+    if (!h->slot) {
+        return false;
+    }
+    h->fd = open_fifo(workspace->fd, SLOT_REPORTS, O_RDONLY);
+    if (h->fd < 0) {
+        return false;
+    }
+    return slot_wake(workspace, SLOT_ORDERS);
+}
+
+static bool attend(struct runners *all, const struct workspace *workspace) {
+    struct runner_handle *h = handle_new(all, workspace->name);
+    if (!attach(h, workspace)) {
+        handle_free(all, h);
+        return false;
+    }
+    all->deadline_at_ms = MAX(h->slot->deadline_at_ms, all->deadline_at_ms);
+    return true;
 }
 
 bool runners_recover(struct runners *all) {

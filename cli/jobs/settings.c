@@ -54,27 +54,34 @@ const char *job_check_path(const char *check) {
     if (strcasecmp(check, "http") == 0) {
         return "/";
     }
-    return strncasecmp(check, "http:/", strlen("http:/")) == 0 && check[strlen("http:/")] != '/'
-               ? check + strlen("http:")
-               : NULL;
+    if (strncasecmp(check, "http:/", strlen("http:/")) != 0 || check[strlen("http:/")] == '/') {
+        return NULL;
+    }
+    return check + strlen("http:");
 }
 
 static const char *set_check(struct job_settings *s, const char *value) {
     char reason[HEALTH_REASON_SIZE];
     const char *path = job_check_path(value);
     s->check = value;
-    const bool valid = path ? !strpbrk(path, " \t\r\n")
-                            : strcasecmp(value, "tcp") == 0 ||
-                                  (health_check_is_command(value) && health_check_validate(value, reason));
-    return valid && strlen(value) <= JOB_CHECK_MAX
-               ? NULL
-               : "expected tcp, http, http:/PATH or a shell command, in at most 1024 bytes";
+    bool valid;
+    if (path) {
+        valid = !strpbrk(path, " \t\r\n");
+    } else {
+        valid =
+            strcasecmp(value, "tcp") == 0 || (health_check_is_command(value) && health_check_validate(value, reason));
+    }
+    if (!valid || strlen(value) > JOB_CHECK_MAX) {
+        return "expected tcp, http, http:/PATH or a shell command, in at most 1024 bytes";
+    }
+    return NULL;
 }
 
 static const char *read_duration(const char *value, uint64_t least_ms, uint64_t *ret_ms) {
-    return parse_duration(value, ret_ms) == 0 && *ret_ms >= least_ms && *ret_ms <= DURATION_MAX_MS
-               ? NULL
-               : "expected a duration from 100ms to 10 years, such as 30s";
+    if (parse_duration(value, ret_ms) != 0 || *ret_ms < least_ms || *ret_ms > DURATION_MAX_MS) {
+        return "expected a duration from 100ms to 10 years, such as 30s";
+    }
+    return NULL;
 }
 
 static const char *set_check_every(struct job_settings *s, const char *value) {
@@ -107,7 +114,10 @@ static const char *set_signal(struct job_settings *s, const char *value) {
 }
 
 static const char *set_pids(struct job_settings *s, const char *value) {
-    return parse_count(value, 1, PIDS_MAX, &s->pids) == 0 ? NULL : "expected a number from 1 to 4194304";
+    if (parse_count(value, 1, PIDS_MAX, &s->pids) != 0) {
+        return "expected a number from 1 to 4194304";
+    }
+    return NULL;
 }
 
 static const char *set_grant(struct job_settings *s, const char *value) {
@@ -115,7 +125,10 @@ static const char *set_grant(struct job_settings *s, const char *value) {
         return "a job has at most 16 prefixes";
     }
     s->grants[s->grant_count++] = value;
-    return value[0] != '\0' && value[strlen(value) - 1] != '*' ? NULL : "expected a prefix without '*', such as app/";
+    if (value[0] == '\0' || value[strlen(value) - 1] == '*') {
+        return "expected a prefix without '*', such as app/";
+    }
+    return NULL;
 }
 
 static const char *set_sandbox(struct job_settings *s, const char *value) {
@@ -126,9 +139,10 @@ static const char *set_sandbox(struct job_settings *s, const char *value) {
 static const char *set_jobs(struct job_settings *s, const char *value) {
     uint64_t count;
     job_settings_need(s, FEATURE_0_4);
-    return parse_count(value, 1, SHOAL_JOB_TASKS_MAX, &count) == 0 && value[strspn(value, "0123456789")] == '\0'
-               ? NULL
-               : "expected a number from 1 to 1000000";
+    if (parse_count(value, 1, SHOAL_JOB_TASKS_MAX, &count) != 0 || value[strspn(value, "0123456789")] != '\0') {
+        return "expected a number from 1 to 1000000";
+    }
+    return NULL;
 }
 
 static const char *set_new_flag(struct job_settings *s, const char *value) {
@@ -220,13 +234,17 @@ bool job_settings_parse(const struct shoal_job_spec *spec, struct job_settings *
         (void)snprintf(error, JOB_SETTINGS_ERROR_SIZE, "--check '%.64s' needs a port; add --port NAME", out->check);
         return false;
     }
-    const char *const needs[] = {spec->memory_bytes ? FEATURE_MEMORY_LIMIT : NULL,
-                                 out->pids ? FEATURE_PIDS_LIMIT : NULL, out->grant_count ? FEATURE_CREDENTIALS : NULL,
-                                 out->sandbox ? FEATURE_SANDBOX : NULL};
-    for (size_t i = 0; i < sizeof(needs) / sizeof(needs[0]); i++) {
-        if (needs[i]) {
-            job_settings_need(out, needs[i]);
-        }
+    if (spec->memory_bytes != 0) {
+        job_settings_need(out, FEATURE_MEMORY_LIMIT);
+    }
+    if (out->pids != 0) {
+        job_settings_need(out, FEATURE_PIDS_LIMIT);
+    }
+    if (out->grant_count > 0) {
+        job_settings_need(out, FEATURE_CREDENTIALS);
+    }
+    if (out->sandbox) {
+        job_settings_need(out, FEATURE_SANDBOX);
     }
     return check_paths(spec->inputs, "--in", error) && check_paths(spec->outputs, "--out", error);
 }

@@ -32,7 +32,10 @@ bool site_has_space(const struct site *site, char message[JOB_MESSAGE_SIZE]) {
     }
     const bool is_full = (fs.f_blocks > 0 && fs.f_bavail * fs.f_frsize < FREE_BYTES_MIN) ||
                          (fs.f_files > 0 && fs.f_favail < FREE_FILES_MIN);
-    return !is_full || job_fail(message, "the disk of %.150s is full", site->dir);
+    if (is_full) {
+        return job_fail(message, "the disk of %.150s is full", site->dir);
+    }
+    return true;
 }
 
 bool job_fail(char message[JOB_MESSAGE_SIZE], const char *format, ...) {

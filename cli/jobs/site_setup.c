@@ -19,6 +19,7 @@
 #include "cli/jobs/grant.h"
 #include "cli/term/connect.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/system/system.h"
 
 #define CGROUP_RECORD "cgroup" /* a symbolic link to the agent's cgroup */
@@ -44,52 +45,63 @@ static bool lock_directory(int fd) {
 
 static bool open_directory(struct site *site, const char *dir) {
     char path[PATH_MAX];
-    if (!sys_make_directory(AT_FDCWD, dir, 0711) || !realpath(dir, path) ||
-        (site->dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
+    if (sys_make_directory(AT_FDCWD, dir, 0711) && realpath(dir, path)) {
+        site->dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    }
+    if (site->dir_fd < 0) {
         cli_error("agent: cannot use the directory %s: %s; choose another with --dir", dir, strerror(errno));
         return false;
     }
     if (snprintf(site->dir, sizeof(site->dir), "%s", path) >= (int)sizeof(site->dir)) {
         cli_error("agent: the path of the directory %s is too long; choose another with --dir", dir);
-    } else if (!lock_directory(site->dir_fd)) {
+        return false;
+    }
+    if (!lock_directory(site->dir_fd)) {
         cli_error("agent: another agent is using %s; give each agent its own --dir", path);
-    } else if (!site->account.is_own && account_controls(&site->account, path)) {
+        return false;
+    }
+    if (!site->account.is_own && account_controls(&site->account, path)) {
         cli_error("agent: the user %s can change %s or a directory above it; choose a --dir that only root can change",
                   site->account.name, path);
-    } else if (!account_may(&site->account, path, X_OK)) {
+        return false;
+    }
+    if (!account_may(&site->account, path, X_OK)) {
         cli_error("agent: the user %s cannot enter %s; run 'chmod o+x' on it and on the directories above it",
                   site->account.name, path);
-    } else if (!sys_make_directory(site->dir_fd, "attempts", 0711) ||
-               (site->attempts_fd = openat(site->dir_fd, "attempts", O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
-        cli_error("agent: cannot create %s/attempts: %s", path, strerror(errno));
-    } else {
-        return true;
+        return false;
     }
-    return false;
+    if (sys_make_directory(site->dir_fd, "attempts", 0711)) {
+        site->attempts_fd = openat(site->dir_fd, "attempts", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    }
+    if (site->attempts_fd < 0) {
+        cli_error("agent: cannot create %s/attempts: %s", path, strerror(errno));
+        return false;
+    }
+    return true;
 }
 
-bool site_may_trust(const struct job_account *a, const char *path) {
-    const bool exposed = !a->is_own && account_controls(a, path);
+bool site_may_trust(const struct job_account *account, const char *path) {
+    const bool exposed = !account->is_own && account_controls(account, path);
     if (exposed) {
         cli_error("agent: the user %s can change the trust file %s; make it and its directories writable only by root",
-                  a->name, path);
+                  account->name, path);
     }
     return !exposed;
 }
 
-static bool check_account(const struct site *site, const struct agent_options *o) {
+static bool check_account(const struct site *site, const struct agent_options *options) {
     const struct job_account *a = &site->account;
     char socket_path[CLI_DIR_MAX + sizeof(NODE_SOCKET)];
-    (void)snprintf(socket_path, sizeof(socket_path), "%s/" NODE_SOCKET, o->args->dir);
-    if (!o->args->remote && (account_controls(a, o->args->dir) || account_may(a, socket_path, W_OK))) {
+    (void)snprintf(socket_path, sizeof(socket_path), "%s/" NODE_SOCKET, options->args->dir);
+    if (!options->args->remote && (account_controls(a, options->args->dir) || account_may(a, socket_path, W_OK))) {
         cli_error("agent: the user %s has access to the node in %s, so its jobs would have too; use another --user",
-                  a->name, o->args->dir);
+                  a->name, options->args->dir);
         return false;
     }
-    if (!site_may_trust(a, o->trust)) {
+    if (!site_may_trust(a, options->trust)) {
         return false;
     }
-    if (a->is_own && !o->sandbox) {
+    if (a->is_own && !options->sandbox) {
         site_log("warning", "jobs run as the agent's own user, so they can use its login, read each other's "
                             "credentials and change its trust file; add --sandbox, or start the agent as root");
     }
@@ -98,11 +110,11 @@ static bool check_account(const struct site *site, const struct agent_options *o
 
 /* ---- leftovers of an earlier agent ------------------------------------------------------------------------------- */
 
-static void sweep(const struct site *site, struct shoal *s) {
+static void sweep(const struct site *site, struct shoal *shoal) {
     DIR *dir = workspace_list(site);
     for (struct workspace w; workspace_next(dir, site, &w);) {
         w.fd = workspace_open_directory(&w);
-        if (w.fd >= 0 && flock(w.fd, LOCK_EX | LOCK_NB) == 0 && grant_revoke(s, &w)) {
+        if (w.fd >= 0 && flock(w.fd, LOCK_EX | LOCK_NB) == 0 && grant_revoke(shoal, &w)) {
             workspace_remove(&w);
         }
         sys_close(w.fd);
@@ -145,9 +157,18 @@ static bool probe(const struct site *site, bool sandbox, char message[JOB_MESSAG
     struct workspace w;
     struct launch l = {0};
     workspace_init(&w, site, PROBE_NAME);
-    const bool works = workspace_create(&w, message) && workspace_fill(&w, &(const struct cgroup_limits){0}, message) &&
-                       launch_prepare(&l, &w, &attempt, &(const struct job_settings){.sandbox = sandbox}, message) &&
-                       launch_run(&l, command, -1, -1, message);
+    bool works = false;
+    if (!workspace_create(&w, message)) {
+        goto done;
+    }
+    if (!workspace_fill(&w, &(const struct cgroup_limits){0}, message)) {
+        goto done;
+    }
+    if (!launch_prepare(&l, &w, &attempt, &(const struct job_settings){.sandbox = sandbox}, message)) {
+        goto done;
+    }
+    works = launch_run(&l, command, -1, -1, message);
+done:
     launch_release(&l);
     cgroup_remove(w.cgroup);
     sys_close(w.fd);
@@ -158,7 +179,9 @@ static bool separate_jobs(struct site *site) {
     char message[JOB_MESSAGE_SIZE];
     const char *credentials = getenv("SHOAL_CREDENTIALS_FILE");
     site->separates = !site->account.is_own;
-    site->separates = site->separates && probe(site, false, message);
+    if (site->separates) {
+        site->separates = probe(site, false, message);
+    }
     if (!workspace_guard(site)) {
         cli_error("agent: cannot change the mode of %s/attempts: %s", site->dir, strerror(errno));
         return false;
@@ -190,7 +213,7 @@ static void offer(struct site_offer *out, const char *feature, bool works, const
     }
 }
 
-static bool find_features(const struct site *site, struct shoal *s, struct site_offer *out) {
+static bool find_features(const struct site *site, struct shoal *shoal, struct site_offer *out) {
     static const char no_controller[] = "the agent has no cgroup (version 2) of its own with that controller";
     char message[JOB_MESSAGE_SIZE];
     const struct shoal_client *client;
@@ -200,14 +223,20 @@ static bool find_features(const struct site *site, struct shoal *s, struct site_
     }
     offer(out, FEATURE_0_4, true, NULL);
     offer(out, FEATURE_0_5, true, NULL);
-    struct shoal_op *op = shoal_is_remote(s) ? shoal_whoami(s) : NULL;
-    const bool is_admin =
-        !shoal_is_remote(s) || (shoal_whoami_result(op, &client) == 0 && client->access == SHOAL_ACCESS_ADMIN);
-    shoal_op_free(op);
+    bool is_admin = true;
+    if (shoal_is_remote(shoal)) {
+        struct shoal_op *op = shoal_whoami(shoal);
+        is_admin = shoal_whoami_result(op, &client) == 0 && client->access == SHOAL_ACCESS_ADMIN;
+        shoal_op_free(op);
+    }
     offer(out, FEATURE_MEMORY_LIMIT, site->controllers.memory, no_controller);
     offer(out, FEATURE_PIDS_LIMIT, site->controllers.pids, no_controller);
     offer(out, FEATURE_CREDENTIALS, is_admin, "the agent's login lacks admin access");
-    offer(out, FEATURE_SANDBOX, site->always_sandbox || probe(site, true, message), message);
+    bool has_sandbox = site->always_sandbox;
+    if (!has_sandbox) {
+        has_sandbox = probe(site, true, message);
+    }
+    offer(out, FEATURE_SANDBOX, has_sandbox, message);
     return true;
 }
 
@@ -228,37 +257,46 @@ static void use_route_to(struct site *site, const char *host, const char *port) 
         return;
     }
     const int fd = socket(found->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd >= 0 && connect(fd, found->ai_addr, found->ai_addrlen) == 0 &&
-        getsockname(fd, (struct sockaddr *)&own, &size) == 0 &&
-        getnameinfo((struct sockaddr *)&own, size, text, sizeof(text), NULL, 0, NI_NUMERICHOST) == 0) {
+    if (fd < 0) {
+        goto done;
+    }
+    if (connect(fd, found->ai_addr, found->ai_addrlen) != 0) {
+        goto done;
+    }
+    if (getsockname(fd, (struct sockaddr *)&own, &size) != 0) {
+        goto done;
+    }
+    if (getnameinfo((struct sockaddr *)&own, size, text, sizeof(text), NULL, 0, NI_NUMERICHOST) == 0) {
         set_host(site, text);
     }
+done:
     sys_close(fd);
     freeaddrinfo(found);
 }
 
-static bool find_location(struct site *site, const struct agent_options *o, struct shoal *s, struct site_offer *out) {
+static bool find_location(struct site *site, const struct agent_options *options, struct shoal *shoal,
+                          struct site_offer *out) {
     char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
     const struct shoal_swarm *swarm;
-    struct shoal_op *op = shoal_status_get(s, false);
+    struct shoal_op *op = shoal_status_get(shoal, false);
     const int rc = shoal_status_result(op, &swarm);
     for (size_t i = 0; rc == 0 && i < swarm->node_count; i++) {
         const struct shoal_node *node = swarm->nodes[i];
         if (node->number != swarm->self || !health_split_address(node->address, host, port)) {
             continue;
         }
-        if (shoal_is_remote(s)) {
+        if (shoal_is_remote(shoal)) {
             use_route_to(site, host, port);
         } else {
             set_host(site, host);
             (void)snprintf(out->zone, sizeof(out->zone), "%s", node->zone);
         }
     }
-    if (o->address) {
-        set_host(site, o->address);
+    if (options->address) {
+        set_host(site, options->address);
     }
-    if (o->zone) {
-        (void)snprintf(out->zone, sizeof(out->zone), "%s", o->zone);
+    if (options->zone) {
+        (void)snprintf(out->zone, sizeof(out->zone), "%s", options->zone);
     }
     if (site->host[0] == '\0') {
         cli_error("agent: cannot determine this machine's address (%s); give it with --address",
@@ -268,16 +306,17 @@ static bool find_location(struct site *site, const struct agent_options *o, stru
     return site->host[0] != '\0';
 }
 
-bool site_open(struct site *site, const struct agent_options *o) {
-    *site = (struct site){.node_dir = o->args->remote ? NULL : o->args->dir,
-                          .login = o->args->swarm,
-                          .name = o->name,
-                          .ttl_ms = o->ttl_ms,
+bool site_open(struct site *site, const struct agent_options *options) {
+    *site = (struct site){.node_dir = options->args->remote ? NULL : options->args->dir,
+                          .login = options->args->swarm,
+                          .name = options->name,
+                          .ttl_ms = options->ttl_ms,
                           .dir_fd = -1,
                           .attempts_fd = -1,
-                          .bwrap = o->bwrap,
-                          .always_sandbox = o->sandbox};
-    if (!account_adopt(o->user, &site->account) || !check_account(site, o) || !open_directory(site, o->dir)) {
+                          .bwrap = options->bwrap,
+                          .always_sandbox = options->sandbox};
+    if (!account_adopt(options->user, &site->account) || !check_account(site, options) ||
+        !open_directory(site, options->dir)) {
         return false;
     }
     find_cgroup(site);
@@ -300,7 +339,7 @@ static void await_swarm(const struct site *site) {
     }
 }
 
-int site_survey(struct site *site, const struct agent_options *o, bool has_runners, struct site_offer *out) {
+int site_survey(struct site *site, const struct agent_options *options, bool has_runners, struct site_offer *out) {
     struct shoal *s;
     *out = (struct site_offer){0};
     if (has_runners) {
@@ -309,18 +348,17 @@ int site_survey(struct site *site, const struct agent_options *o, bool has_runne
         replace_cgroup(site);
     }
     site->controllers = cgroup_delegate(site->cgroup);
-    int exit_code = cli_connect(o->args, &(const struct cli_connect_params){.no_thread = true}, -1, &s);
-    if (exit_code == CLI_DONE) {
-        sweep(site, s);
-        exit_code = find_location(site, o, s, out) && separate_jobs(site) && find_features(site, s, out) ? CLI_DONE
-                                                                                                         : CLI_FAILED;
-        shoal_close(s);
-    }
-    return exit_code;
+    TRY(cli_connect(options->args, &(const struct cli_connect_params){.no_thread = true}, -1, &s));
+    sweep(site, s);
+    const bool is_usable = find_location(site, options, s, out) && separate_jobs(site) && find_features(site, s, out);
+    shoal_close(s);
+    return is_usable ? CLI_DONE : CLI_FAILED;
 }
 
 void site_close(struct site *site, bool has_runners) {
-    cgroup_remove(has_runners ? "" : site->cgroup);
+    if (!has_runners) {
+        cgroup_remove(site->cgroup);
+    }
     sys_close(site->attempts_fd);
     sys_close(site->dir_fd);
 }

@@ -40,9 +40,12 @@ struct slot *slot_new(const char *name, int *ret_number) {
 struct slot *slot_attach(int number, const char *name) {
     struct slot *slot = map(number);
     struct shmid_ds info;
-    if (slot && (shmctl(number, IPC_STAT, &info) != 0 || info.shm_perm.cuid != geteuid() ||
-                 info.shm_segsz < offsetof(struct slot, site) || slot->format != SLOT_FORMAT ||
-                 strncmp(slot->name, name, sizeof(slot->name)) != 0)) {
+    if (!slot) {
+        return NULL;
+    }
+    if (shmctl(number, IPC_STAT, &info) != 0 || info.shm_perm.cuid != geteuid() ||
+        info.shm_segsz < offsetof(struct slot, site) || slot->format != SLOT_FORMAT ||
+        strncmp(slot->name, name, sizeof(slot->name)) != 0) {
         slot_detach(slot);
         return NULL;
     }
@@ -51,15 +54,20 @@ struct slot *slot_attach(int number, const char *name) {
 
 void slot_detach(struct slot *slot) {
     const int error = errno;
-    CHECK(!slot || shmdt(slot) == 0);
+    if (slot) {
+        CHECK(shmdt(slot) == 0);
+    }
     errno = error;
 }
 
-bool slot_wake(const struct workspace *w, const char *fifo) {
+bool slot_wake(const struct workspace *workspace, const char *fifo) {
     char path[WORKSPACE_PATH_SIZE];
-    (void)snprintf(path, sizeof(path), "%s/%s", w->name, fifo);
-    const int fd = openat(w->site->attempts_fd, path, O_WRONLY | O_NONBLOCK | O_CLOEXEC);
-    const bool woken = fd >= 0 && (write(fd, "", 1) == 1 || errno == EAGAIN);
+    (void)snprintf(path, sizeof(path), "%s/%s", workspace->name, fifo);
+    const int fd = openat(workspace->site->attempts_fd, path, O_WRONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    const bool woken = write(fd, "", 1) == 1 || errno == EAGAIN;
     sys_close(fd);
     return woken;
 }
@@ -92,11 +100,17 @@ static void *pass_bytes(struct slot_cursor *c, const void *bytes, size_t size) {
     }
     c->at += padded;
     c->left -= padded;
-    return c->copies ? memcpy(piece, bytes, size) : piece;
+    if (c->copies) {
+        memcpy(piece, bytes, size);
+    }
+    return piece;
 }
 
 static void pass_text(struct slot_cursor *c, const char **text) {
-    *text = pass_bytes(c, *text, *text ? strlen(c->copies ? *text : c->at) + 1 : 0);
+    if (*text) {
+        const char *source = c->copies ? *text : c->at;
+        *text = pass_bytes(c, *text, strlen(source) + 1);
+    }
 }
 
 /* Returns the number of strings. */

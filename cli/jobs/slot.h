@@ -68,7 +68,7 @@ struct slot *slot_new(const char *name, int *ret_number);
 struct slot *slot_attach(int number, const char *name);
 void slot_detach(struct slot *slot);
 /* Writes to a FIFO of the workspace. Returns false if that has no reader. */
-bool slot_wake(const struct workspace *w, const char *fifo);
+bool slot_wake(const struct workspace *workspace, const char *fifo);
 /* Empties a FIFO. Returns false if it has no writer. */
 bool slot_drain(int fifo_fd);
 

@@ -10,9 +10,9 @@
 #define DELAY_MIN_MS 5
 #define DELAY_MAX_MS 250
 
-void stdin_feeder_init(struct stdin_feeder *f, struct shoal *s, const struct shoal_attempt *attempt, const char *nonce,
-                       int fd) {
-    *f = (struct stdin_feeder){.shoal = s,
+void stdin_feeder_init(struct stdin_feeder *f, struct shoal *shoal, const struct shoal_attempt *attempt,
+                       const char *nonce, int fd) {
+    *f = (struct stdin_feeder){.shoal = shoal,
                                .key = &attempt->key,
                                .stream = {.files = attempt->job_files, .nonce = nonce},
                                .fd = fd,
@@ -60,7 +60,10 @@ static void poll_download(struct stdin_feeder *f) {
 static void write_pipe(struct stdin_feeder *f) {
     const ssize_t size = write(f->fd, f->file.bytes + f->written, f->file.size - f->written);
     if (size >= 0) {
-        f->written = f->written + (size_t)size < f->file.size ? f->written + (size_t)size : 0;
+        f->written += (size_t)size;
+        if (f->written >= f->file.size) {
+            f->written = 0;
+        }
     } else if (errno == EPIPE) {
         stdin_feeder_release(f);
     }

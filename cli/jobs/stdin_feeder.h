@@ -18,8 +18,8 @@ struct stdin_feeder {
 };
 
 /* Takes ownership of `fd`, which may be -1. */
-void stdin_feeder_init(struct stdin_feeder *f, struct shoal *s, const struct shoal_attempt *attempt, const char *nonce,
-                       int fd);
+void stdin_feeder_init(struct stdin_feeder *f, struct shoal *shoal, const struct shoal_attempt *attempt,
+                       const char *nonce, int fd);
 void stdin_feeder_release(struct stdin_feeder *f);
 uint64_t stdin_feeder_step(struct stdin_feeder *f);
 /* The descriptor to poll for writing, or -1. */

@@ -16,7 +16,7 @@ static const char *signed_prefix(const struct stdin_stream *in, char out[SHOAL_N
     return out;
 }
 
-struct shoal_op *stdin_stream_send(struct stdin_stream *in, struct shoal *s, const struct shoal_job_secret *secret,
+struct shoal_op *stdin_stream_send(struct stdin_stream *in, struct shoal *shoal, const struct shoal_job_secret *secret,
                                    const uint8_t *bytes, size_t size) {
     char name[SHOAL_NAME_MAX + 1], prefix[SHOAL_NAME_MAX + 1];
     struct shoal_op *op = NULL;
@@ -27,7 +27,7 @@ struct shoal_op *stdin_stream_send(struct stdin_stream *in, struct shoal *s, con
             memcpy(file + 1, bytes, size);
         }
         segment_name(in, name);
-        op = shoal_put_bytes(s, name, file, sizeof(*file) + size, NULL);
+        op = shoal_put_bytes(shoal, name, file, sizeof(*file) + size, NULL);
         in->segment++;
         in->size_bytes += size;
     }
@@ -35,10 +35,10 @@ struct shoal_op *stdin_stream_send(struct stdin_stream *in, struct shoal *s, con
     return op;
 }
 
-struct shoal_op *stdin_stream_get(const struct stdin_stream *in, struct shoal *s) {
+struct shoal_op *stdin_stream_get(const struct stdin_stream *in, struct shoal *shoal) {
     char name[SHOAL_NAME_MAX + 1];
     segment_name(in, name);
-    return shoal_get(s, name, NULL);
+    return shoal_get(shoal, name, NULL);
 }
 
 bool stdin_stream_accept(struct stdin_stream *in, const struct shoal_job_key *key, const uint8_t *file, size_t size) {

@@ -20,11 +20,11 @@ struct stdin_stream {
 
 /* Starts to store the next `size` bytes, at most STDIN_SEGMENT_MAX, which are copied. A size of 0 ends the input. The
  * caller waits for the operation, which may overlap with later ones, and keeps `size_bytes` within STDIN_TOTAL_MAX. */
-struct shoal_op *stdin_stream_send(struct stdin_stream *in, struct shoal *s, const struct shoal_job_secret *secret,
+struct shoal_op *stdin_stream_send(struct stdin_stream *in, struct shoal *shoal, const struct shoal_job_secret *secret,
                                    const uint8_t *bytes, size_t size);
 
 /* Starts to read the next file. */
-struct shoal_op *stdin_stream_get(const struct stdin_stream *in, struct shoal *s);
+struct shoal_op *stdin_stream_get(const struct stdin_stream *in, struct shoal *shoal);
 /* Verifies the content of that file, and advances to the next. The input follows the signature. */
 bool stdin_stream_accept(struct stdin_stream *in, const struct shoal_job_key *key, const uint8_t *file, size_t size);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/base/codec.h"
 
 #define TRIES_MAX 1000
@@ -44,11 +45,11 @@ void submit_args_add_setting(struct submit_args *a, const char *name, const char
 }
 
 /* job_settings_parse checks the value. Sorting by name keeps the order of options from changing a job. */
-int submit_read_setting(const struct cli_value *v) {
-    struct submit_list *list = v->field;
-    submit_list_add(list, v->option->name, v->text ? v->text : "yes");
+int submit_read_setting(const struct cli_value *value) {
+    struct submit_list *list = value->field;
+    submit_list_add(list, value->option->name, value->text ? value->text : "yes");
     for (char **at = &list->items[list->count - 1];
-         at > list->items && strncmp(at[-1], *at, strlen(v->option->name) + 1) > 0; at--) {
+         at > list->items && strncmp(at[-1], *at, strlen(value->option->name) + 1) > 0; at--) {
         char *later = at[-1];
         at[-1] = *at;
         *at = later;
@@ -56,41 +57,44 @@ int submit_read_setting(const struct cli_value *v) {
     return CLI_END;
 }
 
-static int read_selector(const struct cli_value *v) {
-    submit_list_add(v->field, v->text, NULL);
+static int read_selector(const struct cli_value *value) {
+    submit_list_add(value->field, value->text, NULL);
     return CLI_END;
 }
 
-static int read_file(const struct cli_value *v) {
-    submit_list_add(v->field, v->text + (strncmp(v->text, S3_SCHEME, strlen(S3_SCHEME)) == 0 ? strlen(S3_SCHEME) : 0),
-                    NULL);
-    return CLI_END;
-}
-
-static int read_variable(const struct cli_value *v) {
-    char *value = strchrnul(v->text, '=');
-    if (value == v->text || (*value == '\0' && !getenv(v->text))) {
-        return cli_refuse_value(v);
+static int read_file(const struct cli_value *value) {
+    const char *name = value->text;
+    if (strncmp(value->text, S3_SCHEME, strlen(S3_SCHEME)) == 0) {
+        name += strlen(S3_SCHEME);
     }
-    submit_list_add(v->field, v->text, *value != '\0' ? NULL : getenv(v->text));
+    submit_list_add(value->field, name, NULL);
+    return CLI_END;
+}
+
+static int read_variable(const struct cli_value *option) {
+    char *value = strchrnul(option->text, '=');
+    if (value == option->text || (*value == '\0' && !getenv(option->text))) {
+        return cli_refuse_value(option);
+    }
+    submit_list_add(option->field, option->text, *value != '\0' ? NULL : getenv(option->text));
     explicit_bzero(value, strlen(value)); /* every user can read the command line */
     return CLI_END;
 }
 
-static int read_grace(const struct cli_value *v) {
-    uint64_t *ms = v->field;
-    const int rc = cli_read_duration(v);
-    *ms += *ms == 0; /* 0 would select the default */
+static int read_grace(const struct cli_value *value) {
+    uint64_t *ms = value->field;
+    const int rc = cli_read_duration(value);
+    *ms = MAX(*ms, 1); /* 0 would select the default */
     return rc;
 }
 
-static int read_cpus(const struct cli_value *v) {
+static int read_cpus(const struct cli_value *value) {
     char *end;
-    const double cpus = strtod(v->text, &end);
+    const double cpus = strtod(value->text, &end);
     if (*end != '\0' || !(cpus >= 0.001 && cpus <= CPUS_MAX)) {
-        return cli_refuse_value(v);
+        return cli_refuse_value(value);
     }
-    *(uint32_t *)v->field = (uint32_t)(cpus * 1000 + 0.5);
+    *(uint32_t *)value->field = (uint32_t)(cpus * 1000 + 0.5);
     return CLI_END;
 }
 

@@ -7,6 +7,7 @@
 #include "cli/jobs/input_pin.h"
 #include "cli/jobs/output_check.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/base/name_escape.h"
 
 #define STATS_IN_FLIGHT 64
@@ -19,15 +20,17 @@ static size_t file_count(const struct submit_list *names, const struct task_list
 }
 
 /* Returns the stored name, which the caller frees. `ret_is_escaped` may be NULL. */
-static char *file_name(const struct submit_args *a, const struct submit_list *names, const struct task_list *list,
+static char *file_name(const struct submit_args *args, const struct submit_list *names, const struct task_list *list,
                        size_t index, bool *ret_is_escaped) {
     struct buf path;
     buf_init(&path, SIZE_MAX);
     placeholder_expand(names->items[index % names->count], list ? list->items[index / names->count].text : NULL,
-                       a->parsed.is_template, &path);
+                       args->parsed.is_template, &path);
     const size_t size = ESCAPE_GROWTH * path.size + 1;
     char *name = malloc(size);
-    CHECK(name && !path.error && name_escape_unless_text((const char *)path.bytes, name, size));
+    CHECK(name);
+    CHECK(!path.error);
+    CHECK(name_escape_unless_text((const char *)path.bytes, name, size));
     if (ret_is_escaped) {
         *ret_is_escaped = strlen(name) >= path.size;
     }
@@ -53,24 +56,26 @@ static bool is_valid(const char *name) {
     return shoal_check_name(file, strlen(file), NULL) == 0 && job_path_is_safe(name);
 }
 
-static int check_names(struct submit_args *a, const struct submit_list *names, const struct task_list *list) {
-    int rc = CLI_END;
-    for (size_t i = 0; rc == CLI_END && i < file_count(names, list); i++) {
+static int check_names(struct submit_args *args, const struct submit_list *names, const struct task_list *list) {
+    for (size_t i = 0; i < file_count(names, list); i++) {
         bool is_escaped;
-        char place[PLACE_SIZE], *name = file_name(a, names, list, i, &is_escaped);
+        char place[PLACE_SIZE];
+        char *name = file_name(args, names, list, i, &is_escaped);
         if (is_escaped || input_is_directory(name)) {
-            job_settings_need(&a->parsed, FEATURE_0_4);
+            job_settings_need(&args->parsed, FEATURE_0_4);
         }
         if (!is_valid(name)) {
-            rc = cli_refuse(a->cli,
-                            "%s: %sinvalid name '%.200s' for --%s: use the name of a stored file, BUCKET/KEY, without "
-                            "'.' or '..' as a component",
-                            a->cli->command->name, place_of(names, list, i, place), name,
-                            names == &a->inputs ? "in" : "out");
+            const int rc = cli_refuse(
+                args->cli,
+                "%s: %sinvalid name '%.200s' for --%s: use the name of a stored file, BUCKET/KEY, without "
+                "'.' or '..' as a component",
+                args->cli->command->name, place_of(names, list, i, place), name, names == &args->inputs ? "in" : "out");
+            free(name);
+            return rc;
         }
         free(name);
     }
-    return rc;
+    return CLI_END;
 }
 
 struct output_name {
@@ -84,23 +89,23 @@ static int compare_outputs(const void *first, const void *second) {
     return order != 0 ? order : (a->line > b->line) - (a->line < b->line);
 }
 
-static int check_outputs_differ(struct submit_args *a, const struct task_list *list) {
-    const size_t count = file_count(&a->outputs, list);
+static int check_outputs_differ(struct submit_args *args, const struct task_list *list) {
+    const size_t count = file_count(&args->outputs, list);
     struct output_name *outputs = calloc(count + 1, sizeof(*outputs));
     int rc = CLI_END;
     CHECK(outputs);
     for (size_t i = 0; i < count; i++) {
-        outputs[i] =
-            (struct output_name){file_name(a, &a->outputs, list, i, NULL), list->items[i / a->outputs.count].line};
+        outputs[i] = (struct output_name){file_name(args, &args->outputs, list, i, NULL),
+                                          list->items[i / args->outputs.count].line};
     }
     qsort(outputs, count, sizeof(*outputs), compare_outputs);
     for (size_t i = 0; i < count; i++) {
         if (rc == CLI_END && i + 1 < count && !input_is_directory(outputs[i].name) &&
             strcmp(outputs[i].name, outputs[i + 1].name) == 0) {
-            rc = cli_refuse(a->cli,
+            rc = cli_refuse(args->cli,
                             "%s: lines %zu and %zu of the list both write %.200s; put {} into --out, and list each "
                             "item once",
-                            a->cli->command->name, outputs[i].line, outputs[i + 1].line, outputs[i].name);
+                            args->cli->command->name, outputs[i].line, outputs[i + 1].line, outputs[i].name);
         }
         free(outputs[i].name);
     }
@@ -109,80 +114,101 @@ static int check_outputs_differ(struct submit_args *a, const struct task_list *l
 }
 
 /* Whether an item starts a component of a name, where its "./" would be invalid. */
-static bool starts_component(const struct submit_args *a, const struct submit_list *names) {
+static bool starts_component(const struct submit_args *args, const struct submit_list *names) {
     bool found = false;
     for (size_t i = 0; i < names->count; i++) {
-        const char *at = placeholder_find(names->items[i], a->parsed.is_template, NULL);
+        const char *at = placeholder_find(names->items[i], args->parsed.is_template, NULL);
         found |= at && (at == names->items[i] || at[-1] == '/');
     }
     return found;
 }
 
-int submit_files_check(struct submit_args *a, struct task_list *list) {
-    if (list && (starts_component(a, &a->inputs) || starts_component(a, &a->outputs))) {
+int submit_files_check(struct submit_args *args, struct task_list *list) {
+    if (list && (starts_component(args, &args->inputs) || starts_component(args, &args->outputs))) {
         task_list_drop_dots(list);
     }
-    if (check_names(a, &a->inputs, list) == CLI_STOP || check_names(a, &a->outputs, list) == CLI_STOP) {
+    if (check_names(args, &args->inputs, list) == CLI_STOP || check_names(args, &args->outputs, list) == CLI_STOP) {
         return CLI_STOP;
     }
-    return list ? check_outputs_differ(a, list) : CLI_END;
+    if (list) {
+        return check_outputs_differ(args, list);
+    }
+    return CLI_END;
 }
 
 /* ---- pinning inputs ---------------------------------------------------------------------------------------------- */
 
 /* An input without a placeholder is the same for all tasks. */
-static bool repeats_first_task(const struct submit_args *a, size_t index) {
-    return index >= a->inputs.count &&
-           !placeholder_find(a->inputs.items[index % a->inputs.count], a->parsed.is_template, NULL);
+static bool repeats_first_task(const struct submit_args *args, size_t index) {
+    return index >= args->inputs.count &&
+           !placeholder_find(args->inputs.items[index % args->inputs.count], args->parsed.is_template, NULL);
 }
 
-static int pin_one(const struct submit_args *a, const struct task_list *list, struct shoal *s, size_t index,
+static int pin_one(const struct submit_args *args, const struct task_list *list, struct shoal *shoal, size_t index,
                    struct shoal_op *stat, struct shoal_job_pin *out) {
-    char error[INPUT_ERROR_SIZE], place[PLACE_SIZE], *name = file_name(a, &a->inputs, list, index, NULL);
-    const int rc = input_is_directory(name) ? input_pin_directory(s, name, &out->digest, error)
-                                            : input_pin_stat(s, name, stat, out, error);
+    char error[INPUT_ERROR_SIZE];
+    char place[PLACE_SIZE];
+    char *name = file_name(args, &args->inputs, list, index, NULL);
+    int rc;
+    if (input_is_directory(name)) {
+        rc = input_pin_directory(shoal, name, &out->digest, error);
+    } else {
+        rc = input_pin_stat(shoal, name, stat, out, error);
+    }
     if (rc != 0) {
-        cli_error("%s: %s%s", a->cli->command->name, place_of(&a->inputs, list, index, place), error);
+        cli_error("%s: %s%s", args->cli->command->name, place_of(&args->inputs, list, index, place), error);
     }
     free(name);
     return cli_exit_of(rc);
 }
 
-static int check_output_buckets(const struct submit_args *a, const struct task_list *list, struct shoal *s) {
+static int check_output_buckets(const struct submit_args *args, const struct task_list *list, struct shoal *shoal) {
     struct output_check check = {0};
-    int rc = 0;
-    for (size_t i = 0; rc == 0 && i < file_count(&a->outputs, list); i++) {
-        char *name = file_name(a, &a->outputs, list, i, NULL);
-        rc = output_check(&check, s, name);
+    for (size_t i = 0; i < file_count(&args->outputs, list); i++) {
+        char *name = file_name(args, &args->outputs, list, i, NULL);
+        const int rc = output_check(&check, shoal, name);
         free(name);
+        if (rc == 0) {
+            continue;
+        }
+        if (shoal_status_is_transient(rc)) {
+            break; /* the agent checks again */
+        }
+        cli_error("%s: %s", args->cli->command->name, check.error);
+        return cli_exit_of(rc);
     }
-    rc = shoal_status_is_transient(rc) ? 0 : rc; /* the agent checks again */
-    if (rc != 0) {
-        cli_error("%s: %s", a->cli->command->name, check.error);
-    }
-    return cli_exit_of(rc);
+    return CLI_DONE;
 }
 
-int submit_files_pin(const struct submit_args *a, const struct task_list *list, struct shoal *s,
+int submit_files_pin(const struct submit_args *args, const struct task_list *list, struct shoal *shoal,
                      struct shoal_job_pin **ret_pins) {
-    const size_t count = file_count(&a->inputs, list);
+    const size_t count = file_count(&args->inputs, list);
     struct shoal_op *stats[STATS_IN_FLIGHT] = {0};
-    struct shoal_job_pin *pins = *ret_pins = count > 0 ? calloc(count, sizeof(*pins)) : NULL;
-    int exit_code = check_output_buckets(a, list, s);
-    CHECK(pins || count == 0);
-    for (size_t i = 0, started = 0; i < count && exit_code == CLI_DONE; i++) {
+    struct shoal_job_pin *pins = NULL;
+    if (count > 0) {
+        pins = calloc(count, sizeof(*pins));
+        CHECK(pins);
+    }
+    *ret_pins = pins;
+    TRY(check_output_buckets(args, list, shoal));
+    int exit_code = CLI_DONE;
+    for (size_t i = 0, started = 0; i < count; i++) {
         for (; started < count && started < i + STATS_IN_FLIGHT; started++) {
-            char *name = file_name(a, &a->inputs, list, started, NULL);
-            stats[started % STATS_IN_FLIGHT] =
-                repeats_first_task(a, started) || input_is_directory(name) ? NULL : shoal_stat(s, name, NULL);
+            char *name = file_name(args, &args->inputs, list, started, NULL);
+            if (!repeats_first_task(args, started) && !input_is_directory(name)) {
+                stats[started % STATS_IN_FLIGHT] = shoal_stat(shoal, name, NULL);
+            }
             free(name);
         }
-        if (repeats_first_task(a, i)) {
-            pins[i] = pins[i % a->inputs.count];
-        } else {
-            exit_code = pin_one(a, list, s, i, stats[i % STATS_IN_FLIGHT], &pins[i]);
-            shoal_op_free(stats[i % STATS_IN_FLIGHT]);
-            stats[i % STATS_IN_FLIGHT] = NULL;
+        if (repeats_first_task(args, i)) {
+            pins[i] = pins[i % args->inputs.count];
+            continue;
+        }
+        exit_code = pin_one(args, list, shoal, i, stats[i % STATS_IN_FLIGHT], &pins[i]);
+        shoal_op_free(stats[i % STATS_IN_FLIGHT]);
+        stats[i % STATS_IN_FLIGHT] = NULL;
+        if (exit_code != CLI_DONE) {
+            break;
         }
     }
     for (size_t i = 0; i < STATS_IN_FLIGHT; i++) {

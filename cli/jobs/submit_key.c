@@ -18,12 +18,24 @@
 #define FILE_SIZE_MAX 65536
 
 static bool format_path(const char *path, char out[PATH_MAX]) {
-    const char *given = path ? path : getenv("SHOAL_JOB_KEY"), *config = getenv("XDG_CONFIG_HOME");
+    const char *given;
+    if (path) {
+        given = path;
+    } else {
+        given = getenv("SHOAL_JOB_KEY");
+    }
+    const char *config = getenv("XDG_CONFIG_HOME");
     const char *home = getenv("HOME");
-    const int size = given && given[0] != '\0'    ? snprintf(out, PATH_MAX, "%s", given)
-                     : config && config[0] == '/' ? snprintf(out, PATH_MAX, "%s/shoal/job.key", config)
-                     : home && home[0] != '\0'    ? snprintf(out, PATH_MAX, "%s/.config/shoal/job.key", home)
-                                                  : -1;
+    int size;
+    if (given && given[0] != '\0') {
+        size = snprintf(out, PATH_MAX, "%s", given);
+    } else if (config && config[0] == '/') {
+        size = snprintf(out, PATH_MAX, "%s/shoal/job.key", config);
+    } else if (home && home[0] != '\0') {
+        size = snprintf(out, PATH_MAX, "%s/.config/shoal/job.key", home);
+    } else {
+        size = -1;
+    }
     return size >= 0 && size < PATH_MAX;
 }
 
@@ -82,10 +94,27 @@ static int write_key(const char *file, const struct shoal_job_secret *secret) {
     char temporary[PATH_MAX + 8], hex[HEX_SIZE(sizeof(secret->bytes))];
     (void)snprintf(temporary, sizeof(temporary), "%s.XXXXXX", file);
     hex_encode(secret->bytes, sizeof(secret->bytes), hex);
-    const int fd = sys_make_parents(file, 0700) ? mkostemp(temporary, O_CLOEXEC) : -1;
-    const bool written = fd >= 0 && dprintf(fd, TAG " %s\n", hex) > 0 && fsync(fd) == 0 && link(temporary, file) == 0 &&
-                         sys_sync_parent(AT_FDCWD, file);
-    const int error = written ? 0 : errno;
+    int fd = -1;
+    if (sys_make_parents(file, 0700)) {
+        fd = mkostemp(temporary, O_CLOEXEC);
+    }
+    bool written = false;
+    int error;
+    if (fd < 0) {
+        goto done;
+    }
+    if (dprintf(fd, TAG " %s\n", hex) <= 0) {
+        goto done;
+    }
+    if (fsync(fd) != 0) {
+        goto done;
+    }
+    if (link(temporary, file) != 0) {
+        goto done;
+    }
+    written = sys_sync_parent(AT_FDCWD, file);
+done:
+    error = written ? 0 : errno;
     explicit_bzero(hex, sizeof(hex));
     if (fd >= 0) {
         close(fd);
@@ -99,9 +128,14 @@ bool submit_key_create(const char *path, char ret_path[PATH_MAX], bool *ret_crea
     if (!find_file(path, ret_path)) {
         return false;
     }
-    const int error = access(ret_path, F_OK) == 0          ? EEXIST
-                      : shoal_job_secret_new(&secret) != 0 ? EIO
-                                                           : write_key(ret_path, &secret);
+    int error;
+    if (access(ret_path, F_OK) == 0) {
+        error = EEXIST;
+    } else if (shoal_job_secret_new(&secret) != 0) {
+        error = EIO;
+    } else {
+        error = write_key(ret_path, &secret);
+    }
     explicit_bzero(&secret, sizeof(secret));
     if (error != 0 && error != EEXIST) {
         cli_error("cannot create the job key %s: %s", ret_path, strerror(error));

@@ -14,6 +14,8 @@
 #include "cli/tree/metadata.h"
 #include "cli/tree/safe_path.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/codec.h"
 #include "node/base/name_escape.h"
 
@@ -45,7 +47,10 @@ static int fetch_file(void *ctx, const char *name, const char *below, struct sho
         return SHOAL_ERR_INVALID;
     }
     name_unescape(path + strlen(target->path));
-    const int fd = workspace_make_parents(w, path) ? workspace_open(w, path, O_WRONLY | O_CREAT | O_TRUNC) : -1;
+    int fd = -1;
+    if (workspace_make_parents(w, path)) {
+        fd = workspace_open(w, path, O_WRONLY | O_CREAT | O_TRUNC);
+    }
     if (fd < 0) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "cannot create %s: %s", path, strerror(errno));
         return SHOAL_ERR_IO;
@@ -59,12 +64,16 @@ static int fetch_file(void *ctx, const char *name, const char *below, struct sho
 static int fetch_from(struct input_target target, const char *name, const struct shoal_job_pin *pin,
                       char error[INPUT_ERROR_SIZE]) {
     struct shoal_digest digest;
-    const int rc = input_is_directory(name) ? input_walk(target.files->shoal, name, fetch_file, &target, &digest, error)
-                                            : fetch_file(&target, name, "", &digest, error);
-    return rc == 0 && memcmp(&pin->digest, &unpinned.digest, sizeof(digest)) != 0 &&
-                   memcmp(&digest, &pin->digest, sizeof(digest)) != 0
-               ? SHOAL_ERR_PRECONDITION
-               : rc;
+    if (input_is_directory(name)) {
+        TRY(input_walk(target.files->shoal, name, fetch_file, &target, &digest, error));
+    } else {
+        TRY(fetch_file(&target, name, "", &digest, error));
+    }
+    const bool is_pinned = memcmp(&pin->digest, &unpinned.digest, sizeof(digest)) != 0;
+    if (is_pinned && memcmp(&digest, &pin->digest, sizeof(digest)) != 0) {
+        return SHOAL_ERR_PRECONDITION;
+    }
+    return 0;
 }
 
 static bool is_missing(int rc) {
@@ -79,10 +88,7 @@ static int fetch_copy(struct input_target target, const char *copy, const struct
     }
     if (input_is_directory(copy)) {
         struct shoal_digest digest;
-        const int rc = input_pin_directory(target.files->shoal, copy, &digest, error);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(input_pin_directory(target.files->shoal, copy, &digest, error));
         if (memcmp(&digest, &pin->digest, sizeof(digest)) != 0) {
             return SHOAL_ERR_PRECONDITION;
         }
@@ -114,7 +120,10 @@ static int fetch_pinned(struct input_target target, const char *name, const stru
         old.version = pin->version;
         rc = fetch_from(old, name, pin, error);
     }
-    return is_missing(rc) ? fetch_from(target, name, pin, error) : rc;
+    if (!is_missing(rc)) {
+        return rc;
+    }
+    return fetch_from(target, name, pin, error);
 }
 
 static bool fetch_input(struct task_files *t, const char *path, const struct shoal_job_pin *pin,
@@ -131,7 +140,10 @@ static bool fetch_input(struct task_files *t, const char *path, const struct sho
         return job_fail(message, "input %.100s does not match the digest that the job has signed; submit the job again",
                         name);
     }
-    return rc == 0 || job_fail(message, "input: %s", error);
+    if (rc != 0) {
+        return job_fail(message, "input: %s", error);
+    }
+    return true;
 }
 
 bool task_files_fetch(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
@@ -158,19 +170,17 @@ bool task_files_fetch(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
 /* Returns as the library does, or SHOAL_ERR_IO with *ret_error. */
 static int send_content(struct shoal_op *op, int fd, off_t size, int *ret_error) {
     uint8_t block[UPLOAD_BLOCK_SIZE];
-    int rc = 0;
-    for (off_t at = 0; rc == 0 && at < size;) {
-        const ssize_t got =
-            pread(fd, block, size - at < (off_t)sizeof(block) ? (size_t)(size - at) : sizeof(block), at);
+    for (off_t at = 0; at < size;) {
+        const ssize_t got = pread(fd, block, (size_t)MIN(size - at, (off_t)sizeof(block)), at);
         if (got <= 0) {
             *ret_error = got < 0 ? errno : ENODATA;
             return SHOAL_ERR_IO;
         }
-        rc = shoal_write(op, block, (size_t)got, NULL);
+        TRY(shoal_write(op, block, (size_t)got, NULL));
         at += got;
     }
-    rc = rc ? rc : shoal_write_end(op);
-    return rc ? rc : shoal_wait(op);
+    TRY(shoal_write_end(op));
+    return shoal_wait(op);
 }
 
 /* A handle that has never reached its node fails at once, so the tries alone would not outlast a restart. */
@@ -179,7 +189,7 @@ static bool may_retry(int tries, uint64_t began_ms) {
     return tries < UPLOAD_TRIES || shoal_now_ms() < began_ms + UPLOAD_RETRY_MS;
 }
 
-static bool upload(struct shoal *s, int fd, const char *name, const char *label, uint32_t flags,
+static bool upload(struct shoal *shoal, int fd, const char *name, const char *label, uint32_t flags,
                    char message[JOB_MESSAGE_SIZE]) {
     struct stat st;
     int rc, error = 0;
@@ -189,17 +199,18 @@ static bool upload(struct shoal *s, int fd, const char *name, const char *label,
     const uint64_t began_ms = shoal_now_ms();
     int tries = 0;
     do { /* the library repeats no put that may have succeeded, but only this attempt writes the name */
-        struct shoal_op *op = shoal_put(s, name,
+        struct shoal_op *op = shoal_put(shoal, name,
                                         SHOAL_OPTIONS(shoal_change_options, .expected_size = (uint64_t)st.st_size,
                                                       .rewindable = true, .attributes.mode = flags));
         while ((rc = send_content(op, fd, st.st_size, &error)) == SHOAL_REWIND) {
         }
         shoal_op_free(op);
-    } while (error == 0 && shoal_status_is_transient(rc) && may_retry(++tries, began_ms));
+        tries++;
+    } while (error == 0 && shoal_status_is_transient(rc) && may_retry(tries, began_ms));
     if (rc != 0) {
-        (void)job_fail(message, "cannot store %.60s: %s", label, error ? strerror(error) : shoal_status_text(rc));
+        return job_fail(message, "cannot store %.60s: %s", label, error ? strerror(error) : shoal_status_text(rc));
     }
-    return rc == 0;
+    return true;
 }
 
 static const char *output_problem(int error) {
@@ -248,11 +259,19 @@ static bool collect_entries(const struct task_files *t, size_t index, const char
     const int fd = safe_open(w->fd, path, O_RDONLY | O_DIRECTORY);
     int error = errno;
     account_leave(&w->site->account);
-    DIR *directory = fd >= 0 ? fdopendir(fd) : NULL;
-    CHECK(directory || fd < 0);
+    if (fd < 0) {
+        return job_fail(message, "output %.100s: %s", path + strlen("work/"), output_problem(error));
+    }
+    DIR *directory = fdopendir(fd);
+    CHECK(directory);
     bool stored = true;
-    for (const struct dirent *entry;
-         directory && stored && (errno = 0, entry = readdir(directory), error = errno, entry);) {
+    while (stored) {
+        errno = 0;
+        const struct dirent *entry = readdir(directory);
+        error = errno;
+        if (!entry) {
+            break;
+        }
         struct stat st;
         const bool is_directory = fstatat(fd, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode);
         char inner[SHOAL_NAME_MAX + 1];
@@ -265,11 +284,11 @@ static bool collect_entries(const struct task_files *t, size_t index, const char
             buf_append(queue, inner, strlen(inner) + 1);
         }
     }
-    if (directory) {
-        closedir(directory);
+    closedir(directory);
+    if (stored && error != 0) {
+        return job_fail(message, "output %.100s: %s", path + strlen("work/"), output_problem(error));
     }
-    return stored &&
-           (error == 0 || job_fail(message, "output %.100s: %s", path + strlen("work/"), output_problem(error)));
+    return stored;
 }
 
 static bool collect_directory(const struct task_files *t, size_t index, char message[JOB_MESSAGE_SIZE]) {
@@ -290,7 +309,11 @@ bool task_files_collect(const struct task_files *t, char message[JOB_MESSAGE_SIZ
     shoal_strings outputs = t->attempt->spec->outputs;
     bool stored = true;
     for (size_t i = 0; stored && outputs && outputs[i]; i++) {
-        stored = input_is_directory(outputs[i]) ? collect_directory(t, i, message) : collect_file(t, i, "", message);
+        if (input_is_directory(outputs[i])) {
+            stored = collect_directory(t, i, message);
+        } else {
+            stored = collect_file(t, i, "", message);
+        }
     }
     return stored;
 }
@@ -315,9 +338,12 @@ bool task_files_restore_state(const struct task_files *t, char message[JOB_MESSA
         return job_fail(message, "cannot restore the state: %s", strerror(errno));
     }
     (void)snprintf(name, sizeof(name), "%s" STATE_ARCHIVE, t->attempt->state_from);
-    const bool restored = input_fetch(t->shoal, name, unpinned.version, fd, &digest, error) == 0
-                              ? lseek(fd, 0, SEEK_SET) == 0 && launch_run(t->launch, unpack, fd, -1, message)
-                              : job_fail(message, "cannot restore the state: %s", error);
+    bool restored = false;
+    if (input_fetch(t->shoal, name, unpinned.version, fd, &digest, error) != 0) {
+        (void)job_fail(message, "cannot restore the state: %s", error);
+    } else if (lseek(fd, 0, SEEK_SET) == 0) {
+        restored = launch_run(t->launch, unpack, fd, -1, message);
+    }
     close(fd);
     return restored;
 }
@@ -330,8 +356,10 @@ bool task_files_store_state(const struct task_files *t, char message[JOB_MESSAGE
         return job_fail(message, "cannot store the state: %s", strerror(errno));
     }
     (void)snprintf(name, sizeof(name), "%s" STATE_ARCHIVE, t->attempt->state_to);
-    const bool stored =
-        launch_run(t->launch, pack, -1, fd, message) && upload(t->shoal, fd, name, "the state", 0, message);
+    bool stored = false;
+    if (launch_run(t->launch, pack, -1, fd, message)) {
+        stored = upload(t->shoal, fd, name, "the state", 0, message);
+    }
     close(fd);
     return stored;
 }

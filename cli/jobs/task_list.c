@@ -16,21 +16,24 @@ static bool add_item(struct task_list *list, const char *text, size_t size, size
                      char error[TASK_LIST_ERROR_SIZE]) {
     if (list->count == TASK_LIST_ITEMS_MAX) {
         (void)snprintf(error, TASK_LIST_ERROR_SIZE, "it has more than %d items; split it", TASK_LIST_ITEMS_MAX);
-    } else if (size > TASK_ITEM_MAX) {
+        return false;
+    }
+    if (size > TASK_ITEM_MAX) {
         (void)snprintf(error, TASK_LIST_ERROR_SIZE, "line %zu is longer than %d bytes; put one item on each line", line,
                        TASK_ITEM_MAX);
-    } else if (!is_exact && !cbor_is_text((const uint8_t *)text, size)) {
+        return false;
+    }
+    if (!is_exact && !cbor_is_text((const uint8_t *)text, size)) {
         (void)snprintf(error, TASK_LIST_ERROR_SIZE,
                        "line %zu is not UTF-8; save the list as UTF-8, or pass exact bytes with --null", line);
-    } else {
-        if ((list->count & (list->count + 1)) == 0) {
-            list->items = reallocarray(list->items, 2 * list->count + 2, sizeof(*list->items));
-            CHECK(list->items);
-        }
-        list->items[list->count++] = (struct task_item){.text = text, .line = line};
-        return true;
+        return false;
     }
-    return false;
+    if ((list->count & (list->count + 1)) == 0) {
+        list->items = reallocarray(list->items, 2 * list->count + 2, sizeof(*list->items));
+        CHECK(list->items);
+    }
+    list->items[list->count++] = (struct task_item){.text = text, .line = line};
+    return true;
 }
 
 static bool split(struct task_list *list, size_t total, bool nul_separated, char error[TASK_LIST_ERROR_SIZE]) {
@@ -38,7 +41,12 @@ static bool split(struct task_list *list, size_t total, bool nul_separated, char
     for (char *at = list->text, *next; at < list->text + total; at = next, line++) {
         next = at + strcspn(at, nul_separated ? "" : "\n");
         *next++ = '\0';
-        const char *item = nul_separated ? at : text_trim(at);
+        const char *item;
+        if (nul_separated) {
+            item = at;
+        } else {
+            item = text_trim(at);
+        }
         if (item[0] != '\0' && !add_item(list, item, strlen(item), line, nul_separated, error)) {
             return false;
         }
@@ -52,11 +60,14 @@ bool task_list_read(struct task_list *list, int fd, bool nul_separated, char err
     *list = (struct task_list){.text = text.bytes};
     if (cause == EFBIG) {
         (void)snprintf(error, TASK_LIST_ERROR_SIZE, "it is larger than %zu MiB; split it", TASK_LIST_BYTES_MAX >> 20);
-    } else if (cause != 0) {
+        return false;
+    }
+    if (cause != 0) {
         (void)snprintf(error, TASK_LIST_ERROR_SIZE, "%s%s", text_strerror(cause),
                        cause == EILSEQ ? ", or use --null for the output of 'find -print0'" : "");
+        return false;
     }
-    return cause == 0 && split(list, text.size, nul_separated, error);
+    return split(list, text.size, nul_separated, error);
 }
 
 void task_list_release(struct task_list *list) {
@@ -135,14 +146,18 @@ static const struct script_program *find_script_program(const char *path) {
         {"script", SIZE_MAX, {NULL}},
         {"psql", SIZE_MAX, {NULL}},
     };
-    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+    const char *slash = strrchr(path, '/');
+    const char *name = slash ? slash + 1 : path;
     for (size_t i = 0; i < sizeof(programs) / sizeof(programs[0]); i++) {
         const size_t size = strlen(programs[i].name);
         if (strncmp(name, programs[i].name, size) == 0 && name[size + strspn(name + size, "0123456789.")] == '\0') {
             return &programs[i];
         }
     }
-    return is_shell(path) ? &shell : NULL;
+    if (!is_shell(path)) {
+        return NULL;
+    }
+    return &shell;
 }
 
 /* Whether argv[index] is the script of the program argv[0]. */
@@ -158,8 +173,10 @@ static bool is_script_of(const char *const *argv, size_t index) {
         if (word[0] != '-') {
             operands += !is_one_of(argv[i - 1], program->value_options);
             follows_option = false;
+        } else if (word[1] == '-') {
+            follows_option |= strcmp(word, "--command") == 0;
         } else {
-            follows_option |= word[1] == '-' ? strcmp(word, "--command") == 0 : word[strlen(word) - 1] == 'c';
+            follows_option |= word[strlen(word) - 1] == 'c';
         }
     }
     return operands <= program->operands_max &&
@@ -193,6 +210,13 @@ static char open_quote(const char *script, const char *end) {
     return quote;
 }
 
+static bool escapes_quoting(const char *item, char quote) {
+    if (quote == '\'') {
+        return strchr(item, quote) != NULL;
+    }
+    return strpbrk(item, quote == '"' ? "`\"" : "`;|&<>\n") || strstr(item, "$(");
+}
+
 enum task_risk task_risk_of(const char *const *argv, size_t index, bool is_template, const char *item) {
     const char *argument = argv[index];
     size_t size;
@@ -208,8 +232,7 @@ enum task_risk task_risk_of(const char *const *argv, size_t index, bool is_templ
         if (is_nested && strpbrk(item, "';|&<>\n)")) {
             return TASK_IS_CODE;
         }
-        if (quote == '\'' ? strchr(item, quote) != NULL
-                          : strpbrk(item, quote == '"' ? "`\"" : "`;|&<>\n") || strstr(item, "$(")) {
+        if (escapes_quoting(item, quote)) {
             return TASK_IS_CODE;
         }
     }

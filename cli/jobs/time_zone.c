@@ -17,7 +17,10 @@ static bool find_zone(const char *name, char out[PATH_MAX]) {
     const char *dir = getenv("TZDIR");
     char magic[4] = "";
     const int size = snprintf(out, PATH_MAX, ":%s/%s", dir && dir[0] != '\0' ? dir : "/usr/share/zoneinfo", name);
-    FILE *file = size < PATH_MAX && !strstr(name, "..") ? fopen(out + 1, "rbe") : NULL;
+    if (size >= PATH_MAX || strstr(name, "..")) {
+        return false;
+    }
+    FILE *file = fopen(out + 1, "rbe");
     if (!file) {
         return false;
     }
@@ -28,7 +31,10 @@ static bool find_zone(const char *name, char out[PATH_MAX]) {
 
 static long offset_at(int64_t at_s) {
     struct tm local;
-    return localtime_r(&(time_t){at_s}, &local) ? local.tm_gmtoff : 0;
+    if (localtime_r(&(time_t){at_s}, &local)) {
+        return local.tm_gmtoff;
+    }
+    return 0;
 }
 
 /* The first second of the day from `day_s` on that has another offset than its start. */
@@ -37,14 +43,19 @@ static int64_t change_within(int64_t day_s) {
     int64_t low = day_s, high = day_s + DAY_S;
     while (high - low > 1) {
         const int64_t middle = low + (high - low) / 2;
-        *(offset_at(middle) == before ? &low : &high) = middle;
+        if (offset_at(middle) == before) {
+            low = middle;
+        } else {
+            high = middle;
+        }
     }
     return high;
 }
 
 static void write_rules(int64_t from_s, char out[TIME_ZONE_RULES_MAX]) {
     long offset = offset_at(from_s);
-    int size = snprintf(out, TIME_ZONE_RULES_MAX, "%ld", offset), changes = 0;
+    int size = snprintf(out, TIME_ZONE_RULES_MAX, "%ld", offset);
+    int changes = 0;
     for (int64_t day_s = from_s; day_s < from_s + (YEARS + 2) * YEAR_S && changes < CHANGES_MAX; day_s += DAY_S) {
         const long next = offset_at(day_s + DAY_S);
         if (next != offset && size < TIME_ZONE_RULES_MAX) {
@@ -59,13 +70,23 @@ static void write_rules(int64_t from_s, char out[TIME_ZONE_RULES_MAX]) {
 bool time_zone_rules(const char *name, int64_t now_s, char out[TIME_ZONE_RULES_MAX]) {
     char zone[PATH_MAX];
     const char *old = getenv("TZ");
-    char *saved = old ? strdup(old) : NULL;
-    const bool found = (saved || !old) && find_zone(name, zone) && setenv("TZ", zone, 1) == 0;
+    char *saved = NULL;
+    if (old) {
+        saved = strdup(old);
+        if (!saved) {
+            return false;
+        }
+    }
+    const bool found = find_zone(name, zone) && setenv("TZ", zone, 1) == 0;
     if (found) {
         tzset();
         /* A round start keeps the rules, and so the job, the same when it is added again. */
         write_rules(now_s - now_s % YEAR_S - YEAR_S, out);
-        (void)(saved ? setenv("TZ", saved, 1) : unsetenv("TZ"));
+        if (saved) {
+            (void)setenv("TZ", saved, 1);
+        } else {
+            (void)unsetenv("TZ");
+        }
         tzset();
     }
     free(saved);

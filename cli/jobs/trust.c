@@ -18,13 +18,14 @@ void trust_print_line(FILE *out, const struct shoal_job_key *key, const char *co
 /* Returns NULL, or the problem. */
 static const char *add_line(struct trust *t, char *line) {
     char *rest;
-    const char *tag = strtok_r(line, BLANKS, &rest), *hex = tag ? strtok_r(NULL, BLANKS, &rest) : NULL;
+    const char *tag = strtok_r(line, BLANKS, &rest);
     if (!tag || tag[0] == '#') {
         return NULL;
     }
     if (t->count == TRUST_KEYS_MAX) {
         return "the file has too many keys; the limit is 256";
     }
+    const char *hex = strtok_r(NULL, BLANKS, &rest);
     if (!hex || strcmp(tag, TRUST_LINE_TAG) != 0 ||
         hex_decode(hex, sizeof(t->keys[0].bytes), t->keys[t->count].bytes) != 0) {
         return "not a public job key; use the line that 'shoal job key' prints";

@@ -34,7 +34,10 @@ static int open_directory(int at, const char *name) {
 
 static DIR *open_listing(const struct site *site) {
     const int fd = open_directory(site->attempts_fd, ".");
-    return fd >= 0 ? fdopendir(fd) : NULL;
+    if (fd < 0) {
+        return NULL;
+    }
+    return fdopendir(fd);
 }
 
 DIR *workspace_list(const struct site *site) {
@@ -67,10 +70,23 @@ bool workspace_guard(const struct site *site) {
     return fchmod(site->attempts_fd, site->separates && is_used ? 0700 : 0711) == 0;
 }
 
+/* Returns false with errno. */
+static bool create_locked(struct workspace *w) {
+    if (!sys_make_directory(w->site->attempts_fd, w->name, 0711)) {
+        return false;
+    }
+    w->fd = open_directory(w->site->attempts_fd, w->name);
+    if (w->fd < 0) {
+        return false;
+    }
+    return flock(w->fd, LOCK_EX) == 0;
+}
+
 bool workspace_create(struct workspace *w, char message[JOB_MESSAGE_SIZE]) {
-    return (sys_make_directory(w->site->attempts_fd, w->name, 0711) &&
-            (w->fd = open_directory(w->site->attempts_fd, w->name)) >= 0 && flock(w->fd, LOCK_EX) == 0) ||
-           job_fail(message, "cannot create a directory in %s/attempts: %s", w->site->dir, strerror(errno));
+    if (!create_locked(w)) {
+        return job_fail(message, "cannot create a directory in %s/attempts: %s", w->site->dir, strerror(errno));
+    }
+    return true;
 }
 
 bool workspace_fill(const struct workspace *w, const struct cgroup_limits *limits, char message[JOB_MESSAGE_SIZE]) {
@@ -85,7 +101,10 @@ bool workspace_fill(const struct workspace *w, const struct cgroup_limits *limit
         return job_fail(message, "cannot create the cgroup %s: %s", w->cgroup, strerror(errno));
     }
     const char *setting = cgroup_limit(w->cgroup, limits);
-    return !setting || job_fail(message, "cannot enforce the limit %s: %s", setting, strerror(errno));
+    if (setting) {
+        return job_fail(message, "cannot enforce the limit %s: %s", setting, strerror(errno));
+    }
+    return true;
 }
 
 int workspace_open_directory(const struct workspace *w) {
@@ -109,8 +128,15 @@ static bool remove_entries(int top, int at, const char *name, unsigned depth) {
     bool changed = false;
     (void)fchmodat(at, name, 0700, 0);
     const int fd = open_directory(at, name);
-    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
-    for (const struct dirent *e; dir && (e = readdir(dir));) {
+    if (fd < 0) {
+        return false;
+    }
+    DIR *dir = fdopendir(fd);
+    if (!dir) {
+        close(fd);
+        return false;
+    }
+    for (const struct dirent *e; (e = readdir(dir));) {
         char moved[TEMP_NAME_SIZE];
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) {
             continue;
@@ -126,28 +152,29 @@ static bool remove_entries(int top, int at, const char *name, unsigned depth) {
             changed |= renameat(fd, e->d_name, top, moved) == 0;
         }
     }
-    if (dir) {
-        closedir(dir);
-    } else if (fd >= 0) {
-        close(fd);
-    }
+    closedir(dir);
     return changed;
 }
 
 static bool remove_job_directory(const struct workspace *w, const char *name) {
-    bool changed = true;
-    while (changed && unlinkat(w->fd, name, AT_REMOVEDIR) != 0 && errno != ENOENT) {
+    while (unlinkat(w->fd, name, AT_REMOVEDIR) != 0 && errno != ENOENT) {
         account_enter(&w->site->account);
-        changed = remove_entries(-1, w->fd, name, 0);
+        const bool changed = remove_entries(-1, w->fd, name, 0);
         account_leave(&w->site->account);
+        if (!changed) {
+            return false;
+        }
     }
-    return changed;
+    return true;
 }
 
 static bool is_unused(const struct workspace *w, const char *name) {
     const int fd = open_directory(w->fd, name);
     struct stat st;
-    DIR *dir = fd >= 0 && fstat(fd, &st) == 0 && (st.st_mode & ALLPERMS) == 0700 ? fdopendir(fd) : NULL;
+    DIR *dir = NULL;
+    if (fd >= 0 && fstat(fd, &st) == 0 && (st.st_mode & ALLPERMS) == 0700) {
+        dir = fdopendir(fd);
+    }
     if (!dir) {
         sys_close(fd);
         return false;
@@ -163,7 +190,9 @@ static bool is_unused(const struct workspace *w, const char *name) {
 bool workspace_clear(const struct workspace *w) {
     bool cleared = true;
     for (const char *const *name = workspace_job_directories; *name; name++) {
-        cleared &= is_unused(w, *name) || remove_job_directory(w, *name);
+        if (!is_unused(w, *name) && !remove_job_directory(w, *name)) {
+            cleared = false;
+        }
     }
     return cleared;
 }
@@ -180,7 +209,11 @@ void workspace_remove(struct workspace *w) {
     for (const struct dirent *e; dir && (e = readdir(dir));) {
         (void)unlinkat(w->fd, e->d_name, 0);
     }
-    (void)(dir ? closedir(dir) : close(w->fd));
+    if (dir) {
+        (void)closedir(dir);
+    } else {
+        (void)close(w->fd);
+    }
     w->fd = -1;
     if (unlinkat(w->site->attempts_fd, w->name, AT_REMOVEDIR) != 0 && errno != ENOENT) {
         site_log("warning", "cannot remove %s: %s", w->path, strerror(errno));
@@ -198,7 +231,9 @@ bool workspace_make_parents(const struct workspace *w, const char *path) {
         const char *base;
         *slash = '\0';
         const int parent = safe_open_parent(w->fd, full, &base);
-        error = parent >= 0 && sys_make_directory(parent, base, 0755) ? 0 : errno;
+        if (parent < 0 || !sys_make_directory(parent, base, 0755)) {
+            error = errno;
+        }
         sys_close(parent);
         *slash = '/';
     }
@@ -214,7 +249,10 @@ int workspace_open(const struct workspace *w, const char *path, int flags) {
     (void)snprintf(full, sizeof(full), "work/%s", path);
     account_enter(&w->site->account);
     const int parent = safe_open_parent(w->fd, full, &base);
-    int fd = parent >= 0 ? openat(parent, base, flags | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0755) : -1;
+    int fd = -1;
+    if (parent >= 0) {
+        fd = openat(parent, base, flags | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0755);
+    }
     int error = errno;
     account_leave(&w->site->account);
     if (fd >= 0 && (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode))) {
