@@ -31,14 +31,20 @@ static int open_setting(const char *path, const char *name, int flags) {
 
 static bool write_setting(const char *path, const char *name, const char *text) {
     const int fd = open_setting(path, name, O_WRONLY);
-    const bool written = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
+    if (fd < 0) {
+        return false;
+    }
+    const bool written = write(fd, text, strlen(text)) == (ssize_t)strlen(text);
     sys_close(fd);
     return written;
 }
 
 static bool read_setting(const char *path, const char *name, char out[SETTING_SIZE]) {
     const int fd = open_setting(path, name, O_RDONLY);
-    const ssize_t size = fd >= 0 ? read(fd, out, SETTING_SIZE - 1) : -1;
+    ssize_t size = -1;
+    if (fd >= 0) {
+        size = read(fd, out, SETTING_SIZE - 1);
+    }
     sys_close(fd);
     out[size > 0 ? size : 0] = '\0';
     return size >= 0;
@@ -62,23 +68,34 @@ static const char *find_mount(void) {
     return NULL;
 }
 
-void cgroup_create(const char *name, char out[CGROUP_PATH_SIZE]) {
+static bool create_below_own(const char *name, char out[CGROUP_PATH_SIZE]) {
     const char *setting = getenv("SHOAL_CGROUP");
-    const char *mount = setting && strcmp(setting, "0") == 0 ? NULL : find_mount();
-    FILE *own = mount ? fopen("/proc/self/cgroup", "re") : NULL;
+    if (setting && strcmp(setting, "0") == 0) {
+        return false;
+    }
+    const char *mount = find_mount();
+    if (!mount) {
+        return false;
+    }
+    FILE *own = fopen("/proc/self/cgroup", "re");
+    if (!own) {
+        return false;
+    }
     char line[CGROUP_PATH_SIZE];
     bool created = false;
-    while (own && !created && fgets(line, sizeof(line), own)) {
+    while (!created && fgets(line, sizeof(line), own)) {
         if (strncmp(line, "0::/", 4) == 0) {
             line[strcspn(line, "\n")] = '\0';
             int size = snprintf(out, CGROUP_PATH_SIZE, "%s%s/%s", mount, line[4] != '\0' ? line + 3 : "", name);
             created = size < CGROUP_PATH_SIZE && mkdir(out, 0755) == 0;
         }
     }
-    if (own) {
-        (void)fclose(own);
-    }
-    if (!created) {
+    (void)fclose(own);
+    return created;
+}
+
+void cgroup_create(const char *name, char out[CGROUP_PATH_SIZE]) {
+    if (!create_below_own(name, out)) {
         out[0] = '\0';
     }
 }
@@ -133,8 +150,10 @@ const char *cgroup_limit(const char *path, const struct cgroup_limits *limits) {
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
         char text[SETTING_SIZE];
         (void)snprintf(text, sizeof(text), "%" PRIu64, settings[i].value);
-        if (settings[i].wanted && !write_setting(path, settings[i].name, text) &&
-            !(settings[i].optional && errno == ENOENT)) {
+        if (!settings[i].wanted) {
+            continue;
+        }
+        if (!write_setting(path, settings[i].name, text) && !(settings[i].optional && errno == ENOENT)) {
             return settings[i].name;
         }
     }
@@ -156,7 +175,10 @@ pid_t cgroup_fork(const char *path, bool *ret_inside) {
         close(fd);
     }
     *ret_inside = child >= 0;
-    return child >= 0 ? child : fork();
+    if (child >= 0) {
+        return child;
+    }
+    return fork();
 }
 
 bool cgroup_enter(const char *path) {
@@ -177,7 +199,10 @@ void cgroup_wait_empty(const char *path) {
 static int remove_directory(const char *path, const struct stat *st, int type, struct FTW *where) {
     (void)st;
     (void)where;
-    return type == FTW_DP ? rmdir(path) : 0;
+    if (type == FTW_DP) {
+        return rmdir(path);
+    }
+    return 0;
 }
 
 void cgroup_remove(const char *path) {

@@ -28,7 +28,12 @@ static bool report_failure(const char *action, const char *object) {
 }
 
 static bool keep_only_report(int report_fd) {
-    const int fd = report_fd != 0 ? report_fd : open("/dev/null", O_WRONLY | O_CLOEXEC);
+    int fd;
+    if (report_fd != 0) {
+        fd = report_fd;
+    } else {
+        fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    }
     if (fd < 0 || dup2(fd, CONFINEMENT_REPORT_FD) < 0) {
         return false;
     }
@@ -46,13 +51,21 @@ static bool become_user(const struct confinement *c) {
             return false;
         }
     }
-    return setresuid(c->uid, c->uid, c->uid) == 0 && syscall(SYS_capset, &header, none) == 0 &&
-           prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
+    if (setresuid(c->uid, c->uid, c->uid) != 0) {
+        return false;
+    }
+    if (syscall(SYS_capset, &header, none) != 0) {
+        return false;
+    }
+    return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
 }
 
 bool confinement_enter(const struct confinement *c, bool in_cgroup) {
     CHECK(c->uid != 0 && c->environment);
-    const int namespace_error = namespaces_enter(&c->namespaces) ? 0 : errno;
+    int namespace_error = 0;
+    if (!namespaces_enter(&c->namespaces)) {
+        namespace_error = errno;
+    }
     if (!keep_only_report(c->report_fd)) {
         return false;
     }
@@ -87,28 +100,49 @@ static size_t count_words(char *const *words) {
 
 static bool pass_privately(char *const *words) {
     const int fd = memfd_create("arguments", 0);
-    bool written = fd >= 0;
-    for (; written && *words; words++) {
-        written = sys_write_all(fd, *words, strlen(*words) + 1);
+    if (fd < 0) {
+        return false;
     }
-    return written && lseek(fd, 0, SEEK_SET) == 0 &&
-           (fd == CONFINEMENT_PRIVATE_FD || (dup2(fd, CONFINEMENT_PRIVATE_FD) >= 0 && close(fd) == 0));
+    for (; *words; words++) {
+        if (!sys_write_all(fd, *words, strlen(*words) + 1)) {
+            return false;
+        }
+    }
+    if (lseek(fd, 0, SEEK_SET) != 0) {
+        return false;
+    }
+    if (fd == CONFINEMENT_PRIVATE_FD) {
+        return true;
+    }
+    if (dup2(fd, CONFINEMENT_PRIVATE_FD) < 0) {
+        return false;
+    }
+    return close(fd) == 0;
 }
 
 void confinement_exec(const struct confinement *c, char *const *argv) {
-    const size_t before = count_words(c->wrapper), count = count_words(argv);
+    const size_t before = count_words(c->wrapper);
+    const size_t count = count_words(argv);
     char **all = calloc(before + count + 1, sizeof(*all));
     const char *program = c->wrapper ? c->wrapper[0] : argv[0];
     CHECK(program && count > 0);
-    if (all && (!c->private_arguments || pass_privately(c->private_arguments)) &&
-        fcntl(CONFINEMENT_REPORT_FD, F_SETFD, c->wrapper ? 0 : FD_CLOEXEC) == 0) {
-        if (c->wrapper) {
-            memcpy(all, c->wrapper, before * sizeof(*all));
-        }
-        memcpy(all + before, argv, count * sizeof(*all));
-        execvp(program, all);
+    int error;
+    if (!all) {
+        goto done;
     }
-    const int error = errno;
+    if (c->private_arguments && !pass_privately(c->private_arguments)) {
+        goto done;
+    }
+    if (fcntl(CONFINEMENT_REPORT_FD, F_SETFD, c->wrapper ? 0 : FD_CLOEXEC) != 0) {
+        goto done;
+    }
+    if (c->wrapper) {
+        memcpy(all, c->wrapper, before * sizeof(*all));
+    }
+    memcpy(all + before, argv, count * sizeof(*all));
+    execvp(program, all);
+done:
+    error = errno;
     (void)dprintf(CONFINEMENT_REPORT_FD, "cannot run %.200s: %s", program, process_exec_error(program, error));
     free(all);
     errno = error;

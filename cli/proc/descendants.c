@@ -8,6 +8,7 @@
 
 #include "cli/proc/process.h"
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 #define PID_LIMIT (1 << 22) /* PID_MAX_LIMIT of Linux */
 #define PROBE_WINDOW 32768  /* PIDs that are probed beyond the last child found */
@@ -43,7 +44,10 @@ static int compare_pids(const void *a, const void *b) {
 /* Returns whether it found a descendant. */
 static bool scan_proc(struct descendant_list *list) {
     const pid_t self = getpid();
-    DIR *proc = process_has_proc() ? opendir("/proc") : NULL;
+    if (!process_has_proc()) {
+        return false;
+    }
+    DIR *proc = opendir("/proc");
     if (!proc) {
         return false;
     }
@@ -91,14 +95,14 @@ static void probe_children(struct descendant_list *list) {
     }
 }
 
-static bool is_selected(struct descendants_filter filter, const struct process_info *p) {
-    if (p->pid == filter.spared) {
+static bool is_selected(struct descendants_filter filter, const struct process_info *process) {
+    if (process->pid == filter.spared) {
         return false;
     }
     if (filter.missed != 0) {
-        return p->group != filter.group || (p->ignored >> (filter.missed - 1) & 1);
+        return process->group != filter.group || (process->ignored >> (filter.missed - 1) & 1);
     }
-    return filter.group == 0 || p->group == filter.group;
+    return filter.group == 0 || process->group == filter.group;
 }
 
 /* The list is complete before the first signal, so processes that a signal handler starts are not signalled. A failed
@@ -126,13 +130,16 @@ void descendants_signal(struct descendants_filter filter, pid_t own_group, int s
 
 void descendants_kill(pid_t own_group, pid_t command, int *ret_status) {
     sigset_t exits;
-    CHECK(sigemptyset(&exits) == 0 && sigaddset(&exits, SIGCHLD) == 0);
-    for (long pause_ms = 1; has_child(P_ALL, 0); pause_ms = pause_ms < PAUSE_MS_MAX ? 2 * pause_ms : pause_ms) {
+    CHECK(sigemptyset(&exits) == 0);
+    CHECK(sigaddset(&exits, SIGCHLD) == 0);
+    for (long pause_ms = 1; has_child(P_ALL, 0); pause_ms = MIN(2 * pause_ms, PAUSE_MS_MAX)) {
         int status;
         descendants_signal((struct descendants_filter){0}, own_group, SIGKILL);
         (void)sigtimedwait(&exits, NULL, &(const struct timespec){.tv_nsec = pause_ms * 1000000});
         for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
-            *ret_status = pid == command ? status : *ret_status;
+            if (pid == command) {
+                *ret_status = status;
+            }
         }
     }
 }

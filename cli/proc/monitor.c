@@ -55,31 +55,58 @@ static _Noreturn void fail_to_start(int socket_fd) {
     _exit(1);
 }
 
+/* Returns false with errno. */
+static bool prepare_process(const struct supervisor_params *params, bool shares_group) {
+    if (!shares_group && setpgid(0, 0) != 0) {
+        return false;
+    }
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) {
+        return false;
+    }
+    for (int fd = 0; fd <= STDERR_FILENO; fd++) {
+        if (params->stdio[fd] != 0 && dup2(params->stdio[fd], fd) != fd) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns only after a failure. */
+static void execute(const struct supervisor_params *params, bool in_cgroup, pid_t parent) {
+    sigset_t none;
+    if (params->confinement) {
+        if (!confinement_enter(params->confinement, in_cgroup)) {
+            return;
+        }
+        /* A change of user clears the parent-death signal. */
+        if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent) {
+            return;
+        }
+    }
+    if (sigemptyset(&none) != 0 || sigprocmask(SIG_SETMASK, &none, NULL) != 0) {
+        return;
+    }
+    if (!params->argv) {
+        process_close_from(STDERR_FILENO + 1, -1, -1);
+        _exit(params->function(params->ctx));
+    }
+    if (params->confinement) {
+        confinement_exec(params->confinement, params->argv);
+    } else {
+        execvp(params->argv[0], params->argv);
+    }
+}
+
 /* Ignored signals stay ignored, as nohup(1) expects, except SIGCHLD, which the backstop has reset. */
 static _Noreturn void run_command(const struct command_monitor *m, bool shares_group, bool in_cgroup, pid_t parent) {
     const struct supervisor_params *p = m->params;
-    sigset_t none;
     eventfd_t go;
-    bool ready = (shares_group || setpgid(0, 0) == 0) && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0;
-    for (int fd = 0; fd <= STDERR_FILENO; fd++) {
-        ready = ready && (p->stdio[fd] == 0 || dup2(p->stdio[fd], fd) == fd);
-    }
+    const bool ready = prepare_process(p, shares_group);
     if (getppid() != parent || eventfd_read(m->start_fd, &go) != 0 || sys_boot_ms() >= m->deadline.term_ms) {
         _exit(EXIT_CANNOT_EXECUTE);
     }
-    if (ready && p->confinement) { /* a change of user clears the parent-death signal */
-        ready = confinement_enter(p->confinement, in_cgroup) && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
-                getppid() == parent;
-    }
-    ready = ready && sigemptyset(&none) == 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0;
-    if (ready && !p->argv) {
-        process_close_from(STDERR_FILENO + 1, -1, -1);
-        _exit(p->function(p->ctx));
-    }
-    if (ready && p->confinement) {
-        confinement_exec(p->confinement, p->argv);
-    } else if (ready) {
-        execvp(p->argv[0], p->argv);
+    if (ready) {
+        execute(p, in_cgroup, parent);
     }
     *m->start_error = errno;
     _exit(errno == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE);
@@ -93,17 +120,21 @@ static bool has_terminal(void) {
 
 static bool open_monitor(struct command_monitor *m) {
     sigset_t exits;
-    CHECK(sigemptyset(&exits) == 0 && sigaddset(&exits, SIGCHLD) == 0);
+    CHECK(sigemptyset(&exits) == 0);
+    CHECK(sigaddset(&exits, SIGCHLD) == 0);
     m->signal_fd = signalfd(-1, &exits, SFD_CLOEXEC | SFD_NONBLOCK);
     m->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
     m->start_error = mmap(NULL, sizeof(int), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    return m->signal_fd >= 0 && m->timer_fd >= 0 && m->start_error != MAP_FAILED &&
-           prctl(PR_SET_CHILD_SUBREAPER, 1) == 0;
+    if (m->signal_fd < 0 || m->timer_fd < 0 || m->start_error == MAP_FAILED) {
+        return false;
+    }
+    return prctl(PR_SET_CHILD_SUBREAPER, 1) == 0;
 }
 
 static bool start_command(struct command_monitor *m) {
     const pid_t self = getpid();
-    const bool is_detached = getsid(0) == self, shares_group = !is_detached && has_terminal();
+    const bool is_detached = getsid(0) == self;
+    const bool shares_group = !is_detached && has_terminal();
     bool in_cgroup;
     m->start_fd = eventfd(0, EFD_CLOEXEC);
     if (m->start_fd < 0) {
@@ -116,14 +147,19 @@ static bool start_command(struct command_monitor *m) {
     if (m->command < 0) {
         return false;
     }
-    m->own_group = shares_group ? 0 : m->command;
-    m->group = shares_group ? getpgrp() : m->command;
-    if (!shares_group) {
+    if (shares_group) {
+        m->own_group = 0;
+        m->group = getpgrp();
+    } else {
+        m->own_group = m->group = m->command;
         (void)setpgid(m->command, m->command); /* fails only if the command has done it already */
     }
     /* A signal to the caller's process group or session must not reach the monitor. Until that is so,
      * one SIGKILL could end the monitor and the backstop, and the command's children would outlive them. */
-    CHECK((is_detached || setsid() > 0) && eventfd_write(m->start_fd, 1) == 0);
+    if (!is_detached) {
+        CHECK(setsid() > 0);
+    }
+    CHECK(eventfd_write(m->start_fd, 1) == 0);
     /* The monitor must not hold pipes or sockets open that others wait on. */
     CHECK(dup2(m->socket_fd, STDIN_FILENO) >= 0);
     m->socket_fd = STDIN_FILENO;
@@ -153,21 +189,26 @@ static void terminate_uninterrupted(struct command_monitor *m, int signal) {
     terminate(m, (struct descendants_filter){.group = m->group, .missed = signal}, m->params->grace_ms);
 }
 
-static void forward(struct command_monitor *m, const struct monitor_request *r) {
-    if (r->signal == SIGTERM) {
+static void forward(struct command_monitor *m, const struct monitor_request *request) {
+    if (request->signal == SIGTERM) {
         terminate(m, (struct descendants_filter){0}, m->params->grace_ms);
-    } else if (is_interrupt(r->signal)) {
-        pid_t group = m->exited ? m->group : getpgid(m->command);
-        if (!r->from_terminal || group != m->group || m->own_group != 0) {
-            descendants_signal((struct descendants_filter){.group = group}, m->own_group, r->signal);
+    } else if (is_interrupt(request->signal)) {
+        pid_t group;
+        if (m->exited) {
+            group = m->group;
+        } else {
+            group = getpgid(m->command);
+        }
+        if (!request->from_terminal || group != m->group || m->own_group != 0) {
+            descendants_signal((struct descendants_filter){.group = group}, m->own_group, request->signal);
         }
         if (m->exited) {
-            terminate_uninterrupted(m, r->signal);
+            terminate_uninterrupted(m, request->signal);
         }
     } else if (m->exited) {
-        descendants_signal((struct descendants_filter){0}, m->own_group, r->signal);
+        descendants_signal((struct descendants_filter){0}, m->own_group, request->signal);
     } else {
-        (void)kill(m->command, r->signal);
+        (void)kill(m->command, request->signal);
     }
 }
 
@@ -218,7 +259,10 @@ static bool sleep_until(const struct command_monitor *m, uint64_t at_ms) {
     struct pollfd fds[] = {{.fd = m->timer_fd, .events = POLLIN},
                            {.fd = m->signal_fd, .events = POLLIN},
                            {.fd = m->orphaned ? -1 : m->socket_fd, .events = POLLIN}};
-    return timerfd_settime(m->timer_fd, TFD_TIMER_ABSTIME, &at, NULL) == 0 && (poll(fds, 3, -1) >= 0 || errno == EINTR);
+    if (timerfd_settime(m->timer_fd, TFD_TIMER_ABSTIME, &at, NULL) != 0) {
+        return false;
+    }
+    return poll(fds, 3, -1) >= 0 || errno == EINTR;
 }
 
 /* Returns whether there are descendants that must be killed now. */
@@ -227,8 +271,10 @@ static bool supervise(struct command_monitor *m) {
         if (!m->orphaned) {
             read_requests(m);
         }
-        const bool any_left = reap(m), was_cut_short = m->result.cut_short;
-        const uint64_t now_ms = sys_boot_ms(), kill_ms = earlier(m->deadline.kill_ms, m->grace_end_ms);
+        const bool any_left = reap(m);
+        const bool was_cut_short = m->result.cut_short;
+        const uint64_t now_ms = sys_boot_ms();
+        const uint64_t kill_ms = earlier(m->deadline.kill_ms, m->grace_end_ms);
         m->result.cut_short = was_cut_short || now_ms >= m->deadline.term_ms;
         if (!any_left || now_ms >= kill_ms) {
             return any_left;
@@ -240,8 +286,14 @@ static bool supervise(struct command_monitor *m) {
         if (lingers && sys_boot_ms() >= m->linger_end_ms) {
             return m->params->background == SUPERVISOR_KILL;
         }
-        const uint64_t wake_ms = lingers ? earlier(kill_ms, m->linger_end_ms) : kill_ms;
-        if (!sleep_until(m, m->result.cut_short ? wake_ms : earlier(wake_ms, m->deadline.term_ms))) {
+        uint64_t wake_ms = kill_ms;
+        if (lingers) {
+            wake_ms = earlier(wake_ms, m->linger_end_ms);
+        }
+        if (!m->result.cut_short) {
+            wake_ms = earlier(wake_ms, m->deadline.term_ms);
+        }
+        if (!sleep_until(m, wake_ms)) {
             m->result.cut_short = true;
             return true;
         }
@@ -281,7 +333,7 @@ static void run_to_end(struct command_monitor *m) {
 
 /* Skips late requests for the previous command. Returns false at the end of the series. The descriptors arrive in
  * rising order above 0, so the command can move them to 0, 1 and 2 in turn. */
-static bool receive_next(struct command_monitor *m, struct supervisor_params *p, struct confinement *c) {
+static bool receive_next(struct command_monitor *m, struct supervisor_params *params, struct confinement *confinement) {
     struct monitor_request r;
     union monitor_control control;
     struct msghdr message = {.msg_iov = &(struct iovec){&r, sizeof(r)}, .msg_iovlen = 1, .msg_control = &control};
@@ -294,13 +346,13 @@ static bool receive_next(struct command_monitor *m, struct supervisor_params *p,
         }
     } while (message.msg_controllen == 0);
     memcpy(fds, control.bytes + CMSG_LEN(0), control.header.cmsg_len - CMSG_LEN(0));
-    memcpy(p->stdio, fds, sizeof(p->stdio));
-    p->argv = m->next->argv;
-    c->environment = m->next->environment;
-    c->wrapper = m->next->wrapper;
-    c->private_arguments = m->next->private_arguments;
-    c->report_fd = fds[MONITOR_REPORT];
-    c->namespaces = (struct namespaces){fds[MONITOR_MOUNT], fds[MONITOR_USER]};
+    memcpy(params->stdio, fds, sizeof(params->stdio));
+    params->argv = m->next->argv;
+    confinement->environment = m->next->environment;
+    confinement->wrapper = m->next->wrapper;
+    confinement->private_arguments = m->next->private_arguments;
+    confinement->report_fd = fds[MONITOR_REPORT];
+    confinement->namespaces = (struct namespaces){fds[MONITOR_MOUNT], fds[MONITOR_USER]};
     m->deadline = r.deadline;
     m->grace_end_ms = SUPERVISOR_NEVER;
     m->exited = m->terminating = false;
@@ -336,7 +388,10 @@ void monitor_run(int socket_fd, const struct supervisor_params *params, const st
     /* Under a name of their own, both processes survive 'killall shoal' for long enough to stop the command. */
     (void)prctl(PR_SET_NAME, "cmd-monitor");
     choose_cgroup(&m);
-    pid_t monitor = prctl(PR_SET_CHILD_SUBREAPER, 1) == 0 ? fork() : -1;
+    pid_t monitor = -1;
+    if (prctl(PR_SET_CHILD_SUBREAPER, 1) == 0) {
+        monitor = fork();
+    }
     if (monitor == 0) {
         run_monitor(&m);
     }

@@ -27,26 +27,52 @@ static bool hide(const char *path) {
     if (stat(path, &st) != 0) {
         return errno == ENOENT;
     }
-    return (S_ISDIR(st.st_mode) ? mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=755")
-                                : mount("/dev/null", path, NULL, MS_BIND, NULL)) == 0;
+    if (S_ISDIR(st.st_mode)) {
+        return mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=755") == 0;
+    }
+    return mount("/dev/null", path, NULL, MS_BIND, NULL) == 0;
 }
 
 static bool show(int directory, const char *path) {
     char source[PROC_PATH_SIZE];
     umask(022);
-    (void)(sys_make_parents(path, 0755) && sys_make_directory(AT_FDCWD, path, 0755)); /* the mount reports a failure */
+    /* The mount reports a failure. */
+    if (sys_make_parents(path, 0755)) {
+        (void)sys_make_directory(AT_FDCWD, path, 0755);
+    }
     (void)snprintf(source, sizeof(source), "/proc/self/fd/%d", directory);
     return mount(source, path, NULL, MS_BIND | MS_REC, NULL) == 0;
 }
 
-/* Sends 0 or an errno, and exits when the socket is closed. Later mounts of the machine still reach a slave. */
-static _Noreturn void create(int socket_fd, char *const *hidden, const char *kept) {
-    bool made = unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_SLAVE | MS_REC, NULL) == 0;
-    const int directory = made ? open(kept, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
-    for (made = directory >= 0; made && *hidden; hidden++) {
-        made = hide(*hidden);
+/* Returns false with errno. Later mounts of the machine still reach a slave. */
+static bool unshare_namespaces(char *const *hidden, const char *kept) {
+    if (unshare(CLONE_NEWNS) != 0) {
+        return false;
     }
-    int error = made && show(directory, kept) && unshare(CLONE_NEWUSER) == 0 ? 0 : errno;
+    if (mount(NULL, "/", NULL, MS_SLAVE | MS_REC, NULL) != 0) {
+        return false;
+    }
+    const int directory = open(kept, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0) {
+        return false;
+    }
+    for (; *hidden; hidden++) {
+        if (!hide(*hidden)) {
+            return false;
+        }
+    }
+    if (!show(directory, kept)) {
+        return false;
+    }
+    return unshare(CLONE_NEWUSER) == 0;
+}
+
+/* Sends 0 or an errno, and exits when the socket is closed. */
+static _Noreturn void create(int socket_fd, char *const *hidden, const char *kept) {
+    int error = 0;
+    if (!unshare_namespaces(hidden, kept)) {
+        error = errno;
+    }
     (void)send(socket_fd, &error, sizeof(error), MSG_NOSIGNAL);
     (void)recv(socket_fd, &error, sizeof(error), 0);
     _exit(0);
@@ -77,7 +103,10 @@ static bool map_ids(pid_t child, const char *name) {
     }
     (void)fclose(own);
     const int fd = open_of(child, name, O_WRONLY);
-    const bool written = fd >= 0 && write(fd, map, size) == (ssize_t)size;
+    if (fd < 0) {
+        return false;
+    }
+    const bool written = write(fd, map, size) == (ssize_t)size;
     sys_close(fd);
     return written;
 }
@@ -90,10 +119,15 @@ static int adopt(struct namespaces *n, pid_t child, int socket_fd) {
     if (error != 0) {
         return error;
     }
-    const bool adopted = map_ids(child, "uid_map") && map_ids(child, "gid_map") &&
-                         (n->mount_fd = open_of(child, "ns/mnt", O_RDONLY)) > 0 &&
-                         (n->user_fd = open_of(child, "ns/user", O_RDONLY)) > 0;
-    return adopted ? 0 : errno;
+    if (!map_ids(child, "uid_map") || !map_ids(child, "gid_map")) {
+        return errno;
+    }
+    n->mount_fd = open_of(child, "ns/mnt", O_RDONLY);
+    if (n->mount_fd <= 0) {
+        return errno;
+    }
+    n->user_fd = open_of(child, "ns/user", O_RDONLY);
+    return n->user_fd > 0 ? 0 : errno;
 }
 
 bool namespaces_open(struct namespaces *n, char *const *hidden, const char *kept) {
@@ -109,7 +143,9 @@ bool namespaces_open(struct namespaces *n, char *const *hidden, const char *kept
         create(ends[1], hidden, kept);
     }
     close(ends[1]);
-    error = child > 0 ? adopt(n, child, ends[0]) : error;
+    if (child > 0) {
+        error = adopt(n, child, ends[0]);
+    }
     close(ends[0]);
     while (child > 0 && waitpid(child, NULL, 0) < 0 && errno == EINTR) {
     }
@@ -129,5 +165,11 @@ void namespaces_close(struct namespaces *n) {
 
 /* The second call ends the privilege that the first one needs. */
 bool namespaces_enter(const struct namespaces *n) {
-    return n->mount_fd == 0 || (setns(n->mount_fd, CLONE_NEWNS) == 0 && setns(n->user_fd, CLONE_NEWUSER) == 0);
+    if (n->mount_fd == 0) {
+        return true;
+    }
+    if (setns(n->mount_fd, CLONE_NEWNS) != 0) {
+        return false;
+    }
+    return setns(n->user_fd, CLONE_NEWUSER) == 0;
 }

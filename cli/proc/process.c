@@ -30,11 +30,15 @@ int process_exit_code(int status) {
 
 const char *process_exec_error(const char *program, int error) {
     char head[SCRIPT_HEAD_SIZE];
-    const int fd = error == ENOENT && strchr(program, '/') ? open(program, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    int fd = -1;
+    if (error == ENOENT && strchr(program, '/')) {
+        fd = open(program, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    }
     if (fd < 0) {
-        return error == ENOENT && strchr(program, ' ')
-                   ? "no program has this name; pass each argument as a word of its own, or use sh -c"
-                   : strerror(error);
+        if (error == ENOENT && strchr(program, ' ')) {
+            return "no program has this name; pass each argument as a word of its own, or use sh -c";
+        }
+        return strerror(error);
     }
     const ssize_t size = read(fd, head, sizeof(head) - 1);
     close(fd);
@@ -42,8 +46,10 @@ const char *process_exec_error(const char *program, int error) {
     if (strncmp(head, "#!", 2) != 0) {
         return "its dynamic loader is missing; it may be built for another system";
     }
-    return head[strcspn(head, "\r\n")] == '\r' ? "the script has Windows line endings (CRLF); convert them to LF"
-                                               : "the interpreter in its #! line is missing";
+    if (head[strcspn(head, "\r\n")] == '\r') {
+        return "the script has Windows line endings (CRLF); convert them to LF";
+    }
+    return "the interpreter in its #! line is missing";
 }
 
 const char *process_program(void) {
@@ -108,24 +114,32 @@ pid_t process_detach(int input) {
         return child;
     }
     sigset_t none;
-    CHECK(setsid() > 0 && sigemptyset(&none) == 0);
+    CHECK(setsid() > 0);
+    CHECK(sigemptyset(&none) == 0);
     for (int number = 1; number < NSIG; number++) {
         (void)signal(number, SIG_DFL); /* fails only for signals that cannot be ignored either */
     }
-    CHECK(sigprocmask(SIG_SETMASK, &none, NULL) == 0 && dup2(input >= 0 ? input : null, STDIN_FILENO) >= 0);
-    CHECK(dup2(null, STDOUT_FILENO) >= 0 && dup2(null, STDERR_FILENO) >= 0);
+    CHECK(sigprocmask(SIG_SETMASK, &none, NULL) == 0);
+    CHECK(dup2(input >= 0 ? input : null, STDIN_FILENO) >= 0);
+    CHECK(dup2(null, STDOUT_FILENO) >= 0);
+    CHECK(dup2(null, STDERR_FILENO) >= 0);
     process_close_from(STDERR_FILENO + 1, -1, -1);
     return 0;
 }
 
 static bool is_running(pid_t pid) {
     struct process_info info;
-    return (kill(pid, 0) == 0 || errno == EPERM) && !(process_has_proc() && process_read(pid, &info) && info.zombie);
+    if (kill(pid, 0) != 0 && errno != EPERM) {
+        return false;
+    }
+    const bool is_zombie = process_has_proc() && process_read(pid, &info) && info.zombie;
+    return !is_zombie;
 }
 
 /* Without pidfd_open, a helper polls the process. It exits when the process is gone or its socket has no peer. */
 int process_watch(pid_t pid) {
-    int ends[2], fd = (int)syscall(SYS_pidfd_open, pid, 0);
+    int ends[2];
+    int fd = (int)syscall(SYS_pidfd_open, pid, 0);
     if (fd >= 0) {
         return fd;
     }
@@ -143,11 +157,10 @@ int process_watch(pid_t pid) {
         }
         _exit(0);
     }
-    int error = errno;
-    close(ends[1]);
+    sys_close(ends[1]);
     if (helper < 0) {
-        close(ends[0]);
+        sys_close(ends[0]);
+        return -1;
     }
-    errno = error;
-    return helper < 0 ? -1 : ends[0];
+    return ends[0];
 }

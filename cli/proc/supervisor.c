@@ -32,25 +32,28 @@ static char **share_words(struct monitor_command *next, size_t *used, char *cons
     return copy;
 }
 
-static bool continue_series(const struct supervisor *s, const struct supervisor_params *p) {
-    const struct confinement *c = p->confinement;
-    const int fds[MONITOR_FDS] = {p->stdio[0],          p->stdio[1], p->stdio[2], c->report_fd, c->namespaces.mount_fd,
-                                  c->namespaces.user_fd};
+static bool continue_series(const struct supervisor *s, const struct supervisor_params *params) {
+    const struct confinement *c = params->confinement;
+    const int fds[MONITOR_FDS] = {params->stdio[0], params->stdio[1],       params->stdio[2],
+                                  c->report_fd,     c->namespaces.mount_fd, c->namespaces.user_fd};
     const size_t size = c->namespaces.mount_fd ? sizeof(fds) : MONITOR_MOUNT * sizeof(int);
-    struct monitor_request r = {.deadline = p->deadline};
+    struct monitor_request r = {.deadline = params->deadline};
     union monitor_control control = {.bytes = {0}};
     const struct msghdr m = {.msg_iov = &(struct iovec){&r, sizeof(r)},
                              .msg_iovlen = 1,
                              .msg_control = &control,
                              .msg_controllen = CMSG_SPACE(size)};
     size_t used = 0;
-    s->next->argv = share_words(s->next, &used, p->argv);
+    s->next->argv = share_words(s->next, &used, params->argv);
     s->next->environment = share_words(s->next, &used, c->environment);
     s->next->wrapper = share_words(s->next, &used, c->wrapper);
     s->next->private_arguments = share_words(s->next, &used, c->private_arguments);
     control.header = (struct cmsghdr){.cmsg_len = CMSG_LEN(size), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
     memcpy(control.bytes + CMSG_LEN(0), fds, size);
-    return used <= sizeof(s->next->text) && sendmsg(s->fd, &m, MSG_NOSIGNAL) > 0;
+    if (used > sizeof(s->next->text)) {
+        return false;
+    }
+    return sendmsg(s->fd, &m, MSG_NOSIGNAL) > 0;
 }
 
 static int start_processes(struct supervisor *s, const struct supervisor_params *params, struct monitor_command *next) {
@@ -61,7 +64,8 @@ static int start_processes(struct supervisor *s, const struct supervisor_params 
         return -1;
     }
     (void)fflush(NULL);
-    CHECK(sigfillset(&all) == 0 && sigprocmask(SIG_SETMASK, &all, &before) == 0);
+    CHECK(sigfillset(&all) == 0);
+    CHECK(sigprocmask(SIG_SETMASK, &all, &before) == 0);
     pid_t backstop = fork();
     int error = errno;
     if (backstop == 0) {
@@ -91,8 +95,13 @@ int supervisor_start(struct supervisor *s, const struct supervisor_params *param
     supervisor_end_series(s);
     struct monitor_command *next =
         mmap(NULL, sizeof(*next), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    const int rc = next == MAP_FAILED ? -1 : start_processes(s, params, next);
-    CHECK(rc == 0 || next == MAP_FAILED || munmap(next, sizeof(*next)) == 0);
+    if (next == MAP_FAILED) {
+        return -1;
+    }
+    const int rc = start_processes(s, params, next);
+    if (rc != 0) {
+        CHECK(munmap(next, sizeof(*next)) == 0);
+    }
     return rc;
 }
 
@@ -101,7 +110,9 @@ static void release(struct supervisor *s) {
     while (waitpid(s->backstop, NULL, 0) < 0 && errno == EINTR) {
     }
     close(s->fd);
-    CHECK(!s->next || munmap(s->next, sizeof(*s->next)) == 0);
+    if (s->next) {
+        CHECK(munmap(s->next, sizeof(*s->next)) == 0);
+    }
     *s = (struct supervisor){.fd = -1, .result = s->result};
 }
 
