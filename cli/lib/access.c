@@ -37,9 +37,10 @@ const char *shoal_access_name(enum shoal_access access) {
     if (access == SHOAL_ACCESS_MONITOR) {
         return "monitor";
     }
-    return access >= SHOAL_ACCESS_READ && access <= SHOAL_ACCESS_ADMIN
-               ? access_class_name((enum access_class)(access - 1))
-               : "unknown";
+    if (access < SHOAL_ACCESS_READ || access > SHOAL_ACCESS_ADMIN) {
+        return "unknown";
+    }
+    return access_class_name((enum access_class)(access - 1));
 }
 
 static struct shoal_op *start_call(struct shoal_op *op, const struct client_message *request, const char *verb,
@@ -53,13 +54,19 @@ static void describe_record(struct access_op *a, uint64_t expires_ms) {
     struct access_grant *grant = &a->record.grant;
     const bool monitor = access_is_monitor(&grant->rights);
     size_t count = 0, writable = 0;
-    for (char *line = grant->rights.prefixes, *end; count < PREFIXES_MAX && (end = strchr(line, '\n')) != NULL;
-         line = end + 1) {
+    for (char *line = grant->rights.prefixes, *end; count < PREFIXES_MAX; line = end + 1) {
+        end = strchr(line, '\n');
+        if (!end) {
+            break;
+        }
         *end = '\0';
-        const bool writes = strncmp(line, ACCESS_WRITE_MARK, strlen(ACCESS_WRITE_MARK)) == 0;
-        a->prefixes[count++] = writes ? line + strlen(ACCESS_WRITE_MARK) : line;
-        writable += writes;
+        if (strncmp(line, ACCESS_WRITE_MARK, strlen(ACCESS_WRITE_MARK)) == 0) {
+            line += strlen(ACCESS_WRITE_MARK);
+            writable++;
+        }
+        a->prefixes[count++] = line;
     }
+
     hex_encode(a->record.key, ACCESS_KEY_SIZE, a->key);
     hex_encode(a->record.ticket, TICKET_ID_SIZE, a->ticket_id);
     a->client = (struct shoal_client){.name = grant->name,
@@ -80,17 +87,20 @@ static void describe_record(struct access_op *a, uint64_t expires_ms) {
 /* ---- tickets ---------------------------------------------------------------------------------------------------- */
 
 /* Counts the prefixes, and then the write prefixes. */
-static const char *typed_prefix(const struct shoal_invite_options *o, size_t index) {
-    const char *const *list = index < o->prefix_count ? o->prefixes : o->write_prefixes;
-    index -= index < o->prefix_count ? 0 : o->prefix_count;
+static const char *typed_prefix(const struct shoal_invite_options *options, size_t index) {
+    const char *const *list = options->prefixes;
+    if (index >= options->prefix_count) {
+        list = options->write_prefixes;
+        index -= options->prefix_count;
+    }
     return list && list[index] ? list[index] : "";
 }
 
 /* Whether the prefix names one pool or the like, and would swallow another prefix that it does not cover. */
-static bool hides_another(const struct shoal_invite_options *o, struct access_prefix prefix) {
-    for (size_t i = 0; access_prefix_is_name(prefix) && i < o->prefix_count + o->write_prefix_count; i++) {
+static bool hides_another(const struct shoal_invite_options *options, struct access_prefix prefix) {
+    for (size_t i = 0; access_prefix_is_name(prefix) && i < options->prefix_count + options->write_prefix_count; i++) {
         char other[ACCESS_TYPED_SIZE];
-        access_strip_scheme(typed_prefix(o, i), other);
+        access_strip_scheme(typed_prefix(options, i), other);
         if (strncmp(other, prefix.bytes, prefix.size) == 0 && !strchr("/", other[prefix.size])) {
             return true;
         }
@@ -99,85 +109,106 @@ static bool hides_another(const struct shoal_invite_options *o, struct access_pr
 }
 
 /* Accepts "s3://", as the commands do in names. Returns NULL, or the problem. */
-static const char *add_typed_prefix(struct access_rights *rights, const struct shoal_invite_options *o, size_t index) {
+static const char *add_typed_prefix(struct access_rights *rights, const struct shoal_invite_options *options,
+                                    size_t index) {
     char prefix[ACCESS_TYPED_SIZE];
-    access_strip_scheme(typed_prefix(o, index), prefix);
+    access_strip_scheme(typed_prefix(options, index), prefix);
     size_t size = strlen(prefix);
     int rc = 0;
     if (size > 0 && prefix[size - 1] == '*') {
         return "a prefix is not a pattern; leave out the '*'";
     }
-    if (hides_another(o, (struct access_prefix){prefix, size})) {
+    if (hides_another(options, (struct access_prefix){prefix, size})) {
         prefix[size++] = ACCESS_NAME_END;
         rc = access_add_prefix(rights, prefix, size);
         prefix[size - 1] = '/';
     }
-    rc = rc ? rc : access_add_prefix(rights, prefix, size);
+    if (rc == 0) {
+        rc = access_add_prefix(rights, prefix, size);
+    }
     if (rc == ERR_TOO_LARGE) {
         return TOO_LONG;
     }
-    return rc == 0 ? NULL : "invalid: use BUCKET/, BUCKET/KEY... or KEY..., with a bucket name from [a-z0-9.-]";
+    if (rc != 0) {
+        return "invalid: use BUCKET/, BUCKET/KEY... or KEY..., with a bucket name from [a-z0-9.-]";
+    }
+    return NULL;
 }
 
-static const char *access_problem(const struct shoal_invite_options *o, enum shoal_access access) {
+static const char *access_problem(const struct shoal_invite_options *options, enum shoal_access access) {
     if ((unsigned)access > SHOAL_ACCESS_MONITOR) {
         return "the access class is unknown";
     }
-    if (access != SHOAL_ACCESS_READ && o->write_prefix_count > 0) {
+    if (access != SHOAL_ACCESS_READ && options->write_prefix_count > 0) {
         return "write prefixes extend read access; grant read access with them";
     }
-    if (access == SHOAL_ACCESS_ADMIN && o->prefix_count > 0) {
+    if (access == SHOAL_ACCESS_ADMIN && options->prefix_count > 0) {
         return "an admin can create other clients, so prefixes cannot limit it; grant write access instead";
     }
-    return access == SHOAL_ACCESS_MONITOR && o->prefix_count > 0 ? "a monitor uses no names, so it takes no prefixes"
-                                                                 : NULL;
+    if (access == SHOAL_ACCESS_MONITOR && options->prefix_count > 0) {
+        return "a monitor uses no names, so it takes no prefixes";
+    }
+    return NULL;
 }
 
 /* Returns false after refusing the operation. */
-static bool take_options(struct shoal_op *op, const char *verb, const struct shoal_invite_options *o,
+static bool take_options(struct shoal_op *op, const char *verb, const struct shoal_invite_options *options,
                          struct access_rights *out) {
-    const enum shoal_access access = o->access                   ? o->access
-                                     : o->write_prefix_count > 0 ? SHOAL_ACCESS_READ
-                                                                 : SHOAL_ACCESS_WRITE;
-    const char *problem = access_problem(o, access);
+    enum shoal_access access = options->access;
+    if (!access) {
+        access = options->write_prefix_count > 0 ? SHOAL_ACCESS_READ : SHOAL_ACCESS_WRITE;
+    }
+    const char *problem = access_problem(options, access);
+    if (problem) {
+        (void)lib_refuse(op, ERR_INVALID, "%s: %s", verb, problem);
+        return false;
+    }
+    if (access == SHOAL_ACCESS_MONITOR) {
+        *out = (struct access_rights){ACCESS_READ, ACCESS_MONITOR_PREFIXES};
+    } else {
+        *out = (struct access_rights){.access = (uint8_t)(access - 1)};
+    }
+
     struct access_rights writer = {0};
-    *out = access == SHOAL_ACCESS_MONITOR ? (struct access_rights){ACCESS_READ, ACCESS_MONITOR_PREFIXES}
-                                          : (struct access_rights){.access = (uint8_t)(access - 1)};
-    for (size_t i = 0; !problem && i < o->prefix_count + o->write_prefix_count; i++) {
-        problem = o->prefix_count > 0 ? add_typed_prefix(out, o, i) : NULL;
-        problem = problem || i < o->prefix_count ? problem : add_typed_prefix(&writer, o, i);
+    for (size_t i = 0; i < options->prefix_count + options->write_prefix_count; i++) {
+        if (options->prefix_count > 0) {
+            problem = add_typed_prefix(out, options, i);
+        }
+        if (!problem && i >= options->prefix_count) {
+            problem = add_typed_prefix(&writer, options, i);
+        }
         if (problem) {
-            (void)lib_refuse(op, ERR_INVALID, "%s: prefix '%.100s': %s", verb, typed_prefix(o, i), problem);
+            (void)lib_refuse(op, ERR_INVALID, "%s: prefix '%.100s': %s", verb, typed_prefix(options, i), problem);
             return false;
         }
     }
-    if (problem || access_set_write_prefixes(out, &writer) != 0) {
-        (void)lib_refuse(op, ERR_INVALID, "%s: %s", verb, problem ? problem : "the prefixes are " TOO_LONG);
+    if (access_set_write_prefixes(out, &writer) != 0) {
+        (void)lib_refuse(op, ERR_INVALID, "%s: the prefixes are " TOO_LONG, verb);
         return false;
     }
     return true;
 }
 
-static struct shoal_op *invite_client(struct shoal_op *op, const struct shoal_invite_options *o) {
+static struct shoal_op *invite_client(struct shoal_op *op, const struct shoal_invite_options *options) {
     struct access_rights rights;
-    if (o->client_lifetime_ms > ACCESS_LIFETIME_MAX_MS) {
+    if (options->client_lifetime_ms > ACCESS_LIFETIME_MAX_MS) {
         return lib_refuse(op, ERR_INVALID, "invite: the lifetime exceeds 10 years");
     }
-    if (o->client_name && !access_name_valid(o->client_name)) {
+    if (options->client_name && !access_name_valid(options->client_name)) {
         return lib_refuse(op, ERR_INVALID,
                           "invite: invalid client name: use 1 to 48 characters from [A-Za-z0-9._@-], starting with a "
                           "letter or digit");
     }
-    if (!take_options(op, "invite", o, &rights)) {
+    if (!take_options(op, "invite", options, &rights)) {
         return op;
     }
     const struct client_message request = {.kind = CLIENT_INVITE_CLIENT,
-                                           .u.grant = {.expires_ms = o->lifetime_ms,
-                                                       .uses = o->uses,
-                                                       .name = client_text_of(o->client_name ? o->client_name : ""),
+                                           .u.grant = {.expires_ms = options->lifetime_ms,
+                                                       .uses = options->uses,
+                                                       .name = client_text_of(lib_or_empty(options->client_name)),
                                                        .access = rights.access,
                                                        .prefixes = client_text_of(rights.prefixes),
-                                                       .lifetime_ms = o->client_lifetime_ms}};
+                                                       .lifetime_ms = options->client_lifetime_ms}};
     return start_call(op, &request, "invite", CLIENT_EFFECT_IDEMPOTENT);
 }
 
@@ -185,11 +216,18 @@ static struct shoal_op *invite_client(struct shoal_op *op, const struct shoal_in
 struct shoal_op *shoal_invite(struct shoal *s, const struct shoal_invite_options *options) {
     struct shoal_invite_options o;
     struct shoal_op *op = lib_begin(s, &invite_family);
-    if (!op || !lib_options(options, &o, sizeof(o))) {
-        return op ? lib_refuse(op, ERR_INVALID, "shoal_invite: " LIB_BAD_OPTIONS) : NULL;
+    if (!op) {
+        return NULL;
     }
-    o.lifetime_ms = o.lifetime_ms ? o.lifetime_ms : TICKET_DEFAULT_MS;
-    o.uses = o.uses ? o.uses : 1;
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "shoal_invite: " LIB_BAD_OPTIONS);
+    }
+    if (!o.lifetime_ms) {
+        o.lifetime_ms = TICKET_DEFAULT_MS;
+    }
+    if (!o.uses) {
+        o.uses = 1;
+    }
     if (o.client) {
         return invite_client(op, &o);
     }
@@ -200,12 +238,19 @@ struct shoal_op *shoal_invite(struct shoal *s, const struct shoal_invite_options
     return start_call(op, &request, "invite", CLIENT_EFFECT_IDEMPOTENT);
 }
 
-static int take_ticket_text(struct shoal_op *op, void *arg) {
+static int keep_ticket_text(struct shoal_op *op) {
     const struct client_message *m;
-    int rc = op->scratch.size > 0 ? 0 : client_call_next(op->core, &m, NULL);
-    if (rc == 0 && op->scratch.size == 0 && (rc = lib_scratch_reset(op, m->u.text.size + 1)) == 0) {
-        (void)lib_scratch_text(op, m->u.text.bytes, m->u.text.size);
+    if (op->scratch.size > 0) {
+        return 0;
     }
+    TRY(client_call_next(op->core, &m, NULL));
+    TRY(lib_scratch_reset(op, m->u.text.size + 1));
+    (void)lib_scratch_text(op, m->u.text.bytes, m->u.text.size);
+    return 0;
+}
+
+static int take_ticket_text(struct shoal_op *op, void *arg) {
+    const int rc = keep_ticket_text(op);
     *(const char **)arg = (const char *)op->scratch.bytes;
     return rc;
 }
@@ -216,15 +261,15 @@ int shoal_invite_result(struct shoal_op *op, const char **ret_ticket) {
 
 struct shoal_op *shoal_ticket_list(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &tickets_family);
-    return op ? lib_started(op, client_list_access(s->core, CLIENT_INVITES)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_list_access(s->core, CLIENT_INVITES));
 }
 
 static int take_ticket(struct shoal_op *op, void *arg) {
     struct access_op *a = (struct access_op *)op;
-    int rc = client_list_access_next(op->core, &a->row);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(client_list_access_next(op->core, &a->row));
     a->record = (struct access_record){.grant = a->row.grant};
     memcpy(a->record.ticket, a->row.id, TICKET_ID_SIZE);
     describe_record(a, 0);
@@ -248,27 +293,31 @@ int shoal_ticket_next(struct shoal_op *op, const struct shoal_ticket **ret_ticke
 struct shoal_op *shoal_ticket_revoke(struct shoal *s, const char *id) {
     struct client_message request = {.kind = CLIENT_REVOKE};
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    if (op && (!id || hex_decode(id, TICKET_ID_SIZE, request.u.tickets.id) != 0)) {
+    if (!op) {
+        return NULL;
+    }
+    if (!id || hex_decode(id, TICKET_ID_SIZE, request.u.tickets.id) != 0) {
         return lib_refuse(op, ERR_INVALID, "invite: a ticket id is 32 hexadecimal digits");
     }
-    return op ? start_call(op, &request, "invite", CLIENT_EFFECT_ONCE) : NULL;
+    return start_call(op, &request, "invite", CLIENT_EFFECT_ONCE);
 }
 
 /* ---- clients ---------------------------------------------------------------------------------------------------- */
 
 struct shoal_op *shoal_client_list(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &clients_family);
-    return op ? lib_started(op, client_list_access(s->core, CLIENT_RECORDS)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_list_access(s->core, CLIENT_RECORDS));
 }
 
 static int take_client(struct shoal_op *op, void *arg) {
     struct access_op *a = (struct access_op *)op;
-    int rc = client_list_access_next(op->core, &a->record);
-    if (rc == 0) {
-        describe_record(a, access_expires_ms(&a->record));
-        *(const struct shoal_client **)arg = &a->client;
-    }
-    return rc;
+    TRY(client_list_access_next(op->core, &a->record));
+    describe_record(a, access_expires_ms(&a->record));
+    *(const struct shoal_client **)arg = &a->client;
+    return 0;
 }
 
 int shoal_client_next(struct shoal_op *op, const struct shoal_client **ret_client) {
@@ -277,23 +326,29 @@ int shoal_client_next(struct shoal_op *op, const struct shoal_client **ret_clien
 
 struct shoal_op *shoal_client_revoke(struct shoal *s, const char *name) {
     const struct client_message request = {.kind = CLIENT_REVOKE_CLIENT,
-                                           .u.grant.name = client_text_of(name ? name : "")};
+                                           .u.grant.name = client_text_of(lib_or_empty(name))};
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    return op ? start_call(op, &request, "client revoke", CLIENT_EFFECT_ONCE) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return start_call(op, &request, "client revoke", CLIENT_EFFECT_ONCE);
 }
 
 struct shoal_op *shoal_client_set(struct shoal *s, const char *name, const struct shoal_invite_options *options) {
     struct shoal_invite_options o;
     struct access_rights rights;
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    if (!op || !options || !lib_options(options, &o, sizeof(o))) {
-        return op ? lib_refuse(op, ERR_INVALID, "shoal_client_set: " LIB_BAD_OPTIONS) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (!options || !lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "shoal_client_set: " LIB_BAD_OPTIONS);
     }
     if (!take_options(op, "client set", &o, &rights)) {
         return op;
     }
     const struct client_message request = {.kind = CLIENT_SET_CLIENT,
-                                           .u.grant = {.name = client_text_of(name ? name : ""),
+                                           .u.grant = {.name = client_text_of(lib_or_empty(name)),
                                                        .access = rights.access,
                                                        .prefixes = client_text_of(rights.prefixes)}};
     return start_call(op, &request, "client set", CLIENT_EFFECT_ONCE);
@@ -301,10 +356,13 @@ struct shoal_op *shoal_client_set(struct shoal *s, const char *name, const struc
 
 struct shoal_op *shoal_whoami(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &whoami_family);
-    if (op && !client_credentials(s->core)) {
+    if (!op) {
+        return NULL;
+    }
+    if (!client_credentials(s->core)) {
         return lib_refuse(op, ERR_INVALID, "this handle uses a local node, which grants all rights without a login");
     }
-    return op ? start_call(op, NULL, "connect", CLIENT_EFFECT_NONE) : NULL;
+    return start_call(op, NULL, "connect", CLIENT_EFFECT_NONE);
 }
 
 static int take_own_record(struct shoal_op *op, void *arg) {
@@ -325,8 +383,10 @@ int shoal_whoami_result(struct shoal_op *op, const struct shoal_client **ret_cli
 
 struct shoal_op *shoal_rights(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &rights_family);
-    return op ? start_call(op, &(const struct client_message){.kind = CLIENT_WHOAMI}, "whoami", CLIENT_EFFECT_NONE)
-              : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return start_call(op, &(const struct client_message){.kind = CLIENT_WHOAMI}, "whoami", CLIENT_EFFECT_NONE);
 }
 
 static int take_rights(struct shoal_op *op, void *arg) {
@@ -335,9 +395,11 @@ static int take_rights(struct shoal_op *op, void *arg) {
     struct rows_reader rows;
     if (!a->client.name) {
         int rc = client_call_next(op->core, &m, &rows);
+        if (rc < 0 || rc == CLIENT_PENDING) {
+            return rc;
+        }
         if (rc != 0 || m->kind != CLIENT_RECORDS_REPLY || rows_next(&rows, &a->record) != 0) {
-            return rc < 0 || rc == CLIENT_PENDING ? rc
-                                                  : lib_fail(op, ERR_PROTOCOL, "whoami: the response is malformed");
+            return lib_fail(op, ERR_PROTOCOL, "whoami: the response is malformed");
         }
         describe_record(a, 0);
         a->client.ticket_id = "";

@@ -35,16 +35,19 @@ static void admin_release(struct shoal_op *op) {
 static const struct lib_family admin_family = {.size = sizeof(struct lib_admin_op), .release = admin_release};
 
 /* `refusal` is NULL, or the reason why the arguments are invalid. */
-static struct shoal_op *request(struct shoal *s, const char *verb, const struct client_message *m,
+static struct shoal_op *request(struct shoal *s, const char *verb, const struct client_message *message,
                                 enum client_effect effect, const char *refusal) {
     struct shoal_op *op = lib_begin(s, &admin_family);
-    if (!op || refusal) {
-        return op ? lib_refuse(op, ERR_INVALID, "%s: %s", verb, refusal) : NULL;
+    if (!op) {
+        return NULL;
     }
-    ((struct lib_admin_op *)op)->kind = m->kind;
-    return lib_started(op,
-                       client_call(op->handle->core, NULL,
-                                   &(const struct client_call_params){.request = m, .verb = verb, .effect = effect}));
+    if (refusal) {
+        return lib_refuse(op, ERR_INVALID, "%s: %s", verb, refusal);
+    }
+    ((struct lib_admin_op *)op)->kind = message->kind;
+    return lib_started(
+        op, client_call(op->handle->core, NULL,
+                        &(const struct client_call_params){.request = message, .verb = verb, .effect = effect}));
 }
 
 static int take_response(struct shoal_op *op, enum client_kind kind) {
@@ -52,27 +55,40 @@ static int take_response(struct shoal_op *op, enum client_kind kind) {
     if (a->kind != kind) {
         return lib_fail(op, ERR_INVALID, "the operation has no results of this kind");
     }
-    return a->response ? 0 : client_call_next(op->core, &a->response, &a->rows);
+    if (a->response) {
+        return 0;
+    }
+    return client_call_next(op->core, &a->response, &a->rows);
 }
 
 /* ---- nodes ------------------------------------------------------------------------------------------------------ */
 
-static bool copy_setting(char *out, size_t size, const char *text) {
-    if (text && strlen(text) < size) {
-        memcpy(out, text, strlen(text) + 1);
-    }
+static bool fits(const char *text, size_t size) {
     return !text || strlen(text) < size;
 }
 
-static const char *read_settings(const struct shoal_node_options *o, struct member_settings *out) {
-    out->which = (o->name ? SETTING_NAME : 0) | (o->zone ? SETTING_ZONE : 0) | (o->set_capacity ? SETTING_ALLOWED : 0) |
-                 (o->set_maintenance ? SETTING_AWAY : 0);
-    out->allowed = o->capacity;
-    out->away_for_ms = o->maintenance_ms;
-    bool fits =
-        copy_setting(out->name, sizeof(out->name), o->name) && copy_setting(out->zone, sizeof(out->zone), o->zone);
-    return fits && o->capacity <= INT64_MAX && o->maintenance_ms <= MEMBER_AWAY_MAX_MS ? NULL
-                                                                                       : "a setting is too large";
+static const char *read_settings(const struct shoal_node_options *options, struct member_settings *out) {
+    const bool texts_fit = fits(options->name, sizeof(out->name)) && fits(options->zone, sizeof(out->zone));
+    if (!texts_fit || options->capacity > INT64_MAX || options->maintenance_ms > MEMBER_AWAY_MAX_MS) {
+        return "a setting is too large";
+    }
+
+    *out = (struct member_settings){.allowed = options->capacity, .away_for_ms = options->maintenance_ms};
+    if (options->name) {
+        out->which |= SETTING_NAME;
+        memcpy(out->name, options->name, strlen(options->name) + 1);
+    }
+    if (options->zone) {
+        out->which |= SETTING_ZONE;
+        memcpy(out->zone, options->zone, strlen(options->zone) + 1);
+    }
+    if (options->set_capacity) {
+        out->which |= SETTING_ALLOWED;
+    }
+    if (options->set_maintenance) {
+        out->which |= SETTING_AWAY;
+    }
+    return NULL;
 }
 
 struct shoal_op *shoal_node_change(struct shoal *s, uint32_t node, int action,
@@ -94,8 +110,11 @@ struct shoal_op *shoal_node_change(struct shoal *s, uint32_t node, int action,
     if ((node == 0 && s && shoal_is_remote(s)) || action < SHOAL_NODE_DRAIN || action > SHOAL_NODE_CHECK_STOP_ZONE) {
         return request(s, "shoal_node_change", &m, CLIENT_EFFECT_NONE, "give a node's number and an action");
     }
-    const char *refusal =
-        lib_options(options, &o, sizeof(o)) ? read_settings(&o, &m.u.member.settings) : LIB_BAD_OPTIONS;
+
+    const char *refusal = LIB_BAD_OPTIONS;
+    if (lib_options(options, &o, sizeof(o))) {
+        refusal = read_settings(&o, &m.u.member.settings);
+    }
     m.u.member.action = (uint8_t)actions[action].action;
     m.u.member.force = o.force;
     m.u.member.keep_tickets = o.keep_tickets;
@@ -120,13 +139,12 @@ struct shoal_op *shoal_bandwidth(struct shoal *s, uint64_t upload, uint64_t back
 
 static int take_limits(struct shoal_op *op, void *ret_limits) {
     struct lib_admin_op *a = (struct lib_admin_op *)op;
-    const int rc = take_response(op, CLIENT_BANDWIDTH);
-    if (rc == 0) {
-        a->limits =
-            (struct shoal_bandwidth_limits){a->response->u.bandwidth.upload, a->response->u.bandwidth.background};
-    }
-    *(const struct shoal_bandwidth_limits **)ret_limits = rc == 0 ? &a->limits : NULL;
-    return rc;
+    const struct shoal_bandwidth_limits **out = ret_limits;
+    *out = NULL;
+    TRY(take_response(op, CLIENT_BANDWIDTH));
+    a->limits = (struct shoal_bandwidth_limits){a->response->u.bandwidth.upload, a->response->u.bandwidth.background};
+    *out = &a->limits;
+    return 0;
 }
 
 int shoal_bandwidth_result(struct shoal_op *op, const struct shoal_bandwidth_limits **ret_limits) {
@@ -134,8 +152,11 @@ int shoal_bandwidth_result(struct shoal_op *op, const struct shoal_bandwidth_lim
 }
 
 struct shoal_op *shoal_vouch(struct shoal *s) {
-    return request(s, "vouch", &(const struct client_message){.kind = CLIENT_VOUCH}, CLIENT_EFFECT_ONCE,
-                   s && shoal_is_remote(s) ? "this needs a handle with the node's data directory" : NULL);
+    const char *refusal = NULL;
+    if (s && shoal_is_remote(s)) {
+        refusal = "this needs a handle with the node's data directory";
+    }
+    return request(s, "vouch", &(const struct client_message){.kind = CLIENT_VOUCH}, CLIENT_EFFECT_ONCE, refusal);
 }
 
 struct shoal_op *shoal_metrics(struct shoal *s) {
@@ -149,12 +170,10 @@ struct shoal_op *shoal_node_metrics(struct shoal *s, uint32_t node) {
 
 static int take_metrics(struct shoal_op *op, void *ret_text) {
     const struct lib_admin_op *a = (const struct lib_admin_op *)op;
-    int rc = take_response(op, a->kind == CLIENT_NODE_METRICS ? a->kind : CLIENT_METRICS);
-    rc = rc ? rc : lib_scratch_reset(op, a->response->u.text.size + 1);
-    if (rc == 0) {
-        *(const char **)ret_text = lib_scratch_text(op, a->response->u.text.bytes, a->response->u.text.size);
-    }
-    return rc;
+    TRY(take_response(op, a->kind == CLIENT_NODE_METRICS ? a->kind : CLIENT_METRICS));
+    TRY(lib_scratch_reset(op, a->response->u.text.size + 1));
+    *(const char **)ret_text = lib_scratch_text(op, a->response->u.text.bytes, a->response->u.text.size);
+    return 0;
 }
 
 int shoal_metrics_result(struct shoal_op *op, const char **ret_text) {
@@ -166,19 +185,20 @@ int shoal_metrics_result(struct shoal_op *op, const char **ret_text) {
 struct shoal_op *shoal_replicas_set(struct shoal *s, uint32_t count, bool dry_run) {
     const struct client_message m = {.kind = CLIENT_REPLICAS_SET,
                                      .u.replicas_set = {.count = count, .dry_run = dry_run}};
-    return request(s, "set", &m, dry_run ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE,
-                   count == 0 || count > SHOAL_REPLICAS_MAX ? "the replica count must be from 1 to 7" : NULL);
+    const char *refusal = NULL;
+    if (count == 0 || count > SHOAL_REPLICAS_MAX) {
+        refusal = "the replica count must be from 1 to 7";
+    }
+    return request(s, "set", &m, dry_run ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE, refusal);
 }
 
 static int take_forecast(struct shoal_op *op, void *ret_forecast) {
     struct lib_admin_op *a = (struct lib_admin_op *)op;
-    int rc = take_response(op, CLIENT_REPLICAS_SET);
-    if (rc == 0) {
-        const struct client_replicas_forecast *f = &a->response->u.forecast;
-        a->forecast = (struct shoal_replica_forecast){f->count_before, f->host_limit, f->bytes_before, f->bytes_after};
-        *(const struct shoal_replica_forecast **)ret_forecast = &a->forecast;
-    }
-    return rc;
+    TRY(take_response(op, CLIENT_REPLICAS_SET));
+    const struct client_replicas_forecast *f = &a->response->u.forecast;
+    a->forecast = (struct shoal_replica_forecast){f->count_before, f->host_limit, f->bytes_before, f->bytes_after};
+    *(const struct shoal_replica_forecast **)ret_forecast = &a->forecast;
+    return 0;
 }
 
 int shoal_replicas_set_result(struct shoal_op *op, const struct shoal_replica_forecast **ret_forecast) {
@@ -194,8 +214,11 @@ _Static_assert((int)SHOAL_UPGRADE_SHOW == CLIENT_UPGRADE_SHOW && (int)SHOAL_UPGR
 
 struct shoal_op *shoal_upgrade(struct shoal *s, int action) {
     const struct client_message m = {.kind = CLIENT_UPGRADE, .u.upgrade.action = (uint8_t)action};
-    return request(s, "upgrade", &m, action == SHOAL_UPGRADE_SHOW ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE,
-                   action < 0 || action >= CLIENT_UPGRADE_ACTIONS ? "unknown action" : NULL);
+    const char *refusal = NULL;
+    if (action < 0 || action >= CLIENT_UPGRADE_ACTIONS) {
+        refusal = "unknown action";
+    }
+    return request(s, "upgrade", &m, action == SHOAL_UPGRADE_SHOW ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE, refusal);
 }
 
 static int read_releases(struct lib_admin_op *a) {
@@ -209,6 +232,7 @@ static int read_releases(struct lib_admin_op *a) {
     if (!a->releases || !a->release_pointers) {
         return ERR_NOMEM;
     }
+
     for (; (rc = rows_next(&rows, &a->releases[count].row)) == 0; count++) {
         const struct client_member_versions *m = &a->releases[count].row;
         a->releases[count].release =
@@ -229,10 +253,12 @@ static int read_releases(struct lib_admin_op *a) {
 
 static int take_upgrade(struct shoal_op *op, void *ret_upgrade) {
     struct lib_admin_op *a = (struct lib_admin_op *)op;
-    int rc = take_response(op, CLIENT_UPGRADE);
-    rc = rc ? rc : read_releases(a);
-    *(const struct shoal_upgrade **)ret_upgrade = rc == 0 ? &a->upgrade : NULL;
-    return rc;
+    const struct shoal_upgrade **out = ret_upgrade;
+    *out = NULL;
+    TRY(take_response(op, CLIENT_UPGRADE));
+    TRY(read_releases(a));
+    *out = &a->upgrade;
+    return 0;
 }
 
 int shoal_upgrade_result(struct shoal_op *op, const struct shoal_upgrade **ret_upgrade) {

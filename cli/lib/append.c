@@ -10,7 +10,10 @@
 
 static struct shoal_op *refuse(struct shoal *s, int status, const char *name, const char *cause) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    return op ? lib_refuse(op, status, "append %s: %s", name, cause) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_refuse(op, status, "append %s: %s", name, cause);
 }
 
 /* `sync` compares a recorded time, so it must follow the content. */
@@ -60,7 +63,10 @@ struct shoal_op *shoal_upload_append(struct shoal *s, const struct shoal_file *b
     struct shoal_op *op;
     struct buf space;
     buf_init(&space, SHOAL_SUMMARY_MAX + SHOAL_DETAILS_MAX);
-    const int rc = base->system.summary_size > 0 ? extend_record(base, id, size, &space, &o.system) : 0;
+    int rc = 0;
+    if (base->system.summary_size > 0) {
+        rc = extend_record(base, id, size, &space, &o.system);
+    }
     if (rc == 0) {
         op = shoal_upload_complete(s, base->name, id, pieces, sizeof(pieces) / sizeof(pieces[0]), &o);
     } else {

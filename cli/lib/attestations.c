@@ -16,14 +16,22 @@ struct lib_attestation_op {
 static const struct lib_family attestation_family = {.size = sizeof(struct lib_attestation_op)};
 
 /* `refusal` is NULL, or the reason why the arguments are invalid. */
-static struct shoal_op *request(struct shoal *s, struct client_message *m, const char *purpose, const char *refusal) {
-    const char *verb = m->kind == CLIENT_ATTEST ? "attest" : "verify";
+static struct shoal_op *request(struct shoal *s, struct client_message *message, const char *purpose,
+                                const char *refusal) {
+    const char *verb = message->kind == CLIENT_ATTEST ? "attest" : "verify";
     struct shoal_op *op = lib_begin(s, &attestation_family);
-    if (!op || !purpose || refusal) {
-        return op ? lib_refuse(op, ERR_INVALID, "%s: %s", verb, refusal ? refusal : "give a purpose") : NULL;
+    if (!op) {
+        return NULL;
     }
-    digest_of(purpose, strlen(purpose), &m->u.attestation.purpose);
-    return lib_started(op, client_call(s->core, NULL, &(const struct client_call_params){.request = m, .verb = verb}));
+    if (refusal) {
+        return lib_refuse(op, ERR_INVALID, "%s: %s", verb, refusal);
+    }
+    if (!purpose) {
+        return lib_refuse(op, ERR_INVALID, "%s: give a purpose", verb);
+    }
+    digest_of(purpose, strlen(purpose), &message->u.attestation.purpose);
+    return lib_started(
+        op, client_call(s->core, NULL, &(const struct client_call_params){.request = message, .verb = verb}));
 }
 
 struct shoal_op *shoal_attest(struct shoal *s, const char *purpose, uint64_t lifetime_ms) {
@@ -33,7 +41,7 @@ struct shoal_op *shoal_attest(struct shoal *s, const char *purpose, uint64_t lif
 }
 
 struct shoal_op *shoal_verify(struct shoal *s, const char *purpose, const char *text) {
-    struct client_message m = {.kind = CLIENT_VERIFY, .u.attestation.text = client_text_of(text ? text : "")};
+    struct client_message m = {.kind = CLIENT_VERIFY, .u.attestation.text = client_text_of(lib_or_empty(text))};
     struct attestation a;
     const bool valid = attestation_decode(m.u.attestation.text.bytes, m.u.attestation.text.size, &a) == 0;
     return request(s, &m, purpose, valid ? NULL : "the text is not a whole attestation");

@@ -15,17 +15,17 @@ static const struct lib_family fences_family = {.size = sizeof(struct lib_fences
 
 struct shoal_op *shoal_fence_list(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &fences_family);
-    return op ? lib_started(op, client_fences(s->core, NULL)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_fences(s->core, NULL));
 }
 
 static int take_fence(struct shoal_op *op, void *ret_fence) {
     struct lib_fences *l = (struct lib_fences *)op;
     struct fence_entry row;
-    int rc = client_fences_next(op->core, &row);
-    rc = rc ? rc : lib_scratch_reset(op, row.id.size + 1);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(client_fences_next(op->core, &row));
+    TRY(lib_scratch_reset(op, row.id.size + 1));
     l->fence = (struct shoal_fence){.id = (const uint8_t *)lib_scratch_text(op, row.id.bytes, row.id.size),
                                     .id_size = row.id.size,
                                     .token = row.fence.token};
@@ -40,8 +40,11 @@ int shoal_fence_next(struct shoal_op *op, const struct shoal_fence **ret_fence) 
 
 struct shoal_op *shoal_fence_load(struct shoal *s, const struct shoal_fence *fence) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    if (!op || !fence || !fence->id || fence->id_size > FENCE_ID_MAX) {
-        return op ? lib_refuse(op, ERR_INVALID, "load a fence: its id is invalid") : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (!fence || !fence->id || fence->id_size > FENCE_ID_MAX) {
+        return lib_refuse(op, ERR_INVALID, "load a fence: its id is invalid");
     }
     struct fence_entry entry = {.id = {fence->id, fence->id_size}, .fence.token = fence->token};
     memcpy(entry.fence.lock.bytes, fence->lock.bytes, sizeof(fence->lock.bytes));
@@ -58,30 +61,32 @@ static const struct lib_family era_family = {.size = sizeof(struct lib_era)};
 
 struct shoal_op *shoal_era(struct shoal *s, uint32_t at_least) {
     struct shoal_op *op = lib_begin(s, &era_family);
-    if (op && at_least > MEMBERS_MAX) {
+    if (!op) {
+        return NULL;
+    }
+    if (at_least > MEMBERS_MAX) {
         return lib_refuse(op, ERR_TOO_LARGE, "raise the era: the highest era is %d", MEMBERS_MAX);
     }
-    return op ? lib_started(op, client_era(s->core, NULL, at_least)) : NULL;
+    return lib_started(op, client_era(s->core, NULL, at_least));
 }
 
 static int take_era(struct shoal_op *op, void *unused) {
     struct lib_era *e = (struct lib_era *)op;
     const struct client_message *m;
     (void)unused;
-    int rc = e->known ? 0 : client_call_next(op->core, &m, NULL);
-    if (rc == 0 && !e->known) {
-        e->known = true;
-        e->era = m->u.era.number;
-        memcpy(e->swarm.bytes, m->u.era.swarm, sizeof(e->swarm.bytes));
+    if (e->known) {
+        return 0;
     }
-    return rc;
+    TRY(client_call_next(op->core, &m, NULL));
+    e->known = true;
+    e->era = m->u.era.number;
+    memcpy(e->swarm.bytes, m->u.era.swarm, sizeof(e->swarm.bytes));
+    return 0;
 }
 
 int shoal_era_result(struct shoal_op *op, uint32_t *ret_era, struct shoal_digest *ret_swarm) {
-    int rc = lib_wait(op, &era_family, take_era, NULL);
-    if (rc == 0) {
-        *ret_era = ((const struct lib_era *)op)->era;
-        *ret_swarm = ((const struct lib_era *)op)->swarm;
-    }
-    return rc;
+    TRY(lib_wait(op, &era_family, take_era, NULL));
+    *ret_era = ((const struct lib_era *)op)->era;
+    *ret_swarm = ((const struct lib_era *)op)->swarm;
+    return 0;
 }

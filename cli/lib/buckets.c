@@ -17,23 +17,26 @@ static const struct lib_family buckets_family = {.size = sizeof(struct lib_bucke
 
 struct shoal_op *shoal_bucket_list(struct shoal *s, const char *name) {
     struct shoal_op *op = lib_begin(s, &buckets_family);
-    return op ? lib_started(op, client_buckets(s->core, NULL, name)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_buckets(s->core, NULL, name));
 }
 
 struct shoal_op *shoal_bucket_head(struct shoal *s, const char *name) {
     struct shoal_op *op = lib_begin(s, &buckets_family);
-    return op ? lib_started(op, client_bucket_head(s->core, NULL, name ? name : "")) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_bucket_head(s->core, NULL, lib_or_empty(name)));
 }
 
 static int take_bucket(struct shoal_op *op, void *ret_bucket) {
     struct shoal_bucket *b = &((struct lib_buckets_op *)op)->bucket;
     char *owner = ((struct lib_buckets_op *)op)->owner;
     struct client_bucket row;
-    int rc = lib_scratch_reset(op, CLIENT_NAME_MAX + 1);
-    rc = rc ? rc : client_buckets_next(op->core, &row);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(lib_scratch_reset(op, CLIENT_NAME_MAX + 1));
+    TRY(client_buckets_next(op->core, &row));
     *b = (struct shoal_bucket){.name = lib_scratch_text(op, row.name.bytes, row.name.size),
                                .settings = {.changed_ms = row.settings.changed_ms,
                                             .versions = row.settings.versions,
@@ -82,58 +85,68 @@ struct shoal_op *shoal_bucket_set(struct shoal *s, const char *name, const struc
 
 /* ---- records ---------------------------------------------------------------------------------------------------- */
 
-static const char *apply_options(const struct shoal_bucket_options *o, struct bucket_change *change) {
+static const char *apply_options(const struct shoal_bucket_options *options, struct bucket_change *change) {
     struct bucket_record *r = &change->record;
-    size_t owner_size = o->owner ? strlen(o->owner) : 0;
-    if (owner_size > SHOAL_OWNER_MAX || !cbor_is_text((const uint8_t *)(o->owner ? o->owner : ""), owner_size)) {
+    const char *owner = lib_or_empty(options->owner);
+    const size_t owner_size = strlen(owner);
+    if (owner_size > SHOAL_OWNER_MAX || !cbor_is_text((const uint8_t *)owner, owner_size)) {
         return "the owner must be UTF-8 of at most 127 bytes";
     }
-    if (o->versioning < 0 || o->versioning > VERSIONING_SUSPENDED || o->default_retention < 0 ||
-        o->default_retention > RETENTION_COMPLIANCE) {
+    if (options->versioning < 0 || options->versioning > VERSIONING_SUSPENDED || options->default_retention < 0 ||
+        options->default_retention > RETENTION_COMPLIANCE) {
         return "the versioning or retention mode is unknown";
     }
-    if (o->layout > LAYOUT_FS ||
-        (o->layout == LAYOUT_FS && (change->action != BUCKET_CREATE || o->versioning || o->object_lock))) {
+    if (options->layout > LAYOUT_FS ||
+        (options->layout == LAYOUT_FS &&
+         (change->action != BUCKET_CREATE || options->versioning || options->object_lock))) {
         return "the layout fs is only for a new bucket, without versioning or object lock";
     }
-    if (bucket_key_id_is_set(o->key_id.bytes) && (change->action != BUCKET_CREATE || o->layout != LAYOUT_FLAT)) {
+    if (bucket_key_id_is_set(options->key_id.bytes) &&
+        (change->action != BUCKET_CREATE || options->layout != LAYOUT_FLAT)) {
         return "only a new bucket with the layout flat can be encrypted";
     }
-    if (o->sse > SHOAL_SSE_REQUIRED) {
+    if (options->sse > SHOAL_SSE_REQUIRED) {
         return "the mode of server-side encryption is unknown";
     }
-    if (o->sse != SHOAL_SSE_UNCHANGED) {
+    if (options->sse != SHOAL_SSE_UNCHANGED) {
         change->sets_sse = true;
-        change->kind.sse = (uint8_t)(o->sse - SHOAL_SSE_OFF);
+        change->kind.sse = (uint8_t)(options->sse - SHOAL_SSE_OFF);
     }
-    memcpy(change->kind.key_id, o->key_id.bytes, sizeof(change->kind.key_id));
-    change->kind.layout = (uint8_t)o->layout;
-    bool enables = change->action == BUCKET_CREATE && o->object_lock && o->versioning == VERSIONING_OFF;
-    change->adopt = o->adopt;
-    change->if_created_ms = o->if_created_ms;
-    *r = (struct bucket_record){.created_ms = o->created_ms,
-                                .versioning = enables ? VERSIONING_ENABLED : (uint8_t)o->versioning,
-                                .object_lock = o->object_lock,
-                                .default_retention = (uint8_t)o->default_retention,
-                                .default_days = o->default_days,
-                                .default_years = o->default_years};
-    memcpy(r->owner, o->owner ? o->owner : "", owner_size);
+
+    memcpy(change->kind.key_id, options->key_id.bytes, sizeof(change->kind.key_id));
+    change->kind.layout = (uint8_t)options->layout;
+    bool enables = change->action == BUCKET_CREATE && options->object_lock && options->versioning == VERSIONING_OFF;
+    change->adopt = options->adopt;
+    change->if_created_ms = options->if_created_ms;
+    *r = (struct bucket_record){.created_ms = options->created_ms,
+                                .versioning = enables ? VERSIONING_ENABLED : (uint8_t)options->versioning,
+                                .object_lock = options->object_lock,
+                                .default_retention = (uint8_t)options->default_retention,
+                                .default_days = options->default_days,
+                                .default_years = options->default_years};
+    memcpy(r->owner, owner, owner_size);
     bool valid = bucket_record_valid(r) && r->default_days <= BUCKET_RETENTION_DAYS_MAX &&
                  r->default_years <= BUCKET_RETENTION_YEARS_MAX;
-    return valid ? NULL : "a default retention needs object lock, a mode, and either 1 to 36500 days or 1 to 100 years";
+    if (!valid) {
+        return "a default retention needs object lock, a mode, and either 1 to 36500 days or 1 to 100 years";
+    }
+    return NULL;
 }
 
 static struct shoal_op *change_record(struct shoal *s, const char *name, enum bucket_action action,
                                       const struct shoal_bucket_options *options) {
     struct client_message m = {
         .kind = CLIENT_BUCKET_CHANGE,
-        .u.bucket = {.bucket = client_text_of(name ? name : ""), .change.action = (uint8_t)action}};
+        .u.bucket = {.bucket = client_text_of(lib_or_empty(name)), .change.action = (uint8_t)action}};
     struct shoal_bucket_options o;
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
     if (!op) {
         return NULL;
     }
-    const char *reason = lib_options(options, &o, sizeof(o)) ? apply_options(&o, &m.u.bucket.change) : LIB_BAD_OPTIONS;
+    const char *reason = LIB_BAD_OPTIONS;
+    if (lib_options(options, &o, sizeof(o))) {
+        reason = apply_options(&o, &m.u.bucket.change);
+    }
     if (reason) {
         return lib_refuse(op, ERR_INVALID, "bucket: %s", reason);
     }

@@ -32,10 +32,10 @@ struct lib_target {
 int credentials_parse(const char *text, const char *source, struct lib_target *out);
 /* Makes the address the first endpoint, in place of an earlier one by hand; "none" only removes that. Returns false if
  * it is not HOST:PORT. It sets no message. */
-bool credentials_set_peer(struct lib_target *t, const char *address, size_t size);
+bool credentials_set_peer(struct lib_target *target, const char *address, size_t size);
 void credentials_format(const struct lib_target *target, char separator, char out[CREDENTIALS_TEXT_SIZE]);
 /* Copies the current credentials and endpoints of a remote client. */
-void credentials_of_client(const struct client *c, struct lib_target *out);
+void credentials_of_client(const struct client *client, struct lib_target *out);
 void lib_target_free(struct lib_target *target); /* wipes it; NULL is fine */
 
 /* ---- login_files.c ---- */

@@ -27,9 +27,12 @@ _Static_assert(SHOAL_RECOVERY_KEY_SIZE == BUCKET_RECOVERY_SIZE && sizeof(struct 
 static bool find_path(const char *bucket, char out[KEY_PATH_SIZE]) {
     char logins[LOGIN_DIR_SIZE];
     const char *dir = secure_getenv("SHOAL_BUCKET_KEYS");
-    const int size = dir && dir[0] != '\0'    ? snprintf(out, KEY_PATH_SIZE, "%s/%s.key", dir, bucket)
-                     : login_find_dir(logins) ? snprintf(out, KEY_PATH_SIZE, "%s/buckets/%s.key", logins, bucket)
-                                              : -1;
+    int size = -1;
+    if (dir && dir[0] != '\0') {
+        size = snprintf(out, KEY_PATH_SIZE, "%s/%s.key", dir, bucket);
+    } else if (login_find_dir(logins)) {
+        size = snprintf(out, KEY_PATH_SIZE, "%s/buckets/%s.key", logins, bucket);
+    }
     return size > 0 && size < KEY_PATH_SIZE;
 }
 
@@ -38,7 +41,13 @@ static int read_key_file(const char *path, struct bucket_key *out, char error[CL
     struct text text = {0};
     struct stat st = {0};
     const int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    const int cause = fd < 0 || fstat(fd, &st) != 0 ? errno : text_read(fd, KEY_FILE_MAX, TEXT_EXACT, &text);
+    int cause;
+    if (fd < 0 || fstat(fd, &st) != 0) {
+        cause = errno;
+    } else {
+        cause = text_read(fd, KEY_FILE_MAX, TEXT_EXACT, &text);
+    }
+
     sys_close(fd);
     if (cause == EILSEQ || cause == EFBIG) {
         return ERR_ENCRYPTED;
@@ -47,6 +56,7 @@ static int read_key_file(const char *path, struct bucket_key *out, char error[CL
         (void)snprintf(error, CLIENT_ERROR_MAX, "cannot read %.700s: %s", path, text_strerror(cause));
         return cause == ENOMEM ? ERR_NOMEM : ERR_IO;
     }
+
     const bool found = bucket_key_parse_file(text.bytes, text.size, out);
     text_release(&text);
     if ((st.st_mode & (S_IWGRP | S_IRWXO)) != 0) {
@@ -74,6 +84,7 @@ static int load_key(const char *bucket, struct bucket_key *out, char error[CLIEN
                        path, strerror_r(errno, cause, sizeof(cause)));
         return ERR_UNREACHABLE;
     }
+
     const int rc = read_key_file(path, out, error);
     if (rc == ERR_ENCRYPTED) {
         (void)snprintf(error, CLIENT_ERROR_MAX,
@@ -104,10 +115,15 @@ int shoal_set_encryption(struct shoal *s, int encryption) {
     if (!s || encryption < 0 || encryption > SHOAL_ENCRYPTION_CIPHERTEXT) {
         return lib_set_error(ERR_INVALID, "shoal_set_encryption: give a handle, and a value of enum shoal_encryption");
     }
+
     pthread_mutex_lock(&s->mutex);
-    client_set_keyring(s->core, encryption == SHOAL_ENCRYPTION_CIPHERTEXT             ? NULL
-                                : encryption == SHOAL_ENCRYPTION_KEYS && s->no_thread ? &without_threads
-                                                                                      : &keyrings[encryption]);
+    if (encryption == SHOAL_ENCRYPTION_CIPHERTEXT) {
+        client_set_keyring(s->core, NULL);
+    } else if (encryption == SHOAL_ENCRYPTION_KEYS && s->no_thread) {
+        client_set_keyring(s->core, &without_threads);
+    } else {
+        client_set_keyring(s->core, &keyrings[encryption]);
+    }
     pthread_mutex_unlock(&s->mutex);
     return 0;
 }
@@ -123,27 +139,42 @@ struct lib_key_id_op {
 static const struct lib_family key_id_family = {.size = sizeof(struct lib_key_id_op)};
 
 struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket) {
-    const char *slash = bucket ? strchr(bucket, '/') : NULL;
+    if (!bucket) {
+        bucket = "";
+    }
+    const char *slash = strchr(bucket, '/');
     unsigned partition = NAME_PARTITIONS;
-    struct name n;
-    if (slash && name_set_bucket(&n, bucket, (size_t)(slash - bucket)) == 0) {
-        partition = name_set_key(&n, slash + 1, strlen(slash + 1)) == 0 ? name_partition(&n) : 0;
-        bucket = n.bucket;
+    struct name parsed;
+    if (slash && name_set_bucket(&parsed, bucket, (size_t)(slash - bucket)) == 0) {
+        if (name_set_key(&parsed, slash + 1, strlen(slash + 1)) == 0) {
+            partition = name_partition(&parsed);
+        } else {
+            partition = 0;
+        }
+        bucket = parsed.bucket;
     }
     struct shoal_op *op = lib_begin(s, &key_id_family);
-    return op ? lib_started(op, client_bucket_key_id(s->core, NULL, bucket ? bucket : "", partition, "bucket stat"))
-              : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_bucket_key_id(s->core, NULL, bucket, partition, "bucket stat"));
+}
+
+static int keep_kind(struct lib_key_id_op *k) {
+    const struct client_message *m;
+    if (k->known) {
+        return 0;
+    }
+    TRY(client_call_next(k->base.core, &m, NULL));
+    k->known = true;
+    k->kind = m->u.bucket.change.kind;
+    return 0;
 }
 
 /* A node of an earlier release has no encrypted buckets. */
 static int take_kind(struct shoal_op *op, void *out) {
     struct lib_key_id_op *k = (struct lib_key_id_op *)op;
-    const struct client_message *m;
-    const int rc = k->known ? 0 : client_call_next(op->core, &m, NULL);
-    if (rc == 0 && !k->known) {
-        k->known = true;
-        k->kind = m->u.bucket.change.kind;
-    }
+    const int rc = keep_kind(k);
     *(struct bucket_kind *)out = k->kind;
     return rc == ERR_VERSION ? 0 : rc;
 }
@@ -164,7 +195,10 @@ int shoal_bucket_sse_result(struct shoal_op *op, int *ret_sse) {
 
 struct shoal_op *shoal_check_plain(struct shoal *s, const char *name) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    return op ? lib_started(op, client_check_plain(s->core, client_text_of(name ? name : ""))) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_check_plain(s->core, client_text_of(lib_or_empty(name))));
 }
 
 /* ---- managing keys ---------------------------------------------------------------------------------------------- */
@@ -181,16 +215,17 @@ static int no_key(const char *bucket) {
 }
 
 static int checked_path(const char *bucket, char out[KEY_PATH_SIZE]) {
-    struct name n;
+    struct name parsed;
     if (crypto_init() != 0) {
         return lib_set_error(ERR_IO, "cannot initialize libsodium");
     }
-    if (!bucket || name_set_bucket(&n, bucket, strlen(bucket)) != 0 || strcmp(bucket, "default") == 0) {
+    if (!bucket || name_set_bucket(&parsed, bucket, strlen(bucket)) != 0 || strcmp(bucket, "default") == 0) {
         return lib_set_error(ERR_INVALID, "only a bucket with a valid name other than 'default' can be encrypted");
     }
-    return find_path(bucket, out)
-               ? 0
-               : lib_set_error(ERR_INVALID, "cannot determine the directory of keys; set HOME or SHOAL_BUCKET_KEYS");
+    if (!find_path(bucket, out)) {
+        return lib_set_error(ERR_INVALID, "cannot determine the directory of keys; set HOME or SHOAL_BUCKET_KEYS");
+    }
+    return 0;
 }
 
 int shoal_bucket_key_generate(char out[SHOAL_RECOVERY_KEY_SIZE]) {
@@ -210,9 +245,15 @@ static int parse_key(const char *text, size_t size, struct bucket_key *out) {
         return lib_set_error(ERR_INVALID, "the recovery key is incomplete or mistyped; it is '" BUCKET_KEY_PREFIX
                                           "' and 16 groups of 4 characters");
     }
-    const int rc = out ? bucket_key_derive(secret, out) : 0;
+    int rc = 0;
+    if (out) {
+        rc = bucket_key_derive(secret, out);
+    }
     explicit_bzero(secret, sizeof(secret));
-    return rc ? lib_set_error(rc, "%s", err_text(rc)) : 0;
+    if (rc != 0) {
+        return lib_set_error(rc, "%s", err_text(rc));
+    }
+    return 0;
 }
 
 int shoal_bucket_key_parse(const char *text, size_t size, struct shoal_key_id *out) {
@@ -234,17 +275,31 @@ static bool unique_path(const char *path, const char *suffix, char out[PATH_MAX]
 }
 
 /* link(2) never replaces a key that another process has just stored. Returns ERR_EXISTS without a message. */
+static int create_key_file(const char *path, const struct sys_file *file) {
+    char temporary[PATH_MAX];
+    if (!sys_make_parents(path, S_IRWXU) || !unique_path(path, "new", temporary)) {
+        return file_failed("write", path);
+    }
+    if (!sys_create_file(AT_FDCWD, temporary, file)) {
+        return file_failed("write", path);
+    }
+    int rc = 0;
+    if (link(temporary, path) != 0 || !sys_sync_parent(AT_FDCWD, path)) {
+        if (errno == EEXIST) {
+            rc = ERR_EXISTS;
+        } else {
+            rc = file_failed("write", path);
+        }
+    }
+    (void)unlink(temporary);
+    return rc;
+}
+
 static int store_key(const char *path, const struct bucket_key *key) {
-    char text[BUCKET_KEY_FILE_SIZE], temporary[PATH_MAX];
+    char text[BUCKET_KEY_FILE_SIZE];
     bucket_key_format_file(key, text);
     const struct sys_file file = {.bytes = text, .size = strlen(text), .mode = S_IRUSR | S_IWUSR};
-    const bool created = sys_make_parents(path, S_IRWXU) && unique_path(path, "new", temporary) &&
-                         sys_create_file(AT_FDCWD, temporary, &file);
-    const bool stored = created && link(temporary, path) == 0 && sys_sync_parent(AT_FDCWD, path);
-    const int rc = stored ? 0 : created && errno == EEXIST ? ERR_EXISTS : file_failed("write", path);
-    if (created) {
-        (void)unlink(temporary);
-    }
+    const int rc = create_key_file(path, &file);
     explicit_bzero(text, sizeof(text));
     return rc;
 }
@@ -259,14 +314,21 @@ static bool is_same_key(const struct bucket_key *stored, const struct bucket_key
 int shoal_bucket_key_import(const char *bucket, const char *text, size_t size) {
     char path[KEY_PATH_SIZE], error[CLIENT_ERROR_MAX];
     struct bucket_key key, stored;
-    int rc = checked_path(bucket, path);
-    rc = rc ? rc : parse_key(text, size, &key);
-    rc = rc ? rc : store_key(path, &key);
-    if (rc == ERR_EXISTS && load_key(bucket, &stored, error) == 0 && is_same_key(&stored, &key)) {
+    TRY(checked_path(bucket, path));
+    int rc = parse_key(text, size, &key);
+    if (rc != 0) {
+        goto done;
+    }
+    rc = store_key(path, &key);
+    if (rc != ERR_EXISTS) {
+        goto done;
+    }
+    if (load_key(bucket, &stored, error) == 0 && is_same_key(&stored, &key)) {
         rc = 0;
-    } else if (rc == ERR_EXISTS) {
+    } else {
         (void)lib_set_error(rc, "%s holds another key; run 'shoal bucket key forget %s' first", path, bucket);
     }
+done:
     bucket_key_release(&key);
     bucket_key_release(&stored);
     return rc;
@@ -275,26 +337,41 @@ int shoal_bucket_key_import(const char *bucket, const char *text, size_t size) {
 int shoal_bucket_key_export(const char *bucket, char out[SHOAL_RECOVERY_KEY_SIZE]) {
     char path[KEY_PATH_SIZE], error[CLIENT_ERROR_MAX];
     struct bucket_key key;
-    int rc = checked_path(bucket, path);
-    if (rc != 0) {
-        return rc;
-    }
-    rc = load_key(bucket, &key, error);
+    TRY(checked_path(bucket, path));
+    const int rc = load_key(bucket, &key, error);
     if (rc == 0) {
         bucket_key_format_recovery(key.secret, out);
     }
     bucket_key_release(&key);
-    return rc == ERR_NOT_FOUND ? no_key(bucket)
-           : rc                ? lib_set_error(rc == ERR_UNREACHABLE ? ERR_IO : rc, "%s", error)
-                               : 0;
+    if (rc == ERR_NOT_FOUND) {
+        return no_key(bucket);
+    }
+    if (rc != 0) {
+        return lib_set_error(rc == ERR_UNREACHABLE ? ERR_IO : rc, "%s", error);
+    }
+    return 0;
+}
+
+/* Sets errno if it returns false. */
+static bool set_aside(const char *path) {
+    char forgotten[PATH_MAX];
+    if (!unique_path(path, "forgotten", forgotten)) {
+        return false;
+    }
+    if (rename(path, forgotten) != 0) {
+        return false;
+    }
+    return sys_sync_parent(AT_FDCWD, path);
 }
 
 int shoal_bucket_key_forget(const char *bucket) {
-    char path[KEY_PATH_SIZE], forgotten[PATH_MAX];
-    const int rc = checked_path(bucket, path);
-    if (rc != 0 || (unique_path(path, "forgotten", forgotten) && rename(path, forgotten) == 0 &&
-                    sys_sync_parent(AT_FDCWD, path))) {
-        return rc;
+    char path[KEY_PATH_SIZE];
+    TRY(checked_path(bucket, path));
+    if (set_aside(path)) {
+        return 0;
     }
-    return errno == ENOENT ? no_key(bucket) : file_failed("rename", path);
+    if (errno != ENOENT) {
+        return file_failed("rename", path);
+    }
+    return no_key(bucket);
 }

@@ -9,14 +9,14 @@
 #include "cli/lib/system_dir.h"
 #include "crypto/errors.h"
 
-static int set_dir(struct client_endpoint *e, const char *dir) {
+static int set_dir(struct client_endpoint *endpoint, const char *dir) {
     if (!dir || dir[0] == '\0') {
         return lib_set_error(ERR_INVALID, "the name of a data directory is empty");
     }
-    if (strlen(dir) >= sizeof(e->address)) {
+    if (strlen(dir) >= sizeof(endpoint->address)) {
         return lib_set_error(ERR_INVALID, "%.200s...: the path is too long for a Unix socket; use a shorter one", dir);
     }
-    memcpy(e->address, dir, strlen(dir) + 1);
+    memcpy(endpoint->address, dir, strlen(dir) + 1);
     return 0;
 }
 
@@ -41,9 +41,10 @@ static int find_only_login(struct lib_target *out) {
     if (count == 0) {
         return lib_set_error(ERR_INVALID, "there is no login; create one with 'shoal login TICKET'");
     }
-    return count == 1
-               ? login_load(names, out)
-               : lib_set_error(ERR_INVALID, "there are several logins; choose one with -s or $SHOAL_SWARM: %s", names);
+    if (count != 1) {
+        return lib_set_error(ERR_INVALID, "there are several logins; choose one with -s or $SHOAL_SWARM: %s", names);
+    }
+    return login_load(names, out);
 }
 
 static int find_remote(struct lib_target *out) {
@@ -53,15 +54,20 @@ static int find_remote(struct lib_target *out) {
     if (variable("SHOAL_CREDENTIALS")) {
         return credentials_parse(variable("SHOAL_CREDENTIALS"), "$SHOAL_CREDENTIALS", out);
     }
-    return variable("SHOAL_CREDENTIALS_FILE") ? credentials_read_file(variable("SHOAL_CREDENTIALS_FILE"), false, out)
-                                              : find_only_login(out);
+    if (variable("SHOAL_CREDENTIALS_FILE")) {
+        return credentials_read_file(variable("SHOAL_CREDENTIALS_FILE"), false, out);
+    }
+    return find_only_login(out);
 }
 
 /* A local node that is merely stopped still counts, so that its requests never go to another swarm. */
 static int find_default(struct lib_target *out) {
     char dir[CLIENT_ENDPOINT_SIZE], names[1];
     const char *home = variable("HOME");
-    int size = home ? snprintf(dir, sizeof(dir), "%s/.local/share/shoal", home) : -1;
+    int size = -1;
+    if (home) {
+        size = snprintf(dir, sizeof(dir), "%s/.local/share/shoal", home);
+    }
     bool has_home = size > 0 && (size_t)size < sizeof(dir);
     bool has_node = (has_home && has_entry(dir, NODE_SOCKET_NAME)) || system_node_find(dir, sizeof(dir)) ||
                     (has_home && has_entry(dir, "identity"));
@@ -74,49 +80,55 @@ static int find_default(struct lib_target *out) {
     return set_dir(&out->endpoints[out->endpoint_count++], dir);
 }
 
-static int find_dirs(const struct shoal_open_options *o, struct lib_target *out) {
-    int rc = 0;
-    if (o->dir_count > CLIENT_ENDPOINTS_MAX) {
+static int find_dirs(const struct shoal_open_options *options, struct lib_target *out) {
+    if (options->dir_count > CLIENT_ENDPOINTS_MAX) {
         return lib_set_error(ERR_TOO_LARGE, "a handle may have at most %d nodes", CLIENT_ENDPOINTS_MAX);
     }
-    for (size_t i = 0; i < o->dir_count && rc == 0; i++) {
-        rc = set_dir(&out->endpoints[out->endpoint_count++], o->dirs ? o->dirs[i] : NULL);
+    for (size_t i = 0; i < options->dir_count; i++) {
+        TRY(set_dir(&out->endpoints[out->endpoint_count++], options->dirs ? options->dirs[i] : NULL));
     }
-    return rc;
+    return 0;
 }
 
-static int find_nodes(const struct shoal_open_options *o, struct lib_target *out) {
-    if ((o->dir_count > 0) + (o->swarm != NULL) + (o->credentials != NULL) > 1 || (o->dir_count > 0 && o->remote)) {
+static int find_nodes(const struct shoal_open_options *options, struct lib_target *out) {
+    if ((options->dir_count > 0) + (options->swarm != NULL) + (options->credentials != NULL) > 1 ||
+        (options->dir_count > 0 && options->remote)) {
         return lib_set_error(ERR_INVALID, "shoal_open: set only one of `dirs`, `swarm` and `credentials`");
     }
-    if (o->dir_count > 0) {
-        return find_dirs(o, out);
+    if (options->dir_count > 0) {
+        return find_dirs(options, out);
     }
-    if (o->swarm) {
-        return login_load(o->swarm, out);
+    if (options->swarm) {
+        return login_load(options->swarm, out);
     }
-    if (o->credentials) {
-        return credentials_parse(o->credentials, "shoal_open", out);
+    if (options->credentials) {
+        return credentials_parse(options->credentials, "shoal_open", out);
     }
-    if (!o->remote && variable("SHOAL_DATA")) {
+    if (!options->remote && variable("SHOAL_DATA")) {
         return set_dir(&out->endpoints[out->endpoint_count++], variable("SHOAL_DATA"));
     }
-    return o->remote || shoal_environment_is_remote() ? find_remote(out) : find_default(out);
+    if (options->remote || shoal_environment_is_remote()) {
+        return find_remote(out);
+    }
+    return find_default(out);
 }
 
 int lib_set_peer(struct lib_target *target, const char *peer) {
     if (peer && !target->remote) {
         return lib_set_error(ERR_INVALID, "shoal_open: `peer` needs a login or credentials");
     }
-    return !peer || credentials_set_peer(target, peer, strlen(peer))
-               ? 0
-               : lib_set_error(
-                     ERR_INVALID,
-                     "invalid peer address: expected the HOST:PORT of a node, such as shoal.example.org:7440");
+    if (peer && !credentials_set_peer(target, peer, strlen(peer))) {
+        return lib_set_error(ERR_INVALID,
+                             "invalid peer address: expected the HOST:PORT of a node, such as shoal.example.org:7440");
+    }
+    return 0;
 }
 
-int lib_find_target(const struct shoal_open_options *o, struct lib_target *out) {
-    int rc = find_nodes(o, out);
-    rc = rc ? rc : lib_set_peer(out, o->peer);
-    return rc == 0 && o->peer && out->login[0] != '\0' ? login_update(out) : rc;
+int lib_find_target(const struct shoal_open_options *options, struct lib_target *out) {
+    TRY(find_nodes(options, out));
+    TRY(lib_set_peer(out, options->peer));
+    if (!options->peer || out->login[0] == '\0') {
+        return 0;
+    }
+    return login_update(out);
 }

@@ -24,11 +24,17 @@ static const struct {
                 [SHOAL_REWIND] = {"REWIND", "the content must be written again"}};
 
 const char *shoal_status_text(int status) {
-    return status >= SHOAL_PENDING && status <= SHOAL_REWIND ? progress[status].text : err_text(status);
+    if (status >= SHOAL_PENDING && status <= SHOAL_REWIND) {
+        return progress[status].text;
+    }
+    return err_text(status);
 }
 
 const char *shoal_status_name(int status) {
-    return status >= SHOAL_PENDING && status <= SHOAL_REWIND ? progress[status].name : err_name(status);
+    if (status >= SHOAL_PENDING && status <= SHOAL_REWIND) {
+        return progress[status].name;
+    }
+    return err_name(status);
 }
 
 bool shoal_status_is_transient(int status) {

@@ -65,10 +65,7 @@ static int take_state(struct shoal_op *op, void *ret_state) {
     struct lib_feed_op *f = (struct lib_feed_op *)op;
     const struct client_message *m;
     if (!f->has_page) {
-        int rc = client_call_next(op->core, &m, &f->rows);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(client_call_next(op->core, &m, &f->rows));
         f->has_page = true;
         f->state = (struct shoal_feed_state){.count = m->u.feed_state.count, .ended = m->u.feed_state.ended};
     }
@@ -86,21 +83,24 @@ static int take_change(struct shoal_op *op, void *ret_change) {
     const struct shoal_feed_state *state;
     struct feed_change row;
     char name[NAME_TEXT_MAX + 1];
-    int rc = take_state(op, (void *)&state);
+    TRY(take_state(op, (void *)&state));
     struct rows_reader rest = f->rows;
-    if (rc != 0 || rest.left == 0) {
-        return rc ? rc : CLIENT_DONE;
+    if (rest.left == 0) {
+        return CLIENT_DONE;
     }
     if (rows_next(&rest, &row) != 0) {
         return lib_fail(op, ERR_PROTOCOL, "feed: the node has sent a malformed change");
     }
+
     f->file = (struct shoal_file){.size = row.size, .attributes = lib_attributes(&row.attributes)};
     memcpy(f->file.version.bytes, row.version, sizeof(f->file.version.bytes));
     memcpy(f->file.digest.bytes, row.digest.bytes, sizeof(f->file.digest.bytes));
     lib_describe_system(op->core, &f->file, &row.attributes.system);
     const size_t size = name_text_in(&f->bucket, row.key.bytes, row.key.size, name);
-    rc = lib_describe_file(op, &f->file, (struct client_text){name, size});
-    f->rows = rc == 0 ? rest : f->rows;
+    const int rc = lib_describe_file(op, &f->file, (struct client_text){name, size});
+    if (rc == 0) {
+        f->rows = rest;
+    }
     f->change =
         (struct shoal_change){.sequence = row.sequence, .time_ms = row.time_ms, .kind = row.kind, .file = &f->file};
     *(const struct shoal_change **)ret_change = &f->change;

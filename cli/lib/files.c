@@ -31,7 +31,10 @@ static void file_release(struct shoal_op *op) {
 
 static int file_status(struct shoal_op *op) {
     struct lib_file_op *f = (struct lib_file_op *)op;
-    return f->streams ? client_put_result(op->core, &f->response) : op->core->status;
+    if (!f->streams) {
+        return op->core->status;
+    }
+    return client_put_result(op->core, &f->response);
 }
 
 static const struct lib_family file_family = {
@@ -49,45 +52,54 @@ static bool begin(struct shoal *s, enum client_kind kind, const char *name, stru
     f->kind = kind;
     if (!name) {
         (void)lib_refuse(op, ERR_INVALID, "the name of the file is NULL");
-    } else if (strlen(name) > SHOAL_NAME_MAX) {
-        (void)lib_refuse(op, ERR_TOO_LARGE, "%.64s...: a name has at most %d bytes", name, SHOAL_NAME_MAX);
-    } else if ((f->name = strdup(name)) == NULL) {
-        (void)lib_started(op, NULL);
+        return false;
     }
-    return f->name != NULL;
+    if (strlen(name) > SHOAL_NAME_MAX) {
+        (void)lib_refuse(op, ERR_TOO_LARGE, "%.64s...: a name has at most %d bytes", name, SHOAL_NAME_MAX);
+        return false;
+    }
+    f->name = strdup(name);
+    if (!f->name) {
+        (void)lib_started(op, NULL);
+        return false;
+    }
+    return true;
 }
 
 /* `body` is NULL for a request without a stream, and for a PUT that the caller streams. */
-static struct shoal_op *change(struct shoal *s, const char *name, struct client_message *m, const struct buf *body,
-                               const struct shoal_change_options *options) {
+static struct shoal_op *change(struct shoal *s, const char *name, struct client_message *message,
+                               const struct buf *body, const struct shoal_change_options *options) {
     struct shoal_change_options o;
     struct shoal_op *op;
     struct buf space;
-    if (!begin(s, m->kind, name, &op)) {
+    if (!begin(s, message->kind, name, &op)) {
         return op;
     }
+
     struct lib_file_op *f = (struct lib_file_op *)op;
     buf_init(&space, ATTRIBUTES_USER_MAX);
-    const char *reason =
-        lib_options(options, &o, sizeof(o)) ? lib_apply_change_options(&o, m, &space) : LIB_BAD_OPTIONS;
-    f->streams = m->kind == CLIENT_PUT && !body;
+    const char *reason = LIB_BAD_OPTIONS;
+    if (lib_options(options, &o, sizeof(o))) {
+        reason = lib_apply_change_options(&o, message, &space);
+    }
+    f->streams = message->kind == CLIENT_PUT && !body;
     if (space.error == ERR_NOMEM) {
         (void)lib_started(op, NULL);
     } else if (reason) {
         (void)lib_refuse(op, ERR_INVALID, "%s: %s", name, reason);
     } else if (f->streams) {
-        m->u.put.size = o.expected_size ? o.expected_size : CLIENT_SIZE_UNKNOWN;
-        m->u.put.offered = o.offer_digests;
-        (void)lib_started(op, client_put(s->core, NULL, m, o.rewindable));
+        message->u.put.size = o.expected_size ? o.expected_size : CLIENT_SIZE_UNKNOWN;
+        message->u.put.offered = o.offer_digests;
+        (void)lib_started(op, client_put(s->core, NULL, message, o.rewindable));
     } else {
-        (void)lib_started(op, client_file_request(s->core, NULL, m, body));
+        (void)lib_started(op, client_file_request(s->core, NULL, message, body));
     }
     buf_release(&space);
     return op;
 }
 
 static struct client_text text_of(const char *text) {
-    return client_text_of(text ? text : "");
+    return client_text_of(lib_or_empty(text));
 }
 
 struct shoal_op *shoal_put(struct shoal *s, const char *name, const struct shoal_change_options *options) {
@@ -134,31 +146,41 @@ struct shoal_op *shoal_move(struct shoal *s, const char *from, const char *to,
 
 static struct shoal_op *refuse(struct shoal *s, int status, const char *message) {
     struct shoal_op *op = lib_begin(s, &file_family);
-    return op ? lib_refuse(op, status, "%s", message) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_refuse(op, status, "%s", message);
 }
 
-static void encode_piece(const struct shoal_piece *p, struct buf *body) {
-    struct piece piece = {
-        .name = {p->name, p->name ? strlen(p->name) : 0}, .offset = p->offset, .length = p->length, .part = p->part};
-    memcpy(piece.version, p->version.bytes, sizeof(piece.version));
-    if (p->part > SHOAL_PARTS_MAX || (piece.name.size == 0) == (p->part == 0) ||
-        (p->name && shoal_check_name(p->name, piece.name.size, NULL) != 0)) {
-        body->error = body->error ? body->error : ERR_INVALID;
+static void encode_piece(const struct shoal_piece *given, struct buf *body) {
+    struct piece piece = {.name = {given->name, given->name ? strlen(given->name) : 0},
+                          .offset = given->offset,
+                          .length = given->length,
+                          .part = given->part};
+    memcpy(piece.version, given->version.bytes, sizeof(piece.version));
+    if (given->part > SHOAL_PARTS_MAX || (piece.name.size == 0) == (given->part == 0) ||
+        (given->name && shoal_check_name(given->name, piece.name.size, NULL) != 0)) {
+        if (!body->error) {
+            body->error = ERR_INVALID;
+        }
     } else {
         schema_encode(&piece_schema, &piece, body);
     }
 }
 
 /* Releases the body. */
-static struct shoal_op *compose(struct shoal *s, const char *name, struct client_message *m, struct buf *body,
+static struct shoal_op *compose(struct shoal *s, const char *name, struct client_message *message, struct buf *body,
                                 const struct shoal_change_options *options) {
-    struct shoal_op *op =
-        body->error == 0 ? change(s, name, m, body, options)
-        : body->error == ERR_INVALID
-            ? refuse(s, ERR_INVALID, "compose: each piece needs either a valid name, or a part number from 1 to 10000")
-            : refuse(s, body->error,
-                     body->error == ERR_NOMEM ? "out of memory"
-                                              : "compose: the list of pieces exceeds 1 MiB; compose them in batches");
+    struct shoal_op *op;
+    if (body->error == 0) {
+        op = change(s, name, message, body, options);
+    } else if (body->error == ERR_INVALID) {
+        op = refuse(s, ERR_INVALID, "compose: each piece needs either a valid name, or a part number from 1 to 10000");
+    } else if (body->error == ERR_NOMEM) {
+        op = refuse(s, ERR_NOMEM, "out of memory");
+    } else {
+        op = refuse(s, body->error, "compose: the list of pieces exceeds 1 MiB; compose them in batches");
+    }
     buf_release(body);
     return op;
 }
@@ -175,6 +197,7 @@ struct shoal_op *shoal_compose(struct shoal *s, const char *name, const char *co
         }
         as_lines = as_lines && !strchr(parts[i], '\n');
     }
+
     buf_init(&body, as_lines ? SIZE_MAX : PIECES_BYTES_MAX);
     for (size_t i = 0; i < part_count; i++) {
         if (as_lines) {
@@ -218,8 +241,10 @@ struct shoal_op *shoal_upload_begin(struct shoal *s, const char *name, const str
 struct shoal_op *shoal_upload_complete(struct shoal *s, const char *name, const struct shoal_version *id,
                                        const struct shoal_piece *pieces, size_t count,
                                        const struct shoal_change_options *options) {
-    return lib_version_is_set(id) ? compose_pieces(s, name, id, pieces, count, options)
-                                  : refuse(s, ERR_INVALID, "compose: " NO_UPLOAD_ID);
+    if (!lib_version_is_set(id)) {
+        return refuse(s, ERR_INVALID, "compose: " NO_UPLOAD_ID);
+    }
+    return compose_pieces(s, name, id, pieces, count, options);
 }
 
 struct shoal_op *shoal_upload_abort(struct shoal *s, const char *name, const struct shoal_version *id) {
@@ -238,7 +263,10 @@ struct shoal_op *shoal_upload_stat(struct shoal *s, const char *name, const stru
         return refuse(s, ERR_INVALID, "stat: " NO_UPLOAD_ID ", or the part number exceeds 10000");
     }
     memcpy(m.u.get.upload.id, id->bytes, sizeof(m.u.get.upload.id));
-    return begin(s, m.kind, name, &op) ? lib_started(op, client_file_request(s->core, NULL, &m, NULL)) : op;
+    if (!begin(s, m.kind, name, &op)) {
+        return op;
+    }
+    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
 }
 
 /* ---- one version ------------------------------------------------------------------------------------------------ */
@@ -250,9 +278,14 @@ struct shoal_op *shoal_update(struct shoal *s, const char *name, const struct sh
     if (!begin(s, m.kind, name, &op)) {
         return op;
     }
-    const char *reason = lib_options(options, &o, sizeof(o)) ? lib_apply_update_options(&o, &m) : LIB_BAD_OPTIONS;
-    return reason ? lib_refuse(op, ERR_INVALID, "%s: %s", name, reason)
-                  : lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+    const char *reason = LIB_BAD_OPTIONS;
+    if (lib_options(options, &o, sizeof(o))) {
+        reason = lib_apply_update_options(&o, &m);
+    }
+    if (reason) {
+        return lib_refuse(op, ERR_INVALID, "%s: %s", name, reason);
+    }
+    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
 }
 
 static struct shoal_op *begin_stat(struct shoal *s, const char *name, const struct shoal_version *version,
@@ -262,7 +295,10 @@ static struct shoal_op *begin_stat(struct shoal *s, const char *name, const stru
     if (version) {
         memcpy(m.u.get.version, version->bytes, sizeof(m.u.get.version));
     }
-    return begin(s, m.kind, name, &op) ? lib_started(op, client_file_request(s->core, NULL, &m, NULL)) : op;
+    if (!begin(s, m.kind, name, &op)) {
+        return op;
+    }
+    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
 }
 
 struct shoal_op *shoal_stat(struct shoal *s, const char *name, const struct shoal_version *version) {
@@ -283,6 +319,7 @@ struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal
     if (!lib_options(options, &o, sizeof(o))) {
         return lib_refuse(op, ERR_INVALID, "get: " LIB_BAD_OPTIONS);
     }
+
     ((struct lib_file_op *)op)->raw = o.raw;
     m.u.get.offset = o.offset;
     m.u.get.as_object = o.as_object;
@@ -302,38 +339,40 @@ struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal
 
 static struct client_text describe(struct lib_file_op *op) {
     const struct client_message *m = op->response;
-    struct shoal_file *f = &op->file;
+    struct shoal_file *file = &op->file;
     if (m->kind == CLIENT_RESULT) {
-        *f = (struct shoal_file){.size = m->u.result.size,
-                                 .modified_ms = m->u.result.modified_ms,
-                                 .deduplicated = m->u.result.before,
-                                 .sent = op->streams ? m->u.result.sent : 0};
-        memcpy(f->version.bytes, m->u.result.version, sizeof(f->version.bytes));
-        lib_describe_system(op->base.core, f, &(const struct system_part){.flags = m->u.result.flags});
+        *file = (struct shoal_file){.size = m->u.result.size,
+                                    .modified_ms = m->u.result.modified_ms,
+                                    .deduplicated = m->u.result.before,
+                                    .sent = op->streams ? m->u.result.sent : 0};
+        memcpy(file->version.bytes, m->u.result.version, sizeof(file->version.bytes));
+        lib_describe_system(op->base.core, file, &(const struct system_part){.flags = m->u.result.flags});
     } else if (m->kind == CLIENT_HEAD) {
-        *f = (struct shoal_file){.size = m->u.head.size,
-                                 .modified_ms = m->u.head.modified_ms,
-                                 .attributes = lib_attributes(&m->u.head.attributes),
-                                 .composed = m->u.head.composed};
-        memcpy(f->version.bytes, m->u.head.version, sizeof(f->version.bytes));
-        memcpy(f->digest.bytes, m->u.head.digest, sizeof(f->digest.bytes));
-        lib_describe_system(op->base.core, f, &m->u.head.attributes.system);
-        f->size = op->raw ? f->raw_size : f->size;
+        *file = (struct shoal_file){.size = m->u.head.size,
+                                    .modified_ms = m->u.head.modified_ms,
+                                    .attributes = lib_attributes(&m->u.head.attributes),
+                                    .composed = m->u.head.composed};
+        memcpy(file->version.bytes, m->u.head.version, sizeof(file->version.bytes));
+        memcpy(file->digest.bytes, m->u.head.digest, sizeof(file->digest.bytes));
+        lib_describe_system(op->base.core, file, &m->u.head.attributes.system);
+        if (op->raw) {
+            file->size = file->raw_size;
+        }
     } else {
-        *f = (struct shoal_file){.size = m->u.stat_reply.size,
-                                 .modified_ms = m->u.stat_reply.modified_ms,
-                                 .attributes = lib_attributes(&m->u.stat_reply.attributes),
-                                 .composed = m->u.stat_reply.composed,
-                                 .is_inline = m->u.stat_reply.is_inline,
-                                 .chunks = m->u.stat_reply.chunks,
-                                 .chunk_replicas_min = m->u.stat_reply.chunk_replicas_min,
-                                 .arc = m->u.stat_reply.arc,
-                                 .leader = m->u.stat_reply.leader,
-                                 .replicas = m->u.stat_reply.replicas,
-                                 .replica_count = m->u.stat_reply.replica_count};
-        memcpy(f->version.bytes, m->u.stat_reply.version, sizeof(f->version.bytes));
-        memcpy(f->digest.bytes, m->u.stat_reply.digest, sizeof(f->digest.bytes));
-        lib_describe_system(op->base.core, f, &m->u.stat_reply.attributes.system);
+        *file = (struct shoal_file){.size = m->u.stat_reply.size,
+                                    .modified_ms = m->u.stat_reply.modified_ms,
+                                    .attributes = lib_attributes(&m->u.stat_reply.attributes),
+                                    .composed = m->u.stat_reply.composed,
+                                    .is_inline = m->u.stat_reply.is_inline,
+                                    .chunks = m->u.stat_reply.chunks,
+                                    .chunk_replicas_min = m->u.stat_reply.chunk_replicas_min,
+                                    .arc = m->u.stat_reply.arc,
+                                    .leader = m->u.stat_reply.leader,
+                                    .replicas = m->u.stat_reply.replicas,
+                                    .replica_count = m->u.stat_reply.replica_count};
+        memcpy(file->version.bytes, m->u.stat_reply.version, sizeof(file->version.bytes));
+        memcpy(file->digest.bytes, m->u.stat_reply.digest, sizeof(file->digest.bytes));
+        lib_describe_system(op->base.core, file, &m->u.stat_reply.attributes.system);
         return m->u.stat_reply.name;
     }
     return client_text_of(op->name);
@@ -347,17 +386,22 @@ static int take_response(struct lib_file_op *f) {
     if (f->streams) {
         return client_put_result(core, &f->response);
     }
-    return f->response ? 0 : client_file_response(core, &f->response);
+    if (f->response) {
+        return 0;
+    }
+    return client_file_response(core, &f->response);
 }
 
 static int take_info(struct shoal_op *op, void *ret_file) {
     struct lib_file_op *f = (struct lib_file_op *)op;
-    int rc = take_response(f);
-    if (rc == 0 && !f->file.name) {
-        rc = lib_describe_file(op, &f->file, describe(f));
+    const struct shoal_file **out = ret_file;
+    *out = NULL;
+    TRY(take_response(f));
+    if (!f->file.name) {
+        TRY(lib_describe_file(op, &f->file, describe(f)));
     }
-    *(const struct shoal_file **)ret_file = rc == 0 ? &f->file : NULL;
-    return rc;
+    *out = &f->file;
+    return 0;
 }
 
 int shoal_file_info(struct shoal_op *op, const struct shoal_file **ret_file) {
@@ -377,18 +421,26 @@ static int check_kind(struct shoal_op *op, enum client_kind kind) {
 
 static int write_some(struct shoal_op *op, void *arg) {
     struct lib_write *w = arg;
-    int rc = check_kind(op, CLIENT_PUT);
-    for (bool first = true; rc == 0 && (first || w->written < w->size); first = false) {
+    TRY(check_kind(op, CLIENT_PUT));
+    do {
         size_t size = 0;
-        rc = client_put_write(op->core, w->bytes + w->written, w->size - w->written, &size);
+        const int rc = client_put_write(op->core, w->bytes + w->written, w->size - w->written, &size);
         w->written += size;
-    }
-    return rc;
+        if (rc != 0) {
+            return rc;
+        }
+    } while (w->written < w->size);
+    return 0;
 }
 
 int shoal_write(struct shoal_op *op, const void *bytes, size_t size, size_t *ret_written) {
     struct lib_write w = {.bytes = size > 0 ? bytes : "", .size = size};
-    int rc = (size > 0 ? lib_wait_corked : lib_wait)(op, &file_family, write_some, &w);
+    int rc;
+    if (size > 0) {
+        rc = lib_wait_corked(op, &file_family, write_some, &w);
+    } else {
+        rc = lib_wait(op, &file_family, write_some, &w);
+    }
     if (ret_written) {
         *ret_written = w.written;
     }
@@ -397,12 +449,12 @@ int shoal_write(struct shoal_op *op, const void *bytes, size_t size, size_t *ret
 
 static int write_end(struct shoal_op *op, void *arg) {
     struct system_part system;
-    int rc = check_kind(op, CLIENT_PUT);
-    const char *reason = rc ? NULL : lib_apply_system(arg, NULL, &system);
+    TRY(check_kind(op, CLIENT_PUT));
+    const char *reason = lib_apply_system(arg, NULL, &system);
     if (reason) {
         return lib_fail(op, ERR_INVALID, "put: %s", reason);
     }
-    return rc ? rc : client_put_end(op->core, &system);
+    return client_put_end(op->core, &system);
 }
 
 int shoal_write_end_with(struct shoal_op *op, const struct shoal_system *system) {
@@ -416,8 +468,8 @@ int shoal_write_end(struct shoal_op *op) {
 
 static int read_some(struct shoal_op *op, void *arg) {
     const struct lib_read *r = arg;
-    int rc = check_kind(op, CLIENT_GET);
-    return rc ? rc : client_get_read(op->core, r->bytes, r->size);
+    TRY(check_kind(op, CLIENT_GET));
+    return client_get_read(op->core, r->bytes, r->size);
 }
 
 int shoal_read(struct shoal_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
@@ -428,8 +480,8 @@ int shoal_read(struct shoal_op *op, const uint8_t **ret_bytes, size_t *ret_size)
 
 static int have_some(struct shoal_op *op, void *arg) {
     const struct lib_write *w = arg;
-    int rc = check_kind(op, CLIENT_GET);
-    return rc ? rc : client_get_have(op->core, w->bytes, w->size);
+    TRY(check_kind(op, CLIENT_GET));
+    return client_get_have(op->core, w->bytes, w->size);
 }
 
 int shoal_get_have(struct shoal_op *op, const void *bytes, size_t size) {

@@ -44,7 +44,7 @@ struct shoal_op *shoal_fs_open(struct shoal *s, const char *bucket, const struct
     if (lib_keep_running(s) != 0) {
         return lib_refuse(op, ERR_NOMEM, "fs: cannot start a thread");
     }
-    struct client_op *mount = mount_new(s->core, bucket ? bucket : "", &o);
+    struct client_op *mount = mount_new(s->core, lib_or_empty(bucket), &o);
     if (mount && bucket && mount->status == CLIENT_PENDING) {
         apply_key(&((struct lib_mount_op *)op)->pin, mount, bucket, o.is_flat);
     }
@@ -63,7 +63,10 @@ uint64_t shoal_fs_buffered(struct shoal_op *fs) {
 
 struct shoal_op *shoal_fs_call(struct shoal_op *fs, const struct shoal_fs_call *call) {
     struct shoal_fs_call c;
-    struct shoal_op *op = fs ? lib_begin(fs->handle, &call_family) : NULL;
+    if (!fs) {
+        return NULL;
+    }
+    struct shoal_op *op = lib_begin(fs->handle, &call_family);
     if (!op) {
         return NULL;
     }

@@ -15,6 +15,7 @@
 #include "cli/lib/core/call.h"
 #include "cli/lib/core/queue.h"
 #include "node/system/system.h"
+#include "crypto/minmax.h"
 
 #define UNDO_WAIT_MS 1000
 
@@ -38,27 +39,48 @@ static int open_descriptors(struct shoal *s) {
     if (s->wake_fd < 0) {
         return system_failed("eventfd");
     }
-    return epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, s->wake_fd, &e) == 0 ? 0 : system_failed("epoll_ctl");
+    if (epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, s->wake_fd, &e) != 0) {
+        return system_failed("epoll_ctl");
+    }
+    return 0;
 }
 
-static int open_core(struct shoal *s, const struct shoal_open_options *o, const struct lib_target *target) {
+static int open_core(struct shoal *s, const struct shoal_open_options *options, const struct lib_target *target) {
     bool is_alone = target->endpoint_count == 1 && !target->remote;
     struct client_params p = {.endpoints = target->endpoints,
                               .endpoint_count = target->endpoint_count,
-                              .retry_ms = o->retry_ms || is_alone ? o->retry_ms : CLIENT_RETRY_MS,
+                              .retry_ms = options->retry_ms,
                               .credentials = target->remote ? &target->credentials : NULL,
                               .aesgcm = target->remote && noise_aesgcm_available(),
                               .acts_for = target->acts ? target->acts_for : NULL,
-                              .bandwidth = o->bandwidth,
+                              .bandwidth = options->bandwidth,
                               .spool = lib_spool(s),
                               .now_ms = shoal_now_ms()};
-    int rc = getentropy(p.seed, sizeof(p.seed)) != 0 ? system_failed("getentropy") : client_new(&p, &s->core);
+    if (p.retry_ms == 0 && !is_alone) {
+        p.retry_ms = CLIENT_RETRY_MS;
+    }
+
+    int rc;
+    if (getentropy(p.seed, sizeof(p.seed)) != 0) {
+        rc = system_failed("getentropy");
+    } else {
+        rc = client_new(&p, &s->core);
+    }
     explicit_bzero(p.seed, sizeof(p.seed));
     memcpy(s->login, target->login, sizeof(s->login));
     return rc;
 }
 
-int lib_open(const struct shoal_open_options *o, const struct lib_target *target, struct shoal **ret_handle) {
+static int start_handle(struct shoal *s, const struct shoal_open_options *options, const struct lib_target *target) {
+    if (!s->received) {
+        return ERR_NOMEM;
+    }
+    TRY(open_descriptors(s));
+    TRY(open_core(s, options, target));
+    return shoal_set_encryption(s, target->acts ? SHOAL_ENCRYPTION_NO_KEYS : SHOAL_ENCRYPTION_KEYS);
+}
+
+int lib_open(const struct shoal_open_options *options, const struct lib_target *target, struct shoal **ret_handle) {
     struct shoal *s = malloc(sizeof(*s));
     if (!s) {
         return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
@@ -69,15 +91,16 @@ int lib_open(const struct shoal_open_options *o, const struct lib_target *target
                         .spool_fd = -1,
                         .interrupt_fd = -1,
                         .received = malloc(LIB_RECEIVE_SIZE),
-                        .no_thread = o->no_thread};
+                        .no_thread = options->no_thread};
     TAILQ_INIT(&s->due);
     TAILQ_INIT(&s->sleepers);
-    int rc = s->received ? open_descriptors(s) : ERR_NOMEM;
-    rc = rc ? rc : open_core(s, o, target);
-    rc = rc ? rc : shoal_set_encryption(s, target->acts ? SHOAL_ENCRYPTION_NO_KEYS : SHOAL_ENCRYPTION_KEYS);
+    const int rc = start_handle(s, options, target);
     if (rc != 0) {
         shoal_close(s);
-        return rc == ERR_NOMEM ? lib_set_error(rc, "%s", err_text(rc)) : rc;
+        if (rc == ERR_NOMEM) {
+            return lib_set_error(rc, "%s", err_text(rc));
+        }
+        return rc;
     }
     *ret_handle = s;
     return 0;
@@ -92,16 +115,21 @@ static int open_handle(const struct shoal_open_options *options, const uint8_t *
     if (crypto_init() != 0) {
         return lib_set_error(ERR_IO, "cannot initialize libsodium");
     }
+
     struct lib_target *target = calloc(1, sizeof(*target));
     if (!target) {
         return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
     }
     int rc = lib_find_target(&o, target);
+    if (rc != 0) {
+        goto done;
+    }
     if (acts_for) {
         target->acts = true;
         memcpy(target->acts_for, acts_for, sizeof(target->acts_for));
     }
-    rc = rc ? rc : lib_open(&o, target, ret_handle);
+    rc = lib_open(&o, target, ret_handle);
+done:
     lib_target_free(target);
     return rc;
 }
@@ -123,18 +151,21 @@ int shoal_open_for(const struct shoal_open_options *options, const char *client_
 /* A claim or a lock returns by itself when its lease expires, but a popped value would be lost. */
 static uint64_t undo_deadline_ms(const struct shoal *s, uint64_t began_ms) {
     const uint64_t pop_ms = client_queue_undo_wait_ms(s->core);
-    const uint64_t wait_ms = pop_ms > UNDO_WAIT_MS ? pop_ms : UNDO_WAIT_MS;
-    return wait_ms < CLIENT_NEVER - began_ms ? began_ms + wait_ms : CLIENT_NEVER;
+    const uint64_t wait_ms = MAX(pop_ms, UNDO_WAIT_MS);
+    if (wait_ms < CLIENT_NEVER - began_ms) {
+        return began_ms + wait_ms;
+    }
+    return CLIENT_NEVER;
 }
 
 static void finish_undoing(struct shoal *s) {
     const uint64_t began_ms = shoal_now_ms();
-    struct lib_waiter w;
-    lib_waiter_init(&w, false);
+    struct lib_waiter waiter;
+    lib_waiter_init(&waiter, false);
     while (client_is_undoing(s->core) && shoal_now_ms() < undo_deadline_ms(s, began_ms)) {
-        lib_waiter_block(s, &w, undo_deadline_ms(s, began_ms));
+        lib_waiter_block(s, &waiter, undo_deadline_ms(s, began_ms));
     }
-    lib_waiter_release(s, &w);
+    lib_waiter_release(s, &waiter);
 }
 
 /* The last flush sends the requests that the freed operations leave behind, such as the release of a lock. */
@@ -147,6 +178,7 @@ void shoal_close(struct shoal *s) {
         s->loop_driver->detach(s->loop);
         s->loop_driver = NULL;
     }
+
     pthread_mutex_lock(&s->mutex);
     while (!LIST_EMPTY(&s->ops)) {
         lib_op_destroy(LIST_FIRST(&s->ops));
@@ -155,6 +187,7 @@ void shoal_close(struct shoal *s) {
         lib_flush(s);
         finish_undoing(s);
     }
+
     pthread_mutex_unlock(&s->mutex);
     client_free(s->core);
     lib_sockets_free(s, true);
@@ -167,6 +200,8 @@ void shoal_close(struct shoal *s) {
 
 struct shoal_op *shoal_connect(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    return op ? lib_started(op, client_call(s->core, NULL, &(const struct client_call_params){.verb = "connect"}))
-              : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_call(s->core, NULL, &(const struct client_call_params){.verb = "connect"}));
 }

@@ -8,6 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/identity.h"
+#include "crypto/minmax.h"
 
 #define SCALAR_BATCHES 4 /* without vector lanes, a batch is one chunk */
 #define VECTOR_BATCHES 2
@@ -30,13 +31,13 @@ struct shoal_hasher {
     bool no_thread;
 };
 
-static size_t chunk_count(const struct hasher_batch *b) {
-    return (b->size + CHUNK_PLAIN_MAX - 1) / CHUNK_PLAIN_MAX;
+static size_t chunk_count(const struct hasher_batch *batch) {
+    return (batch->size + CHUNK_PLAIN_MAX - 1) / CHUNK_PLAIN_MAX;
 }
 
-static size_t chunk_size(const struct hasher_batch *b, size_t chunk) {
-    size_t left = b->size - chunk * CHUNK_PLAIN_MAX;
-    return left < CHUNK_PLAIN_MAX ? left : CHUNK_PLAIN_MAX;
+static size_t chunk_size(const struct hasher_batch *batch, size_t chunk) {
+    size_t left = batch->size - chunk * CHUNK_PLAIN_MAX;
+    return MIN(left, CHUNK_PLAIN_MAX);
 }
 
 static void *batch_digest(void *batch) {
@@ -53,45 +54,54 @@ static void *batch_digest(void *batch) {
 }
 
 /* A batch has no thread if it is not full, or if the system had none to give. */
-static void batch_collect(struct shoal_hasher *h, struct hasher_batch *b) {
-    if (b->runs) {
-        CHECK(pthread_join(b->thread, NULL) == 0);
+static void batch_collect(struct shoal_hasher *h, struct hasher_batch *batch) {
+    if (batch->runs) {
+        CHECK(pthread_join(batch->thread, NULL) == 0);
     } else {
-        (void)batch_digest(b);
+        (void)batch_digest(batch);
     }
-    for (size_t i = 0; i < chunk_count(b) && h->status == 0; i++) {
-        h->status = file_sections_add(&h->sections, &(const struct chunk_ref){b->digests[i], chunk_size(b, i)});
+    for (size_t i = 0; i < chunk_count(batch) && h->status == 0; i++) {
+        h->status = file_sections_add(&h->sections, &(const struct chunk_ref){batch->digests[i], chunk_size(batch, i)});
     }
-    b->size = 0;
-    b->runs = false;
+    batch->size = 0;
+    batch->runs = false;
 }
 
 struct shoal_hasher *shoal_hasher_new(void) {
-    struct shoal_hasher *h = crypto_init() == 0 ? calloc(1, sizeof(*h)) : NULL;
-    if (h) {
-        h->batch_count = digest_kernel_lanes() > 1 ? VECTOR_BATCHES : SCALAR_BATCHES;
-        h->batch_size = digest_kernel_lanes() * CHUNK_PLAIN_MAX;
+    if (crypto_init() != 0) {
+        return NULL;
     }
+    struct shoal_hasher *h = calloc(1, sizeof(*h));
+    if (!h) {
+        return NULL;
+    }
+    h->batch_count = digest_kernel_lanes() > 1 ? VECTOR_BATCHES : SCALAR_BATCHES;
+    h->batch_size = digest_kernel_lanes() * CHUNK_PLAIN_MAX;
     return h;
 }
 
 void shoal_hasher_add(struct shoal_hasher *h, const void *bytes, size_t size) {
     const uint8_t *next = bytes;
     while (h && size > 0 && h->status == 0) {
-        struct hasher_batch *b = &h->batches[h->size / h->batch_size % h->batch_count];
-        size_t at = h->size % CHUNK_PLAIN_MAX, take = size < CHUNK_PLAIN_MAX - at ? size : CHUNK_PLAIN_MAX - at;
+        struct hasher_batch *batch = &h->batches[h->size / h->batch_size % h->batch_count];
+        size_t at = h->size % CHUNK_PLAIN_MAX;
+        size_t take = MIN(size, CHUNK_PLAIN_MAX - at);
         if (h->size % h->batch_size == 0) {
-            batch_collect(h, b);
+            batch_collect(h, batch);
         }
-        uint8_t **content = &b->contents[b->size / CHUNK_PLAIN_MAX];
-        *content = *content ? *content : malloc(CHUNK_PLAIN_MAX);
+        uint8_t **content = &batch->contents[batch->size / CHUNK_PLAIN_MAX];
+        if (!*content) {
+            *content = malloc(CHUNK_PLAIN_MAX);
+        }
         if (!*content) {
             h->status = ERR_NOMEM;
             return;
         }
         memcpy(*content + at, next, take);
-        b->size += take;
-        b->runs = b->size == h->batch_size && !h->no_thread && lib_start_thread(&b->thread, batch_digest, b);
+        batch->size += take;
+        if (batch->size == h->batch_size && !h->no_thread) {
+            batch->runs = lib_start_thread(&batch->thread, batch_digest, batch);
+        }
         h->size += take;
         next += take;
         size -= take;
@@ -103,14 +113,16 @@ static int finish(void *state, struct digest *out) {
     struct digest digest = {0};
     if (h->size <= INLINE_MAX) {
         file_digest_inline(h->batches[0].contents[0], h->size, &digest);
+    } else {
+        for (uint64_t i = 1; i <= h->batch_count; i++) {
+            batch_collect(h, &h->batches[((h->size - 1) / h->batch_size + i) % h->batch_count]);
+        }
+        if (h->status == 0) {
+            file_sections_end(&h->sections, &digest);
+        }
     }
-    for (uint64_t i = 1; h->size > INLINE_MAX && i <= h->batch_count; i++) {
-        batch_collect(h, &h->batches[((h->size - 1) / h->batch_size + i) % h->batch_count]);
-    }
-    int status = h->status;
-    if (status == 0 && h->size > INLINE_MAX) {
-        file_sections_end(&h->sections, &digest);
-    }
+
+    const int status = h->status;
     if (out) {
         *out = digest;
     }
@@ -126,15 +138,21 @@ static int finish(void *state, struct digest *out) {
 
 int shoal_hasher_finish(struct shoal_hasher *h, struct shoal_digest *out) {
     struct digest digest;
-    int rc = h ? finish(h, &digest) : ERR_NOMEM;
-    if (rc == 0 && out) {
+    if (!h) {
+        return ERR_NOMEM;
+    }
+    TRY(finish(h, &digest));
+    if (out) {
         memcpy(out->bytes, digest.bytes, sizeof(out->bytes));
     }
-    return rc;
+    return 0;
 }
 
 static void *begin(uint64_t size) {
-    return size > CHUNK_PLAIN_MAX ? shoal_hasher_new() : NULL;
+    if (size <= CHUNK_PLAIN_MAX) {
+        return NULL;
+    }
+    return shoal_hasher_new();
 }
 
 static void *begin_serial(uint64_t size) {

@@ -82,6 +82,10 @@ struct lib_family {
 };
 extern const struct lib_family lib_plain_family; /* operations whose only result is their status */
 
+static inline const char *lib_or_empty(const char *text) {
+    return text ? text : "";
+}
+
 /* ---- errors.c ---- */
 
 /* Sets the calling thread's message for shoal_error, and returns `status`. */
@@ -129,10 +133,10 @@ void lib_step(struct shoal *s);
 void lib_refresh(struct shoal *s);
 /* Carries out the core's outputs. */
 void lib_flush(struct shoal *s);
-void lib_waiter_init(struct lib_waiter *w, bool interruptible);
+void lib_waiter_init(struct lib_waiter *waiter, bool interruptible);
 /* Polls or sleeps once, at most until that time. */
-void lib_waiter_block(struct shoal *s, struct lib_waiter *w, uint64_t until_ms);
-void lib_waiter_release(struct shoal *s, struct lib_waiter *w);
+void lib_waiter_block(struct shoal *s, struct lib_waiter *waiter, uint64_t until_ms);
+void lib_waiter_release(struct shoal *s, struct lib_waiter *waiter);
 /* Queues the operation's callback, if it has one, and wakes its waiter. */
 void lib_wake_op(struct shoal_op *op);
 /* Makes sure that the core runs while the caller does other things, because it has a lease to renew. Returns 0, or
@@ -146,7 +150,7 @@ void lib_stop_thread(struct shoal *s); /* without the mutex */
 
 /* Carries out an output other than READY. */
 void lib_socket_output(struct shoal *s, const struct client_output *out);
-void lib_socket_ready(struct shoal *s, struct lib_socket *k, uint32_t epoll_events);
+void lib_socket_ready(struct shoal *s, struct lib_socket *sock, uint32_t epoll_events);
 /* Whether output waits for space in a socket. */
 bool lib_sockets_are_full(const struct shoal *s);
 /* Frees the closed sockets, and with `all` also closes and frees the others. */

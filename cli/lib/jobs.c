@@ -7,6 +7,7 @@
 #include "crypto/errors.h"
 #include "cli/jobs/scheduler/control.h"
 #include "node/system/system.h"
+#include "crypto/minmax.h"
 
 #define DAY_MS ((uint64_t)24 * 3600 * 1000)
 #define GRACE_DEFAULT_MS 10000
@@ -28,35 +29,47 @@ SAME(SHOAL_ATTEMPTS_KEPT, JOBS_ATTEMPTS_KEPT);
 
 int shoal_job_secret_new(struct shoal_job_secret *out) {
     const bool is_random = getrandom(out->bytes, sizeof(out->bytes), 0) == (ssize_t)sizeof(out->bytes);
-    return is_random ? 0 : lib_set_error(ERR_IO, "cannot create a job key: the system has no random numbers");
+    if (!is_random) {
+        return lib_set_error(ERR_IO, "cannot create a job key: the system has no random numbers");
+    }
+    return 0;
+}
+
+static int derive_signer(const struct shoal_job_secret *secret, struct identity *out) {
+    if (!secret) {
+        return ERR_INVALID;
+    }
+    if (crypto_init() != 0) {
+        return ERR_IO;
+    }
+    return identity_from_seed(secret->bytes, out);
 }
 
 static int signer_of(const struct shoal_job_secret *secret, struct identity *out) {
-    const int rc = !secret ? ERR_INVALID : crypto_init() != 0 ? ERR_IO : identity_from_seed(secret->bytes, out);
-    return rc ? lib_set_error(rc, "the job key is missing or unusable; create one with 'shoal job key'") : 0;
+    const int rc = derive_signer(secret, out);
+    if (rc != 0) {
+        return lib_set_error(rc, "the job key is missing or unusable; create one with 'shoal job key'");
+    }
+    return 0;
 }
 
 int shoal_job_key_of(const struct shoal_job_secret *secret, struct shoal_job_key *out) {
     struct identity signer;
-    const int rc = signer_of(secret, &signer);
-    if (rc == 0) {
-        memcpy(out->bytes, signer.public_key, sizeof(out->bytes));
-        identity_release(&signer);
-    }
-    return rc;
+    TRY(signer_of(secret, &signer));
+    memcpy(out->bytes, signer.public_key, sizeof(out->bytes));
+    identity_release(&signer);
+    return 0;
 }
 
 int shoal_job_sign_input(const struct shoal_job_secret *secret, const char *files, uint64_t sequence, const void *bytes,
                          size_t size, struct shoal_job_signature *out) {
     uint8_t message[JOBS_SIGNED_SIZE];
     struct identity signer;
-    const int rc = signer_of(secret, &signer);
-    if (rc == 0) {
-        jobs_input_message(files, sequence, (struct space_bytes){bytes, size}, message);
-        identity_sign(&signer, message, sizeof(message), out->bytes);
-        identity_release(&signer);
-    }
-    return rc;
+    TRY(signer_of(secret, &signer));
+    jobs_input_message(files, sequence, (struct space_bytes){bytes, size}, message);
+    identity_sign(&signer, message, sizeof(message), out->bytes);
+    identity_release(&signer);
+    return 0;
 }
 
 bool shoal_job_verify_input(const struct shoal_job_key *key, const char *files, uint64_t sequence, const void *bytes,
@@ -77,67 +90,81 @@ struct lib_submit {
 };
 static const struct lib_family submit_family = {.size = sizeof(struct lib_submit)};
 
-static const char *spec_refusal(const struct shoal_job_spec *o, const char *pool) {
-    if (!jobs_name_is_valid(o->name) || !jobs_name_is_valid(pool)) {
+static const char *spec_refusal(const struct shoal_job_spec *spec, const char *pool) {
+    if (!jobs_name_is_valid(spec->name) || !jobs_name_is_valid(pool)) {
         return "invalid name of the job or the pool: " JOBS_NAME_RULE;
     }
-    if (o->kind < 0 || o->kind >= JOBS_KINDS || (o->count != 0 && o->kind != SHOAL_SERVICE) ||
-        (o->all && o->kind != SHOAL_BATCH)) {
+    if (spec->kind < 0 || spec->kind >= JOBS_KINDS || (spec->count != 0 && spec->kind != SHOAL_SERVICE) ||
+        (spec->all && spec->kind != SHOAL_BATCH)) {
         return "only a service can have a count, and only a batch can run on all agents";
     }
-    if (o->item_count > JOBS_TASKS_MAX || o->lifetime_ms > JOBS_DURATION_MAX_MS) {
+    if (spec->item_count > JOBS_TASKS_MAX || spec->lifetime_ms > JOBS_DURATION_MAX_MS) {
         return "a batch has at most 1000000 items, and a lifetime of at most a year";
     }
-    if (o->healthy_ms > JOBS_DURATION_MAX_MS) {
+    if (spec->healthy_ms > JOBS_DURATION_MAX_MS) {
         return "the healthy time is above a year";
     }
-    for (size_t i = 0; i < o->item_count; i++) {
-        if (!o->items || !o->items[i]) {
+    for (size_t i = 0; i < spec->item_count; i++) {
+        if (!spec->items || !spec->items[i]) {
             return "an item is NULL";
         }
     }
     return NULL;
 }
 
-static void encode_list(const struct shoal_job_spec *o, uint32_t inputs, struct buf *out) {
+static void encode_list(const struct shoal_job_spec *spec, uint32_t inputs, struct buf *out) {
     static const struct shoal_job_pin unpinned;
-    for (size_t i = 0; i < (o->items ? o->item_count : 1); i++) {
-        const char *item = o->items ? o->items[i] : "";
+    const size_t count = spec->items ? spec->item_count : 1;
+    for (size_t i = 0; i < count; i++) {
+        const char *item = spec->items ? spec->items[i] : "";
         buf_append(out, item, strlen(item) + 1);
         for (size_t k = 0; k < inputs; k++) {
-            buf_append(out, o->pins ? &o->pins[i * inputs + k] : &unpinned, JOBS_PIN_SIZE);
+            buf_append(out, spec->pins ? &spec->pins[i * inputs + k] : &unpinned, JOBS_PIN_SIZE);
         }
     }
 }
 
-static void convert_spec(struct lib_arena *arena, const struct shoal_job_spec *o, struct jobs_spec *out) {
-    const char *const schedule[] = {o->schedule, o->zone ? o->zone : "", o->zone_rules ? o->zone_rules : "", NULL};
-    const uint64_t default_ms = o->kind != SHOAL_BATCH ? 0 : o->items ? 7 * DAY_MS : DAY_MS;
-    const uint64_t lifetime_ms = o->lifetime_ms ? o->lifetime_ms : default_ms;
-    const uint32_t count = o->items ? (uint32_t)o->item_count : o->count ? o->count : 1;
+static uint32_t task_count(const struct shoal_job_spec *spec) {
+    if (spec->kind == SHOAL_PERIODIC) {
+        return 0;
+    }
+    if (spec->items) {
+        return (uint32_t)spec->item_count;
+    }
+    return MAX(spec->count, 1);
+}
+
+static void convert_spec(struct lib_arena *arena, const struct shoal_job_spec *spec, struct jobs_spec *out) {
+    const char *const schedule[] = {spec->schedule, lib_or_empty(spec->zone), lib_or_empty(spec->zone_rules), NULL};
+    uint64_t lifetime_ms = spec->lifetime_ms;
+    if (lifetime_ms == 0 && spec->kind == SHOAL_BATCH) {
+        lifetime_ms = spec->items ? 7 * DAY_MS : DAY_MS;
+    }
     *out = (struct jobs_spec){.submitted_ms = sys_wall_ms(),
-                              .kind = (uint8_t)o->kind,
-                              .command = lib_arena_list(arena, o->command),
-                              .environment = lib_arena_list(arena, o->environment),
-                              .settings = lib_arena_list(arena, o->settings),
-                              .needs = lib_arena_list(arena, o->needs),
-                              .selector = lib_arena_list(arena, o->selector),
-                              .inputs = lib_arena_list(arena, o->inputs),
-                              .outputs = lib_arena_list(arena, o->outputs),
+                              .kind = (uint8_t)spec->kind,
+                              .command = lib_arena_list(arena, spec->command),
+                              .environment = lib_arena_list(arena, spec->environment),
+                              .settings = lib_arena_list(arena, spec->settings),
+                              .needs = lib_arena_list(arena, spec->needs),
+                              .selector = lib_arena_list(arena, spec->selector),
+                              .inputs = lib_arena_list(arena, spec->inputs),
+                              .outputs = lib_arena_list(arena, spec->outputs),
                               .schedule = lib_arena_list(arena, schedule),
-                              .reserves = {o->cpu_milli ? o->cpu_milli
-                                           : o->items   ? CPU_MILLI_ITEM
-                                                        : CPU_MILLI_DEFAULT,
-                                           o->memory_bytes},
-                              .grace_ms = o->grace_ms ? o->grace_ms : GRACE_DEFAULT_MS,
-                              .tries = o->tries ? o->tries : 1,
-                              .count = o->kind == SHOAL_PERIODIC ? 0 : count,
-                              .movable = o->movable,
-                              .exclusive = o->exclusive,
-                              .attached = o->attached,
-                              .has_items = o->items != NULL};
-    out->expires_ms = lifetime_ms ? out->submitted_ms + lifetime_ms : 0;
-    jobs_copy_text(out->name, sizeof(out->name), o->name);
+                              .reserves = {spec->cpu_milli, spec->memory_bytes},
+                              .grace_ms = spec->grace_ms ? spec->grace_ms : GRACE_DEFAULT_MS,
+                              .tries = MAX(spec->tries, 1),
+                              .count = task_count(spec),
+                              .movable = spec->movable,
+                              .exclusive = spec->exclusive,
+                              .attached = spec->attached,
+                              .has_items = spec->items != NULL};
+    if (spec->cpu_milli == 0) {
+        out->reserves.cpu_milli = spec->items ? CPU_MILLI_ITEM : CPU_MILLI_DEFAULT;
+    }
+    if (lifetime_ms != 0) {
+        out->expires_ms = out->submitted_ms + lifetime_ms;
+    }
+    jobs_copy_text(out->name, sizeof(out->name), spec->name);
 }
 
 struct shoal_op *shoal_job_submit(struct shoal *s, const char *pool, const struct shoal_job_spec *spec,
@@ -151,10 +178,18 @@ struct shoal_op *shoal_job_submit(struct shoal *s, const char *pool, const struc
     if (!op) {
         return NULL;
     }
-    const char *refusal = lib_options(spec, &o, sizeof(o)) ? spec_refusal(&o, lib_pool_name(pool)) : LIB_BAD_OPTIONS;
-    if (refusal || signer_of(secret, &signer) != 0) {
-        return lib_refuse(op, ERR_INVALID, "job %.80s: %s", o.name ? o.name : "", refusal ? refusal : shoal_error());
+
+    const char *refusal = LIB_BAD_OPTIONS;
+    if (lib_options(spec, &o, sizeof(o))) {
+        refusal = spec_refusal(&o, lib_pool_name(pool));
     }
+    if (!refusal && signer_of(secret, &signer) != 0) {
+        refusal = shoal_error();
+    }
+    if (refusal) {
+        return lib_refuse(op, ERR_INVALID, "job %.80s: %s", lib_or_empty(o.name), refusal);
+    }
+
     convert_spec(&arena, &o, &core);
     jobs_copy_text(core.pool, sizeof(core.pool), lib_pool_name(pool));
     buf_init(&list, JOBS_LIST_MAX);
@@ -162,11 +197,17 @@ struct shoal_op *shoal_job_submit(struct shoal *s, const char *pool, const struc
     core.list = (struct space_bytes){list.bytes, list.size};
     if (list.error == ERR_TOO_LARGE) {
         (void)lib_refuse(op, ERR_TOO_LARGE, "job %s: the task list has more than 256 MiB; split the batch", o.name);
+    } else if (arena.error || list.error) {
+        (void)lib_started(op, NULL);
     } else {
         const struct jobs_submit_params p = {
             .spec = &core, .signer = &signer, .all = o.all, .healthy_ms = o.healthy_ms};
-        struct client_op *submit = arena.error || list.error ? NULL : jobs_submit(s->core, NULL, &p);
-        (void)(o.attached ? lib_renewing_started : lib_started)(op, submit);
+        struct client_op *submit = jobs_submit(s->core, NULL, &p);
+        if (o.attached) {
+            (void)lib_renewing_started(op, submit);
+        } else {
+            (void)lib_started(op, submit);
+        }
     }
     identity_release(&signer);
     buf_release(&list);
@@ -199,10 +240,13 @@ int shoal_job_submission(struct shoal_op *op, const struct shoal_submission **re
 
 /* ---- controlling ------------------------------------------------------------------------------------------------ */
 
-static struct shoal_op *control(struct shoal *s, const char *pool, struct jobs_control_params p) {
+static struct shoal_op *control(struct shoal *s, const char *pool, struct jobs_control_params params) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    p.pool = lib_pool_name(pool);
-    return op ? lib_started(op, jobs_control(s->core, NULL, &p)) : NULL;
+    params.pool = lib_pool_name(pool);
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, jobs_control(s->core, NULL, &params));
 }
 
 struct shoal_op *shoal_job_stop(struct shoal *s, const char *pool, const char *name) {
@@ -225,18 +269,21 @@ struct shoal_op *shoal_job_restart(struct shoal *s, const char *pool, const char
     return control(s, pool, (struct jobs_control_params){.action = JOBS_RESTART, .name = name});
 }
 
-static struct shoal_op *control_signed(struct shoal *s, const char *pool, struct jobs_control_params p,
+static struct shoal_op *control_signed(struct shoal *s, const char *pool, struct jobs_control_params params,
                                        const struct shoal_job_secret *secret) {
     struct identity signer;
     if (!secret) {
-        return control(s, pool, p);
+        return control(s, pool, params);
     }
     if (signer_of(secret, &signer) != 0) {
         struct shoal_op *refused = lib_begin(s, &lib_plain_family);
-        return refused ? lib_refuse(refused, ERR_INVALID, "%s", shoal_error()) : NULL;
+        if (!refused) {
+            return NULL;
+        }
+        return lib_refuse(refused, ERR_INVALID, "%s", shoal_error());
     }
-    p.signer = &signer;
-    struct shoal_op *op = control(s, pool, p);
+    params.signer = &signer;
+    struct shoal_op *op = control(s, pool, params);
     identity_release(&signer);
     return op;
 }
@@ -259,7 +306,7 @@ struct shoal_op *shoal_agent_drain(struct shoal *s, const char *pool, const char
 int shoal_schedule_next(const char *schedule, const char *zone_rules, uint64_t after_ms, uint64_t *ret_ms) {
     char error[CRON_ERROR_MAX];
     struct cron cron;
-    if (!cron_parse(schedule ? schedule : "", zone_rules, &cron, error)) {
+    if (!cron_parse(lib_or_empty(schedule), zone_rules, &cron, error)) {
         return lib_set_error(ERR_INVALID, "%s", error);
     }
     *ret_ms = cron_next(&cron, after_ms);

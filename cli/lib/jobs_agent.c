@@ -59,13 +59,17 @@ struct shoal_op *shoal_agent_join(struct shoal *s, const char *pool, const struc
     struct shoal_op *op = lib_begin(s, &agent_family);
     struct shoal_agent_options o;
     struct lib_arena arena = {0};
-    if (!op || !lib_options(options, &o, sizeof(o))) {
-        return op ? lib_refuse(op, ERR_INVALID, "agent: " LIB_BAD_OPTIONS) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "agent: " LIB_BAD_OPTIONS);
     }
     if (o.trusted_count > JOBS_KEYS_MAX || (o.trusted_count > 0 && !o.trusted) || (o.marks_size > 0 && !o.marks)) {
         return lib_refuse(op, ERR_INVALID, "agent: it has more than %d trusted keys, or a pointer is NULL",
                           JOBS_KEYS_MAX);
     }
+
     struct jobs_agent_params p = {
         .pool = lib_pool_name(pool),
         .name = o.name,
@@ -81,7 +85,11 @@ struct shoal_op *shoal_agent_join(struct shoal *s, const char *pool, const struc
         .deadline_ms = o.deadline_at_ms};
     jobs_copy_text(p.record.host, sizeof(p.record.host), o.host ? o.host : o.name);
     jobs_copy_text(p.record.zone, sizeof(p.record.zone), o.zone);
-    (void)lib_renewing_started(op, arena.error ? NULL : jobs_agent(s->core, NULL, &p));
+    if (arena.error) {
+        (void)lib_started(op, NULL);
+    } else {
+        (void)lib_renewing_started(op, jobs_agent(s->core, NULL, &p));
+    }
     lib_arena_release(&arena);
     return op;
 }
@@ -101,7 +109,7 @@ static struct lib_started_attempt *attempt_new(struct lib_agent *agent, struct j
     at->attempt = (struct shoal_attempt){
         .spec = &at->spec,
         .pool = spec->pool,
-        .item = start->item ? start->item : "",
+        .item = lib_or_empty(start->item),
         .id = spec->id,
         .generation = spec->generation,
         .task = start->task,
@@ -125,25 +133,26 @@ static struct lib_started_attempt *attempt_new(struct lib_agent *agent, struct j
 
 static int take_event(struct shoal_op *op, void *ret_event) {
     struct lib_agent *agent = (struct lib_agent *)op;
-    struct jobs_event e;
-    const int rc = jobs_agent_next(op->core, sys_wall_ms(), &e);
-    if (rc != 0) {
-        return rc;
+    struct jobs_event event;
+    TRY(jobs_agent_next(op->core, sys_wall_ms(), &event));
+    if (event.kind == JOBS_EVENT_START) {
+        event.attempt->driver = attempt_new(agent, event.attempt);
+        if (!event.attempt->driver) {
+            client_op_fail_as(op->core, NULL);
+            return ERR_NOMEM;
+        }
     }
-    if (e.kind == JOBS_EVENT_START && (e.attempt->driver = attempt_new(agent, e.attempt)) == NULL) {
-        client_op_fail_as(op->core, NULL);
-        return ERR_NOMEM;
-    }
-    agent->event = (struct shoal_agent_event){.kind = (int)e.kind,
-                                              .attempt = e.attempt ? e.attempt->driver : NULL,
-                                              .reason = (int)e.reason,
-                                              .grace_ms = e.grace_ms,
-                                              .deadline_at_ms = e.deadline_ms,
-                                              .bytes = e.bytes.bytes,
-                                              .size = e.bytes.size,
-                                              .replace = e.replace,
-                                              .message = e.message,
-                                              .lease = e.lease};
+
+    agent->event = (struct shoal_agent_event){.kind = (int)event.kind,
+                                              .attempt = event.attempt ? event.attempt->driver : NULL,
+                                              .reason = (int)event.reason,
+                                              .grace_ms = event.grace_ms,
+                                              .deadline_at_ms = event.deadline_ms,
+                                              .bytes = event.bytes.bytes,
+                                              .size = event.bytes.size,
+                                              .replace = event.replace,
+                                              .message = event.message,
+                                              .lease = event.lease};
     *(const struct shoal_agent_event **)ret_event = &agent->event;
     return 0;
 }
@@ -170,7 +179,7 @@ static int report_unhealthy(struct shoal_op *op, void *arg) {
 
 int shoal_attempt_unhealthy(struct shoal_op *op, struct shoal_attempt *attempt, const char *reason) {
     return lib_wait(op, &agent_family, report_unhealthy,
-                    &(struct lib_attempt_report){.attempt = attempt, .reason = reason ? reason : ""});
+                    &(struct lib_attempt_report){.attempt = attempt, .reason = lib_or_empty(reason)});
 }
 
 static int report_end(struct shoal_op *op, void *arg) {
@@ -208,17 +217,16 @@ struct lib_adoption {
 static int adopt(struct shoal_op *op, void *arg) {
     const struct lib_adoption *adoption = arg;
     struct jobs_start *start;
-    const int rc = op->core->status != CLIENT_PENDING ? ERR_INVALID
-                                                      : jobs_agent_adopt(op->core, adoption->checkpoint,
-                                                                         (enum jobs_stop)adoption->stop_reason, &start);
-    if (rc != 0) {
-        return rc;
+    if (op->core->status != CLIENT_PENDING) {
+        return ERR_INVALID;
     }
+    TRY(jobs_agent_adopt(op->core, adoption->checkpoint, (enum jobs_stop)adoption->stop_reason, &start));
     *adoption->ret_attempt = start->driver = attempt_new((struct lib_agent *)op, start);
     if (!start->driver) {
         client_op_fail_as(op->core, NULL);
+        return ERR_NOMEM;
     }
-    return start->driver ? 0 : ERR_NOMEM;
+    return 0;
 }
 
 int shoal_agent_adopt(struct shoal_op *op, const void *checkpoint, size_t size, int stop_reason,
@@ -227,7 +235,10 @@ int shoal_agent_adopt(struct shoal_op *op, const void *checkpoint, size_t size, 
 }
 
 static int find_token(struct shoal_op *op, void *token) {
-    return jobs_agent_holds(op->core, *(const uint64_t *)token) ? 0 : CLIENT_DONE;
+    if (jobs_agent_holds(op->core, *(const uint64_t *)token)) {
+        return 0;
+    }
+    return CLIENT_DONE;
 }
 
 bool shoal_agent_holds(struct shoal_op *op, uint64_t token) {
@@ -244,8 +255,10 @@ int shoal_agent_set_fault(struct shoal_op *op, const char *reason) {
 }
 
 static int replace_keys(struct shoal_op *op, void *keys) {
-    return op->core->status == CLIENT_PENDING ? jobs_agent_trust(op->core, *(const struct space_bytes *)keys)
-                                              : ERR_INVALID;
+    if (op->core->status != CLIENT_PENDING) {
+        return ERR_INVALID;
+    }
+    return jobs_agent_trust(op->core, *(const struct space_bytes *)keys);
 }
 
 int shoal_agent_trust(struct shoal_op *op, const struct shoal_job_key *trusted, size_t trusted_count) {

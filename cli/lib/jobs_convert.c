@@ -30,7 +30,10 @@ void lib_arena_release(struct lib_arena *arena) {
 
 const char *lib_arena_text(struct lib_arena *arena, const char *text) {
     char *copy = allocate(arena, strlen(text) + 1);
-    return copy ? memcpy(copy, text, strlen(text) + 1) : NULL;
+    if (!copy) {
+        return NULL;
+    }
+    return memcpy(copy, text, strlen(text) + 1);
 }
 
 static shoal_strings expand_strings(struct lib_arena *arena, struct space_bytes list, const char *item,
@@ -38,12 +41,18 @@ static shoal_strings expand_strings(struct lib_arena *arena, struct space_bytes 
     const char **strings = (const char **)allocate(arena, (jobs_string_count(list) + (size_t)1) * sizeof(*strings));
     struct buf text;
     size_t count = 0;
+    if (!strings) {
+        return NULL;
+    }
     buf_init(&text, SIZE_MAX);
-    for (const char *s = NULL; strings && (s = jobs_string_next(list, s)) != NULL;) {
+    for (const char *s = NULL; (s = jobs_string_next(list, s)) != NULL; count++) {
         buf_clear(&text);
         placeholder_expand(s, item, is_template, &text);
-        arena->error = text.error ? text.error : arena->error;
-        strings[count++] = text.error ? NULL : lib_arena_text(arena, (const char *)text.bytes);
+        if (text.error) {
+            arena->error = text.error;
+        } else {
+            strings[count] = lib_arena_text(arena, (const char *)text.bytes);
+        }
     }
     buf_release(&text);
     return strings;

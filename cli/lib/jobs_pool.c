@@ -41,20 +41,26 @@ static int state_of(enum jobs_phase phase) {
 
 const char *shoal_job_state_name(int state) {
     static const char *const names[] = {"pending", "running", "succeeded", "failed", "lost", "stopped"};
-    return state >= 0 && state <= SHOAL_STATE_STOPPED ? names[state] : "unknown";
+    if (state >= 0 && state <= SHOAL_STATE_STOPPED) {
+        return names[state];
+    }
+    return "unknown";
 }
 
 struct shoal_op *shoal_pool_watch(struct shoal *s, const char *pool) {
     struct shoal_op *op = lib_begin(s, &pool_family);
-    return op ? lib_started(op, jobs_watch(s->core, NULL, lib_pool_name(pool))) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, jobs_watch(s->core, NULL, lib_pool_name(pool)));
 }
 
 static int take_view(struct shoal_op *op, void *ret_revision) {
-    const int rc = jobs_watch_update(op->core);
-    if (rc == 0 && ret_revision) {
+    TRY(jobs_watch_update(op->core));
+    if (ret_revision) {
         *(uint64_t *)ret_revision = jobs_watch_pool(op->core)->revision;
     }
-    return rc;
+    return 0;
 }
 
 int shoal_pool_next(struct shoal_op *op, uint64_t *ret_revision) {
@@ -62,18 +68,25 @@ int shoal_pool_next(struct shoal_op *op, uint64_t *ret_revision) {
 }
 
 static int check_view(struct shoal_op *op) {
-    return jobs_watch_pool(op->core)->complete
-               ? 0
-               : lib_fail(op, ERR_STALE, "the view of the pool is incomplete; wait for the next one");
+    if (!jobs_watch_pool(op->core)->complete) {
+        return lib_fail(op, ERR_STALE, "the view of the pool is incomplete; wait for the next one");
+    }
+    return 0;
 }
 
 static int find_job(struct shoal_op *op, const char *name, const struct jobs_job **ret_job) {
     const struct jobs_pool *pool = jobs_watch_pool(op->core);
-    *ret_job = name ? jobs_find_job(pool, name) : NULL;
-    if (!*ret_job) {
-        (void)lib_fail(op, ERR_NOT_FOUND, "pool %s has no job %.80s; see 'shoal job ls'", pool->name, name ? name : "");
+    if (name) {
+        *ret_job = jobs_find_job(pool, name);
+    } else {
+        *ret_job = NULL;
     }
-    return *ret_job ? 0 : ERR_NOT_FOUND;
+    if (!*ret_job) {
+        (void)lib_fail(op, ERR_NOT_FOUND, "pool %s has no job %.80s; see 'shoal job ls'", pool->name,
+                       lib_or_empty(name));
+        return ERR_NOT_FOUND;
+    }
+    return 0;
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------------------------- */
@@ -100,30 +113,33 @@ static void describe_job(struct lib_pool *p, const struct jobs_job *job) {
     lib_job_spec(&p->job_arena, spec, NULL, &p->spec);
     p->job_files = jobs_files(spec->pool, spec->name, spec->id);
     p->list_file = jobs_list_file(spec);
-    p->job =
-        (struct shoal_job_info){.spec = &p->spec,
-                                .state = state_of(jobs_job_phase(job)),
-                                .id = spec->id,
-                                .generation = spec->generation,
-                                .files = p->job_files.text,
-                                .submitted_ms = spec->submitted_ms,
-                                .expires_ms = spec->expires_ms,
-                                .tasks = spec->kind == JOBS_PERIODIC ? job->tasks.count : spec->count,
-                                .pending = counts[JOBS_WAITING],
-                                .running = counts[JOBS_RUNNING] + counts[JOBS_PUBLISHING],
-                                .succeeded = counts[JOBS_SUCCEEDED],
-                                .failed = counts[JOBS_FAILED],
-                                .lost = counts[JOBS_LOST],
-                                .stopped = counts[JOBS_STOPPED],
-                                .next_ms = job->stopped || job->next_tick_ms == CLIENT_NEVER ? 0 : job->next_tick_ms,
-                                .skipped = job->progress.skipped,
-                                .obstacle = job->finished ? NULL : obstacle_of(p, job),
-                                .updating = jobs_is_updating(job),
-                                .rolled_back = jobs_was_rolled_back(job),
-                                .opened = job->progress.opened,
-                                .list = spec->list.size > 0 ? spec->list.bytes : NULL,
-                                .list_size = spec->list_size,
-                                .list_file = p->list_file.text};
+    p->job = (struct shoal_job_info){.spec = &p->spec,
+                                     .state = state_of(jobs_job_phase(job)),
+                                     .id = spec->id,
+                                     .generation = spec->generation,
+                                     .files = p->job_files.text,
+                                     .submitted_ms = spec->submitted_ms,
+                                     .expires_ms = spec->expires_ms,
+                                     .tasks = spec->kind == JOBS_PERIODIC ? job->tasks.count : spec->count,
+                                     .pending = counts[JOBS_WAITING],
+                                     .running = counts[JOBS_RUNNING] + counts[JOBS_PUBLISHING],
+                                     .succeeded = counts[JOBS_SUCCEEDED],
+                                     .failed = counts[JOBS_FAILED],
+                                     .lost = counts[JOBS_LOST],
+                                     .stopped = counts[JOBS_STOPPED],
+                                     .skipped = job->progress.skipped,
+                                     .updating = jobs_is_updating(job),
+                                     .rolled_back = jobs_was_rolled_back(job),
+                                     .opened = job->progress.opened,
+                                     .list = spec->list.size > 0 ? spec->list.bytes : NULL,
+                                     .list_size = spec->list_size,
+                                     .list_file = p->list_file.text};
+    if (!job->stopped && job->next_tick_ms != CLIENT_NEVER) {
+        p->job.next_ms = job->next_tick_ms;
+    }
+    if (!job->finished) {
+        p->job.obstacle = obstacle_of(p, job);
+    }
     if (job->update.failure[0] != '\0' && (p->job.updating || p->job.rolled_back)) {
         p->job.update_failure = job->update.failure;
     }
@@ -137,17 +153,31 @@ static void describe_job(struct lib_pool *p, const struct jobs_job *job) {
     }
 }
 
+static const struct jobs_job *readable_job_at(const struct jobs_pool *pool, size_t index) {
+    JOBS_EACH(struct jobs_job, job, pool->jobs) {
+        if (!job->readable) {
+            continue;
+        }
+        if (index == 0) {
+            return job;
+        }
+        index--;
+    }
+    return NULL;
+}
+
 static int take_job(struct shoal_op *op, void *arg) {
     struct lib_pool *p = (struct lib_pool *)op;
     struct lib_pool_query *q = arg;
     const struct jobs_job *found = NULL;
-    int rc = check_view(op);
-    rc = rc || !q->name ? rc : find_job(op, q->name, &found);
-    JOBS_EACH(struct jobs_job, job, jobs_watch_pool(op->core)->jobs) {
-        found = !found && job->readable && q->index-- == 0 ? job : found;
+    TRY(check_view(op));
+    if (q->name) {
+        TRY(find_job(op, q->name, &found));
+    } else {
+        found = readable_job_at(jobs_watch_pool(op->core), q->index);
     }
-    if (rc != 0 || !found) {
-        return rc ? rc : CLIENT_DONE;
+    if (!found) {
+        return CLIENT_DONE;
     }
     describe_job(p, found);
     *(const struct shoal_job_info **)q->result = &p->job;
@@ -162,14 +192,14 @@ int shoal_pool_job(struct shoal_op *op, const char *name, size_t index, const st
 
 /* No agent writes the ends that follow from the loss of a lease or from the expiry. */
 static const char *message_of(struct lib_pool *p, const struct jobs_task *task) {
-    const struct jobs_task_record *r = &task->record;
-    if (!task->holder && (r->phase == JOBS_RUNNING || r->phase == JOBS_PUBLISHING ||
-                          (task->phase == JOBS_LOST && r->phase == JOBS_WAITING))) {
-        p->message = jobs_path("agent %s was lost", r->agent);
-    } else if (task->phase == JOBS_FAILED && r->phase != JOBS_FAILED) {
+    const struct jobs_task_record *record = &task->record;
+    if (!task->holder && (record->phase == JOBS_RUNNING || record->phase == JOBS_PUBLISHING ||
+                          (task->phase == JOBS_LOST && record->phase == JOBS_WAITING))) {
+        p->message = jobs_path("agent %s was lost", record->agent);
+    } else if (task->phase == JOBS_FAILED && record->phase != JOBS_FAILED) {
         p->message = jobs_path("the job expired before this task could run");
     } else {
-        jobs_copy_text(p->message.text, sizeof(p->message.text), r->message);
+        jobs_copy_text(p->message.text, sizeof(p->message.text), record->message);
     }
     return p->message.text;
 }
@@ -178,38 +208,39 @@ static int take_task(struct shoal_op *op, void *arg) {
     struct lib_pool *p = (struct lib_pool *)op;
     const struct lib_pool_query *q = arg;
     const struct jobs_job *job = NULL;
-    int rc = check_view(op);
-    rc = rc ? rc : find_job(op, q->name, &job);
-    if (rc != 0 || q->index >= job->tasks.count) {
-        return rc ? rc : CLIENT_DONE;
+    TRY(check_view(op));
+    TRY(find_job(op, q->name, &job));
+    if (q->index >= job->tasks.count) {
+        return CLIENT_DONE;
     }
+
     const struct jobs_task *task = job->tasks.entries[q->index];
-    const struct jobs_task_record *r = &task->record;
+    const struct jobs_task_record *record = &task->record;
     if (job->job.spec.kind == JOBS_SERVICE && task->number >= job->job.spec.count && job->open <= job->job.spec.count) {
         return CLIENT_DONE; /* the records of former instances only keep their state directories */
     }
-    p->task_files = jobs_attempt_files(&job->job.spec, "task", task->number, r->token);
+    p->task_files = jobs_attempt_files(&job->job.spec, "task", task->number, record->token);
     p->task = (struct shoal_task_info){.task = task->number,
                                        .state = state_of(task->phase),
-                                       .ready = task->phase == JOBS_RUNNING && r->ready,
+                                       .ready = task->phase == JOBS_RUNNING && record->ready,
                                        .moving = task->phase < JOBS_SUCCEEDED &&
-                                                 (r->move != JOBS_MOVE_NONE || r->previous[0] != '\0'),
-                                       .agent = r->agent,
-                                       .token = r->token,
-                                       .generation = r->generation,
+                                                 (record->move != JOBS_MOVE_NONE || record->previous[0] != '\0'),
+                                       .agent = record->agent,
+                                       .token = record->token,
+                                       .generation = record->generation,
                                        .files = p->task_files.text,
-                                       .started_ms = r->started_ms,
-                                       .ended_ms = r->ended_ms,
-                                       .exit_status = (int)r->exit_status,
-                                       .signal = r->signal,
+                                       .started_ms = record->started_ms,
+                                       .ended_ms = record->ended_ms,
+                                       .exit_status = (int)record->exit_status,
+                                       .signal = record->signal,
                                        .message = message_of(p, task),
-                                       .log_size = r->log_size,
-                                       .attempts = r->attempts,
-                                       .failures = r->failures,
-                                       .evictions = r->evictions,
-                                       .tick_ms = r->tick_ms,
-                                       .state_token = r->state_token,
-                                       .unhealthy = task->phase == JOBS_RUNNING && jobs_is_unhealthy(r)};
+                                       .log_size = record->log_size,
+                                       .attempts = record->attempts,
+                                       .failures = record->failures,
+                                       .evictions = record->evictions,
+                                       .tick_ms = record->tick_ms,
+                                       .state_token = record->state_token,
+                                       .unhealthy = task->phase == JOBS_RUNNING && jobs_is_unhealthy(record)};
     *(const struct shoal_task_info **)q->result = &p->task;
     return 0;
 }
@@ -220,35 +251,53 @@ int shoal_pool_task(struct shoal_op *op, const char *name, size_t index, const s
 
 /* ---- agents ----------------------------------------------------------------------------------------------------- */
 
+static const struct jobs_member *live_member_at(const struct jobs_pool *pool, size_t index) {
+    JOBS_EACH(struct jobs_member, member, pool->members) {
+        if (member->lease == 0) {
+            continue;
+        }
+        if (index == 0) {
+            return member;
+        }
+        index--;
+    }
+    return NULL;
+}
+
 static int take_agent(struct shoal_op *op, void *arg) {
     struct lib_pool *p = (struct lib_pool *)op;
     struct lib_pool_query *q = arg;
-    const struct jobs_member *m = NULL;
     const struct jobs_job *job = NULL;
-    int rc = check_view(op);
-    rc = rc || !q->name ? rc : find_job(op, q->name, &job);
-    JOBS_EACH(struct jobs_member, member, jobs_watch_pool(op->core)->members) {
-        m = !m && member->lease != 0 && q->index-- == 0 ? member : m;
+    TRY(check_view(op));
+    if (q->name) {
+        TRY(find_job(op, q->name, &job));
     }
-    if (rc != 0 || !m) {
-        return rc ? rc : CLIENT_DONE;
+
+    const struct jobs_member *member = live_member_at(jobs_watch_pool(op->core), q->index);
+    if (!member) {
+        return CLIENT_DONE;
     }
     lib_arena_release(&p->agent_arena);
-    p->agent = (struct shoal_agent_info){.name = m->name,
-                                         .host = m->record.host,
-                                         .zone = m->record.zone,
-                                         .labels = lib_arena_strings(&p->agent_arena, m->record.labels),
-                                         .features = lib_arena_strings(&p->agent_arena, m->record.features),
-                                         .cpu_milli = (uint32_t)m->record.capacity.cpu_milli,
-                                         .cpu_milli_reserved = (uint32_t)m->reserved.cpu_milli,
-                                         .memory_bytes = m->record.capacity.memory_bytes,
-                                         .memory_bytes_reserved = m->reserved.memory_bytes,
-                                         .attempts = m->attempts,
-                                         .drain = m->drain == JOBS_DRAIN_NONE && m->record.leaving ? JOBS_DRAIN_MOVE
-                                                                                                   : m->drain,
-                                         .reason = job && !jobs_fits(job, m, p->reason) ? p->reason : NULL,
-                                         .is_selected = job && jobs_is_selected(&job->job.spec, m->name, &m->record),
-                                         .fault = m->fault[0] != '\0' ? m->fault : NULL};
+    p->agent =
+        (struct shoal_agent_info){.name = member->name,
+                                  .host = member->record.host,
+                                  .zone = member->record.zone,
+                                  .labels = lib_arena_strings(&p->agent_arena, member->record.labels),
+                                  .features = lib_arena_strings(&p->agent_arena, member->record.features),
+                                  .cpu_milli = (uint32_t)member->record.capacity.cpu_milli,
+                                  .cpu_milli_reserved = (uint32_t)member->reserved.cpu_milli,
+                                  .memory_bytes = member->record.capacity.memory_bytes,
+                                  .memory_bytes_reserved = member->reserved.memory_bytes,
+                                  .attempts = member->attempts,
+                                  .drain = member->drain,
+                                  .is_selected = job && jobs_is_selected(&job->job.spec, member->name, &member->record),
+                                  .fault = member->fault[0] != '\0' ? member->fault : NULL};
+    if (member->drain == JOBS_DRAIN_NONE && member->record.leaving) {
+        p->agent.drain = JOBS_DRAIN_MOVE;
+    }
+    if (job && !jobs_fits(job, member, p->reason)) {
+        p->agent.reason = p->reason;
+    }
     *(const struct shoal_agent_info **)q->result = &p->agent;
     return p->agent_arena.error;
 }

@@ -3,11 +3,14 @@
 #include "crypto/errors.h"
 
 struct space_keys lib_selection(const char *key, bool prefix, const char *end) {
-    return (struct space_keys){.span = end      ? SPACE_UNTIL
-                                       : prefix ? SPACE_PREFIX
-                                                : SPACE_ONE,
-                               .key = space_text_from(key ? key : ""),
-                               .last = space_text_from(end ? end : "")};
+    struct space_keys keys = {
+        .span = SPACE_ONE, .key = space_text_from(lib_or_empty(key)), .last = space_text_from(lib_or_empty(end))};
+    if (end) {
+        keys.span = SPACE_UNTIL;
+    } else if (prefix) {
+        keys.span = SPACE_PREFIX;
+    }
+    return keys;
 }
 
 int lib_key_of(struct shoal_op *op, const struct space_row *row, struct shoal_key *out) {

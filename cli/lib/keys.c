@@ -23,8 +23,11 @@ static struct shoal_op *read_keys(struct shoal *s, const char *space, const char
                                   const struct shoal_read_options *options, bool lists) {
     struct shoal_read_options o;
     struct shoal_op *op = lib_begin(s, &lib_keys_family);
-    if (!op || !lib_options(options, &o, sizeof(o))) {
-        return op ? lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS);
     }
     const struct client_keys_params p = {.space = space,
                                          .keys = lib_selection(key, lists, lists ? o.end : NULL),
@@ -46,17 +49,17 @@ struct shoal_op *shoal_kv_list(struct shoal *s, const char *space, const char *k
 static int take_key(struct shoal_op *op, void *ret_key) {
     struct lib_keys *k = (struct lib_keys *)op;
     struct space_row row;
-    int rc = client_keys_next(op->core, &row);
-    rc = rc ? rc : lib_key_of(op, &row, &k->key);
-    if (rc == 0) {
-        *(const struct shoal_key **)ret_key = &k->key;
-    }
-    return rc;
+    TRY(client_keys_next(op->core, &row));
+    TRY(lib_key_of(op, &row, &k->key));
+    *(const struct shoal_key **)ret_key = &k->key;
+    return 0;
 }
 
 int shoal_key_next(struct shoal_op *op, const struct shoal_key **ret_key) {
-    return op && op->family == &lib_txn_family ? lib_wait(op, &lib_txn_family, lib_txn_take_key, ret_key)
-                                               : lib_wait(op, &lib_keys_family, take_key, ret_key);
+    if (op && op->family == &lib_txn_family) {
+        return lib_wait(op, &lib_txn_family, lib_txn_take_key, ret_key);
+    }
+    return lib_wait(op, &lib_keys_family, take_key, ret_key);
 }
 
 static int take_revision(struct shoal_op *op, void *out) {
@@ -67,14 +70,12 @@ static int take_revision(struct shoal_op *op, void *out) {
 
 int shoal_kv_revision(struct shoal_op *op, uint64_t *ret_revision, uint64_t *ret_age_ms) {
     struct space_response page;
-    int rc = lib_wait(op, &lib_keys_family, take_revision, &page);
-    if (rc == 0) {
-        *ret_revision = page.revision;
-    }
-    if (rc == 0 && ret_age_ms) {
+    TRY(lib_wait(op, &lib_keys_family, take_revision, &page));
+    *ret_revision = page.revision;
+    if (ret_age_ms) {
         *ret_age_ms = page.age_ms;
     }
-    return rc;
+    return 0;
 }
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
@@ -87,15 +88,21 @@ static struct shoal_op *write_key(struct shoal *s, const char *space, const char
     struct space_step steps[3] = {change};
     char unmet[CLIENT_ERROR_MAX];
     struct shoal_op *op = lib_begin(s, &lib_txn_family);
-    if (!op || !lib_options(options, &o, sizeof(o))) {
-        return op ? lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS);
     }
     if (!space || !key || (o.if_absent && o.if_revision) || (o.lease && o.ttl_ms)) {
         return lib_refuse(op, ERR_INVALID, "kv: the space or key is NULL, or the options contradict each other");
     }
+
     struct client_txn_params p = {.space = space, .steps = steps, .count = 1, .id = o.id, .unmet = unmet};
     steps[0].keys = lib_selection(key, !puts && o.prefix, NULL);
-    steps[0].number = !puts ? 0 : o.ttl_ms ? LEASE_NEW : o.lease;
+    if (puts) {
+        steps[0].number = o.ttl_ms ? LEASE_NEW : o.lease;
+    }
     if (puts && o.ttl_ms != 0) {
         steps[p.count++] =
             (struct space_step){.when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = o.ttl_ms};
@@ -136,8 +143,11 @@ struct shoal_op *shoal_watch(struct shoal *s, const char *space, const char *key
                              const struct shoal_read_options *options) {
     struct shoal_read_options o;
     struct shoal_op *op = lib_begin(s, &watch_family);
-    if (!op || !lib_options(options, &o, sizeof(o))) {
-        return op ? lib_refuse(op, ERR_INVALID, "watch: " LIB_BAD_OPTIONS) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "watch: " LIB_BAD_OPTIONS);
     }
     const struct client_watch_params p = {.space = space,
                                           .keys = lib_selection(key, o.prefix || !key || key[0] == '\0', o.end),
@@ -156,22 +166,28 @@ static int next_of_batch(struct lib_watch *w) {
             return SHOAL_WATCH_RESET;
         }
     }
+
     int rc = rows_next(&rest, &row);
     if (rc == ERR_NOT_FOUND) {
         w->in_batch = false;
-        return w->batch.status == 0 ? SHOAL_WATCH_PROGRESS : SHOAL_WATCH_CUT_OFF;
+        if (w->batch.status == 0) {
+            return SHOAL_WATCH_PROGRESS;
+        }
+        return SHOAL_WATCH_CUT_OFF;
     }
-    rc = rc ? rc : lib_key_of(&w->op, &row, &w->key);
-    w->rows = rc ? w->rows : rest;
-    return rc ? rc : SHOAL_WATCH_KEY;
+    if (rc != 0) {
+        return rc;
+    }
+    TRY(lib_key_of(&w->op, &row, &w->key));
+    w->rows = rest;
+    return SHOAL_WATCH_KEY;
 }
 
 static int take_event(struct shoal_op *op, void *ret_event) {
     struct lib_watch *w = (struct lib_watch *)op;
-    const struct space_response *b = &w->batch;
-    int rc = w->in_batch ? 0 : client_watch_next(op->core, &w->batch, &w->rows);
-    if (rc != 0) {
-        return rc;
+    const struct space_response *response = &w->batch;
+    if (!w->in_batch) {
+        TRY(client_watch_next(op->core, &w->batch, &w->rows));
     }
     const int kind = next_of_batch(w);
     if (kind < 0) {
@@ -179,12 +195,12 @@ static int take_event(struct shoal_op *op, void *ret_event) {
     }
     w->event = (struct shoal_watch_event){.kind = kind,
                                           .key = kind == SHOAL_WATCH_KEY ? &w->key : NULL,
-                                          .since = b->since,
-                                          .revision = b->revision,
-                                          .incarnation = b->incarnation,
-                                          .age_ms = b->age_ms,
-                                          .listing = b->held && (b->more || w->in_batch),
-                                          .listed = b->held && !b->more && !w->in_batch};
+                                          .since = response->since,
+                                          .revision = response->revision,
+                                          .incarnation = response->incarnation,
+                                          .age_ms = response->age_ms,
+                                          .listing = response->held && (response->more || w->in_batch),
+                                          .listed = response->held && !response->more && !w->in_batch};
     *(const struct shoal_watch_event **)ret_event = &w->event;
     return 0;
 }

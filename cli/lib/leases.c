@@ -1,6 +1,7 @@
 /* Renewing leases, and the state of everything that holds one. */
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 static void holder_release(struct shoal_op *op) {
     const struct lib_holder_type *type = ((struct lib_holder *)op)->type;
@@ -14,7 +15,10 @@ const struct lib_family lib_holder_family = {.size = sizeof(struct lib_holder), 
 struct shoal_op *shoal_lease_renew(struct shoal *s, const char *space, uint64_t lease) {
     const struct client_renew_params p = {.space = space, .lease = lease};
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    return op ? lib_started(op, client_lease_renew(s->core, NULL, &p)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_lease_renew(s->core, NULL, &p));
 }
 
 struct shoal_op *lib_renewing_started(struct shoal_op *op, struct client_op *core) {
@@ -31,7 +35,7 @@ struct shoal_op *lib_renewing_started(struct shoal_op *op, struct client_op *cor
 
 static int keep_alive_state(const struct client_op *core, struct client_lease *out) {
     *out = *client_lease_state(core);
-    return core->status < 0 ? core->status : 0;
+    return MIN(core->status, 0);
 }
 
 struct shoal_op *shoal_lease_keep_alive(struct shoal *s, const char *space, uint64_t lease, uint64_t ttl_ms) {
@@ -48,18 +52,16 @@ struct shoal_op *shoal_lease_keep_alive(struct shoal *s, const char *space, uint
 static int take_state(struct shoal_op *op, void *ret_lease) {
     struct lib_holder *h = (struct lib_holder *)op;
     struct client_lease l;
-    int rc = h->type->state(op->core, &l);
+    TRY(h->type->state(op->core, &l));
     const uint64_t now_ms = shoal_now_ms();
-    if (rc == 0 && l.until_ms != 0 && now_ms >= l.until_ms) { /* the timer is late, as after a suspend */
+    if (l.until_ms != 0 && now_ms >= l.until_ms) { /* the timer is late, as after a suspend */
         client_step(op->handle->core, &(const struct client_event){.kind = CLIENT_EVENT_TICK, .now_ms = now_ms});
-        rc = h->type->state(op->core, &l);
+        TRY(h->type->state(op->core, &l));
     }
-    if (rc == 0) {
-        h->lease = (struct shoal_lease){
-            .id = l.id, .renewed_at_ms = l.renewed_ms, .expires_at_ms = l.until_ms, .overdue = l.overdue};
-        *(const struct shoal_lease **)ret_lease = &h->lease;
-    }
-    return rc;
+    h->lease = (struct shoal_lease){
+        .id = l.id, .renewed_at_ms = l.renewed_ms, .expires_at_ms = l.until_ms, .overdue = l.overdue};
+    *(const struct shoal_lease **)ret_lease = &h->lease;
+    return 0;
 }
 
 int shoal_lease_state(struct shoal_op *op, const struct shoal_lease **ret_lease) {

@@ -24,33 +24,42 @@ const char *lib_holder_name(const char *given, char out[CLIENT_HOLDER_MAX + 1]) 
 static const struct lib_holder_type lock_type = {
     .state = client_lock_state, .unlock = client_lock_unlock, .disown = client_lock_disown};
 
-static bool has_guards(const struct shoal_lock_options *o) {
-    bool valid = o->guard_count <= SHOAL_GUARDS_MAX && (o->guards || o->guard_count == 0);
-    for (size_t i = 0; valid && i < o->guard_count; i++) {
-        valid = o->guards[i] != NULL;
+static bool has_guards(const struct shoal_lock_options *options) {
+    if (options->guard_count > SHOAL_GUARDS_MAX) {
+        return false;
     }
-    return valid;
+    for (size_t i = 0; i < options->guard_count; i++) {
+        if (!options->guards || !options->guards[i]) {
+            return false;
+        }
+    }
+    return true;
 }
 
-static struct shoal_op *join(struct shoal *s, struct client_lock_params p, const struct shoal_lock_options *options) {
+static struct shoal_op *join(struct shoal *s, struct client_lock_params params,
+                             const struct shoal_lock_options *options) {
     struct shoal_lock_options o;
     char holder[CLIENT_HOLDER_MAX + 1];
     struct shoal_op *op = lib_begin(s, &lib_holder_family);
-    if (!op || !lib_options(options, &o, sizeof(o))) {
-        return op ? lib_refuse(op, ERR_INVALID, "lock: " LIB_BAD_OPTIONS) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "lock: " LIB_BAD_OPTIONS);
     }
     if (!has_guards(&o)) {
         return lib_refuse(op, ERR_INVALID, "lock: `guards` takes at most %d names, and no NULL", SHOAL_GUARDS_MAX);
     }
-    p.holder = lib_holder_name(o.holder, holder);
-    p.ttl_ms = o.ttl_ms ? o.ttl_ms : SHOAL_TTL_DEFAULT_MS;
-    p.grace_ms = lib_grace_ms(o.grace_ms, p.wait_ms);
-    p.shared = o.shared;
-    p.guards = o.guards;
-    p.guard_count = (uint32_t)o.guard_count;
-    p.token = o.token;
+
+    params.holder = lib_holder_name(o.holder, holder);
+    params.ttl_ms = o.ttl_ms ? o.ttl_ms : SHOAL_TTL_DEFAULT_MS;
+    params.grace_ms = lib_grace_ms(o.grace_ms, params.wait_ms);
+    params.shared = o.shared;
+    params.guards = o.guards;
+    params.guard_count = (uint32_t)o.guard_count;
+    params.token = o.token;
     ((struct lib_holder *)op)->type = &lock_type;
-    return lib_renewing_started(op, client_lock(s->core, NULL, &p));
+    return lib_renewing_started(op, client_lock(s->core, NULL, &params));
 }
 
 struct shoal_op *shoal_lock(struct shoal *s, const char *name, uint64_t wait_ms, const struct shoal_lock_options *o) {
@@ -93,8 +102,10 @@ static int try_disown(struct shoal_op *op, void *arg) {
     if (type->disown) {
         type->disown(op->core);
     }
-    return op->core->status == CLIENT_PENDING ? lib_fail(op, ERR_INVALID, "the operation is no held lock")
-                                              : op->core->status;
+    if (op->core->status == CLIENT_PENDING) {
+        return lib_fail(op, ERR_INVALID, "the operation is no held lock");
+    }
+    return op->core->status;
 }
 
 int shoal_disown(struct shoal_op *op) {
@@ -103,12 +114,18 @@ int shoal_disown(struct shoal_op *op) {
 
 struct shoal_op *shoal_lock_renew(struct shoal *s, const char *name, uint64_t token) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    return op ? lib_started(op, client_lock_renew(s->core, NULL, name, token)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_lock_renew(s->core, NULL, name, token));
 }
 
 struct shoal_op *shoal_lock_release(struct shoal *s, const char *name, uint64_t token) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    return op ? lib_started(op, client_lock_release(s->core, NULL, name, token)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_lock_release(s->core, NULL, name, token));
 }
 
 /* ---- listing ---------------------------------------------------------------------------------------------------- */
@@ -121,27 +138,28 @@ static const struct lib_family lock_list_family = {.size = sizeof(struct lib_loc
 
 struct shoal_op *shoal_lock_list(struct shoal *s, int kind, const char *name) {
     struct shoal_op *op = lib_begin(s, &lock_list_family);
-    if (op && (kind < 0 || kind >= CLIENT_LOCK_KINDS)) {
+    if (!op) {
+        return NULL;
+    }
+    if (kind < 0 || kind >= CLIENT_LOCK_KINDS) {
         return lib_refuse(op, ERR_INVALID, "lock ls: %d is no enum shoal_lock_kind", kind);
     }
-    return op ? lib_started(op, client_lock_list(s->core, NULL, (enum client_lock_kind)kind, name)) : NULL;
+    return lib_started(op, client_lock_list(s->core, NULL, (enum client_lock_kind)kind, name));
 }
 
 static int take_entry(struct shoal_op *op, void *ret_entry) {
     struct lib_lock_list *l = (struct lib_lock_list *)op;
     struct client_lock_entry e;
-    int rc = client_lock_list_next(op->core, &e);
-    rc = rc ? rc : lib_scratch_reset(op, e.holder.size + 1);
-    if (rc == 0) {
-        l->entry = (struct shoal_lock_entry){.name = e.name,
-                                             .holder = lib_scratch_text(op, e.holder.bytes, e.holder.size),
-                                             .holder_size = e.holder.size,
-                                             .token = e.token,
-                                             .holds = e.holds,
-                                             .shared = e.shared};
-        *(const struct shoal_lock_entry **)ret_entry = &l->entry;
-    }
-    return rc;
+    TRY(client_lock_list_next(op->core, &e));
+    TRY(lib_scratch_reset(op, e.holder.size + 1));
+    l->entry = (struct shoal_lock_entry){.name = e.name,
+                                         .holder = lib_scratch_text(op, e.holder.bytes, e.holder.size),
+                                         .holder_size = e.holder.size,
+                                         .token = e.token,
+                                         .holds = e.holds,
+                                         .shared = e.shared};
+    *(const struct shoal_lock_entry **)ret_entry = &l->entry;
+    return 0;
 }
 
 int shoal_lock_next(struct shoal_op *op, const struct shoal_lock_entry **ret_entry) {

@@ -25,7 +25,10 @@ static int target_from_ticket(const char *text, const char *client_name, struct 
     char host[HOST_NAME_MAX + 1];
     uint8_t seed[IDENTITY_SEED_SIZE];
     struct ticket ticket = {0};
-    int rc = text ? ticket_decode(text, strlen(text), &ticket) : ERR_INVALID;
+    int rc = ERR_INVALID;
+    if (text) {
+        rc = ticket_decode(text, strlen(text), &ticket);
+    }
     default_client_name(host);
     if (rc != 0) {
         (void)lib_set_error(rc, "login: invalid ticket; copy the whole output of 'shoal invite --client'");
@@ -47,31 +50,46 @@ static int target_from_ticket(const char *text, const char *client_name, struct 
     return rc;
 }
 
-/* The directory is checked first, so that a login that cannot be stored does not use up the ticket. */
+/* The directory is checked first, so that a login that cannot be stored does not use up the ticket. The caller closes
+ * *ret_handle after a failure. */
+static int log_in(const char *ticket, const struct shoal_login_options *options, struct lib_target *target,
+                  struct shoal **ret_handle) {
+    const char *name = options->name ? options->name : DEFAULT_LOGIN;
+    TRY(target_from_ticket(ticket, options->client_name, target));
+    TRY(lib_set_peer(target, options->peer));
+    if (!options->no_store) {
+        TRY(login_prepare(name));
+    }
+    TRY(lib_open(&(const struct shoal_open_options){.retry_ms = options->retry_ms}, target, ret_handle));
+    struct shoal *s = *ret_handle;
+    TRY(shoal_finish(shoal_connect(s)));
+    if (options->no_store) {
+        return 0;
+    }
+
+    credentials_of_client(s->core, target);
+    memcpy(target->login, name, strlen(name) + 1);
+    memcpy(s->login, target->login, sizeof(s->login));
+    s->stored_revision = client_endpoints_revision(s->core);
+    return login_create(target);
+}
+
 int shoal_login(const char *ticket, const struct shoal_login_options *options, struct shoal **ret_handle) {
     struct shoal_login_options o;
     *ret_handle = NULL;
     if (!lib_options(options, &o, sizeof(o))) {
         return lib_set_error(ERR_INVALID, "shoal_login: " LIB_BAD_OPTIONS);
     }
-    const char *name = o.name ? o.name : DEFAULT_LOGIN;
-    struct lib_target *target = crypto_init() == 0 ? calloc(1, sizeof(*target)) : NULL;
+    struct lib_target *target = NULL;
+    if (crypto_init() == 0) {
+        target = calloc(1, sizeof(*target));
+    }
     if (!target) {
         return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
     }
+
     struct shoal *s = NULL;
-    int rc = target_from_ticket(ticket, o.client_name, target);
-    rc = rc ? rc : lib_set_peer(target, o.peer);
-    rc = rc || o.no_store ? rc : login_prepare(name);
-    rc = rc ? rc : lib_open(&(const struct shoal_open_options){.retry_ms = o.retry_ms}, target, &s);
-    rc = rc ? rc : shoal_finish(shoal_connect(s));
-    if (rc == 0 && !o.no_store) {
-        credentials_of_client(s->core, target);
-        memcpy(target->login, name, strlen(name) + 1);
-        memcpy(s->login, target->login, sizeof(s->login));
-        s->stored_revision = client_endpoints_revision(s->core);
-        rc = login_create(target);
-    }
+    const int rc = log_in(ticket, &o, target, &s);
     lib_target_free(target);
     if (rc != 0) {
         shoal_close(s);
@@ -115,9 +133,15 @@ int shoal_logout(struct shoal *s) {
         return lib_set_error(ERR_INVALID, "logout: this handle uses a local node, and has no login");
     }
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    int rc = shoal_finish(op ? lib_started(op, client_call(s->core, NULL, &call)) : NULL);
+    if (op) {
+        (void)lib_started(op, client_call(s->core, NULL, &call));
+    }
+    const int rc = shoal_finish(op);
     if (rc != 0 && rc != ERR_AUTH && rc != ERR_NOT_FOUND) {
         return rc;
     }
-    return s->login[0] != '\0' ? shoal_forget_login(s->login) : 0;
+    if (s->login[0] == '\0') {
+        return 0;
+    }
+    return shoal_forget_login(s->login);
 }

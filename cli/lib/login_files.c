@@ -32,10 +32,14 @@ static int file_failed(const char *action, const char *path) {
 
 /* The XDG Base Directory Specification ignores a relative path. */
 bool login_find_dir(char out[LOGIN_DIR_SIZE]) {
-    const char *config = secure_getenv("XDG_CONFIG_HOME"), *home = secure_getenv("HOME");
-    int size = config && config[0] == '/' ? snprintf(out, LOGIN_DIR_SIZE, "%s/shoal", config)
-               : home && home[0] != '\0'  ? snprintf(out, LOGIN_DIR_SIZE, "%s/.config/shoal", home)
-                                          : -1;
+    const char *config = secure_getenv("XDG_CONFIG_HOME");
+    const char *home = secure_getenv("HOME");
+    int size = -1;
+    if (config && config[0] == '/') {
+        size = snprintf(out, LOGIN_DIR_SIZE, "%s/shoal", config);
+    } else if (home && home[0] != '\0') {
+        size = snprintf(out, LOGIN_DIR_SIZE, "%s/.config/shoal", home);
+    }
     return size > 0 && size < LOGIN_DIR_SIZE;
 }
 
@@ -57,8 +61,16 @@ static int find_path(const char *name, struct login_path *out) {
 
 static int read_text(int fd, const char *path, struct text *out) {
     int error = text_read(fd, FILE_SIZE_MAX, TEXT_LINES, out);
-    int status = error == ENOMEM ? ERR_NOMEM : error == EILSEQ || error == EFBIG ? ERR_INVALID : ERR_IO;
-    return error == 0 ? 0 : lib_set_error(status, "cannot read %s: %s", path, text_strerror(error));
+    if (error == 0) {
+        return 0;
+    }
+    int status = ERR_IO;
+    if (error == ENOMEM) {
+        status = ERR_NOMEM;
+    } else if (error == EILSEQ || error == EFBIG) {
+        status = ERR_INVALID;
+    }
+    return lib_set_error(status, "cannot read %s: %s", path, text_strerror(error));
 }
 
 int credentials_read_file(const char *path, bool private, struct lib_target *out) {
@@ -69,11 +81,16 @@ int credentials_read_file(const char *path, bool private, struct lib_target *out
     }
     struct text text;
     int rc = read_text(fd, path, &text);
-    if (rc == 0 && private && fstat(fd, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
+    if (rc != 0) {
+        goto done;
+    }
+    if (private && fstat(fd, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
         rc = lib_set_error(ERR_REFUSED, "%s holds a secret key, but other users can access it; run 'chmod 600' on it",
                            path);
+        goto done;
     }
-    rc = rc ? rc : credentials_parse(text.bytes, path, out);
+    rc = credentials_parse(text.bytes, path, out);
+done:
     text_release(&text);
     close(fd);
     return rc;
@@ -82,40 +99,45 @@ int credentials_read_file(const char *path, bool private, struct lib_target *out
 size_t login_list(char *names, size_t size) {
     char path[LOGIN_DIR_SIZE];
     size_t count = 0;
-    DIR *dir = login_find_dir(path) ? opendir(path) : NULL;
     names[0] = '\0';
-    for (const struct dirent *e; dir && (e = readdir(dir)) != NULL;) {
+    if (!login_find_dir(path)) {
+        return 0;
+    }
+
+    DIR *dir = opendir(path);
+    if (!dir) {
+        return 0;
+    }
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
         const char *suffix = strrchr(e->d_name, '.');
         if (suffix && suffix != e->d_name && strcmp(suffix, SUFFIX) == 0) {
             size_t used = strlen(names);
-            (void)snprintf(names + used, size - used, "%s%.*s", count++ > 0 ? ", " : "", (int)(suffix - e->d_name),
+            (void)snprintf(names + used, size - used, "%s%.*s", count > 0 ? ", " : "", (int)(suffix - e->d_name),
                            e->d_name);
+            count++;
         }
     }
-    if (dir) {
-        closedir(dir);
-    }
+    closedir(dir);
     return count;
 }
 
 static int no_such_login(const char *name) {
     char names[CLIENT_ERROR_MAX / 2];
-    return login_list(names, sizeof(names)) > 0
-               ? lib_set_error(ERR_INVALID, "there is no login named %s; the logins are: %s", name, names)
-               : lib_set_error(ERR_INVALID, "there is no login named %s; create one with 'shoal login TICKET'", name);
+    if (login_list(names, sizeof(names)) > 0) {
+        return lib_set_error(ERR_INVALID, "there is no login named %s; the logins are: %s", name, names);
+    }
+    return lib_set_error(ERR_INVALID, "there is no login named %s; create one with 'shoal login TICKET'", name);
 }
 
 int login_load(const char *name, struct lib_target *out) {
     struct login_path path;
-    int rc = find_path(name, &path);
-    if (rc == 0 && access(path.file, F_OK) != 0 && errno == ENOENT) {
+    TRY(find_path(name, &path));
+    if (access(path.file, F_OK) != 0 && errno == ENOENT) {
         return no_such_login(name);
     }
-    rc = rc ? rc : credentials_read_file(path.file, true, out);
-    if (rc == 0) {
-        memcpy(out->login, name, strlen(name) + 1);
-    }
-    return rc;
+    TRY(credentials_read_file(path.file, true, out));
+    memcpy(out->login, name, strlen(name) + 1);
+    return 0;
 }
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
@@ -151,7 +173,10 @@ static int replace_file(const struct login_path *path, const struct lib_target *
     const size_t size = strlen(text);
     text[size] = '\n'; /* in place of the terminator */
     const struct sys_file file = {.bytes = text, .size = size + 1, .mode = S_IRUSR | S_IWUSR};
-    int rc = sys_replace_file(AT_FDCWD, path->temporary, path->file, &file) ? 0 : file_failed("write to", path->dir);
+    int rc = 0;
+    if (!sys_replace_file(AT_FDCWD, path->temporary, path->file, &file)) {
+        rc = file_failed("write to", path->dir);
+    }
     explicit_bzero(text, CREDENTIALS_TEXT_SIZE);
     free(text);
     return rc;
@@ -160,14 +185,16 @@ static int replace_file(const struct login_path *path, const struct lib_target *
 /* Without a target, only tries whether a file can be written. */
 static int create(const char *name, const struct lib_target *target) {
     struct login_path path;
-    int rc = find_path(name, &path);
-    if (rc == 0 && !sys_make_parents(path.file, S_IRWXU)) {
+    TRY(find_path(name, &path));
+    if (!sys_make_parents(path.file, S_IRWXU)) {
         return file_failed("create the directory", path.dir);
     }
-    int fd = rc ? rc : lock_dir(&path, 0);
+    const int fd = lock_dir(&path, 0);
     if (fd < 0) {
         return fd;
     }
+
+    int rc = 0;
     if (access(path.file, F_OK) == 0) {
         rc = lib_set_error(ERR_EXISTS,
                            "a login named %s exists; choose another name with --as, or run 'shoal logout %s' first",
@@ -176,7 +203,9 @@ static int create(const char *name, const struct lib_target *target) {
         rc = replace_file(&path, target);
     } else {
         const struct sys_file probe = {.bytes = "\n", .size = 1, .mode = S_IRUSR | S_IWUSR};
-        rc = sys_create_file(AT_FDCWD, path.temporary, &probe) ? 0 : file_failed("write to", path.dir);
+        if (!sys_create_file(AT_FDCWD, path.temporary, &probe)) {
+            rc = file_failed("write to", path.dir);
+        }
         (void)unlink(path.temporary);
     }
     unlock_dir(fd);
@@ -191,43 +220,57 @@ int login_create(const struct lib_target *target) {
     return create(target->login, target);
 }
 
+static int replace_if_same_client(const struct login_path *path, const struct lib_target *target) {
+    struct lib_target *stored = calloc(1, sizeof(*stored));
+    if (!stored) {
+        return ERR_NOMEM;
+    }
+    int rc = credentials_read_file(path->file, true, stored);
+    const uint8_t *key = target->credentials.identity.public_key;
+    if (rc == 0 && memcmp(stored->credentials.identity.public_key, key, IDENTITY_PUBLIC_SIZE) == 0) {
+        rc = replace_file(path, target);
+    }
+    lib_target_free(stored);
+    return rc;
+}
+
 /* If another process holds the lock, it is probably storing the same endpoints. */
 int login_update(const struct lib_target *target) {
     struct login_path path;
-    int rc = find_path(target->login, &path);
-    int fd = rc ? rc : lock_dir(&path, LOCK_NB);
+    TRY(find_path(target->login, &path));
+    const int fd = lock_dir(&path, LOCK_NB);
     if (fd < 0) {
         return fd;
     }
-    struct lib_target *stored = calloc(1, sizeof(*stored));
-    rc = stored ? credentials_read_file(path.file, true, stored) : ERR_NOMEM;
-    if (rc == 0 && memcmp(stored->credentials.identity.public_key, target->credentials.identity.public_key,
-                          IDENTITY_PUBLIC_SIZE) == 0) {
-        rc = replace_file(&path, target);
-    }
-    lib_target_free(stored);
+    const int rc = replace_if_same_client(&path, target);
     unlock_dir(fd);
     return rc;
 }
 
 int shoal_forget_login(const char *name) {
     struct login_path path;
-    int rc = find_path(name ? name : "", &path);
-    if (rc == 0 && access(path.file, F_OK) != 0 && errno == ENOENT) {
+    TRY(find_path(lib_or_empty(name), &path));
+    if (access(path.file, F_OK) != 0 && errno == ENOENT) {
         return no_such_login(name);
     }
-    int fd = rc ? rc : lock_dir(&path, 0);
+    const int fd = lock_dir(&path, 0);
     if (fd < 0) {
         return fd;
     }
-    rc = unlink(path.file) == 0 && fsync(fd) == 0 ? 0 : file_failed("remove", path.file);
+    int rc = 0;
+    if (unlink(path.file) != 0 || fsync(fd) != 0) {
+        rc = file_failed("remove", path.file);
+    }
     unlock_dir(fd);
     return rc;
 }
 
 size_t shoal_login_names(char *names, size_t size) {
     char none[1];
-    return size > 0 ? login_list(names, size) : login_list(none, sizeof(none));
+    if (size > 0) {
+        return login_list(names, size);
+    }
+    return login_list(none, sizeof(none));
 }
 
 /* A failure is harmless while one stored node remains, and the next process tries again. */

@@ -10,6 +10,7 @@
 #include "cli/lib/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define EVENTS_MAX 64
 #define REFRESH_AFTER_MS 100 /* well below the time after which a node may close an idle connection */
@@ -20,30 +21,33 @@ static int timeout_until(uint64_t until_ms) {
     if (until_ms == CLIENT_NEVER) {
         return -1;
     }
-    return until_ms <= now_ms ? 0 : until_ms - now_ms < SLEEP_MS_MAX ? (int)(until_ms - now_ms) : SLEEP_MS_MAX;
+    if (until_ms <= now_ms) {
+        return 0;
+    }
+    return (int)MIN(until_ms - now_ms, SLEEP_MS_MAX);
 }
 
 /* ---- waking ----------------------------------------------------------------------------------------------------- */
 
-static void wake(struct shoal *s, struct lib_waiter *w) {
-    if (w->polls) {
+static void wake(struct shoal *s, struct lib_waiter *waiter) {
+    if (waiter->polls) {
         (void)eventfd_write(s->wake_fd, 1);
-    } else if (w->sleeps) {
-        w->sleeps = false;
-        TAILQ_REMOVE(&s->sleepers, w, link);
-        pthread_cond_signal(&w->woken);
+    } else if (waiter->sleeps) {
+        waiter->sleeps = false;
+        TAILQ_REMOVE(&s->sleepers, waiter, link);
+        pthread_cond_signal(&waiter->woken);
     }
 }
 
 static void wake_callback_runner(struct shoal *s) {
-    struct lib_waiter *w;
+    struct lib_waiter *waiter;
     if (s->poller && s->poller->runs_callbacks) {
         wake(s, s->poller);
         return;
     }
-    TAILQ_FOREACH(w, &s->sleepers, link) {
-        if (w->runs_callbacks) {
-            wake(s, w);
+    TAILQ_FOREACH(waiter, &s->sleepers, link) {
+        if (waiter->runs_callbacks) {
+            wake(s, waiter);
             return;
         }
     }
@@ -70,11 +74,11 @@ void lib_wake_op(struct shoal_op *op) {
 static void interrupt_fired(struct shoal *s) {
     s->interrupt_armed = false;
     s->poller->interrupted = s->poller->interruptible;
-    for (struct lib_waiter *w = TAILQ_FIRST(&s->sleepers), *next; w; w = next) {
-        next = TAILQ_NEXT(w, link);
-        if (w->interruptible) {
-            w->interrupted = true;
-            wake(s, w);
+    for (struct lib_waiter *waiter = TAILQ_FIRST(&s->sleepers), *next; waiter; waiter = next) {
+        next = TAILQ_NEXT(waiter, link);
+        if (waiter->interruptible) {
+            waiter->interrupted = true;
+            wake(s, waiter);
         }
     }
 }
@@ -92,9 +96,19 @@ int shoal_set_interrupt(struct shoal *s, int fd) {
     if (s->interrupt_fd >= 0) {
         (void)epoll_ctl(s->epoll_fd, EPOLL_CTL_DEL, s->interrupt_fd, NULL);
     }
-    s->interrupt_armed = fd >= 0 && epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, fd, &e) == 0;
-    s->interrupt_fd = s->interrupt_armed ? fd : -1;
-    int rc = fd >= 0 && !s->interrupt_armed ? lib_set_error(ERR_INVALID, "descriptor %d cannot be polled", fd) : 0;
+    int rc = 0;
+    s->interrupt_armed = false;
+    s->interrupt_fd = -1;
+    if (fd < 0) {
+        goto done;
+    }
+    if (epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, fd, &e) != 0) {
+        rc = lib_set_error(ERR_INVALID, "descriptor %d cannot be polled", fd);
+        goto done;
+    }
+    s->interrupt_armed = true;
+    s->interrupt_fd = fd;
+done:
     pthread_mutex_unlock(&s->mutex);
     return rc;
 }
@@ -122,19 +136,19 @@ void lib_flush(struct shoal *s) {
     }
 }
 
-static void poll_once(struct shoal *s, struct lib_waiter *w, uint64_t until_ms) {
+static void poll_once(struct shoal *s, struct lib_waiter *waiter, uint64_t until_ms) {
     struct epoll_event events[EVENTS_MAX];
     uint64_t tick_ms = client_next_tick_ms(s->core);
     eventfd_t ignored;
     CHECK(!s->poller);
-    s->poller = w;
-    s->poll_until_ms = tick_ms < until_ms ? tick_ms : until_ms;
+    s->poller = waiter;
+    s->poll_until_ms = MIN(tick_ms, until_ms);
     int timeout = timeout_until(s->poll_until_ms);
-    w->polls = true;
+    waiter->polls = true;
     pthread_mutex_unlock(&s->mutex);
     int count = epoll_wait(s->epoll_fd, events, EVENTS_MAX, timeout);
     pthread_mutex_lock(&s->mutex);
-    w->polls = false;
+    waiter->polls = false;
     for (int i = 0; i < count; i++) {
         if (events[i].data.ptr == &s->wake_fd) {
             (void)eventfd_read(s->wake_fd, &ignored);
@@ -144,6 +158,7 @@ static void poll_once(struct shoal *s, struct lib_waiter *w, uint64_t until_ms) 
             lib_socket_ready(s, events[i].data.ptr, events[i].events);
         }
     }
+
     s->polled_ms = shoal_now_ms();
     if (count >= 0) { /* after a signal or a stop, input may be waiting that the timers would take for silence */
         client_step(s->core, &(const struct client_event){.kind = CLIENT_EVENT_TICK, .now_ms = s->polled_ms});
@@ -153,66 +168,66 @@ static void poll_once(struct shoal *s, struct lib_waiter *w, uint64_t until_ms) 
     s->poller = NULL;
 }
 
-static void sleep_once(struct shoal *s, struct lib_waiter *w, uint64_t until_ms) {
+static void sleep_once(struct shoal *s, struct lib_waiter *waiter, uint64_t until_ms) {
     int timeout = timeout_until(until_ms);
     struct timespec t;
-    w->sleeps = true;
-    TAILQ_INSERT_TAIL(&s->sleepers, w, link);
+    waiter->sleeps = true;
+    TAILQ_INSERT_TAIL(&s->sleepers, waiter, link);
     if (timeout < 0) {
-        pthread_cond_wait(&w->woken, &s->mutex);
+        pthread_cond_wait(&waiter->woken, &s->mutex);
     } else {
         CHECK(clock_gettime(CLOCK_MONOTONIC, &t) == 0);
         long ns = t.tv_nsec + (long)(timeout % 1000) * 1000000;
         t = (struct timespec){.tv_sec = t.tv_sec + timeout / 1000 + ns / 1000000000, .tv_nsec = ns % 1000000000};
-        (void)pthread_cond_clockwait(&w->woken, &s->mutex, CLOCK_MONOTONIC, &t);
+        (void)pthread_cond_clockwait(&waiter->woken, &s->mutex, CLOCK_MONOTONIC, &t);
     }
-    if (w->sleeps) {
-        w->sleeps = false;
-        TAILQ_REMOVE(&s->sleepers, w, link);
+    if (waiter->sleeps) {
+        waiter->sleeps = false;
+        TAILQ_REMOVE(&s->sleepers, waiter, link);
     }
 }
 
-void lib_waiter_init(struct lib_waiter *w, bool interruptible) {
-    *w = (struct lib_waiter){.woken = PTHREAD_COND_INITIALIZER, .interruptible = interruptible};
+void lib_waiter_init(struct lib_waiter *waiter, bool interruptible) {
+    *waiter = (struct lib_waiter){.woken = PTHREAD_COND_INITIALIZER, .interruptible = interruptible};
 }
 
-void lib_waiter_block(struct shoal *s, struct lib_waiter *w, uint64_t until_ms) {
-    if (w->interruptible) {
+void lib_waiter_block(struct shoal *s, struct lib_waiter *waiter, uint64_t until_ms) {
+    if (waiter->interruptible) {
         arm_interrupt(s);
     }
     if (s->poller) {
-        sleep_once(s, w, until_ms);
+        sleep_once(s, waiter, until_ms);
     } else {
-        poll_once(s, w, until_ms);
+        poll_once(s, waiter, until_ms);
     }
 }
 
 /* The newest sleeper takes over the polling, because its operation is the least likely to end soon. */
-void lib_waiter_release(struct shoal *s, struct lib_waiter *w) {
+void lib_waiter_release(struct shoal *s, struct lib_waiter *waiter) {
     if (!s->poller && !TAILQ_EMPTY(&s->sleepers)) {
         wake(s, TAILQ_LAST(&s->sleepers, lib_waiters));
     }
-    pthread_cond_destroy(&w->woken);
+    pthread_cond_destroy(&waiter->woken);
 }
 
 void lib_refresh(struct shoal *s) {
-    struct lib_waiter w;
+    struct lib_waiter waiter;
     if (s->poller || LIST_EMPTY(&s->sockets) || shoal_now_ms() < s->polled_ms + REFRESH_AFTER_MS) {
         lib_step(s);
         return;
     }
-    lib_waiter_init(&w, false);
-    poll_once(s, &w, 0);
-    lib_waiter_release(s, &w);
+    lib_waiter_init(&waiter, false);
+    poll_once(s, &waiter, 0);
+    lib_waiter_release(s, &waiter);
 }
 
 /* ---- callbacks -------------------------------------------------------------------------------------------------- */
 
 /* Callbacks that become due meanwhile wait for the next turn, so that the sockets are not starved. */
 static void run_callbacks(struct shoal *s) {
-    struct shoal_op *op;
     s->dispatching++;
-    for (size_t left = s->due_count; left > 0 && (op = TAILQ_FIRST(&s->due)) != NULL; left--) {
+    for (size_t left = s->due_count; left > 0 && !TAILQ_EMPTY(&s->due); left--) {
+        struct shoal_op *op = TAILQ_FIRST(&s->due);
         shoal_callback *callback = op->callback;
         void *ctx = op->ctx;
         TAILQ_REMOVE(&s->due, op, due_link);
@@ -227,17 +242,23 @@ static void run_callbacks(struct shoal *s) {
 }
 
 int shoal_run(struct shoal *s, uint64_t wait_ms) {
-    struct lib_waiter w;
-    uint64_t now_ms = shoal_now_ms(), until_ms = wait_ms > CLIENT_NEVER - now_ms ? CLIENT_NEVER : now_ms + wait_ms;
-    lib_waiter_init(&w, true);
-    w.runs_callbacks = true;
+    struct lib_waiter waiter;
+    uint64_t now_ms = shoal_now_ms();
+    const uint64_t until_ms = now_ms + MIN(wait_ms, CLIENT_NEVER - now_ms);
+    lib_waiter_init(&waiter, true);
+    waiter.runs_callbacks = true;
     pthread_mutex_lock(&s->mutex);
     lib_flush(s);
     do {
-        lib_waiter_block(s, &w, s->due_count > 0 ? 0 : until_ms);
-    } while (s->due_count == 0 && !w.interrupted && shoal_now_ms() < until_ms);
-    lib_waiter_release(s, &w);
-    int rc = w.interrupted ? lib_set_error(ERR_ABORTED, "interrupted") : s->due_count > 0 ? 0 : SHOAL_PENDING;
+        lib_waiter_block(s, &waiter, s->due_count > 0 ? 0 : until_ms);
+    } while (s->due_count == 0 && !waiter.interrupted && shoal_now_ms() < until_ms);
+    lib_waiter_release(s, &waiter);
+    int rc = SHOAL_PENDING;
+    if (waiter.interrupted) {
+        rc = lib_set_error(ERR_ABORTED, "interrupted");
+    } else if (s->due_count > 0) {
+        rc = 0;
+    }
     run_callbacks(s);
     pthread_mutex_unlock(&s->mutex);
     return rc;
@@ -250,7 +271,10 @@ int shoal_fd(const struct shoal *s) {
 int shoal_poll_timeout(struct shoal *s) {
     pthread_mutex_lock(&s->mutex);
     lib_flush(s);
-    int timeout = s->due_count > 0 ? 0 : timeout_until(client_next_tick_ms(s->core));
+    int timeout = 0;
+    if (s->due_count == 0) {
+        timeout = timeout_until(client_next_tick_ms(s->core));
+    }
     pthread_mutex_unlock(&s->mutex);
     return timeout;
 }
@@ -259,14 +283,14 @@ int shoal_poll_timeout(struct shoal *s) {
 
 static void *thread_main(void *handle) {
     struct shoal *s = handle;
-    struct lib_waiter w;
-    lib_waiter_init(&w, false);
+    struct lib_waiter waiter;
+    lib_waiter_init(&waiter, false);
     pthread_mutex_lock(&s->mutex);
     while (!s->closing) {
         lib_flush(s);
-        lib_waiter_block(s, &w, CLIENT_NEVER);
+        lib_waiter_block(s, &waiter, CLIENT_NEVER);
     }
-    lib_waiter_release(s, &w);
+    lib_waiter_release(s, &waiter);
     pthread_mutex_unlock(&s->mutex);
     return NULL;
 }

@@ -30,7 +30,8 @@ static int parse_keys(const char *source, const char *text, struct s3_master_key
 
 /* An error omits the path, which may be a key, given by mistake. */
 static int read_keys(struct s3_master_keys *out, char error[CLIENT_ERROR_MAX]) {
-    const char *path = variable(S3_KEYS_FILE_VARIABLE), *given = variable(S3_KEYS_VARIABLE);
+    const char *path = variable(S3_KEYS_FILE_VARIABLE);
+    const char *given = variable(S3_KEYS_VARIABLE);
     struct text text;
     if (given && !path) {
         return parse_keys(S3_KEYS_VARIABLE, given, out, error);
@@ -53,7 +54,12 @@ static int read_keys(struct s3_master_keys *out, char error[CLIENT_ERROR_MAX]) {
 static int load_key(const char *name, struct s3_master_key *out, char error[CLIENT_ERROR_MAX]) {
     struct s3_master_keys keys;
     TRY(read_keys(&keys, error));
-    const struct s3_master_key *key = name ? s3_master_key_find(&keys, name) : &keys.at[keys.current];
+    const struct s3_master_key *key;
+    if (name) {
+        key = s3_master_key_find(&keys, name);
+    } else {
+        key = &keys.at[keys.current];
+    }
     if (key) {
         *out = *key;
     } else {

@@ -97,11 +97,21 @@ int node_config_parse(struct node_config *c, const char *path, const char *text,
     c->text[size] = '\0';
     memcpy(c->values, c->text, size + 1);
     char *rest = c->values;
-    int rc = 0;
-    for (unsigned number = 1; rc == 0 && rest; number++) {
-        rc = parse_line(c, path, strsep(&rest, "\n"), number);
+    for (unsigned number = 1; rest; number++) {
+        TRY(parse_line(c, path, strsep(&rest, "\n"), number));
     }
-    return rc;
+    return 0;
+}
+
+static int status_of_errno(int error) {
+    switch (error) {
+    case ENOENT:
+        return ERR_NOT_FOUND;
+    case EILSEQ:
+        return ERR_INVALID;
+    default:
+        return ERR_IO;
+    }
 }
 
 int node_config_load(struct node_config *c, const char *path) {
@@ -113,11 +123,7 @@ int node_config_load(struct node_config *c, const char *path) {
         return too_large(c, path);
     }
     if (error != 0) {
-        return fail(c,
-                    error == ENOENT   ? ERR_NOT_FOUND
-                    : error == EILSEQ ? ERR_INVALID
-                                      : ERR_IO,
-                    "cannot open the configuration file %s: %s", path, text_strerror(error));
+        return fail(c, status_of_errno(error), "cannot open the configuration file %s: %s", path, text_strerror(error));
     }
     int rc = node_config_parse(c, path, text.bytes, text.size);
     text_release(&text);
@@ -147,7 +153,12 @@ static bool line_sets(const struct node_config *c, unsigned line, const char *na
 static void write_values(FILE *f, const char *name, const char *const *values, size_t count) {
     for (size_t i = 0; i < count; i++) {
         const char *value = values[i];
-        const char *quote = strchr(value, '"') ? "'" : value[0] == '\0' || strpbrk(value, BLANKS "#;'") ? "\"" : "";
+        const char *quote = "";
+        if (strchr(value, '"')) {
+            quote = "'";
+        } else if (value[0] == '\0' || strpbrk(value, BLANKS "#;'")) {
+            quote = "\"";
+        }
         fprintf(f, "%s = %s%s%s\n", name, quote, value, quote);
     }
 }
@@ -160,6 +171,7 @@ int node_config_set(struct node_config *c, const char *path, const char *name, c
             return fail(c, ERR_INVALID, "%s: %s cannot contain a line break or both kinds of quote", path, name);
         }
     }
+
     FILE *f = fmemopen(text, sizeof(text), "w");
     CHECK(f);
     const struct node_config_entry *first = node_config_find(c, name);

@@ -8,6 +8,7 @@
 #include "cli/lib/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define CORK_SIZE ((size_t)64 * 1024)
 
@@ -43,7 +44,14 @@ const char *shoal_op_error(const struct shoal_op *op) {
         return err_text(ERR_NOMEM);
     }
     pthread_mutex_lock(&op->handle->mutex);
-    const char *text = op->error ? op->error : op->status < 0 ? err_text(op->status) : client_op_error(op->core);
+    const char *text;
+    if (op->error) {
+        text = op->error;
+    } else if (op->status < 0) {
+        text = err_text(op->status);
+    } else {
+        text = client_op_error(op->core);
+    }
     pthread_mutex_unlock(&op->handle->mutex);
     return text;
 }
@@ -55,7 +63,7 @@ bool lib_options(const void *options, void *out, size_t size) {
     memset(out, 0, size);
     if (options) {
         memcpy(&given, options, sizeof(given));
-        memcpy(out, options, given < size ? given : size);
+        memcpy(out, options, MIN(given, size));
     }
     for (size_t at = size; at < given; at++) {
         if (((const uint8_t *)options)[at] != 0) {
@@ -67,7 +75,10 @@ bool lib_options(const void *options, void *out, size_t size) {
 
 struct shoal_op *lib_begin(struct shoal *s, const struct lib_family *family) {
     CHECK(family->size >= sizeof(struct shoal_op));
-    struct shoal_op *op = s ? calloc(1, family->size) : NULL;
+    if (!s) {
+        return NULL;
+    }
+    struct shoal_op *op = calloc(1, family->size);
     if (!op) {
         return NULL;
     }
@@ -103,69 +114,83 @@ struct shoal_op *lib_refuse(struct shoal_op *op, int status, const char *format,
 
 static uint64_t time_after(uint64_t ms) {
     uint64_t now_ms = shoal_now_ms();
-    return ms > CLIENT_NEVER - now_ms ? CLIENT_NEVER : now_ms + ms;
+    return now_ms + MIN(ms, CLIENT_NEVER - now_ms);
 }
 
 /* A wait sends all earlier requests, and those on files may first need the response to a lookup. */
-static void finish_lookups(struct shoal *s, struct lib_waiter *w, uint64_t until_ms) {
-    while (!s->poller && !w->interrupted) {
-        const uint64_t busy_ms = keyring_busy_until_ms(s->core), end_ms = busy_ms < until_ms ? busy_ms : until_ms;
+static void finish_lookups(struct shoal *s, struct lib_waiter *waiter, uint64_t until_ms) {
+    while (!s->poller && !waiter->interrupted) {
+        const uint64_t busy_ms = keyring_busy_until_ms(s->core);
+        const uint64_t end_ms = MIN(busy_ms, until_ms);
         if (end_ms == 0 || shoal_now_ms() >= end_ms) {
             return;
         }
-        lib_waiter_block(s, w, end_ms);
+        lib_waiter_block(s, waiter, end_ms);
     }
 }
 
 /* A flush may make the operation ready without a waiter to wake, so another attempt always follows it. */
 static int wait_for(struct shoal_op *op, lib_attempt *attempt, void *arg, uint64_t until_ms) {
     struct shoal *s = op->handle;
-    struct lib_waiter w;
+    struct lib_waiter waiter;
     bool expired = false;
     int rc;
-    lib_waiter_init(&w, true);
-    op->waiter = &w;
+    lib_waiter_init(&waiter, true);
+    op->waiter = &waiter;
     for (;;) {
         lib_flush(s);
         rc = attempt(op, arg);
-        if (rc != CLIENT_PENDING || expired || w.interrupted) {
+        if (rc != CLIENT_PENDING || expired || waiter.interrupted) {
             break;
         }
         if (client_has_work(s->core)) {
             continue;
         }
-        lib_waiter_block(s, &w, until_ms);
+        lib_waiter_block(s, &waiter, until_ms);
         expired = shoal_now_ms() >= until_ms;
     }
+
     op->waiter = NULL;
-    finish_lookups(s, &w, until_ms);
-    lib_waiter_release(s, &w);
-    return rc == CLIENT_PENDING && w.interrupted ? lib_fail(op, ERR_ABORTED, "interrupted") : rc;
+    finish_lookups(s, &waiter, until_ms);
+    lib_waiter_release(s, &waiter);
+    if (rc == CLIENT_PENDING && waiter.interrupted) {
+        return lib_fail(op, ERR_ABORTED, "interrupted");
+    }
+    return rc;
 }
 
 /* The caller may stay away for long, so output must not remain behind unless another thread is there to send it. */
 static void drain(struct shoal *s, const struct client_op *until_end_of, uint64_t until_ms) {
-    struct lib_waiter w;
-    lib_waiter_init(&w, true);
-    while (!s->poller && TAILQ_EMPTY(&s->sleepers) && !w.interrupted && until_end_of->status == CLIENT_PENDING &&
+    struct lib_waiter waiter;
+    lib_waiter_init(&waiter, true);
+    while (!s->poller && TAILQ_EMPTY(&s->sleepers) && !waiter.interrupted && until_end_of->status == CLIENT_PENDING &&
            lib_sockets_are_full(s) && shoal_now_ms() < until_ms) {
-        lib_waiter_block(s, &w, until_ms);
+        lib_waiter_block(s, &waiter, until_ms);
     }
-    lib_waiter_release(s, &w);
+    lib_waiter_release(s, &waiter);
 }
 
 static int take(struct shoal_op *op, const struct lib_family *family, lib_attempt *attempt, void *arg, bool corked) {
-    if (!op || !op->core) {
-        return op ? op->status : ERR_NOMEM;
+    if (!op) {
+        return ERR_NOMEM;
     }
+    if (!op->core) {
+        return op->status;
+    }
+
     struct shoal *s = op->handle;
     pthread_mutex_lock(&s->mutex);
     free(op->error);
     op->error = NULL;
     op->status = 0;
     lib_refresh(s);
-    int rc = family && op->family != family ? lib_fail(op, ERR_INVALID, "the operation has no results of this kind")
-                                            : attempt(op, arg);
+    int rc;
+    if (family && op->family != family) {
+        rc = lib_fail(op, ERR_INVALID, "the operation has no results of this kind");
+    } else {
+        rc = attempt(op, arg);
+    }
+
     bool in_callback = op->callback && s->dispatching > 0; /* run_callbacks flushes once for all */
     const uint64_t until_ms = time_after(op->wait_ms);
     if (rc == CLIENT_PENDING && !(op->callback && op->wait_ms == 0)) {
@@ -178,8 +203,11 @@ static int take(struct shoal_op *op, const struct lib_family *family, lib_attemp
     if (corked && rc == 0 && op->wait_ms > 0) {
         drain(s, op->core, until_ms);
     }
+
     op->reported |= rc == 0;
-    op->status = rc < 0 && !op->error && op->core->status >= 0 ? rc : op->status;
+    if (rc < 0 && !op->error && op->core->status >= 0) {
+        op->status = rc;
+    }
     pthread_mutex_unlock(&s->mutex);
     return rc;
 }
@@ -194,7 +222,10 @@ int lib_wait_corked(struct shoal_op *op, const struct lib_family *family, lib_at
 
 static int take_status(struct shoal_op *op, void *arg) {
     (void)arg;
-    return op->family->status ? op->family->status(op) : op->core->status;
+    if (!op->family->status) {
+        return op->core->status;
+    }
+    return op->family->status(op);
 }
 
 int shoal_wait(struct shoal_op *op) {
@@ -203,8 +234,10 @@ int shoal_wait(struct shoal_op *op) {
 
 int shoal_finish(struct shoal_op *op) {
     int rc = shoal_wait(shoal_op_set_wait(op, SHOAL_FOREVER));
-    if (rc != 0) {
-        (void)lib_set_error(rc, "%s", rc < 0 ? shoal_op_error(op) : shoal_status_text(rc));
+    if (rc < 0) {
+        (void)lib_set_error(rc, "%s", shoal_op_error(op));
+    } else if (rc > 0) {
+        (void)lib_set_error(rc, "%s", shoal_status_text(rc));
     }
     shoal_op_free(op);
     return rc;
@@ -248,14 +281,15 @@ static void set_callback(struct shoal_op *op, shoal_callback *callback) {
 
 /* The first callback is due at once, because the operation may have results already. */
 struct shoal_op *shoal_op_notify(struct shoal_op *op, shoal_callback *callback, void *ctx) {
-    if (op) {
-        pthread_mutex_lock(&op->handle->mutex);
-        set_callback(op, callback);
-        op->ctx = ctx;
-        op->wait_ms = 0;
-        lib_wake_op(op);
-        pthread_mutex_unlock(&op->handle->mutex);
+    if (!op) {
+        return NULL;
     }
+    pthread_mutex_lock(&op->handle->mutex);
+    set_callback(op, callback);
+    op->ctx = ctx;
+    op->wait_ms = 0;
+    lib_wake_op(op);
+    pthread_mutex_unlock(&op->handle->mutex);
     return op;
 }
 
@@ -293,16 +327,17 @@ void lib_op_destroy(struct shoal_op *op) {
 }
 
 void shoal_op_free(struct shoal_op *op) {
-    if (op) {
-        struct shoal *s = op->handle;
-        pthread_mutex_lock(&s->mutex);
-        lib_op_destroy(op);
-        if (client_is_undoing(s->core)) {
-            (void)lib_keep_running(s); /* without the thread, the undo continues with the next call */
-        }
-        if (s->dispatching == 0) {
-            lib_flush(s);
-        }
-        pthread_mutex_unlock(&s->mutex);
+    if (!op) {
+        return;
     }
+    struct shoal *s = op->handle;
+    pthread_mutex_lock(&s->mutex);
+    lib_op_destroy(op);
+    if (client_is_undoing(s->core)) {
+        (void)lib_keep_running(s); /* without the thread, the undo continues with the next call */
+    }
+    if (s->dispatching == 0) {
+        lib_flush(s);
+    }
+    pthread_mutex_unlock(&s->mutex);
 }

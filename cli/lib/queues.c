@@ -13,17 +13,21 @@ _Static_assert((int)SHOAL_QUEUE_FAILED == CLIENT_JOB_FAILED && (int)SHOAL_QUEUE_
 struct shoal_op *shoal_queue_push(struct shoal *s, const char *name, const void *value, size_t size, const char *id) {
     char space[SPACE_NAME_MAX + 1];
     struct shoal_op *op = lib_begin(s, &lib_txn_family);
-    (void)snprintf(space, sizeof(space), CLIENT_QUEUE_SPACES "%s", name ? name : "");
-    return op ? lib_txn_started(op, space,
-                                client_queue_push(s->core, NULL, name, (struct space_bytes){value, size}, id))
-              : NULL;
+    (void)snprintf(space, sizeof(space), CLIENT_QUEUE_SPACES "%s", lib_or_empty(name));
+    if (!op) {
+        return NULL;
+    }
+    return lib_txn_started(op, space, client_queue_push(s->core, NULL, name, (struct space_bytes){value, size}, id));
 }
 
 struct shoal_op *shoal_queue_list(struct shoal *s, const char *name, const struct shoal_queue_options *options) {
     struct shoal_queue_options o;
     struct shoal_op *op = lib_begin(s, &lib_keys_family);
-    if (!op || !lib_options(options, &o, sizeof(o))) {
-        return op ? lib_refuse(op, ERR_INVALID, "queue: " LIB_BAD_OPTIONS) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "queue: " LIB_BAD_OPTIONS);
     }
     return lib_started(op, client_queue_list(s->core, NULL, name, o.failed));
 }
@@ -40,9 +44,13 @@ static struct shoal_op *take_value(struct shoal *s, const char *name, uint64_t w
     struct shoal_queue_options o;
     char holder[CLIENT_HOLDER_MAX + 1];
     struct shoal_op *op = lib_begin(s, &lib_holder_family);
-    if (!op || !lib_options(options, &o, sizeof(o))) {
-        return op ? lib_refuse(op, ERR_INVALID, "queue: " LIB_BAD_OPTIONS) : NULL;
+    if (!op) {
+        return NULL;
     }
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "queue: " LIB_BAD_OPTIONS);
+    }
+
     const enum client_take_mode pop = o.failed ? CLIENT_TAKE_POP_FAILED : CLIENT_TAKE_POP;
     const enum client_take_mode claim = o.by_receipt ? CLIENT_TAKE_RECEIPT : CLIENT_TAKE_HOLD;
     const struct client_take_params p = {.name = name,
@@ -54,7 +62,11 @@ static struct shoal_op *take_value(struct shoal *s, const char *name, uint64_t w
                                          .tries_max = o.tries ? o.tries : TRIES_DEFAULT,
                                          .retry_delay_ms = o.retry_delay_ms};
     ((struct lib_holder *)op)->type = &job_type;
-    return (p.mode == CLIENT_TAKE_HOLD ? lib_renewing_started : lib_started)(op, client_queue_take(s->core, NULL, &p));
+    struct client_op *take = client_queue_take(s->core, NULL, &p);
+    if (p.mode == CLIENT_TAKE_HOLD) {
+        return lib_renewing_started(op, take);
+    }
+    return lib_started(op, take);
 }
 
 struct shoal_op *shoal_queue_pop(struct shoal *s, const char *name, uint64_t wait_ms,
@@ -68,15 +80,18 @@ struct shoal_op *shoal_queue_take(struct shoal *s, const char *name, uint64_t wa
 }
 
 static int check_job(struct shoal_op *op) {
-    return ((struct lib_holder *)op)->type == &job_type ? 0 : lib_fail(op, ERR_INVALID, "the operation is no job");
+    if (((struct lib_holder *)op)->type != &job_type) {
+        return lib_fail(op, ERR_INVALID, "the operation is no job");
+    }
+    return 0;
 }
 
 static int take_job(struct shoal_op *op, void *ret_job) {
     struct lib_holder *h = (struct lib_holder *)op;
-    int rc = check_job(op);
-    const struct client_job *job = rc ? NULL : client_queue_job(op->core);
+    TRY(check_job(op));
+    const struct client_job *job = client_queue_job(op->core);
     if (!job || op->core->status < 0) {
-        return rc ? rc : op->core->status;
+        return op->core->status;
     }
     if (!h->job.value) {
         if (lib_scratch_reset(op, job->value.size + 1) != 0) {
@@ -101,15 +116,13 @@ int shoal_queue_job(struct shoal_op *op, const struct shoal_queue_job **ret_job)
 static int try_finish(struct shoal_op *op, void *arg) {
     struct lib_holder *h = (struct lib_holder *)op;
     const int outcome = *(const int *)arg;
-    int rc = check_job(op);
-    if (rc == 0 && (outcome < 0 || outcome >= CLIENT_JOB_OUTCOMES || (op->core->status == 0 && !h->settles))) {
-        rc = lib_fail(op, ERR_INVALID, "queue: the outcome is invalid, or the job is not held");
+    TRY(check_job(op));
+    if (outcome < 0 || outcome >= CLIENT_JOB_OUTCOMES || (op->core->status == 0 && !h->settles)) {
+        return lib_fail(op, ERR_INVALID, "queue: the outcome is invalid, or the job is not held");
     }
-    if (rc == 0) {
-        h->settles = true;
-        client_job_settle(op->core, (enum client_job_outcome)outcome);
-    }
-    return rc ? rc : op->core->status;
+    h->settles = true;
+    client_job_settle(op->core, (enum client_job_outcome)outcome);
+    return op->core->status;
 }
 
 int shoal_queue_finish(struct shoal_op *op, int outcome) {
@@ -120,5 +133,8 @@ struct shoal_op *shoal_queue_settle(struct shoal *s, const char *name, uint64_t 
                                     uint64_t retry_delay_ms) {
     const enum client_job_outcome known = outcome < 0 ? CLIENT_JOB_OUTCOMES : (enum client_job_outcome)outcome;
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    return op ? lib_started(op, client_queue_settle(s->core, NULL, name, receipt, known, retry_delay_ms)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_queue_settle(s->core, NULL, name, receipt, known, retry_delay_ms));
 }

@@ -4,6 +4,7 @@
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/registry.h"
+#include "crypto/minmax.h"
 
 #define DEFAULT_INFO "{\"state\":\"passing\",\"weight\":1,\"tags\":[]}"
 
@@ -23,8 +24,11 @@ struct shoal_op *shoal_service_register(struct shoal *s, const char *name, const
                                         const struct shoal_service_options *options) {
     struct shoal_service_options o;
     struct shoal_op *op = lib_begin(s, &registration_family);
-    if (!op || !lib_options(options, &o, sizeof(o))) {
-        return op ? lib_refuse(op, ERR_INVALID, "service: " LIB_BAD_OPTIONS) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "service: " LIB_BAD_OPTIONS);
     }
     const struct client_register_params p = {.name = name,
                                              .address = address,
@@ -40,15 +44,11 @@ struct shoal_op *shoal_service_register(struct shoal *s, const char *name, const
 static int take_state(struct shoal_op *op, void *ret_state) {
     struct lib_registration *r = (struct lib_registration *)op;
     struct client_registration now;
-    int rc = client_service_state(op->core, &now);
-    if (rc == 0) {
-        r->state = (struct shoal_registration){.lease = now.lease,
-                                               .known_lease = now.known_lease,
-                                               .published = now.published,
-                                               .unreachable = now.unreachable};
-        *(const struct shoal_registration **)ret_state = &r->state;
-    }
-    return rc;
+    TRY(client_service_state(op->core, &now));
+    r->state = (struct shoal_registration){
+        .lease = now.lease, .known_lease = now.known_lease, .published = now.published, .unreachable = now.unreachable};
+    *(const struct shoal_registration **)ret_state = &r->state;
+    return 0;
 }
 
 int shoal_service_state(struct shoal_op *op, const struct shoal_registration **ret_state) {
@@ -57,7 +57,7 @@ int shoal_service_state(struct shoal_op *op, const struct shoal_registration **r
 
 static int try_update(struct shoal_op *op, void *info) {
     client_service_update(op->core, *(const struct space_bytes *)info);
-    return op->core->status < 0 ? op->core->status : 0;
+    return MIN(op->core->status, 0);
 }
 
 int shoal_service_update(struct shoal_op *op, const char *info) {
@@ -77,7 +77,10 @@ int shoal_service_leave(struct shoal_op *op) {
 
 struct shoal_op *shoal_service_deregister(struct shoal *s, const char *name, const char *address) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    return op ? lib_started(op, client_service_deregister(s->core, NULL, name, address)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_service_deregister(s->core, NULL, name, address));
 }
 
 /* ---- reading ---------------------------------------------------------------------------------------------------- */
@@ -90,21 +93,22 @@ static const struct lib_family instances_family = {.size = sizeof(struct lib_ins
 
 struct shoal_op *shoal_service_list(struct shoal *s, const char *name) {
     struct shoal_op *op = lib_begin(s, &instances_family);
-    return op ? lib_started(op, client_service_list(s->core, NULL, name)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_service_list(s->core, NULL, name));
 }
 
 static int take_instance(struct shoal_op *op, void *ret_instance) {
     struct lib_instances *l = (struct lib_instances *)op;
     struct client_instance i;
-    int rc = client_service_next(op->core, &i);
-    rc = rc ? rc : lib_scratch_reset(op, i.address.size + i.info.size + 2);
-    if (rc == 0) {
-        l->instance.address = lib_scratch_text(op, i.address.bytes, i.address.size);
-        l->instance.info = lib_scratch_text(op, i.info.bytes, i.info.size);
-        l->instance.lost = i.lost;
-        *(const struct shoal_instance **)ret_instance = &l->instance;
-    }
-    return rc;
+    TRY(client_service_next(op->core, &i));
+    TRY(lib_scratch_reset(op, i.address.size + i.info.size + 2));
+    l->instance.address = lib_scratch_text(op, i.address.bytes, i.address.size);
+    l->instance.info = lib_scratch_text(op, i.info.bytes, i.info.size);
+    l->instance.lost = i.lost;
+    *(const struct shoal_instance **)ret_instance = &l->instance;
+    return 0;
 }
 
 int shoal_service_next(struct shoal_op *op, const struct shoal_instance **ret_instance) {
@@ -125,6 +129,9 @@ int shoal_service_is_stale(struct shoal_op *op, bool *ret_stale) {
 struct shoal_op *shoal_service_turn(struct shoal *s, const char *name) {
     char space[SPACE_NAME_MAX + 1];
     struct shoal_op *op = lib_begin(s, &lib_txn_family);
-    (void)snprintf(space, sizeof(space), CLIENT_SERVICE_KNOWN_SPACES "%s", name ? name : "");
-    return op ? lib_txn_started(op, space, client_service_turn(s->core, NULL, name)) : NULL;
+    (void)snprintf(space, sizeof(space), CLIENT_SERVICE_KNOWN_SPACES "%s", lib_or_empty(name));
+    if (!op) {
+        return NULL;
+    }
+    return lib_txn_started(op, space, client_service_turn(s->core, NULL, name));
 }

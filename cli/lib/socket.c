@@ -15,6 +15,7 @@
 #include "cli/lib/system_dir.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define BACKLOG_WAIT_S 10 /* for a local node whose listen queue is full */
 #define READS_MAX 16      /* of one socket in one turn */
@@ -39,73 +40,98 @@ static void report_failure(struct shoal *s, struct client_conn *conn, int status
 }
 
 /* A socket that waits for nothing leaves the set, because epoll would still report its hangup, again and again. */
-static void update_events(struct shoal *s, struct lib_socket *k) {
-    uint32_t events = (k->reads ? EPOLLIN : 0) | (k->writes || k->connecting ? EPOLLOUT : 0);
-    struct epoll_event e = {.events = events, .data.ptr = k};
-    if (events == k->events) {
+static void update_events(struct shoal *s, struct lib_socket *sock) {
+    uint32_t events = 0;
+    if (sock->reads) {
+        events |= EPOLLIN;
+    }
+    if (sock->writes || sock->connecting) {
+        events |= EPOLLOUT;
+    }
+
+    struct epoll_event e = {.events = events, .data.ptr = sock};
+    if (events == sock->events) {
         return;
     }
-    int action = events == 0 ? EPOLL_CTL_DEL : k->events == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
-    if (epoll_ctl(s->epoll_fd, action, k->fd, &e) != 0) {
-        report_failure(s, k->conn, ERR_NOMEM, NULL);
+    int action = EPOLL_CTL_MOD;
+    if (events == 0) {
+        action = EPOLL_CTL_DEL;
+    } else if (sock->events == 0) {
+        action = EPOLL_CTL_ADD;
+    }
+    if (epoll_ctl(s->epoll_fd, action, sock->fd, &e) != 0) {
+        report_failure(s, sock->conn, ERR_NOMEM, NULL);
         return;
     }
-    k->events = events;
+    sock->events = events;
 }
 
 /* ---- connecting ------------------------------------------------------------------------------------------------- */
 
-static void connect_failed(struct shoal *s, struct lib_socket *k, bool remote, int error) {
+static void connect_failed(struct shoal *s, struct lib_socket *sock, bool remote, int error) {
     char message[CLIENT_ERROR_MAX], cause[128];
     const char *text = strerror_r(error, cause, sizeof(cause));
     int status = ERR_UNREACHABLE;
     if (error == EMFILE || error == ENFILE || error == ENOMEM || error == ENOBUFS) {
         status = error == EMFILE || error == ENFILE ? ERR_IO : ERR_NOMEM;
-        (void)snprintf(message, sizeof(message), "cannot connect to %s: %s", k->address, text);
+        (void)snprintf(message, sizeof(message), "cannot connect to %s: %s", sock->address, text);
     } else if (remote) {
-        (void)snprintf(message, sizeof(message), "cannot connect to the node at %s: %s", k->address, text);
+        (void)snprintf(message, sizeof(message), "cannot connect to the node at %s: %s", sock->address, text);
     } else if (error == ENOENT || error == ENOTDIR || error == ECONNREFUSED) {
-        (void)snprintf(message, sizeof(message), "no node is running in %s; start one with 'shoal node'", k->address);
+        (void)snprintf(message, sizeof(message), "no node is running in %s; start one with 'shoal node'",
+                       sock->address);
     } else if (error == EACCES) {
         status = ERR_REFUSED;
         (void)snprintf(message, sizeof(message),
                        "%s: permission denied; run as the node's user, or as a member of its socket's group",
-                       k->address);
+                       sock->address);
     } else if (error == EAGAIN) {
         status = ERR_BUSY;
-        (void)snprintf(message, sizeof(message), "the node in %s has too many connections; retry later", k->address);
+        (void)snprintf(message, sizeof(message), "the node in %s has too many connections; retry later", sock->address);
     } else if (error == ENAMETOOLONG) {
         status = ERR_INVALID;
         (void)snprintf(message, sizeof(message), "%s: the path is too long for a Unix socket; use a shorter one",
-                       k->address);
+                       sock->address);
     } else {
         status = ERR_IO;
-        (void)snprintf(message, sizeof(message), "%s/" NODE_SOCKET_NAME ": %s", k->address, text);
+        (void)snprintf(message, sizeof(message), "%s/" NODE_SOCKET_NAME ": %s", sock->address, text);
     }
-    report_failure(s, k->conn, status, message);
+    report_failure(s, sock->conn, status, message);
 }
 
-/* A Unix socket cannot connect in the background, so this blocks while the node's listen queue is full. */
-static void connect_local(struct shoal *s, struct lib_socket *k) {
+/* A Unix socket cannot connect in the background, so this blocks while the node's listen queue is full. Returns a
+ * value of errno. */
+static int connect_unix(struct lib_socket *sock) {
     const struct timeval limit = {.tv_sec = BACKLOG_WAIT_S};
     struct sockaddr_un sa = {.sun_family = AF_UNIX};
-    int size = snprintf(sa.sun_path, sizeof(sa.sun_path), "%s/" NODE_SOCKET_NAME, k->address);
+    int size = snprintf(sa.sun_path, sizeof(sa.sun_path), "%s/" NODE_SOCKET_NAME, sock->address);
     if (size < 0 || (size_t)size >= sizeof(sa.sun_path)) {
-        connect_failed(s, k, false, ENAMETOOLONG);
+        return ENAMETOOLONG;
+    }
+    sock->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (sock->fd < 0) {
+        return errno;
+    }
+    if (setsockopt(sock->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) != 0) {
+        return errno;
+    }
+    while (connect(sock->fd, (const struct sockaddr *)&sa, sizeof(sa)) != 0) {
+        if (errno != EINTR) {
+            return errno;
+        }
+    }
+    return 0;
+}
+
+static void connect_local(struct shoal *s, struct lib_socket *sock) {
+    const int error = connect_unix(sock);
+    if (error != 0) {
+        connect_failed(s, sock, false, error);
         return;
     }
-    k->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    int rc = k->fd < 0 ? -1 : setsockopt(k->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
-    while (rc == 0 && connect(k->fd, (const struct sockaddr *)&sa, sizeof(sa)) != 0) {
-        rc = errno == EINTR ? 0 : -1;
-    }
-    if (rc != 0) {
-        connect_failed(s, k, false, errno);
-        return;
-    }
-    k->reads = true;
-    update_events(s, k);
-    report(s, k->conn, (struct client_event){.kind = CLIENT_EVENT_CONNECTED});
+    sock->reads = true;
+    update_events(s, sock);
+    report(s, sock->conn, (struct client_event){.kind = CLIENT_EVENT_CONNECTED});
 }
 
 /* "HOST:PORT" or "[IPV6]:PORT". Resolving a name blocks. Returns a result of getaddrinfo. */
@@ -122,115 +148,128 @@ static int resolve(const char *address, struct addrinfo **ret_list) {
     return getaddrinfo(host, colon + 1, &hints, ret_list);
 }
 
-static void connect_remote(struct shoal *s, struct lib_socket *k) {
+static void connect_remote(struct shoal *s, struct lib_socket *sock) {
     char message[CLIENT_ERROR_MAX];
     struct addrinfo *list = NULL;
     const int on = 1;
-    int rc = resolve(k->address, &list), error = EHOSTUNREACH;
+    int rc = resolve(sock->address, &list);
+    int error = EHOSTUNREACH;
     if (rc != 0) {
-        (void)snprintf(message, sizeof(message), "cannot resolve %s: %s", k->address, gai_strerror(rc));
-        report_failure(s, k->conn, rc == EAI_MEMORY ? ERR_NOMEM : ERR_UNREACHABLE, message);
+        (void)snprintf(message, sizeof(message), "cannot resolve %s: %s", sock->address, gai_strerror(rc));
+        report_failure(s, sock->conn, rc == EAI_MEMORY ? ERR_NOMEM : ERR_UNREACHABLE, message);
         return;
     }
-    for (const struct addrinfo *a = list; a && !k->connecting; a = a->ai_next) {
-        k->fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        k->connecting = k->fd >= 0 && (connect(k->fd, a->ai_addr, a->ai_addrlen) == 0 || errno == EINPROGRESS);
-        error = errno;
-        if (!k->connecting && k->fd >= 0) {
-            close(k->fd);
-            k->fd = -1;
+
+    for (const struct addrinfo *a = list; a; a = a->ai_next) {
+        sock->fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        if (sock->fd < 0) {
+            error = errno;
+            continue;
         }
+        if (connect(sock->fd, a->ai_addr, a->ai_addrlen) == 0 || errno == EINPROGRESS) {
+            sock->connecting = true;
+            break;
+        }
+        error = errno;
+        close(sock->fd);
+        sock->fd = -1;
     }
+
     freeaddrinfo(list);
-    if (!k->connecting) {
-        connect_failed(s, k, true, error);
+    if (!sock->connecting) {
+        connect_failed(s, sock, true, error);
         return;
     }
-    (void)setsockopt(k->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    update_events(s, k);
+    (void)setsockopt(sock->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    update_events(s, sock);
 }
 
 static void socket_open(struct shoal *s, const struct client_output *out) {
-    struct lib_socket *k = calloc(1, sizeof(*k));
-    if (!k) {
+    struct lib_socket *sock = calloc(1, sizeof(*sock));
+    if (!sock) {
         report_failure(s, out->conn, ERR_NOMEM, NULL);
         return;
     }
-    k->conn = out->conn;
-    k->fd = -1;
-    memcpy(k->address, out->endpoint->address, sizeof(k->address));
-    LIST_INSERT_HEAD(&s->sockets, k, link);
-    client_conn_set_socket(k->conn, k);
+    sock->conn = out->conn;
+    sock->fd = -1;
+    memcpy(sock->address, out->endpoint->address, sizeof(sock->address));
+    LIST_INSERT_HEAD(&s->sockets, sock, link);
+    client_conn_set_socket(sock->conn, sock);
     if (out->endpoint->remote) {
-        connect_remote(s, k);
+        connect_remote(s, sock);
     } else {
-        connect_local(s, k);
+        connect_local(s, sock);
     }
 }
 
-static void connect_ended(struct shoal *s, struct lib_socket *k) {
+static void connect_ended(struct shoal *s, struct lib_socket *sock) {
     int error = 0;
     socklen_t size = sizeof(error);
-    error = getsockopt(k->fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0 ? errno : error;
-    k->connecting = false;
+    if (getsockopt(sock->fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) {
+        error = errno;
+    }
+    sock->connecting = false;
     if (error != 0) {
-        connect_failed(s, k, true, error);
+        connect_failed(s, sock, true, error);
         return;
     }
-    k->reads = true;
-    update_events(s, k);
-    report(s, k->conn, (struct client_event){.kind = CLIENT_EVENT_CONNECTED});
+    sock->reads = true;
+    update_events(s, sock);
+    report(s, sock->conn, (struct client_event){.kind = CLIENT_EVENT_CONNECTED});
 }
 
 /* ---- sending and receiving -------------------------------------------------------------------------------------- */
 
 /* Returns whether more input may be waiting. */
-static bool receive(struct shoal *s, struct lib_socket *k) {
+static bool receive(struct shoal *s, struct lib_socket *sock) {
     size_t size = LIB_RECEIVE_SIZE;
-    uint8_t *buffer = client_conn_buffer(k->conn, &size);
-    buffer = buffer ? buffer : s->received;
-    ssize_t got = recv(k->fd, buffer, size, MSG_DONTWAIT);
+    uint8_t *buffer = client_conn_buffer(sock->conn, &size);
+    if (!buffer) {
+        buffer = s->received;
+    }
+    ssize_t got = recv(sock->fd, buffer, size, MSG_DONTWAIT);
     if (got > 0) {
-        report(s, k->conn, (struct client_event){.kind = CLIENT_EVENT_RECEIVED, .bytes = buffer, .size = (size_t)got});
+        report(s, sock->conn,
+               (struct client_event){.kind = CLIENT_EVENT_RECEIVED, .bytes = buffer, .size = (size_t)got});
     } else if (got == 0 || (errno != EAGAIN && errno != EINTR)) {
-        report_failure(s, k->conn, ERR_CLOSED, NULL);
+        report_failure(s, sock->conn, ERR_CLOSED, NULL);
     }
     return got > 0 && (size_t)got == size;
 }
 
 /* After an error the socket is only read, because the node may have sent the reason before it closed. */
-static void socket_send(struct shoal *s, struct lib_socket *k, const uint8_t *bytes, size_t size) {
-    ssize_t sent = send(k->fd, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT);
+static void socket_send(struct shoal *s, struct lib_socket *sock, const uint8_t *bytes, size_t size) {
+    ssize_t sent = send(sock->fd, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT);
     bool broken = sent < 0 && errno != EAGAIN && errno != EINTR;
     if (broken) {
-        (void)shutdown(k->fd, SHUT_RDWR);
+        (void)shutdown(sock->fd, SHUT_RDWR);
     }
-    k->writes = !broken && (sent < 0 || (size_t)sent < size);
-    update_events(s, k);
-    report(s, k->conn, (struct client_event){.kind = CLIENT_EVENT_SENT, .size = sent > 0 ? (size_t)sent : 0});
+    sock->writes = !broken && (sent < 0 || (size_t)sent < size);
+    update_events(s, sock);
+    report(s, sock->conn, (struct client_event){.kind = CLIENT_EVENT_SENT, .size = (size_t)MAX(sent, 0)});
 }
 
-void lib_socket_ready(struct shoal *s, struct lib_socket *k, uint32_t epoll_events) {
-    if (!k->conn) {
+void lib_socket_ready(struct shoal *s, struct lib_socket *sock, uint32_t epoll_events) {
+    if (!sock->conn) {
         return;
     }
-    if (k->connecting) {
-        connect_ended(s, k);
+    if (sock->connecting) {
+        connect_ended(s, sock);
         return;
     }
-    bool more = k->reads && (epoll_events & (EPOLLIN | EPOLLHUP | EPOLLERR));
+    bool more = sock->reads && (epoll_events & (EPOLLIN | EPOLLHUP | EPOLLERR));
     for (int i = 0; more && i < READS_MAX; i++) {
-        more = receive(s, k);
+        more = receive(s, sock);
     }
-    if (k->writes && (epoll_events & (EPOLLOUT | EPOLLHUP | EPOLLERR))) {
-        report(s, k->conn, (struct client_event){.kind = CLIENT_EVENT_WRITABLE});
+    if (sock->writes && (epoll_events & (EPOLLOUT | EPOLLHUP | EPOLLERR))) {
+        report(s, sock->conn, (struct client_event){.kind = CLIENT_EVENT_WRITABLE});
     }
 }
 
 bool lib_sockets_are_full(const struct shoal *s) {
-    const struct lib_socket *k;
-    LIST_FOREACH(k, &s->sockets, link) {
-        if (k->writes) {
+    const struct lib_socket *sock;
+    LIST_FOREACH(sock, &s->sockets, link) {
+        if (sock->writes) {
             return true;
         }
     }
@@ -240,45 +279,45 @@ bool lib_sockets_are_full(const struct shoal *s) {
 /* ---- closing ---------------------------------------------------------------------------------------------------- */
 
 /* A forked child may hold the descriptor too, so closing it alone would neither end the connection nor its events. */
-static void socket_close(struct shoal *s, struct lib_socket *k) {
-    if (k->events != 0) {
-        (void)epoll_ctl(s->epoll_fd, EPOLL_CTL_DEL, k->fd, NULL);
+static void socket_close(struct shoal *s, struct lib_socket *sock) {
+    if (sock->events != 0) {
+        (void)epoll_ctl(s->epoll_fd, EPOLL_CTL_DEL, sock->fd, NULL);
     }
-    if (k->fd >= 0) {
-        (void)shutdown(k->fd, SHUT_WR);
-        close(k->fd);
+    if (sock->fd >= 0) {
+        (void)shutdown(sock->fd, SHUT_WR);
+        close(sock->fd);
     }
-    k->conn = NULL;
-    LIST_REMOVE(k, link);
-    LIST_INSERT_HEAD(&s->closed, k, link);
+    sock->conn = NULL;
+    LIST_REMOVE(sock, link);
+    LIST_INSERT_HEAD(&s->closed, sock, link);
 }
 
 void lib_sockets_free(struct shoal *s, bool all) {
     while (all && !LIST_EMPTY(&s->sockets)) {
         socket_close(s, LIST_FIRST(&s->sockets));
     }
-    for (struct lib_socket *k = LIST_FIRST(&s->closed), *next; k; k = next) {
-        next = LIST_NEXT(k, link);
-        free(k);
+    for (struct lib_socket *sock = LIST_FIRST(&s->closed), *next; sock; sock = next) {
+        next = LIST_NEXT(sock, link);
+        free(sock);
     }
     LIST_INIT(&s->closed);
 }
 
 void lib_socket_output(struct shoal *s, const struct client_output *out) {
-    struct lib_socket *k = out->socket;
+    struct lib_socket *sock = out->socket;
     switch (out->kind) {
     case CLIENT_OUTPUT_CONNECT:
         socket_open(s, out);
         break;
     case CLIENT_OUTPUT_SEND:
-        socket_send(s, k, out->bytes, out->size);
+        socket_send(s, sock, out->bytes, out->size);
         break;
     case CLIENT_OUTPUT_READ:
-        k->reads = out->reads;
-        update_events(s, k);
+        sock->reads = out->reads;
+        update_events(s, sock);
         break;
     default:
         CHECK(out->kind == CLIENT_OUTPUT_CLOSE);
-        socket_close(s, k);
+        socket_close(s, sock);
     }
 }

@@ -10,8 +10,11 @@ static struct shoal_op *use_counter(struct shoal *s, const char *name, enum spac
                                     const struct shoal_counter_options *options) {
     struct shoal_counter_options o;
     struct shoal_op *op = lib_begin(s, &counter_family);
-    if (!op || !lib_options(options, &o, sizeof(o))) {
-        return op ? lib_refuse(op, ERR_INVALID, "counter: " LIB_BAD_OPTIONS) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "counter: " LIB_BAD_OPTIONS);
     }
     const struct client_counter_params p = {.name = name,
                                             .kind = kind,
@@ -51,14 +54,12 @@ static int take_value(struct shoal_op *op, void *out) {
 
 int shoal_counter_value(struct shoal_op *op, int64_t *ret_value, uint64_t *ret_revision) {
     struct counter_result r = {0};
-    int rc = lib_wait(op, &counter_family, take_value, &r);
-    if (rc == 0) {
-        *ret_value = r.value;
-    }
-    if (rc == 0 && ret_revision) {
+    TRY(lib_wait(op, &counter_family, take_value, &r));
+    *ret_value = r.value;
+    if (ret_revision) {
         *ret_revision = r.revision;
     }
-    return rc;
+    return 0;
 }
 
 /* ---- spaces ----------------------------------------------------------------------------------------------------- */
@@ -71,22 +72,25 @@ static const struct lib_family spaces_list_family = {.size = sizeof(struct lib_s
 
 struct shoal_op *shoal_space_list(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &spaces_list_family);
-    return op ? lib_started(op, client_spaces(s->core, NULL)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_spaces(s->core, NULL));
 }
 
 struct shoal_op *shoal_space_list_current(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &spaces_list_family);
-    return op ? lib_started(op, client_spaces_current(s->core, NULL)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_spaces_current(s->core, NULL));
 }
 
 static int take_space(struct shoal_op *op, void *ret_space) {
     struct lib_spaces *l = (struct lib_spaces *)op;
     struct client_space row;
-    int rc = client_spaces_next(op->core, &row);
-    rc = rc ? rc : lib_scratch_reset(op, row.name.size + 1);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(client_spaces_next(op->core, &row));
+    TRY(lib_scratch_reset(op, row.name.size + 1));
     l->space = (struct shoal_space){.name = lib_scratch_text(op, row.name.bytes, row.name.size),
                                     .keys = row.state.keys,
                                     .bytes = row.state.bytes,
@@ -109,14 +113,22 @@ int shoal_space_next(struct shoal_op *op, const struct shoal_space **ret_space) 
 
 struct shoal_op *shoal_space_set_quota(struct shoal *s, const char *space, uint64_t bytes) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    if (op && bytes == 0) {
+    if (!op) {
+        return NULL;
+    }
+    if (bytes == 0) {
         return lib_refuse(op, ERR_INVALID, "space set: the quota must be above 0");
     }
-    return op ? lib_started(op, client_space_set_quota(s->core, NULL, space, bytes)) : NULL;
+    return lib_started(op, client_space_set_quota(s->core, NULL, space, bytes));
 }
 
 struct shoal_op *shoal_space_remove(struct shoal *s, const char *space, bool with_keys) {
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
-    return op ? lib_started(op, (with_keys ? client_space_remove_all : client_space_remove)(s->core, NULL, space))
-              : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (with_keys) {
+        return lib_started(op, client_space_remove_all(s->core, NULL, space));
+    }
+    return lib_started(op, client_space_remove(s->core, NULL, space));
 }

@@ -32,7 +32,10 @@ static bool spool_write(void *handle, uint64_t offset, const uint8_t *bytes, siz
     if (s->spool_fd < 0) {
         s->spool_fd = open_unnamed();
     }
-    return s->spool_fd >= 0 && TEMP_FAILURE_RETRY(pwrite(s->spool_fd, bytes, size, (off_t)offset)) == (ssize_t)size;
+    if (s->spool_fd < 0) {
+        return false;
+    }
+    return TEMP_FAILURE_RETRY(pwrite(s->spool_fd, bytes, size, (off_t)offset)) == (ssize_t)size;
 }
 
 static bool spool_read(void *handle, uint64_t offset, uint8_t *out, size_t size) {

@@ -18,19 +18,19 @@ static const struct lib_family policy_family = {.size = sizeof(struct lib_policy
 
 struct shoal_op *shoal_bucket_storage(struct shoal *s, const char *name) {
     const struct client_message m = {.kind = CLIENT_BUCKET_STORAGE,
-                                     .u.bucket.bucket = client_text_of(name ? name : "")};
+                                     .u.bucket.bucket = client_text_of(lib_or_empty(name))};
     struct shoal_op *op = lib_begin(s, &policy_family);
-    return op ? lib_started(op, client_file_request(s->core, NULL, &m, NULL)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
 }
 
 static int take_policy(struct shoal_op *op, void *ret_policy) {
     struct shoal_storage_policy *policy = &((struct lib_policy_op *)op)->policy;
     const struct client_message *m;
     if (policy->size == 0) {
-        int rc = client_file_response(op->core, &m);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(client_file_response(op->core, &m));
         const struct storage_policy *p = &m->u.bucket.storage;
         *policy = (struct shoal_storage_policy){.size = sizeof(*policy),
                                                 .changed_ms = p->changed_ms,
@@ -46,15 +46,18 @@ int shoal_bucket_storage_result(struct shoal_op *op, const struct shoal_storage_
     return lib_wait(op, &policy_family, take_policy, (void *)ret_policy);
 }
 
-static const char *check_policy(const struct shoal_storage_policy *p) {
-    if (p->storage_class < 0 || p->storage_class > STORAGE_CODED || p->compression < 0 ||
-        p->compression > COMPRESSION_ZSTD) {
+static const char *check_policy(const struct shoal_storage_policy *policy) {
+    if (policy->storage_class < 0 || policy->storage_class > STORAGE_CODED || policy->compression < 0 ||
+        policy->compression > COMPRESSION_ZSTD) {
         return "the storage class or the compression is unknown";
     }
-    if (p->after_ms > STORAGE_AFTER_MS_MAX || (p->after_ms > 0 && p->storage_class != STORAGE_CODED)) {
+    if (policy->after_ms > STORAGE_AFTER_MS_MAX || (policy->after_ms > 0 && policy->storage_class != STORAGE_CODED)) {
         return "a delay needs the coded class, and may be at most 100 years";
     }
-    return p->changed_ms == UINT64_MAX ? "pass the changed_ms that was read, or 0" : NULL;
+    if (policy->changed_ms == UINT64_MAX) {
+        return "pass the changed_ms that was read, or 0";
+    }
+    return NULL;
 }
 
 struct shoal_op *shoal_bucket_set_storage(struct shoal *s, const char *name,
@@ -64,12 +67,15 @@ struct shoal_op *shoal_bucket_set_storage(struct shoal *s, const char *name,
     if (!op) {
         return NULL;
     }
-    const char *reason = lib_options(policy, &p, sizeof(p)) ? check_policy(&p) : LIB_BAD_OPTIONS;
+    const char *reason = LIB_BAD_OPTIONS;
+    if (lib_options(policy, &p, sizeof(p))) {
+        reason = check_policy(&p);
+    }
     if (reason) {
         return lib_refuse(op, ERR_INVALID, "bucket set: %s", reason);
     }
     const struct client_message m = {.kind = CLIENT_BUCKET_STORAGE_SET,
-                                     .u.bucket = {.bucket = client_text_of(name ? name : ""),
+                                     .u.bucket = {.bucket = client_text_of(lib_or_empty(name)),
                                                   .storage = {.changed_ms = p.changed_ms + 1,
                                                               .storage_class = (uint8_t)p.storage_class,
                                                               .after_ms = p.after_ms,
@@ -86,32 +92,34 @@ struct lib_stored_op {
 static const struct lib_family stored_family = {.size = sizeof(struct lib_stored_op)};
 
 struct shoal_op *shoal_stored_size(struct shoal *s, const char *name, const struct shoal_version *version) {
-    struct client_message m = {.kind = CLIENT_STORED_SIZE, .u.get.name = client_text_of(name ? name : "")};
+    struct client_message m = {.kind = CLIENT_STORED_SIZE, .u.get.name = client_text_of(lib_or_empty(name))};
     struct shoal_op *op = lib_begin(s, &stored_family);
     if (version) {
         memcpy(m.u.get.version, version->bytes, sizeof(m.u.get.version));
     }
-    return op ? lib_started(op, client_file_request(s->core, NULL, &m, NULL)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
 }
 
 static int take_stored_size(struct shoal_op *op, void *unused) {
     struct lib_stored_op *s = (struct lib_stored_op *)op;
     const struct client_message *m;
     (void)unused;
-    int rc = s->known ? 0 : client_file_response(op->core, &m);
-    if (rc == 0 && !s->known) {
-        s->known = true;
-        s->bytes = m->u.stored.bytes;
-        s->partial = m->u.stored.partial;
+    if (s->known) {
+        return 0;
     }
-    return rc;
+    TRY(client_file_response(op->core, &m));
+    s->known = true;
+    s->bytes = m->u.stored.bytes;
+    s->partial = m->u.stored.partial;
+    return 0;
 }
 
 int shoal_stored_size_result(struct shoal_op *op, uint64_t *ret_bytes, bool *ret_partial) {
-    int rc = lib_wait(op, &stored_family, take_stored_size, NULL);
-    if (rc == 0) {
-        *ret_bytes = ((const struct lib_stored_op *)op)->bytes;
-        *ret_partial = ((const struct lib_stored_op *)op)->partial;
-    }
-    return rc;
+    TRY(lib_wait(op, &stored_family, take_stored_size, NULL));
+    *ret_bytes = ((const struct lib_stored_op *)op)->bytes;
+    *ret_partial = ((const struct lib_stored_op *)op)->partial;
+    return 0;
 }

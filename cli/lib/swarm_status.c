@@ -42,47 +42,50 @@ static const struct lib_family peers_family = {.size = sizeof(struct lib_peers_o
 
 struct shoal_op *shoal_status_get(struct shoal *s, bool with_health) {
     struct shoal_op *op = lib_begin(s, &status_family);
-    return op ? lib_started(op, client_status(s->core, NULL, with_health)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_status(s->core, NULL, with_health));
 }
 
-static void describe_node(const struct client_member *m, const struct facts *facts, struct shoal_node *out) {
-    const struct fact *host = facts_find(facts, FACT_HOST, m->node);
-    const struct fact *usable = facts_find(facts, FACT_USABLE, m->node);
-    *out = (struct shoal_node){.number = m->node,
-                               .name = m->name,
-                               .address = m->addr,
-                               .zone = m->zone,
+static void describe_node(const struct client_member *member, const struct facts *facts, struct shoal_node *out) {
+    const struct fact *host = facts_find(facts, FACT_HOST, member->node);
+    const struct fact *usable = facts_find(facts, FACT_USABLE, member->node);
+    *out = (struct shoal_node){.number = member->node,
+                               .name = member->name,
+                               .address = member->addr,
+                               .zone = member->zone,
                                .host = host ? host->text : NULL,
-                               .state = m->state,
-                               .state_name = member_state_name((enum member_state)m->state),
-                               .reachable = m->alive,
-                               .disk = disk_state_name(m->disk),
-                               .capacity = m->capacity,
-                               .used = m->used,
+                               .state = member->state,
+                               .state_name = member_state_name((enum member_state)member->state),
+                               .reachable = member->alive,
+                               .disk = disk_state_name(member->disk),
+                               .capacity = member->capacity,
+                               .used = member->used,
                                .usable = usable ? usable->value : SHOAL_USABLE_UNKNOWN,
-                               .leaders = m->leaders,
-                               .replicas = m->replicas,
-                               .clock_offset_ms = m->clock_ms,
-                               .clock_ignored = m->clock_off,
-                               .corruption_found = m->damage.found,
-                               .corruption_repaired = m->damage.mended,
-                               .unreachable_ms = m->silent_ms,
-                               .maintenance_ms = m->away_ms,
-                               .out_after_ms = m->out_ms,
-                               .scrubbing = m->scrub.permille < SCRUBBED_WHOLE,
-                               .scrub_permille = m->scrub.permille,
-                               .scrub_rows = m->scrub.rows,
-                               .scrub_chunks = m->scrub.chunks,
-                               .scrub_corrupt = m->scrub.found,
-                               .scrubbed_ms = m->scrub.ended_ms};
-    memcpy(out->id, m->id, sizeof(out->id));
+                               .leaders = member->leaders,
+                               .replicas = member->replicas,
+                               .clock_offset_ms = member->clock_ms,
+                               .clock_ignored = member->clock_off,
+                               .corruption_found = member->damage.found,
+                               .corruption_repaired = member->damage.mended,
+                               .unreachable_ms = member->silent_ms,
+                               .maintenance_ms = member->away_ms,
+                               .out_after_ms = member->out_ms,
+                               .scrubbing = member->scrub.permille < SCRUBBED_WHOLE,
+                               .scrub_permille = member->scrub.permille,
+                               .scrub_rows = member->scrub.rows,
+                               .scrub_chunks = member->scrub.chunks,
+                               .scrub_corrupt = member->scrub.found,
+                               .scrubbed_ms = member->scrub.ended_ms};
+    memcpy(out->id, member->id, sizeof(out->id));
 }
 
-static void describe_swarm(struct lib_status_op *s, const struct client_status *r) {
-    const struct client_message *m = &r->reply;
-    s->swarm = (struct shoal_swarm){.health = r->verdict ? (int)r->verdict->state : SHOAL_HEALTHY,
+static void describe_swarm(struct lib_status_op *s, const struct client_status *status) {
+    const struct client_message *m = &status->reply;
+    s->swarm = (struct shoal_swarm){.health = SHOAL_HEALTHY,
                                     .reasons = s->reasons,
-                                    .reason_count = r->verdict ? r->verdict->count : 0,
+                                    .usable = SHOAL_USABLE_UNKNOWN,
                                     .self = m->u.status_reply.self,
                                     .epoch = m->u.status_reply.epoch,
                                     .replicas = m->u.status_reply.replicas,
@@ -96,43 +99,53 @@ static void describe_swarm(struct lib_status_op *s, const struct client_status *
                                     .corruption = s->corruption,
                                     .corruption_count = CORRUPTION_KINDS_COUNT,
                                     .nodes = s->node_pointers,
-                                    .node_count = r->member_count};
+                                    .node_count = status->member_count};
     memcpy(s->swarm.id, m->u.status_reply.swarm, sizeof(s->swarm.id));
+    if (status->verdict) {
+        s->swarm.health = (int)status->verdict->state;
+        s->swarm.reason_count = status->verdict->count;
+    }
+
     for (size_t i = 0; i < s->swarm.reason_count; i++) {
-        const struct verdict_reason *reason = &r->verdict->reasons[i];
+        const struct verdict_reason *reason = &status->verdict->reasons[i];
         s->reasons[i] = (struct shoal_reason){reason->name, (int)reason->state, reason->problem, reason->remedy};
     }
-    const struct fact coded = facts_sum(&r->facts, FACT_CODED);
+    const struct fact coded = facts_sum(&status->facts, FACT_CODED);
     s->swarm.coded_chunks = coded.value;
     s->swarm.coded_bytes = coded.other;
-    const struct fact *fit = facts_find(&r->facts, FACT_FILES_FIT, 0);
-    s->swarm.usable = fit ? fit->value : SHOAL_USABLE_UNKNOWN;
-    s->swarm.first_full = fit ? (uint32_t)fit->other : 0;
+    const struct fact *fit = facts_find(&status->facts, FACT_FILES_FIT, 0);
+    if (fit) {
+        s->swarm.usable = fit->value;
+        s->swarm.first_full = (uint32_t)fit->other;
+    }
+
     for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
         const struct corruption_tally *count = &m->u.status_reply.damage[kind];
         s->corruption[kind] =
             (struct shoal_corruption){corruption_kind_name((enum corruption_kind)kind), count->found, count->mended};
     }
-    for (uint32_t i = 0; i < r->member_count; i++) {
-        describe_node(&r->members[i], &r->facts, &s->nodes[i]);
+    for (uint32_t i = 0; i < status->member_count; i++) {
+        describe_node(&status->members[i], &status->facts, &s->nodes[i]);
         s->node_pointers[i] = &s->nodes[i];
     }
 }
 
 static int take_status(struct shoal_op *op, void *ret_swarm) {
     struct lib_status_op *s = (struct lib_status_op *)op;
-    const struct client_status *r = client_status_result(op->core);
+    const struct client_status *status = client_status_result(op->core);
     if (op->core->status != 0) {
         return op->core->status;
     }
-    s->nodes = s->nodes ? s->nodes : calloc(r->member_count + 1, sizeof(*s->nodes));
+    if (!s->nodes) {
+        s->nodes = calloc(status->member_count + 1, sizeof(*s->nodes));
+    }
     if (!s->node_pointers) {
-        s->node_pointers = (const struct shoal_node **)calloc(r->member_count + 1, sizeof(struct shoal_node *));
+        s->node_pointers = (const struct shoal_node **)calloc(status->member_count + 1, sizeof(struct shoal_node *));
     }
     if (!s->nodes || !s->node_pointers) {
         return ERR_NOMEM;
     }
-    describe_swarm(s, r);
+    describe_swarm(s, status);
     *(const struct shoal_swarm **)ret_swarm = &s->swarm;
     return 0;
 }
@@ -142,14 +155,20 @@ int shoal_status_result(struct shoal_op *op, const struct shoal_swarm **ret_swar
 }
 
 const char *shoal_health_name(int health) {
-    return health >= SHOAL_HEALTHY && health <= SHOAL_UNAVAILABLE ? verdict_name((enum swarm_health)health) : "unknown";
+    if (health < SHOAL_HEALTHY || health > SHOAL_UNAVAILABLE) {
+        return "unknown";
+    }
+    return verdict_name((enum swarm_health)health);
 }
 
 /* ---- peers ------------------------------------------------------------------------------------------------------ */
 
 struct shoal_op *shoal_peer_list(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &peers_family);
-    return op ? lib_started(op, client_peers(s->core, NULL)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_peers(s->core, NULL));
 }
 
 static int take_peer(struct shoal_op *op, void *ret_peer) {
@@ -161,10 +180,7 @@ static int take_peer(struct shoal_op *op, void *ret_peer) {
         [CLIENT_PATH_DIRECT] = "direct", [CLIENT_PATH_CALLBACK] = "callback", [CLIENT_PATH_RELAYED] = "relayed"};
     struct lib_peers_op *p = (struct lib_peers_op *)op;
     const struct client_peer *row = &p->row;
-    int rc = client_peers_next(op->core, &p->row);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(client_peers_next(op->core, &p->row));
     p->peer = (struct shoal_peer){.number = row->node,
                                   .name = row->name,
                                   .state = states[row->way],

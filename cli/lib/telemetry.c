@@ -22,22 +22,23 @@ static const struct lib_family arcs_family = {.size = sizeof(struct lib_arcs_op)
 
 struct shoal_op *shoal_arc_list(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &arcs_family);
-    return op ? lib_started(op, client_list_arcs(s->core, NULL)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_list_arcs(s->core, NULL));
 }
 
 static int take_arc(struct shoal_op *op, void *ret_arc) {
     struct lib_arcs_op *o = (struct lib_arcs_op *)op;
-    int rc = client_list_arcs_next(op->core, &o->row);
-    if (rc == 0) {
-        o->arc = (struct shoal_arc){.number = o->count++,
-                                    .leader = o->row.leader,
-                                    .nodes = o->row.nodes,
-                                    .node_count = o->row.count,
-                                    .readable = o->row.readable,
-                                    .copies = o->row.copies};
-        *(const struct shoal_arc **)ret_arc = &o->arc;
-    }
-    return rc;
+    TRY(client_list_arcs_next(op->core, &o->row));
+    o->arc = (struct shoal_arc){.number = o->count++,
+                                .leader = o->row.leader,
+                                .nodes = o->row.nodes,
+                                .node_count = o->row.count,
+                                .readable = o->row.readable,
+                                .copies = o->row.copies};
+    *(const struct shoal_arc **)ret_arc = &o->arc;
+    return 0;
 }
 
 int shoal_arc_next(struct shoal_op *op, const struct shoal_arc **ret_arc) {
@@ -56,19 +57,20 @@ static const struct lib_family lost_family = {.size = sizeof(struct lib_lost_op)
 
 struct shoal_op *shoal_lost_list(struct shoal *s, uint32_t node) {
     struct shoal_op *op = lib_begin(s, &lost_family);
-    return op ? lib_started(op, client_list_lost(s->core, NULL, node)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_list_lost(s->core, NULL, node));
 }
 
 static int take_lost(struct shoal_op *op, void *ret_lost) {
     struct lib_lost_op *o = (struct lib_lost_op *)op;
-    int rc = client_list_lost_next(op->core, &o->row);
-    if (rc == 0) {
-        o->lost = (struct shoal_lost){.name = o->row.name, .part = o->row.part, .size = o->row.size};
-        memcpy(o->lost.version.bytes, o->row.at.version, sizeof(o->lost.version.bytes));
-        memcpy(o->lost.chunk.bytes, o->row.at.digest.bytes, sizeof(o->lost.chunk.bytes));
-        *(const struct shoal_lost **)ret_lost = &o->lost;
-    }
-    return rc;
+    TRY(client_list_lost_next(op->core, &o->row));
+    o->lost = (struct shoal_lost){.name = o->row.name, .part = o->row.part, .size = o->row.size};
+    memcpy(o->lost.version.bytes, o->row.at.version, sizeof(o->lost.version.bytes));
+    memcpy(o->lost.chunk.bytes, o->row.at.digest.bytes, sizeof(o->lost.chunk.bytes));
+    *(const struct shoal_lost **)ret_lost = &o->lost;
+    return 0;
 }
 
 int shoal_lost_next(struct shoal_op *op, const struct shoal_lost **ret_lost) {
@@ -90,29 +92,32 @@ struct lib_activity_op {
 static const struct lib_family activity_family = {.size = sizeof(struct lib_activity_op)};
 
 struct shoal_op *shoal_activity(struct shoal *s, uint32_t node, const struct shoal_activity_cursor *after) {
-    const struct client_message m = {.kind = CLIENT_ACTIVITY,
-                                     .u.telemetry = {.node = node,
-                                                     .started_ms = after ? after->started_ms : 0,
-                                                     .after_event = after ? after->event : 0}};
+    struct client_message m = {.kind = CLIENT_ACTIVITY, .u.telemetry.node = node};
+    if (after) {
+        m.u.telemetry.started_ms = after->started_ms;
+        m.u.telemetry.after_event = after->event;
+    }
     const struct client_call_params call = {.request = &m, .verb = "activity"};
     struct shoal_op *op = lib_begin(s, &activity_family);
-    return op ? lib_started(op, client_call(s->core, NULL, &call)) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    return lib_started(op, client_call(s->core, NULL, &call));
 }
 
 static int take_response(struct lib_activity_op *o) {
-    int rc = o->response ? 0 : client_call_next(o->base.core, &o->response, &o->rows);
-    if (rc == 0 && o->response->kind != CLIENT_ACTIVITY_REPLY) {
+    if (!o->response) {
+        TRY(client_call_next(o->base.core, &o->response, &o->rows));
+    }
+    if (o->response->kind != CLIENT_ACTIVITY_REPLY) {
         return lib_fail(&o->base, ERR_PROTOCOL, "activity: the response is malformed");
     }
-    return rc;
+    return 0;
 }
 
 static int take_activity(struct shoal_op *op, void *ret_activity) {
     struct lib_activity_op *o = (struct lib_activity_op *)op;
-    int rc = take_response(o);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(take_response(o));
     const struct activity *a = &o->response->u.activity;
     o->activity = (struct shoal_activity){.cursor = {a->started_ms, a->last_event},
                                           .release = a->release,
@@ -132,13 +137,13 @@ int shoal_activity_result(struct shoal_op *op, const struct shoal_activity **ret
 
 static int take_event(struct shoal_op *op, void *ret_event) {
     struct lib_activity_op *o = (struct lib_activity_op *)op;
-    int rc = take_response(o);
-    if (rc != 0) {
-        return rc;
+    TRY(take_response(o));
+    const int rc = rows_next(&o->rows, &o->row);
+    if (rc == ERR_NOT_FOUND) {
+        return SHOAL_DONE;
     }
-    rc = rows_next(&o->rows, &o->row);
     if (rc != 0) {
-        return rc == ERR_NOT_FOUND ? SHOAL_DONE : lib_fail(op, rc, "activity: an event is malformed");
+        return lib_fail(op, rc, "activity: an event is malformed");
     }
     memcpy(o->message, o->row.message, o->row.message_size);
     o->message[o->row.message_size] = '\0';

@@ -62,11 +62,15 @@ int shoal_attach_uv(struct shoal *s, struct uv_loop_s *loop) {
         return lib_set_error(ERR_INVALID, "shoal_attach_uv: the handle already runs on a loop or a thread");
     }
     struct lib_uv *u = calloc(1, sizeof(*u));
-    int rc = u ? uv_poll_init(loop, &u->poll, s->epoll_fd) : UV_ENOMEM;
+    int rc = UV_ENOMEM;
+    if (u) {
+        rc = uv_poll_init(loop, &u->poll, s->epoll_fd);
+    }
     if (rc != 0) {
         free(u);
         return lib_set_error(rc == UV_ENOMEM ? ERR_NOMEM : ERR_IO, "shoal_attach_uv: %s", uv_strerror(rc));
     }
+
     (void)uv_timer_init(loop, &u->timer); /* these cannot fail */
     (void)uv_prepare_init(loop, &u->prepare);
     u->handle = s;

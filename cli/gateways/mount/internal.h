@@ -65,22 +65,22 @@ void invalidator_collect(struct invalidator *v); /* call when done_fd is readabl
 void invalidator_stop(struct invalidator *v);    /* after the kernel has ended the session */
 
 /* metrics.c. The first prints its error, and metrics_close must follow it in any case. */
-bool metrics_open(struct fuse_adapter *a);
-void metrics_count(const struct kernel_request *r, int error, const struct shoal_fs_result *result);
+bool metrics_open(struct fuse_adapter *adapter);
+void metrics_count(const struct kernel_request *request, int error, const struct shoal_fs_result *result);
 int metrics_fd(const struct mount_metrics *m); /* to be polled; -1 without a server */
 /* Serves the clients, and returns the timeout for the next poll: this one, or a shorter one. */
 int metrics_serve(struct mount_metrics *m, bool is_readable, int timeout_ms);
 void metrics_close(struct mount_metrics *m);
 
 /* requests.c */
-void adapter_log(struct fuse_adapter *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void adapter_log(struct fuse_adapter *adapter, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Starts the call. From the template it takes `req`, `reply` and the members that the reply needs. */
-void request_start(struct fuse_adapter *a, const struct kernel_request *template, struct shoal_fs_call *call);
-void request_release_handle(struct fuse_adapter *a, struct shoal_fs_handle *handle);
-void requests_invalidated(struct fuse_adapter *a);
+void request_start(struct fuse_adapter *adapter, const struct kernel_request *template, struct shoal_fs_call *call);
+void request_release_handle(struct fuse_adapter *adapter, struct shoal_fs_handle *handle);
+void requests_invalidated(struct fuse_adapter *adapter);
 /* Replies to the requests of processes that are being killed, which the kernel would otherwise keep waiting. */
-void requests_check_callers(struct fuse_adapter *a);
-void requests_abort(struct fuse_adapter *a);
+void requests_check_callers(struct fuse_adapter *adapter);
+void requests_abort(struct fuse_adapter *adapter);
 
 /* replies.c */
 reply_function reply_entry, reply_attr, reply_open, reply_write, reply_data, reply_xattr, reply_directory, reply_lock,

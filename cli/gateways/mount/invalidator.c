@@ -16,7 +16,13 @@ static void *invalidate(void *arg) {
 
 bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct fuse_session *session) {
     *v = (struct invalidator){.fuse = fuse, .session = session, .done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-    if (v->done_fd < 0 || pipe2(v->inodes, O_CLOEXEC) != 0 || fcntl(v->inodes[1], F_SETFL, O_NONBLOCK) != 0) {
+    if (v->done_fd < 0) {
+        return false;
+    }
+    if (pipe2(v->inodes, O_CLOEXEC) != 0) {
+        return false;
+    }
+    if (fcntl(v->inodes[1], F_SETFL, O_NONBLOCK) != 0) {
         return false;
     }
     errno = pthread_create(&v->thread, NULL, invalidate, v);
@@ -31,7 +37,9 @@ bool invalidator_add(struct invalidator *v, uint64_t inode) {
 
 void invalidator_collect(struct invalidator *v) {
     eventfd_t count = 0;
-    v->done += eventfd_read(v->done_fd, &count) == 0 ? count : 0;
+    if (eventfd_read(v->done_fd, &count) == 0) {
+        v->done += count;
+    }
 }
 
 void invalidator_stop(struct invalidator *v) {

@@ -42,13 +42,13 @@ struct mount_metrics {
     uint64_t read_bytes, written_bytes;
 };
 
-void metrics_count(const struct kernel_request *r, int error, const struct shoal_fs_result *result) {
-    struct mount_metrics *m = r->adapter->metrics;
-    if (!m || r->kind >= KINDS || !kind_names[r->kind]) {
+void metrics_count(const struct kernel_request *request, int error, const struct shoal_fs_result *result) {
+    struct mount_metrics *m = request->adapter->metrics;
+    if (!m || request->kind >= KINDS || !kind_names[request->kind]) {
         return;
     }
-    struct kind_metrics *k = &m->kinds[r->kind];
-    const uint64_t duration_us = (uv_hrtime() - r->started_ns) / 1000;
+    struct kind_metrics *k = &m->kinds[request->kind];
+    const uint64_t duration_us = (uv_hrtime() - request->started_ns) / 1000;
     size_t bound = 0;
     while (bound < BOUNDS && duration_us > bounds_us[bound]) {
         bound++;
@@ -57,47 +57,56 @@ void metrics_count(const struct kernel_request *r, int error, const struct shoal
     k->sum_us += duration_us;
     k->durations[bound]++;
     k->errors[error < ERRORS ? error : EIO]++;
-    m->read_bytes += error == 0 && r->kind == SHOAL_FS_READ ? result->data_size : 0;
-    m->written_bytes += error == 0 && r->kind == SHOAL_FS_WRITE ? r->size : 0;
+    if (error == 0 && request->kind == SHOAL_FS_READ) {
+        m->read_bytes += result->data_size;
+    }
+    if (error == 0 && request->kind == SHOAL_FS_WRITE) {
+        m->written_bytes += request->size;
+    }
 }
 
-static void write_single(struct prometheus *p, const char *name, const char *type, const char *help, uint64_t value) {
-    prometheus_family(p, name, type, help);
-    prometheus_sample(p, NULL, value);
+static void write_single(struct prometheus *writer, const char *name, const char *type, const char *help,
+                         uint64_t value) {
+    prometheus_family(writer, name, type, help);
+    prometheus_sample(writer, NULL, value);
 }
 
-static void write_metrics(const struct fuse_adapter *a, struct buf *out) {
-    const struct mount_metrics *m = a->metrics;
-    struct prometheus p = {.out = out, .lower_case = true, .short_bounds = true};
-    const struct kernel_request *r;
+static void write_metrics(const struct fuse_adapter *adapter, struct buf *out) {
+    const struct mount_metrics *m = adapter->metrics;
+    struct prometheus writer = {.out = out, .lower_case = true, .short_bounds = true};
+    const struct kernel_request *request;
     uint64_t active = 0;
-    TAILQ_FOREACH(r, &a->running, link) {
+    TAILQ_FOREACH(request, &adapter->running, link) {
         active++;
     }
-    write_single(&p, "shoal_mount_active_calls", "gauge", "Calls in progress.", active);
-    write_single(&p, "shoal_mount_buffered_bytes", "gauge", "Memory of uncommitted writes.", shoal_fs_buffered(a->fs));
-    write_single(&p, "shoal_mount_read_bytes_total", "counter", "Bytes that the kernel has read.", m->read_bytes);
-    write_single(&p, "shoal_mount_written_bytes_total", "counter", "Bytes that it has written.", m->written_bytes);
-    prometheus_family(&p, "shoal_mount_calls_total", "counter", "Finished calls, by kind.");
+
+    write_single(&writer, "shoal_mount_active_calls", "gauge", "Calls in progress.", active);
+    write_single(&writer, "shoal_mount_buffered_bytes", "gauge", "Memory of uncommitted writes.",
+                 shoal_fs_buffered(adapter->fs));
+    write_single(&writer, "shoal_mount_read_bytes_total", "counter", "Bytes that the kernel has read.", m->read_bytes);
+    write_single(&writer, "shoal_mount_written_bytes_total", "counter", "Bytes that it has written.", m->written_bytes);
+    prometheus_family(&writer, "shoal_mount_calls_total", "counter", "Finished calls, by kind.");
     for (size_t i = 0; i < KINDS; i++) {
         if (m->kinds[i].count > 0) {
-            prometheus_sample(&p, PROMETHEUS_LABELS("call", kind_names[i]), m->kinds[i].count);
+            prometheus_sample(&writer, PROMETHEUS_LABELS("call", kind_names[i]), m->kinds[i].count);
         }
     }
-    prometheus_family(&p, "shoal_mount_errors_total", "counter", "Failed calls, by kind and error.");
+
+    prometheus_family(&writer, "shoal_mount_errors_total", "counter", "Failed calls, by kind and error.");
     for (size_t i = 0; i < KINDS; i++) {
         for (int error = 1; error < ERRORS; error++) {
             if (m->kinds[i].errors[error] > 0) {
-                prometheus_sample(&p, PROMETHEUS_LABELS("call", kind_names[i], "error", strerrorname_np(error)),
+                prometheus_sample(&writer, PROMETHEUS_LABELS("call", kind_names[i], "error", strerrorname_np(error)),
                                   m->kinds[i].errors[error]);
             }
         }
     }
-    prometheus_family(&p, "shoal_mount_call_duration_seconds", "histogram", "Time from a request to its reply.");
+
+    prometheus_family(&writer, "shoal_mount_call_duration_seconds", "histogram", "Time from a request to its reply.");
     for (size_t i = 0; i < KINDS; i++) {
         if (m->kinds[i].count > 0) {
-            prometheus_histogram(&p, PROMETHEUS_LABELS("call", kind_names[i]), bounds_us, BOUNDS, m->kinds[i].durations,
-                                 m->kinds[i].sum_us);
+            prometheus_histogram(&writer, PROMETHEUS_LABELS("call", kind_names[i]), bounds_us, BOUNDS,
+                                 m->kinds[i].durations, m->kinds[i].sum_us);
         }
     }
 }
@@ -124,35 +133,39 @@ static void request_finished(struct http_request *http) {
     (void)http;
 }
 
-bool metrics_open(struct fuse_adapter *a) {
+bool metrics_open(struct fuse_adapter *adapter) {
     static const struct http_handlers handlers = {.head = head_arrived, .finished = request_finished};
-    const struct http_options options = {.listen = a->params->metrics_listen,
+    const struct http_options options = {.listen = adapter->params->metrics_listen,
                                          .connections_max = CONNECTIONS_MAX,
                                          .timeout_ms = CLIENT_TIMEOUT_MS,
                                          .handlers = &handlers,
-                                         .ctx = a};
+                                         .ctx = adapter};
     char error[HTTP_ERROR_SIZE] = "out of memory, or too many open files";
     if (!options.listen) {
         return true;
     }
+
     struct mount_metrics *m = calloc(1, sizeof(*m));
     if (m && uv_loop_init(&m->loop) == 0) {
         (void)signal(SIGPIPE, SIG_IGN);
-        a->metrics = m;
+        adapter->metrics = m;
         m->server = http_server_open(&m->loop, &options, error);
     } else {
         free(m);
     }
-    if (!a->metrics || !a->metrics->server) {
+    if (!adapter->metrics || !adapter->metrics->server) {
         cli_error("mount: --metrics-listen: %s", error);
         return false;
     }
-    cli_error("mount: metrics are at http://%s" METRICS_PATH, http_server_address(a->metrics->server));
+    cli_error("mount: metrics are at http://%s" METRICS_PATH, http_server_address(adapter->metrics->server));
     return true;
 }
 
 int metrics_fd(const struct mount_metrics *m) {
-    return m ? uv_backend_fd(&m->loop) : -1;
+    if (!m) {
+        return -1;
+    }
+    return uv_backend_fd(&m->loop);
 }
 
 int metrics_serve(struct mount_metrics *m, bool is_readable, int timeout_ms) {
@@ -164,7 +177,10 @@ int metrics_serve(struct mount_metrics *m, bool is_readable, int timeout_ms) {
         (void)uv_run(&m->loop, UV_RUN_NOWAIT);
     }
     const int own_ms = uv_backend_timeout(&m->loop);
-    return own_ms >= 0 && (timeout_ms < 0 || own_ms < timeout_ms) ? own_ms : timeout_ms;
+    if (own_ms >= 0 && (timeout_ms < 0 || own_ms < timeout_ms)) {
+        return own_ms;
+    }
+    return timeout_ms;
 }
 
 void metrics_close(struct mount_metrics *m) {

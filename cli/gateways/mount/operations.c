@@ -91,9 +91,15 @@ static void on_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
         fail(req, EINVAL);
         return;
     }
+    uint32_t call_flags = 0;
+    if (flags & RENAME_NOREPLACE) {
+        call_flags |= SHOAL_FS_NO_REPLACE;
+    }
+    if (flags & RENAME_EXCHANGE) {
+        call_flags |= SHOAL_FS_EXCHANGE;
+    }
     CALL(req, NULL, .kind = SHOAL_FS_RENAME, .inode = parent, .name = name, .to_inode = to_parent, .to_name = to_name,
-         .flags =
-             (flags & RENAME_NOREPLACE ? SHOAL_FS_NO_REPLACE : 0) | (flags & RENAME_EXCHANGE ? SHOAL_FS_EXCHANGE : 0));
+         .flags = call_flags);
 }
 
 static void on_opendir(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *file) {
@@ -102,12 +108,12 @@ static void on_opendir(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *
 }
 
 static void read_directory(fuse_req_t req, size_t size, off_t offset, struct fuse_file_info *file, bool plus) {
-    const struct kernel_request r = {
+    const struct kernel_request request = {
         .req = req, .reply = reply_directory, .size = size, .offset = (uint64_t)offset, .with_attributes = plus};
-    request_start(adapter, &r,
+    request_start(adapter, &request,
                   &(struct shoal_fs_call){.kind = SHOAL_FS_READDIR,
                                           .handle = handle_of(file),
-                                          .offset = r.offset,
+                                          .offset = request.offset,
                                           .length = 1 + size / (plus ? ENTRY_PLUS_SIZE_MIN : ENTRY_SIZE_MIN)});
 }
 
@@ -130,7 +136,13 @@ static void on_getattr(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *
 
 /* Times are limited to the years 1678 to 2262. */
 static int64_t ns_of(struct timespec t) {
-    return t.tv_sec >= INT64_MAX / NS ? INT64_MAX : t.tv_sec <= INT64_MIN / NS ? INT64_MIN : t.tv_sec * NS + t.tv_nsec;
+    if (t.tv_sec >= INT64_MAX / NS) {
+        return INT64_MAX;
+    }
+    if (t.tv_sec <= INT64_MIN / NS) {
+        return INT64_MIN;
+    }
+    return t.tv_sec * NS + t.tv_nsec;
 }
 
 static void on_setattr(fuse_req_t req, fuse_ino_t inode, struct stat *to, int parts, struct fuse_file_info *file) {
@@ -165,25 +177,31 @@ static bool refuses_xattr(fuse_req_t req, const char *name) {
 }
 
 static void on_getxattr(fuse_req_t req, fuse_ino_t inode, const char *name, size_t size) {
-    if (!name || !refuses_xattr(req, name)) {
-        request_start(
-            adapter,
-            &(const struct kernel_request){.req = req, .reply = name ? reply_xattr : reply_xattr_names, .size = size},
-            &(struct shoal_fs_call){
-                .kind = name ? SHOAL_FS_GETXATTR : SHOAL_FS_LISTXATTR, .inode = inode, .name = name});
+    if (refuses_xattr(req, name)) {
+        return;
     }
+    request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_xattr, .size = size},
+                  &(struct shoal_fs_call){.kind = SHOAL_FS_GETXATTR, .inode = inode, .name = name});
 }
 
 static void on_listxattr(fuse_req_t req, fuse_ino_t inode, size_t size) {
-    on_getxattr(req, inode, NULL, size);
+    request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_xattr_names, .size = size},
+                  &(struct shoal_fs_call){.kind = SHOAL_FS_LISTXATTR, .inode = inode});
 }
 
 static void on_setxattr(fuse_req_t req, fuse_ino_t inode, const char *name, const char *value, size_t size, int flags) {
-    if (!refuses_xattr(req, name)) {
-        CALL(req, NULL, .kind = SHOAL_FS_SETXATTR, .inode = inode, .name = name, .data = value, .data_size = size,
-             .flags =
-                 (flags & XATTR_CREATE ? SHOAL_FS_NO_REPLACE : 0) | (flags & XATTR_REPLACE ? SHOAL_FS_MUST_EXIST : 0));
+    if (refuses_xattr(req, name)) {
+        return;
     }
+    uint32_t call_flags = 0;
+    if (flags & XATTR_CREATE) {
+        call_flags |= SHOAL_FS_NO_REPLACE;
+    }
+    if (flags & XATTR_REPLACE) {
+        call_flags |= SHOAL_FS_MUST_EXIST;
+    }
+    CALL(req, NULL, .kind = SHOAL_FS_SETXATTR, .inode = inode, .name = name, .data = value, .data_size = size,
+         .flags = call_flags);
 }
 
 static void on_removexattr(fuse_req_t req, fuse_ino_t inode, const char *name) {
@@ -264,14 +282,21 @@ static void on_lseek(fuse_req_t req, fuse_ino_t inode, off_t offset, int whence,
 
 /* ---- locks ---- */
 
-static struct shoal_fs_lock lock_of(const struct flock *l, const struct fuse_file_info *file) {
-    return (struct shoal_fs_lock){.owner = file->lock_owner,
-                                  .first = (uint64_t)l->l_start,
-                                  .last = l->l_len == 0 ? INT64_MAX : (uint64_t)l->l_start + (uint64_t)l->l_len - 1,
-                                  .pid = (uint32_t)l->l_pid,
-                                  .mode = l->l_type == F_WRLCK   ? SHOAL_FS_EXCLUSIVE
-                                          : l->l_type == F_RDLCK ? SHOAL_FS_SHARED
-                                                                 : SHOAL_FS_UNLOCKED};
+static struct shoal_fs_lock lock_of(const struct flock *range, const struct fuse_file_info *file) {
+    struct shoal_fs_lock lock = {.owner = file->lock_owner,
+                                 .first = (uint64_t)range->l_start,
+                                 .last = INT64_MAX,
+                                 .pid = (uint32_t)range->l_pid,
+                                 .mode = SHOAL_FS_UNLOCKED};
+    if (range->l_len != 0) {
+        lock.last = lock.first + (uint64_t)range->l_len - 1;
+    }
+    if (range->l_type == F_WRLCK) {
+        lock.mode = SHOAL_FS_EXCLUSIVE;
+    } else if (range->l_type == F_RDLCK) {
+        lock.mode = SHOAL_FS_SHARED;
+    }
+    return lock;
 }
 
 static void on_getlk(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *file, struct flock *lock) {
@@ -286,7 +311,12 @@ static void on_setlk(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *fi
 }
 
 static void on_flock(fuse_req_t req, fuse_ino_t inode, struct fuse_file_info *file, int operation) {
-    const struct flock whole = {.l_type = operation & LOCK_EX ? F_WRLCK : operation & LOCK_SH ? F_RDLCK : F_UNLCK};
+    struct flock whole = {.l_type = F_UNLCK};
+    if (operation & LOCK_EX) {
+        whole.l_type = F_WRLCK;
+    } else if (operation & LOCK_SH) {
+        whole.l_type = F_RDLCK;
+    }
     struct shoal_fs_lock lock = lock_of(&whole, file);
     (void)inode;
     lock.is_flock = true;
@@ -302,7 +332,9 @@ static void status_read(struct shoal_op *op, void *req) {
     if (rc == SHOAL_PENDING) {
         return;
     }
-    adapter->usable.bytes = rc == 0 ? swarm->usable : adapter->usable.bytes;
+    if (rc == 0) {
+        adapter->usable.bytes = swarm->usable;
+    }
     adapter->usable.read_ms = shoal_now_ms();
     adapter->usable.op = NULL;
     shoal_op_free(op);
@@ -349,10 +381,12 @@ void operations_get(struct fuse_lowlevel_ops *out, bool with_locks) {
                                       .listxattr = on_listxattr,
                                       .removexattr = on_removexattr,
                                       .create = on_create,
-                                      .getlk = with_locks ? on_getlk : NULL,
-                                      .setlk = with_locks ? on_setlk : NULL,
-                                      .flock = with_locks ? on_flock : NULL,
                                       .fallocate = on_fallocate,
                                       .copy_file_range = on_copy,
                                       .lseek = on_lseek};
+    if (with_locks) {
+        out->getlk = on_getlk;
+        out->setlk = on_setlk;
+        out->flock = on_flock;
+    }
 }

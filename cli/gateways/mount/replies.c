@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/gateways/mount/internal.h"
+#include "crypto/minmax.h"
 
 #define NS 1000000000
 #define IO_SIZE (128 * 1024) /* programs size their buffers by it */
@@ -16,65 +17,70 @@ static struct timespec time_of(int64_t ns) {
     return (struct timespec){.tv_sec = ns / NS - (rest < 0), .tv_nsec = rest < 0 ? rest + NS : rest};
 }
 
-static struct fuse_entry_param entry_of(const struct shoal_fs_stat *s) {
-    return (struct fuse_entry_param){.ino = s->inode,
-                                     .attr = {.st_ino = s->inode,
-                                              .st_mode = s->mode,
-                                              .st_nlink = s->links,
-                                              .st_uid = s->uid,
-                                              .st_gid = s->gid,
-                                              .st_rdev = s->device,
-                                              .st_size = (off_t)s->size,
+static struct fuse_entry_param entry_of(const struct shoal_fs_stat *stat) {
+    return (struct fuse_entry_param){.ino = stat->inode,
+                                     .attr = {.st_ino = stat->inode,
+                                              .st_mode = stat->mode,
+                                              .st_nlink = stat->links,
+                                              .st_uid = stat->uid,
+                                              .st_gid = stat->gid,
+                                              .st_rdev = stat->device,
+                                              .st_size = (off_t)stat->size,
                                               .st_blksize = IO_SIZE,
-                                              .st_blocks = (blkcnt_t)((s->stored + SECTOR - 1) / SECTOR),
-                                              .st_atim = time_of(s->accessed_ns),
-                                              .st_mtim = time_of(s->modified_ns),
-                                              .st_ctim = time_of(s->changed_ns)},
-                                     .attr_timeout = s->valid_ms / 1000.0,
-                                     .entry_timeout = s->name_valid_ms / 1000.0};
+                                              .st_blocks = (blkcnt_t)((stat->stored + SECTOR - 1) / SECTOR),
+                                              .st_atim = time_of(stat->accessed_ns),
+                                              .st_mtim = time_of(stat->modified_ns),
+                                              .st_ctim = time_of(stat->changed_ns)},
+                                     .attr_timeout = stat->valid_ms / 1000.0,
+                                     .entry_timeout = stat->name_valid_ms / 1000.0};
 }
 
-void reply_entry(struct kernel_request *r, const struct shoal_fs_result *result) {
+void reply_entry(struct kernel_request *request, const struct shoal_fs_result *result) {
     const struct fuse_entry_param e = entry_of(&result->stat);
-    r->adapter->fuse.reply_entry(r->req, &e);
+    request->adapter->fuse.reply_entry(request->req, &e);
 }
 
-void reply_attr(struct kernel_request *r, const struct shoal_fs_result *result) {
+void reply_attr(struct kernel_request *request, const struct shoal_fs_result *result) {
     const struct fuse_entry_param e = entry_of(&result->stat);
-    r->adapter->fuse.reply_attr(r->req, &e.attr, e.attr_timeout);
+    request->adapter->fuse.reply_attr(request->req, &e.attr, e.attr_timeout);
 }
 
 /* The invalidator has dropped the pages if that was needed. A reply fails if the kernel no longer waits for it. */
-void reply_open(struct kernel_request *r, const struct shoal_fs_result *result) {
+void reply_open(struct kernel_request *request, const struct shoal_fs_result *result) {
     const struct fuse_entry_param e = entry_of(&result->stat);
-    const struct libfuse *fuse = &r->adapter->fuse;
-    r->file.fh = (uintptr_t)result->handle;
-    r->file.keep_cache = r->kind != SHOAL_FS_OPENDIR;
-    if ((r->kind == SHOAL_FS_CREATE ? fuse->reply_create(r->req, &e, &r->file) : fuse->reply_open(r->req, &r->file)) !=
-        0) {
-        request_release_handle(r->adapter, result->handle);
+    const struct libfuse *fuse = &request->adapter->fuse;
+    request->file.fh = (uintptr_t)result->handle;
+    request->file.keep_cache = request->kind != SHOAL_FS_OPENDIR;
+    int rc;
+    if (request->kind == SHOAL_FS_CREATE) {
+        rc = fuse->reply_create(request->req, &e, &request->file);
+    } else {
+        rc = fuse->reply_open(request->req, &request->file);
+    }
+    if (rc != 0) {
+        request_release_handle(request->adapter, result->handle);
     }
 }
 
-void reply_data(struct kernel_request *r, const struct shoal_fs_result *result) {
-    r->adapter->fuse.reply_buf(r->req, result->data, result->data_size);
+void reply_data(struct kernel_request *request, const struct shoal_fs_result *result) {
+    request->adapter->fuse.reply_buf(request->req, result->data, result->data_size);
 }
 
-void reply_write(struct kernel_request *r, const struct shoal_fs_result *result) {
-    r->adapter->fuse.reply_write(r->req, r->kind == SHOAL_FS_COPY ? result->number : r->size);
+void reply_write(struct kernel_request *request, const struct shoal_fs_result *result) {
+    request->adapter->fuse.reply_write(request->req, request->kind == SHOAL_FS_COPY ? result->number : request->size);
 }
 
-void reply_offset(struct kernel_request *r, const struct shoal_fs_result *result) {
-    r->adapter->fuse.reply_lseek(r->req, (off_t)result->number);
+void reply_offset(struct kernel_request *request, const struct shoal_fs_result *result) {
+    request->adapter->fuse.reply_lseek(request->req, (off_t)result->number);
 }
 
-void reply_xattr(struct kernel_request *r, const struct shoal_fs_result *result) {
-    if (r->size == 0) {
-        r->adapter->fuse.reply_xattr(r->req, result->data_size);
-    } else if (r->size < result->data_size) {
-        r->adapter->fuse.reply_err(r->req, ERANGE);
+void reply_xattr(struct kernel_request *request, const struct shoal_fs_result *result) {
+    if (request->size == 0) {
+        request->adapter->fuse.reply_xattr(request->req, result->data_size);
+    } else if (request->size < result->data_size) {
+        request->adapter->fuse.reply_err(request->req, ERANGE);
     } else {
-        reply_data(r, result);
+        reply_data(request, result);
     }
 }
 
@@ -82,12 +88,12 @@ bool xattr_is_reserved(const char *name) {
     return strncmp(name, "shoal.", strlen("shoal.")) == 0;
 }
 
-void reply_xattr_names(struct kernel_request *r, const struct shoal_fs_result *result) {
+void reply_xattr_names(struct kernel_request *request, const struct shoal_fs_result *result) {
     const char *all = (const char *)result->data;
     char *names = malloc(result->data_size + 1);
     struct shoal_fs_result shown = {.data = (const void *)names};
     if (!names) {
-        r->adapter->fuse.reply_err(r->req, ENOMEM);
+        request->adapter->fuse.reply_err(request->req, ENOMEM);
         return;
     }
     for (size_t at = 0, size; at < result->data_size; at += size) {
@@ -97,46 +103,63 @@ void reply_xattr_names(struct kernel_request *r, const struct shoal_fs_result *r
             shown.data_size += size;
         }
     }
-    reply_xattr(r, &shown);
+    reply_xattr(request, &shown);
     free(names);
 }
 
-void reply_directory(struct kernel_request *r, const struct shoal_fs_result *result) {
-    const struct libfuse *fuse = &r->adapter->fuse;
-    char *out = malloc(r->size);
+void reply_directory(struct kernel_request *request, const struct shoal_fs_result *result) {
+    const struct libfuse *fuse = &request->adapter->fuse;
+    char *out = malloc(request->size);
+    if (!out) {
+        fuse->reply_err(request->req, ENOMEM);
+        return;
+    }
+
     size_t used = 0;
-    for (uint64_t i = 0; out && i < result->number; i++) {
+    for (uint64_t i = 0; i < result->number; i++) {
         const struct shoal_fs_entry *entry = &result->entries[i];
         struct fuse_entry_param e = entry_of(&entry->stat);
-        const off_t next = (off_t)(r->offset + i + 1);
-        e.ino = entry->stat.name_valid_ms > 0 ? e.ino : 0; /* the kernel then takes only the name, type and number */
-        const size_t size = r->with_attributes
-                                ? fuse->add_direntry_plus(r->req, out + used, r->size - used, entry->name, &e, next)
-                                : fuse->add_direntry(r->req, out + used, r->size - used, entry->name, &e.attr, next);
-        if (size > r->size - used) {
+        const off_t next = (off_t)(request->offset + i + 1);
+        if (entry->stat.name_valid_ms == 0) {
+            e.ino = 0; /* the kernel then takes only the name, type and number */
+        }
+        size_t size;
+        if (request->with_attributes) {
+            size = fuse->add_direntry_plus(request->req, out + used, request->size - used, entry->name, &e, next);
+        } else {
+            size = fuse->add_direntry(request->req, out + used, request->size - used, entry->name, &e.attr, next);
+        }
+        if (size > request->size - used) {
             break;
         }
         used += size;
     }
-    (void)(out ? fuse->reply_buf(r->req, out, used) : fuse->reply_err(r->req, ENOMEM));
+    fuse->reply_buf(request->req, out, used);
     free(out);
 }
 
-void reply_lock(struct kernel_request *r, const struct shoal_fs_result *result) {
+void reply_lock(struct kernel_request *request, const struct shoal_fs_result *result) {
     const struct shoal_fs_lock *l = &result->lock;
-    const struct flock lock = {.l_type = l->mode == SHOAL_FS_EXCLUSIVE ? F_WRLCK
-                                         : l->mode == SHOAL_FS_SHARED  ? F_RDLCK
-                                                                       : F_UNLCK,
-                               .l_whence = SEEK_SET,
-                               .l_start = (off_t)l->first,
-                               .l_len = l->last >= INT64_MAX ? 0 : (off_t)(l->last - l->first + 1),
-                               .l_pid = (pid_t)l->pid};
-    r->adapter->fuse.reply_lock(r->req, &lock);
+    struct flock lock = {.l_type = F_UNLCK, .l_whence = SEEK_SET, .l_start = (off_t)l->first, .l_pid = (pid_t)l->pid};
+    if (l->mode == SHOAL_FS_EXCLUSIVE) {
+        lock.l_type = F_WRLCK;
+    } else if (l->mode == SHOAL_FS_SHARED) {
+        lock.l_type = F_RDLCK;
+    }
+    if (l->last < INT64_MAX) {
+        lock.l_len = (off_t)(l->last - l->first + 1);
+    }
+    request->adapter->fuse.reply_lock(request->req, &lock);
 }
 
 static uint64_t left_of(uint64_t most, uint64_t used, uint64_t otherwise) {
-    const uint64_t left = most > used ? most - used : 0;
-    return most > 0 && left < otherwise ? left : otherwise;
+    if (most == 0) {
+        return otherwise;
+    }
+    if (used >= most) {
+        return 0;
+    }
+    return MIN(most - used, otherwise);
 }
 
 /* Removed files still take space, so a full file system keeps its size. df would hide one of size 0. */
@@ -145,24 +168,27 @@ static uint64_t size_blocks(uint64_t last_blocks, uint64_t used_bytes, uint64_t 
     if (free_blocks > 0 || blocks > last_blocks) {
         return blocks;
     }
-    return last_blocks > 0 ? last_blocks : 1;
+    return MAX(last_blocks, 1);
 }
 
-void reply_statfs(struct kernel_request *r, const struct shoal_fs_result *result) {
-    const uint64_t usable =
-        r->adapter->usable.bytes == SHOAL_USABLE_UNKNOWN ? UNKNOWN_FREE_BYTES : r->adapter->usable.bytes;
+void reply_statfs(struct kernel_request *request, const struct shoal_fs_result *result) {
+    uint64_t usable = request->adapter->usable.bytes;
+    if (usable == SHOAL_USABLE_UNKNOWN) {
+        usable = UNKNOWN_FREE_BYTES;
+    }
     const uint64_t free_blocks = left_of(result->usage.bytes_max, result->usage.bytes, usable) / STATFS_BLOCK;
     const uint64_t inodes = result->usage.inodes;
     const uint64_t free_inodes =
         left_of(result->usage.inodes_max, inodes, left_of(SHOAL_FS_INODES_MAX, inodes, UINT64_MAX));
-    r->adapter->size_blocks = size_blocks(usable == 0 ? r->adapter->size_blocks : 0, result->usage.bytes, free_blocks);
+    request->adapter->size_blocks =
+        size_blocks(usable == 0 ? request->adapter->size_blocks : 0, result->usage.bytes, free_blocks);
     const struct statvfs s = {.f_bsize = STATFS_BLOCK,
                               .f_frsize = STATFS_BLOCK,
-                              .f_blocks = r->adapter->size_blocks,
+                              .f_blocks = request->adapter->size_blocks,
                               .f_bfree = free_blocks,
                               .f_bavail = free_blocks,
                               .f_files = inodes + free_inodes,
                               .f_ffree = free_inodes,
                               .f_namemax = SHOAL_FS_NAME_MAX};
-    r->adapter->fuse.reply_statfs(r->req, &s);
+    request->adapter->fuse.reply_statfs(request->req, &s);
 }

@@ -16,84 +16,111 @@
 #define SLOW_MS 1000
 #define PROCESS_EXITING 4u /* PF_EXITING in proc(5) */
 
-void adapter_log(struct fuse_adapter *a, const char *format, ...) {
+void adapter_log(struct fuse_adapter *adapter, const char *format, ...) {
     char line[1024];
     va_list list;
     va_start(list, format);
     (void)vsnprintf(line, sizeof(line), format, list);
     va_end(list);
-    if (a->logs_to_syslog) {
+    if (adapter->logs_to_syslog) {
         cli_sanitise(line);
-        syslog(LOG_DAEMON | LOG_ERR, "mount %s: %s", a->params->bucket, line);
+        syslog(LOG_DAEMON | LOG_ERR, "mount %s: %s", adapter->params->bucket, line);
     } else {
-        cli_error("mount %s: %s", a->params->bucket, line);
+        cli_error("mount %s: %s", adapter->params->bucket, line);
     }
 }
 
-void request_release_handle(struct fuse_adapter *a, struct shoal_fs_handle *handle) {
-    request_start(a, &(const struct kernel_request){0},
+void request_release_handle(struct fuse_adapter *adapter, struct shoal_fs_handle *handle) {
+    request_start(adapter, &(const struct kernel_request){0},
                   &(struct shoal_fs_call){.kind = SHOAL_FS_RELEASE, .handle = handle});
 }
 
 /* The kernel repeats an open after ESTALE, and then finds the file that another machine has just created. */
-static int error_of(const struct kernel_request *r, int error) {
-    return r->kind == SHOAL_FS_CREATE && error == EEXIST && !(r->file.flags & O_EXCL) ? ESTALE : error;
+static int error_of(const struct kernel_request *request, int error) {
+    if (request->kind == SHOAL_FS_CREATE && error == EEXIST && !(request->file.flags & O_EXCL)) {
+        return ESTALE;
+    }
+    return error;
 }
 
-static void request_end(struct kernel_request *r) {
-    struct fuse_adapter *a = r->adapter;
+static void log_failure(struct fuse_adapter *adapter, const char *context, const char *cause) {
+    if (shoal_now_ms() >= adapter->logged_ms + LOG_EVERY_MS) {
+        adapter->logged_ms = shoal_now_ms();
+        adapter_log(adapter, "%s%s", context, cause);
+    }
+}
+
+/* Returns a value of errno, and logs the failures that this value does not explain to the caller. */
+static int take_result(struct kernel_request *request, const struct shoal_fs_result **ret_result) {
+    const int rc = shoal_fs_result(request->op, ret_result);
+    if (rc != 0) {
+        log_failure(request->adapter, "", shoal_op_error(request->op));
+        return rc == SHOAL_ERR_NOMEM ? ENOMEM : EIO;
+    }
+    const struct shoal_fs_result *result = *ret_result;
+    const bool is_unreported = request->kind == SHOAL_FS_RELEASE && result->error != 0;
+    if (result->status != 0 || is_unreported) {
+        const char *cause = result->message;
+        if (!cause) {
+            cause = strerror(result->error);
+        }
+        log_failure(request->adapter, is_unreported ? "writes to a file that is now closed have failed: " : "", cause);
+    }
+    return result->error;
+}
+
+static void request_end(struct kernel_request *request) {
+    struct fuse_adapter *adapter = request->adapter;
     const struct shoal_fs_result *result = NULL;
-    int rc = shoal_fs_result(r->op, &result);
-    const int error = rc == 0 ? result->error : rc == SHOAL_ERR_NOMEM ? ENOMEM : EIO;
-    const bool is_unreported = rc == 0 && r->kind == SHOAL_FS_RELEASE && error != 0;
-    if ((rc != 0 || result->status != 0 || is_unreported) && shoal_now_ms() >= a->logged_ms + LOG_EVERY_MS) {
-        a->logged_ms = shoal_now_ms();
-        adapter_log(a, "%s%s", is_unreported ? "writes to a file that is now closed have failed: " : "",
-                    rc != 0           ? shoal_op_error(r->op)
-                    : result->message ? result->message
-                                      : strerror(error));
-    }
-    metrics_count(r, error, result);
-    if (r->req && (error != 0 || !r->reply)) {
-        a->fuse.reply_err(r->req, error_of(r, error));
-    } else if (r->req) {
-        r->reply(r, result);
+    const int error = take_result(request, &result);
+    metrics_count(request, error, result);
+    if (request->req && (error != 0 || !request->reply)) {
+        adapter->fuse.reply_err(request->req, error_of(request, error));
+    } else if (request->req) {
+        request->reply(request, result);
     } else if (error == 0 && result->handle) {
-        request_release_handle(a, result->handle);
+        request_release_handle(adapter, result->handle);
     }
-    shoal_op_free(r->op);
-    free(r);
+    shoal_op_free(request->op);
+    free(request);
 }
 
 /* An open or a lock promises current content, so it also waits for the invalidations that earlier calls have started.
  */
 static void call_progressed(struct shoal_op *op, void *ctx) {
-    struct kernel_request *r = ctx;
-    struct fuse_adapter *a = r->adapter;
+    struct kernel_request *request = ctx;
+    struct fuse_adapter *adapter = request->adapter;
     const struct shoal_fs_result *result = NULL;
-    int rc = r->has_ended ? SHOAL_PENDING : shoal_fs_result(op, &result);
+    if (request->has_ended) {
+        return;
+    }
+
+    const int rc = shoal_fs_result(op, &result);
     if (rc == SHOAL_PENDING) {
         return;
     }
-    r->has_ended = true;
-    TAILQ_REMOVE(&a->running, r, link);
-    if (rc == 0 && result->is_changed && !invalidator_add(&a->invalidator, result->stat.inode)) {
-        adapter_log(a, "the kernel does not drop its cache fast enough, so reads may return old content");
+    request->has_ended = true;
+    TAILQ_REMOVE(&adapter->running, request, link);
+    if (rc == 0 && result->is_changed && !invalidator_add(&adapter->invalidator, result->stat.inode)) {
+        adapter_log(adapter, "the kernel does not drop its cache fast enough, so reads may return old content");
     }
-    r->after = a->invalidator.sent;
-    if ((r->kind == SHOAL_FS_OPEN || r->kind == SHOAL_FS_LOCK) && r->after > a->invalidator.done) {
-        TAILQ_INSERT_TAIL(&a->delayed, r, link);
+
+    request->after = adapter->invalidator.sent;
+    if ((request->kind == SHOAL_FS_OPEN || request->kind == SHOAL_FS_LOCK) &&
+        request->after > adapter->invalidator.done) {
+        TAILQ_INSERT_TAIL(&adapter->delayed, request, link);
     } else {
-        request_end(r);
+        request_end(request);
     }
 }
 
-void requests_invalidated(struct fuse_adapter *a) {
-    invalidator_collect(&a->invalidator);
-    for (struct kernel_request *r = TAILQ_FIRST(&a->delayed), *next; r && r->after <= a->invalidator.done; r = next) {
-        next = TAILQ_NEXT(r, link);
-        TAILQ_REMOVE(&a->delayed, r, link);
-        request_end(r);
+void requests_invalidated(struct fuse_adapter *adapter) {
+    invalidator_collect(&adapter->invalidator);
+    for (struct kernel_request *request = TAILQ_FIRST(&adapter->delayed), *next;
+         request && request->after <= adapter->invalidator.done; request = next) {
+        next = TAILQ_NEXT(request, link);
+        TAILQ_REMOVE(&adapter->delayed, request, link);
+        request_end(request);
     }
 }
 
@@ -102,33 +129,43 @@ static void interrupted(fuse_req_t req, void *ctx) {
     shoal_fs_interrupt(((struct kernel_request *)ctx)->op);
 }
 
-void request_start(struct fuse_adapter *a, const struct kernel_request *template, struct shoal_fs_call *call) {
-    struct kernel_request *r = malloc(sizeof(*r));
-    const pid_t pid = template->req ? a->fuse.req_ctx(template->req)->pid : 0;
+void request_start(struct fuse_adapter *adapter, const struct kernel_request *template, struct shoal_fs_call *call) {
+    struct kernel_request *request = malloc(sizeof(*request));
+    pid_t pid = 0;
+    if (template->req) {
+        pid = adapter->fuse.req_ctx(template->req)->pid;
+    }
     const uint64_t started_ns = uv_hrtime();
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     call->size = sizeof(*call);
-    call->now_ns = call->now_ns ? call->now_ns : (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
+    if (!call->now_ns) {
+        call->now_ns = (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
+    }
+
     call->thread = (uint32_t)pid;
-    struct shoal_op *op = r ? shoal_fs_call(a->fs, call) : NULL;
+    struct shoal_op *op = NULL;
+    if (request) {
+        op = shoal_fs_call(adapter->fs, call);
+    }
     if (!op) {
-        free(r);
+        free(request);
         if (template->req) {
-            a->fuse.reply_err(template->req, ENOMEM);
+            adapter->fuse.reply_err(template->req, ENOMEM);
         }
         return;
     }
-    *r = *template;
-    r->adapter = a;
-    r->op = shoal_op_notify(op, call_progressed, r);
-    r->kind = call->kind;
-    r->pid = pid;
-    r->started_ms = shoal_now_ms();
-    r->started_ns = started_ns;
-    TAILQ_INSERT_TAIL(&a->running, r, link);
+
+    *request = *template;
+    request->adapter = adapter;
+    request->op = shoal_op_notify(op, call_progressed, request);
+    request->kind = call->kind;
+    request->pid = pid;
+    request->started_ms = shoal_now_ms();
+    request->started_ns = started_ns;
+    TAILQ_INSERT_TAIL(&adapter->running, request, link);
     if (call->flags & SHOAL_FS_WAIT) {
-        a->fuse.req_interrupt_func(r->req, interrupted, r);
+        adapter->fuse.req_interrupt_func(request->req, interrupted, request);
     }
 }
 
@@ -138,43 +175,48 @@ static bool is_dying(pid_t pid) {
     char path[64], text[1024];
     (void)snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", (int)pid, (int)pid);
     FILE *file = fopen(path, "re");
-    const size_t size = file ? fread(text, 1, sizeof(text) - 1, file) : 0;
-    unsigned long long flags = 0, pending = 0;
-    if (file) {
-        (void)fclose(file);
+    if (!file) {
+        return false;
     }
+    const size_t size = fread(text, 1, sizeof(text) - 1, file);
+    (void)fclose(file);
     text[size] = '\0';
+    unsigned long long flags = 0, pending = 0;
     const char *at = strrchr(text, ')'); /* the end of field 2, the name */
     for (int field = 3; at && (at = strchr(at + 1, ' ')) != NULL; field++) {
-        flags = field == 9 ? strtoull(at, NULL, 10) : flags;
-        pending = field == 31 ? strtoull(at, NULL, 10) : pending;
+        if (field == 9) {
+            flags = strtoull(at, NULL, 10);
+        }
+        if (field == 31) {
+            pending = strtoull(at, NULL, 10);
+        }
     }
     return (flags & PROCESS_EXITING) || (pending >> (SIGKILL - 1) & 1);
 }
 
 /* A process that exits normally also closes its files, so a close is given up only after a longer time. */
-void requests_check_callers(struct fuse_adapter *a) {
+void requests_check_callers(struct fuse_adapter *adapter) {
     const uint64_t now = shoal_now_ms();
-    struct kernel_request *r;
-    TAILQ_FOREACH(r, &a->running, link) {
-        const uint64_t slow_ms = r->kind == SHOAL_FS_CLOSE ? 10 * SLOW_MS : SLOW_MS;
-        if (r->req && r->pid > 0 && now >= r->started_ms + slow_ms && is_dying(r->pid)) {
-            a->fuse.reply_err(r->req, EINTR);
-            r->req = NULL;
-            shoal_fs_interrupt(r->op);
+    struct kernel_request *request;
+    TAILQ_FOREACH(request, &adapter->running, link) {
+        const uint64_t slow_ms = request->kind == SHOAL_FS_CLOSE ? 10 * SLOW_MS : SLOW_MS;
+        if (request->req && request->pid > 0 && now >= request->started_ms + slow_ms && is_dying(request->pid)) {
+            adapter->fuse.reply_err(request->req, EINTR);
+            request->req = NULL;
+            shoal_fs_interrupt(request->op);
         }
     }
 }
 
-void requests_abort(struct fuse_adapter *a) {
-    TAILQ_CONCAT(&a->running, &a->delayed, link);
-    for (struct kernel_request *r = TAILQ_FIRST(&a->running), *next; r; r = next) {
-        next = TAILQ_NEXT(r, link);
-        if (r->req) {
-            a->fuse.reply_err(r->req, ENOTCONN);
+void requests_abort(struct fuse_adapter *adapter) {
+    TAILQ_CONCAT(&adapter->running, &adapter->delayed, link);
+    for (struct kernel_request *request = TAILQ_FIRST(&adapter->running), *next; request; request = next) {
+        next = TAILQ_NEXT(request, link);
+        if (request->req) {
+            adapter->fuse.reply_err(request->req, ENOTCONN);
         }
-        shoal_op_free(r->op);
-        free(r);
+        shoal_op_free(request->op);
+        free(request);
     }
-    TAILQ_INIT(&a->running);
+    TAILQ_INIT(&adapter->running);
 }

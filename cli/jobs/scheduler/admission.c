@@ -14,7 +14,9 @@ static void refuse(struct jobs_agent *a, struct jobs_job *job, const char *reaso
     if (reason && !job->admission.refusal && !job->finished) {
         jobs_notice(a, "job %s is refused: %s", job->name, reason);
     }
-    job->admission.refusal = job->admission.refusal ? job->admission.refusal : reason;
+    if (!job->admission.refusal) {
+        job->admission.refusal = reason;
+    }
 }
 
 /* ---- the specification ------------------------------------------------------------------------------------------ */
@@ -73,7 +75,11 @@ static void check_job(struct jobs_agent *a, struct jobs_job *job) {
         jobs_request_mark_name(spec, verdict->request_mark);
         refuse(a, job, check_spec(a, job));
     }
-    struct jobs_mark *mark = verdict->refusal ? NULL : jobs_table_find(&a->marks.table, verdict->mark);
+
+    struct jobs_mark *mark = NULL;
+    if (!verdict->refusal) {
+        mark = jobs_table_find(&a->marks.table, verdict->mark);
+    }
     const bool is_closed = job->finished || job->stopped;
     if (mark && is_closed && !mark->closed) {
         mark->closed = true;
@@ -108,16 +114,18 @@ void jobs_review_trust(struct jobs_agent *a, const struct jobs_agent_record *rec
 static void publish_refusal(struct jobs_agent *a, const struct jobs_job *job) {
     const struct jobs_refusal *known = jobs_table_find(&job->refusals, a->name);
     struct jobs_refusal_record record = {.revision = job->revision};
-    struct jobs_txn t;
-    if ((known && known->record.revision == job->revision) || !jobs_is_eligible(job, a->self, NULL) ||
-        !jobs_slot_is_free(a, &a->refusal)) {
+    struct jobs_txn txn;
+    if (known && known->record.revision == job->revision) {
+        return;
+    }
+    if (!jobs_is_eligible(job, a->self, NULL) || !jobs_slot_is_free(a, &a->refusal)) {
         return;
     }
     jobs_copy_text(record.reason, sizeof(record.reason), job->admission.refusal);
-    jobs_txn_init(&t);
-    jobs_txn_if(&t, jobs_key(job->name, "spec"), job->revision);
-    jobs_txn_put(&t, jobs_path("job/%s/refusal/%s", job->name, a->name), &jobs_refusal_schema, &record, a->lease);
-    jobs_slot_send(a, &a->refusal, &t);
+    jobs_txn_init(&txn);
+    jobs_txn_if(&txn, jobs_key(job->name, "spec"), job->revision);
+    jobs_txn_put(&txn, jobs_path("job/%s/refusal/%s", job->name, a->name), &jobs_refusal_schema, &record, a->lease);
+    jobs_slot_send(a, &a->refusal, &txn);
 }
 
 /* ---- the task list ---------------------------------------------------------------------------------------------- */
@@ -126,7 +134,10 @@ static bool index_list(const struct jobs_spec *spec, const uint8_t *list, uint32
     const size_t pins_size = (size_t)jobs_string_count(spec->inputs) * JOBS_PIN_SIZE;
     size_t offset = 0;
     for (uint32_t i = 0; i < entries; i++) {
-        const uint8_t *end = offset < spec->list_size ? memchr(list + offset, '\0', spec->list_size - offset) : NULL;
+        if (offset >= spec->list_size) {
+            return false;
+        }
+        const uint8_t *end = memchr(list + offset, '\0', spec->list_size - offset);
         if (!end) {
             return false;
         }
@@ -177,10 +188,18 @@ static void download_list(struct jobs_agent *a, struct jobs_job *job) {
         jobs_replace(&a->op, &a->download,
                      client_get(a->op.client, &a->op, &(const struct client_get_params){.request = &m}));
     }
-    while (a->download && !a->list.error && (rc = client_get_read(a->download, &bytes, &size)) == 0) {
+    if (!a->download) {
+        return;
+    }
+
+    while (!a->list.error) {
+        rc = client_get_read(a->download, &bytes, &size);
+        if (rc != 0) {
+            break;
+        }
         buf_append(&a->list, bytes, size);
     }
-    if (!a->download || rc == CLIENT_PENDING) {
+    if (rc == CLIENT_PENDING) {
         return;
     }
     if (rc < 0 && rc != ERR_NOT_FOUND) {
@@ -270,10 +289,14 @@ const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, c
 }
 
 void jobs_retract_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_start *start) {
-    const bool is_run = job->job.spec.kind == JOBS_PERIODIC;
-    const uint64_t serial = is_run ? jobs_run_serial(a, job, start->tick_ms) : 1;
-    struct jobs_mark *mark =
-        is_run ? jobs_run_mark(a, job, start->tick_ms) : jobs_table_find(&a->marks.table, job->admission.mark);
+    uint64_t serial = 1;
+    struct jobs_mark *mark;
+    if (job->job.spec.kind == JOBS_PERIODIC) {
+        serial = jobs_run_serial(a, job, start->tick_ms);
+        mark = jobs_run_mark(a, job, start->tick_ms);
+    } else {
+        mark = jobs_table_find(&a->marks.table, job->admission.mark);
+    }
     if (mark && mark->generation == start->job.spec.generation && serial != 0 && mark->serial == serial) {
         mark->serial--;
         jobs_marks_changed(&a->marks, mark);

@@ -4,80 +4,99 @@
 #include "node/base/container.h"
 #include "cli/lib/core/lease.h"
 #include "cli/jobs/scheduler/agent_internal.h"
+#include "crypto/minmax.h"
 
 #define RECORD_SIZE_MAX 16384 /* of the labels, the features and the keys */
 
 /* ---- events ----------------------------------------------------------------------------------------------------- */
 
 static struct jobs_attempt *next_to_stop(const struct jobs_agent *a) {
-    struct jobs_attempt *at;
-    TAILQ_FOREACH(at, &a->attempts, link) {
-        if (at->state == ATTEMPT_RUNNING && at->stop_is_due) {
-            break;
+    struct jobs_attempt *attempt;
+    TAILQ_FOREACH(attempt, &a->attempts, link) {
+        if (attempt->state == ATTEMPT_RUNNING && attempt->stop_is_due) {
+            return attempt;
         }
     }
-    return at;
+    return NULL;
 }
 
 static struct jobs_attempt *next_to_start(const struct jobs_agent *a) {
-    struct jobs_attempt *at = NULL;
-    if (a->self && client_now_ms(a->op.client) < a->deadline_ms) {
-        TAILQ_FOREACH(at, &a->attempts, link) {
-            if (at->state == ATTEMPT_STARTING) {
-                break;
-            }
+    struct jobs_attempt *attempt;
+    if (!a->self || client_now_ms(a->op.client) >= a->deadline_ms) {
+        return NULL;
+    }
+    TAILQ_FOREACH(attempt, &a->attempts, link) {
+        if (attempt->state == ATTEMPT_STARTING) {
+            return attempt;
         }
     }
-    return at;
+    return NULL;
 }
 
 /* Stops precede a new deadline, which must not extend an attempt of an earlier lease. Marks precede starts. */
 static enum jobs_event_kind next_kind(const struct jobs_agent *a) {
-    return next_to_stop(a)                                  ? JOBS_EVENT_STOP
-           : a->deadline_ms > a->reported_deadline_ms       ? JOBS_EVENT_DEADLINE
-           : a->marks.unsaved.size > 0 || a->marks.replaces ? JOBS_EVENT_SAVE
-           : a->notices.size > 0                            ? JOBS_EVENT_NOTICE
-           : a->join_is_due                                 ? JOBS_EVENT_JOINED
-           : next_to_start(a)                               ? JOBS_EVENT_START
-                                                            : JOBS_EVENT_NONE;
+    if (next_to_stop(a)) {
+        return JOBS_EVENT_STOP;
+    }
+    if (a->deadline_ms > a->reported_deadline_ms) {
+        return JOBS_EVENT_DEADLINE;
+    }
+    if (a->marks.unsaved.size > 0 || a->marks.replaces) {
+        return JOBS_EVENT_SAVE;
+    }
+    if (a->notices.size > 0) {
+        return JOBS_EVENT_NOTICE;
+    }
+    if (a->join_is_due) {
+        return JOBS_EVENT_JOINED;
+    }
+    if (next_to_start(a)) {
+        return JOBS_EVENT_START;
+    }
+    return JOBS_EVENT_NONE;
 }
 
-static void take_event(struct jobs_agent *a, uint64_t wall_ms, struct jobs_event *e) {
-    struct jobs_attempt *at = e->kind == JOBS_EVENT_STOP ? next_to_stop(a) : next_to_start(a);
-    switch (e->kind) {
+static void take_event(struct jobs_agent *a, uint64_t wall_ms, struct jobs_event *event) {
+    struct jobs_attempt *attempt;
+    switch (event->kind) {
     case JOBS_EVENT_START:
-        at->state = ATTEMPT_RUNNING;
-        e->attempt = &at->start;
+        attempt = next_to_start(a);
+        attempt->state = ATTEMPT_RUNNING;
+        event->attempt = &attempt->start;
         break;
     case JOBS_EVENT_STOP:
-        at->stop_is_due = false;
-        e->attempt = &at->start;
-        e->reason = at->stop;
-        e->grace_ms = at->is_killed ? 0 : at->start.job.spec.grace_ms;
+        attempt = next_to_stop(a);
+        attempt->stop_is_due = false;
+        event->attempt = &attempt->start;
+        event->reason = attempt->stop;
+        event->grace_ms = attempt->is_killed ? 0 : attempt->start.job.spec.grace_ms;
         break;
     case JOBS_EVENT_DEADLINE:
-        e->deadline_ms = a->reported_deadline_ms = a->deadline_ms;
+        event->deadline_ms = a->reported_deadline_ms = a->deadline_ms;
         break;
     case JOBS_EVENT_SAVE:
-        e->replace = jobs_marks_take(&a->marks, wall_ms, &a->event);
-        e->bytes = (struct space_bytes){a->event.bytes, a->event.size};
+        event->replace = jobs_marks_take(&a->marks, wall_ms, &a->event);
+        event->bytes = (struct space_bytes){a->event.bytes, a->event.size};
         break;
     case JOBS_EVENT_NOTICE:
         buf_clear(&a->event);
         buf_append(&a->event, a->notices.bytes, strlen((const char *)a->notices.bytes) + 1);
         buf_drop_front(&a->notices, a->event.size);
-        e->message = (const char *)a->event.bytes;
+        event->message = (const char *)a->event.bytes;
         break;
     default:
         a->join_is_due = false;
-        e->lease = a->lease;
+        event->lease = a->lease;
     }
 }
 
 int jobs_agent_next(struct client_op *op, uint64_t wall_ms, struct jobs_event *out) {
     struct jobs_agent *a = (struct jobs_agent *)op;
     a->wall_offset_ms = wall_ms - client_now_ms(op->client);
-    *out = (struct jobs_event){.kind = op->status == CLIENT_PENDING ? next_kind(a) : JOBS_EVENT_NONE};
+    *out = (struct jobs_event){.kind = JOBS_EVENT_NONE};
+    if (op->status == CLIENT_PENDING) {
+        out->kind = next_kind(a);
+    }
     if (out->kind != JOBS_EVENT_NONE) {
         take_event(a, wall_ms, out);
     }
@@ -85,7 +104,7 @@ int jobs_agent_next(struct client_op *op, uint64_t wall_ms, struct jobs_event *o
         client_op_fail_as(op, NULL);
     }
     if (op->status != CLIENT_PENDING) {
-        return op->status == 0 ? CLIENT_DONE : op->status;
+        return client_op_stream_status(op);
     }
     return out->kind != JOBS_EVENT_NONE ? 0 : CLIENT_PENDING;
 }
@@ -116,17 +135,18 @@ void jobs_attempt_ended(struct client_op *op, struct jobs_start *attempt, const 
     if ((result->unsignalled || (at->stop_is_due && !at->is_killed)) && attempt->job.spec.kind != JOBS_SERVICE) {
         at->stop = JOBS_STOP_NONE;
     }
-    if (at->stop == JOBS_STOP_NONE && (result->lost || (!has_succeeded && !result->unsignalled && attempt->fenced &&
-                                                        at->ended_ms >= a->reported_deadline_ms))) {
+    const bool was_fenced_out =
+        !has_succeeded && !result->unsignalled && attempt->fenced && at->ended_ms >= a->reported_deadline_ms;
+    if (at->stop == JOBS_STOP_NONE && (result->lost || was_fenced_out)) {
         at->stop = JOBS_STOP_LOST;
     }
     client_op_schedule(op);
 }
 
 bool jobs_agent_holds(const struct client_op *op, uint64_t token) {
-    const struct jobs_attempt *at;
-    TAILQ_FOREACH(at, &((const struct jobs_agent *)op)->attempts, link) {
-        if (at->start.token == token) {
+    const struct jobs_attempt *attempt;
+    TAILQ_FOREACH(attempt, &((const struct jobs_agent *)op)->attempts, link) {
+        if (attempt->start.token == token) {
             return true;
         }
     }
@@ -174,7 +194,10 @@ void jobs_agent_leave(struct client_op *op, uint64_t wait_ms) {
 /* ---- the operation ---------------------------------------------------------------------------------------------- */
 
 static void update_view(struct jobs_agent *a) {
-    const int rc = jobs_is_due(a, a->watch_at_ms) ? jobs_pool_update(&a->pool, &a->op) : CLIENT_PENDING;
+    if (!jobs_is_due(a, a->watch_at_ms)) {
+        return;
+    }
+    const int rc = jobs_pool_update(&a->pool, &a->op);
     if (rc < 0) {
         jobs_report_failure(a, rc == ERR_NOMEM ? NULL : a->pool.watch);
         client_op_free(a->pool.watch);
@@ -205,9 +228,9 @@ static void agent_step(struct client_op *op) {
 
 static void agent_release(struct client_op *op) {
     struct jobs_agent *a = (struct jobs_agent *)op;
-    for (struct jobs_attempt *at = TAILQ_FIRST(&a->attempts), *next; at; at = next) {
-        next = TAILQ_NEXT(at, link);
-        jobs_attempt_free(a, at);
+    for (struct jobs_attempt *attempt = TAILQ_FIRST(&a->attempts), *next; attempt; attempt = next) {
+        next = TAILQ_NEXT(attempt, link);
+        jobs_attempt_free(a, attempt);
     }
     jobs_pool_release(&a->pool);
     jobs_marks_release(&a->marks);
@@ -217,9 +240,9 @@ static void agent_release(struct client_op *op) {
     buf_release(&a->list);
 }
 
-struct client_op *jobs_agent(struct client *c, struct client_op *parent, const struct jobs_agent_params *params) {
+struct client_op *jobs_agent(struct client *client, struct client_op *parent, const struct jobs_agent_params *params) {
     static const struct client_op_type type = {.step = agent_step, .release = agent_release};
-    struct jobs_agent *a = client_op_new(c, parent, &type, sizeof(*a));
+    struct jobs_agent *a = client_op_new(client, parent, &type, sizeof(*a));
     if (!a) {
         return NULL;
     }
@@ -233,11 +256,14 @@ struct client_op *jobs_agent(struct client *c, struct client_op *parent, const s
     jobs_copy_lists(lists, sizeof(lists) / sizeof(lists[0]), &a->strings);
     a->ttl_ms = params->ttl_ms;
     a->lease = params->lease;
-    a->deadline_ms = a->lease ? params->deadline_ms : 0;
-    a->resumed_revision = a->lease ? JOBS_RESUMING : 0;
-    a->balance_ms = params->balance_ms < JOBS_DURATION_MAX_MS ? params->balance_ms : JOBS_DURATION_MAX_MS;
+    if (a->lease != 0) {
+        a->deadline_ms = params->deadline_ms;
+        a->resumed_revision = JOBS_RESUMING;
+    }
+
+    a->balance_ms = MIN(params->balance_ms, JOBS_DURATION_MAX_MS);
     a->evict_at_ms = a->idle_ms = CLIENT_NEVER;
-    a->wall_offset_ms = params->wall_ms - client_now_ms(c);
+    a->wall_offset_ms = params->wall_ms - client_now_ms(client);
     const int rc = jobs_marks_init(&a->marks, params->marks);
     if (!jobs_pool_init(&a->pool, &a->op, params->pool) || !client_lease_check_ttl(&a->op, params->ttl_ms)) {
         return &a->op;

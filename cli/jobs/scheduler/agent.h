@@ -67,7 +67,7 @@ struct jobs_result {
 };
 
 /* Copies its arguments, and returns NULL if memory runs out. It finishes after jobs_agent_leave. */
-struct client_op *jobs_agent(struct client *c, struct client_op *parent, const struct jobs_agent_params *params);
+struct client_op *jobs_agent(struct client *client, struct client_op *parent, const struct jobs_agent_params *params);
 /* Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. `wall_ms` is the machine's current time. */
 int jobs_agent_next(struct client_op *op, uint64_t wall_ms, struct jobs_event *out);
 /* Continues an attempt of an earlier run, before the operation's first step. ERR_INVALID if the checkpoint is

@@ -100,7 +100,7 @@ struct jobs_agent {
 
 /* Fails the agent and returns NULL if memory runs out. */
 struct jobs_attempt *jobs_attempt_new(struct jobs_agent *a, const struct jobs_job *job, struct jobs_task *task);
-void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *at);
+void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *attempt);
 /* Whether this time has come. If not, the agent will step again then. */
 bool jobs_is_due(struct jobs_agent *a, uint64_t at_ms);
 /* Queues a message for the driver's log, unless it repeats the last one. */
@@ -108,10 +108,10 @@ void jobs_notice(struct jobs_agent *a, const char *format, ...) __attribute__((f
 /* Reports the failure of a request. Fails the agent if a retry cannot succeed. */
 void jobs_report_failure(struct jobs_agent *a, const struct client_op *request);
 bool jobs_slot_is_free(struct jobs_agent *a, struct jobs_slot *slot);
-void jobs_slot_send(struct jobs_agent *a, struct jobs_slot *slot, struct jobs_txn *t);
+void jobs_slot_send(struct jobs_agent *a, struct jobs_slot *slot, struct jobs_txn *txn);
 /* Begins a transaction that writes a task under the agent's lease, if the task is still as in the view. A NULL record
  * removes it. */
-void jobs_txn_task(struct jobs_txn *t, const struct jobs_agent *a, const struct jobs_job *job,
+void jobs_txn_task(struct jobs_txn *txn, const struct jobs_agent *a, const struct jobs_job *job,
                    const struct jobs_task *task, const struct jobs_task_record *record);
 /* Removes files in the background. A failure leaves them until the job is removed. */
 void jobs_discard(struct jobs_agent *a, struct jobs_path prefix, const char *before);
@@ -161,18 +161,19 @@ bool jobs_has_read_clock_since(struct jobs_agent *a, uint64_t since_ms);
 /* ---- checkpoint.c ---- */
 
 /* Fills in `start` with copies, because the view may drop the job at any time. Returns false if memory runs out. */
-bool jobs_attempt_copy(const struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
+bool jobs_attempt_copy(const struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
                        const struct jobs_task_record *claim);
 
 /* ---- claims.c ---- */
 
 /* May add a claim of another task of the list to the transaction that commits this attempt's success. */
-void jobs_claim_next(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job, struct jobs_txn *t);
+void jobs_claim_next(struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
+                     struct jobs_txn *txn);
 
 /* ---- result.c ---- */
 
 /* Commits the result of an attempt that holds its claim, and publishes its outputs. */
-void jobs_commit(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
+void jobs_commit(struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
                  const struct jobs_task *task);
 
 /* ---- update.c ---- */
@@ -184,9 +185,9 @@ uint64_t jobs_healthy_at_ms(const struct jobs_job *job, const struct jobs_task *
 bool jobs_others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task,
                            bool updated);
 /* Whether the attempt would be the same if it started now. */
-bool jobs_is_current(const struct jobs_attempt *at, const struct jobs_job *job);
+bool jobs_is_current(const struct jobs_attempt *attempt, const struct jobs_job *job);
 /* Whether this only instance of a service may have its successor beside it, on the same agent. */
-bool jobs_may_overlap(const struct jobs_attempt *at, const struct jobs_job *job);
+bool jobs_may_overlap(const struct jobs_attempt *attempt, const struct jobs_job *job);
 /* Whether such a successor may have failed because of the old instance, and gets another attempt without it. */
 bool jobs_may_have_collided(const struct jobs_job *job, const struct jobs_task *task);
 
@@ -195,7 +196,7 @@ bool jobs_may_have_collided(const struct jobs_job *job, const struct jobs_task *
 /* Why a running attempt that holds its claim must stop now. */
 enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task);
 /* Begins or cancels an update or a move of such an attempt, if it is time for that. */
-void jobs_consider_move(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
+void jobs_consider_move(struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
                         const struct jobs_task *task);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "crypto/errors.h"
 #include "cli/jobs/scheduler/agent_internal.h"
+#include "crypto/minmax.h"
 
 #define NOTICE_SIZE 512
 #define NOTICES_SIZE_MAX 16384 /* further ones are dropped until the driver takes these */
@@ -21,24 +22,24 @@ const char *jobs_stop_text(enum jobs_stop reason) {
 }
 
 struct jobs_attempt *jobs_attempt_new(struct jobs_agent *a, const struct jobs_job *job, struct jobs_task *task) {
-    struct jobs_attempt *at = calloc(1, sizeof(*at));
-    if (!at) {
+    struct jobs_attempt *attempt = calloc(1, sizeof(*attempt));
+    if (!attempt) {
         client_op_fail_as(&a->op, NULL);
         return NULL;
     }
-    memcpy(at->job, job->name, sizeof(at->job));
-    at->start.task = task->number;
-    at->reserves = job->job.spec.reserves;
-    buf_init(&at->bytes, SIZE_MAX);
-    TAILQ_INSERT_TAIL(&a->attempts, at, link);
-    task->attempt = at;
-    return at;
+    memcpy(attempt->job, job->name, sizeof(attempt->job));
+    attempt->start.task = task->number;
+    attempt->reserves = job->job.spec.reserves;
+    buf_init(&attempt->bytes, SIZE_MAX);
+    TAILQ_INSERT_TAIL(&a->attempts, attempt, link);
+    task->attempt = attempt;
+    return attempt;
 }
 
-void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *at) {
-    TAILQ_REMOVE(&a->attempts, at, link);
-    buf_release(&at->bytes);
-    free(at);
+void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *attempt) {
+    TAILQ_REMOVE(&a->attempts, attempt, link);
+    buf_release(&attempt->bytes);
+    free(attempt);
 }
 
 bool jobs_is_due(struct jobs_agent *a, uint64_t at_ms) {
@@ -54,7 +55,8 @@ uint64_t jobs_swarm_time_ms(const struct jobs_agent *a) {
 
 uint64_t jobs_latest_time_ms(const struct jobs_agent *a) {
     const uint64_t own_ms = a->now_ms + a->wall_offset_ms;
-    return own_ms > jobs_swarm_time_ms(a) ? own_ms : jobs_swarm_time_ms(a);
+    const uint64_t swarm_ms = jobs_swarm_time_ms(a);
+    return MAX(own_ms, swarm_ms);
 }
 
 void jobs_notice(struct jobs_agent *a, const char *format, ...) {
@@ -95,21 +97,21 @@ bool jobs_slot_is_free(struct jobs_agent *a, struct jobs_slot *slot) {
     return !slot->op && jobs_is_due(a, slot->retry_at_ms) && is_current && a->op.status == CLIENT_PENDING;
 }
 
-void jobs_slot_send(struct jobs_agent *a, struct jobs_slot *slot, struct jobs_txn *t) {
+void jobs_slot_send(struct jobs_agent *a, struct jobs_slot *slot, struct jobs_txn *txn) {
     slot->is_txn = true;
-    jobs_replace(&a->op, &slot->op, jobs_txn_send(t, &a->op, a->pool.space.text));
+    jobs_replace(&a->op, &slot->op, jobs_txn_send(txn, &a->op, a->pool.space.text));
 }
 
-void jobs_txn_task(struct jobs_txn *t, const struct jobs_agent *a, const struct jobs_job *job,
+void jobs_txn_task(struct jobs_txn *txn, const struct jobs_agent *a, const struct jobs_job *job,
                    const struct jobs_task *task, const struct jobs_task_record *record) {
     const struct jobs_path key = jobs_task_key(job->name, task->number);
-    jobs_txn_init(t);
-    jobs_txn_if_agent(t, a->name, a->lease);
-    jobs_txn_if(t, key, task->revision);
+    jobs_txn_init(txn);
+    jobs_txn_if_agent(txn, a->name, a->lease);
+    jobs_txn_if(txn, key, task->revision);
     if (record) {
-        jobs_txn_put(t, key, &jobs_task_schema, record, 0);
+        jobs_txn_put(txn, key, &jobs_task_schema, record, 0);
     } else {
-        jobs_txn_keys(t, SPACE_REMOVE, SPACE_ONE, key, NULL);
+        jobs_txn_keys(txn, SPACE_REMOVE, SPACE_ONE, key, NULL);
     }
 }
 

@@ -31,14 +31,17 @@ static bool is_fenced(const struct jobs_spec *spec) {
     return spec->kind == JOBS_PERIODIC || jobs_may_repeat(spec);
 }
 
-static bool decode(struct jobs_attempt *at) {
-    struct jobs_start *s = &at->start;
+static bool decode(struct jobs_attempt *attempt) {
+    struct jobs_start *s = &attempt->start;
     struct jobs_checkpoint c;
-    s->checkpoint = (struct space_bytes){at->bytes.bytes, at->bytes.size};
-    if (at->bytes.error || jobs_record_decode(&checkpoint_schema, s->checkpoint, &c) != 0 ||
-        jobs_signed_decode(c.job, &s->job) != 0 || c.entry.size == 0) {
+    s->checkpoint = (struct space_bytes){attempt->bytes.bytes, attempt->bytes.size};
+    if (attempt->bytes.error || jobs_record_decode(&checkpoint_schema, s->checkpoint, &c) != 0) {
         return false;
     }
+    if (jobs_signed_decode(c.job, &s->job) != 0 || c.entry.size == 0) {
+        return false;
+    }
+
     const char *item = (const char *)c.entry.bytes;
     const size_t item_size = strnlen(item, c.entry.size) + 1;
     s->task = c.task;
@@ -49,44 +52,44 @@ static bool decode(struct jobs_attempt *at) {
     s->item = s->job.spec.has_items ? item : NULL;
     s->pins = c.entry.bytes + item_size;
     s->fenced = is_fenced(&s->job.spec);
-    at->started_ms = c.started_ms;
+    attempt->started_ms = c.started_ms;
     return item_size + (size_t)jobs_string_count(s->job.spec.inputs) * JOBS_PIN_SIZE == c.entry.size;
 }
 
-bool jobs_attempt_copy(const struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
+bool jobs_attempt_copy(const struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
                        const struct jobs_task_record *claim) {
-    const uint32_t *offset = &job->admission.offsets[job->job.spec.has_items ? at->start.task : 0];
+    const uint32_t *offset = &job->admission.offsets[job->job.spec.has_items ? attempt->start.task : 0];
     const bool is_extra_run = job->job.spec.kind == JOBS_PERIODIC && claim->tick_ms == 0;
     const struct jobs_checkpoint c = {.job = {job->bytes, job->size},
                                       .entry = {job->admission.list + offset[0], offset[1] - offset[0]},
-                                      .task = at->start.task,
+                                      .task = attempt->start.task,
                                       .token = claim->token,
                                       .tick_ms = is_extra_run ? jobs_swarm_time_ms(a) : claim->tick_ms,
                                       .state_token = claim->state_token,
-                                      .started_ms = at->started_ms,
+                                      .started_ms = attempt->started_ms,
                                       .number = claim->attempts};
-    jobs_record_encode(&checkpoint_schema, &c, &at->bytes);
-    return decode(at);
+    jobs_record_encode(&checkpoint_schema, &c, &attempt->bytes);
+    return decode(attempt);
 }
 
 int jobs_agent_adopt(struct client_op *op, struct space_bytes checkpoint, enum jobs_stop stop,
                      struct jobs_start **ret_attempt) {
     struct jobs_agent *a = (struct jobs_agent *)op;
-    struct jobs_attempt *at = calloc(1, sizeof(*at));
-    if (!at) {
+    struct jobs_attempt *attempt = calloc(1, sizeof(*attempt));
+    if (!attempt) {
         return ERR_NOMEM;
     }
-    *at = (struct jobs_attempt){
+    *attempt = (struct jobs_attempt){
         .state = ATTEMPT_RUNNING, .stop = stop, .is_killed = stop == JOBS_STOP_LOST, .may_have_moved = true};
-    buf_init(&at->bytes, SIZE_MAX);
-    buf_append(&at->bytes, checkpoint.bytes, checkpoint.size);
-    TAILQ_INSERT_TAIL(&a->attempts, at, link);
-    if (!decode(at) || strcmp(at->start.job.spec.pool, a->pool.name) != 0 || (unsigned)stop >= JOBS_STOPS) {
-        const int rc = at->bytes.error ? at->bytes.error : ERR_INVALID;
-        jobs_attempt_free(a, at);
+    buf_init(&attempt->bytes, SIZE_MAX);
+    buf_append(&attempt->bytes, checkpoint.bytes, checkpoint.size);
+    TAILQ_INSERT_TAIL(&a->attempts, attempt, link);
+    if (!decode(attempt) || strcmp(attempt->start.job.spec.pool, a->pool.name) != 0 || (unsigned)stop >= JOBS_STOPS) {
+        const int rc = attempt->bytes.error ? attempt->bytes.error : ERR_INVALID;
+        jobs_attempt_free(a, attempt);
         return rc;
     }
-    memcpy(at->job, at->start.job.spec.name, sizeof(at->job));
-    *ret_attempt = &at->start;
+    memcpy(attempt->job, attempt->start.job.spec.name, sizeof(attempt->job));
+    *ret_attempt = &attempt->start;
     return 0;
 }

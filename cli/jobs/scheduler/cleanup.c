@@ -13,8 +13,8 @@
 struct jobs_purge {
     struct client_op op;
     struct jobs_path before; /* "": no limit */
-    char to[CLIENT_NAME_MAX +
-            1]; /* "", or the prefix to which the files move, in place of their first `from_size` bytes */
+    /* "", or the prefix to which the files move, in place of their first `from_size` bytes. */
+    char to[CLIENT_NAME_MAX + 1];
     size_t from_size;
     struct client_op *list; /* NULL after its end */
     struct client_op *removals[REMOVALS_MAX];
@@ -34,7 +34,10 @@ static struct client_op *remove_file(struct jobs_purge *p, struct client_text na
 /* Returns NULL if no further name is available now. */
 static struct client_op *remove_next(struct jobs_purge *p) {
     struct client_listed listed;
-    const int rc = p->list ? client_list_next(p->list, &listed) : CLIENT_PENDING;
+    if (!p->list) {
+        return NULL;
+    }
+    const int rc = client_list_next(p->list, &listed);
     if (rc == 0 &&
         (p->before.text[0] == '\0' || client_name_order(listed.entry.name, client_text_of(p->before.text)) < 0)) {
         struct client_op *removal = NULL;
@@ -66,24 +69,26 @@ static void purge_step(struct client_op *op) {
     }
 }
 
-struct client_op *jobs_purge(struct client *c, struct client_op *parent, const char *prefix, const char *before) {
+struct client_op *jobs_purge(struct client *client, struct client_op *parent, const char *prefix, const char *before) {
     static const struct client_op_type type = {.step = purge_step};
-    struct jobs_purge *p = client_op_new(c, parent, &type, sizeof(*p));
-    if (p) {
-        const struct client_list_params params = {.prefix = client_text_of(prefix)};
-        p->before = jobs_path("%s", before ? before : "");
-        jobs_replace(&p->op, &p->list, client_list(c, &p->op, &params));
+    struct jobs_purge *p = client_op_new(client, parent, &type, sizeof(*p));
+    if (!p) {
+        return NULL;
     }
-    return p ? &p->op : NULL;
+    const struct client_list_params params = {.prefix = client_text_of(prefix)};
+    p->before = jobs_path("%s", before ? before : "");
+    jobs_replace(&p->op, &p->list, client_list(client, &p->op, &params));
+    return &p->op;
 }
 
 struct client_op *jobs_move_files(struct client_op *parent, const char *from, const char *to) {
     struct jobs_purge *p = (struct jobs_purge *)jobs_purge(parent->client, parent, from, NULL);
-    if (p) {
-        (void)snprintf(p->to, sizeof(p->to), "%s", to);
-        p->from_size = strlen(from);
+    if (!p) {
+        return NULL;
     }
-    return p ? &p->op : NULL;
+    (void)snprintf(p->to, sizeof(p->to), "%s", to);
+    p->from_size = strlen(from);
+    return &p->op;
 }
 
 /* ---- a whole job ------------------------------------------------------------------------------------------------ */
@@ -103,20 +108,20 @@ struct jobs_erase {
 };
 
 static struct client_op *remove_records(struct jobs_erase *e) {
-    struct jobs_txn t;
-    jobs_txn_init(&t);
-    jobs_txn_if(&t, jobs_key(e->name, "spec"), 0);
-    jobs_txn_if(&t, jobs_key(e->name, "progress"), e->progress_revision);
+    struct jobs_txn txn;
+    jobs_txn_init(&txn);
+    jobs_txn_if(&txn, jobs_key(e->name, "spec"), 0);
+    jobs_txn_if(&txn, jobs_key(e->name, "progress"), e->progress_revision);
     if (e->bounds.size > 0) {
-        jobs_txn_keys(&t, SPACE_REMOVE, SPACE_UNTIL, jobs_key(e->name, "task/"),
+        jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_UNTIL, jobs_key(e->name, "task/"),
                       jobs_task_key(e->name, get_u64(e->bounds.bytes)).text);
         buf_drop_front(&e->bounds, sizeof(uint64_t));
         e->state = ERASE_RECORDS;
     } else {
-        jobs_txn_keys(&t, SPACE_REMOVE, SPACE_PREFIX, jobs_key(e->name, ""), NULL);
+        jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_PREFIX, jobs_key(e->name, ""), NULL);
         e->state = ERASE_DONE;
     }
-    return jobs_txn_send(&t, &e->op, e->space.text);
+    return jobs_txn_send(&txn, &e->op, e->space.text);
 }
 
 static void erase_step(struct client_op *op) {
@@ -143,10 +148,11 @@ static void erase_release(struct client_op *op) {
 struct client_op *jobs_erase(struct client_op *parent, const struct jobs_pool *pool, const struct jobs_job *job) {
     static const struct client_op_type type = {.step = erase_step, .release = erase_release};
     struct jobs_erase *e = client_op_new(parent->client, parent, &type, sizeof(*e));
-    struct jobs_txn t;
+    struct jobs_txn txn;
     if (!e) {
         return NULL;
     }
+
     memcpy(e->name, job->name, sizeof(e->name));
     e->space = pool->space;
     e->files = jobs_files(pool->name, job->name, job->progress.id);
@@ -157,10 +163,13 @@ struct client_op *jobs_erase(struct client_op *parent, const struct jobs_pool *p
         put_u64(number, ((const struct jobs_task *)job->tasks.entries[i])->number);
         buf_append(&e->bounds, number, sizeof(number));
     }
-    jobs_txn_init(&t);
-    jobs_txn_if_job(&t, job);
-    jobs_txn_keys(&t, SPACE_REMOVE, SPACE_ONE, jobs_key(job->name, "spec"), NULL);
-    t.data.error = t.data.error ? t.data.error : e->bounds.error;
-    jobs_replace(&e->op, &e->request, jobs_txn_send(&t, &e->op, e->space.text));
+
+    jobs_txn_init(&txn);
+    jobs_txn_if_job(&txn, job);
+    jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_key(job->name, "spec"), NULL);
+    if (!txn.data.error) {
+        txn.data.error = e->bounds.error;
+    }
+    jobs_replace(&e->op, &e->request, jobs_txn_send(&txn, &e->op, e->space.text));
     return &e->op;
 }

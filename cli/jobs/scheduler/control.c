@@ -25,16 +25,16 @@ struct jobs_control {
     bool erases;       /* the request is the removal itself */
 };
 
-static void send_txn(struct jobs_control *k, struct jobs_txn *t) {
-    jobs_replace(&k->op, &k->request, jobs_txn_send(t, &k->op, k->pool.space.text));
+static void send_txn(struct jobs_control *k, struct jobs_txn *txn) {
+    jobs_replace(&k->op, &k->request, jobs_txn_send(txn, &k->op, k->pool.space.text));
 }
 
 static void request_stop(struct jobs_control *k, const struct jobs_job *job) {
-    struct jobs_txn t;
-    jobs_txn_init(&t);
-    jobs_txn_if(&t, jobs_key(job->name, "spec"), job->revision);
-    jobs_txn_put(&t, jobs_key(job->name, "stop"), NULL, NULL, 0);
-    send_txn(k, &t);
+    struct jobs_txn txn;
+    jobs_txn_init(&txn);
+    jobs_txn_if(&txn, jobs_key(job->name, "spec"), job->revision);
+    jobs_txn_put(&txn, jobs_key(job->name, "stop"), NULL, NULL, 0);
+    send_txn(k, &txn);
 }
 
 static void remove_job(struct jobs_control *k, const struct jobs_job *job) {
@@ -64,30 +64,38 @@ static const char *move_refusal(const struct jobs_control *k, const struct jobs_
     if (to) {
         return jobs_fits(job, to, reason) ? NULL : reason;
     }
-    return jobs_has_destination(&k->pool, job, task, false) ? NULL : "no other agent fits; see 'shoal job show'";
+    if (!jobs_has_destination(&k->pool, job, task, false)) {
+        return "no other agent fits; see 'shoal job show'";
+    }
+    return NULL;
 }
 
 static void request_move(struct jobs_control *k, const struct jobs_job *job) {
     const struct jobs_task *task = jobs_find_task(job, k->task);
     char reason[JOBS_REASON_SIZE];
-    const char *refusal;
     if (!task) {
         client_op_fail(&k->op, ERR_NOT_FOUND, "job %s has no open task %" PRIu64, k->name, k->task);
-    } else if (k->to[0] != '\0' && !jobs_find_member(&k->pool, k->to)) {
+        return;
+    }
+    if (k->to[0] != '\0' && !jobs_find_member(&k->pool, k->to)) {
         client_op_fail(&k->op, ERR_NOT_FOUND, "pool %s has no agent %s; see 'shoal agent ls'", k->pool.name, k->to);
-    } else if ((refusal = move_refusal(k, job, task, reason)) != NULL) {
+        return;
+    }
+
+    const char *refusal = move_refusal(k, job, task, reason);
+    if (refusal) {
         client_op_fail(&k->op, ERR_PRECONDITION, "cannot move task %" PRIu64 " of job %s%s%s: %s", k->task, k->name,
                        k->to[0] != '\0' ? " to agent " : "", k->to, refusal);
-    } else {
-        struct jobs_task_record record = task->record;
-        struct jobs_txn t;
-        record.move = JOBS_MOVE_REQUESTED;
-        memcpy(record.preferred, k->to, sizeof(record.preferred));
-        jobs_txn_init(&t);
-        jobs_txn_if(&t, jobs_task_key(k->name, k->task), task->revision);
-        jobs_txn_put(&t, jobs_task_key(k->name, k->task), &jobs_task_schema, &record, 0);
-        send_txn(k, &t);
+        return;
     }
+    struct jobs_task_record record = task->record;
+    struct jobs_txn txn;
+    record.move = JOBS_MOVE_REQUESTED;
+    memcpy(record.preferred, k->to, sizeof(record.preferred));
+    jobs_txn_init(&txn);
+    jobs_txn_if(&txn, jobs_task_key(k->name, k->task), task->revision);
+    jobs_txn_put(&txn, jobs_task_key(k->name, k->task), &jobs_task_schema, &record, 0);
+    send_txn(k, &txn);
 }
 
 /* Whether every agent that would accept the job accepts the signer's request too. */
@@ -109,7 +117,7 @@ static bool has_trusted_signer(const struct jobs_control *k, const struct jobs_j
 }
 
 /* Without a key or the job's consent, the node decides by the client's rights. */
-static void put_request(const struct jobs_control *k, const struct jobs_job *job, struct jobs_txn *t) {
+static void put_request(const struct jobs_control *k, const struct jobs_job *job, struct jobs_txn *txn) {
     struct jobs_request_record record = {.restarts = k->action == JOBS_RESTART};
     const char *leaf = JOBS_REQUEST_LEAF;
     if (has_trusted_signer(k, job)) {
@@ -117,7 +125,7 @@ static void put_request(const struct jobs_control *k, const struct jobs_job *job
     } else if (!jobs_allows_any_request(&job->job.spec)) {
         leaf = JOBS_APPROVAL_LEAF;
     }
-    jobs_txn_put(t, jobs_key(k->name, leaf), &jobs_request_schema, &record, 0);
+    jobs_txn_put(txn, jobs_key(k->name, leaf), &jobs_request_schema, &record, 0);
 }
 
 /* The run prefers an agent that accepts it, because an older one knows only runs with a tick. */
@@ -125,7 +133,7 @@ static void request_run(struct jobs_control *k, const struct jobs_job *job) {
     struct jobs_task_record run = {.generation = job->job.spec.generation, .exit_status = -1};
     struct jobs_progress progress = job->progress;
     bool has_agent = false, has_older_agent = false;
-    struct jobs_txn t;
+    struct jobs_txn txn;
     JOBS_EACH(struct jobs_member, m, k->pool.members) {
         const bool is_eligible = jobs_is_eligible(job, m, NULL);
         const bool accepts = is_eligible && jobs_strings_contain(m->record.features, JOBS_FEATURE_0_4);
@@ -136,30 +144,34 @@ static void request_run(struct jobs_control *k, const struct jobs_job *job) {
         has_older_agent |= is_eligible && !accepts;
     }
     if (job->open > 0 || !has_agent) {
-        client_op_fail(&k->op, ERR_PRECONDITION, "cannot run job %s now: %s; see 'shoal job show %s'", k->name,
-                       job->open > 0     ? "its last run has not finished"
-                       : has_older_agent ? "that needs an agent of release 0.4.0 or later"
-                                         : "no agent fits",
+        const char *cause = "no agent fits";
+        if (job->open > 0) {
+            cause = "its last run has not finished";
+        } else if (has_older_agent) {
+            cause = "that needs an agent of release 0.4.0 or later";
+        }
+        client_op_fail(&k->op, ERR_PRECONDITION, "cannot run job %s now: %s; see 'shoal job show %s'", k->name, cause,
                        k->name);
         return;
     }
     if (!has_older_agent) {
         run.preferred[0] = '\0';
     }
-    jobs_txn_init(&t);
-    jobs_txn_if_job(&t, job);
-    jobs_txn_put(&t, jobs_task_key(k->name, progress.opened++), &jobs_task_schema, &run, 0);
-    jobs_txn_put(&t, jobs_key(k->name, "progress"), &jobs_progress_schema, &progress, 0);
-    put_request(k, job, &t);
-    send_txn(k, &t);
+
+    jobs_txn_init(&txn);
+    jobs_txn_if_job(&txn, job);
+    jobs_txn_put(&txn, jobs_task_key(k->name, progress.opened++), &jobs_task_schema, &run, 0);
+    jobs_txn_put(&txn, jobs_key(k->name, "progress"), &jobs_progress_schema, &progress, 0);
+    put_request(k, job, &txn);
+    send_txn(k, &txn);
 }
 
 /* Agents replace outdated instances one at a time, so a restart only has to mark them. */
 static void request_restart(struct jobs_control *k, const struct jobs_job *job) {
-    struct jobs_txn t;
+    struct jobs_txn txn;
     uint32_t count = 0;
-    jobs_txn_init(&t);
-    jobs_txn_if(&t, jobs_key(k->name, "spec"), job->revision);
+    jobs_txn_init(&txn);
+    jobs_txn_if(&txn, jobs_key(k->name, "spec"), job->revision);
     k->resumes = 0;
     JOBS_EACH(struct jobs_task, task, job->tasks) {
         struct jobs_task_record record = task->record;
@@ -171,38 +183,41 @@ static void request_restart(struct jobs_control *k, const struct jobs_job *job) 
             break;
         }
         record.generation = 0;
-        jobs_txn_if(&t, jobs_task_key(k->name, task->number), task->revision);
-        jobs_txn_put(&t, jobs_task_key(k->name, task->number), &jobs_task_schema, &record, 0);
+        jobs_txn_if(&txn, jobs_task_key(k->name, task->number), task->revision);
+        jobs_txn_put(&txn, jobs_task_key(k->name, task->number), &jobs_task_schema, &record, 0);
     }
-    put_request(k, job, &t);
-    send_txn(k, &t);
+    put_request(k, job, &txn);
+    send_txn(k, &txn);
 }
 
 static void request_start(struct jobs_control *k, const struct jobs_job *job) {
     const bool restarts = k->action == JOBS_RESTART;
-    if (job->job.spec.kind != (restarts ? JOBS_SERVICE : JOBS_PERIODIC)) {
-        client_op_fail(&k->op, ERR_PRECONDITION, "job %s %s", k->name,
-                       restarts ? "is no service, so it cannot be restarted" : "has no schedule, so it cannot be run");
+    if (restarts && job->job.spec.kind != JOBS_SERVICE) {
+        client_op_fail(&k->op, ERR_PRECONDITION, "job %s is no service, so it cannot be restarted", k->name);
+    } else if (!restarts && job->job.spec.kind != JOBS_PERIODIC) {
+        client_op_fail(&k->op, ERR_PRECONDITION, "job %s has no schedule, so it cannot be run", k->name);
     } else if (job->stopped) {
         client_op_fail(&k->op, ERR_PRECONDITION, "job %s is stopped; resume it with 'shoal job add'", k->name);
+    } else if (restarts) {
+        request_restart(k, job);
     } else {
-        (restarts ? request_restart : request_run)(k, job);
+        request_run(k, job);
     }
 }
 
 static void request_drain(struct jobs_control *k) {
-    struct jobs_txn t;
+    struct jobs_txn txn;
     if (!jobs_table_find(&k->pool.members, k->name)) {
         client_op_fail(&k->op, ERR_NOT_FOUND, "pool %s has no agent %s; see 'shoal agent ls'", k->pool.name, k->name);
         return;
     }
-    jobs_txn_init(&t);
+    jobs_txn_init(&txn);
     if (k->drain.drain == JOBS_DRAIN_NONE) {
-        jobs_txn_keys(&t, SPACE_REMOVE, SPACE_ONE, jobs_path("drain/%s", k->name), NULL);
+        jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_path("drain/%s", k->name), NULL);
     } else {
-        jobs_txn_put(&t, jobs_path("drain/%s", k->name), &jobs_drain_schema, &k->drain, 0);
+        jobs_txn_put(&txn, jobs_path("drain/%s", k->name), &jobs_drain_schema, &k->drain, 0);
     }
-    send_txn(k, &t);
+    send_txn(k, &txn);
 }
 
 static void decide(struct jobs_control *k) {
@@ -224,6 +239,32 @@ static void decide(struct jobs_control *k) {
     }
 }
 
+/* Returns whether the request has ended, and the action must be decided again. */
+static bool take_response(struct jobs_control *k) {
+    if (k->erases && k->request->status == ERR_PRECONDITION) {
+        k->revision++;
+        return true;
+    }
+    if (!jobs_await(&k->op, k->request)) {
+        return false;
+    }
+    if (k->erases) {
+        client_op_finish(&k->op);
+        return false;
+    }
+
+    const struct space_response *response = client_txn_response(k->request, NULL);
+    if (k->action != JOBS_REMOVE && response->held && k->resumes == 0) {
+        client_op_finish(&k->op);
+        return false;
+    }
+    if (response->held) {
+        k->task = k->resumes;
+    }
+    k->revision = response->revision;
+    return true;
+}
+
 static void control_step(struct client_op *op) {
     struct jobs_control *k = (struct jobs_control *)op;
     const int rc = jobs_pool_update(&k->pool, op);
@@ -231,25 +272,17 @@ static void control_step(struct client_op *op) {
         client_op_fail_as(op, rc == ERR_NOMEM ? NULL : k->pool.watch);
         return;
     }
-    if (k->request && k->erases && k->request->status == ERR_PRECONDITION) {
-        k->revision++;
-    } else if (k->request && !jobs_await(op, k->request)) {
+    if (k->request && !take_response(k)) {
         return;
-    } else if (k->request) {
-        const struct space_response *response = k->erases ? NULL : client_txn_response(k->request, NULL);
-        if (!response || (k->action != JOBS_REMOVE && response->held && k->resumes == 0)) {
-            client_op_finish(op);
-            return;
-        }
-        k->task = response->held ? k->resumes : k->task;
-        k->revision = response->revision;
     }
     client_op_free(k->request);
     k->request = NULL;
     k->erases = false;
     if (k->pool.complete && k->pool.revision >= k->revision) {
         decide(k);
-        k->revision = k->request ? k->pool.revision : k->revision;
+        if (k->request) {
+            k->revision = k->pool.revision;
+        }
     }
 }
 
@@ -259,11 +292,15 @@ static void control_release(struct client_op *op) {
     jobs_pool_release(&k->pool);
 }
 
-struct client_op *jobs_control(struct client *c, struct client_op *parent, const struct jobs_control_params *params) {
+struct client_op *jobs_control(struct client *client, struct client_op *parent,
+                               const struct jobs_control_params *params) {
     static const struct client_op_type type = {.step = control_step, .release = control_release};
-    struct jobs_control *k = client_op_new(c, parent, &type, sizeof(*k));
-    if (!k || !jobs_pool_init(&k->pool, &k->op, params->pool)) {
-        return k ? &k->op : NULL;
+    struct jobs_control *k = client_op_new(client, parent, &type, sizeof(*k));
+    if (!k) {
+        return NULL;
+    }
+    if (!jobs_pool_init(&k->pool, &k->op, params->pool)) {
+        return &k->op;
     }
     if (!jobs_name_is_valid(params->name) || (params->to && !jobs_name_is_valid(params->to))) {
         client_op_fail(&k->op, ERR_INVALID, "invalid name of a job or an agent: " JOBS_NAME_RULE);
@@ -274,6 +311,7 @@ struct client_op *jobs_control(struct client *c, struct client_op *parent, const
         k->signer = *params->signer;
         k->has_signer = true;
     }
+
     k->action = params->action;
     jobs_copy_text(k->name, sizeof(k->name), params->name);
     jobs_copy_text(k->to, sizeof(k->to), params->to);

@@ -26,7 +26,7 @@ struct jobs_submission {
 };
 
 /* It notifies when the job is stored. It then finishes, unless the job is attached to it. */
-struct client_op *jobs_submit(struct client *c, struct client_op *parent, const struct jobs_submit_params *params);
+struct client_op *jobs_submit(struct client *client, struct client_op *parent, const struct jobs_submit_params *params);
 const struct jobs_submission *jobs_submission(const struct client_op *op); /* NULL until the job is stored */
 
 enum jobs_action { JOBS_STOP, JOBS_REMOVE, JOBS_MOVE, JOBS_DRAIN, JOBS_RUN_NOW, JOBS_RESTART };
@@ -42,6 +42,7 @@ struct jobs_control_params {
 };
 
 /* It finishes when the request is stored, and JOBS_REMOVE when the job has stopped and is gone. */
-struct client_op *jobs_control(struct client *c, struct client_op *parent, const struct jobs_control_params *params);
+struct client_op *jobs_control(struct client *client, struct client_op *parent,
+                               const struct jobs_control_params *params);
 
 #endif

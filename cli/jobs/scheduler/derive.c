@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/jobs/scheduler/pool.h"
+#include "crypto/minmax.h"
 
 static void add_resources(struct jobs_resources *sum, struct jobs_resources more) {
     sum->cpu_milli += more.cpu_milli;
@@ -10,53 +11,74 @@ static void add_resources(struct jobs_resources *sum, struct jobs_resources more
 }
 
 struct jobs_member *jobs_find_member(const struct jobs_pool *pool, const char *name) {
-    struct jobs_member *m = jobs_table_find(&pool->members, name);
-    return m && m->lease != 0 ? m : NULL;
+    struct jobs_member *member = jobs_table_find(&pool->members, name);
+    return member && member->lease != 0 ? member : NULL;
 }
 
-static struct jobs_member *live_agent(const struct jobs_pool *pool, const struct jobs_task_record *r) {
-    struct jobs_member *m = jobs_find_member(pool, r->agent);
-    return m && m->lease == r->lease ? m : NULL;
+static struct jobs_member *live_agent(const struct jobs_pool *pool, const struct jobs_task_record *record) {
+    struct jobs_member *member = jobs_find_member(pool, record->agent);
+    return member && member->lease == record->lease ? member : NULL;
 }
 
-static bool survives_loss(const struct jobs_spec *spec, const struct jobs_task_record *r) {
-    return spec->kind == JOBS_SERVICE || (jobs_may_repeat(spec) && r->evictions < JOBS_EVICTIONS_MAX);
+static bool survives_loss(const struct jobs_spec *spec, const struct jobs_task_record *record) {
+    return spec->kind == JOBS_SERVICE || (jobs_may_repeat(spec) && record->evictions < JOBS_EVICTIONS_MAX);
+}
+
+static bool is_obsolete(const struct jobs_spec *spec, const struct jobs_task *task) {
+    if (spec->kind == JOBS_PERIODIC) {
+        return task->record.generation != spec->generation;
+    }
+    return task->number >= spec->count;
 }
 
 /* The phase of a task that is neither final nor held. */
 static enum jobs_phase unclaimed_phase(const struct jobs_pool *pool, const struct jobs_job *job,
                                        const struct jobs_task *task) {
     const struct jobs_spec *spec = &job->job.spec;
-    const struct jobs_task_record *r = &task->record;
-    if (r->phase == JOBS_RUNNING && !survives_loss(spec, r)) {
+    const struct jobs_task_record *record = &task->record;
+    if (record->phase == JOBS_RUNNING && !survives_loss(spec, record)) {
         return JOBS_LOST;
     }
-    if (job->stopped ||
-        (spec->kind == JOBS_PERIODIC ? r->generation != spec->generation : task->number >= spec->count)) {
+    if (job->stopped || is_obsolete(spec, task)) {
         return JOBS_STOPPED;
     }
-    if (spec->targets.size > 0 && r->phase != JOBS_PUBLISHING && !live_agent(pool, r)) {
+    if (spec->targets.size > 0 && record->phase != JOBS_PUBLISHING && !live_agent(pool, record)) {
         return JOBS_LOST;
     }
-    return job->progress.expired && !jobs_outlasts_expiry(spec, r) ? JOBS_FAILED : JOBS_WAITING;
+    if (job->progress.expired && !jobs_outlasts_expiry(spec, record)) {
+        return JOBS_FAILED;
+    }
+    return JOBS_WAITING;
 }
 
 static void derive_task(const struct jobs_pool *pool, struct jobs_job *job, struct jobs_task *task) {
-    const struct jobs_task_record *r = &task->record;
+    const struct jobs_task_record *record = &task->record;
     const struct jobs_spec *spec = &job->job.spec;
-    task->holder = r->phase == JOBS_RUNNING || r->phase == JOBS_PUBLISHING ? live_agent(pool, r) : NULL;
-    task->phase = task->holder || r->phase >= JOBS_SUCCEEDED ? r->phase : unclaimed_phase(pool, job, task);
+    if (record->phase == JOBS_RUNNING || record->phase == JOBS_PUBLISHING) {
+        task->holder = live_agent(pool, record);
+    } else {
+        task->holder = NULL;
+    }
+    if (task->holder || record->phase >= JOBS_SUCCEEDED) {
+        task->phase = record->phase;
+    } else {
+        task->phase = unclaimed_phase(pool, job, task);
+    }
     if (task->holder) {
         task->holder->attempts++;
-        job->moving += r->move >= JOBS_MOVE_STOPPING;
+        job->moving += record->move >= JOBS_MOVE_STOPPING;
     }
     if (task->holder && task->phase == JOBS_RUNNING) {
-        add_resources(&task->holder->reserved, r->reserves);
+        add_resources(&task->holder->reserved, record->reserves);
     }
     if (task->holder && task->phase == JOBS_RUNNING && (spec->kind == JOBS_SERVICE || spec->movable)) {
-        add_resources(&task->holder->steady, r->reserves);
+        add_resources(&task->holder->steady, record->reserves);
     }
-    struct jobs_member *previous = r->previous[0] != '\0' ? jobs_find_member(pool, r->previous) : NULL;
+
+    struct jobs_member *previous = NULL;
+    if (record->previous[0] != '\0') {
+        previous = jobs_find_member(pool, record->previous);
+    }
     if (previous && task->phase < JOBS_SUCCEEDED) {
         previous->attempts++;
     }
@@ -75,7 +97,7 @@ bool jobs_has_unopened(const struct jobs_job *job) {
 
 static void derive_job(const struct jobs_pool *pool, struct jobs_job *job, uint64_t now_ms) {
     const struct jobs_spec *spec = &job->job.spec;
-    const uint64_t opened = job->progress.opened < spec->count ? job->progress.opened : spec->count;
+    const uint64_t opened = MIN(job->progress.opened, spec->count);
     job->stopped = !job->readable || job->has_stop || (spec->attached && !job->has_owner);
     memset(job->counts, 0, sizeof(job->counts));
     job->open = job->claimable = job->moving = 0;
@@ -87,7 +109,9 @@ static void derive_job(const struct jobs_pool *pool, struct jobs_job *job, uint6
     }
     const bool continues = jobs_has_unopened(job) || (spec->kind != JOBS_BATCH && !job->stopped);
     job->counts[continues ? JOBS_WAITING : JOBS_STOPPED] += spec->count - opened;
-    job->finished_ms = job->finished ? job->finished_ms : now_ms;
+    if (!job->finished) {
+        job->finished_ms = now_ms;
+    }
     job->finished = job->open == 0 && !continues;
 }
 
@@ -107,7 +131,10 @@ void jobs_pool_derive(struct jobs_pool *pool, uint64_t now_ms) {
 enum jobs_phase jobs_job_phase(const struct jobs_job *job) {
     const uint64_t *counts = job->counts;
     if (!job->finished) {
-        return counts[JOBS_RUNNING] + counts[JOBS_PUBLISHING] > 0 ? JOBS_RUNNING : JOBS_WAITING;
+        if (counts[JOBS_RUNNING] + counts[JOBS_PUBLISHING] > 0) {
+            return JOBS_RUNNING;
+        }
+        return JOBS_WAITING;
     }
     if (job->halts && counts[JOBS_FAILED] > 0) {
         return JOBS_FAILED;
@@ -118,5 +145,8 @@ enum jobs_phase jobs_job_phase(const struct jobs_job *job) {
     if (counts[JOBS_FAILED] == 0 && counts[JOBS_LOST] > 0) {
         return JOBS_LOST;
     }
-    return counts[JOBS_FAILED] + counts[JOBS_STOPPED] > 0 ? JOBS_FAILED : JOBS_SUCCEEDED;
+    if (counts[JOBS_FAILED] + counts[JOBS_STOPPED] > 0) {
+        return JOBS_FAILED;
+    }
+    return JOBS_SUCCEEDED;
 }

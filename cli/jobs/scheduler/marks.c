@@ -83,13 +83,18 @@ const char *jobs_marks_admit(struct jobs_marks *marks, const struct jobs_spec *s
     if (!mark) {
         return err_text(ERR_NOMEM);
     }
+
     const bool is_new = mark->revision == 0;
     if (!is_new && spec->generation < mark->generation) {
         return "it is a replay of an older generation; submit it again";
     }
     if (!is_new && spec->generation == mark->generation) {
-        return revision == mark->revision ? NULL : "it is a replay of an earlier submission; submit it again";
+        if (revision != mark->revision) {
+            return "it is a replay of an earlier submission; submit it again";
+        }
+        return NULL;
     }
+
     const uint64_t expires_ms = spec->movable ? 0 : spec->expires_ms;
     if (expires_ms == 0 || is_new || (mark->expires_ms != 0 && expires_ms > mark->expires_ms)) {
         mark->expires_ms = expires_ms;

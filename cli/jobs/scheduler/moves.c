@@ -18,7 +18,10 @@ enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job
         return JOBS_STOP_REQUESTED;
     }
     if (task->record.move == JOBS_MOVE_STOPPING) {
-        return task->record.generation != spec->generation ? JOBS_STOP_UPDATE : JOBS_STOP_MOVE;
+        if (task->record.generation != spec->generation) {
+            return JOBS_STOP_UPDATE;
+        }
+        return JOBS_STOP_MOVE;
     }
     if (!is_service && a->self->drain == JOBS_DRAIN_EVICT) {
         return JOBS_STOP_EVICT;
@@ -38,62 +41,81 @@ static bool pool_is_settled(const struct jobs_pool *pool) {
     return true;
 }
 
-static const struct jobs_member *balance_target(struct jobs_agent *a, const struct jobs_attempt *at,
+static const struct jobs_member *balance_target(struct jobs_agent *a, const struct jobs_attempt *attempt,
                                                 const struct jobs_job *job, const struct jobs_task *task) {
-    const struct jobs_member *to = job->job.spec.movable ? jobs_balance_target(&a->pool, job, task) : NULL;
-    const bool is_time = to && jobs_is_due(a, at->started_ms + a->balance_ms) &&
-                         jobs_is_due(a, to->seen_ms + a->balance_ms) && jobs_is_due(a, a->pool.turn_ms + a->balance_ms);
-    return is_time && pool_is_settled(&a->pool) ? to : NULL;
+    if (!job->job.spec.movable) {
+        return NULL;
+    }
+    const struct jobs_member *to = jobs_balance_target(&a->pool, job, task);
+    if (!to || !jobs_is_due(a, attempt->started_ms + a->balance_ms)) {
+        return NULL;
+    }
+    if (!jobs_is_due(a, to->seen_ms + a->balance_ms)) {
+        return NULL;
+    }
+    if (!jobs_is_due(a, a->pool.turn_ms + a->balance_ms)) {
+        return NULL;
+    }
+    return pool_is_settled(&a->pool) ? to : NULL;
 }
 
 /* Returns the `move` that the record should have, and may set the preferred agent. */
-static enum jobs_move next_move(struct jobs_agent *a, const struct jobs_attempt *at, const struct jobs_job *job,
-                                const struct jobs_task *task, struct jobs_task_record *r) {
+static enum jobs_move next_move(struct jobs_agent *a, const struct jobs_attempt *attempt, const struct jobs_job *job,
+                                const struct jobs_task *task, struct jobs_task_record *record) {
     const struct jobs_spec *spec = &job->job.spec;
     const bool is_service = spec->kind == JOBS_SERVICE;
-    const bool must_leave = r->move != JOBS_MOVE_NONE || (is_mobile(spec) && jobs_is_draining(a->self));
-    const bool is_outdated = r->generation != spec->generation;
+    const bool must_leave = record->move != JOBS_MOVE_NONE || (is_mobile(spec) && jobs_is_draining(a->self));
+    const bool is_outdated = record->generation != spec->generation;
     const struct jobs_member *to = NULL;
-    if (is_service ? task->number >= spec->count : is_outdated) {
-        return r->move; /* a surplus instance, or a run of an earlier schedule, would not start again */
+    if ((is_service && task->number >= spec->count) || (!is_service && is_outdated)) {
+        return record->move; /* a surplus instance, or a run of an earlier schedule, would not start again */
     }
-    const bool has_gap = is_outdated && spec->count == 1 && r->ready;
+
+    const bool has_gap = is_outdated && spec->count == 1 && record->ready;
     const bool can_leave = (must_leave || has_gap) && jobs_has_destination(&a->pool, job, task, false);
     if (must_leave && !can_leave) {
         return JOBS_MOVE_NONE;
     }
-    if (can_leave && is_service && !spec->movable && !spec->exclusive && !at->start.fenced) {
+    if (can_leave && is_service && !spec->movable && !spec->exclusive && !attempt->start.fenced) {
         return JOBS_MOVE_HANDOVER;
     }
-    if (!must_leave && !(is_outdated && jobs_has_destination(&a->pool, job, task, true)) &&
-        (to = balance_target(a, at, job, task)) == NULL) {
-        return r->move;
+
+    const bool must_stop = must_leave || (is_outdated && jobs_has_destination(&a->pool, job, task, true));
+    if (!must_stop) {
+        to = balance_target(a, attempt, job, task);
+        if (!to) {
+            return record->move;
+        }
     }
-    if (is_service && (r->ready || to) && !jobs_others_are_ready(a, job, task, false)) {
-        return r->move;
+    if (is_service && (record->ready || to) && !jobs_others_are_ready(a, job, task, false)) {
+        return record->move;
     }
     if (to) {
-        memcpy(r->preferred, to->name, sizeof(r->preferred));
+        memcpy(record->preferred, to->name, sizeof(record->preferred));
     }
     return JOBS_MOVE_STOPPING;
 }
 
-void jobs_consider_move(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
+void jobs_consider_move(struct jobs_agent *a, struct jobs_attempt *attempt, const struct jobs_job *job,
                         const struct jobs_task *task) {
     struct jobs_task_record record = task->record;
-    struct jobs_txn t;
-    const bool restarts = record.generation == 0 && jobs_requested_at(a, job) > at->start.token;
+    struct jobs_txn txn;
+    const bool restarts = record.generation == 0 && jobs_requested_at(a, job) > attempt->start.token;
     /* After a rollback or an unauthorized restart, an instance that was never replaced is up to date again. */
     const bool is_restored = job->job.spec.kind == JOBS_SERVICE && !restarts &&
-                             record.generation != job->job.spec.generation && jobs_is_current(at, job);
-    record.move = is_restored ? JOBS_MOVE_NONE : (uint8_t)next_move(a, at, job, task, &record);
+                             record.generation != job->job.spec.generation && jobs_is_current(attempt, job);
     if (is_restored) {
+        record.move = JOBS_MOVE_NONE;
         record.generation = job->job.spec.generation;
-    } else if (record.move == task->record.move) {
-        return;
+    } else {
+        record.move = (uint8_t)next_move(a, attempt, job, task, &record);
+        if (record.move == task->record.move) {
+            return;
+        }
     }
+
     /* Without its claim, the instance runs until its successor is ready, which this agent may now start. */
-    if (record.move == JOBS_MOVE_STOPPING && record.ready && jobs_may_overlap(at, job) &&
+    if (record.move == JOBS_MOVE_STOPPING && record.ready && jobs_may_overlap(attempt, job) &&
         jobs_fits(job, a->self, NULL)) {
         record.phase = JOBS_WAITING;
         record.move = JOBS_MOVE_NONE;
@@ -103,10 +125,11 @@ void jobs_consider_move(struct jobs_agent *a, struct jobs_attempt *at, const str
     if (record.move == JOBS_MOVE_NONE) {
         record.preferred[0] = '\0';
     }
-    jobs_txn_task(&t, a, job, task, &record);
+
+    jobs_txn_task(&txn, a, job, task, &record);
     if (record.move == JOBS_MOVE_STOPPING) {
-        jobs_txn_if(&t, jobs_path("turn"), a->pool.turn_revision);
-        jobs_txn_put(&t, jobs_path("turn"), NULL, NULL, 0);
+        jobs_txn_if(&txn, jobs_path("turn"), a->pool.turn_revision);
+        jobs_txn_put(&txn, jobs_path("turn"), NULL, NULL, 0);
     }
-    jobs_slot_send(a, &at->slot, &t);
+    jobs_slot_send(a, &attempt->slot, &txn);
 }

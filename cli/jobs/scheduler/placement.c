@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "crypto/minmax.h"
+
 #define ROLLBACK_WAIT_MS 1000   /* for an only instance, which may still run, to take its task back */
 #define RANKS_MAX 8             /* agents of lower ranks wait equally long */
 #define PREFERENCE_WAIT_MS 5000 /* before an agent overrides the destination of a move */
@@ -53,9 +55,9 @@ static uint64_t unused(uint64_t capacity, uint64_t used) {
     return capacity > used ? capacity - used : 0;
 }
 
-static bool has_space(const struct jobs_member *m, struct jobs_resources used, struct jobs_resources needed,
+static bool has_space(const struct jobs_member *member, struct jobs_resources used, struct jobs_resources needed,
                       char *reason) {
-    const struct jobs_resources all = m->record.capacity;
+    const struct jobs_resources all = member->record.capacity;
     const uint64_t cpu_milli = unused(all.cpu_milli, used.cpu_milli);
     const uint64_t memory_bytes = unused(all.memory_bytes, used.memory_bytes);
     if (needed.cpu_milli > cpu_milli) {
@@ -70,36 +72,38 @@ static bool has_space(const struct jobs_member *m, struct jobs_resources used, s
     return true;
 }
 
-bool jobs_is_eligible(const struct jobs_job *job, const struct jobs_member *m, char reason[JOBS_REASON_SIZE]) {
+bool jobs_is_eligible(const struct jobs_job *job, const struct jobs_member *member, char reason[JOBS_REASON_SIZE]) {
     const struct jobs_spec *spec = &job->job.spec;
-    const struct jobs_refusal *refusal = jobs_table_find(&job->refusals, m->name);
-    const char *missing;
-    if (m->lease == 0) {
+    const struct jobs_refusal *refusal = jobs_table_find(&job->refusals, member->name);
+    if (member->lease == 0) {
         return refuse(reason, "it is not running");
     }
-    if ((missing = first_missing(spec->selector, m->name, m->record.labels)) != NULL) {
+    const char *missing = first_missing(spec->selector, member->name, member->record.labels);
+    if (missing) {
         return refuse(reason, "it has no name or label '%.64s'", missing);
     }
-    if (!jobs_is_trusted(&m->record, job->job.key)) {
+    if (!jobs_is_trusted(&member->record, job->job.key)) {
         return refuse(reason, "it does not trust the job's key; add the output of 'shoal job key' to its trust file");
     }
     if (refusal && refusal->record.revision == job->revision) {
         return refuse(reason, "it refuses the job: %s", refusal->record.reason);
     }
-    if ((missing = first_missing(spec->needs, NULL, m->record.features)) != NULL) {
+
+    missing = first_missing(spec->needs, NULL, member->record.features);
+    if (missing) {
         return refuse(reason, "it lacks the feature '%.64s', which the job needs", missing);
     }
-    if (jobs_is_draining(m)) {
+    if (jobs_is_draining(member)) {
         return refuse(reason, "it is draining");
     }
-    if (m->fault[0] != '\0') {
-        return refuse(reason, "it is broken: %s", m->fault);
+    if (member->fault[0] != '\0') {
+        return refuse(reason, "it is broken: %s", member->fault);
     }
-    return has_space(m, (struct jobs_resources){0}, spec->reserves, reason);
+    return has_space(member, (struct jobs_resources){0}, spec->reserves, reason);
 }
 
-bool jobs_fits(const struct jobs_job *job, const struct jobs_member *m, char reason[JOBS_REASON_SIZE]) {
-    return jobs_is_eligible(job, m, reason) && has_space(m, m->reserved, job->job.spec.reserves, reason);
+bool jobs_fits(const struct jobs_job *job, const struct jobs_member *member, char reason[JOBS_REASON_SIZE]) {
+    return jobs_is_eligible(job, member, reason) && has_space(member, member->reserved, job->job.spec.reserves, reason);
 }
 
 bool jobs_has_destination(const struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_task *task,
@@ -132,18 +136,18 @@ static struct jobs_resources sum_of(struct jobs_resources a, struct jobs_resourc
 }
 
 /* The larger of the used shares of its processors and of its memory. */
-static uint64_t load_of(const struct jobs_member *m, struct jobs_resources used) {
-    const struct jobs_resources all = m->record.capacity;
-    const uint64_t cpu = used.cpu_milli * LOAD_SCALE / (all.cpu_milli > 0 ? all.cpu_milli : 1);
+static uint64_t load_of(const struct jobs_member *member, struct jobs_resources used) {
+    const struct jobs_resources all = member->record.capacity;
+    const uint64_t cpu = used.cpu_milli * LOAD_SCALE / MAX(all.cpu_milli, 1);
     const uint64_t memory = used.memory_bytes / MIB * LOAD_SCALE / (all.memory_bytes / MIB + 1);
-    return cpu > memory ? cpu : memory;
+    return MAX(cpu, memory);
 }
 
-static void add_sibling(struct jobs_pool *pool, const struct jobs_member *at) {
+static void add_sibling(struct jobs_pool *pool, const struct jobs_member *member) {
     JOBS_EACH(struct jobs_member, m, pool->members) {
-        m->siblings[IN_ZONE] += m->zone_hash == at->zone_hash;
-        m->siblings[ON_HOST] += m->host_hash == at->host_hash;
-        m->siblings[ON_AGENT] += m == at;
+        m->siblings[IN_ZONE] += m->zone_hash == member->zone_hash;
+        m->siblings[ON_HOST] += m->host_hash == member->host_hash;
+        m->siblings[ON_AGENT] += m == member;
     }
 }
 
@@ -177,27 +181,35 @@ static bool is_better(const struct jobs_score *a, const struct jobs_score *b) {
     return false;
 }
 
+static uint64_t preference_of(const struct jobs_task_record *record, const struct jobs_member *member) {
+    if (record->preferred[0] != '\0' && strcmp(record->preferred, member->name) == 0) {
+        return PREFERRED;
+    }
+    if (record->avoids && strcmp(record->agent, member->name) == 0) {
+        return AVOIDED;
+    }
+    return NEUTRAL;
+}
+
 /* Returns false if the agent cannot take the task. */
-static bool score(const struct jobs_job *job, const struct jobs_task *task, const struct jobs_member *m,
+static bool score(const struct jobs_job *job, const struct jobs_task *task, const struct jobs_member *member,
                   struct jobs_score *out) {
     const struct jobs_spec *spec = &job->job.spec;
-    const struct jobs_task_record *r = &task->record;
-    const struct jobs_resources used =
-        sum_of(spec->has_items ? sum_of(m->planned, m->held_back) : m->planned, spec->reserves);
-    if (!m->eligible || m == task->holder || used.cpu_milli > m->record.capacity.cpu_milli ||
-        used.memory_bytes > m->record.capacity.memory_bytes) {
+    const struct jobs_task_record *record = &task->record;
+    struct jobs_resources used = sum_of(member->planned, spec->reserves);
+    if (spec->has_items) {
+        used = sum_of(used, member->held_back);
+    }
+    if (!member->eligible || member == task->holder || used.cpu_milli > member->record.capacity.cpu_milli ||
+        used.memory_bytes > member->record.capacity.memory_bytes) {
         return false;
     }
-    if (spec->targets.size > 0 && r->phase != JOBS_PUBLISHING && strcmp(r->agent, m->name) != 0) {
+    if (spec->targets.size > 0 && record->phase != JOBS_PUBLISHING && strcmp(record->agent, member->name) != 0) {
         return false;
     }
-    const bool is_avoided = r->avoids && strcmp(r->agent, m->name) == 0;
-    const bool is_preferred = r->preferred[0] != '\0' && strcmp(r->preferred, m->name) == 0;
-    *out = (struct jobs_score){{is_preferred ? PREFERRED
-                                : is_avoided ? AVOIDED
-                                             : NEUTRAL,
-                                m->siblings[IN_ZONE], m->siblings[ON_HOST], m->siblings[ON_AGENT], load_of(m, used),
-                                mix(m->hash ^ mix(job->hash + task->number))}};
+    *out = (struct jobs_score){{preference_of(record, member), member->siblings[IN_ZONE], member->siblings[ON_HOST],
+                                member->siblings[ON_AGENT], load_of(member, used),
+                                mix(member->hash ^ mix(job->hash + task->number))}};
     return true;
 }
 
@@ -217,7 +229,9 @@ static struct jobs_member *choose(struct jobs_pool *pool, struct jobs_plan *plan
     uint64_t rank = 0;
     JOBS_EACH(struct jobs_member, m, pool->members) {
         if (score(job, task, m, &other)) {
-            rank += fits && rank < RANKS_MAX && is_better(&other, &own);
+            if (fits && rank < RANKS_MAX && is_better(&other, &own)) {
+                rank++;
+            }
             if (!chosen || is_better(&other, &best)) {
                 chosen = m;
                 best = other;
@@ -228,20 +242,25 @@ static struct jobs_member *choose(struct jobs_pool *pool, struct jobs_plan *plan
         task->offered_ms = 0;
         return chosen;
     }
+
     const bool overrides = own.parts[SCORE_PREFERENCE] != best.parts[SCORE_PREFERENCE];
-    task->offered_ms = task->offered_ms ? task->offered_ms : plan->now_ms;
-    return is_due(plan, task->offered_ms + rank * JOBS_RANK_WAIT_MS + (overrides ? PREFERENCE_WAIT_MS : 0)) ? plan->self
-                                                                                                            : chosen;
+    if (!task->offered_ms) {
+        task->offered_ms = plan->now_ms;
+    }
+    if (is_due(plan, task->offered_ms + rank * JOBS_RANK_WAIT_MS + (overrides ? PREFERENCE_WAIT_MS : 0))) {
+        return plan->self;
+    }
+    return chosen;
 }
 
 /* ---- planning --------------------------------------------------------------------------------------------------- */
 
 uint64_t jobs_retry_at_ms(const struct jobs_job *job, const struct jobs_task *task) {
-    const struct jobs_task_record *r = &task->record;
-    if (jobs_was_rolled_back(job) && r->generation == job->update.generation && job->job.spec.count == 1) {
+    const struct jobs_task_record *record = &task->record;
+    if (jobs_was_rolled_back(job) && record->generation == job->update.generation && job->job.spec.count == 1) {
         return task->seen_ms + ROLLBACK_WAIT_MS;
     }
-    return task->seen_ms + (r->generation == job->job.spec.generation ? r->delay_ms : 0);
+    return task->seen_ms + (record->generation == job->job.spec.generation ? record->delay_ms : 0);
 }
 
 /* An instance that has to wait keeps capacity on one agent, or a list would refill each slot that becomes free. */
@@ -267,22 +286,24 @@ static void plan_job(struct jobs_pool *pool, struct jobs_plan *plan, struct jobs
         if (!jobs_is_claimable(job, task) || task->attempt) {
             continue;
         }
-        const bool may_start = is_due(plan, jobs_retry_at_ms(job, task));
-        struct jobs_member *m = may_start ? choose(pool, plan, job, task) : NULL;
-        if (!m && may_start && spec->has_items) {
-            return; /* the pool is full for all its tasks */
-        }
-        if (!m && may_start && spec->kind == JOBS_SERVICE) {
-            hold_back(pool, job, task);
-        }
-        if (!m) {
+        if (!is_due(plan, jobs_retry_at_ms(job, task))) {
             continue;
         }
-        m->planned = sum_of(m->planned, spec->reserves);
-        if (spec->kind == JOBS_SERVICE) {
-            add_sibling(pool, m);
+        struct jobs_member *member = choose(pool, plan, job, task);
+        if (!member && spec->has_items) {
+            return; /* the pool is full for all its tasks */
         }
-        if (m == plan->self) {
+        if (!member && spec->kind == JOBS_SERVICE) {
+            hold_back(pool, job, task);
+        }
+        if (!member) {
+            continue;
+        }
+        member->planned = sum_of(member->planned, spec->reserves);
+        if (spec->kind == JOBS_SERVICE) {
+            add_sibling(pool, member);
+        }
+        if (member == plan->self) {
             plan->claim(plan->ctx, job, task);
         }
     }
@@ -290,7 +311,13 @@ static void plan_job(struct jobs_pool *pool, struct jobs_plan *plan, struct jobs
 
 /* Services and single commands go first, so that a long list does not starve them. */
 static int priority_of(const struct jobs_job *job) {
-    return job->job.spec.kind == JOBS_SERVICE ? 0 : job->job.spec.has_items ? 2 : 1;
+    if (job->job.spec.kind == JOBS_SERVICE) {
+        return 0;
+    }
+    if (job->job.spec.has_items) {
+        return 2;
+    }
+    return 1;
 }
 
 void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan) {
@@ -301,10 +328,16 @@ void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan) {
     if (!is_concerned) {
         return;
     }
+
     JOBS_EACH(struct jobs_member, m, pool->members) {
-        m->planned = m == plan->self ? sum_of(m->reserved, plan->claiming) : m->reserved;
+        if (m == plan->self) {
+            m->planned = sum_of(m->reserved, plan->claiming);
+        } else {
+            m->planned = m->reserved;
+        }
         m->held_back = (struct jobs_resources){0};
     }
+
     for (int priority = 0; priority <= 2; priority++) {
         JOBS_EACH(struct jobs_job, job, pool->jobs) {
             if (job->claimable > 0 && priority_of(job) == priority) {
@@ -314,10 +347,10 @@ void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan) {
     }
 }
 
-bool jobs_is_outranked(const struct jobs_pool *pool, const struct jobs_job *list, const struct jobs_member *m) {
+bool jobs_is_outranked(const struct jobs_pool *pool, const struct jobs_job *list, const struct jobs_member *member) {
     JOBS_EACH(struct jobs_job, job, pool->jobs) {
         if (job->claimable > 0 && (priority_of(job) < priority_of(list) || strcmp(job->name, list->name) < 0) &&
-            jobs_is_eligible(job, m, NULL)) {
+            jobs_is_eligible(job, member, NULL)) {
             return true;
         }
     }
@@ -328,7 +361,8 @@ bool jobs_is_outranked(const struct jobs_pool *pool, const struct jobs_job *list
  * loads by a margin, so no task moves back. */
 const struct jobs_member *jobs_balance_target(struct jobs_pool *pool, const struct jobs_job *job,
                                               const struct jobs_task *task) {
-    const struct jobs_member *from = task->holder, *best = NULL;
+    const struct jobs_member *from = task->holder;
+    const struct jobs_member *best = NULL;
     uint64_t limit = load_of(from, from->steady) * BALANCE_PERCENT / 100;
     prepare(pool, job, task);
     JOBS_EACH(struct jobs_member, m, pool->members) {
@@ -346,7 +380,9 @@ const struct jobs_member *jobs_balance_target(struct jobs_pool *pool, const stru
 uint64_t jobs_task_wait_ms(const struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_member *self) {
     uint64_t rank = 0;
     JOBS_EACH(struct jobs_member, m, pool->members) {
-        rank += rank < RANKS_MAX && m->lease != 0 && mix(m->hash ^ job->hash) < mix(self->hash ^ job->hash);
+        if (rank < RANKS_MAX && m->lease != 0 && mix(m->hash ^ job->hash) < mix(self->hash ^ job->hash)) {
+            rank++;
+        }
     }
     return rank * JOBS_RANK_WAIT_MS;
 }

@@ -11,8 +11,8 @@ bool jobs_is_selected(const struct jobs_spec *spec, const char *name, const stru
 bool jobs_is_trusted(const struct jobs_agent_record *agent, const uint8_t key[IDENTITY_PUBLIC_SIZE]);
 /* Whether the agent could run the job if it were idle, and whether it can take a further task now. Otherwise they
  * write the reason, unless that is NULL. */
-bool jobs_is_eligible(const struct jobs_job *job, const struct jobs_member *m, char reason[JOBS_REASON_SIZE]);
-bool jobs_fits(const struct jobs_job *job, const struct jobs_member *m, char reason[JOBS_REASON_SIZE]);
+bool jobs_is_eligible(const struct jobs_job *job, const struct jobs_member *member, char reason[JOBS_REASON_SIZE]);
+bool jobs_fits(const struct jobs_job *job, const struct jobs_member *member, char reason[JOBS_REASON_SIZE]);
 /* Whether an agent other than the task's holder fits, or with `may_stay` the holder once the task has stopped. */
 bool jobs_has_destination(const struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_task *task,
                           bool may_stay);
@@ -29,7 +29,7 @@ struct jobs_plan {
  * include the tasks that better agents have left unclaimed for too long. */
 void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan);
 /* Whether the plan could give a free slot of the agent to another job before it gives it to this list. */
-bool jobs_is_outranked(const struct jobs_pool *pool, const struct jobs_job *list, const struct jobs_member *m);
+bool jobs_is_outranked(const struct jobs_pool *pool, const struct jobs_job *list, const struct jobs_member *member);
 /* The time before which a task is not claimed, because its last attempt has failed. */
 uint64_t jobs_retry_at_ms(const struct jobs_job *job, const struct jobs_task *task);
 

@@ -16,6 +16,11 @@ static uint64_t hash_of(const char *text) {
     return get_u64(d.bytes);
 }
 
+/* Returns 0 for a key that was removed. */
+static uint64_t revision_of(const struct space_row *row) {
+    return row->version != 0 ? row->changed : 0;
+}
+
 /* Replaces *bytes with a copy of the row's value. */
 static int keep_value(const struct space_row *row, uint8_t **bytes) {
     uint8_t *copy = malloc(row->value.size + 1);
@@ -33,43 +38,43 @@ static int keep_value(const struct space_row *row, uint8_t **bytes) {
 /* ---- agents ----------------------------------------------------------------------------------------------------- */
 
 /* An unreadable record keeps its lease, so that the claims of an agent of a later release stay valid. */
-static int apply_agent(struct jobs_member *m, const struct space_row *row, uint64_t now_ms) {
-    if (keep_value(row, &m->bytes) != 0) {
-        return ERR_NOMEM;
-    }
-    (void)jobs_record_decode(&jobs_agent_schema, (struct space_bytes){m->bytes, row->value.size}, &m->record);
-    m->lease = row->version != 0 ? row->lease : 0;
-    m->seen_ms = now_ms;
-    m->hash = hash_of(m->name);
-    m->host_hash = hash_of(m->record.host);
-    m->zone_hash = hash_of(m->record.zone);
+static int apply_agent(struct jobs_member *member, const struct space_row *row, uint64_t now_ms) {
+    TRY(keep_value(row, &member->bytes));
+    (void)jobs_record_decode(&jobs_agent_schema, (struct space_bytes){member->bytes, row->value.size}, &member->record);
+    member->lease = row->version != 0 ? row->lease : 0;
+    member->seen_ms = now_ms;
+    member->hash = hash_of(member->name);
+    member->host_hash = hash_of(member->record.host);
+    member->zone_hash = hash_of(member->record.zone);
     return 0;
 }
 
 static int apply_member(struct jobs_pool *pool, const char *name, bool is_drain, const struct space_row *row,
                         uint64_t now_ms) {
-    struct jobs_member *m = jobs_table_add(&pool->members, name, sizeof(*m));
+    struct jobs_member *member = jobs_table_add(&pool->members, name, sizeof(*member));
     struct jobs_drain_record record;
-    if (!m || (!is_drain && apply_agent(m, row, now_ms) != 0)) {
+    if (!member) {
         return ERR_NOMEM;
     }
     if (is_drain) {
         (void)jobs_record_decode(&jobs_drain_schema, row->value, &record);
-        m->drain = row->version != 0 ? record.drain : JOBS_DRAIN_NONE;
+        member->drain = row->version != 0 ? record.drain : JOBS_DRAIN_NONE;
+    } else {
+        TRY(apply_agent(member, row, now_ms));
     }
-    if (m->lease == 0 && m->drain == JOBS_DRAIN_NONE) {
-        free(m->bytes);
+    if (member->lease == 0 && member->drain == JOBS_DRAIN_NONE) {
+        free(member->bytes);
         jobs_table_remove(&pool->members, name);
     }
     return 0;
 }
 
 /* The key has the agent's lease, and follows the agent's key in a listing. */
-static void apply_fault(struct jobs_member *m, const struct space_row *row) {
+static void apply_fault(struct jobs_member *member, const struct space_row *row) {
     struct jobs_refusal_record record;
-    if (m) {
+    if (member) {
         (void)jobs_record_decode(&jobs_refusal_schema, row->value, &record);
-        jobs_copy_text(m->fault, sizeof(m->fault), row->version != 0 ? record.reason : NULL);
+        jobs_copy_text(member->fault, sizeof(member->fault), row->version != 0 ? record.reason : NULL);
     }
 }
 
@@ -95,16 +100,18 @@ static void find_next_tick(struct jobs_job *job) {
     struct cron cron;
     const bool is_started = spec->kind == JOBS_PERIODIC && job->progress.generation == spec->generation &&
                             jobs_parse_schedule(spec, &cron, error);
-    job->next_tick_ms = is_started ? cron_next(&cron, job->progress.tick_ms) : CLIENT_NEVER;
+    if (is_started) {
+        job->next_tick_ms = cron_next(&cron, job->progress.tick_ms);
+    } else {
+        job->next_tick_ms = CLIENT_NEVER;
+    }
     job->task_ms = 0;
 }
 
 static int apply_spec(struct jobs_job *job, const struct space_row *row) {
-    if (keep_value(row, &job->bytes) != 0) {
-        return ERR_NOMEM;
-    }
+    TRY(keep_value(row, &job->bytes));
     job->size = row->value.size;
-    job->revision = row->version != 0 ? row->changed : 0;
+    job->revision = revision_of(row);
     job->readable = jobs_signed_decode((struct space_bytes){job->bytes, job->size}, &job->job) == 0 &&
                     job->revision != 0 && strcmp(job->job.spec.name, job->name) == 0;
     job->hash = hash_of(job->name);
@@ -127,6 +134,7 @@ static int apply_task(struct jobs_job *job, const char *name, const struct space
         jobs_table_remove(&job->tasks, name);
         return 0;
     }
+
     struct jobs_task *task = jobs_table_add(&job->tasks, name, sizeof(*task));
     if (!task) {
         return ERR_NOMEM;
@@ -152,10 +160,11 @@ static int apply_refusal(struct jobs_job *job, const char *agent, const struct s
         return 0;
     }
     struct jobs_refusal *refusal = jobs_table_add(&job->refusals, agent, sizeof(*refusal));
-    if (refusal) {
-        refusal->record = record;
+    if (!refusal) {
+        return ERR_NOMEM;
     }
-    return refusal ? 0 : ERR_NOMEM;
+    refusal->record = record;
+    return 0;
 }
 
 static void apply_request(struct jobs_request *request, const struct space_row *row) {
@@ -168,27 +177,38 @@ static void apply_request(struct jobs_request *request, const struct space_row *
 
 /* Returns the rest of the key, or NULL if it lacks the prefix. */
 static char *after(char *key, const char *prefix) {
-    return strncmp(key, prefix, strlen(prefix)) == 0 ? key + strlen(prefix) : NULL;
+    if (strncmp(key, prefix, strlen(prefix)) != 0) {
+        return NULL;
+    }
+    return key + strlen(prefix);
+}
+
+static bool has_no_keys(const struct jobs_job *job) {
+    return job->revision == 0 && job->progress_revision == 0 && !job->has_stop && !job->has_owner &&
+           job->update_revision == 0 && job->fallback_size == 0 && job->tasks.count == 0 && job->refusals.count == 0 &&
+           job->request.revision == 0 && job->approval.revision == 0;
 }
 
 static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const struct space_row *row,
                      uint64_t now_ms) {
     struct jobs_job *job = jobs_table_add(&pool->jobs, name, sizeof(*job));
-    const char *rest;
+    const char *task = after(leaf, "task/");
+    const char *refusing_agent = after(leaf, "refusal/");
     int rc = 0;
     if (!job) {
         return ERR_NOMEM;
     }
+
     job->has_changed = true;
     if (strcmp(leaf, "spec") == 0) {
         rc = apply_spec(job, row);
     } else if (strcmp(leaf, "progress") == 0) {
         (void)jobs_record_decode(&jobs_progress_schema, row->value, &job->progress);
-        job->progress_revision = row->version != 0 ? row->changed : 0;
+        job->progress_revision = revision_of(row);
         find_next_tick(job);
     } else if (strcmp(leaf, "update") == 0) {
         (void)jobs_record_decode(&jobs_update_schema, row->value, &job->update);
-        job->update_revision = row->version != 0 ? row->changed : 0;
+        job->update_revision = revision_of(row);
     } else if (strcmp(leaf, "fallback") == 0) {
         rc = keep_value(row, &job->fallback);
         job->fallback_size = rc == 0 && row->version != 0 ? row->value.size : 0;
@@ -200,14 +220,12 @@ static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const
         job->has_stop = row->version != 0;
     } else if (strcmp(leaf, "owner") == 0) {
         job->has_owner = row->version != 0;
-    } else if ((rest = after(leaf, "task/")) != NULL) {
-        rc = apply_task(job, rest, row, now_ms);
-    } else if ((rest = after(leaf, "refusal/")) != NULL && jobs_name_is_valid(rest)) {
-        rc = apply_refusal(job, rest, row);
+    } else if (task) {
+        rc = apply_task(job, task, row, now_ms);
+    } else if (refusing_agent && jobs_name_is_valid(refusing_agent)) {
+        rc = apply_refusal(job, refusing_agent, row);
     }
-    if (job->revision == 0 && job->progress_revision == 0 && !job->has_stop && !job->has_owner &&
-        job->update_revision == 0 && job->fallback_size == 0 && job->tasks.count == 0 && job->refusals.count == 0 &&
-        job->request.revision == 0 && job->approval.revision == 0) {
+    if (has_no_keys(job)) {
         job_release(job);
         jobs_table_remove(&pool->jobs, name);
     }
@@ -215,20 +233,35 @@ static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const
 }
 
 int jobs_pool_apply(struct jobs_pool *pool, const struct space_row *row, uint64_t now_ms) {
-    char key[SPACE_KEY_MAX + 1], *name, *slash;
+    char key[SPACE_KEY_MAX + 1];
     (void)snprintf(key, sizeof(key), "%.*s", (int)row->key.size, row->key.size > 0 ? row->key.bytes : "");
     if (strcmp(key, "turn") == 0) {
-        pool->turn_revision = row->version != 0 ? row->changed : 0;
+        pool->turn_revision = revision_of(row);
         pool->turn_ms = now_ms;
-    } else if ((name = after(key, "agent/")) != NULL && jobs_name_is_valid(name)) {
+        return 0;
+    }
+
+    /* The other keys are KIND/NAME, or job/NAME/LEAF. */
+    char *leaf = key;
+    const char *kind = strsep(&leaf, "/");
+    const char *name = strsep(&leaf, "/");
+    if (!name || !jobs_name_is_valid(name)) {
+        return 0;
+    }
+    if (leaf && strcmp(kind, "job") == 0) {
+        return apply_job(pool, name, leaf, row, now_ms);
+    }
+    if (leaf) {
+        return 0;
+    }
+    if (strcmp(kind, "agent") == 0) {
         return apply_member(pool, name, false, row, now_ms);
-    } else if ((name = after(key, "drain/")) != NULL && jobs_name_is_valid(name)) {
+    }
+    if (strcmp(kind, "drain") == 0) {
         return apply_member(pool, name, true, row, now_ms);
-    } else if ((name = after(key, "fault/")) != NULL && jobs_name_is_valid(name)) {
+    }
+    if (strcmp(kind, "fault") == 0) {
         apply_fault(jobs_table_find(&pool->members, name), row);
-    } else if ((name = after(key, "job/")) != NULL && (slash = strchr(name, '/')) != NULL) {
-        *slash = '\0';
-        return jobs_name_is_valid(name) ? apply_job(pool, name, slash + 1, row, now_ms) : 0;
     }
     return 0;
 }
@@ -292,23 +325,34 @@ static int apply_batch(struct jobs_pool *pool, const struct space_response *batc
     return 0;
 }
 
-int jobs_pool_update(struct jobs_pool *pool, struct client_op *op) {
-    const struct client_watch_params p = {.space = pool->space.text, .keys.span = SPACE_PREFIX};
+/* Returns CLIENT_PENDING after the last batch, or an error. */
+static int apply_batches(struct jobs_pool *pool, uint64_t now_ms, bool *changed) {
     struct space_response batch;
     struct rows_reader rows;
-    bool changed = false;
-    pool->watch = pool->watch ? pool->watch : client_watch(op->client, op, &p);
-    int rc = pool->watch ? 0 : ERR_NOMEM;
-    while (rc == 0 && (rc = client_watch_next(pool->watch, &batch, &rows)) == 0) {
+    for (;;) {
+        TRY(client_watch_next(pool->watch, &batch, &rows));
         if (batch.status == 0) {
-            changed |= !pool->complete || batch.held || batch.revision != pool->revision;
-            rc = apply_batch(pool, &batch, &rows, client_now_ms(op->client));
+            *changed |= !pool->complete || batch.held || batch.revision != pool->revision;
+            TRY(apply_batch(pool, &batch, &rows, now_ms));
         }
     }
-    if (changed && pool->complete) {
-        jobs_pool_derive(pool, client_now_ms(op->client));
+}
+
+int jobs_pool_update(struct jobs_pool *pool, struct client_op *op) {
+    const struct client_watch_params p = {.space = pool->space.text, .keys.span = SPACE_PREFIX};
+    bool changed = false;
+    if (!pool->watch) {
+        pool->watch = client_watch(op->client, op, &p);
     }
-    return rc == CLIENT_PENDING && changed && pool->complete ? 0 : rc;
+    if (!pool->watch) {
+        return ERR_NOMEM;
+    }
+    const int rc = apply_batches(pool, client_now_ms(op->client), &changed);
+    if (!changed || !pool->complete) {
+        return rc;
+    }
+    jobs_pool_derive(pool, client_now_ms(op->client));
+    return rc == CLIENT_PENDING ? 0 : rc;
 }
 
 /* ---- watching only ---------------------------------------------------------------------------------------------- */
@@ -322,18 +366,24 @@ static void watch_release(struct client_op *op) {
     jobs_pool_release(&((struct jobs_watch *)op)->pool);
 }
 
-struct client_op *jobs_watch(struct client *c, struct client_op *parent, const char *pool) {
+struct client_op *jobs_watch(struct client *client, struct client_op *parent, const char *pool) {
     static const struct client_op_type type = {.step = client_op_notify, .release = watch_release};
-    struct jobs_watch *w = client_op_new(c, parent, &type, sizeof(*w));
-    if (w && jobs_pool_init(&w->pool, &w->op, pool)) {
+    struct jobs_watch *w = client_op_new(client, parent, &type, sizeof(*w));
+    if (!w) {
+        return NULL;
+    }
+    if (jobs_pool_init(&w->pool, &w->op, pool)) {
         (void)jobs_watch_update(&w->op);
     }
-    return w ? &w->op : NULL;
+    return &w->op;
 }
 
 int jobs_watch_update(struct client_op *op) {
     struct jobs_pool *pool = &((struct jobs_watch *)op)->pool;
-    const int rc = op->status == CLIENT_PENDING ? jobs_pool_update(pool, op) : op->status;
+    if (op->status != CLIENT_PENDING) {
+        return op->status;
+    }
+    const int rc = jobs_pool_update(pool, op);
     if (rc < 0) {
         client_op_fail_as(op, rc == ERR_NOMEM ? NULL : pool->watch);
     }

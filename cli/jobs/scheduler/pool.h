@@ -126,13 +126,13 @@ static inline bool jobs_may_repeat(const struct jobs_spec *spec) {
     return spec->kind == JOBS_SERVICE || spec->tries > 1;
 }
 /* The expiry of a batch limits only the first start of a task. */
-static inline bool jobs_outlasts_expiry(const struct jobs_spec *spec, const struct jobs_task_record *r) {
-    return r->attempts > 0 && (spec->movable || jobs_may_repeat(spec));
+static inline bool jobs_outlasts_expiry(const struct jobs_spec *spec, const struct jobs_task_record *record) {
+    return record->attempts > 0 && (spec->movable || jobs_may_repeat(spec));
 }
 /* The message of a running instance starts like this while it fails its check. */
 #define JOBS_UNHEALTHY "the health check fails: "
-static inline bool jobs_is_unhealthy(const struct jobs_task_record *r) {
-    return strncmp(r->message, JOBS_UNHEALTHY, strlen(JOBS_UNHEALTHY)) == 0;
+static inline bool jobs_is_unhealthy(const struct jobs_task_record *record) {
+    return strncmp(record->message, JOBS_UNHEALTHY, strlen(JOBS_UNHEALTHY)) == 0;
 }
 static inline bool jobs_is_draining(const struct jobs_member *member) {
     return member->drain != JOBS_DRAIN_NONE || member->record.leaving;
@@ -156,7 +156,7 @@ bool jobs_has_unopened(const struct jobs_job *job);
 enum jobs_phase jobs_job_phase(const struct jobs_job *job);
 
 /* An operation that only watches a pool. It notifies whenever jobs_watch_update may return 0. */
-struct client_op *jobs_watch(struct client *c, struct client_op *parent, const char *pool);
+struct client_op *jobs_watch(struct client *client, struct client_op *parent, const char *pool);
 int jobs_watch_update(struct client_op *op);
 const struct jobs_pool *jobs_watch_pool(const struct client_op *op);
 

@@ -26,8 +26,8 @@ static void read_clock(struct jobs_agent *a, bool is_needed) {
     const struct client_message *m;
     if (a->clock && a->clock->status != CLIENT_PENDING) {
         const bool has_time = client_file_response(a->clock, &m) == 0 && m->kind == CLIENT_RESULT;
-        a->clock_at_ms =
-            a->now_ms + (has_time && a->now_ms - a->clock_sent_ms < CLOCK_SLOW_MS ? CLOCK_EVERY_MS : CLOCK_SLOW_MS);
+        const bool is_accurate = has_time && a->now_ms - a->clock_sent_ms < CLOCK_SLOW_MS;
+        a->clock_at_ms = a->now_ms + (is_accurate ? CLOCK_EVERY_MS : CLOCK_SLOW_MS);
         if (has_time) {
             a->swarm_offset_ms = m->u.result.modified_ms - a->now_ms;
             a->knows_time = true;
@@ -62,52 +62,57 @@ bool jobs_has_read_clock_since(struct jobs_agent *a, uint64_t since_ms) {
 
 /* ---- pool tasks ------------------------------------------------------------------------------------------------- */
 
-static void write_progress(struct jobs_txn *t, const struct jobs_job *job, const struct jobs_progress *progress) {
-    jobs_txn_put(t, jobs_key(job->name, "progress"), &jobs_progress_schema, progress, 0);
+static void write_progress(struct jobs_txn *txn, const struct jobs_job *job, const struct jobs_progress *progress) {
+    jobs_txn_put(txn, jobs_key(job->name, "progress"), &jobs_progress_schema, progress, 0);
 }
 
 static bool is_ahead(const struct jobs_agent *a, const struct jobs_job *job) {
     return a->knows_time && job->progress.tick_ms > jobs_swarm_time_ms(a) + AHEAD_MAX_MS;
 }
 
-static void remove_oldest_run(struct jobs_agent *a, const struct jobs_job *job, struct jobs_txn *t) {
+static void remove_oldest_run(struct jobs_agent *a, const struct jobs_job *job, struct jobs_txn *txn) {
     const uint64_t old = ((const struct jobs_task *)job->tasks.entries[0])->number;
     const struct jobs_path files = jobs_files(a->pool.name, job->name, job->job.spec.id);
-    jobs_txn_keys(t, SPACE_REMOVE, SPACE_ONE, jobs_task_key(job->name, old), NULL);
+    jobs_txn_keys(txn, SPACE_REMOVE, SPACE_ONE, jobs_task_key(job->name, old), NULL);
     jobs_discard(a, jobs_path("%stask/%" PRIu64 "/", files.text, old), NULL);
     jobs_discard(a, jobs_path("%sstate/%" PRIu64 "/", files.text, old), NULL);
 }
 
 /* A new schedule starts now, so an edit fires nothing. All missed ticks become one run, and a tick that finds the last
  * run unfinished is skipped. */
-static void serve_schedule(struct jobs_agent *a, const struct jobs_job *job, struct jobs_txn *t) {
+static void serve_schedule(struct jobs_agent *a, const struct jobs_job *job, struct jobs_txn *txn) {
     const struct jobs_spec *spec = &job->job.spec;
     struct jobs_progress progress = job->progress;
     char error[CRON_ERROR_MAX];
     struct cron cron;
     if (job->tasks.count > JOBS_RUNS_KEPT) { /* after a run outside the schedule */
-        remove_oldest_run(a, job, t);
+        remove_oldest_run(a, job, txn);
         return;
     }
-    progress.tick_ms = is_ahead(a, job) ? 0 : progress.tick_ms;
+    if (is_ahead(a, job)) {
+        progress.tick_ms = 0;
+    }
     if (progress.generation != spec->generation || is_ahead(a, job) || !jobs_parse_schedule(spec, &cron, error)) {
         progress.generation = spec->generation;
-        progress.tick_ms = jobs_swarm_time_ms(a) > progress.tick_ms ? jobs_swarm_time_ms(a) : progress.tick_ms;
-        write_progress(t, job, &progress);
+        if (jobs_swarm_time_ms(a) > progress.tick_ms) {
+            progress.tick_ms = jobs_swarm_time_ms(a);
+        }
+        write_progress(txn, job, &progress);
         return;
     }
+
     progress.tick_ms = cron_due(&cron, progress.tick_ms, jobs_swarm_time_ms(a));
     if (job->open > 0) {
         progress.skipped++;
     } else {
         const struct jobs_task_record run = {
             .generation = spec->generation, .tick_ms = progress.tick_ms, .exit_status = -1};
-        jobs_txn_put(t, jobs_task_key(job->name, progress.opened++), &jobs_task_schema, &run, 0);
+        jobs_txn_put(txn, jobs_task_key(job->name, progress.opened++), &jobs_task_schema, &run, 0);
     }
     if (job->open == 0 && job->tasks.count == JOBS_RUNS_KEPT) {
-        remove_oldest_run(a, job, t);
+        remove_oldest_run(a, job, txn);
     }
-    write_progress(t, job, &progress);
+    write_progress(txn, job, &progress);
 }
 
 static bool has_expired(struct jobs_agent *a, const struct jobs_job *job) {
@@ -126,28 +131,37 @@ static bool has_task(struct jobs_agent *a, const struct jobs_job *job) {
 }
 
 static bool has_turn(struct jobs_agent *a, struct jobs_job *job) {
-    job->task_ms = job->task_ms ? job->task_ms : a->now_ms;
+    if (!job->task_ms) {
+        job->task_ms = a->now_ms;
+    }
     return jobs_is_due(a, job->task_ms + jobs_task_wait_ms(&a->pool, job, a->self));
 }
 
 static void run_task(struct jobs_agent *a, const struct jobs_job *job) {
     struct jobs_progress progress = job->progress;
-    struct jobs_txn t;
-    jobs_txn_init(&t);
-    jobs_txn_if_job(&t, job);
-    jobs_txn_if(&t, jobs_key(job->name, "stop"), 0);
+    struct jobs_txn txn;
+    jobs_txn_init(&txn);
+    jobs_txn_if_job(&txn, job);
+    jobs_txn_if(&txn, jobs_key(job->name, "stop"), 0);
     if (job->job.spec.kind == JOBS_PERIODIC) {
-        serve_schedule(a, job, &t);
+        serve_schedule(a, job, &txn);
     } else if (has_expired(a, job)) {
         progress.expired = true;
-        write_progress(&t, job, &progress);
+        write_progress(&txn, job, &progress);
     } else {
-        jobs_txn_open_tasks(&t, &job->job.spec, progress, &a->pool);
+        jobs_txn_open_tasks(&txn, &job->job.spec, progress, &a->pool);
     }
-    jobs_slot_send(a, &a->task, &t);
+    jobs_slot_send(a, &a->task, &txn);
 }
 
 /* ---- history ---------------------------------------------------------------------------------------------------- */
+
+static bool is_older(const struct jobs_job *job, const struct jobs_job *other) {
+    if (job->revision != 0 && other->revision != 0 && job->finished_ms != other->finished_ms) {
+        return job->finished_ms < other->finished_ms;
+    }
+    return job->revision < other->revision;
+}
 
 /* A job without a specification is the rest of an interrupted removal. An unreadable one may be of a later release. */
 static void remove_history(struct jobs_agent *a) {
@@ -156,17 +170,18 @@ static void remove_history(struct jobs_agent *a) {
     JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
         if (job->finished && (job->revision == 0 || (job->readable && job->job.spec.kind == JOBS_BATCH))) {
             count++;
-            const bool is_older =
-                !oldest || (job->revision != 0 && oldest->revision != 0 && job->finished_ms != oldest->finished_ms
-                                ? job->finished_ms < oldest->finished_ms
-                                : job->revision < oldest->revision);
-            oldest = is_older ? job : oldest;
+            if (!oldest || is_older(job, oldest)) {
+                oldest = job;
+            }
         }
     }
     if (!jobs_slot_is_free(a, &a->erasure) || !oldest || (count <= HISTORY_JOBS && oldest->revision != 0)) {
         return;
     }
-    if ((count > HISTORY_JOBS_MAX || jobs_is_due(a, oldest->finished_ms + HISTORY_MIN_MS)) && has_turn(a, oldest)) {
+    if (count <= HISTORY_JOBS_MAX && !jobs_is_due(a, oldest->finished_ms + HISTORY_MIN_MS)) {
+        return;
+    }
+    if (has_turn(a, oldest)) {
         a->erasure.revision = a->pool.revision + 1;
         jobs_replace(&a->op, &a->erasure.op, jobs_erase(&a->op, &a->pool, oldest));
     }
@@ -185,8 +200,12 @@ void jobs_step_pool_tasks(struct jobs_agent *a) {
         needs_clock |= job->job.spec.kind == JOBS_PERIODIC || seems_expired(a, job);
         if (!has_task(a, job)) {
             job->task_ms = 0;
-        } else if (has_turn(a, job) && jobs_slot_is_free(a, &a->task) &&
-                   (job->job.spec.kind != JOBS_PERIODIC || jobs_has_read_clock_since(a, job->task_ms))) {
+            continue;
+        }
+        if (!has_turn(a, job) || !jobs_slot_is_free(a, &a->task)) {
+            continue;
+        }
+        if (job->job.spec.kind != JOBS_PERIODIC || jobs_has_read_clock_since(a, job->task_ms)) {
             run_task(a, job);
         }
     }

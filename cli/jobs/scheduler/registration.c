@@ -2,11 +2,11 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/lease.h"
 #include "cli/jobs/scheduler/agent_internal.h"
+#include "crypto/minmax.h"
 
 #define MARGIN_SHARE 10 /* of the lease, left for the driver to kill processes */
-#define RENEW_AS_MS                                                                                   \
-    10000 /* a longer lease is renewed as often as this one, so that most of it is left for an outage \
-           */
+/* A longer lease is renewed as often as this one, so that most of it is left for an outage. */
+#define RENEW_AS_MS 10000
 
 static void forget_lease(struct jobs_agent *a) {
     if (!a->record.leaving) {
@@ -20,7 +20,7 @@ static void forget_lease(struct jobs_agent *a) {
 
 static void keep_lease(struct jobs_agent *a) {
     const struct client_keep_alive_params p = {
-        .space = a->pool.space.text, .lease = a->lease, .ttl_ms = a->ttl_ms < RENEW_AS_MS ? a->ttl_ms : RENEW_AS_MS};
+        .space = a->pool.space.text, .lease = a->lease, .ttl_ms = MIN(a->ttl_ms, RENEW_AS_MS)};
     if (a->keeper && a->keeper->status == ERR_EXPIRED) {
         forget_lease(a);
         return;
@@ -36,7 +36,10 @@ static void keep_lease(struct jobs_agent *a) {
 }
 
 static bool knows_swarm(struct jobs_agent *a) {
-    const int rc = a->knows_swarm ? 0 : jobs_swarm_id(&a->op, &a->status, a->swarm);
+    if (a->knows_swarm) {
+        return true;
+    }
+    const int rc = jobs_swarm_id(&a->op, &a->status, a->swarm);
     a->knows_swarm = rc == 0;
     if (rc < 0) {
         jobs_report_failure(a, a->status);
@@ -53,20 +56,20 @@ static bool knows_swarm(struct jobs_agent *a) {
 static void write_record(struct jobs_agent *a) {
     const uint64_t lease = a->lease ? a->lease : LEASE_NEW;
     struct jobs_refusal_record fault = {0};
-    struct jobs_txn t;
-    jobs_txn_init(&t);
-    jobs_txn_if_agent(&t, a->name, a->lease);
+    struct jobs_txn txn;
+    jobs_txn_init(&txn);
+    jobs_txn_if_agent(&txn, a->name, a->lease);
     if (a->lease == 0) {
-        jobs_txn_lease(&t, SPACE_GRANT, a->ttl_ms);
+        jobs_txn_lease(&txn, SPACE_GRANT, a->ttl_ms);
     }
-    jobs_txn_put(&t, jobs_path("agent/%s", a->name), &jobs_agent_schema, &a->record, lease);
+    jobs_txn_put(&txn, jobs_path("agent/%s", a->name), &jobs_agent_schema, &a->record, lease);
     if (a->fault[0] != '\0') {
         memcpy(fault.reason, a->fault, sizeof(fault.reason));
-        jobs_txn_put(&t, jobs_path("fault/%s", a->name), &jobs_refusal_schema, &fault, lease);
+        jobs_txn_put(&txn, jobs_path("fault/%s", a->name), &jobs_refusal_schema, &fault, lease);
     } else {
-        jobs_txn_keys(&t, SPACE_REMOVE, SPACE_ONE, jobs_path("fault/%s", a->name), NULL);
+        jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_path("fault/%s", a->name), NULL);
     }
-    jobs_slot_send(a, &a->registration, &t);
+    jobs_slot_send(a, &a->registration, &txn);
 }
 
 static bool has_keys(const struct jobs_agent_record *record, struct space_bytes keys) {
@@ -75,23 +78,23 @@ static bool has_keys(const struct jobs_agent_record *record, struct space_bytes 
 
 /* Without the swarm it cannot commit its last results. Its lease ends by itself then. */
 static void leave(struct jobs_agent *a, bool is_free) {
-    const struct jobs_attempt *at;
-    struct jobs_txn t;
-    TAILQ_FOREACH(at, &a->attempts, link) {
-        if (at->state == ATTEMPT_RUNNING) {
+    const struct jobs_attempt *attempt;
+    struct jobs_txn txn;
+    TAILQ_FOREACH(attempt, &a->attempts, link) {
+        if (attempt->state == ATTEMPT_RUNNING) {
             a->idle_ms = CLIENT_NEVER;
             break;
         }
     }
-    if (!at && a->idle_ms == CLIENT_NEVER) {
+    if (!attempt && a->idle_ms == CLIENT_NEVER) {
         a->idle_ms = a->now_ms;
     }
-    if (!at && (a->lease == 0 || jobs_is_due(a, a->idle_ms + a->ttl_ms))) {
+    if (!attempt && (a->lease == 0 || jobs_is_due(a, a->idle_ms + a->ttl_ms))) {
         client_op_finish(&a->op);
     } else if (is_free && a->self && TAILQ_EMPTY(&a->attempts) && a->self->attempts == 0) {
-        jobs_txn_init(&t);
-        jobs_txn_lease(&t, SPACE_RELEASE, a->lease);
-        jobs_slot_send(a, &a->registration, &t);
+        jobs_txn_init(&txn);
+        jobs_txn_lease(&txn, SPACE_RELEASE, a->lease);
+        jobs_slot_send(a, &a->registration, &txn);
     } else if (is_free && a->self && !a->self->record.leaving) {
         write_record(a);
     }
@@ -112,17 +115,23 @@ void jobs_step_registration(struct jobs_agent *a) {
         take_response(a, client_txn_response(a->registration.op, NULL));
     }
     const bool is_free = jobs_slot_is_free(a, &a->registration);
-    struct jobs_member *m = jobs_find_member(&a->pool, a->name);
-    if (a->lease != 0 && a->pool.complete && a->pool.revision >= a->lease && (!m || m->lease != a->lease)) {
+    struct jobs_member *member = jobs_find_member(&a->pool, a->name);
+    if (a->lease != 0 && a->pool.complete && a->pool.revision >= a->lease && (!member || member->lease != a->lease)) {
         forget_lease(a);
     }
     if (a->lease != 0 && a->resumed_revision != JOBS_RESUMING) {
         keep_lease(a);
     }
-    a->self = a->pool.complete && a->pool.revision >= a->resumed_revision && m && m->lease == a->lease ? m : NULL;
-    a->join_is_due |= a->self && !a->joined;
-    a->joined |= a->self != NULL;
-    a->keys_unpublished &= !a->self || !has_keys(&a->self->record, a->record.keys);
+
+    a->self = NULL;
+    if (a->pool.complete && a->pool.revision >= a->resumed_revision && member && member->lease == a->lease) {
+        a->self = member;
+        a->join_is_due |= !a->joined;
+        a->joined = true;
+        if (has_keys(&member->record, a->record.keys)) {
+            a->keys_unpublished = false;
+        }
+    }
     if (a->resumed_revision == JOBS_RESUMING && is_free && knows_swarm(a)) {
         write_record(a);
     }
@@ -131,7 +140,7 @@ void jobs_step_registration(struct jobs_agent *a) {
     } else if (a->self && is_free && (a->keys_unpublished || strcmp(a->self->fault, a->fault) != 0)) {
         write_record(a);
     } else if (a->lease == 0 && is_free && knows_swarm(a) && a->pool.complete) {
-        if (m) {
+        if (member) {
             jobs_notice(a, "the name %s is in use in pool %s; waiting until that agent's lease ends", a->name,
                         a->pool.name);
         } else {

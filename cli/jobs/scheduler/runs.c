@@ -5,6 +5,7 @@
  * runs that are over. */
 #include "cli/jobs/scheduler/agent_internal.h"
 #include "cli/jobs/scheduler/placement.h"
+#include "crypto/minmax.h"
 
 #define EARLY_MS ((uint64_t)10000)                /* by which two agents' readings of the swarm's clock may differ */
 #define CLOCK_SLACK_MS ((uint64_t)10 * 60 * 1000) /* for the clock of the submitter */
@@ -36,7 +37,7 @@ static uint64_t revision_of_request(const struct jobs_agent *a, const struct job
 uint64_t jobs_requested_at(const struct jobs_agent *a, const struct jobs_job *job) {
     const uint64_t approved = is_for_job(&job->approval, job) ? job->approval.revision : 0;
     const uint64_t requested = revision_of_request(a, job);
-    return approved > requested ? approved : requested;
+    return MAX(approved, requested);
 }
 
 /* ---- marks ------------------------------------------------------------------------------------------------------ */
@@ -46,7 +47,10 @@ struct jobs_mark *jobs_run_mark(const struct jobs_agent *a, const struct jobs_jo
 }
 
 uint64_t jobs_run_serial(const struct jobs_agent *a, const struct jobs_job *job, uint64_t tick_ms) {
-    return tick_ms != 0 ? tick_ms : 2 * jobs_requested_at(a, job);
+    if (tick_ms != 0) {
+        return tick_ms;
+    }
+    return 2 * jobs_requested_at(a, job);
 }
 
 static void close_runs(struct jobs_agent *a, struct jobs_mark *mark, uint64_t serial) {
@@ -62,9 +66,10 @@ static void begin_ticks(struct jobs_agent *a, struct jobs_mark *mark, uint64_t a
 }
 
 static void review_ticks(struct jobs_agent *a, const struct jobs_job *job, struct jobs_mark *mark) {
-    const uint64_t now_ms = jobs_swarm_time_ms(a), submitted_ms = job->job.spec.submitted_ms;
+    const uint64_t now_ms = jobs_swarm_time_ms(a);
+    const uint64_t submitted_ms = job->job.spec.submitted_ms;
     if (mark->serial == 0) {
-        begin_ticks(a, mark, submitted_ms < now_ms ? submitted_ms : now_ms);
+        begin_ticks(a, mark, MIN(submitted_ms, now_ms));
     }
     if (mark->serial > now_ms + 2 * EARLY_MS) { /* the swarm's clock was set back */
         begin_ticks(a, mark, now_ms);

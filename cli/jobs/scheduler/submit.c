@@ -8,6 +8,7 @@
 #include "cli/jobs/scheduler/control.h"
 #include "cli/jobs/scheduler/placement.h"
 #include "cli/jobs/scheduler/txn_internal.h"
+#include "crypto/minmax.h"
 
 #define CONFLICTS_MAX 16
 
@@ -32,9 +33,9 @@ struct jobs_submit {
     struct jobs_submission result;
 };
 
-static void send_txn(struct jobs_submit *s, enum submit_state state, struct jobs_txn *t) {
+static void send_txn(struct jobs_submit *s, enum submit_state state, struct jobs_txn *txn) {
     s->state = state;
-    jobs_replace(&s->op, &s->request, jobs_txn_send(t, &s->op, s->pool.space.text));
+    jobs_replace(&s->op, &s->request, jobs_txn_send(txn, &s->op, s->pool.space.text));
 }
 
 static void list_keys(struct jobs_submit *s, int listing, const char *prefix) {
@@ -45,7 +46,7 @@ static void list_keys(struct jobs_submit *s, int listing, const char *prefix) {
 }
 
 static void read_job(struct jobs_submit *s) {
-    struct jobs_txn t;
+    struct jobs_txn txn;
     if (s->reads++ == CONFLICTS_MAX) {
         client_op_fail(&s->op, ERR_BUSY, "job %s: other submitters keep changing it; retry", s->spec.name);
         return;
@@ -60,21 +61,23 @@ static void read_job(struct jobs_submit *s) {
     if (s->spec.kind != JOBS_BATCH) {
         list_keys(s, LIST_JOB, jobs_key(s->spec.name, "").text);
     }
-    jobs_txn_init(&t);
-    jobs_txn_keys(&t, SPACE_GET, SPACE_ONE, jobs_key(s->spec.name, "spec"), NULL);
-    jobs_txn_keys(&t, SPACE_GET, SPACE_ONE, jobs_key(s->spec.name, "progress"), NULL);
-    send_txn(s, SUBMIT_READING, &t);
+    jobs_txn_init(&txn);
+    jobs_txn_keys(&txn, SPACE_GET, SPACE_ONE, jobs_key(s->spec.name, "spec"), NULL);
+    jobs_txn_keys(&txn, SPACE_GET, SPACE_ONE, jobs_key(s->spec.name, "progress"), NULL);
+    send_txn(s, SUBMIT_READING, &txn);
 }
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
 
-static void put_signed(const struct jobs_submit *s, struct jobs_txn *t, const char *leaf,
+static void put_signed(const struct jobs_submit *s, struct jobs_txn *txn, const char *leaf,
                        const struct jobs_spec *spec) {
     struct buf record;
     buf_init(&record, SPACE_VALUE_MAX);
     jobs_spec_sign(spec, &s->signer, &record);
-    t->data.error = t->data.error ? t->data.error : record.error;
-    jobs_txn_put(t, jobs_key(spec->name, leaf), NULL, &(const struct space_bytes){record.bytes, record.size}, 0);
+    if (!txn->data.error) {
+        txn->data.error = record.error;
+    }
+    jobs_txn_put(txn, jobs_key(spec->name, leaf), NULL, &(const struct space_bytes){record.bytes, record.size}, 0);
     buf_release(&record);
 }
 
@@ -102,7 +105,8 @@ static bool is_unchanged(const struct jobs_submit *s, const struct jobs_job *old
 
 /* Only an agent of this release ends a guarded update. A service that has never worked needs no guard. */
 static bool needs_guard(const struct jobs_submit *s, const struct jobs_job *old) {
-    bool has_agent = false, has_worked = jobs_is_updating(old) || jobs_was_rolled_back(old);
+    bool has_agent = false;
+    bool has_worked = jobs_is_updating(old) || jobs_was_rolled_back(old);
     JOBS_EACH(struct jobs_member, m, s->pool.members) {
         has_agent |= jobs_strings_contain(m->record.features, JOBS_FEATURE_0_4);
     }
@@ -113,57 +117,64 @@ static bool needs_guard(const struct jobs_submit *s, const struct jobs_job *old)
 }
 
 /* The last good specification is the fallback of an unfinished update, and otherwise the present one. */
-static void guard_update(struct jobs_submit *s, const struct jobs_job *old, struct jobs_txn *t) {
+static bool find_last_good(const struct jobs_submit *s, const struct jobs_job *old, struct jobs_signed *out) {
+    const struct space_bytes fallback = {old->fallback, old->fallback_size};
+    *out = old->job;
+    if (jobs_is_updating(old) && jobs_signed_decode(fallback, out) != 0) {
+        return false;
+    }
+    return is_own(s, out);
+}
+
+static void guard_update(struct jobs_submit *s, const struct jobs_job *old, struct jobs_txn *txn) {
     const struct jobs_update_record update = {.generation = s->spec.generation, .healthy_ms = s->healthy_ms};
-    struct jobs_signed good = old->job;
+    struct jobs_signed good = {0};
     s->result.guarded = needs_guard(s, old);
-    s->result.rolls_back = s->result.guarded &&
-                           (!jobs_is_updating(old) ||
-                            jobs_signed_decode((struct space_bytes){old->fallback, old->fallback_size}, &good) == 0) &&
-                           is_own(s, &good);
     if (s->result.guarded) {
-        jobs_txn_put(t, jobs_key(old->name, "update"), &jobs_update_schema, &update, 0);
+        s->result.rolls_back = find_last_good(s, old, &good);
+        jobs_txn_put(txn, jobs_key(old->name, "update"), &jobs_update_schema, &update, 0);
     } else {
-        jobs_txn_keys(t, SPACE_REMOVE, SPACE_ONE, jobs_key(old->name, "update"), NULL);
+        jobs_txn_keys(txn, SPACE_REMOVE, SPACE_ONE, jobs_key(old->name, "update"), NULL);
     }
     if (s->result.rolls_back) {
         good.spec.generation = s->spec.generation + 1;
-        put_signed(s, t, "fallback", &good.spec);
+        put_signed(s, txn, "fallback", &good.spec);
     } else {
-        jobs_txn_keys(t, SPACE_REMOVE, SPACE_ONE, jobs_key(old->name, "fallback"), NULL);
+        jobs_txn_keys(txn, SPACE_REMOVE, SPACE_ONE, jobs_key(old->name, "fallback"), NULL);
     }
 }
 
 static void write_job(struct jobs_submit *s) {
     const struct jobs_spec *spec = &s->spec;
     const struct jobs_job *old = jobs_find_job(&s->pool, spec->name);
-    struct jobs_txn t;
-    jobs_txn_init(&t);
-    jobs_txn_if(&t, jobs_key(spec->name, "spec"), s->replaces);
+    struct jobs_txn txn;
+    jobs_txn_init(&txn);
+    jobs_txn_if(&txn, jobs_key(spec->name, "spec"), s->replaces);
     s->result = (struct jobs_submission){.unchanged = old && is_unchanged(s, old)};
     if (old && s->result.unchanged) {
         s->spec.generation = old->job.spec.generation;
-        jobs_txn_if(&t, jobs_key(spec->name, "stop"), 0);
+        jobs_txn_if(&txn, jobs_key(spec->name, "stop"), 0);
         if (jobs_was_rolled_back(old)) {
-            jobs_txn_keys(&t, SPACE_REMOVE, SPACE_ONE, jobs_key(spec->name, "update"), NULL);
+            jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_key(spec->name, "update"), NULL);
         }
-        send_txn(s, SUBMIT_WRITING, &t);
+        send_txn(s, SUBMIT_WRITING, &txn);
         return;
     }
     if (old && spec->kind == JOBS_SERVICE) {
-        guard_update(s, old, &t);
+        guard_update(s, old, &txn);
     }
-    put_signed(s, &t, "spec", spec);
-    jobs_txn_keys(&t, SPACE_REMOVE, SPACE_ONE, jobs_key(spec->name, "stop"), NULL);
+
+    put_signed(s, &txn, "spec", spec);
+    jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_key(spec->name, "stop"), NULL);
     if (s->replaces == 0) {
-        jobs_txn_if(&t, jobs_key(spec->name, "progress"), 0);
-        jobs_txn_open_tasks(&t, spec, (struct jobs_progress){.id = spec->id}, &s->pool);
+        jobs_txn_if(&txn, jobs_key(spec->name, "progress"), 0);
+        jobs_txn_open_tasks(&txn, spec, (struct jobs_progress){.id = spec->id}, &s->pool);
     }
     if (spec->attached) {
-        jobs_txn_lease(&t, SPACE_GRANT, JOBS_OWNER_TTL_MS);
-        jobs_txn_put(&t, jobs_key(spec->name, "owner"), NULL, NULL, LEASE_NEW);
+        jobs_txn_lease(&txn, SPACE_GRANT, JOBS_OWNER_TTL_MS);
+        jobs_txn_put(&txn, jobs_key(spec->name, "owner"), NULL, NULL, LEASE_NEW);
     }
-    send_txn(s, SUBMIT_WRITING, &t);
+    send_txn(s, SUBMIT_WRITING, &txn);
 }
 
 /* ---- reading ---------------------------------------------------------------------------------------------------- */
@@ -178,10 +189,15 @@ static bool have_listings(struct jobs_submit *s) {
     struct space_row row;
     bool are_complete = true;
     for (int i = 0; i < LISTINGS; i++) {
-        while (s->listings[i] && client_keys_next(s->listings[i], &row) == 0) {
+        if (!s->listings[i]) {
+            continue;
+        }
+        while (client_keys_next(s->listings[i], &row) == 0) {
             apply_row(s, &row);
         }
-        are_complete &= !s->listings[i] || jobs_await(&s->op, s->listings[i]);
+        if (!jobs_await(&s->op, s->listings[i])) {
+            are_complete = false;
+        }
     }
     return are_complete;
 }
@@ -214,21 +230,22 @@ static void choose_generation(struct jobs_submit *s, uint64_t revision) {
                        s->spec.name, s->spec.name);
     }
     s->replaces = old ? old->revision : 0;
-    s->spec.generation = (revision > s->replaces ? revision : s->replaces) + 1; /* a listing may be newer */
+    s->spec.generation = MAX(revision, s->replaces) + 1; /* a listing may be newer */
     s->spec.id = old ? old->progress.id : s->spec.generation;
 }
 
 static void job_read(struct jobs_submit *s) {
     struct rows_reader rows;
     struct space_row row;
-    struct jobs_txn t;
+    struct jobs_txn txn;
     const struct space_response *response = client_txn_response(s->request, &rows);
     if (!response || response->revision == 0) {
-        jobs_txn_init(&t);
-        jobs_txn_put(&t, jobs_path("turn"), NULL, NULL, 0);
-        send_txn(s, SUBMIT_CREATING, &t);
+        jobs_txn_init(&txn);
+        jobs_txn_put(&txn, jobs_path("turn"), NULL, NULL, 0);
+        send_txn(s, SUBMIT_CREATING, &txn);
         return;
     }
+
     while (rows_next(&rows, &row) == 0) {
         apply_row(s, &row);
     }
@@ -236,10 +253,13 @@ static void job_read(struct jobs_submit *s) {
     if (s->all) {
         select_targets(s);
     }
-    if (s->op.status == CLIENT_PENDING && s->list.size > JOBS_INLINE_LIST_MAX) {
+    if (s->op.status != CLIENT_PENDING) {
+        return;
+    }
+    if (s->list.size > JOBS_INLINE_LIST_MAX) {
         s->state = SUBMIT_STORING;
         jobs_replace(&s->op, &s->request, jobs_put_file(&s->op, jobs_list_file(&s->spec).text, &s->list));
-    } else if (s->op.status == CLIENT_PENDING) {
+    } else {
         write_job(s);
     }
 }
@@ -254,6 +274,7 @@ static void job_written(struct jobs_submit *s) {
         read_job(s);
         return;
     }
+
     s->result = (struct jobs_submission){.id = s->spec.id,
                                          .generation = s->spec.generation,
                                          .revision = response->revision,
@@ -279,7 +300,10 @@ static void submit_step(struct client_op *op) {
         client_op_fail_as(op, s->status);
     }
     const bool has_no_space = s->state == SUBMIT_READING && s->request->status == ERR_NOT_FOUND;
-    if (rc != 0 || !have_listings(s) || (!has_no_space && !jobs_await(op, s->request))) {
+    if (rc != 0 || !have_listings(s)) {
+        return;
+    }
+    if (!has_no_space && !jobs_await(op, s->request)) {
         return;
     }
     if (s->state == SUBMIT_READING) {
@@ -316,7 +340,8 @@ static int copy_spec(struct jobs_submit *s, const struct jobs_spec *given) {
     spec->list = (struct space_bytes){s->list.bytes, s->list.size > JOBS_INLINE_LIST_MAX ? 0 : s->list.size};
     spec->list_size = s->list.size;
     digest_of(s->list.bytes, s->list.size, &spec->list_digest);
-    return s->strings.error ? s->strings.error : s->list.error;
+    TRY(s->strings.error);
+    return s->list.error;
 }
 
 static const char *submit_refusal(const struct jobs_spec *spec, char error[CRON_ERROR_MAX]) {
@@ -328,20 +353,28 @@ static const char *submit_refusal(const struct jobs_spec *spec, char error[CRON_
     return refusal;
 }
 
-struct client_op *jobs_submit(struct client *c, struct client_op *parent, const struct jobs_submit_params *params) {
+struct client_op *jobs_submit(struct client *client, struct client_op *parent,
+                              const struct jobs_submit_params *params) {
     static const struct client_op_type type = {.step = submit_step, .release = submit_release};
-    struct jobs_submit *s = client_op_new(c, parent, &type, sizeof(*s));
+    struct jobs_submit *s = client_op_new(client, parent, &type, sizeof(*s));
     char error[CRON_ERROR_MAX];
-    const char *refusal;
-    if (!s || !jobs_pool_init(&s->pool, &s->op, params->spec->pool)) {
-        return s ? &s->op : NULL;
+    if (!s) {
+        return NULL;
     }
+    if (!jobs_pool_init(&s->pool, &s->op, params->spec->pool)) {
+        return &s->op;
+    }
+
     s->signer = *params->signer;
     s->all = params->all;
     s->healthy_ms = params->healthy_ms;
     if (copy_spec(s, params->spec) != 0) {
         client_op_fail_as(&s->op, NULL);
-    } else if ((refusal = submit_refusal(&s->spec, error)) != NULL) {
+        return &s->op;
+    }
+
+    const char *refusal = submit_refusal(&s->spec, error);
+    if (refusal) {
         client_op_fail(&s->op, ERR_INVALID, "job %s: %s", s->spec.name, refusal);
     } else {
         read_job(s);

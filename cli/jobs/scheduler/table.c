@@ -8,7 +8,8 @@
 
 /* Returns whether the entry exists. *ret_index is its position, or the one at which it belongs. */
 static bool search(const struct jobs_table *t, const char *name, size_t *ret_index) {
-    size_t low = 0, high = t->count;
+    size_t low = 0;
+    size_t high = t->count;
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
         if (strcmp(t->entries[middle], name) < 0) {
@@ -41,13 +42,15 @@ void *jobs_table_add(struct jobs_table *t, const char *name, size_t size) {
         t->entries = entries;
         t->capacity = capacity;
     }
+
     void *entry = calloc(1, size);
-    if (entry) {
-        memcpy(entry, name, strlen(name) + 1);
-        memmove((void *)&t->entries[index + 1], (void *)&t->entries[index], (t->count - index) * sizeof(*t->entries));
-        t->entries[index] = entry;
-        t->count++;
+    if (!entry) {
+        return NULL;
     }
+    memcpy(entry, name, strlen(name) + 1);
+    memmove((void *)&t->entries[index + 1], (void *)&t->entries[index], (t->count - index) * sizeof(*t->entries));
+    t->entries[index] = entry;
+    t->count++;
     return entry;
 }
 

@@ -7,95 +7,98 @@
 
 #define FAILOVER_MS 3000
 
-void jobs_txn_init(struct jobs_txn *t) {
-    t->count = 0;
-    buf_init(&t->data, SPACE_TXN_MAX);
+void jobs_txn_init(struct jobs_txn *txn) {
+    txn->count = 0;
+    buf_init(&txn->data, SPACE_TXN_MAX);
 }
 
 /* The buffer may move, so jobs_txn_send sets the pointers. */
-static struct space_step *add_step(struct jobs_txn *t, enum space_when when, unsigned kind, const char *key) {
-    CHECK(t->count < SPACE_STEPS_MAX);
-    buf_append(&t->data, key, strlen(key));
-    t->steps[t->count] =
+static struct space_step *add_step(struct jobs_txn *txn, enum space_when when, unsigned kind, const char *key) {
+    CHECK(txn->count < SPACE_STEPS_MAX);
+    buf_append(&txn->data, key, strlen(key));
+    txn->steps[txn->count] =
         (struct space_step){.when = (uint8_t)when, .kind = (uint8_t)kind, .keys.key.size = strlen(key)};
-    return &t->steps[t->count++];
+    return &txn->steps[txn->count++];
 }
 
-void jobs_txn_if(struct jobs_txn *t, struct jobs_path key, uint64_t revision) {
-    add_step(t, SPACE_IF, SPACE_IF_CHANGED, key.text)->number = revision;
+void jobs_txn_if(struct jobs_txn *txn, struct jobs_path key, uint64_t revision) {
+    add_step(txn, SPACE_IF, SPACE_IF_CHANGED, key.text)->number = revision;
 }
 
-void jobs_txn_if_exists(struct jobs_txn *t, struct jobs_path key) {
-    add_step(t, SPACE_IF, SPACE_IF_CHANGED, key.text)->relation = SPACE_UNEQUAL;
+void jobs_txn_if_exists(struct jobs_txn *txn, struct jobs_path key) {
+    add_step(txn, SPACE_IF, SPACE_IF_CHANGED, key.text)->relation = SPACE_UNEQUAL;
 }
 
-void jobs_txn_if_agent(struct jobs_txn *t, const char *agent, uint64_t lease) {
-    add_step(t, SPACE_IF, SPACE_IF_LEASE, jobs_path("agent/%s", agent).text)->number = lease;
+void jobs_txn_if_agent(struct jobs_txn *txn, const char *agent, uint64_t lease) {
+    add_step(txn, SPACE_IF, SPACE_IF_LEASE, jobs_path("agent/%s", agent).text)->number = lease;
 }
 
-void jobs_txn_if_job(struct jobs_txn *t, const struct jobs_job *job) {
-    jobs_txn_if(t, jobs_key(job->name, "spec"), job->revision);
-    jobs_txn_if(t, jobs_key(job->name, "progress"), job->progress_revision);
+void jobs_txn_if_job(struct jobs_txn *txn, const struct jobs_job *job) {
+    jobs_txn_if(txn, jobs_key(job->name, "spec"), job->revision);
+    jobs_txn_if(txn, jobs_key(job->name, "progress"), job->progress_revision);
 }
 
-void jobs_txn_put(struct jobs_txn *t, struct jobs_path key, const struct schema *schema, const void *record,
+void jobs_txn_put(struct jobs_txn *txn, struct jobs_path key, const struct schema *schema, const void *record,
                   uint64_t lease) {
-    struct space_step *step = add_step(t, SPACE_THEN, SPACE_PUT, key.text);
+    struct space_step *step = add_step(txn, SPACE_THEN, SPACE_PUT, key.text);
     const struct space_bytes *bytes = record;
-    const size_t start = t->data.size;
+    const size_t start = txn->data.size;
     if (schema) {
-        jobs_record_encode(schema, record, &t->data);
+        jobs_record_encode(schema, record, &txn->data);
     } else if (bytes) {
-        buf_append(&t->data, bytes->bytes, bytes->size);
+        buf_append(&txn->data, bytes->bytes, bytes->size);
     }
-    step->value.size = t->data.size - start;
+    step->value.size = txn->data.size - start;
     step->number = lease;
 }
 
-void jobs_txn_keys(struct jobs_txn *t, enum space_action kind, enum space_span span, struct jobs_path key,
+void jobs_txn_keys(struct jobs_txn *txn, enum space_action kind, enum space_span span, struct jobs_path key,
                    const char *last) {
-    struct space_step *step = add_step(t, SPACE_THEN, kind, key.text);
+    struct space_step *step = add_step(txn, SPACE_THEN, kind, key.text);
     step->keys.span = (uint8_t)span;
     if (last) {
         step->keys.last.size = strlen(last);
-        buf_append(&t->data, last, strlen(last));
+        buf_append(&txn->data, last, strlen(last));
     }
 }
 
-void jobs_txn_lease(struct jobs_txn *t, enum space_action kind, uint64_t number) {
-    struct space_step *step = add_step(t, SPACE_THEN, kind, "");
+void jobs_txn_lease(struct jobs_txn *txn, enum space_action kind, uint64_t number) {
+    struct space_step *step = add_step(txn, SPACE_THEN, kind, "");
     step->keys.span = SPACE_PREFIX;
     step->number = number;
 }
 
-void jobs_txn_open_tasks(struct jobs_txn *t, const struct jobs_spec *spec, struct jobs_progress progress,
+void jobs_txn_open_tasks(struct jobs_txn *txn, const struct jobs_spec *spec, struct jobs_progress progress,
                          const struct jobs_pool *members) {
     for (int i = 0; i < JOBS_OPEN_MAX && progress.opened < spec->count; i++) {
         struct jobs_task_record record = {.exit_status = -1};
         const char *target = jobs_string_at(spec->targets, progress.opened);
         if (jobs_name_is_valid(target)) {
-            const struct jobs_member *m = jobs_find_member(members, target);
+            const struct jobs_member *member = jobs_find_member(members, target);
             jobs_copy_text(record.agent, sizeof(record.agent), target);
-            record.lease = m ? m->lease : 0;
+            record.lease = member ? member->lease : 0;
         }
-        jobs_txn_put(t, jobs_task_key(spec->name, progress.opened++), &jobs_task_schema, &record, 0);
+        jobs_txn_put(txn, jobs_task_key(spec->name, progress.opened++), &jobs_task_schema, &record, 0);
     }
-    jobs_txn_put(t, jobs_key(spec->name, "progress"), &jobs_progress_schema, &progress, 0);
+    jobs_txn_put(txn, jobs_key(spec->name, "progress"), &jobs_progress_schema, &progress, 0);
 }
 
-struct client_op *jobs_txn_send(struct jobs_txn *t, struct client_op *parent, const char *space) {
-    const uint8_t *at = t->data.bytes;
-    for (uint32_t i = 0; i < t->count && at && !t->data.error; i++) {
-        struct space_step *step = &t->steps[i];
+struct client_op *jobs_txn_send(struct jobs_txn *txn, struct client_op *parent, const char *space) {
+    const uint8_t *at = txn->data.bytes;
+    for (uint32_t i = 0; i < txn->count && at && !txn->data.error; i++) {
+        struct space_step *step = &txn->steps[i];
         step->keys.key.bytes = (const char *)at;
         step->keys.last.bytes = step->keys.key.bytes + step->keys.key.size;
         step->value.bytes = at + step->keys.key.size + step->keys.last.size;
         at = step->value.bytes + step->value.size;
     }
     const struct client_txn_params p = {
-        .space = space, .steps = t->steps, .count = t->count, .timeouts.failover_ms = FAILOVER_MS};
-    struct client_op *op = t->data.error ? NULL : client_txn(parent->client, parent, &p);
-    buf_release(&t->data);
+        .space = space, .steps = txn->steps, .count = txn->count, .timeouts.failover_ms = FAILOVER_MS};
+    struct client_op *op = NULL;
+    if (!txn->data.error) {
+        op = client_txn(parent->client, parent, &p);
+    }
+    buf_release(&txn->data);
     return op;
 }
 
@@ -121,11 +124,15 @@ int jobs_swarm_id(struct client_op *op, struct client_op **slot, uint8_t out[SWA
         memcpy(out, credentials->swarm, SWARM_ID_SIZE);
         return 0;
     }
-    *slot = *slot ? *slot : client_status(op->client, op, false);
-    if (*slot && (*slot)->status == 0) {
-        memcpy(out, client_status_result(*slot)->reply.u.status_reply.swarm, SWARM_ID_SIZE);
+    if (!*slot) {
+        *slot = client_status(op->client, op, false);
     }
-    return *slot ? (*slot)->status : ERR_NOMEM;
+    if (!*slot) {
+        return ERR_NOMEM;
+    }
+    TRY((*slot)->status);
+    memcpy(out, client_status_result(*slot)->reply.u.status_reply.swarm, SWARM_ID_SIZE);
+    return 0;
 }
 
 struct client_op *jobs_put_file(struct client_op *parent, const char *name, const struct buf *content) {

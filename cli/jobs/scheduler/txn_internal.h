@@ -14,25 +14,25 @@ struct jobs_txn {
     struct buf data; /* the key, the end of the range and the value of each step in turn */
 };
 
-void jobs_txn_init(struct jobs_txn *t);
+void jobs_txn_init(struct jobs_txn *txn);
 /* Requires that the key was last changed at this revision, or with 0 that it does not exist. */
-void jobs_txn_if(struct jobs_txn *t, struct jobs_path key, uint64_t revision);
-void jobs_txn_if_exists(struct jobs_txn *t, struct jobs_path key);
-void jobs_txn_if_agent(struct jobs_txn *t, const char *agent, uint64_t lease);
+void jobs_txn_if(struct jobs_txn *txn, struct jobs_path key, uint64_t revision);
+void jobs_txn_if_exists(struct jobs_txn *txn, struct jobs_path key);
+void jobs_txn_if_agent(struct jobs_txn *txn, const char *agent, uint64_t lease);
 /* Requires that the job has the specification and the progress of the view. */
-void jobs_txn_if_job(struct jobs_txn *t, const struct jobs_job *job);
+void jobs_txn_if_job(struct jobs_txn *txn, const struct jobs_job *job);
 /* A NULL schema takes a struct space_bytes, or NULL for an empty value. */
-void jobs_txn_put(struct jobs_txn *t, struct jobs_path key, const struct schema *schema, const void *record,
+void jobs_txn_put(struct jobs_txn *txn, struct jobs_path key, const struct schema *schema, const void *record,
                   uint64_t lease);
 /* Adds a step without a value. `last` is NULL unless the span is SPACE_UNTIL. */
-void jobs_txn_keys(struct jobs_txn *t, enum space_action kind, enum space_span span, struct jobs_path key,
+void jobs_txn_keys(struct jobs_txn *txn, enum space_action kind, enum space_span span, struct jobs_path key,
                    const char *last);
-void jobs_txn_lease(struct jobs_txn *t, enum space_action kind, uint64_t number);
+void jobs_txn_lease(struct jobs_txn *txn, enum space_action kind, uint64_t number);
 /* Creates the records of the next tasks, and writes the progress. `members` is needed for a job with targets. */
-void jobs_txn_open_tasks(struct jobs_txn *t, const struct jobs_spec *spec, struct jobs_progress progress,
+void jobs_txn_open_tasks(struct jobs_txn *txn, const struct jobs_spec *spec, struct jobs_progress progress,
                          const struct jobs_pool *members);
 /* Starts the transaction as a child of `parent`, and releases the builder. Returns NULL if memory runs out. */
-struct client_op *jobs_txn_send(struct jobs_txn *t, struct client_op *parent, const char *space);
+struct client_op *jobs_txn_send(struct jobs_txn *txn, struct client_op *parent, const char *space);
 
 /* Frees the child in *slot and puts `child` there. Fails the operation if `child` is NULL. */
 void jobs_replace(struct client_op *op, struct client_op **slot, struct client_op *child);
@@ -45,7 +45,7 @@ int jobs_swarm_id(struct client_op *op, struct client_op **slot, uint8_t out[SWA
 struct client_op *jobs_put_file(struct client_op *parent, const char *name, const struct buf *content);
 
 /* cleanup.c: removes the files with this prefix, or only those that sort before `before`. */
-struct client_op *jobs_purge(struct client *c, struct client_op *parent, const char *prefix, const char *before);
+struct client_op *jobs_purge(struct client *client, struct client_op *parent, const char *prefix, const char *before);
 /* Moves the files with the prefix `from` to the prefix `to`. A repetition moves those that remain. */
 struct client_op *jobs_move_files(struct client_op *parent, const char *from, const char *to);
 /* Removes the records and the files of a finished job. ERR_PRECONDITION if the job has changed since this view. */

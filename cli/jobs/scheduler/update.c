@@ -6,25 +6,30 @@
 #include "crypto/errors.h"
 #include "cli/jobs/scheduler/agent_internal.h"
 #include "cli/jobs/scheduler/placement.h"
+#include "crypto/minmax.h"
 
 #define SETTLE_MS 1000        /* an instance must have been ready for this long before the next one stops */
 #define EXIT_NOT_EXECUTED 126 /* or one more, as in a shell */
 
 uint64_t jobs_healthy_at_ms(const struct jobs_job *job, const struct jobs_task *task) {
     const bool is_new = jobs_is_updating(job) && task->record.generation == job->job.spec.generation;
-    return task->seen_ms + (is_new && job->update.healthy_ms > SETTLE_MS ? job->update.healthy_ms : SETTLE_MS);
+    if (!is_new) {
+        return task->seen_ms + SETTLE_MS;
+    }
+    return task->seen_ms + MAX(job->update.healthy_ms, SETTLE_MS);
 }
 
 bool jobs_others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task,
                            bool updated) {
     JOBS_EACH(struct jobs_task, other, job->tasks) {
-        const struct jobs_task_record *r = &other->record;
-        const bool needs_start = other->phase == JOBS_WAITING || (updated && r->generation != job->job.spec.generation);
+        const struct jobs_task_record *record = &other->record;
+        const bool needs_start =
+            other->phase == JOBS_WAITING || (updated && record->generation != job->job.spec.generation);
         if (other == task || other->number >= job->job.spec.count ||
             (needs_start && !jobs_has_destination(&a->pool, job, other, true))) {
             continue;
         }
-        if (needs_start || !r->ready || r->move == JOBS_MOVE_STOPPING ||
+        if (needs_start || !record->ready || record->move == JOBS_MOVE_STOPPING ||
             !jobs_is_due(a, jobs_healthy_at_ms(job, other))) {
             return false;
         }
@@ -32,68 +37,75 @@ bool jobs_others_are_ready(struct jobs_agent *a, const struct jobs_job *job, con
     return true;
 }
 
-bool jobs_is_current(const struct jobs_attempt *at, const struct jobs_job *job) {
-    return jobs_is_same_job(&at->start.job, &job->job);
+bool jobs_is_current(const struct jobs_attempt *attempt, const struct jobs_job *job) {
+    return jobs_is_same_job(&attempt->start.job, &job->job);
 }
 
 /* ---- a successor on the same agent ------------------------------------------------------------------------------ */
 
-bool jobs_may_overlap(const struct jobs_attempt *at, const struct jobs_job *job) {
-    const struct jobs_spec *old = &at->start.job.spec, *spec = &job->job.spec;
+bool jobs_may_overlap(const struct jobs_attempt *attempt, const struct jobs_job *job) {
+    const struct jobs_spec *old = &attempt->start.job.spec;
+    const struct jobs_spec *spec = &job->job.spec;
     for (const char *port = NULL; (port = jobs_setting(spec, "port", port)) != NULL;) {
         if (strchr(port, ':')) {
             return false;
         }
     }
-    return at->state == ATTEMPT_RUNNING && at->stop == JOBS_STOP_NONE && jobs_is_updating(job) && spec->count == 1 &&
-           !jobs_is_current(at, job) && !old->exclusive && !old->movable && !spec->exclusive && !spec->movable;
+    return attempt->state == ATTEMPT_RUNNING && attempt->stop == JOBS_STOP_NONE && jobs_is_updating(job) &&
+           spec->count == 1 && !jobs_is_current(attempt, job) && !old->exclusive && !old->movable && !spec->exclusive &&
+           !spec->movable;
 }
 
 static bool has_failed(const struct jobs_job *job, const struct jobs_task *task) {
-    const struct jobs_task_record *r = &task->record;
-    return jobs_is_updating(job) && r->phase == JOBS_WAITING && r->generation == job->job.spec.generation &&
-           r->quick_failures > 0;
+    const struct jobs_task_record *record = &task->record;
+    return jobs_is_updating(job) && record->phase == JOBS_WAITING && record->generation == job->job.spec.generation &&
+           record->quick_failures > 0;
 }
 
 /* A service that does not let the agent choose its ports may listen on a fixed one, or hold a lock. */
 bool jobs_may_have_collided(const struct jobs_job *job, const struct jobs_task *task) {
-    const struct jobs_task_record *r = &task->record;
-    const bool has_run = r->signal != 0 || (r->exit_status >= 0 && r->exit_status != EXIT_NOT_EXECUTED &&
-                                            r->exit_status != EXIT_NOT_EXECUTED + 1);
-    return has_failed(job, task) && r->quick_failures == 1 && has_run && strcmp(r->previous, r->agent) == 0 &&
-           !jobs_setting(&job->job.spec, "port", NULL);
+    const struct jobs_task_record *record = &task->record;
+    const bool has_run = record->signal != 0 || (record->exit_status >= 0 && record->exit_status != EXIT_NOT_EXECUTED &&
+                                                 record->exit_status != EXIT_NOT_EXECUTED + 1);
+    return has_failed(job, task) && record->quick_failures == 1 && has_run &&
+           strcmp(record->previous, record->agent) == 0 && !jobs_setting(&job->job.spec, "port", NULL);
 }
 
 /* ---- the end of an update --------------------------------------------------------------------------------------- */
 
-static void begin(struct jobs_txn *t, const struct jobs_job *job) {
-    jobs_txn_init(t);
-    jobs_txn_if(t, jobs_key(job->name, "spec"), job->revision);
-    jobs_txn_if(t, jobs_key(job->name, "update"), job->update_revision);
-    jobs_txn_keys(t, SPACE_REMOVE, SPACE_ONE, jobs_key(job->name, "fallback"), NULL);
+static void begin(struct jobs_txn *txn, const struct jobs_job *job) {
+    jobs_txn_init(txn);
+    jobs_txn_if(txn, jobs_key(job->name, "spec"), job->revision);
+    jobs_txn_if(txn, jobs_key(job->name, "update"), job->update_revision);
+    jobs_txn_keys(txn, SPACE_REMOVE, SPACE_ONE, jobs_key(job->name, "fallback"), NULL);
 }
 
 static void fail_update(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
-    const struct jobs_task_record *r = &task->record;
-    const struct jobs_path cause = r->message[0] != '\0' ? jobs_path("%s", r->message)
-                                   : r->signal != 0      ? jobs_path("killed by signal %d", r->signal)
-                                                         : jobs_path("exit status %" PRId64, r->exit_status);
+    const struct jobs_task_record *record = &task->record;
+    struct jobs_path cause;
+    if (record->message[0] != '\0') {
+        cause = jobs_path("%s", record->message);
+    } else if (record->signal != 0) {
+        cause = jobs_path("killed by signal %d", record->signal);
+    } else {
+        cause = jobs_path("exit status %" PRId64, record->exit_status);
+    }
     struct jobs_update_record update = job->update;
-    struct jobs_txn t;
+    struct jobs_txn txn;
     jobs_copy_text(update.failure, sizeof(update.failure),
-                   jobs_path("instance %" PRIu64 " ended on %s: %.150s", task->number, r->agent, cause.text).text);
-    begin(&t, job);
-    jobs_txn_put(&t, jobs_key(job->name, "update"), &jobs_update_schema, &update, 0);
+                   jobs_path("instance %" PRIu64 " ended on %s: %.150s", task->number, record->agent, cause.text).text);
+    begin(&txn, job);
+    jobs_txn_put(&txn, jobs_key(job->name, "update"), &jobs_update_schema, &update, 0);
     if (job->fallback_size > 0 && !a->may_not_roll_back) {
-        jobs_txn_put(&t, jobs_key(job->name, "spec"), NULL,
+        jobs_txn_put(&txn, jobs_key(job->name, "spec"), NULL,
                      &(const struct space_bytes){job->fallback, job->fallback_size}, 0);
     }
-    jobs_slot_send(a, &a->update, &t);
+    jobs_slot_send(a, &a->update, &txn);
 }
 
 static void follow_update(struct jobs_agent *a, const struct jobs_job *job) {
     bool has_new_instance = false;
-    struct jobs_txn t;
+    struct jobs_txn txn;
     JOBS_EACH(struct jobs_task, task, job->tasks) {
         if (job->update.failure[0] == '\0' && has_failed(job, task) && !jobs_may_have_collided(job, task)) {
             fail_update(a, job, task);
@@ -102,9 +114,9 @@ static void follow_update(struct jobs_agent *a, const struct jobs_job *job) {
         has_new_instance |= task->holder && task->record.generation == job->job.spec.generation;
     }
     if (has_new_instance && !jobs_has_unopened(job) && jobs_others_are_ready(a, job, NULL, true)) {
-        begin(&t, job);
-        jobs_txn_keys(&t, SPACE_REMOVE, SPACE_ONE, jobs_key(job->name, "update"), NULL);
-        jobs_slot_send(a, &a->update, &t);
+        begin(&txn, job);
+        jobs_txn_keys(&txn, SPACE_REMOVE, SPACE_ONE, jobs_key(job->name, "update"), NULL);
+        jobs_slot_send(a, &a->update, &txn);
     }
 }
 

@@ -14,20 +14,20 @@ struct client_status {
 };
 
 /* Without `explains`, the result has no facts and no verdict. */
-struct client_op *client_status(struct client *c, struct client_op *parent, bool explains);
+struct client_op *client_status(struct client *client, struct client_op *parent, bool explains);
 /* Valid once the operation has succeeded, until it is freed. */
 const struct client_status *client_status_result(const struct client_op *op);
 
 /* The node's connections to the other members. A node of an older release reports no paths. */
-struct client_op *client_peers(struct client *c, struct client_op *parent);
+struct client_op *client_peers(struct client *client, struct client_op *parent);
 int client_peers_next(struct client_op *op, struct client_peer *out);
 
-struct client_op *client_list_arcs(struct client *c, struct client_op *parent);
+struct client_op *client_list_arcs(struct client *client, struct client_op *parent);
 int client_list_arcs_next(struct client_op *op, struct arc_view *out);
 
 /* The versions that need the lost chunks of one member. After the last row, the listing fails with ERR_TOO_LARGE if the
  * member has more lost chunks than it can track. */
-struct client_op *client_list_lost(struct client *c, struct client_op *parent, uint32_t node);
+struct client_op *client_list_lost(struct client *client, struct client_op *parent, uint32_t node);
 int client_list_lost_next(struct client_op *op, struct lost_row *out);
 
 #endif

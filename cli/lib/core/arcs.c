@@ -22,11 +22,12 @@ static void arcs_step(struct client_op *op) {
     client_pager_step(&((struct client_arcs_op *)op)->pager);
 }
 
-struct client_op *client_list_arcs(struct client *c, struct client_op *parent) {
+struct client_op *client_list_arcs(struct client *client, struct client_op *parent) {
     static const struct client_op_type type = {.step = arcs_step};
-    struct client_arcs_op *a = client_op_new(c, parent, &type, sizeof(*a));
-    if (a) {
-        a->pager = (struct client_pager){.owner = &a->op, .verb = "arcs", .request.kind = CLIENT_ARCS};
+    struct client_arcs_op *a = client_op_new(client, parent, &type, sizeof(*a));
+    if (!a) {
+        return NULL;
     }
-    return a ? &a->op : NULL;
+    a->pager = (struct client_pager){.owner = &a->op, .verb = "arcs", .request.kind = CLIENT_ARCS};
+    return &a->op;
 }

@@ -2,6 +2,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define PAGE_BYTES ((size_t)64 * 1024)
 #define PAGES_MAX UINT32_MAX
@@ -58,7 +59,8 @@ static void release_pages(struct put_backlog *b) {
 }
 
 static uint64_t file_offset(const struct put_backlog *b, uint64_t offset) {
-    const uint64_t spilled = offset - b->head.size, at = spilled / PAGE_BYTES * sizeof(uint32_t);
+    const uint64_t spilled = offset - b->head.size;
+    const uint64_t at = spilled / PAGE_BYTES * sizeof(uint32_t);
     CHECK(offset >= b->head.size && at < b->pages.size);
     return (uint64_t)get_u32(b->pages.bytes + at) * PAGE_BYTES + spilled % PAGE_BYTES;
 }
@@ -72,7 +74,8 @@ static size_t rest_of_page(const struct put_backlog *b, uint64_t offset) {
 static int append_to_file(struct put_backlog *b, const uint8_t *bytes, size_t size) {
     const struct client_spool *spool = &b->all->spool;
     while (size > 0) {
-        const size_t rest = rest_of_page(b, b->size), part = size < rest ? size : rest;
+        const size_t rest = rest_of_page(b, b->size);
+        const size_t part = MIN(size, rest);
         if (rest == PAGE_BYTES) {
             TRY(add_page(b));
         }
@@ -120,7 +123,8 @@ int put_backlog_read(struct put_backlog *b, uint64_t offset, const uint8_t **ret
         *ret_size = b->head.size - offset;
         return 0;
     }
-    const size_t rest = rest_of_page(b, offset), size = b->size - offset < rest ? b->size - offset : rest;
+    const size_t rest = rest_of_page(b, offset);
+    const size_t size = MIN(b->size - offset, rest);
     buf_clear(&all->page);
     uint8_t *bytes = buf_extend(&all->page, size);
     if (!bytes) {

@@ -15,9 +15,9 @@ static void fences_step(struct client_op *op) {
     client_pager_step(&((struct client_fences *)op)->pager);
 }
 
-struct client_op *client_fences(struct client *c, struct client_op *parent) {
+struct client_op *client_fences(struct client *client, struct client_op *parent) {
     static const struct client_op_type type = {.step = fences_step};
-    struct client_fences *f = client_op_new(c, parent, &type, sizeof(*f));
+    struct client_fences *f = client_op_new(client, parent, &type, sizeof(*f));
     if (!f) {
         return NULL;
     }
@@ -45,18 +45,19 @@ int client_fences_next(struct client_op *op, struct fence_entry *out) {
     return 0;
 }
 
-struct client_op *client_fence_load(struct client *c, struct client_op *parent, const struct fence_entry *fence) {
+struct client_op *client_fence_load(struct client *client, struct client_op *parent, const struct fence_entry *fence) {
     const struct client_message m = {.kind = CLIENT_FENCE_LOAD, .u.fence = *fence};
     return client_call(
-        c, parent,
+        client, parent,
         &(const struct client_call_params){.request = &m, .verb = "load a fence", .effect = CLIENT_EFFECT_IDEMPOTENT});
 }
 
-struct client_op *client_era(struct client *c, struct client_op *parent, uint32_t at_least) {
+struct client_op *client_era(struct client *client, struct client_op *parent, uint32_t at_least) {
     const struct client_message m = {.kind = CLIENT_ERA, .u.era.number = at_least};
-    return client_call(
-        c, parent,
-        &(const struct client_call_params){.request = &m,
-                                           .verb = at_least > 0 ? "raise the era" : "read the era",
-                                           .effect = at_least > 0 ? CLIENT_EFFECT_IDEMPOTENT : CLIENT_EFFECT_NONE});
+    struct client_call_params p = {.request = &m, .verb = "read the era", .effect = CLIENT_EFFECT_NONE};
+    if (at_least > 0) {
+        p.verb = "raise the era";
+        p.effect = CLIENT_EFFECT_IDEMPOTENT;
+    }
+    return client_call(client, parent, &p);
 }

@@ -57,37 +57,37 @@ static void read_group(struct barrier *b, uint64_t revision) {
     enter(b, revision ? BARRIER_READING_HISTORY : BARRIER_READING, client_keys(op->client, op, &p));
 }
 
-static void count_party(struct barrier_group *g, const struct lock_slot *slot, const struct space_row *row) {
+static void count_party(struct barrier_group *group, const struct lock_slot *slot, const struct space_row *row) {
     if (client_row_is(row, LOCK_PASSED)) {
-        g->passed = client_row_number(row);
-        g->passed_revision = row->changed;
+        group->passed = client_row_number(row);
+        group->passed_revision = row->changed;
         return;
     }
-    g->has_self |= row->created == slot->token;
-    if (row->created > g->passed && g->count < CHECKED_MAX) {
-        g->tokens[g->count] = row->created;
+    group->has_self |= row->created == slot->token;
+    if (row->created > group->passed && group->count < CHECKED_MAX) {
+        group->tokens[group->count] = row->created;
     }
-    if (row->created > g->passed && ++g->count == slot->limit) {
-        g->last = row->created;
+    if (row->created > group->passed && ++group->count == slot->limit) {
+        group->last = row->created;
     }
 }
 
 static void swap_passed(struct barrier *b) {
     const struct lock_slot *slot = &b->reader.slot;
-    const struct barrier_group *g = &b->group;
+    const struct barrier_group *group = &b->group;
     const struct space_text passed = space_text_from(LOCK_PASSED);
     char value[24], keys[CHECKED_MAX][LOCK_KEY_SIZE];
-    (void)snprintf(value, sizeof(value), "%" PRIu64, b->withdraws ? g->passed : g->last);
+    (void)snprintf(value, sizeof(value), "%" PRIu64, b->withdraws ? group->passed : group->last);
     struct space_step steps[SPACE_STEPS_MAX] = {
-        {.kind = SPACE_IF_CHANGED, .keys.key = passed, .number = g->passed_revision},
+        {.kind = SPACE_IF_CHANGED, .keys.key = passed, .number = group->passed_revision},
         {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = passed, .value = space_bytes_from(value)},
         client_lease_step(SPACE_RELEASE, slot->token)};
     uint32_t count = b->withdraws ? 3 : 2;
     /* An expired lease, or a party of release 0.1.0, leaves without changing LOCK_PASSED. */
     for (uint32_t i = 0; !b->withdraws && i < slot->limit && i < CHECKED_MAX; i++) {
         steps[count++] = (struct space_step){.kind = SPACE_IF_CREATED,
-                                             .keys.key = space_text_from(lock_slot_key(g->tokens[i], keys[i])),
-                                             .number = g->tokens[i]};
+                                             .keys.key = space_text_from(lock_slot_key(group->tokens[i], keys[i])),
+                                             .number = group->tokens[i]};
     }
     const struct client_txn_params p = {
         .space = slot->space, .steps = steps, .count = count, .idempotent = true, .timeouts = slot->timeouts};
@@ -96,26 +96,26 @@ static void swap_passed(struct barrier *b) {
 
 /* A party that has left was counted only if its key existed just before the change that let its token pass. */
 static void decide_withdrawal(struct barrier *b) {
-    const struct barrier_group *g = &b->group;
-    const bool has_passed = g->passed >= b->reader.slot.token;
+    const struct barrier_group *group = &b->group;
+    const bool has_passed = group->passed >= b->reader.slot.token;
     if (!has_passed && b->state == BARRIER_READING) {
         swap_passed(b);
-    } else if (has_passed && !g->has_self) {
-        read_group(b, g->passed_revision - 1);
+    } else if (has_passed && !group->has_self) {
+        read_group(b, group->passed_revision - 1);
     } else {
-        conclude(b, g->has_self);
+        conclude(b, group->has_self);
     }
 }
 
 static void decide_passage(struct barrier *b) {
-    const struct barrier_group *g = &b->group;
+    const struct barrier_group *group = &b->group;
     const struct lock_slot *slot = &b->reader.slot;
     b->reader.reading.revision = client_keys_response(b->request)->revision;
-    if (!g->has_self) {
+    if (!group->has_self) {
         client_op_fail(&b->reader.op, ERR_EXPIRED, "%s: the lease has expired, or another client removed the key",
                        slot->space);
-    } else if (g->passed >= slot->token || g->last == 0) {
-        conclude(b, g->passed >= slot->token);
+    } else if (group->passed >= slot->token || group->last == 0) {
+        conclude(b, group->passed >= slot->token);
     } else {
         swap_passed(b);
     }
@@ -152,13 +152,21 @@ static void barrier_step(struct client_op *op) {
         }
         return;
     }
+
     while (b->state != BARRIER_SWAPPING && client_keys_next(b->request, &row) == 0) {
         count_party(&b->group, &b->reader.slot, &row);
     }
+    if (b->request->status == CLIENT_PENDING) {
+        return;
+    }
     if (b->request->status < 0) {
         request_failed(b);
-    } else if (b->request->status == 0) {
-        (b->state == BARRIER_SWAPPING ? swapped : b->withdraws ? decide_withdrawal : decide_passage)(b);
+    } else if (b->state == BARRIER_SWAPPING) {
+        swapped(b);
+    } else if (b->withdraws) {
+        decide_withdrawal(b);
+    } else {
+        decide_passage(b);
     }
 }
 

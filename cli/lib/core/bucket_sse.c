@@ -53,7 +53,12 @@ static struct client_op *turn_off_record(struct sse_change *s) {
 static void change_step(struct client_op *op) {
     struct sse_change *s = (struct sse_change *)op;
     struct client_bucket found = {0};
-    const int rc = s->stage == SSE_CHANGE_DATE ? client_buckets_next(s->child, &found) : s->child->status;
+    int rc;
+    if (s->stage == SSE_CHANGE_DATE) {
+        rc = client_buckets_next(s->child, &found);
+    } else {
+        rc = s->child->status;
+    }
     if (rc == CLIENT_PENDING) {
         return;
     }
@@ -73,15 +78,15 @@ static void change_step(struct client_op *op) {
     }
 }
 
-struct client_op *client_bucket_set_sse(struct client *c, const struct client_message *request) {
+struct client_op *client_bucket_set_sse(struct client *client, const struct client_message *request) {
     static const struct client_op_type type = {.step = change_step};
     const struct client_text bucket = request->u.bucket.bucket;
-    struct sse_change *s = client_op_new(c, NULL, &type, sizeof(*s));
+    struct sse_change *s = client_op_new(client, NULL, &type, sizeof(*s));
     if (!s) {
         return NULL;
     }
     (void)snprintf(s->bucket, sizeof(s->bucket), "%.*s", (int)bucket.size, bucket.bytes);
     s->turns_off = request->u.bucket.change.kind.sse == BUCKET_SSE_OFF;
-    begin_stage(s, SSE_CHANGE_RECORD, client_file_request(c, &s->op, request, NULL));
+    begin_stage(s, SSE_CHANGE_RECORD, client_file_request(client, &s->op, request, NULL));
     return &s->op;
 }

@@ -36,10 +36,10 @@ static void buckets_step(struct client_op *op) {
     client_pager_step(&((struct client_buckets *)op)->pager);
 }
 
-struct client_op *client_buckets(struct client *c, struct client_op *parent, const char *name) {
+struct client_op *client_buckets(struct client *client, struct client_op *parent, const char *name) {
     static const struct client_op_type type = {.step = buckets_step};
     size_t size = name ? strlen(name) : 0;
-    struct client_buckets *b = client_op_new(c, parent, &type, sizeof(*b));
+    struct client_buckets *b = client_op_new(client, parent, &type, sizeof(*b));
     if (!b) {
         return NULL;
     }
@@ -48,14 +48,16 @@ struct client_op *client_buckets(struct client *c, struct client_op *parent, con
         client_op_fail(&b->op, ERR_TOO_LARGE, "bucket: a name has at most %d bytes", NAME_BUCKET_MAX);
         return &b->op;
     }
-    memcpy(b->last, name ? name : "", size);
+    if (name) {
+        memcpy(b->last, name, size);
+    }
     b->pager.request =
         (struct client_message){.kind = CLIENT_BUCKETS, .u.bucket = {.bucket = {b->last, size}, .one = name != NULL}};
     return &b->op;
 }
 
-struct client_op *client_bucket_head(struct client *c, struct client_op *parent, const char *name) {
-    struct client_op *op = client_buckets(c, parent, name);
+struct client_op *client_bucket_head(struct client *client, struct client_op *parent, const char *name) {
+    struct client_op *op = client_buckets(client, parent, name);
     if (op) {
         ((struct client_buckets *)op)->pager.request.u.bucket.record_only = true;
     }

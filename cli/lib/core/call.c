@@ -9,6 +9,7 @@
 #include "cli/lib/core/connection_internal.h"
 #include "cli/lib/core/keyring.h"
 #include "node/wire/client_reader.h"
+#include "crypto/minmax.h"
 
 #define WINDOW_DEFAULT ((uint64_t)64 * 1024)
 #define SUBJECT_SIZE 256
@@ -53,7 +54,7 @@ static struct client_call *call_of(struct client_op *op) {
 }
 
 static uint64_t doubled(uint64_t ms, uint32_t times) {
-    return ms << (times < DOUBLINGS_MAX ? times : DOUBLINGS_MAX);
+    return ms << MIN(times, DOUBLINGS_MAX);
 }
 
 /* ---- failures --------------------------------------------------------------------------------------------------- */
@@ -89,34 +90,68 @@ static bool is_unknown_to_node(const struct client_call *call) {
 /* A group records its own refusals under the key, so they also hold for an earlier attempt that arrives late. A node's
  * refusals do not. */
 static bool leaves_earlier_open(const struct client_call *call, int status) {
-    bool is_recorded =
-        status == ERR_PRECONDITION || status == ERR_NOT_FOUND || status == ERR_STALE || status == ERR_LOCKED ||
-        (status == ERR_NO_BUCKET && call->kind != CLIENT_BUCKET_CHANGE) ||
-        (call->kind == CLIENT_TRANSACT && (status == ERR_FULL || status == ERR_EXPIRED || status == ERR_TOO_LARGE));
-    return !is_recorded && !client_is_node_failure(status);
+    switch (status) {
+    case ERR_PRECONDITION:
+    case ERR_NOT_FOUND:
+    case ERR_STALE:
+    case ERR_LOCKED:
+        return false;
+    case ERR_NO_BUCKET:
+        return call->kind == CLIENT_BUCKET_CHANGE;
+    case ERR_FULL:
+    case ERR_EXPIRED:
+    case ERR_TOO_LARGE:
+        return call->kind != CLIENT_TRANSACT;
+    default:
+        return !client_is_node_failure(status);
+    }
+}
+
+/* Fails with ERR_UNSURE if the change may have been applied, and returns whether it has. */
+static bool fail_if_unsure(struct client_call *call, int status, const char *message) {
+    char subject[SUBJECT_SIZE];
+    struct client_op *op = &call->op;
+    if (call->params.effect != CLIENT_EFFECT_ONCE && !call->params.reports_unsure) {
+        return false;
+    }
+    if (!message) {
+        message = err_text(status);
+    }
+    if (call->earlier_sent && leaves_earlier_open(call, status)) {
+        client_op_fail(op, ERR_UNSURE,
+                       "%s: a node failed, so the change may have been applied; the retry failed with: %s",
+                       subject_of(call, subject), message);
+        return true;
+    }
+
+    const bool ends_connection = status == ERR_AUTH || status == ERR_NOMEM || status == ERR_PROTOCOL;
+    if (call->sent && !call->refusal && ends_connection) {
+        client_op_fail(op, ERR_UNSURE, "%s: the connection ended, so the change may have been applied: %s",
+                       subject_of(call, subject), message);
+        return true;
+    }
+    const bool node_decided = call->refusal && !call->earlier_sent;
+    if (call->params.reports_unsure && call->sent && client_is_node_failure(status) && !node_decided) {
+        client_op_fail(op, ERR_UNSURE,
+                       "%s: the node did not respond, so the outcome is unknown; check before you retry, or retry with "
+                       "an idempotency key (--id)",
+                       subject_of(call, subject));
+        return true;
+    }
+    return false;
 }
 
 static void give_up(struct client_call *call, int status, const char *message) {
     char subject[SUBJECT_SIZE];
     struct client_op *op = &call->op;
-    bool node_decided = call->refusal && !call->earlier_sent;
-    bool outcome_matters = call->params.effect == CLIENT_EFFECT_ONCE || call->params.reports_unsure;
-    status =
-        status == ERR_UNREACHABLE && call->sent ? ERR_CLOSED : status; /* UNREACHABLE promises that nothing was sent */
-    if (call->earlier_sent && outcome_matters && leaves_earlier_open(call, status)) {
-        client_op_fail(op, ERR_UNSURE,
-                       "%s: a node failed, so the change may have been applied; the retry failed with: %s",
-                       subject_of(call, subject), message ? message : err_text(status));
-    } else if (call->sent && outcome_matters && !call->refusal &&
-               (status == ERR_AUTH || status == ERR_NOMEM || status == ERR_PROTOCOL)) {
-        client_op_fail(op, ERR_UNSURE, "%s: the connection ended, so the change may have been applied: %s",
-                       subject_of(call, subject), message ? message : err_text(status));
-    } else if (call->params.reports_unsure && call->sent && client_is_node_failure(status) && !node_decided) {
-        client_op_fail(op, ERR_UNSURE,
-                       "%s: the node did not respond, so the outcome is unknown; check before you retry, or retry with "
-                       "an idempotency key (--id)",
-                       subject_of(call, subject));
-    } else if (status == ERR_UNSURE && call->params.effect == CLIENT_EFFECT_NONE) {
+    if (status == ERR_UNREACHABLE && call->sent) {
+        status = ERR_CLOSED; /* UNREACHABLE promises that nothing was sent */
+    }
+    if (fail_if_unsure(call, status, message)) {
+        return;
+    }
+
+    if (status == ERR_UNSURE && call->params.effect == CLIENT_EFFECT_NONE) {
         client_op_fail(op, ERR_UNAVAILABLE, "%s: %s", subject_of(call, subject), err_text(ERR_UNAVAILABLE));
     } else if (message && status == ERR_UNREACHABLE && op->client->remote) {
         client_op_fail(op, status,
@@ -144,7 +179,10 @@ static void give_up(struct client_call *call, int status, const char *message) {
 }
 
 static uint64_t retry_ms(const struct client_call *call) {
-    return call->params.retry_ms ? call->params.retry_ms : call->op.client->retry_ms;
+    if (call->params.retry_ms) {
+        return call->params.retry_ms;
+    }
+    return call->op.client->retry_ms;
 }
 
 static bool may_repeat(const struct client_call *call) {
@@ -157,25 +195,25 @@ static bool may_repeat(const struct client_call *call) {
 /* A client that has never reached a node is probably misconfigured, so it tries each node only once. A remote
  * node that turns it away may only have too many handshakes, and gets a few more attempts. */
 static bool has_attempts_left(const struct client_call *call) {
-    const struct client *c = call->op.client;
-    if (!c->has_connected && c->was_turned_away) {
-        return call->failures < TURNED_AWAY_ROUNDS * c->node_count;
+    const struct client *client = call->op.client;
+    if (!client->has_connected && client->was_turned_away) {
+        return call->failures < TURNED_AWAY_ROUNDS * client->node_count;
     }
-    if (!c->has_connected || retry_ms(call) == 0) {
-        return call->failures < c->node_count;
+    if (!client->has_connected || retry_ms(call) == 0) {
+        return call->failures < client->node_count;
     }
-    uint32_t least = c->node_count < ATTEMPTS_MIN ? c->node_count : ATTEMPTS_MIN;
-    return call->failures < least || c->now_ms - call->failed_ms < retry_ms(call);
+    uint32_t least = MIN(client->node_count, ATTEMPTS_MIN);
+    return call->failures < least || client->now_ms - call->failed_ms < retry_ms(call);
 }
 
 static uint64_t backoff_ms(const struct client_call *call) {
-    struct client *c = call->op.client;
+    struct client *client = call->op.client;
     uint8_t jitter;
-    if (call->failures % c->node_count != 0) {
+    if (call->failures % client->node_count != 0) {
         return 0;
     }
-    uint64_t ms = doubled(BACKOFF_MS, call->failures / c->node_count - 1);
-    client_random(c, &jitter, sizeof(jitter));
+    uint64_t ms = doubled(BACKOFF_MS, call->failures / client->node_count - 1);
+    client_random(client, &jitter, sizeof(jitter));
     return ms / 2 + ms / 2 * jitter / UINT8_MAX;
 }
 
@@ -189,10 +227,10 @@ static void count_long_upload(struct client_call *call) {
 }
 
 static void retry_after(struct client_call *call, uint64_t delay_ms) {
-    struct client *c = call->op.client;
-    client_frame_free(c, call->refusal);
+    struct client *client = call->op.client;
+    client_frame_free(client, call->refusal);
     call->refusal = NULL;
-    call->retry_at_ms = c->now_ms + delay_ms;
+    call->retry_at_ms = client->now_ms + delay_ms;
     call->state = call->params.resumes && call->opened ? CALL_RESTARTING : CALL_BACKING_OFF;
     call->opened = false;
     call->body_sent = 0;
@@ -205,22 +243,31 @@ static void retry_after(struct client_call *call, uint64_t delay_ms) {
 
 /* A node that refuses the connection for another reason, such as its permissions, is as unusable as a dead one. */
 static void attempt_failed(struct client_call *call, int status, const char *message) {
-    struct client *c = call->op.client;
+    struct client *client = call->op.client;
     bool is_of_node = client_is_node_failure(status) || (!call->opened && status != ERR_NOMEM);
     if (call->params.optional && status == ERR_CLOSED && is_unknown_to_node(call)) {
         give_up(call, status, NULL);
         return;
     }
-    if (status == ERR_NO_SPACE && c->now_ms < call->params.space_due_ms && may_repeat(call)) {
+    if (status == ERR_NO_SPACE && client->now_ms < call->params.space_due_ms && may_repeat(call)) {
         retry_after(call, SPACE_RETRY_MS);
         return;
     }
+
     count_long_upload(call);
-    call->failed_ms = call->failures++ == 0 ? c->now_ms : call->failed_ms;
-    if (is_of_node) {
-        client_avoid_node(c, call->channel.node);
+    if (call->failures++ == 0) {
+        call->failed_ms = client->now_ms;
     }
-    bool retries = client_is_node_failure(status) ? has_attempts_left(call) : call->failures < c->node_count;
+    if (is_of_node) {
+        client_avoid_node(client, call->channel.node);
+    }
+
+    bool retries;
+    if (client_is_node_failure(status)) {
+        retries = has_attempts_left(call);
+    } else {
+        retries = call->failures < client->node_count;
+    }
     if (!is_of_node || !may_repeat(call) || !retries) {
         give_up(call, status, message);
         return;
@@ -250,7 +297,10 @@ static void request_sent(struct client_call *call, bool carried_key) {
 }
 
 static void end_stream(struct client_call *call, const struct system_part *system) {
-    const struct client_message end = {.kind = CLIENT_END, .u.end.system = system ? *system : (struct system_part){0}};
+    struct client_message end = {.kind = CLIENT_END};
+    if (system) {
+        end.u.end.system = *system;
+    }
     request_sent(call, call->key != 0 && !call->channel.conn->plain);
     client_channel_send(&call->channel, &end);
 }
@@ -261,51 +311,57 @@ static bool is_plain_only(const struct client_call *call) {
 }
 
 static void send_request(struct client_call *call) {
-    struct client_channel *ch = &call->channel;
+    struct client_channel *channel = &call->channel;
     bool has_stream = call->has_body || call->params.streams;
-    if (call->sent && call->params.effect == CLIENT_EFFECT_ONCE && ch->conn->plain) {
+    if (call->sent && call->params.effect == CLIENT_EFFECT_ONCE && channel->conn->plain) {
         /* This node would ignore the key. A node that restarts can seem old, so the next attempt negotiates again. */
-        call->op.client->nodes[ch->node].plain_until_ms = 0;
+        call->op.client->nodes[channel->node].plain_until_ms = 0;
         attempt_failed(call, ERR_UNAVAILABLE, NULL);
         return;
     }
-    call->params.accepts_chunks &= ch->conn->protocol >= SOCKET_PROTOCOL_CHUNKS;
+
+    call->params.accepts_chunks &= channel->conn->protocol >= SOCKET_PROTOCOL_CHUNKS;
     struct multiplex_open open = {.window = call->params.window ? call->params.window : WINDOW_DEFAULT,
                                   .key = call->key,
                                   .floor = call->key ? TAILQ_FIRST(&call->op.client->keyed)->key : 0,
                                   .retry = call->key != 0 && call->sent,
                                   .accepts_chunks = call->params.accepts_chunks};
-    if (ch->conn->protocol >= SOCKET_PROTOCOL_PLAIN_ONLY) { /* an older node has no encrypted buckets */
+    if (channel->conn->protocol >= SOCKET_PROTOCOL_PLAIN_ONLY) { /* an older node has no encrypted buckets */
         open.plain_only = is_plain_only(call);
     }
-    if (ch->conn->protocol >= SOCKET_PROTOCOL_KINDS) {
+    if (channel->conn->protocol >= SOCKET_PROTOCOL_KINDS) {
         open.protocol = SOCKET_PROTOCOL_NEWEST;
         open.as_stored = !call->op.client->keyring;
     }
     if (!has_stream) {
-        request_sent(call, call->key != 0 && !ch->conn->plain);
+        request_sent(call, call->key != 0 && !channel->conn->plain);
     }
     call->opened = true;
     call->opened_ms = call->op.client->now_ms;
-    client_channel_open(ch, open, call->kind, has_stream, &call->request);
+    client_channel_open(channel, open, call->kind, has_stream, &call->request);
 }
 
-static size_t send_data(struct client_channel *ch, const uint8_t *bytes, size_t size) {
-    size_t sent = 0, most;
-    while (sent < size && (most = client_channel_writable(ch)) > 0) {
-        size_t part = size - sent < most ? size - sent : most;
-        client_channel_send(ch, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {bytes + sent, part}});
+static size_t send_data(struct client_channel *channel, const uint8_t *bytes, size_t size) {
+    size_t sent = 0;
+    while (sent < size) {
+        const size_t most = client_channel_writable(channel);
+        if (most == 0) {
+            break;
+        }
+        size_t part = MIN(size - sent, most);
+        client_channel_send(channel,
+                            &(const struct client_message){.kind = CLIENT_DATA, .u.data = {bytes + sent, part}});
         sent += part;
     }
     return sent;
 }
 
 static void send_body(struct client_call *call) {
-    struct client_channel *ch = &call->channel;
+    struct client_channel *channel = &call->channel;
     if (call->body_sent < call->body.size) {
-        call->body_sent += send_data(ch, call->body.bytes + call->body_sent, call->body.size - call->body_sent);
+        call->body_sent += send_data(channel, call->body.bytes + call->body_sent, call->body.size - call->body_sent);
     }
-    if (call->body_sent == call->body.size && ch->state == CHANNEL_OPEN) {
+    if (call->body_sent == call->body.size && channel->state == CHANNEL_OPEN) {
         end_stream(call, NULL);
     }
 }
@@ -345,14 +401,14 @@ static void refused(struct client_call *call) {
 
 /* The caller first takes the responses that precede a failure, so that a resumed stream loses none. */
 static void channel_ended(struct client_call *call) {
-    struct client_channel *ch = &call->channel;
-    const struct client_frame *first = STAILQ_FIRST(&ch->responses);
-    const struct client_frame *last = STAILQ_LAST(&ch->responses, client_frame, link);
+    struct client_channel *channel = &call->channel;
+    const struct client_frame *first = STAILQ_FIRST(&channel->responses);
+    const struct client_frame *last = STAILQ_LAST(&channel->responses, client_frame, link);
     client_op_schedule_at(&call->op, CLIENT_NEVER);
-    if (ch->status == 0 && !(last && is_refusal(call, last))) {
+    if (channel->status == 0 && !(last && is_refusal(call, last))) {
         client_op_finish(&call->op);
     } else if (!first) {
-        attempt_failed(call, ch->status, ch->message);
+        attempt_failed(call, channel->status, channel->message);
     } else if (is_refusal(call, first)) {
         refused(call);
     } else {
@@ -368,31 +424,37 @@ static uint64_t idle_timeout_ms(const struct client_call *call) {
     }
     /* After the END, the node may still have to pass many chunks over a slow link. */
     const bool is_long = call->channel.sends_stream || call->body_sent > CLIENT_DATA_MAX;
-    return p->idle_timeout_ms ? p->idle_timeout_ms : is_long ? CLIENT_STREAM_TIMEOUT_MS : CLIENT_IDLE_TIMEOUT_MS;
+    if (p->idle_timeout_ms) {
+        return p->idle_timeout_ms;
+    }
+    if (is_long) {
+        return CLIENT_STREAM_TIMEOUT_MS;
+    }
+    return CLIENT_IDLE_TIMEOUT_MS;
 }
 
 static void check_idle_timeout(struct client_call *call) {
-    const struct client_channel *ch = &call->channel;
+    const struct client_channel *channel = &call->channel;
     uint64_t limit_ms = idle_timeout_ms(call);
-    if (ch->sends_stream && ch->sends_at_ms > call->op.client->now_ms) {
-        client_op_schedule_at(&call->op, ch->sends_at_ms);
-    } else if (limit_ms == CLIENT_NEVER || !STAILQ_EMPTY(&ch->responses)) {
+    if (channel->sends_stream && channel->sends_at_ms > call->op.client->now_ms) {
+        client_op_schedule_at(&call->op, channel->sends_at_ms);
+    } else if (limit_ms == CLIENT_NEVER || !STAILQ_EMPTY(&channel->responses)) {
         client_op_schedule_at(&call->op, CLIENT_NEVER);
-    } else if (call->op.timer.slot == 0 && call->op.timer.at_ms >= ch->active_ms + limit_ms &&
-               call->op.client->now_ms >= ch->active_ms + limit_ms) {
+    } else if (call->op.timer.slot == 0 && call->op.timer.at_ms >= channel->active_ms + limit_ms &&
+               call->op.client->now_ms >= channel->active_ms + limit_ms) {
         attempt_failed(call, ERR_TIMEOUT, NULL); /* only the timer decides, because input may be waiting otherwise */
-    } else if (call->op.timer.slot == 0 || call->op.timer.at_ms > ch->active_ms + limit_ms) {
-        client_op_schedule_at(&call->op, ch->active_ms + limit_ms);
+    } else if (call->op.timer.slot == 0 || call->op.timer.at_ms > channel->active_ms + limit_ms) {
+        client_op_schedule_at(&call->op, channel->active_ms + limit_ms);
     }
 }
 
 static void attempt(struct client_call *call) {
-    struct client_channel *ch = &call->channel;
-    if (ch->state == CHANNEL_DETACHED && client_channel_attach(ch) != 0) {
+    struct client_channel *channel = &call->channel;
+    if (channel->state == CHANNEL_DETACHED && client_channel_attach(channel) != 0) {
         client_op_fail_as(&call->op, NULL);
         return;
     }
-    if (ch->state == CHANNEL_WAITING && ch->conn->state == CLIENT_CONN_READY) {
+    if (channel->state == CHANNEL_WAITING && channel->conn->state == CLIENT_CONN_READY) {
         if (call->kind == CLIENT_NOTHING) {
             client_op_finish(&call->op);
             return;
@@ -402,14 +464,14 @@ static void attempt(struct client_call *call) {
     if (call->op.status != CLIENT_PENDING || call->state != CALL_ATTEMPTING) {
         return;
     }
-    if (ch->state == CHANNEL_OPEN && ch->sends_stream && call->has_body) {
+    if (channel->state == CHANNEL_OPEN && channel->sends_stream && call->has_body) {
         send_body(call);
     }
-    if (ch->state == CHANNEL_ENDED) {
+    if (channel->state == CHANNEL_ENDED) {
         channel_ended(call);
         return;
     }
-    if (!STAILQ_EMPTY(&ch->responses) || (call->params.streams && client_channel_writable(ch) > 0)) {
+    if (!STAILQ_EMPTY(&channel->responses) || (call->params.streams && client_channel_writable(channel) > 0)) {
         client_op_notify(&call->op);
     }
     check_idle_timeout(call);
@@ -427,8 +489,8 @@ static void call_step(struct client_op *op) {
 
 /* ---- the caller's side ------------------------------------------------------------------------------------------ */
 
-static bool shows_progress(const struct client_message *m) {
-    return m->kind == CLIENT_DATA || (m->kind == CLIENT_CHANGES && m->u.answer.status == 0);
+static bool shows_progress(const struct client_message *message) {
+    return message->kind == CLIENT_DATA || (message->kind == CLIENT_CHANGES && message->u.answer.status == 0);
 }
 
 int client_call_next(struct client_op *op, const struct client_message **ret_message, struct rows_reader *ret_rows) {
@@ -438,12 +500,21 @@ int client_call_next(struct client_op *op, const struct client_message **ret_mes
         return op->status;
     }
     if (!first || is_refusal(call, first)) {
-        return op->status == 0 ? CLIENT_DONE : call->state == CALL_RESTARTING ? CLIENT_RESTART : CLIENT_PENDING;
+        if (op->status == 0) {
+            return CLIENT_DONE;
+        }
+        if (call->state == CALL_RESTARTING) {
+            return CLIENT_RESTART;
+        }
+        return CLIENT_PENDING;
     }
+
     client_frame_free(op->client, call->taken);
     call->taken = client_channel_take(&call->channel);
     op->client->has_seen_protocol_10 |= call->taken->message.kind == CLIENT_FS_REPLY;
-    call->failures = shows_progress(&call->taken->message) ? 0 : call->failures;
+    if (shows_progress(&call->taken->message)) {
+        call->failures = 0;
+    }
     client_op_schedule(op);
     *ret_message = &call->taken->message;
     if (ret_rows) {
@@ -509,30 +580,30 @@ static int stream_state(const struct client_call *call) {
     if (call->state == CALL_RESTARTING) {
         return CLIENT_RESTART;
     }
-    return call->channel.state == CHANNEL_OPEN && call->channel.sends_stream ? 0 : CLIENT_PENDING;
+    if (call->channel.state == CHANNEL_OPEN && call->channel.sends_stream) {
+        return 0;
+    }
+    return CLIENT_PENDING;
 }
 
 int client_call_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size) {
     struct client_call *call = call_of(op);
-    int rc = stream_state(call);
     *ret_size = 0;
-    if (rc == 0 && size == 0) {
+    TRY(stream_state(call));
+    if (size == 0) {
         client_channel_send(&call->channel, &(const struct client_message){.kind = CLIENT_DATA, .u.data.bytes = bytes});
-    } else if (rc == 0) {
-        *ret_size = send_data(&call->channel, bytes, size);
-        call->body_sent += *ret_size;
-        rc = *ret_size > 0 ? 0 : CLIENT_PENDING;
+        return 0;
     }
-    return rc;
+    *ret_size = send_data(&call->channel, bytes, size);
+    call->body_sent += *ret_size;
+    return *ret_size > 0 ? 0 : CLIENT_PENDING;
 }
 
 int client_call_end(struct client_op *op, const struct system_part *system) {
-    int rc = stream_state(call_of(op));
-    if (rc == 0) {
-        end_stream(call_of(op), system);
-        client_op_schedule(op);
-    }
-    return rc;
+    TRY(stream_state(call_of(op)));
+    end_stream(call_of(op), system);
+    client_op_schedule(op);
+    return 0;
 }
 
 /* ---- lifetime --------------------------------------------------------------------------------------------------- */
@@ -562,13 +633,15 @@ static bool needs_key(const struct client_call *call, const struct client_messag
            (client_may_retry(call->op.client) || call->params.retry_ms > 0);
 }
 
-struct client_op *client_call(struct client *c, struct client_op *parent, const struct client_call_params *params) {
+struct client_op *client_call(struct client *client, struct client_op *parent,
+                              const struct client_call_params *params) {
     static const struct client_op_type type = {.step = call_step, .stop = call_stop, .release = call_release};
     CHECK(params->verb && !(params->body && params->streams) && (params->body_bytes || !params->borrows_body));
-    struct client_call *call = client_op_new(c, parent, &type, sizeof(*call));
+    struct client_call *call = client_op_new(client, parent, &type, sizeof(*call));
     if (!call) {
         return NULL;
     }
+
     call->params = *params;
     call->params.request = NULL;
     call->params.body = NULL;
@@ -580,8 +653,8 @@ struct client_op *client_call(struct client *c, struct client_op *parent, const 
     buf_init(&call->request, FRAME_PREFIX_SIZE + CLIENT_REQUEST_MAX);
     buf_init(&call->copy, SIZE_MAX);
     if (needs_key(call, params->request)) {
-        call->key = ++c->last_key;
-        TAILQ_INSERT_TAIL(&c->keyed, call, keyed_link);
+        call->key = ++client->last_key;
+        TAILQ_INSERT_TAIL(&client->keyed, call, keyed_link);
     }
     if (params->request) {
         set_request(call, params->request);

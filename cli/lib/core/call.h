@@ -39,7 +39,7 @@ struct client_call_params {
 
 /* Returns NULL if memory runs out. A call finishes when its last response has arrived, even if responses still wait to
  * be taken. An error response is the failure of the call, and carries the node's message. */
-struct client_op *client_call(struct client *c, struct client_op *parent, const struct client_call_params *params);
+struct client_op *client_call(struct client *client, struct client_op *parent, const struct client_call_params *params);
 
 /* Takes the next response, which is valid until the next call of this function. `ret_rows` may be NULL. Returns 0,
  * CLIENT_PENDING, CLIENT_DONE after the last response, CLIENT_RESTART, or the error of the call. */

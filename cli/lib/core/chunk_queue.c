@@ -45,25 +45,25 @@ static void batch_hash(void *batch) {
     struct digest_input inputs[DIGEST_BATCH];
     CHECK(b->count > 0 && b->count <= DIGEST_BATCH);
     for (uint32_t i = 0; i < b->count; i++) {
-        const struct held_chunk *h = &b->chunks[i];
-        chunk_header_encode(headers[i], 0, h->ref.size);
-        inputs[i] = (struct digest_input){h->content, h->ref.size, headers[i], CHUNK_HEADER_SIZE};
+        const struct held_chunk *chunk = &b->chunks[i];
+        chunk_header_encode(headers[i], 0, chunk->ref.size);
+        inputs[i] = (struct digest_input){chunk->content, chunk->ref.size, headers[i], CHUNK_HEADER_SIZE};
     }
     digest_many(inputs, b->count, b->actual);
 }
 
-static bool batch_is_closed(const struct chunk_batch *b) {
-    return b->state != BATCH_GATHERING || b->count == DIGEST_BATCH;
+static bool batch_is_closed(const struct chunk_batch *batch) {
+    return batch->state != BATCH_GATHERING || batch->count == DIGEST_BATCH;
 }
 
-static void batch_clear(struct chunk_queue *q, struct chunk_batch *b) {
-    if (b->state == BATCH_HASHING) {
-        q->worker->wait(b->task);
+static void batch_clear(struct chunk_queue *q, struct chunk_batch *batch) {
+    if (batch->state == BATCH_HASHING) {
+        q->worker->wait(batch->task);
     }
-    for (uint32_t i = 0; i < b->count; i++) {
-        client_frame_free(q->client, b->chunks[i].frame);
+    for (uint32_t i = 0; i < batch->count; i++) {
+        client_frame_free(q->client, batch->chunks[i].frame);
     }
-    *b = (struct chunk_batch){.state = BATCH_GATHERING};
+    *batch = (struct chunk_batch){.state = BATCH_GATHERING};
 }
 
 /* ---- receiving -------------------------------------------------------------------------------------------------- */
@@ -85,45 +85,51 @@ uint64_t chunk_queue_missing(const struct chunk_queue *q) {
     return q->missing;
 }
 
-static void append_chunk(struct chunk_queue *q, const struct held_chunk *h) {
+static void append_chunk(struct chunk_queue *q, const struct held_chunk *chunk) {
     CHECK(!chunk_queue_is_full(q));
     if (batch_is_closed(&q->batches[q->newest])) {
         q->newest = (q->newest + 1) % BATCHES;
     }
-    struct chunk_batch *b = &q->batches[q->newest];
-    b->chunks[b->count++] = *h;
-    b->size += h->ref.size;
-    if (b->count == DIGEST_BATCH && q->worker && b->size >= WORKER_BYTES_MIN) {
-        b->task = q->worker->start(batch_hash, b);
-        b->state = b->task ? BATCH_HASHING : BATCH_GATHERING;
+    struct chunk_batch *batch = &q->batches[q->newest];
+    batch->chunks[batch->count++] = *chunk;
+    batch->size += chunk->ref.size;
+    if (batch->count == DIGEST_BATCH && q->worker && batch->size >= WORKER_BYTES_MIN) {
+        batch->task = q->worker->start(batch_hash, batch);
+        if (batch->task) {
+            batch->state = BATCH_HASHING;
+        }
     }
 }
 
 /* A chunk that arrives in one frame stays in that frame. */
 int chunk_queue_add(struct chunk_queue *q, struct client_frame *frame) {
-    struct held_chunk *h = &q->incomplete;
-    const size_t size = frame->message.u.data.size, chunk_size = h->ref.size;
+    struct held_chunk *chunk = &q->incomplete;
+    const size_t size = frame->message.u.data.size;
+    const size_t chunk_size = chunk->ref.size;
     CHECK(frame->message.kind == CLIENT_DATA && size > 0 && size <= q->missing);
     if (size == chunk_size) {
-        h->frame = frame;
-        h->content = frame->message.u.data.bytes;
+        chunk->frame = frame;
+        chunk->content = frame->message.u.data.bytes;
     } else {
-        h->frame = h->frame ? h->frame : client_frame_new(q->client, chunk_size);
-        if (h->frame) {
-            h->content = h->frame->bytes;
-            memcpy(h->frame->bytes + (chunk_size - q->missing), frame->message.u.data.bytes, size);
+        if (!chunk->frame) {
+            chunk->frame = client_frame_new(q->client, chunk_size);
+        }
+        if (chunk->frame) {
+            chunk->content = chunk->frame->bytes;
+            memcpy(chunk->frame->bytes + (chunk_size - q->missing), frame->message.u.data.bytes, size);
         }
         client_frame_free(q->client, frame);
     }
-    if (!h->frame) {
+    if (!chunk->frame) {
         return ERR_NOMEM;
     }
+
     q->missing -= size;
     if (q->missing > 0) {
         return 0;
     }
-    append_chunk(q, h);
-    h->frame = NULL;
+    append_chunk(q, chunk);
+    chunk->frame = NULL;
     return (int)chunk_size;
 }
 
@@ -136,21 +142,23 @@ void chunk_queue_drop_incomplete(struct chunk_queue *q) {
 /* ---- delivering ------------------------------------------------------------------------------------------------- */
 
 void chunk_queue_release_taken(struct chunk_queue *q) {
-    struct chunk_batch *b = &q->batches[q->oldest];
-    if (b->taken == 0) {
+    struct chunk_batch *batch = &q->batches[q->oldest];
+    if (batch->taken == 0) {
         return;
     }
-    client_frame_free(q->client, b->chunks[b->taken - 1].frame);
-    b->chunks[b->taken - 1].frame = NULL;
-    if (b->taken == b->count) {
-        batch_clear(q, b);
-        q->oldest = q->oldest == q->newest ? q->oldest : (q->oldest + 1) % BATCHES;
+    client_frame_free(q->client, batch->chunks[batch->taken - 1].frame);
+    batch->chunks[batch->taken - 1].frame = NULL;
+    if (batch->taken == batch->count) {
+        batch_clear(q, batch);
+        if (q->oldest != q->newest) {
+            q->oldest = (q->oldest + 1) % BATCHES;
+        }
     }
 }
 
 bool chunk_queue_is_empty(const struct chunk_queue *q) {
-    const struct chunk_batch *b = &q->batches[q->oldest];
-    return b->taken == b->count && q->oldest == q->newest;
+    const struct chunk_batch *batch = &q->batches[q->oldest];
+    return batch->taken == batch->count && q->oldest == q->newest;
 }
 
 bool chunk_queue_is_ready(const struct chunk_queue *q) {
@@ -158,27 +166,31 @@ bool chunk_queue_is_ready(const struct chunk_queue *q) {
 }
 
 const uint8_t *chunk_queue_take(struct chunk_queue *q, struct chunk_ref *ret_ref) {
-    struct chunk_batch *b = &q->batches[q->oldest];
-    CHECK(b->taken < b->count);
-    if (b->state == BATCH_HASHING) {
-        q->worker->wait(b->task);
-    } else if (b->state == BATCH_GATHERING) {
-        batch_hash(b);
+    struct chunk_batch *batch = &q->batches[q->oldest];
+    CHECK(batch->taken < batch->count);
+    if (batch->state == BATCH_HASHING) {
+        q->worker->wait(batch->task);
+    } else if (batch->state == BATCH_GATHERING) {
+        batch_hash(batch);
     }
-    b->state = BATCH_HASHED;
-    const uint32_t i = b->taken++;
-    *ret_ref = b->chunks[i].ref;
-    return digest_equal(&b->actual[i], &ret_ref->digest) ? b->chunks[i].content : NULL;
+    batch->state = BATCH_HASHED;
+    const uint32_t i = batch->taken++;
+    *ret_ref = batch->chunks[i].ref;
+    if (!digest_equal(&batch->actual[i], &ret_ref->digest)) {
+        return NULL;
+    }
+    return batch->chunks[i].content;
 }
 
 /* ---- lifetime --------------------------------------------------------------------------------------------------- */
 
-struct chunk_queue *chunk_queue_new(struct client *c, const struct client_worker *worker) {
+struct chunk_queue *chunk_queue_new(struct client *client, const struct client_worker *worker) {
     struct chunk_queue *q = calloc(1, sizeof(*q));
-    if (q) {
-        q->client = c;
-        q->worker = worker;
+    if (!q) {
+        return NULL;
     }
+    q->client = client;
+    q->worker = worker;
     return q;
 }
 

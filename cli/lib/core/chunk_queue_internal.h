@@ -9,7 +9,7 @@
 struct chunk_queue;
 
 /* `worker` may be NULL. Returns NULL if memory runs out. */
-struct chunk_queue *chunk_queue_new(struct client *c, const struct client_worker *worker);
+struct chunk_queue *chunk_queue_new(struct client *client, const struct client_worker *worker);
 void chunk_queue_free(struct chunk_queue *q); /* NULL is fine */
 
 bool chunk_queue_is_full(const struct chunk_queue *q);

@@ -1,6 +1,7 @@
 #include "cli/lib/core/cipher_put_internal.h"
 
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define BLOCK_SIZE ((size_t)64 * 1024) /* a cipher may hold back this much */
 
@@ -22,14 +23,17 @@ void cipher_put_release(struct cipher_put *p) {
 
 /* Returns the number of bytes that it has accepted. */
 static size_t add_content(struct cipher_put *p, const uint8_t *bytes, size_t size) {
-    size = size < CIPHER_PUT_WRITE_MAX ? size : CIPHER_PUT_WRITE_MAX;
+    size = MIN(size, CIPHER_PUT_WRITE_MAX);
     p->size += size;
     p->type->add(p->op, bytes, size);
     return size;
 }
 
 static void end_content(struct cipher_put *p, const struct system_part *system) {
-    p->type->end(p->op, system && !system_is_blank(system) ? system : NULL);
+    if (system && system_is_blank(system)) {
+        system = NULL;
+    }
+    p->type->end(p->op, system);
     p->ended = true;
 }
 
@@ -38,29 +42,33 @@ static void end_content(struct cipher_put *p, const struct system_part *system) 
 /* Returns as the child does, and 0 when it has all that has been encrypted. */
 static int flush(struct cipher_put *p) {
     const struct client_message *m;
-    size_t size = 0;
-    int rc = 0;
-    for (; rc == 0 && p->sent < p->out.size; p->sent += size) {
-        rc = stored_put_write(p->child, p->out.bytes + p->sent, p->out.size - p->sent, &size);
+    while (p->sent < p->out.size) {
+        size_t size = 0;
+        const int rc = stored_put_write(p->child, p->out.bytes + p->sent, p->out.size - p->sent, &size);
+        p->sent += size;
+        if (rc != 0) {
+            return rc;
+        }
     }
-    if (rc != 0) {
-        return rc;
-    }
+
     buf_clear(&p->out);
     p->sent = 0;
-    if (p->ended && !p->end_sent) {
-        rc = stored_put_end(p->child, &p->system);
-        p->end_sent = rc == 0;
+    if (!p->ended) {
+        return 0;
     }
-    if (p->end_sent && (rc = stored_put_result(p->child, &m)) == 0) {
-        p->result = *m;
-        p->result.u.result.size = p->type->plain_size(m->u.result.size);
-        p->result.u.result.before = 0; /* only an earlier attempt can have had the same ciphertext */
-        const uint64_t overhead = m->u.result.size - p->result.u.result.size;
-        p->result.u.result.sent -= overhead < m->u.result.sent ? overhead : m->u.result.sent;
-        client_op_finish(p->op);
+    if (!p->end_sent) {
+        TRY(stored_put_end(p->child, &p->system));
+        p->end_sent = true;
     }
-    return rc;
+
+    TRY(stored_put_result(p->child, &m));
+    p->result = *m;
+    p->result.u.result.size = p->type->plain_size(m->u.result.size);
+    p->result.u.result.before = 0; /* only an earlier attempt can have had the same ciphertext */
+    const uint64_t overhead = m->u.result.size - p->result.u.result.size;
+    p->result.u.result.sent -= MIN(overhead, m->u.result.sent);
+    client_op_finish(p->op);
+    return 0;
 }
 
 /* Handles a result of the child. */
@@ -72,7 +80,13 @@ static int follow_child(struct cipher_put *p, int rc) {
     } else if (p->child->status < 0) {
         p->type->fail_as_child(p->op);
     }
-    return p->op->status < 0 ? p->op->status : rc == 0 ? 0 : CLIENT_PENDING;
+    if (p->op->status < 0) {
+        return p->op->status;
+    }
+    if (rc == 0) {
+        return 0;
+    }
+    return CLIENT_PENDING;
 }
 
 /* Returns 0 if more content may follow, CLIENT_PENDING, or the error of the operation. */
@@ -80,7 +94,10 @@ static int send_output(struct cipher_put *p) {
     if (p->out.error) {
         client_op_fail_as(p->op, NULL);
     }
-    return p->op->status != CLIENT_PENDING ? p->op->status : follow_child(p, flush(p));
+    if (p->op->status != CLIENT_PENDING) {
+        return p->op->status;
+    }
+    return follow_child(p, flush(p));
 }
 
 void cipher_put_step(struct cipher_put *p) {
@@ -113,13 +130,10 @@ int cipher_put_write(struct cipher_put *p, const uint8_t *bytes, size_t size, si
     if (rc == 0 && !p->ended && size <= BLOCK_SIZE) {
         rc = follow_child(p, stored_put_write(p->child, bytes, 0, ret_size)); /* the node sees the client's progress */
     }
-    rc = caller_state(p, rc);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(caller_state(p, rc));
     *ret_size = add_content(p, bytes, size);
     rc = send_output(p);
-    return rc < 0 ? rc : 0;
+    return MIN(rc, 0);
 }
 
 int cipher_put_end(struct cipher_put *p, const struct system_part *system) {
@@ -129,10 +143,13 @@ int cipher_put_end(struct cipher_put *p, const struct system_part *system) {
     }
     end_content(p, system);
     client_op_schedule(p->op);
-    return p->op->status < 0 ? p->op->status : 0;
+    return MIN(p->op->status, 0);
 }
 
 int cipher_put_result(struct cipher_put *p, const struct client_message **ret_result) {
     *ret_result = p->op->status == 0 ? &p->result : NULL;
-    return p->rewind_due ? caller_state(p, p->op->status) : p->op->status;
+    if (!p->rewind_due) {
+        return p->op->status;
+    }
+    return caller_state(p, p->op->status);
 }

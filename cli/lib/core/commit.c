@@ -9,7 +9,7 @@
 #include "cli/lib/core/remote.h"
 #include "cli/lib/core/spaces_internal.h"
 
-#define MARKER_SHARDS 64 /* a space has at most SPACE_LEASES_MAX leases */
+#define MARKER_SPACES 64 /* a space has at most SPACE_LEASES_MAX leases */
 #define MARKER_STEPS 3
 #define NOTE_POLLS 10
 #define NOTE_POLL_MS 100
@@ -72,11 +72,11 @@ static void fail_as_stored(struct client_commit *t, struct space_bytes value) {
 static void settled(struct client_commit *t) {
     struct rows_reader rows;
     struct space_row row;
-    const struct space_response *a = client_txn_response(t->settling, &rows);
-    if (!a) {
+    const struct space_response *response = client_txn_response(t->settling, &rows);
+    if (!response) {
         client_op_fail(&t->op, t->settling->status == ERR_FULL ? ERR_FULL : ERR_UNSURE, "%s",
                        client_op_error(t->settling));
-    } else if (a->held) {
+    } else if (response->held) {
         client_op_fail_as(&t->op, t->call);
     } else if (rows_next(&rows, &row) != 0) {
         client_op_fail_protocol(&t->op);
@@ -108,14 +108,14 @@ static void commit_refused(struct client_commit *t) {
 
 /* ---- responses -------------------------------------------------------------------------------------------------- */
 
-static void keep_response(struct client_commit *t, const struct client_message *m, struct rows_reader rows) {
-    if (m->kind != CLIENT_SPACE_REPLY || t->received == t->expected) {
+static void keep_response(struct client_commit *t, const struct client_message *message, struct rows_reader rows) {
+    if (message->kind != CLIENT_SPACE_REPLY || t->received == t->expected) {
         client_op_fail_protocol(&t->op);
         return;
     }
     struct commit_response *r = &t->responses[t->received++];
     free(r->bytes);
-    *r = (struct commit_response){.answer = m->u.answer, .rows = rows, .bytes = malloc(rows.size + 1)};
+    *r = (struct commit_response){.answer = message->u.answer, .rows = rows, .bytes = malloc(rows.size + 1)};
     if (r->bytes) {
         r->rows.bytes = memcpy(r->bytes, rows.bytes, rows.size);
     } else {
@@ -128,7 +128,11 @@ static void commit_step(struct client_op *op) {
     const struct client_message *m;
     struct rows_reader rows;
     int rc = CLIENT_PENDING;
-    while (op->status == CLIENT_PENDING && (rc = client_call_next(t->call, &m, &rows)) == 0) {
+    while (op->status == CLIENT_PENDING) {
+        rc = client_call_next(t->call, &m, &rows);
+        if (rc != 0) {
+            break;
+        }
         if (m->kind != CLIENT_RESULT) {
             keep_response(t, m, rows);
         }
@@ -155,23 +159,26 @@ static void commit_release(struct client_op *op) {
 
 /* ---- the request ------------------------------------------------------------------------------------------------ */
 
-static bool check_params(struct client_op *op, const struct client_commit_params *p) {
+static bool check_params(struct client_op *op, const struct client_commit_params *params) {
     char reason[SPACE_REASON_SIZE], name[CLIENT_SPACE_SIZE];
-    const uint32_t most = CLIENT_PARTS_MAX - (p->id ? 1 : 0);
-    if (p->file_count > most || p->space_count > most - p->file_count || p->file_count + p->space_count == 0) {
+    const uint32_t most = CLIENT_PARTS_MAX - (params->id ? 1 : 0);
+    if (params->file_count > most || params->space_count > most - params->file_count ||
+        params->file_count + params->space_count == 0) {
         client_op_fail(op, ERR_INVALID, "txn: a transaction has 1 to %u files and spaces", most);
     }
-    for (uint32_t i = 0; i < p->file_count && op->status == CLIENT_PENDING; i++) {
-        CHECK(p->files[i].kind < CLIENT_PART_KINDS && p->files[i].condition <= CLIENT_MATCH);
-        if (p->files[i].name.size > CLIENT_NAME_MAX) {
+
+    for (uint32_t i = 0; i < params->file_count && op->status == CLIENT_PENDING; i++) {
+        CHECK(params->files[i].kind < CLIENT_PART_KINDS && params->files[i].condition <= CLIENT_MATCH);
+        if (params->files[i].name.size > CLIENT_NAME_MAX) {
             client_op_fail(op, ERR_INVALID, "txn: a file name has more than %d bytes", CLIENT_NAME_MAX);
         }
-        keyring_require_no_key(op, "txn", p->files[i].name,
+        keyring_require_no_key(op, "txn", params->files[i].name,
                                "a transaction cannot include a file in an encrypted bucket; use a conditional put");
     }
-    for (uint32_t i = 0; i < p->space_count && op->status == CLIENT_PENDING; i++) {
-        const char *refusal = client_steps_refusal(p->spaces[i].steps, p->spaces[i].count, reason);
-        if (client_space_name(op, "", p->spaces[i].name, name) && refusal) {
+
+    for (uint32_t i = 0; i < params->space_count && op->status == CLIENT_PENDING; i++) {
+        const char *refusal = client_steps_refusal(params->spaces[i].steps, params->spaces[i].count, reason);
+        if (client_space_name(op, "", params->spaces[i].name, name) && refusal) {
             client_op_fail(op, ERR_INVALID, "%s: %s", name, refusal);
         }
     }
@@ -189,7 +196,9 @@ static void add_space(struct commit_parts *all, const struct client_commit_space
     struct buf *b = &all->steps[all->count];
     buf_init(b, CLIENT_DATA_MAX);
     space_steps_encode(space->steps, space->count, b);
-    all->error = all->error ? all->error : b->error;
+    if (!all->error) {
+        all->error = b->error;
+    }
     all->parts[all->count++] = (struct client_part){
         .kind = CLIENT_PART_SPACE, .name = client_text_of(space->name), .bytes = {b->bytes, b->size}};
 }
@@ -202,42 +211,50 @@ static void add_marker(struct client_commit *t, const char *id, const struct buf
     digest_of_parts(named, 2, &d);
     hex_encode(d.bytes, sizeof(d.bytes), t->marker_key);
     (void)snprintf(t->marker_space, sizeof(t->marker_space), "%s%02d", client_txn_ids_prefix(t->op.client),
-                   d.bytes[0] % MARKER_SHARDS);
+                   d.bytes[0] % MARKER_SPACES);
     marker_steps(t, "", steps);
     add_space(all, &(const struct client_commit_space){t->marker_space, steps, MARKER_STEPS});
 }
 
-static int encode(struct client_commit *t, const struct client_commit_params *p, struct buf *out) {
+static int encode(struct client_commit *t, const struct client_commit_params *params, struct buf *out) {
     struct commit_parts all = {0};
-    for (uint32_t i = 0; i < p->file_count; i++) {
-        all.parts[all.count++] = p->files[i];
+    for (uint32_t i = 0; i < params->file_count; i++) {
+        all.parts[all.count++] = params->files[i];
     }
-    for (uint32_t i = 0; i < p->space_count; i++) {
-        add_space(&all, &p->spaces[i]);
+    for (uint32_t i = 0; i < params->space_count; i++) {
+        add_space(&all, &params->spaces[i]);
     }
     client_parts_encode(all.parts, all.count, out);
-    if (p->id && out->error == 0) {
-        add_marker(t, p->id, out, &all);
+    if (params->id && out->error == 0) {
+        add_marker(t, params->id, out, &all);
         buf_clear(out);
         client_parts_encode(all.parts, all.count, out);
     }
-    for (uint32_t i = p->file_count; i < all.count; i++) {
+    for (uint32_t i = params->file_count; i < all.count; i++) {
         buf_release(&all.steps[i]);
     }
     return all.error ? all.error : out->error;
 }
 
-struct client_op *client_commit(struct client *c, struct client_op *parent, const struct client_commit_params *params) {
+struct client_op *client_commit(struct client *client, struct client_op *parent,
+                                const struct client_commit_params *params) {
     static const struct client_op_type type = {.step = commit_step, .release = commit_release};
-    struct client_commit *t = client_op_new(c, parent, &type, sizeof(*t));
-    if (!t || !check_params(&t->op, params)) {
-        return t ? &t->op : NULL;
+    struct client_commit *t = client_op_new(client, parent, &type, sizeof(*t));
+    if (!t) {
+        return NULL;
     }
+    if (!check_params(&t->op, params)) {
+        return &t->op;
+    }
+
     t->expected = params->space_count + (params->id ? 1 : 0);
     t->responses = calloc(t->expected + 1, sizeof(*t->responses));
     struct buf body;
     buf_init(&body, CLIENT_DATA_MAX);
-    int rc = t->responses ? encode(t, params, &body) : ERR_NOMEM;
+    int rc = ERR_NOMEM;
+    if (t->responses) {
+        rc = encode(t, params, &body);
+    }
     if (rc == ERR_NOMEM) {
         client_op_fail_as(&t->op, NULL);
     } else if (rc != 0) {
@@ -249,7 +266,7 @@ struct client_op *client_commit(struct client *c, struct client_op *parent, cons
                                              .body = &body,
                                              .resumes = true,
                                              .reports_unsure = true};
-        (void)client_op_replace(&t->op, &t->call, client_call(c, &t->op, &p));
+        (void)client_op_replace(&t->op, &t->call, client_call(client, &t->op, &p));
     }
     buf_release(&body);
     return &t->op;

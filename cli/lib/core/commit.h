@@ -23,7 +23,8 @@ struct client_commit_params {
 
 /* Returns NULL if memory runs out. Fails with ERR_PRECONDITION if a condition does not hold, and with ERR_UNSURE if the
  * outcome is unknown. The other functions need a commit that has succeeded. */
-struct client_op *client_commit(struct client *c, struct client_op *parent, const struct client_commit_params *params);
+struct client_op *client_commit(struct client *client, struct client_op *parent,
+                                const struct client_commit_params *params);
 /* The response of the space with this index. It is NULL if an earlier attempt has committed. */
 const struct space_response *client_commit_response(const struct client_op *op, uint32_t index,
                                                     struct rows_reader *ret_rows);

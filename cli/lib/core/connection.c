@@ -7,6 +7,7 @@
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "cli/lib/core/remote_internal.h"
+#include "crypto/minmax.h"
 
 #define OUT_MAX ((size_t)256 * 1024 * 1024)      /* of unsent requests; streams stop much earlier */
 #define OUT_KEPT ((size_t)2 * 1024 * 1024)       /* an emptied buffer above this size is freed */
@@ -25,28 +26,28 @@ static struct client_conn *conn_new(struct client *c, uint32_t node);
 
 /* A client with one local node has no alternative to waiting for it. */
 static bool checks_liveness(const struct client_conn *conn) {
-    const struct client *c = conn->client;
-    return c->node_count > 1 || c->nodes[conn->node].endpoint.remote;
+    const struct client *client = conn->client;
+    return client->node_count > 1 || client->nodes[conn->node].endpoint.remote;
 }
 
-static uint64_t liveness_ms(const struct client *c) {
-    uint32_t rounds = c->slow_nodes / c->node_count;
-    return (uint64_t)LIVENESS_MS << (rounds < DOUBLINGS_MAX ? rounds : DOUBLINGS_MAX);
+static uint64_t liveness_ms(const struct client *client) {
+    uint32_t rounds = client->slow_nodes / client->node_count;
+    return (uint64_t)LIVENESS_MS << MIN(rounds, DOUBLINGS_MAX);
 }
 
 static void liveness_due(struct timer *t) {
     struct client_conn *conn = CONTAINER(t, struct client_conn, timer);
-    struct client *c = conn->client;
+    struct client *client = conn->client;
     if (conn->state == CLIENT_CONN_CLOSING || (conn->state == CLIENT_CONN_READY && conn->open_count == 0)) {
         conn->pinged_ms = 0;
     } else if (conn->state != CLIENT_CONN_READY || conn->pinged_ms != 0) {
-        c->slow_nodes++;
+        client->slow_nodes++;
         client_conn_fail(conn, ERR_TIMEOUT, NULL);
-    } else if (c->now_ms < conn->received_ms + PING_AFTER_MS) {
-        timer_start(&c->timers, t, conn->received_ms + PING_AFTER_MS);
+    } else if (client->now_ms < conn->received_ms + PING_AFTER_MS) {
+        timer_start(&client->timers, t, conn->received_ms + PING_AFTER_MS);
     } else {
-        conn->pinged_ms = c->now_ms;
-        timer_start(&c->timers, t, c->now_ms + liveness_ms(c));
+        conn->pinged_ms = client->now_ms;
+        timer_start(&client->timers, t, client->now_ms + liveness_ms(client));
         client_conn_send(conn, &(const struct client_message){.kind = CLIENT_PING});
     }
 }
@@ -60,8 +61,8 @@ static void ping_later(struct client_conn *conn) {
     }
 }
 
-int client_conn_open_channel(struct client_conn *conn, struct client_channel *ch) {
-    CHECK(conn->state == CLIENT_CONN_READY && ch->state == CHANNEL_WAITING);
+int client_conn_open_channel(struct client_conn *conn, struct client_channel *channel) {
+    CHECK(conn->state == CLIENT_CONN_READY && channel->state == CHANNEL_WAITING);
     if (conn->open_count == conn->open_capacity) {
         size_t capacity = conn->open_capacity ? 2 * conn->open_capacity : OPEN_CAPACITY_MIN;
         struct client_channel **open = reallocarray(conn->open, capacity, sizeof(struct client_channel *));
@@ -71,11 +72,14 @@ int client_conn_open_channel(struct client_conn *conn, struct client_channel *ch
         conn->open = open;
         conn->open_capacity = capacity;
     }
-    TAILQ_REMOVE(&conn->waiting, ch, waiting_link);
-    conn->open[conn->open_count++] = ch;
-    ch->state = CHANNEL_OPEN;
-    ch->id = conn->sending_id = ++conn->last_id;
-    conn->receiving_id = conn->plain ? ch->id : conn->receiving_id;
+
+    TAILQ_REMOVE(&conn->waiting, channel, waiting_link);
+    conn->open[conn->open_count++] = channel;
+    channel->state = CHANNEL_OPEN;
+    channel->id = conn->sending_id = ++conn->last_id;
+    if (conn->plain) {
+        conn->receiving_id = channel->id;
+    }
     if (conn->timer.slot == 0) {
         ping_later(conn);
     }
@@ -86,42 +90,50 @@ int client_conn_open_channel(struct client_conn *conn, struct client_channel *ch
 
 /* If a remote node is slow to accept a connection, a few others are dialled too (as in RFC 8305). The first to accept
  * continues beside it, and the first to admit the client gets its requests. A login stores that node as its first. */
-static void race_due(struct timer *t) {
-    struct client_conn *conn = CONTAINER(t, struct client_conn, race_timer);
-    struct client *c = conn->client;
+static void race_due(struct timer *timer) {
+    struct client_conn *conn = CONTAINER(timer, struct client_conn, race_timer);
+    struct client *client = conn->client;
     uint32_t first, rivals = 0;
-    if (conn->state != CLIENT_CONN_CONNECTING || conn->node != c->current) {
+    if (conn->state != CLIENT_CONN_CONNECTING || conn->node != client->current) {
         return;
     }
-    if (c->now_ms >= t->at_ms + RACE_AFTER_MS) { /* the driver was blocked, so the socket is younger than the timer */
-        timer_start(&c->timers, t, c->now_ms + RACE_AFTER_MS);
+    if (client->now_ms >=
+        timer->at_ms + RACE_AFTER_MS) { /* the driver was blocked, so the socket is younger than the timer */
+        timer_start(&client->timers, timer, client->now_ms + RACE_AFTER_MS);
         return;
     }
-    client_random(c, &first, sizeof(first));
-    for (uint32_t i = 0; i < c->node_count && rivals < RIVALS_MAX; i++) {
-        const uint32_t node = (first % c->node_count + i) % c->node_count;
-        rivals += node != c->current && !c->nodes[node].has_failed && conn_new(c, node);
+
+    client_random(client, &first, sizeof(first));
+    for (uint32_t i = 0; i < client->node_count && rivals < RIVALS_MAX; i++) {
+        const uint32_t node = (first % client->node_count + i) % client->node_count;
+        if (node == client->current || client->nodes[node].has_failed) {
+            continue;
+        }
+        if (conn_new(client, node)) {
+            rivals++;
+        }
     }
 }
 
 /* Closes the connection. Its waiting channels attach again. */
 static void detach_waiting(struct client_conn *conn, int status) {
     while (!TAILQ_EMPTY(&conn->waiting)) {
-        struct client_channel *ch = TAILQ_FIRST(&conn->waiting);
-        client_conn_remove_channel(ch);
-        ch->state = CHANNEL_DETACHED;
-        client_op_schedule(ch->op);
+        struct client_channel *channel = TAILQ_FIRST(&conn->waiting);
+        client_conn_remove_channel(channel);
+        channel->state = CHANNEL_DETACHED;
+        client_op_schedule(channel->op);
     }
     client_conn_fail(conn, status, NULL);
 }
 
 static void win_race(struct client_conn *winner) {
-    struct client *c = winner->client;
+    struct client *client = winner->client;
     struct client_conn *conn;
-    LIST_FOREACH(conn, &c->conns, link) {
-        if (conn->node == c->current && conn->state < CLIENT_CONN_READY && !c->nodes[winner->node].has_failed) {
-            c->current = winner->node;
-            c->remote->endpoints_revision++;
+    LIST_FOREACH(conn, &client->conns, link) {
+        if (conn->node == client->current && conn->state < CLIENT_CONN_READY &&
+            !client->nodes[winner->node].has_failed) {
+            client->current = winner->node;
+            client->remote->endpoints_revision++;
             detach_waiting(conn, ERR_CLOSED);
         }
     }
@@ -136,8 +148,8 @@ static void queued(struct client_conn *conn) {
     client_conn_mark_output(conn);
 }
 
-void client_conn_send(struct client_conn *conn, const struct client_message *m) {
-    client_encode(m, &conn->out);
+void client_conn_send(struct client_conn *conn, const struct client_message *message) {
+    client_encode(message, &conn->out);
     queued(conn);
 }
 
@@ -176,74 +188,77 @@ void client_conn_set_reading(struct client_conn *conn, bool reads) {
     }
 }
 
-static bool may_follow(const struct client_channel *ch, enum client_kind kind) {
-    enum client_kind first = client_response_kind(ch->request);
-    if (first == CLIENT_HEAD && ch->has_response) {
+static bool may_follow(const struct client_channel *channel, enum client_kind kind) {
+    enum client_kind first = client_response_kind(channel->request);
+    if (first == CLIENT_HEAD && channel->has_response) {
         return kind == CLIENT_CHUNK || kind == CLIENT_DATA || kind == CLIENT_END || kind == CLIENT_RESULT;
     }
     return kind == first || kind == CLIENT_RESULT;
 }
 
-static bool is_last(const struct client_channel *ch, enum client_kind kind) {
-    enum client_kind first = client_response_kind(ch->request);
-    bool has_several = first == CLIENT_HEAD || first == CLIENT_CHANGES || ch->request == CLIENT_COMMIT;
+static bool is_last(const struct client_channel *channel, enum client_kind kind) {
+    enum client_kind first = client_response_kind(channel->request);
+    bool has_several = first == CLIENT_HEAD || first == CLIENT_CHANGES || channel->request == CLIENT_COMMIT;
     return kind == CLIENT_RESULT || kind == CLIENT_END || !has_several;
 }
 
 /* After an early refusal the node still expects the rest of the stream. */
-static void end_channel(struct client_conn *conn, struct client_channel *ch) {
-    client_conn_remove_channel(ch);
-    if (ch->sends_stream && conn->plain) {
+static void end_channel(struct client_conn *conn, struct client_channel *channel) {
+    client_conn_remove_channel(channel);
+    if (channel->sends_stream && conn->plain) {
         client_conn_fail(conn, ERR_CLOSED, NULL);
-    } else if (ch->sends_stream) {
-        client_conn_send(conn, &(const struct client_message){.kind = CLIENT_CANCEL, .u.control.id = ch->id});
+    } else if (channel->sends_stream) {
+        client_conn_send(conn, &(const struct client_message){.kind = CLIENT_CANCEL, .u.control.id = channel->id});
     }
     client_conn_set_reading(conn, true);
 }
 
 /* Takes the frame. */
 static int queue_response(struct client_conn *conn, struct client_frame *frame) {
-    struct client_channel *ch = client_conn_channel(conn, conn->receiving_id);
+    struct client_channel *channel = client_conn_channel(conn, conn->receiving_id);
     enum client_kind kind = frame->message.kind;
-    if (!ch || !may_follow(ch, kind) || ch->queued > ch->window + OVERDRAFT_MAX) {
+    if (!channel || !may_follow(channel, kind) || channel->queued > channel->window + OVERDRAFT_MAX) {
         client_frame_free(conn->client, frame);
-        return ch || conn->plain || conn->receiving_id == 0 ? ERR_PROTOCOL : 0;
+        if (channel || conn->plain || conn->receiving_id == 0) {
+            return ERR_PROTOCOL;
+        }
+        return 0;
     }
-    STAILQ_INSERT_TAIL(&ch->responses, frame, link);
-    ch->queued += FRAME_PREFIX_SIZE + frame->size;
-    ch->has_response = true;
-    ch->active_ms = conn->client->now_ms;
-    client_op_schedule(ch->op);
-    if (is_last(ch, kind)) {
-        end_channel(conn, ch);
-    } else if (conn->plain && ch->queued > ch->window) {
+    STAILQ_INSERT_TAIL(&channel->responses, frame, link);
+    channel->queued += FRAME_PREFIX_SIZE + frame->size;
+    channel->has_response = true;
+    channel->active_ms = conn->client->now_ms;
+    client_op_schedule(channel->op);
+    if (is_last(channel, kind)) {
+        end_channel(conn, channel);
+    } else if (conn->plain && channel->queued > channel->window) {
         client_conn_set_reading(conn, false);
     }
     return 0;
 }
 
-static int handle_control(struct client_conn *conn, const struct client_message *m) {
-    if (m->kind == CLIENT_PONG) {
+static int handle_control(struct client_conn *conn, const struct client_message *message) {
+    if (message->kind == CLIENT_PONG) {
         return 0;
     }
-    if (m->u.control.id > conn->last_id) {
+    if (message->u.control.id > conn->last_id) {
         return ERR_PROTOCOL;
     }
-    if (m->kind == CLIENT_SELECT) {
-        conn->receiving_id = m->u.control.id;
+    if (message->kind == CLIENT_SELECT) {
+        conn->receiving_id = message->u.control.id;
         return 0;
     }
-    struct client_channel *ch = client_conn_channel(conn, m->u.control.id);
-    if (ch) {
-        ch->credit = m->u.control.bytes > UINT64_MAX - ch->credit ? UINT64_MAX : ch->credit + m->u.control.bytes;
-        ch->active_ms = conn->client->now_ms;
-        client_op_schedule(ch->op);
+    struct client_channel *channel = client_conn_channel(conn, message->u.control.id);
+    if (channel) {
+        channel->credit += MIN(message->u.control.bytes, UINT64_MAX - channel->credit);
+        channel->active_ms = conn->client->now_ms;
+        client_op_schedule(channel->op);
     }
     return 0;
 }
 
 static void become_ready(struct client_conn *conn) {
-    struct client_channel *ch;
+    struct client_channel *channel;
     conn->state = CLIENT_CONN_READY;
     conn->client->has_connected = true;
     if (conn->session) {
@@ -251,8 +266,8 @@ static void become_ready(struct client_conn *conn) {
         client_close_unused(conn->client, NULL);
     }
     ping_later(conn);
-    TAILQ_FOREACH(ch, &conn->waiting, waiting_link) {
-        client_op_schedule(ch->op);
+    TAILQ_FOREACH(channel, &conn->waiting, waiting_link) {
+        client_op_schedule(channel->op);
     }
 }
 
@@ -278,21 +293,21 @@ static void negotiation_closed(struct client_conn *conn) {
 }
 
 /* Release 0.2.0 refuses MULTIPLEX with ERR_VERSION. */
-static int finish_negotiation(struct client_conn *conn, const struct client_message *m) {
-    if (m->kind != CLIENT_RESULT || !err_known(m->u.result.status)) {
+static int finish_negotiation(struct client_conn *conn, const struct client_message *request) {
+    if (request->kind != CLIENT_RESULT || !err_known(request->u.result.status)) {
         return ERR_PROTOCOL;
     }
     conn->client->nodes[conn->node].closed_negotiation = false;
-    if (m->u.result.status == 0) {
-        conn->protocol = m->u.result.size;
+    if (request->u.result.status == 0) {
+        conn->protocol = request->u.result.size;
         become_ready(conn);
-    } else if (m->u.result.status == ERR_VERSION && may_fall_back(conn)) {
+    } else if (request->u.result.status == ERR_VERSION && may_fall_back(conn)) {
         reconnect(conn, true);
     } else {
         char message[CLIENT_MESSAGE_MAX + 1] = "";
-        size_t size = m->u.result.message.size;
-        memcpy(message, m->u.result.message.bytes, size < CLIENT_MESSAGE_MAX ? size : CLIENT_MESSAGE_MAX);
-        client_conn_fail(conn, m->u.result.status, size > 0 ? message : NULL);
+        size_t size = request->u.result.message.size;
+        memcpy(message, request->u.result.message.bytes, MIN(size, CLIENT_MESSAGE_MAX));
+        client_conn_fail(conn, request->u.result.status, size > 0 ? message : NULL);
     }
     return 0;
 }
@@ -301,27 +316,37 @@ static int finish_negotiation(struct client_conn *conn, const struct client_mess
 static int handle_frame(struct client_conn *conn, struct client_frame *frame) {
     enum client_kind kind = frame->message.kind;
     if (conn->session && (kind == CLIENT_ACCESS || !conn->session->admitted)) {
-        int rc = kind == CLIENT_ACCESS ? client_session_access(conn, frame) : ERR_PROTOCOL;
+        int rc = ERR_PROTOCOL;
+        if (kind == CLIENT_ACCESS) {
+            rc = client_session_access(conn, frame);
+        }
         client_frame_free(conn->client, frame);
         return rc;
     }
+
     bool is_control = !conn->plain && (kind == CLIENT_SELECT || kind == CLIENT_CREDIT || kind == CLIENT_PONG);
     if (conn->state == CLIENT_CONN_READY && !is_control) {
         return queue_response(conn, frame);
     }
-    int rc = conn->state == CLIENT_CONN_READY ? handle_control(conn, &frame->message)
-                                              : finish_negotiation(conn, &frame->message);
+    int rc;
+    if (conn->state == CLIENT_CONN_READY) {
+        rc = handle_control(conn, &frame->message);
+    } else {
+        rc = finish_negotiation(conn, &frame->message);
+    }
     client_frame_free(conn->client, frame);
     return rc;
 }
 
 static int plaintext_received(void *ctx, const uint8_t *bytes, size_t size) {
     struct client_conn *conn = ctx;
-    struct client *c = conn->client;
+    struct client *client = conn->client;
     while (size > 0 && conn->state != CLIENT_CONN_CLOSING) {
         struct client_frame *frame;
-        int rc = frame_assembler_add(&conn->in, c, &bytes, &size, &frame);
-        rc = rc == 0 && frame ? handle_frame(conn, frame) : rc;
+        int rc = frame_assembler_add(&conn->in, client, &bytes, &size, &frame);
+        if (rc == 0 && frame) {
+            rc = handle_frame(conn, frame);
+        }
         if (rc != 0) {
             client_conn_fail(conn, rc, NULL);
         }
@@ -330,10 +355,12 @@ static int plaintext_received(void *ctx, const uint8_t *bytes, size_t size) {
 }
 
 static void bytes_received(struct client_conn *conn, const uint8_t *bytes, size_t size) {
-    struct client *c = conn->client;
-    conn->received_ms = c->now_ms;
+    struct client *client = conn->client;
+    conn->received_ms = client->now_ms;
     if (conn->pinged_ms != 0) {
-        c->slow_nodes = c->now_ms - conn->pinged_ms < LIVENESS_MS ? 0 : c->slow_nodes;
+        if (client->now_ms - conn->pinged_ms < LIVENESS_MS) {
+            client->slow_nodes = 0;
+        }
         ping_later(conn);
     }
     if (conn->session) {
@@ -345,7 +372,10 @@ static void bytes_received(struct client_conn *conn, const uint8_t *bytes, size_
 }
 
 uint8_t *client_conn_buffer(struct client_conn *conn, size_t *ret_size) {
-    return conn->session ? NULL : frame_assembler_buffer(&conn->in, ret_size);
+    if (conn->session) {
+        return NULL;
+    }
+    return frame_assembler_buffer(&conn->in, ret_size);
 }
 
 /* ---- events and outputs ----------------------------------------------------------------------------------------- */
@@ -368,7 +398,10 @@ static void socket_connected(struct client_conn *conn) {
 }
 
 static void socket_sent(struct client_conn *conn, size_t size) {
-    bytes_sent(conn, conn->session ? client_session_sent(conn->session, size) : size);
+    if (conn->session) {
+        size = client_session_sent(conn->session, size);
+    }
+    bytes_sent(conn, size);
     if (conn->session) {
         conn->socket_full = conn->session->wire.size > 0;
         client_conn_mark_output(conn);
@@ -413,19 +446,19 @@ void client_conn_handle(struct client_conn *conn, const struct client_event *eve
 
 /* Returns false if the connection has nothing to report. */
 static bool output_of(struct client_conn *conn, struct client_output *out) {
-    struct client *c = conn->client;
+    struct client *client = conn->client;
     *out = (struct client_output){.conn = conn, .socket = conn->socket};
     if (conn->state == CLIENT_CONN_NEW) {
         conn->state = CLIENT_CONN_CONNECTING;
         conn->announced = true;
         if (checks_liveness(conn)) {
-            timer_start(&c->timers, &conn->timer, c->now_ms + liveness_ms(c));
+            timer_start(&client->timers, &conn->timer, client->now_ms + liveness_ms(client));
         }
-        if (c->remote && !c->remote->credentials.login.logs_in) {
-            timer_start(&c->timers, &conn->race_timer, c->now_ms + RACE_AFTER_MS);
+        if (client->remote && !client->remote->credentials.login.logs_in) {
+            timer_start(&client->timers, &conn->race_timer, client->now_ms + RACE_AFTER_MS);
         }
         out->kind = CLIENT_OUTPUT_CONNECT;
-        out->endpoint = &c->nodes[conn->node].endpoint;
+        out->endpoint = &client->nodes[conn->node].endpoint;
         return true;
     }
     if (conn->reads != conn->driver_reads) {
@@ -447,8 +480,8 @@ static bool output_of(struct client_conn *conn, struct client_output *out) {
     return out->bytes != NULL;
 }
 
-bool client_conns_next_output(struct client *c, struct client_output *out) {
-    for (struct client_conn *conn = TAILQ_FIRST(&c->outputs), *next; conn; conn = next) {
+bool client_conns_next_output(struct client *client, struct client_output *out) {
+    for (struct client_conn *conn = TAILQ_FIRST(&client->outputs), *next; conn; conn = next) {
         next = TAILQ_NEXT(conn, output_link);
         if (conn->state == CLIENT_CONN_CLOSING) {
             *out = (struct client_output){.kind = CLIENT_OUTPUT_CLOSE, .socket = conn->socket};
@@ -461,7 +494,7 @@ bool client_conns_next_output(struct client *c, struct client_output *out) {
         } else if (conn->state == CLIENT_CONN_CLOSING) {
             next = conn; /* encryption has failed */
         } else {
-            TAILQ_REMOVE(&c->outputs, conn, output_link);
+            TAILQ_REMOVE(&client->outputs, conn, output_link);
             conn->has_output = false;
         }
     }
@@ -474,58 +507,58 @@ void client_conn_set_socket(struct client_conn *conn, void *socket) {
 
 /* ---- lifetime --------------------------------------------------------------------------------------------------- */
 
-static bool uses_plain(const struct client *c) {
-    return !c->has_seen_protocol_10 && c->now_ms < c->nodes[c->current].plain_until_ms;
+static bool uses_plain(const struct client *client) {
+    return !client->has_seen_protocol_10 && client->now_ms < client->nodes[client->current].plain_until_ms;
 }
 
 static bool takes_channel(const struct client_conn *conn) {
-    const struct client *c = conn->client;
+    const struct client *client = conn->client;
     bool is_idle = conn->open_count == 0 && TAILQ_EMPTY(&conn->waiting);
-    return conn->node == c->current && conn->state != CLIENT_CONN_CLOSING &&
-           (!conn->plain || (is_idle && uses_plain(c)));
+    return conn->node == client->current && conn->state != CLIENT_CONN_CLOSING &&
+           (!conn->plain || (is_idle && uses_plain(client)));
 }
 
-struct client_conn *client_conn_find(struct client *c) {
+struct client_conn *client_conn_find(struct client *client) {
     struct client_conn *conn;
-    LIST_FOREACH(conn, &c->conns, link) {
+    LIST_FOREACH(conn, &client->conns, link) {
         if (takes_channel(conn)) {
             return conn;
         }
     }
-    return conn_new(c, c->current);
+    return conn_new(client, client->current);
 }
 
-static struct client_conn *conn_new(struct client *c, uint32_t node) {
+static struct client_conn *conn_new(struct client *client, uint32_t node) {
     struct client_conn *conn = malloc(sizeof(*conn));
-    if (!conn || client_reserve_timers(c, CONN_TIMERS) != 0) {
+    if (!conn || client_reserve_timers(client, CONN_TIMERS) != 0) {
         free(conn);
         return NULL;
     }
-    *conn = (struct client_conn){.client = c,
+    *conn = (struct client_conn){.client = client,
                                  .node = node,
-                                 .plain = uses_plain(c),
+                                 .plain = uses_plain(client),
                                  .reads = true,
                                  .driver_reads = true,
                                  .timer.fire = liveness_due,
                                  .race_timer.fire = race_due};
     buf_init(&conn->out, OUT_MAX);
     TAILQ_INIT(&conn->waiting);
-    LIST_INSERT_HEAD(&c->conns, conn, link);
+    LIST_INSERT_HEAD(&client->conns, conn, link);
     client_conn_mark_output(conn);
     return conn;
 }
 
 void client_conn_free(struct client_conn *conn) {
-    struct client *c = conn->client;
+    struct client *client = conn->client;
     CHECK(conn->open_count == 0 && TAILQ_EMPTY(&conn->waiting));
     if (conn->has_output) {
-        TAILQ_REMOVE(&c->outputs, conn, output_link);
+        TAILQ_REMOVE(&client->outputs, conn, output_link);
     }
     LIST_REMOVE(conn, link);
-    timer_stop(&c->timers, &conn->timer);
-    timer_stop(&c->timers, &conn->race_timer);
-    c->timers_reserved -= CONN_TIMERS;
-    client_frame_free(c, conn->in.frame);
+    timer_stop(&client->timers, &conn->timer);
+    timer_stop(&client->timers, &conn->race_timer);
+    client->timers_reserved -= CONN_TIMERS;
+    client_frame_free(client, conn->in.frame);
     client_session_free(conn->session);
     buf_release(&conn->out);
     free(conn->open);

@@ -13,7 +13,8 @@ void client_conn_mark_output(struct client_conn *conn) {
 
 /* The position of the first open channel whose id is not lower. */
 static size_t position_of(const struct client_conn *conn, uint64_t id) {
-    size_t low = 0, high = conn->open_count;
+    size_t low = 0;
+    size_t high = conn->open_count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         if (conn->open[middle]->id < id) {
@@ -27,7 +28,10 @@ static size_t position_of(const struct client_conn *conn, uint64_t id) {
 
 struct client_channel *client_conn_channel(const struct client_conn *conn, uint64_t id) {
     size_t at = position_of(conn, id);
-    return at < conn->open_count && conn->open[at]->id == id ? conn->open[at] : NULL;
+    if (at >= conn->open_count || conn->open[at]->id != id) {
+        return NULL;
+    }
+    return conn->open[at];
 }
 
 static void close_if_unused(struct client_conn *conn) {
@@ -37,44 +41,46 @@ static void close_if_unused(struct client_conn *conn) {
     }
 }
 
-void client_conn_remove_channel(struct client_channel *ch) {
-    struct client_conn *conn = ch->conn;
+void client_conn_remove_channel(struct client_channel *channel) {
+    struct client_conn *conn = channel->conn;
     CHECK(conn);
-    if (ch->state == CHANNEL_WAITING) {
-        TAILQ_REMOVE(&conn->waiting, ch, waiting_link);
+    if (channel->state == CHANNEL_WAITING) {
+        TAILQ_REMOVE(&conn->waiting, channel, waiting_link);
     } else {
-        size_t at = position_of(conn, ch->id);
-        CHECK(ch->state == CHANNEL_OPEN && at < conn->open_count && conn->open[at] == ch);
+        size_t at = position_of(conn, channel->id);
+        CHECK(channel->state == CHANNEL_OPEN && at < conn->open_count && conn->open[at] == channel);
         conn->open_count--;
         memmove(&conn->open[at], &conn->open[at + 1], (conn->open_count - at) * sizeof(struct client_channel *));
     }
-    ch->conn = NULL;
-    ch->state = CHANNEL_ENDED;
+    channel->conn = NULL;
+    channel->state = CHANNEL_ENDED;
     close_if_unused(conn);
 }
 
-static void fail_channel(struct client_channel *ch, int status, const char *message) {
-    CHECK(!ch->message);
-    client_conn_remove_channel(ch);
-    ch->status = status;
-    ch->message = message ? strdup(message) : NULL;
-    client_op_schedule(ch->op);
+static void fail_channel(struct client_channel *channel, int status, const char *message) {
+    CHECK(!channel->message);
+    client_conn_remove_channel(channel);
+    channel->status = status;
+    if (message) {
+        channel->message = strdup(message);
+    }
+    client_op_schedule(channel->op);
 }
 
-void client_close_unused(struct client *c, const struct client_conn *kept) {
+void client_close_unused(struct client *client, const struct client_conn *kept) {
     struct client_conn *conn;
-    LIST_FOREACH(conn, &c->conns, link) {
+    LIST_FOREACH(conn, &client->conns, link) {
         if (conn != kept) {
             close_if_unused(conn);
         }
     }
 }
 
-void client_avoid_node(struct client *c, uint32_t node) {
-    if (c->current == node) {
-        c->nodes[node].has_failed = true;
-        c->current = (node + 1) % c->node_count;
-        client_close_unused(c, NULL);
+void client_avoid_node(struct client *client, uint32_t node) {
+    if (client->current == node) {
+        client->nodes[node].has_failed = true;
+        client->current = (node + 1) % client->node_count;
+        client_close_unused(client, NULL);
     }
 }
 

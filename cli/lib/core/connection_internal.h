@@ -86,42 +86,42 @@ void client_conn_mark_output(struct client_conn *conn);
 /* Returns the open channel with this id, or NULL. */
 struct client_channel *client_conn_channel(const struct client_conn *conn, uint64_t id);
 /* Takes a waiting or open channel off its connection. */
-void client_conn_remove_channel(struct client_channel *ch);
+void client_conn_remove_channel(struct client_channel *channel);
 /* Closes the connections that have no channel and get no new ones, apart from `kept`, which may be NULL. */
-void client_close_unused(struct client *c, const struct client_conn *kept);
+void client_close_unused(struct client *client, const struct client_conn *kept);
 /* Sends new requests to the next node, unless they already avoid this one. */
-void client_avoid_node(struct client *c, uint32_t node);
+void client_avoid_node(struct client *client, uint32_t node);
 /* Ends the connection and its channels. `message` may be NULL. */
 void client_conn_fail(struct client_conn *conn, int status, const char *message);
 
 /* ---- connection.c ---- */
 
 /* Returns a connection to the current node that can take another channel, or NULL if memory runs out. */
-struct client_conn *client_conn_find(struct client *c);
+struct client_conn *client_conn_find(struct client *client);
 void client_conn_handle(struct client_conn *conn, const struct client_event *event);
-bool client_conns_next_output(struct client *c, struct client_output *out);
+bool client_conns_next_output(struct client *client, struct client_output *out);
 void client_conn_free(struct client_conn *conn);
 /* Queues a frame. If that fails, the connection fails. */
-void client_conn_send(struct client_conn *conn, const struct client_message *m);
+void client_conn_send(struct client_conn *conn, const struct client_message *message);
 void client_conn_send_encoded(struct client_conn *conn, const uint8_t *frames, size_t size);
 void client_conn_set_reading(struct client_conn *conn, bool reads);
 /* Gives a waiting channel its id. ERR_NOMEM. */
-int client_conn_open_channel(struct client_conn *conn, struct client_channel *ch);
+int client_conn_open_channel(struct client_conn *conn, struct client_channel *channel);
 
 /* ---- channel.c ---- */
 
-void client_channel_init(struct client_channel *ch, struct client_op *op);
+void client_channel_init(struct client_channel *channel, struct client_op *op);
 /* Abandons its request, drops its responses and leaves it detached. */
-void client_channel_reset(struct client_channel *ch);
-int client_channel_attach(struct client_channel *ch); /* ERR_NOMEM */
+void client_channel_reset(struct client_channel *channel);
+int client_channel_attach(struct client_channel *channel); /* ERR_NOMEM */
 /* Begins the request on a ready connection. `frame` is the encoded request, and `open` needs no id. */
-void client_channel_open(struct client_channel *ch, struct multiplex_open open, enum client_kind request,
+void client_channel_open(struct client_channel *channel, struct multiplex_open open, enum client_kind request,
                          bool has_stream, const struct buf *frame);
 /* The bytes of content that client_channel_send accepts now. */
-size_t client_channel_writable(struct client_channel *ch);
+size_t client_channel_writable(struct client_channel *channel);
 /* Sends DATA or END. */
-void client_channel_send(struct client_channel *ch, const struct client_message *m);
+void client_channel_send(struct client_channel *channel, const struct client_message *message);
 /* Takes the next response, which the caller then owns, and returns its credit to the node. NULL if there is none. */
-struct client_frame *client_channel_take(struct client_channel *ch);
+struct client_frame *client_channel_take(struct client_channel *channel);
 
 #endif

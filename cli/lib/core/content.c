@@ -10,14 +10,14 @@ static bool has_customer_key(const struct system_part *system) {
            details.encryption.size == offsetof(struct s3_encryption, wrapped_key);
 }
 
-struct client_content client_content_of(const struct client *c, uint64_t stored_size,
+struct client_content client_content_of(const struct client *client, uint64_t stored_size,
                                         const struct system_part *system) {
     struct s3_record_summary summary;
     if (system->summary_size == 0 || s3_record_summary_decode(system->summary, system->summary_size, &summary) != 0 ||
         !summary.encrypted) {
         return (struct client_content){.size = stored_size};
     }
-    const bool sees_stored = !c->keyring || c->keyring->reads_ciphertext;
+    const bool sees_stored = !client->keyring || client->keyring->reads_ciphertext;
     return (struct client_content){.has_sse = true,
                                    .has_customer_key = has_customer_key(system),
                                    .size = sees_stored ? stored_size : summary.size};

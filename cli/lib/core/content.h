@@ -11,7 +11,8 @@ struct client_content {
 };
 
 /* The size and the system part are those of a HEAD, a STAT_REPLY or an entry. */
-struct client_content client_content_of(const struct client *c, uint64_t stored_size, const struct system_part *system);
+struct client_content client_content_of(const struct client *client, uint64_t stored_size,
+                                        const struct system_part *system);
 /* The cause and the remedy for a client that cannot decrypt it. */
 const char *client_content_refusal(struct client_content content);
 /* Whether this operation of files.h uses the key of an encrypted bucket (gate.c). */

@@ -9,16 +9,20 @@
 
 int client_new(const struct client_params *params, struct client **ret_client) {
     CHECK(params->endpoint_count > 0 && params->endpoint_count <= CLIENT_ENDPOINTS_MAX);
-    struct client *c = calloc(1, sizeof(*c));
+    struct client *client = calloc(1, sizeof(*client));
     struct client_node *nodes =
         calloc(params->credentials ? CLIENT_ENDPOINTS_MAX : params->endpoint_count, sizeof(*nodes));
-    struct client_remote *remote = params->credentials ? calloc(1, sizeof(*remote)) : NULL;
-    if (!c || !nodes || (params->credentials && !remote)) {
+    struct client_remote *remote = NULL;
+    if (params->credentials) {
+        remote = calloc(1, sizeof(*remote));
+    }
+    if (!client || !nodes || (params->credentials && !remote)) {
         free(remote);
-        free(c);
+        free(client);
         free(nodes);
         return ERR_NOMEM;
     }
+
     for (uint32_t i = 0; i < params->endpoint_count; i++) {
         CHECK(params->endpoints[i].remote == (remote != NULL));
         nodes[i].endpoint = params->endpoints[i];
@@ -27,95 +31,99 @@ int client_new(const struct client_params *params, struct client **ret_client) {
         remote->credentials = *params->credentials;
     }
     if (params->acts_for) {
-        c->acts = true;
-        memcpy(c->acts_for, params->acts_for, sizeof(c->acts_for));
+        client->acts = true;
+        memcpy(client->acts_for, params->acts_for, sizeof(client->acts_for));
     }
-    c->remote = remote;
-    c->aesgcm = params->aesgcm;
-    c->nodes = nodes;
-    c->node_count = params->endpoint_count;
-    c->now_ms = params->now_ms;
-    c->throttle.rate = params->bandwidth;
-    c->retry_ms = params->retry_ms;
-    memcpy(c->seed, params->seed, sizeof(c->seed));
-    client_random(c, c->session, sizeof(c->session));
-    timers_init(&c->timers, NULL, NULL);
-    TAILQ_INIT(&c->runnable);
-    TAILQ_INIT(&c->ready);
-    TAILQ_INIT(&c->outputs);
-    TAILQ_INIT(&c->queued_puts);
-    put_backlogs_init(&c->backlogs, &params->spool);
-    TAILQ_INIT(&c->keyed);
-    TAILQ_INIT(&c->lookups);
-    *ret_client = c;
+
+    client->remote = remote;
+    client->aesgcm = params->aesgcm;
+    client->nodes = nodes;
+    client->node_count = params->endpoint_count;
+    client->now_ms = params->now_ms;
+    client->throttle.rate = params->bandwidth;
+    client->retry_ms = params->retry_ms;
+    memcpy(client->seed, params->seed, sizeof(client->seed));
+    client_random(client, client->session, sizeof(client->session));
+    timers_init(&client->timers, NULL, NULL);
+    TAILQ_INIT(&client->runnable);
+    TAILQ_INIT(&client->ready);
+    TAILQ_INIT(&client->outputs);
+    TAILQ_INIT(&client->queued_puts);
+    put_backlogs_init(&client->backlogs, &params->spool);
+    TAILQ_INIT(&client->keyed);
+    TAILQ_INIT(&client->lookups);
+    *ret_client = client;
     return 0;
 }
 
-void client_free(struct client *c) {
-    if (!c) {
+void client_free(struct client *client) {
+    if (!client) {
         return;
     }
-    while (!LIST_EMPTY(&c->ops)) {
-        client_op_free(LIST_FIRST(&c->ops));
+    while (!LIST_EMPTY(&client->ops)) {
+        client_op_free(LIST_FIRST(&client->ops));
     }
-    while (!LIST_EMPTY(&c->conns)) {
-        client_conn_free(LIST_FIRST(&c->conns));
+    while (!LIST_EMPTY(&client->conns)) {
+        client_conn_free(LIST_FIRST(&client->conns));
     }
-    while (c->spare_count > 0) {
-        free(c->spare[--c->spare_count]);
+    while (client->spare_count > 0) {
+        free(client->spare[--client->spare_count]);
     }
-    timers_release(&c->timers);
-    if (c->remote) {
-        explicit_bzero(c->remote, sizeof(*c->remote));
+    timers_release(&client->timers);
+    if (client->remote) {
+        explicit_bzero(client->remote, sizeof(*client->remote));
     }
-    free(c->remote);
-    free(c->nodes);
-    explicit_bzero(c, sizeof(*c));
-    free(c);
+    free(client->remote);
+    free(client->nodes);
+    explicit_bzero(client, sizeof(*client));
+    free(client);
 }
 
-void client_step(struct client *c, const struct client_event *event) {
-    CHECK(event->now_ms >= c->now_ms);
-    c->now_ms = event->now_ms;
+void client_step(struct client *client, const struct client_event *event) {
+    CHECK(event->now_ms >= client->now_ms);
+    client->now_ms = event->now_ms;
     if (event->kind == CLIENT_EVENT_TICK) {
-        timers_run(&c->timers, c->now_ms);
+        timers_run(&client->timers, client->now_ms);
     } else if (event->kind != CLIENT_EVENT_WORK) {
         client_conn_handle(event->conn, event);
     }
-    client_run_ops(c);
+    client_run_ops(client);
 }
 
-bool client_next_output(struct client *c, struct client_output *out) {
-    if (client_conns_next_output(c, out)) {
+bool client_next_output(struct client *client, struct client_output *out) {
+    if (client_conns_next_output(client, out)) {
         return true;
     }
-    c->has_urgent_output = false;
-    struct client_op *op = TAILQ_FIRST(&c->ready);
+    client->has_urgent_output = false;
+    struct client_op *op = TAILQ_FIRST(&client->ready);
     if (!op) {
         return false;
     }
-    TAILQ_REMOVE(&c->ready, op, ready_link);
+    TAILQ_REMOVE(&client->ready, op, ready_link);
     op->ready = false;
     *out = (struct client_output){.kind = CLIENT_OUTPUT_READY, .op = op};
     return true;
 }
 
-uint64_t client_next_tick_ms(const struct client *c) {
-    return TAILQ_EMPTY(&c->runnable) ? timers_next(&c->timers) : c->now_ms;
+uint64_t client_next_tick_ms(const struct client *client) {
+    if (!TAILQ_EMPTY(&client->runnable)) {
+        return client->now_ms;
+    }
+    return timers_next(&client->timers);
 }
 
-bool client_has_work(const struct client *c) {
-    return !TAILQ_EMPTY(&c->runnable) || !TAILQ_EMPTY(&c->outputs) || !TAILQ_EMPTY(&c->ready);
+bool client_has_work(const struct client *client) {
+    return !TAILQ_EMPTY(&client->runnable) || !TAILQ_EMPTY(&client->outputs) || !TAILQ_EMPTY(&client->ready);
 }
 
-bool client_has_urgent_output(const struct client *c) {
-    return c->has_urgent_output;
+bool client_has_urgent_output(const struct client *client) {
+    return client->has_urgent_output;
 }
 
-size_t client_unsent(const struct client *c) {
+size_t client_unsent(const struct client *client) {
     const struct client_conn *conn;
     size_t size = 0;
-    TAILQ_FOREACH(conn, &c->outputs, output_link) {
+    TAILQ_FOREACH(conn, &client->outputs, output_link) {
         size += conn->out.size - conn->out_sent;
     }
     return size;

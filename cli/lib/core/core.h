@@ -91,19 +91,19 @@ struct client_output {
 /* ERR_NOMEM. The client connects when its first operation runs. */
 int client_new(const struct client_params *params, struct client **ret_client);
 /* Frees all operations and connections without an output. The driver closes its sockets. NULL is fine. */
-void client_free(struct client *c);
+void client_free(struct client *client);
 
-void client_step(struct client *c, const struct client_event *event);
+void client_step(struct client *client, const struct client_event *event);
 /* Returns false when there is no output. */
-bool client_next_output(struct client *c, struct client_output *out);
+bool client_next_output(struct client *client, struct client_output *out);
 /* The time of the next CLIENT_EVENT_TICK, or CLIENT_NEVER. */
-uint64_t client_next_tick_ms(const struct client *c);
+uint64_t client_next_tick_ms(const struct client *client);
 /* Whether an operation can run, or an output may be waiting. */
-bool client_has_work(const struct client *c);
+bool client_has_work(const struct client *client);
 /* The bytes of all connections that wait for a SEND. */
-size_t client_unsent(const struct client *c);
+size_t client_unsent(const struct client *client);
 /* Whether the driver must send these bytes without waiting for more. */
-bool client_has_urgent_output(const struct client *c);
+bool client_has_urgent_output(const struct client *client);
 
 /* The driver's own state of a connection, which the outputs return as `socket`. */
 void client_conn_set_socket(struct client_conn *conn, void *socket);

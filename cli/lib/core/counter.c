@@ -49,7 +49,7 @@ static void counter_step(struct client_op *op) {
     }
 }
 
-struct client_op *client_counter(struct client *c, struct client_op *parent,
+struct client_op *client_counter(struct client *client, struct client_op *parent,
                                  const struct client_counter_params *params) {
     static const struct client_op_type type = {.step = counter_step};
     char text[NUMBER_SIZE];
@@ -60,10 +60,14 @@ struct client_op *client_counter(struct client *c, struct client_op *parent,
                               .least = params->least,
                               .most = params->most};
     CHECK(params->kind == SPACE_GET || params->kind == SPACE_ADD || params->kind == SPACE_PUT);
-    struct client_counter *n = client_op_new(c, parent, &type, sizeof(*n));
-    if (!n || !client_space_name(&n->op, COUNTER_SPACES, params->name, n->space)) {
-        return n ? &n->op : NULL;
+    struct client_counter *n = client_op_new(client, parent, &type, sizeof(*n));
+    if (!n) {
+        return NULL;
     }
+    if (!client_space_name(&n->op, COUNTER_SPACES, params->name, n->space)) {
+        return &n->op;
+    }
+
     n->stores = params->kind == SPACE_PUT;
     n->value = params->number;
     (void)snprintf(text, sizeof(text), "%" PRId64, params->number);
@@ -74,7 +78,7 @@ struct client_op *client_counter(struct client *c, struct client_op *parent,
     step.value = space_bytes_from(n->stores ? text : "");
     const struct client_txn_params p = {
         .space = n->space, .steps = &step, .count = 1, .id = params->kind == SPACE_GET ? NULL : params->id};
-    (void)client_op_replace(&n->op, &n->txn, client_txn(c, &n->op, &p));
+    (void)client_op_replace(&n->op, &n->txn, client_txn(client, &n->op, &p));
     return &n->op;
 }
 

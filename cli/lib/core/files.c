@@ -28,7 +28,13 @@ static const struct {
 
 const char *stored_verb(const struct client_message *request) {
     const bool moves = request->kind == CLIENT_COPY && request->u.copy.moves;
-    return moves ? "mv" : request->kind == CLIENT_GET ? "get" : requests[request->kind].verb;
+    if (moves) {
+        return "mv";
+    }
+    if (request->kind == CLIENT_GET) {
+        return "get";
+    }
+    return requests[request->kind].verb;
 }
 
 struct client_text *stored_name_of(struct client_message *request) {
@@ -52,12 +58,12 @@ struct client_text *stored_name_of(struct client_message *request) {
     }
 }
 
-struct client_op *stored_request(struct client *c, struct client_op *parent, const struct client_message *request,
+struct client_op *stored_request(struct client *client, struct client_op *parent, const struct client_message *request,
                                  const struct buf *body) {
     enum client_kind kind = request->kind;
     CHECK(requests[kind].verb &&
           (body != NULL) == (kind == CLIENT_PUT || kind == CLIENT_COMPOSE || kind == CLIENT_COMPOSE_PIECES));
-    return client_call(c, parent,
+    return client_call(client, parent,
                        &(const struct client_call_params){.request = request,
                                                           .verb = stored_verb(request),
                                                           .effect = requests[kind].effect,

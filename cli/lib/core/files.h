@@ -10,13 +10,13 @@
 
 /* STAT, STORED_SIZE, RM, RESTORE, COPY, UPDATE, BUCKET_SET, BUCKET_CHANGE, BUCKET_STORAGE, BUCKET_STORAGE_SET,
  * UPLOAD_BEGIN, UPLOAD_ABORT or GUARD; or PUT, COMPOSE or COMPOSE_PIECES with its whole stream in `body`. */
-struct client_op *client_file_request(struct client *c, struct client_op *parent, const struct client_message *request,
-                                      const struct buf *body);
+struct client_op *client_file_request(struct client *client, struct client_op *parent,
+                                      const struct client_message *request, const struct buf *body);
 /* Takes the response, which is valid until the operation is freed. Returns 0 once, CLIENT_PENDING or an error. */
 int client_file_response(struct client_op *op, const struct client_message **ret_response);
 /* Makes a file refuse writes with a lower token than this one. `space` is that of the lock. */
-struct client_op *client_guard(struct client *c, struct client_op *parent, const char *name, struct space_text space,
-                               uint64_t token);
+struct client_op *client_guard(struct client *client, struct client_op *parent, const char *name,
+                               struct space_text space, uint64_t token);
 
 /* ---- a streamed upload ---- */
 
@@ -24,7 +24,7 @@ struct client_op *client_guard(struct client *c, struct client_op *parent, const
 #define CLIENT_PUT_KEPT_MAX ((size_t)4 * 1024 * 1024)
 
 /* With `offered` in the request, a rewindable upload skips the chunks that the swarm has. */
-struct client_op *client_put(struct client *c, struct client_op *parent, const struct client_message *request,
+struct client_op *client_put(struct client *client, struct client_op *parent, const struct client_message *request,
                              bool rewindable);
 /* These three return 0, CLIENT_PENDING or an error. CLIENT_RESTART asks for the content again, from its start. */
 int client_put_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size);
@@ -57,7 +57,7 @@ struct client_get_params {
     uint64_t window;                      /* as in client_call_params; 0: 4 MiB */
 };
 
-struct client_op *client_get(struct client *c, struct client_op *parent, const struct client_get_params *params);
+struct client_op *client_get(struct client *client, struct client_op *parent, const struct client_get_params *params);
 /* The HEAD, which is valid until the operation is freed. Returns 0, CLIENT_PENDING or an error. */
 int client_get_head(struct client_op *op, const struct client_message **ret_head);
 int client_get_have(struct client_op *op, const uint8_t *bytes, size_t size);
@@ -86,7 +86,7 @@ struct client_listed {
     bool is_folder, is_old;
 };
 
-struct client_op *client_list(struct client *c, struct client_op *parent, const struct client_list_params *params);
+struct client_op *client_list(struct client *client, struct client_op *parent, const struct client_list_params *params);
 /* The entry is valid until the next call. Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. */
 int client_list_next(struct client_op *op, struct client_listed *out);
 /* The order of listings. */
@@ -95,14 +95,14 @@ int client_name_order(struct client_text a, struct client_text b);
 /* ---- buckets.c ---- */
 
 /* `name` selects one bucket, or is NULL. */
-struct client_op *client_buckets(struct client *c, struct client_op *parent, const char *name);
+struct client_op *client_buckets(struct client *client, struct client_op *parent, const char *name);
 /* The record of one bucket, without its counts. */
-struct client_op *client_bucket_head(struct client *c, struct client_op *parent, const char *name);
+struct client_op *client_bucket_head(struct client *client, struct client_op *parent, const char *name);
 int client_buckets_next(struct client_op *op, struct client_bucket *out);
 
 /* ---- bucket_sse.c ---- */
 
 /* A BUCKET_CHANGE with `sets_sse`. It also updates the gateways' setting (node/base/s3_config.h). */
-struct client_op *client_bucket_set_sse(struct client *c, const struct client_message *request);
+struct client_op *client_bucket_set_sse(struct client *client, const struct client_message *request);
 
 #endif

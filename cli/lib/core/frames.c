@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define DIRECT_MIN ((size_t)16 * 1024)
 /* Frames with a whole chunk are reused, because the allocator would map and unmap their pages every time. */
@@ -15,36 +16,42 @@ static bool holds_chunk(size_t size) {
     return size >= CLIENT_DATA_MAX && size <= CHUNK_FRAME_SIZE;
 }
 
-struct client_frame *client_frame_new(struct client *c, size_t size) {
+struct client_frame *client_frame_new(struct client *client, size_t size) {
     bool is_chunk = holds_chunk(size);
-    struct client_frame *frame = is_chunk && c->spare_count > 0
-                                     ? c->spare[--c->spare_count]
-                                     : malloc(sizeof(*frame) + (is_chunk ? CHUNK_FRAME_SIZE : size));
-    if (frame) {
-        frame->size = size;
-        frame->rows = (struct rows_reader){0};
+    struct client_frame *frame;
+    if (!is_chunk) {
+        frame = malloc(sizeof(*frame) + size);
+    } else if (client->spare_count > 0) {
+        frame = client->spare[--client->spare_count];
+    } else {
+        frame = malloc(sizeof(*frame) + CHUNK_FRAME_SIZE);
     }
+    if (!frame) {
+        return NULL;
+    }
+    frame->size = size;
+    frame->rows = (struct rows_reader){0};
     return frame;
 }
 
-void client_frame_free(struct client *c, struct client_frame *frame) {
-    if (frame && holds_chunk(frame->size) && c->spare_count < CLIENT_SPARE_FRAMES) {
-        c->spare[c->spare_count++] = frame;
+void client_frame_free(struct client *client, struct client_frame *frame) {
+    if (frame && holds_chunk(frame->size) && client->spare_count < CLIENT_SPARE_FRAMES) {
+        client->spare[client->spare_count++] = frame;
     } else {
         free(frame);
     }
 }
 
-void client_frames_trim(struct client *c) {
-    while (c->spare_count > IDLE_SPARE_FRAMES) {
-        free(c->spare[--c->spare_count]);
+void client_frames_trim(struct client *client) {
+    while (client->spare_count > IDLE_SPARE_FRAMES) {
+        free(client->spare[--client->spare_count]);
     }
 }
 
 /* Returns whether `target` is full. */
 static bool fill(struct frame_assembler *a, uint8_t *target, size_t target_size, const uint8_t **bytes, size_t *size) {
     CHECK(a->filled <= target_size);
-    size_t take = *size < target_size - a->filled ? *size : target_size - a->filled;
+    const size_t take = MIN(*size, target_size - a->filled);
     if (*bytes != target + a->filled) {
         memcpy(target + a->filled, *bytes, take);
     }
@@ -54,7 +61,7 @@ static bool fill(struct frame_assembler *a, uint8_t *target, size_t target_size,
     return a->filled == target_size;
 }
 
-int frame_assembler_add(struct frame_assembler *a, struct client *c, const uint8_t **bytes, size_t *size,
+int frame_assembler_add(struct frame_assembler *a, struct client *client, const uint8_t **bytes, size_t *size,
                         struct client_frame **ret_frame) {
     *ret_frame = NULL;
     if (!a->frame) {
@@ -66,11 +73,12 @@ int frame_assembler_add(struct frame_assembler *a, struct client *c, const uint8
             return ERR_PROTOCOL;
         }
         a->filled = 0;
-        a->frame = client_frame_new(c, frame_size);
+        a->frame = client_frame_new(client, frame_size);
         if (!a->frame) {
             return ERR_NOMEM;
         }
     }
+
     struct client_frame *frame = a->frame;
     if (!fill(a, frame->bytes, frame->size, bytes, size)) {
         return 0;

@@ -21,14 +21,14 @@ struct frame_assembler {
 
 /* Consumes input up to the end of the next frame, and advances `bytes` and `size`. Sets *ret_frame to the decoded
  * frame, which the caller then owns, or to NULL. Returns 0, ERR_PROTOCOL or ERR_NOMEM. */
-int frame_assembler_add(struct frame_assembler *a, struct client *c, const uint8_t **bytes, size_t *size,
+int frame_assembler_add(struct frame_assembler *a, struct client *client, const uint8_t **bytes, size_t *size,
                         struct client_frame **ret_frame);
 /* As client_conn_buffer. */
 uint8_t *frame_assembler_buffer(struct frame_assembler *a, size_t *ret_size);
 /* A frame with space for `size` bytes, or NULL if memory runs out. */
-struct client_frame *client_frame_new(struct client *c, size_t size);
-void client_frame_free(struct client *c, struct client_frame *frame); /* NULL is fine */
+struct client_frame *client_frame_new(struct client *client, size_t size);
+void client_frame_free(struct client *client, struct client_frame *frame); /* NULL is fine */
 /* Frees most of the frames that are kept for reuse, after a download. */
-void client_frames_trim(struct client *c);
+void client_frames_trim(struct client *client);
 
 #endif

@@ -13,6 +13,7 @@
 #include "cli/lib/core/sealed_internal.h"
 #include "cli/lib/core/sse_internal.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define NO_COMPOSE "files in an encrypted bucket cannot be composed; use 'shoal cat PART... | shoal put - NAME'"
 #define NO_COPY \
@@ -55,37 +56,49 @@ struct client_gate {
 /* ---- requests with several names --------------------------------------------------------------------------------- */
 
 static bool in_same_bucket(struct client_text a, struct client_text b) {
-    const char *slash = a.size > 0 ? memchr(a.bytes, '/', a.size) : NULL;
-    const size_t size = slash ? (size_t)(slash + 1 - a.bytes) : 0;
-    return slash && b.size >= size && memcmp(a.bytes, b.bytes, size) == 0;
+    if (a.size == 0) {
+        return false;
+    }
+    const char *slash = memchr(a.bytes, '/', a.size);
+    if (!slash) {
+        return false;
+    }
+    const size_t size = (size_t)(slash + 1 - a.bytes);
+    return b.size >= size && memcmp(a.bytes, b.bytes, size) == 0;
 }
 
-static bool is_untranslatable(const struct client_message *m) {
-    return m->kind == CLIENT_COMPOSE || m->kind == CLIENT_COMPOSE_PIECES ||
-           (m->kind == CLIENT_COPY && !in_same_bucket(m->u.copy.from, m->u.copy.to));
+static bool is_untranslatable(const struct client_message *message) {
+    return message->kind == CLIENT_COMPOSE || message->kind == CLIENT_COMPOSE_PIECES ||
+           (message->kind == CLIENT_COPY && !in_same_bucket(message->u.copy.from, message->u.copy.to));
 }
 
 /* A request with names that cannot be translated. It fails before it is sent if one of them has a key. */
-static struct client_op *plain_request(struct client *c, struct client_op *parent, struct client_message *m,
+static struct client_op *plain_request(struct client *client, struct client_op *parent, struct client_message *message,
                                        const struct buf *body) {
-    struct client_op *op = stored_request(c, parent, m, body);
-    const char *verb = stored_verb(m), *remedy = body ? NO_COMPOSE : NO_COPY;
+    struct client_op *op = stored_request(client, parent, message, body);
+    const char *verb = stored_verb(message);
+    const char *remedy = body ? NO_COMPOSE : NO_COPY;
     struct cbor_reader r;
     struct piece piece;
     if (!op) {
         return NULL;
     }
-    keyring_require_no_key(op, verb, *stored_name_of(m), remedy);
+
+    keyring_require_no_key(op, verb, *stored_name_of(message), remedy);
     if (!body) {
-        keyring_require_no_key(op, verb, m->u.copy.to, remedy);
+        keyring_require_no_key(op, verb, message->u.copy.to, remedy);
         return op;
     }
-    const char *lines = (const char *)body->bytes;
-    cbor_reader_init(&r, body->bytes, body->size);
-    while (m->kind == CLIENT_COMPOSE_PIECES && piece_next(&r, &piece)) {
-        keyring_require_no_key(op, verb, (struct client_text){piece.name.bytes, piece.name.size}, remedy);
+    if (message->kind == CLIENT_COMPOSE_PIECES) {
+        cbor_reader_init(&r, body->bytes, body->size);
+        while (piece_next(&r, &piece)) {
+            keyring_require_no_key(op, verb, (struct client_text){piece.name.bytes, piece.name.size}, remedy);
+        }
+        return op;
     }
-    for (size_t at = 0, size; m->kind == CLIENT_COMPOSE && at < body->size; at += size + 1) {
+
+    const char *lines = (const char *)body->bytes;
+    for (size_t at = 0, size; at < body->size; at += size + 1) {
         const char *newline = memchr(lines + at, '\n', body->size - at);
         size = newline ? (size_t)(newline - lines) - at : body->size - at;
         keyring_require_no_key(op, verb, (struct client_text){lines + at, size}, remedy);
@@ -95,32 +108,42 @@ static struct client_op *plain_request(struct client *c, struct client_op *paren
 
 /* ---- the gate --------------------------------------------------------------------------------------------------- */
 
+static const struct buf *body_of(const struct client_gate *g) {
+    return g->has_body ? &g->body : NULL;
+}
+
 static struct client_op *start_stored(struct client_gate *g) {
-    struct client *c = g->op.client;
-    const struct buf *body = g->has_body ? &g->body : NULL;
+    struct client *client = g->op.client;
+    const struct buf *body = body_of(g);
     g->layer = &stored_layer;
     switch (g->kind) {
     case GATE_PUT:
-        return stored_put(c, &g->op, &g->request, g->rewindable);
+        return stored_put(client, &g->op, &g->request, g->rewindable);
     case GATE_GET:
-        return stored_get(c, &g->op, &g->get);
+        return stored_get(client, &g->op, &g->get);
     case GATE_LIST:
-        return stored_list(c, &g->op, &g->list);
+        return stored_list(client, &g->op, &g->list);
     default:
-        return is_untranslatable(&g->request) ? plain_request(c, &g->op, &g->request, body)
-                                              : stored_request(c, &g->op, &g->request, body);
+        if (is_untranslatable(&g->request)) {
+            return plain_request(client, &g->op, &g->request, body);
+        }
+        return stored_request(client, &g->op, &g->request, body);
     }
 }
 
 static struct client_op *start_sealed(struct client_gate *g) {
     const struct bucket_key *key = &g->lookup.key;
     g->layer = &sealed_layer;
-    if (g->kind == GATE_GET || g->kind == GATE_LIST) {
-        return g->kind == GATE_GET ? sealed_get(&g->op, key, &g->get) : sealed_list(&g->op, key, &g->list);
+    if (g->kind == GATE_GET) {
+        return sealed_get(&g->op, key, &g->get);
     }
-    return g->request.kind == CLIENT_PUT
-               ? sealed_put(&g->op, key, &g->request, g->has_body ? &g->body : NULL, g->rewindable)
-               : sealed_request(&g->op, key, &g->request);
+    if (g->kind == GATE_LIST) {
+        return sealed_list(&g->op, key, &g->list);
+    }
+    if (g->request.kind == CLIENT_PUT) {
+        return sealed_put(&g->op, key, &g->request, body_of(g), g->rewindable);
+    }
+    return sealed_request(&g->op, key, &g->request);
 }
 
 static struct client_op *start_sse(struct client_gate *g) {
@@ -128,7 +151,7 @@ static struct client_op *start_sse(struct client_gate *g) {
     if (g->kind == GATE_GET) {
         return sse_get(&g->op, &g->get);
     }
-    return sse_put(&g->op, &g->request, g->has_body ? &g->body : NULL, g->rewindable);
+    return sse_put(&g->op, &g->request, body_of(g), g->rewindable);
 }
 
 /* Ends the gate with its child, and returns `rc`. */
@@ -158,12 +181,20 @@ static void set_child(struct client_gate *g, struct client_op *child) {
 
 /* These two return false while the gate waits, and if it has failed. */
 static bool pass_key_lookup(struct client_gate *g) {
-    const bool lists = g->kind == GATE_LIST;
-    const char *verb = lists ? "ls" : stored_verb(&g->request);
-    if (keyring_lookup(&g->op, &g->lookup, verb, lists ? g->list.prefix : *stored_name_of(&g->request)) != 0) {
+    int rc;
+    if (g->kind == GATE_LIST) {
+        rc = keyring_lookup(&g->op, &g->lookup, "ls", g->list.prefix);
+    } else {
+        rc = keyring_lookup(&g->op, &g->lookup, stored_verb(&g->request), *stored_name_of(&g->request));
+    }
+    if (rc != 0) {
         return false;
     }
-    set_child(g, g->lookup.has_key ? start_sealed(g) : start_stored(g));
+    if (g->lookup.has_key) {
+        set_child(g, start_sealed(g));
+    } else {
+        set_child(g, start_stored(g));
+    }
     return true;
 }
 
@@ -182,13 +213,24 @@ static bool pass_sse(struct client_gate *g) {
     if (g->target->status == CLIENT_PENDING) {
         return false;
     }
-    set_child(g, sse_target_encrypts(g->target) ? start_sse(g) : start_stored(g));
+    if (sse_target_encrypts(g->target)) {
+        set_child(g, start_sse(g));
+    } else {
+        set_child(g, start_stored(g));
+    }
     return true;
+}
+
+static bool pass(struct client_gate *g) {
+    if (g->op.is_gated) {
+        return pass_key_lookup(g);
+    }
+    return pass_sse(g);
 }
 
 static void gate_step(struct client_op *op) {
     struct client_gate *g = (struct client_gate *)op;
-    if (!g->child && !(op->is_gated ? pass_key_lookup(g) : pass_sse(g))) {
+    if (!g->child && !pass(g)) {
         return;
     }
     (void)follow_child(g, 0);
@@ -206,9 +248,9 @@ static void gate_release(struct client_op *op) {
 static const struct client_op_type gate_type = {.step = gate_step, .release = gate_release};
 
 /* `request` is NULL for a listing. */
-static struct client_gate *gate_new(struct client *c, struct client_op *parent, enum gate_kind kind,
+static struct client_gate *gate_new(struct client *client, struct client_op *parent, enum gate_kind kind,
                                     const struct client_message *request, bool for_sse) {
-    struct client_gate *g = client_op_new(c, parent, &gate_type, sizeof(*g));
+    struct client_gate *g = client_op_new(client, parent, &gate_type, sizeof(*g));
     if (!g) {
         return NULL;
     }
@@ -221,6 +263,7 @@ static struct client_gate *gate_new(struct client *c, struct client_op *parent, 
     if (!request) {
         return g;
     }
+
     client_encode(request, frame);
     if (frame->error == ERR_NOMEM) {
         client_op_fail_as(&g->op, NULL);
@@ -249,18 +292,19 @@ static bool forwards(const struct client_gate *g) {
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */
 
-struct client_op *client_file_request(struct client *c, struct client_op *parent, const struct client_message *request,
-                                      const struct buf *body) {
+struct client_op *client_file_request(struct client *client, struct client_op *parent,
+                                      const struct client_message *request, const struct buf *body) {
     struct client_message m = *request;
     const struct client_text *name = stored_name_of(&m);
-    const bool for_sse = !(body && body->error) && sse_needs_target(c, request);
+    const bool for_sse = !(body && body->error) && sse_needs_target(client, request);
     if (!for_sse && is_untranslatable(&m)) {
-        return plain_request(c, parent, &m, body);
+        return plain_request(client, parent, &m, body);
     }
-    if (!for_sse && (!name || (body && body->error) || keyring_lacks_key(c, *name))) {
-        return stored_request(c, parent, request, body);
+    if (!for_sse && (!name || (body && body->error) || keyring_lacks_key(client, *name))) {
+        return stored_request(client, parent, request, body);
     }
-    struct client_gate *g = gate_new(c, parent, GATE_REQUEST, request, for_sse);
+
+    struct client_gate *g = gate_new(client, parent, GATE_REQUEST, request, for_sse);
     if (!g) {
         return NULL;
     }
@@ -276,116 +320,149 @@ struct client_op *client_file_request(struct client *c, struct client_op *parent
 
 int client_file_response(struct client_op *op, const struct client_message **ret_response) {
     struct client_gate *g = gate_of(op);
-    if (!g || !forwards(g)) {
-        return g ? op->status : client_call_next(op, ret_response, NULL);
+    if (!g) {
+        return client_call_next(op, ret_response, NULL);
+    }
+    if (!forwards(g)) {
+        return op->status;
     }
     if (g->layer == &stored_layer) {
         return follow_child(g, client_call_next(g->child, ret_response, NULL));
     }
-    return follow_child(g, (g->has_body ? g->layer->put_result : sealed_request_response)(g->child, ret_response));
+    if (g->has_body) {
+        return follow_child(g, g->layer->put_result(g->child, ret_response));
+    }
+    return follow_child(g, sealed_request_response(g->child, ret_response));
 }
 
-struct client_op *client_guard(struct client *c, struct client_op *parent, const char *name, struct space_text space,
-                               uint64_t token) {
+struct client_op *client_guard(struct client *client, struct client_op *parent, const char *name,
+                               struct space_text space, uint64_t token) {
     struct client_message m = {.kind = CLIENT_GUARD, .u.put = {.name = client_text_of(name), .fence.token = token}};
     space_id_of(space, &m.u.put.fence.lock);
-    return client_file_request(c, parent, &m, NULL);
+    return client_file_request(client, parent, &m, NULL);
 }
 
 /* ---- uploads ---------------------------------------------------------------------------------------------------- */
 
-struct client_op *client_put(struct client *c, struct client_op *parent, const struct client_message *request,
+struct client_op *client_put(struct client *client, struct client_op *parent, const struct client_message *request,
                              bool rewindable) {
-    const bool for_sse = sse_needs_target(c, request);
-    if (!for_sse && keyring_lacks_key(c, request->u.put.name)) {
-        return stored_put(c, parent, request, rewindable);
+    const bool for_sse = sse_needs_target(client, request);
+    if (!for_sse && keyring_lacks_key(client, request->u.put.name)) {
+        return stored_put(client, parent, request, rewindable);
     }
-    struct client_gate *g = gate_new(c, parent, GATE_PUT, request, for_sse);
-    if (g) {
-        g->rewindable = rewindable;
+    struct client_gate *g = gate_new(client, parent, GATE_PUT, request, for_sse);
+    if (!g) {
+        return NULL;
     }
-    return g ? &g->op : NULL;
+    g->rewindable = rewindable;
+    return &g->op;
 }
 
 int client_put_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size) {
     struct client_gate *g = gate_of(op);
     *ret_size = 0;
-    if (!g || !forwards(g)) {
-        return !g ? stored_put_write(op, bytes, size, ret_size) : g->ended && op->status > 0 ? ERR_INVALID : op->status;
+    if (!g) {
+        return stored_put_write(op, bytes, size, ret_size);
+    }
+    if (!forwards(g)) {
+        if (g->ended && op->status > 0) {
+            return ERR_INVALID;
+        }
+        return op->status;
     }
     return follow_child(g, g->layer->put_write(g->child, bytes, size, ret_size));
 }
 
 int client_put_end(struct client_op *op, const struct system_part *system) {
     struct client_gate *g = gate_of(op);
-    if (!g || forwards(g)) {
-        return g ? end_child(g, system) : stored_put_end(op, system);
+    if (!g) {
+        return stored_put_end(op, system);
     }
-    if (op->status < 0 || g->ended) {
-        return op->status < 0 ? op->status : ERR_INVALID;
+    if (forwards(g)) {
+        return end_child(g, system);
+    }
+    if (op->status < 0) {
+        return op->status;
+    }
+    if (g->ended) {
+        return ERR_INVALID;
     }
     g->ended = true;
     schema_encode(&system_schema, system ? system : &(const struct system_part){0}, &g->end);
     if (g->end.error) {
         client_op_fail_as(op, NULL);
     }
-    return op->status < 0 ? op->status : 0;
+    return MIN(op->status, 0);
 }
 
 int client_put_result(struct client_op *op, const struct client_message **ret_result) {
     struct client_gate *g = gate_of(op);
-    if (!g || !forwards(g)) {
-        return g ? op->status : stored_put_result(op, ret_result);
+    if (!g) {
+        return stored_put_result(op, ret_result);
+    }
+    if (!forwards(g)) {
+        return op->status;
     }
     return follow_child(g, g->layer->put_result(g->child, ret_result));
 }
 
 /* ---- downloads -------------------------------------------------------------------------------------------------- */
 
-struct client_op *client_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {
-    const bool lacks_key = keyring_lacks_key(c, params->request->u.get.name);
-    if (lacks_key && (params->raw || !keyring_has_master_keys(c))) {
-        return stored_get(c, parent, params);
+struct client_op *client_get(struct client *client, struct client_op *parent, const struct client_get_params *params) {
+    const bool lacks_key = keyring_lacks_key(client, params->request->u.get.name);
+    if (lacks_key && (params->raw || !keyring_has_master_keys(client))) {
+        return stored_get(client, parent, params);
     }
-    struct client_gate *g = gate_new(c, parent, GATE_GET, params->request, lacks_key);
-    if (g) {
-        g->get = *params;
-        g->get.request = &g->request;
+    struct client_gate *g = gate_new(client, parent, GATE_GET, params->request, lacks_key);
+    if (!g) {
+        return NULL;
     }
-    return g ? &g->op : NULL;
+    g->get = *params;
+    g->get.request = &g->request;
+    return &g->op;
 }
 
 int client_get_head(struct client_op *op, const struct client_message **ret_head) {
     struct client_gate *g = gate_of(op);
-    if (!g || !forwards(g)) {
-        return g ? op->status : stored_get_head(op, ret_head);
+    if (!g) {
+        return stored_get_head(op, ret_head);
+    }
+    if (!forwards(g)) {
+        return op->status;
     }
     return follow_child(g, g->layer->get_head(g->child, ret_head));
 }
 
 int client_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
     struct client_gate *g = gate_of(op);
-    if (!g || !forwards(g)) {
-        return g ? op->status : stored_get_have(op, bytes, size);
+    if (!g) {
+        return stored_get_have(op, bytes, size);
+    }
+    if (!forwards(g)) {
+        return op->status;
     }
     return follow_child(g, g->layer->get_have(g->child, bytes, size));
 }
 
 int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
     struct client_gate *g = gate_of(op);
-    if (!g || !forwards(g)) {
-        return g ? op->status : stored_get_read(op, ret_bytes, ret_size);
+    if (!g) {
+        return stored_get_read(op, ret_bytes, ret_size);
+    }
+    if (!forwards(g)) {
+        return op->status;
     }
     return follow_child(g, g->layer->get_read(g->child, ret_bytes, ret_size));
 }
 
 /* ---- listings --------------------------------------------------------------------------------------------------- */
 
-struct client_op *client_list(struct client *c, struct client_op *parent, const struct client_list_params *params) {
-    if (keyring_lacks_key(c, params->prefix)) {
-        return stored_list(c, parent, params);
+struct client_op *client_list(struct client *client, struct client_op *parent,
+                              const struct client_list_params *params) {
+    if (keyring_lacks_key(client, params->prefix)) {
+        return stored_list(client, parent, params);
     }
-    struct client_gate *g = gate_new(c, parent, GATE_LIST, NULL, false);
+    struct client_gate *g = gate_new(client, parent, GATE_LIST, NULL, false);
     if (!g) {
         return NULL;
     }
@@ -405,8 +482,14 @@ struct client_op *client_list(struct client *c, struct client_op *parent, const 
 
 int client_list_next(struct client_op *op, struct client_listed *out) {
     struct client_gate *g = gate_of(op);
-    if (!g || !forwards(g)) {
-        return g ? op->status : stored_list_next(op, out);
+    if (!g) {
+        return stored_list_next(op, out);
     }
-    return follow_child(g, (g->lookup.has_key ? sealed_list_next : stored_list_next)(g->child, out));
+    if (!forwards(g)) {
+        return op->status;
+    }
+    if (g->lookup.has_key) {
+        return follow_child(g, sealed_list_next(g->child, out));
+    }
+    return follow_child(g, stored_list_next(g->child, out));
 }

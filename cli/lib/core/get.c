@@ -12,6 +12,7 @@
 #include "cli/lib/core/content.h"
 #include "cli/lib/core/stored_internal.h"
 #include "node/wire/file_layout.h"
+#include "crypto/minmax.h"
 
 #define GET_WINDOW MULTIPLEX_CHUNKS_WINDOW
 #define BATCH_WAIT_MS 50      /* on a slow link, a chunk waits at most this long for the rest of its batch */
@@ -35,8 +36,8 @@ struct client_get {
     const struct client_hasher *hasher;
     void *hasher_state;
     struct file_digester *digester; /* in place of the hasher */
-    struct file_layout
-        *layout; /* in place of both, for a composed file; all are NULL if the digest cannot be checked */
+    /* In place of both, for a composed file. All three are NULL if the digest cannot be checked. */
+    struct file_layout *layout;
     struct client_op *layout_call; /* while it exists, the caller gets neither the head nor data */
     const struct client_worker *worker;
     struct chunk_queue *chunks;        /* NULL until the node announces one */
@@ -81,10 +82,15 @@ static void take_layout(struct client_get *g) {
         client_op_fail_as(&g->op, g->layout_call);
         return;
     }
-    rc = rc ? rc : file_layout_add_path(g->layout, m->u.data.bytes, m->u.data.size);
+    if (rc == 0) {
+        rc = file_layout_add_path(g->layout, m->u.data.bytes, m->u.data.size);
+    }
+
     client_op_free(g->layout_call);
     g->layout_call = NULL;
-    rc = rc == 0 && g->layout->known < g->layout->size ? request_layout(g) : rc;
+    if (rc == 0 && g->layout->known < g->layout->size) {
+        rc = request_layout(g);
+    }
     if (rc == ERR_CORRUPT) {
         fail_as_corrupt(g);
     } else if (rc == ERR_NOMEM) {
@@ -107,17 +113,24 @@ static int begin_digest(struct client_get *g) {
         struct digest digest;
         memcpy(digest.bytes, g->head.u.head.digest, sizeof(digest.bytes));
         g->layout = file_layout_new(size, &digest);
-        return g->layout ? request_layout(g) : ERR_NOMEM;
+        if (!g->layout) {
+            return ERR_NOMEM;
+        }
+        return request_layout(g);
     }
+
     g->is_inline = client_call_accepts_chunks(g->call) && size > 0 && size <= INLINE_MAX;
     if (g->is_inline) {
         return 0;
     }
     const bool uses_hasher = g->hasher && may_hold_batches(g->window) && !client_call_accepts_chunks(g->call);
-    g->hasher_state = uses_hasher ? g->hasher->begin(size) : NULL;
+    if (uses_hasher) {
+        g->hasher_state = g->hasher->begin(size);
+    }
     if (g->hasher_state) {
         return 0;
     }
+
     g->digester = aligned_alloc(_Alignof(struct file_digester), sizeof(*g->digester));
     if (!g->digester) {
         return ERR_NOMEM;
@@ -147,18 +160,26 @@ static void add_chunk_to_digest(struct client_get *g, const struct chunk_ref *re
     }
 }
 
-static void verify(struct client_get *g) {
+static int finish_digest(struct client_get *g) {
     struct digest expected, actual;
-    int rc = 0;
     memcpy(expected.bytes, g->head.u.head.digest, sizeof(expected.bytes));
     if (g->hasher_state) {
-        rc = g->hasher->finish(g->hasher_state, &actual);
-        rc = rc == 0 && !digest_equal(&actual, &expected) ? ERR_CORRUPT : rc;
+        void *state = g->hasher_state;
         g->hasher_state = NULL;
-    } else if ((g->digester && !file_digester_matches(g->digester, &expected)) ||
-               (g->layout && !file_layout_matches(g->layout))) {
-        rc = ERR_CORRUPT;
+        TRY(g->hasher->finish(state, &actual));
+        return digest_equal(&actual, &expected) ? 0 : ERR_CORRUPT;
     }
+    if (g->digester && !file_digester_matches(g->digester, &expected)) {
+        return ERR_CORRUPT;
+    }
+    if (g->layout && !file_layout_matches(g->layout)) {
+        return ERR_CORRUPT;
+    }
+    return 0;
+}
+
+static void verify(struct client_get *g) {
+    const int rc = finish_digest(g);
     if (rc == ERR_CORRUPT) {
         fail_as_corrupt(g);
     } else if (rc != 0) {
@@ -177,31 +198,37 @@ static struct client_op *begin_call(struct client_get *g, const struct client_me
             .request = request, .verb = "get", .resumes = true, .accepts_chunks = accepts_chunks, .window = g->window});
 }
 
-static void take_head(struct client_get *g, const struct client_message *m) {
-    const struct client_content content = client_content_of(g->op.client, m->u.head.size, &m->u.head.attributes.system);
-    if (content.has_sse && m->u.head.size > 0 && !g->raw) {
+static int keep_head(struct client_get *g, const struct client_message *head) {
+    struct buf *frame = &g->head_frame;
+    client_encode(head, frame);
+    TRY(frame->error);
+    TRY(client_decode(frame->bytes + FRAME_PREFIX_SIZE, frame->size - FRAME_PREFIX_SIZE, &g->head, NULL));
+    return begin_digest(g);
+}
+
+static void take_head(struct client_get *g, const struct client_message *message) {
+    const struct client_content content =
+        client_content_of(g->op.client, message->u.head.size, &message->u.head.attributes.system);
+    if (content.has_sse && message->u.head.size > 0 && !g->raw) {
         client_op_fail(&g->op, ERR_DENIED, "get %.*s: %s", (int)g->request.u.get.name.size, g->name,
                        client_content_refusal(content));
         return;
     }
-    if (g->request.u.get.offset > m->u.head.size && g->request.u.get.as_object) {
-        g->request.u.get.offset = m->u.head.size;
+    if (g->request.u.get.offset > message->u.head.size && g->request.u.get.as_object) {
+        g->request.u.get.offset = message->u.head.size;
     }
-    if (g->request.u.get.offset > m->u.head.size) {
+    if (g->request.u.get.offset > message->u.head.size) {
         client_op_fail_protocol(&g->op);
         return;
     }
+
     g->resumed_size = g->resumes ? g->request.u.get.offset : 0;
-    uint64_t rest = m->u.head.size - g->request.u.get.offset;
-    g->request.u.get.length = g->request.u.get.length < rest ? g->request.u.get.length : rest;
-    memcpy(g->request.u.get.version, m->u.head.version, sizeof(m->u.head.version));
+    uint64_t rest = message->u.head.size - g->request.u.get.offset;
+    g->request.u.get.length = MIN(g->request.u.get.length, rest);
+    memcpy(g->request.u.get.version, message->u.head.version, sizeof(message->u.head.version));
     /* A replaced version leaves the object view, but can still be read to its end. */
-    g->request.u.get.as_object = (m->u.head.attributes.system.flags & SYSTEM_MARKER) != 0;
-    struct buf *frame = &g->head_frame;
-    client_encode(m, frame);
-    if (frame->error ||
-        client_decode(frame->bytes + FRAME_PREFIX_SIZE, frame->size - FRAME_PREFIX_SIZE, &g->head, NULL) != 0 ||
-        begin_digest(g) != 0) {
+    g->request.u.get.as_object = (message->u.head.attributes.system.flags & SYSTEM_MARKER) != 0;
+    if (keep_head(g, message) != 0) {
         client_op_fail_as(&g->op, NULL);
         return;
     }
@@ -270,19 +297,26 @@ int stored_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
 }
 
 static uint64_t missing_of_chunk(const struct client_get *g) {
-    return g->chunks ? chunk_queue_missing(g->chunks) : 0;
+    if (!g->chunks) {
+        return 0;
+    }
+    return chunk_queue_missing(g->chunks);
 }
 
-static bool is_expected(const struct client_get *g, const struct client_message *m) {
-    const uint64_t missing = missing_of_chunk(g), left = g->request.u.get.length;
-    switch (m->kind) {
+static bool is_expected(const struct client_get *g, const struct client_message *message) {
+    const uint64_t missing = missing_of_chunk(g);
+    const uint64_t left = g->request.u.get.length;
+    switch (message->kind) {
     case CLIENT_HEAD:
-        return memcmp(m->u.head.version, g->head.u.head.version, sizeof(m->u.head.version)) == 0;
+        return memcmp(message->u.head.version, g->head.u.head.version, sizeof(message->u.head.version)) == 0;
     case CLIENT_CHUNK:
         return client_call_accepts_chunks(g->call) && may_hold_batches(g->window) && !g->is_inline && missing == 0 &&
-               m->u.chunk.size <= left;
+               message->u.chunk.size <= left;
     case CLIENT_DATA:
-        return g->is_inline ? m->u.data.size == left : m->u.data.size <= (missing > 0 ? missing : left);
+        if (g->is_inline) {
+            return message->u.data.size == left;
+        }
+        return message->u.data.size <= (missing > 0 ? missing : left);
     default:
         return left == 0;
     }
@@ -294,10 +328,12 @@ static void content_arrived(struct client_get *g, uint64_t size) {
     g->request.u.get.length -= size;
 }
 
-static int begin_chunk(struct client_get *g, const struct client_message *m) {
-    struct chunk_ref ref = {.size = m->u.chunk.size};
-    memcpy(ref.digest.bytes, m->u.chunk.digest, sizeof(ref.digest.bytes));
-    g->chunks = g->chunks ? g->chunks : chunk_queue_new(g->op.client, g->worker);
+static int begin_chunk(struct client_get *g, const struct client_message *message) {
+    struct chunk_ref ref = {.size = message->u.chunk.size};
+    memcpy(ref.digest.bytes, message->u.chunk.digest, sizeof(ref.digest.bytes));
+    if (!g->chunks) {
+        g->chunks = chunk_queue_new(g->op.client, g->worker);
+    }
     if (!g->chunks) {
         return ERR_NOMEM;
     }
@@ -306,29 +342,34 @@ static int begin_chunk(struct client_get *g, const struct client_message *m) {
 }
 
 /* Returns 0 or ERR_NOMEM. */
-static int take_response(struct client_get *g, const struct client_message *m) {
-    if (m->kind == CLIENT_CHUNK) {
-        return begin_chunk(g, m);
+static int take_response(struct client_get *g, const struct client_message *message) {
+    if (message->kind == CLIENT_CHUNK) {
+        return begin_chunk(g, message);
     }
-    if (m->kind == CLIENT_END) {
-        g->next = m;
-    } else if (m->kind == CLIENT_DATA && m->u.data.size > 0 && missing_of_chunk(g) > 0) {
+    if (message->kind == CLIENT_END) {
+        g->next = message;
+    } else if (message->kind == CLIENT_DATA && message->u.data.size > 0 && missing_of_chunk(g) > 0) {
         const int completed = chunk_queue_add(g->chunks, client_call_detach_response(g->call));
         if (completed < 0) {
             return completed;
         }
         content_arrived(g, (uint64_t)completed);
-    } else if (m->kind == CLIENT_DATA && m->u.data.size > 0) {
-        content_arrived(g, m->u.data.size);
-        g->next = m;
+    } else if (message->kind == CLIENT_DATA && message->u.data.size > 0) {
+        content_arrived(g, message->u.data.size);
+        g->next = message;
     }
     return 0;
 }
 
 static void take_responses(struct client_get *g) {
     const struct client_message *m;
-    while (g->op.status == CLIENT_PENDING && !g->next && !(g->chunks && chunk_queue_is_full(g->chunks)) &&
-           client_call_next(g->call, &m, NULL) == 0) {
+    while (g->op.status == CLIENT_PENDING && !g->next) {
+        if (g->chunks && chunk_queue_is_full(g->chunks)) {
+            return;
+        }
+        if (client_call_next(g->call, &m, NULL) != 0) {
+            return;
+        }
         if (!is_expected(g, m)) {
             client_op_fail_protocol(&g->op);
         } else if (take_response(g, m) != 0) {
@@ -342,12 +383,16 @@ static void take_responses(struct client_get *g) {
 static bool waits_for_batch(struct client_get *g) {
     const uint64_t now_ms = client_now_ms(g->op.client);
     const bool more_may_come = !g->next && g->call->status >= 0;
-    g->batch_due_ms = g->batch_due_ms ? g->batch_due_ms : now_ms + BATCH_WAIT_MS;
+    if (!g->batch_due_ms) {
+        g->batch_due_ms = now_ms + BATCH_WAIT_MS;
+    }
     if (!more_may_come || chunk_queue_is_ready(g->chunks) || now_ms >= g->batch_due_ms) {
         g->batch_due_ms = 0;
+        client_op_schedule_at(&g->op, CLIENT_NEVER);
+        return false;
     }
-    client_op_schedule_at(&g->op, g->batch_due_ms ? g->batch_due_ms : CLIENT_NEVER);
-    return g->batch_due_ms != 0;
+    client_op_schedule_at(&g->op, g->batch_due_ms);
+    return true;
 }
 
 /* Discards everything that the caller has not got, and requests it again. */
@@ -385,15 +430,19 @@ static bool inline_matches(const struct client_get *g, const struct client_messa
     return memcmp(actual.bytes, g->head.u.head.digest, sizeof(actual.bytes)) == 0;
 }
 
-static bool deliver_data(struct client_get *g, const struct client_message *m, const uint8_t **ret_bytes,
+static bool deliver_data(struct client_get *g, const struct client_message *message, const uint8_t **ret_bytes,
                          size_t *ret_size) {
-    if (g->is_inline && !inline_matches(g, m)) {
-        (client_call_accepts_chunks(g->call) ? let_node_verify : fail_as_corrupt)(g);
+    if (g->is_inline && !inline_matches(g, message)) {
+        if (client_call_accepts_chunks(g->call)) {
+            let_node_verify(g);
+        } else {
+            fail_as_corrupt(g);
+        }
         return false;
     }
-    add_to_digest(g, m->u.data.bytes, m->u.data.size);
-    *ret_bytes = m->u.data.bytes;
-    *ret_size = m->u.data.size;
+    add_to_digest(g, message->u.data.bytes, message->u.data.size);
+    *ret_bytes = message->u.data.bytes;
+    *ret_size = message->u.data.size;
     return true;
 }
 
@@ -401,7 +450,10 @@ static bool deliver_data(struct client_get *g, const struct client_message *m, c
 static bool deliver(struct client_get *g, const uint8_t **ret_bytes, size_t *ret_size) {
     const struct client_message *m = g->next;
     if (has_chunks(g)) {
-        return !waits_for_batch(g) && deliver_chunk(g, ret_bytes, ret_size);
+        if (waits_for_batch(g)) {
+            return false;
+        }
+        return deliver_chunk(g, ret_bytes, ret_size);
     }
     g->next = NULL;
     if (m && m->kind == CLIENT_DATA) {
@@ -434,7 +486,7 @@ int stored_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret
         g->reads_at_ms = client_charge(op->client, *ret_size);
         return 0;
     }
-    return op->status == 0 ? CLIENT_DONE : op->status;
+    return client_op_stream_status(op);
 }
 
 static void get_release(struct client_op *op) {
@@ -452,26 +504,30 @@ static bool is_for_whole_file(const struct client_message *request) {
     return request->u.get.offset == 0 && request->u.get.length == CLIENT_SIZE_UNKNOWN;
 }
 
-static uint64_t limit_window(const struct client *c, uint64_t window) {
-    const uint64_t most = LIMITED_WINDOW_MIN + c->throttle.rate / (1000 / LIMITED_WINDOW_MS);
-    return c->throttle.rate > 0 && most < window ? most : window;
+static uint64_t limit_window(const struct client *client, uint64_t window) {
+    const uint64_t most = LIMITED_WINDOW_MIN + client->throttle.rate / (1000 / LIMITED_WINDOW_MS);
+    if (client->throttle.rate == 0) {
+        return window;
+    }
+    return MIN(most, window);
 }
 
-struct client_op *stored_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {
+struct client_op *stored_get(struct client *client, struct client_op *parent, const struct client_get_params *params) {
     static const struct client_op_type type = {.step = get_step, .release = get_release};
     CHECK(params->request->kind == CLIENT_GET);
-    struct client_get *g = client_op_new(c, parent, &type, sizeof(*g));
+    struct client_get *g = client_op_new(client, parent, &type, sizeof(*g));
     if (!g) {
         return NULL;
     }
+
     buf_init(&g->head_frame, SIZE_MAX);
     g->resumes = params->resumes;
     g->raw = params->raw;
     g->hashes_once = params->hashes_once && !params->resumes;
     g->hasher = params->hasher;
     g->worker = params->worker;
-    g->window = limit_window(c, params->window ? params->window : GET_WINDOW);
-    g->reads_at_ms = client_charge(c, 0);
+    g->window = limit_window(client, params->window ? params->window : GET_WINDOW);
+    g->reads_at_ms = client_charge(client, 0);
     g->call = begin_call(g, params->request, is_for_whole_file(params->request));
     if (!g->call || g->call->status < 0) {
         client_op_fail_as(&g->op, g->call);

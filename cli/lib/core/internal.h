@@ -76,11 +76,11 @@ struct client {
 };
 
 /* Makes sure that `count` more timers can start without an allocation. ERR_NOMEM. */
-int client_reserve_timers(struct client *c, size_t count);
+int client_reserve_timers(struct client *client, size_t count);
 /* Charges bytes to the bandwidth limit. Returns the time at which their transfer may continue, so transfers take turns.
  */
-uint64_t client_charge(struct client *c, uint64_t bytes);
+uint64_t client_charge(struct client *client, uint64_t bytes);
 /* Runs the steps of all runnable operations. */
-void client_run_ops(struct client *c);
+void client_run_ops(struct client *client);
 
 #endif

@@ -47,14 +47,14 @@ static inline void keyring_explain_missing(const struct client_keyring *k, struc
 }
 
 /* The keyring must outlive the client, and may be NULL. */
-void client_set_keyring(struct client *c, const struct client_keyring *keyring);
+void client_set_keyring(struct client *client, const struct client_keyring *keyring);
 /* Requests the id of a bucket's key from one partition, or from all with NAME_PARTITIONS. */
-struct client_op *client_bucket_key_id(struct client *c, struct client_op *parent, const char *bucket,
+struct client_op *client_bucket_key_id(struct client *client, struct client_op *parent, const char *bucket,
                                        unsigned partition, const char *verb);
 
-bool keyring_has_master_keys(const struct client *c);
+bool keyring_has_master_keys(const struct client *client);
 /* As shoal_protect_sse. */
-void client_protect_sse(struct client *c, bool protects);
+void client_protect_sse(struct client *client, bool protects);
 
 /* Both fail an operation on this name, and return the status. The call is a lookup that the operation has needed. */
 int keyring_fail(struct client_op *owner, int status, const char *verb, struct client_text name, const char *cause);
@@ -62,10 +62,10 @@ int keyring_fail_as_call(struct client_op *owner, const struct client_op *call, 
                          struct client_text name);
 
 /* As client_random, for keys and nonces: a clone of this process or of its virtual machine gets other bytes. */
-void keyring_random(struct client *c, void *out, size_t size);
+void keyring_random(struct client *client, void *out, size_t size);
 
 /* Reads this machine's key for a bucket. Returns 0, ERR_NOT_FOUND, or another error with its message. */
-int keyring_load(struct client *c, const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]);
+int keyring_load(struct client *client, const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]);
 
 /* A result of keyring_load that the client uses instead of reading the key again. Starts as all zeros. */
 struct key_pin {
@@ -74,7 +74,7 @@ struct key_pin {
     struct bucket_key key;
     LIST_ENTRY(key_pin) link;
 };
-void keyring_pin(struct client *c, const char *bucket, struct key_pin *pin);
+void keyring_pin(struct client *client, const char *bucket, struct key_pin *pin);
 void key_pin_release(struct key_pin *pin);
 
 /* Starts as all zeros, and can be used again after a result. */
@@ -87,19 +87,19 @@ struct key_lookup {
     bool has_key;
     struct bucket_key key;
 };
-void key_lookup_release(struct key_lookup *l);
+void key_lookup_release(struct key_lookup *lookup);
 /* Until this time, a driver should keep running to send the requests that wait for a lookup. 0: there are none. */
-uint64_t keyring_busy_until_ms(const struct client *c);
+uint64_t keyring_busy_until_ms(const struct client *client);
 
 /* Whether this machine certainly has no key for the bucket of this name or prefix. */
-bool keyring_lacks_key(struct client *c, struct client_text name);
+bool keyring_lacks_key(struct client *client, struct client_text name);
 /* For a name that a request would send as it is. Fails `op` with this remedy if there is a key for its bucket. */
 void keyring_require_no_key(struct client_op *op, const char *verb, struct client_text name, const char *remedy);
 /* For the step of `owner`. Returns 0 when `has_key` tells whether the name's bucket is encrypted, or CLIENT_PENDING. It
  * fails the owner and returns the error if the key is missing or is not the bucket's. */
-int keyring_lookup(struct client_op *owner, struct key_lookup *l, const char *verb, struct client_text name);
+int keyring_lookup(struct client_op *owner, struct key_lookup *lookup, const char *verb, struct client_text name);
 
 /* An operation that fails if the name's bucket is encrypted. It does not send the name. */
-struct client_op *client_check_plain(struct client *c, struct client_text name);
+struct client_op *client_check_plain(struct client *client, struct client_text name);
 
 #endif

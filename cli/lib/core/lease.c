@@ -7,6 +7,7 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
 #include "cli/lib/core/spaces_internal.h"
+#include "crypto/minmax.h"
 
 #define RENEW_MS_MAX 60000 /* between renewals, because only a renewal notices that the key was removed */
 #define FAILOVER_SHARE 6   /* a request fails over after this fraction of the lease, */
@@ -40,8 +41,11 @@ struct lease_target {
 static bool target_init(struct client_op *op, const char *space, uint64_t lease, const char *key,
                         struct lease_target *out) {
     out->lease = lease;
-    if (client_space_name(op, "", space, out->space) &&
-        (lease == 0 || snprintf(out->key, sizeof(out->key), "%s", key ? key : "") > SPACE_KEY_MAX)) {
+    if (!client_space_name(op, "", space, out->space)) {
+        return false;
+    }
+    const int key_size = snprintf(out->key, sizeof(out->key), "%s", key ? key : "");
+    if (lease == 0 || key_size > SPACE_KEY_MAX) {
         client_op_fail(op, ERR_INVALID, "%s: the lease is 0, or its key is too long", space);
     }
     return op->status == CLIENT_PENDING;
@@ -121,16 +125,20 @@ static void renewal_step(struct client_op *op) {
     }
 }
 
-struct client_op *client_lease_renew(struct client *c, struct client_op *parent,
+struct client_op *client_lease_renew(struct client *client, struct client_op *parent,
                                      const struct client_renew_params *params) {
     static const struct client_op_type type = {.step = renewal_step};
-    struct lease_renewal *r = client_op_new(c, parent, &type, sizeof(*r));
-    if (r && target_init(&r->op, params->space, params->lease, params->key, &r->target)) {
-        r->timeouts = params->timeouts;
-        r->missing_key_status = params->ends_with_key ? ERR_EXPIRED : ERR_NOT_FOUND;
-        send_renewal(r, RENEWAL_RENEWING);
+    struct lease_renewal *r = client_op_new(client, parent, &type, sizeof(*r));
+    if (!r) {
+        return NULL;
     }
-    return r ? &r->op : NULL;
+    if (!target_init(&r->op, params->space, params->lease, params->key, &r->target)) {
+        return &r->op;
+    }
+    r->timeouts = params->timeouts;
+    r->missing_key_status = params->ends_with_key ? ERR_EXPIRED : ERR_NOT_FOUND;
+    send_renewal(r, RENEWAL_RENEWING);
+    return &r->op;
 }
 
 /* ---- keep-alive ------------------------------------------------------------------------------------------------- */
@@ -160,14 +168,16 @@ static void set_overdue(struct lease_keeper *k) {
 
 static void renewal_ended(struct lease_keeper *k, uint64_t now_ms) {
     const int status = k->renewal->status;
-    k->reached_ms = status == ERR_UNREACHABLE ? k->reached_ms : now_ms;
+    if (status != ERR_UNREACHABLE) {
+        k->reached_ms = now_ms;
+    }
+    const bool is_refused = status == ERR_INVALID || status == ERR_AUTH || status == ERR_DENIED;
     if (status == 0) {
         set_renewed(k, k->sent_ms);
         client_op_notify(&k->op);
     } else if (status == ERR_EXPIRED || status == ERR_NOT_FOUND) {
         client_op_fail(&k->op, ERR_EXPIRED, "%s", client_op_error(k->renewal));
-    } else if (!k->strict && (status == ERR_INVALID || status == ERR_AUTH || status == ERR_DENIED ||
-                              now_ms >= k->reached_ms + k->ttl_ms)) {
+    } else if (!k->strict && (is_refused || now_ms >= k->reached_ms + k->ttl_ms)) {
         client_op_fail_as(&k->op, k->renewal);
     } else {
         k->due_ms = now_ms + CLIENT_PAUSE_MS;
@@ -200,25 +210,40 @@ static void keeper_step(struct client_op *op) {
     if (k->renewal && now_ms >= k->sent_ms + timeouts.failover_ms) {
         set_overdue(k);
     }
-    uint64_t next_ms = !k->renewal ? k->due_ms : k->state.overdue ? CLIENT_NEVER : k->sent_ms + timeouts.failover_ms;
-    client_op_schedule_at(op, k->strict ? client_earlier(next_ms, k->state.until_ms) : next_ms);
+
+    uint64_t next_ms = CLIENT_NEVER;
+    if (!k->renewal) {
+        next_ms = k->due_ms;
+    } else if (!k->state.overdue) {
+        next_ms = k->sent_ms + timeouts.failover_ms;
+    }
+    if (k->strict) {
+        next_ms = MIN(next_ms, k->state.until_ms);
+    }
+    client_op_schedule_at(op, next_ms);
 }
 
-struct client_op *client_lease_keep_alive(struct client *c, struct client_op *parent,
+struct client_op *client_lease_keep_alive(struct client *client, struct client_op *parent,
                                           const struct client_keep_alive_params *params) {
     static const struct client_op_type type = {.step = keeper_step};
-    struct lease_keeper *k = client_op_new(c, parent, &type, sizeof(*k));
-    if (k && target_init(&k->op, params->space, params->lease, params->key, &k->target) &&
-        client_lease_check_ttl(&k->op, params->ttl_ms)) {
-        k->ttl_ms = params->ttl_ms;
-        k->strict = params->strict;
-        k->state.id = params->lease;
-        k->reached_ms = client_now_ms(c);
-        if (params->strict) {
-            set_renewed(k, params->renewed_ms);
-        }
+    struct lease_keeper *k = client_op_new(client, parent, &type, sizeof(*k));
+    if (!k) {
+        return NULL;
     }
-    return k ? &k->op : NULL;
+    if (!target_init(&k->op, params->space, params->lease, params->key, &k->target)) {
+        return &k->op;
+    }
+    if (!client_lease_check_ttl(&k->op, params->ttl_ms)) {
+        return &k->op;
+    }
+    k->ttl_ms = params->ttl_ms;
+    k->strict = params->strict;
+    k->state.id = params->lease;
+    k->reached_ms = client_now_ms(client);
+    if (params->strict) {
+        set_renewed(k, params->renewed_ms);
+    }
+    return &k->op;
 }
 
 const struct client_lease *client_lease_state(const struct client_op *op) {

@@ -15,7 +15,7 @@ struct client_renew_params {
 };
 
 /* Fails with ERR_EXPIRED if the lease has ended. Like the next function, it returns NULL if memory runs out. */
-struct client_op *client_lease_renew(struct client *c, struct client_op *parent,
+struct client_op *client_lease_renew(struct client *client, struct client_op *parent,
                                      const struct client_renew_params *params);
 
 /* The client's view of a lease that it renews. */
@@ -39,7 +39,7 @@ struct client_keep_alive_params {
 };
 
 /* It never finishes, except by failing, and notifies after each change of its state. */
-struct client_op *client_lease_keep_alive(struct client *c, struct client_op *parent,
+struct client_op *client_lease_keep_alive(struct client *client, struct client_op *parent,
                                           const struct client_keep_alive_params *params);
 const struct client_lease *client_lease_state(const struct client_op *op);
 

@@ -6,6 +6,7 @@
 #include "cli/lib/core/stored_internal.h"
 #include "cli/lib/core/pager_internal.h"
 #include "node/wire/name.h"
+#include "crypto/minmax.h"
 
 #define DEFAULT_BUCKET "default/"
 #define LAST_CHARACTERS "\xf4\x8f\xbf\xbf\xf4\x8f\xbf\xbf" /* of UTF-8; names rarely sort after them */
@@ -51,68 +52,94 @@ static struct client_text key_of(struct client_text name) {
 }
 
 int client_name_order(struct client_text a, struct client_text b) {
-    struct client_text x = key_of(a), y = key_of(b);
+    struct client_text x = key_of(a);
+    struct client_text y = key_of(b);
     return name_key_order(x.bytes, x.size, y.bytes, y.size);
 }
 
 /* ---- one stream ------------------------------------------------------------------------------------------------- */
 
-static void stream_init(struct name_stream *s, struct client_list *l, const struct client_message *request) {
-    s->state = CLIENT_PENDING;
-    s->pager = (struct client_pager){.owner = &l->op, .verb = "ls", .request = *request};
-    s->pager.request.u.ls.after.bytes = s->last;
+static void stream_init(struct name_stream *stream, struct client_list *l, const struct client_message *request) {
+    stream->state = CLIENT_PENDING;
+    stream->pager = (struct client_pager){.owner = &l->op, .verb = "ls", .request = *request};
+    stream->pager.request.u.ls.after.bytes = stream->last;
     if (request->u.ls.after.size > 0) {
-        memcpy(s->last, request->u.ls.after.bytes, request->u.ls.after.size);
+        memcpy(stream->last, request->u.ls.after.bytes, request->u.ls.after.size);
     }
 }
 
 static struct client_message plain_request(struct client_text prefix, uint32_t limit) {
-    return (struct client_message){
-        .kind = CLIENT_LS, .u.ls = {.prefix = prefix, .limit = limit < CLIENT_LIST_MAX ? limit : CLIENT_LIST_MAX}};
+    return (struct client_message){.kind = CLIENT_LS, .u.ls = {.prefix = prefix, .limit = MIN(limit, CLIENT_LIST_MAX)}};
 }
 
 static struct client_text without_bucket(struct client_text name) {
-    const char *slash = name.size > 0 ? memchr(name.bytes, '/', name.size) : NULL;
-    return slash ? (struct client_text){slash + 1, name.size - (size_t)(slash + 1 - name.bytes)} : name;
+    if (name.size == 0) {
+        return name;
+    }
+    const char *slash = memchr(name.bytes, '/', name.size);
+    if (slash) {
+        return (struct client_text){slash + 1, name.size - (size_t)(slash + 1 - name.bytes)};
+    }
+    return name;
 }
 
 /* A node that broke the order could make the listing endless. */
-static bool advances(const struct name_stream *s) {
-    const struct client_message *m = &s->pager.request;
-    const struct client_text key = without_bucket(s->entry.name);
-    const struct client_text after = m->kind == CLIENT_ENTRIES ? m->u.ls.after : without_bucket(m->u.ls.after);
-    if (m->u.ls.scope == LISTING_PARTS) {
-        return s->entry.part > m->u.ls.after_part;
+static bool advances(const struct name_stream *stream) {
+    const struct client_message *m = &stream->pager.request;
+    const struct client_text key = without_bucket(stream->entry.name);
+    struct client_text after;
+    if (m->kind == CLIENT_ENTRIES) {
+        after = m->u.ls.after;
+    } else {
+        after = without_bucket(m->u.ls.after);
     }
-    int order = (m->u.ls.past ? name_old_version_order : name_key_order)(key.bytes, key.size, after.bytes, after.size);
-    bool has_versions = m->u.ls.past || m->u.ls.scope != LISTING_FILES;
-    return key.size <= NAME_KEY_MAX &&
-           (order > 0 || (order == 0 && has_versions &&
-                          memcmp(s->entry.version, m->u.ls.after_version, sizeof(s->entry.version)) != 0));
+    if (m->u.ls.scope == LISTING_PARTS) {
+        return stream->entry.part > m->u.ls.after_part;
+    }
+    if (key.size > NAME_KEY_MAX) {
+        return false;
+    }
+
+    int order;
+    if (m->u.ls.past) {
+        order = name_old_version_order(key.bytes, key.size, after.bytes, after.size);
+    } else {
+        order = name_key_order(key.bytes, key.size, after.bytes, after.size);
+    }
+    if (order != 0) {
+        return order > 0;
+    }
+    const bool has_versions = m->u.ls.past || m->u.ls.scope != LISTING_FILES;
+    return has_versions && memcmp(stream->entry.version, m->u.ls.after_version, sizeof(stream->entry.version)) != 0;
 }
 
-static void move_cursor(struct name_stream *s) {
-    struct client_message *m = &s->pager.request;
-    const struct client_text after = m->kind == CLIENT_ENTRIES ? without_bucket(s->entry.name) : s->entry.name;
+static void move_cursor(struct name_stream *stream) {
+    struct client_message *m = &stream->pager.request;
+    struct client_text after;
+    if (m->kind == CLIENT_ENTRIES) {
+        after = without_bucket(stream->entry.name);
+    } else {
+        after = stream->entry.name;
+    }
     if (m->u.ls.scope == LISTING_PARTS) {
-        m->u.ls.after_part = s->entry.part;
+        m->u.ls.after_part = stream->entry.part;
         return;
     }
-    memcpy(s->last, after.bytes, after.size);
+    memcpy(stream->last, after.bytes, after.size);
     m->u.ls.after.size = after.size;
-    memcpy(m->u.ls.after_version, s->entry.version, sizeof(s->entry.version));
+    memcpy(m->u.ls.after_version, stream->entry.version, sizeof(stream->entry.version));
 }
 
-static void stream_fill(struct name_stream *s) {
-    if (s->state != CLIENT_PENDING) {
+static void stream_fill(struct name_stream *stream) {
+    if (stream->state != CLIENT_PENDING) {
         return;
     }
-    s->entry = (struct client_entry){0};
-    s->state = client_pager_next(&s->pager, &s->entry);
-    if (s->state == 0 && !advances(s)) {
-        client_op_fail_protocol(s->pager.owner);
-    } else if (s->state == 0) {
-        move_cursor(s);
+    stream->entry = (struct client_entry){0};
+    stream->state = client_pager_next(&stream->pager, &stream->entry);
+    if (stream->state == 0 && !advances(stream)) {
+        client_op_fail_protocol(stream->pager.owner);
+    } else if (stream->state == 0) {
+        move_cursor(stream);
     }
 }
 
@@ -122,77 +149,88 @@ static void stream_fill(struct name_stream *s) {
 static size_t folder_size(const struct client_list *l, struct client_text name) {
     size_t size = key_of(l->current.pager.request.u.ls.prefix).size;
     struct client_text key = key_of(name);
-    const char *slash = key.size > size ? memchr(key.bytes + size, '/', key.size - size) : NULL;
+    if (key.size <= size) {
+        return 0;
+    }
+    const char *slash = memchr(key.bytes + size, '/', key.size - size);
     return slash ? (size_t)(slash + 1 - name.bytes) : 0;
 }
 
 /* A page that ends inside a folder need not be followed by the rest of that folder. */
-static void skip_folder(struct name_stream *s, size_t size) {
+static void skip_folder(struct name_stream *stream, size_t size) {
     size_t more = sizeof(LAST_CHARACTERS) - 1;
-    if (s->pager.page.left == 0 && size + more <= NAME_KEY_MAX) {
-        memcpy(s->last + size, LAST_CHARACTERS, more);
-        s->pager.request.u.ls.after.size = size + more;
+    if (stream->pager.page.left == 0 && size + more <= NAME_KEY_MAX) {
+        memcpy(stream->last + size, LAST_CHARACTERS, more);
+        stream->pager.request.u.ls.after.size = size + more;
     }
 }
 
 /* Replaces the entry with its folder. Returns false if that folder has been reported. */
-static bool fold(struct client_list *l, struct client_listed *e) {
-    size_t size = folder_size(l, e->entry.name);
-    bool repeats = size > 0 && size == l->folder_size && memcmp(e->entry.name.bytes, l->folder, size) == 0;
+static bool fold(struct client_list *l, struct client_listed *listed) {
+    size_t size = folder_size(l, listed->entry.name);
+    bool repeats = size > 0 && size == l->folder_size && memcmp(listed->entry.name.bytes, l->folder, size) == 0;
     l->folder_size = size;
     if (size > 0) {
-        memcpy(l->folder, e->entry.name.bytes, size);
+        memcpy(l->folder, listed->entry.name.bytes, size);
         skip_folder(&l->current, size);
-        *e = (struct client_listed){.entry.name = {l->folder, size}, .is_folder = true};
+        *listed = (struct client_listed){.entry.name = {l->folder, size}, .is_folder = true};
     }
     return !repeats;
 }
 
 /* ---- versions --------------------------------------------------------------------------------------------------- */
 
-static void enter_key(struct version_position *p, struct client_text key) {
+static void enter_key(struct version_position *position, struct client_text key) {
     if (key.size > 0) {
-        memcpy(p->key, key.bytes, key.size);
+        memcpy(position->key, key.bytes, key.size);
     }
-    p->key_size = key.size;
-    p->modified_ms = 0;
-    buf_clear(&p->reported);
+    position->key_size = key.size;
+    position->modified_ms = 0;
+    buf_clear(&position->reported);
 }
 
 /* Versions are listed newest first. Their ids decide between those of the same millisecond. */
-static bool is_passed(const struct version_position *p, const struct client_entry *e) {
+static bool is_passed(const struct version_position *position, const struct client_entry *entry) {
     static const uint8_t none[ID_SIZE];
-    if (p->modified_ms == 0 || e->modified_ms < p->modified_ms || memcmp(e->version, p->next, ID_SIZE) == 0) {
+    if (position->modified_ms == 0 || entry->modified_ms < position->modified_ms ||
+        memcmp(entry->version, position->next, ID_SIZE) == 0) {
         return false;
     }
-    bool passed = p->restarted && (e->modified_ms > p->modified_ms || memcmp(p->next, none, ID_SIZE) != 0);
-    for (size_t at = 0; !passed && at < p->reported.size; at += ID_SIZE) {
-        passed = memcmp(e->version, p->reported.bytes + at, ID_SIZE) == 0;
+    if (position->restarted &&
+        (entry->modified_ms > position->modified_ms || memcmp(position->next, none, ID_SIZE) != 0)) {
+        return true;
     }
-    return passed;
+    for (size_t at = 0; at < position->reported.size; at += ID_SIZE) {
+        if (memcmp(entry->version, position->reported.bytes + at, ID_SIZE) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A node cannot locate a version that was removed, so a page that follows one repeats its key from the start. A caller
  * that keeps the first few versions and removes the others would then remove them all. Returns false for a repetition.
  */
-static bool move_position(struct client_list *l, const struct client_entry *e) {
-    struct version_position *p = &l->position;
+static bool move_position(struct client_list *l, const struct client_entry *entry) {
+    struct version_position *position = &l->position;
     const bool as_object = l->current.pager.request.u.ls.scope == LISTING_VERSIONS;
-    const struct client_text key = without_bucket(e->name);
+    const struct client_text key = without_bucket(entry->name);
     if (!as_object && !l->old_versions) {
         return true;
     }
-    if (key.size != p->key_size || memcmp(key.bytes, p->key, key.size) != 0) {
-        enter_key(p, key);
+    if (key.size != position->key_size || memcmp(key.bytes, position->key, key.size) != 0) {
+        enter_key(position, key);
     }
-    p->restarted = p->restarted || (as_object && e->kind == ENTRY_CURRENT);
-    if (is_passed(p, e)) {
+    position->restarted = position->restarted || (as_object && entry->kind == ENTRY_CURRENT);
+    if (is_passed(position, entry)) {
         return false;
     }
-    p->restarted = false;
-    p->modified_ms = p->modified_ms == 0 || e->modified_ms < p->modified_ms ? e->modified_ms : p->modified_ms;
-    memset(p->next, 0, ID_SIZE);
-    buf_append(&p->reported, e->version, ID_SIZE);
+    position->restarted = false;
+    if (position->modified_ms == 0 || entry->modified_ms < position->modified_ms) {
+        position->modified_ms = entry->modified_ms;
+    }
+    memset(position->next, 0, ID_SIZE);
+    buf_append(&position->reported, entry->version, ID_SIZE);
     return true;
 }
 
@@ -212,7 +250,8 @@ static void fall_back_if_refused(struct client_list *l) {
 
 int stored_list_next(struct client_op *op, struct client_listed *out) {
     struct client_list *l = (struct client_list *)op;
-    struct name_stream *current = &l->current, *old = &l->old;
+    struct name_stream *current = &l->current;
+    struct name_stream *old = &l->old;
     fall_back_if_refused(l);
     while (op->status == CLIENT_PENDING) {
         stream_fill(current);
@@ -226,16 +265,22 @@ int stored_list_next(struct client_op *op, struct client_listed *out) {
         }
         bool is_old =
             current->state != 0 || (old->state == 0 && client_name_order(old->entry.name, current->entry.name) < 0);
-        struct name_stream *s = is_old ? old : current;
-        s->state = CLIENT_PENDING;
-        *out = (struct client_listed){.entry = s->entry,
-                                      .is_folder = s->entry.kind == ENTRY_FOLDER,
-                                      .is_old = is_old || s->entry.kind == ENTRY_OLD};
-        if (l->folders ? fold(l, out) : move_position(l, &out->entry)) {
+        struct name_stream *stream = is_old ? old : current;
+        stream->state = CLIENT_PENDING;
+        *out = (struct client_listed){.entry = stream->entry,
+                                      .is_folder = stream->entry.kind == ENTRY_FOLDER,
+                                      .is_old = is_old || stream->entry.kind == ENTRY_OLD};
+        bool is_new;
+        if (l->folders) {
+            is_new = fold(l, out);
+        } else {
+            is_new = move_position(l, &out->entry);
+        }
+        if (is_new) {
             return 0;
         }
     }
-    return op->status == 0 ? CLIENT_DONE : op->status;
+    return client_op_stream_status(op);
 }
 
 static void list_step(struct client_op *op) {
@@ -252,73 +297,89 @@ static void list_release(struct client_op *op) {
 }
 
 /* The cursor of LS is a whole name. */
-static struct client_text name_after(const struct client_list_params *p, char out[NAME_TEXT_MAX + 1]) {
-    const size_t size = p->prefix.size - without_bucket(p->prefix).size;
-    const struct client_text bucket =
-        size > 0 ? (struct client_text){p->prefix.bytes, size} : client_text_of(DEFAULT_BUCKET);
-    const size_t bucket_size = bucket.size <= NAME_BUCKET_MAX ? bucket.size : NAME_BUCKET_MAX + 1;
-    const size_t key_size = p->after.size < NAME_KEY_MAX ? p->after.size : NAME_KEY_MAX;
+static struct client_text name_after(const struct client_list_params *params, char out[NAME_TEXT_MAX + 1]) {
+    const size_t size = params->prefix.size - without_bucket(params->prefix).size;
+    struct client_text bucket;
+    if (size > 0) {
+        bucket = (struct client_text){params->prefix.bytes, size};
+    } else {
+        bucket = client_text_of(DEFAULT_BUCKET);
+    }
+    const size_t bucket_size = MIN(bucket.size, NAME_BUCKET_MAX + 1);
+    const size_t key_size = MIN(params->after.size, NAME_KEY_MAX);
     memcpy(out, bucket.bytes, bucket_size);
-    memcpy(out + bucket_size, p->after.bytes, key_size);
+    memcpy(out + bucket_size, params->after.bytes, key_size);
     return (struct client_text){out, bucket_size + key_size};
 }
 
-static void begin_with_undo(struct client_list *l, const struct client_list_params *p, uint32_t limit) {
-    struct client_message request = plain_request((struct client_text){l->prefix, p->prefix.size}, limit);
+static void begin_with_undo(struct client_list *l, const struct client_list_params *params, uint32_t limit) {
+    struct client_message request = plain_request((struct client_text){l->prefix, params->prefix.size}, limit);
     char after[NAME_TEXT_MAX + 1];
-    if (p->after.size > 0) {
-        request.u.ls.after = name_after(p, after);
+    if (params->after.size > 0) {
+        request.u.ls.after = name_after(params, after);
     }
     l->old_versions = true;
     stream_init(&l->current, l, &request);
-    request.kind = p->end_times ? CLIENT_LS_TIMES : CLIENT_LS;
+    request.kind = params->end_times ? CLIENT_LS_TIMES : CLIENT_LS;
     request.u.ls.past = true;
     stream_init(&l->old, l, &request);
 }
 
 /* No key is longer than NAME_KEY_MAX, so the same keys sort after a longer `after` as after its start. */
-static void begin_entries(struct client_list *l, const struct client_list_params *p, uint32_t limit) {
-    const bool is_cut = p->after.size > NAME_KEY_MAX;
+static void begin_entries(struct client_list *l, const struct client_list_params *params, uint32_t limit) {
+    const bool is_cut = params->after.size > NAME_KEY_MAX;
     struct client_message request = {.kind = CLIENT_ENTRIES,
-                                     .u.ls = {.scope = p->scope,
-                                              .prefix = {l->prefix, p->prefix.size},
-                                              .delimiter = {l->delimiter, p->delimiter.size},
-                                              .after = {p->after.bytes, is_cut ? NAME_KEY_MAX : p->after.size},
-                                              .after_part = p->after_part,
+                                     .u.ls = {.scope = params->scope,
+                                              .prefix = {l->prefix, params->prefix.size},
+                                              .delimiter = {l->delimiter, params->delimiter.size},
+                                              .after = {params->after.bytes, MIN(params->after.size, NAME_KEY_MAX)},
+                                              .after_part = params->after_part,
                                               .limit = limit}};
-    if (p->delimiter.size > sizeof(l->delimiter)) {
+    if (params->delimiter.size > sizeof(l->delimiter)) {
         request.u.ls.delimiter.size = 0; /* no key contains it */
-    } else if (p->delimiter.size > 0) {
-        memcpy(l->delimiter, p->delimiter.bytes, p->delimiter.size);
+    } else if (params->delimiter.size > 0) {
+        memcpy(l->delimiter, params->delimiter.bytes, params->delimiter.size);
     }
     if (!is_cut) {
-        memcpy(request.u.ls.after_version, p->after_version, sizeof(p->after_version));
+        memcpy(request.u.ls.after_version, params->after_version, sizeof(params->after_version));
         enter_key(&l->position, request.u.ls.after);
-        l->position.modified_ms = p->after_ms;
-        memcpy(l->position.next, p->next_version, ID_SIZE);
+        l->position.modified_ms = params->after_ms;
+        memcpy(l->position.next, params->next_version, ID_SIZE);
     }
-    l->may_fall_back = p->scope == LISTING_FILES && cbor_is_text((const uint8_t *)l->prefix, p->prefix.size) &&
-                       (p->delimiter.size == 0 || (p->delimiter.size == 1 && l->delimiter[0] == '/'));
+    l->may_fall_back = params->scope == LISTING_FILES &&
+                       cbor_is_text((const uint8_t *)l->prefix, params->prefix.size) &&
+                       (params->delimiter.size == 0 || (params->delimiter.size == 1 && l->delimiter[0] == '/'));
     stream_init(&l->current, l, &request);
     l->old.state = CLIENT_DONE;
 }
 
-struct client_op *stored_list(struct client *c, struct client_op *parent, const struct client_list_params *params) {
+struct client_op *stored_list(struct client *client, struct client_op *parent,
+                              const struct client_list_params *params) {
     static const struct client_op_type type = {.step = list_step, .release = list_release};
-    struct client_list *l = client_op_new(c, parent, &type, sizeof(*l));
+    struct client_list *l = client_op_new(client, parent, &type, sizeof(*l));
     if (!l) {
         return NULL;
     }
+
     buf_init(&l->position.reported, REPORTED_BYTES_MAX);
     if (params->prefix.size > CLIENT_NAME_MAX) {
         client_op_fail(&l->op, ERR_TOO_LARGE, "ls: the prefix is longer than any name (%d bytes)", CLIENT_NAME_MAX);
-    } else if (params->old_versions && params->delimiter.size > 0) {
+        return &l->op;
+    }
+    if (params->old_versions && params->delimiter.size > 0) {
         client_op_fail(&l->op, ERR_INVALID, "ls: old versions cannot be listed with folders");
+        return &l->op;
+    }
+
+    uint32_t limit = LISTING_PAGE_MAX;
+    if (params->page_size > 0) {
+        limit = MIN(limit, params->page_size);
+    }
+    memcpy(l->prefix, params->prefix.bytes, params->prefix.size);
+    if (params->old_versions) {
+        begin_with_undo(l, params, limit);
     } else {
-        const uint32_t size = params->page_size;
-        memcpy(l->prefix, params->prefix.bytes, params->prefix.size);
-        (params->old_versions ? begin_with_undo : begin_entries)(
-            l, params, size > 0 && size < LISTING_PAGE_MAX ? size : LISTING_PAGE_MAX);
+        begin_entries(l, params, limit);
     }
     return &l->op;
 }

@@ -18,6 +18,7 @@
 #include "cli/lib/core/files.h"
 #include "cli/lib/core/lock_internal.h"
 #include "cli/lib/core/watch.h"
+#include "crypto/minmax.h"
 
 #define ELECTION_ATTEMPTS 3 /* to join: a candidate is usually started once, and runs unattended */
 
@@ -285,14 +286,19 @@ static void report_lease(struct client_lock *l) {
 /* ---- waiting ---------------------------------------------------------------------------------------------------- */
 
 static void read_queue(struct client_lock *l) {
-    enter(l, LOCK_READING, (l->slot.kind == CLIENT_BARRIER ? barrier_try_to_pass : lock_slot_scan)(&l->op, &l->slot));
+    if (l->slot.kind == CLIENT_BARRIER) {
+        enter(l, LOCK_READING, barrier_try_to_pass(&l->op, &l->slot));
+    } else {
+        enter(l, LOCK_READING, lock_slot_scan(&l->op, &l->slot));
+    }
 }
 
-static void watch_queue(struct client_lock *l, const struct lock_reading *r) {
-    const struct client_watch_params p = {
-        .space = l->slot.space,
-        .keys = {r->watch_end[0] ? SPACE_UNTIL : SPACE_ONE, space_text_from(r->watch), space_text_from(r->watch_end)},
-        .revision = r->revision};
+static void watch_queue(struct client_lock *l, const struct lock_reading *reading) {
+    const struct client_watch_params p = {.space = l->slot.space,
+                                          .keys = {reading->watch_end[0] ? SPACE_UNTIL : SPACE_ONE,
+                                                   space_text_from(reading->watch),
+                                                   space_text_from(reading->watch_end)},
+                                          .revision = reading->revision};
     l->has_read = true;
     enter(l, LOCK_WATCHING, client_watch(l->op.client, &l->op, &p));
 }
@@ -336,9 +342,12 @@ static void watch_ended(struct client_lock *l) {
 /* It fails at once without a node. It retries if the node is busy, or if this client had joined before. */
 static void entry_failed(struct client_lock *l, enum lock_state retry) {
     const int status = l->request->status;
-    const bool persists = (l->has_joined || status == ERR_BUSY) && now_of(l) < l->wait_until_ms;
-    if (persists ||
-        (l->slot.kind == CLIENT_ELECTION && client_is_node_failure(status) && ++l->attempts < ELECTION_ATTEMPTS)) {
+    bool retries = (l->has_joined || status == ERR_BUSY) && now_of(l) < l->wait_until_ms;
+    if (!retries && l->slot.kind == CLIENT_ELECTION && client_is_node_failure(status)) {
+        l->attempts++;
+        retries = l->attempts < ELECTION_ATTEMPTS;
+    }
+    if (retries) {
         enter_idle(l, retry, CLIENT_PAUSE_MS);
     } else {
         give_up_as(l, l->request);
@@ -394,6 +403,7 @@ static void join_ended(struct client_lock *l) {
         client_op_fail_protocol(&l->op);
         return;
     }
+
     l->slot.token = joined.token;
     if (l->outcome != 0) {
         l->expires_ms = now_of(l) + l->ttl_ms;
@@ -404,6 +414,7 @@ static void join_ended(struct client_lock *l) {
         resume(l);
         return;
     }
+
     start_renewing(l, l->entered_ms);
     if (joined.first && l->slot.kind != CLIENT_BARRIER) {
         granted(l);
@@ -467,7 +478,10 @@ static uint64_t give_up_at_ms(const struct client_lock *l) {
     if (l->state < LOCK_READING) {
         return client_after(l->wait_until_ms, LOCK_RESPONSE_MS);
     }
-    return l->has_read || l->wait_until_ms > l->response_until_ms ? l->wait_until_ms : l->response_until_ms;
+    if (l->has_read || l->wait_until_ms > l->response_until_ms) {
+        return l->wait_until_ms;
+    }
+    return l->response_until_ms;
 }
 
 static void wait_ended(struct client_lock *l) {
@@ -496,7 +510,10 @@ static void grace_ended(struct client_lock *l) {
 }
 
 static uint64_t grace_due_ms(struct client_lock *l) {
-    return l->was_held ? CLIENT_NEVER : client_grace_due_ms(&l->grace, now_of(l), l->wait_until_ms);
+    if (l->was_held) {
+        return CLIENT_NEVER;
+    }
+    return client_grace_due_ms(&l->grace, now_of(l), l->wait_until_ms);
 }
 
 static void lock_step(struct client_op *op) {
@@ -515,9 +532,11 @@ static void lock_step(struct client_op *op) {
     } else if (!l->request && now_ms >= l->pause_until_ms) {
         states[l->state].idle(l);
     }
-    const bool pauses = !l->request && now_ms < l->pause_until_ms;
-    const uint64_t due_ms = client_earlier(give_up_at_ms(l), grace_due_ms(l));
-    client_op_schedule_at(op, client_earlier(due_ms, pauses ? l->pause_until_ms : CLIENT_NEVER));
+    uint64_t due_ms = client_earlier(give_up_at_ms(l), grace_due_ms(l));
+    if (!l->request && now_ms < l->pause_until_ms) {
+        due_ms = MIN(due_ms, l->pause_until_ms);
+    }
+    client_op_schedule_at(op, due_ms);
 }
 
 static void lock_stop(struct client_op *op) {
@@ -536,53 +555,66 @@ static void lock_release(struct client_op *op) {
     free(l->reason);
 }
 
-static bool take_params(struct client_lock *l, const struct client_lock_params *p) {
-    const bool has_limit = p->kind == CLIENT_SEMAPHORE || p->kind == CLIENT_BARRIER;
+static bool take_params(struct client_lock *l, const struct client_lock_params *params) {
+    const bool has_limit = params->kind == CLIENT_SEMAPHORE || params->kind == CLIENT_BARRIER;
     struct client_op *op = &l->op;
-    l->slot = (struct lock_slot){.kind = p->kind,
-                                 .limit = has_limit ? p->limit : 1,
-                                 .shared = p->shared,
-                                 .timeouts = client_lease_timeouts(p->ttl_ms)};
-    if (!client_space_name(op, lock_space_prefix(p->kind), p->name, l->slot.space) ||
-        !client_lease_check_ttl(op, p->ttl_ms)) {
+    l->slot = (struct lock_slot){.kind = params->kind,
+                                 .limit = has_limit ? params->limit : 1,
+                                 .shared = params->shared,
+                                 .timeouts = client_lease_timeouts(params->ttl_ms)};
+    if (!client_space_name(op, lock_space_prefix(params->kind), params->name, l->slot.space) ||
+        !client_lease_check_ttl(op, params->ttl_ms)) {
         return false;
     }
     if (l->slot.limit == 0 || l->slot.limit > CLIENT_LOCK_LIMIT_MAX) {
         client_op_fail(op, ERR_INVALID, "%s: the limit must be from 1 to %d", l->slot.space, CLIENT_LOCK_LIMIT_MAX);
-    } else if (snprintf(l->holder, sizeof(l->holder), "%s", p->holder) > CLIENT_HOLDER_MAX) {
+    } else if (snprintf(l->holder, sizeof(l->holder), "%s", params->holder) > CLIENT_HOLDER_MAX) {
         client_op_fail(op, ERR_INVALID, "%s: the holder has more than %d bytes", l->slot.space, CLIENT_HOLDER_MAX);
-    } else if (p->guard_count > CLIENT_GUARDS_MAX || (p->kind != CLIENT_LOCK && (p->shared || p->guard_count > 0))) {
+    } else if (params->guard_count > CLIENT_GUARDS_MAX ||
+               (params->kind != CLIENT_LOCK && (params->shared || params->guard_count > 0))) {
         client_op_fail(op, ERR_INVALID, "%s: only a lock can be shared or guard files, and at most %d", l->slot.space,
                        CLIENT_GUARDS_MAX);
     }
+
     buf_init(&l->guards, SIZE_MAX);
-    for (uint32_t i = 0; i < p->guard_count && op->status == CLIENT_PENDING; i++) {
-        buf_append(&l->guards, p->guards[i], strlen(p->guards[i]) + 1);
+    for (uint32_t i = 0; i < params->guard_count && op->status == CLIENT_PENDING; i++) {
+        buf_append(&l->guards, params->guards[i], strlen(params->guards[i]) + 1);
     }
     if (l->guards.error) {
         client_op_fail_as(op, NULL);
     }
-    l->state = has_limit ? LOCK_AGREEING : p->token != 0 ? LOCK_RESUMING : LOCK_JOINING;
+    if (has_limit) {
+        l->state = LOCK_AGREEING;
+    } else if (params->token != 0) {
+        l->state = LOCK_RESUMING;
+    } else {
+        l->state = LOCK_JOINING;
+    }
     return op->status == CLIENT_PENDING;
 }
 
-struct client_op *client_lock(struct client *c, struct client_op *parent, const struct client_lock_params *params) {
+struct client_op *client_lock(struct client *client, struct client_op *parent,
+                              const struct client_lock_params *params) {
     static const struct client_op_type type = {.step = lock_step, .stop = lock_stop, .release = lock_release};
-    struct client_lock *l = client_op_new(c, parent, &type, sizeof(*l));
-    if (l && take_params(l, params)) {
-        l->ttl_ms = params->ttl_ms;
-        l->wait_until_ms = client_after(client_now_ms(c), params->wait_ms);
-        l->grace.duration_ms = params->grace_ms;
-        l->slot.token = params->token;
-        l->adopted = params->token != 0;
+    struct client_lock *l = client_op_new(client, parent, &type, sizeof(*l));
+    if (!l) {
+        return NULL;
     }
-    return l ? &l->op : NULL;
+    if (!take_params(l, params)) {
+        return &l->op;
+    }
+    l->ttl_ms = params->ttl_ms;
+    l->wait_until_ms = client_after(client_now_ms(client), params->wait_ms);
+    l->grace.duration_ms = params->grace_ms;
+    l->slot.token = params->token;
+    l->adopted = params->token != 0;
+    return &l->op;
 }
 
 int client_lock_state(const struct client_op *op, struct client_lease *out) {
     const struct client_lock *l = (const struct client_lock *)op;
     if (op->status != CLIENT_PENDING || l->state != LOCK_HELD) {
-        return op->status == 0 ? CLIENT_DONE : op->status;
+        return client_op_stream_status(op);
     }
     *out = *client_lease_state(l->keeper);
     return 0;

@@ -30,7 +30,7 @@ struct client_lock_params {
 /* Waits for the lock, and renews its lease until client_lock_unlock. It fails with ERR_EXPIRED when a held lock is no
  * longer certain. A waiter that loses its slot joins again. A barrier finishes when this party has passed, and fails
  * with ERR_UNSURE if that is unknown. Freeing the operation releases its slot in the background. */
-struct client_op *client_lock(struct client *c, struct client_op *parent, const struct client_lock_params *params);
+struct client_op *client_lock(struct client *client, struct client_op *parent, const struct client_lock_params *params);
 /* Returns 0 while the lock is held, CLIENT_PENDING before that and during the release, then CLIENT_DONE or the error.
  */
 int client_lock_state(const struct client_op *op, struct client_lease *out);
@@ -40,8 +40,9 @@ void client_lock_unlock(struct client_op *op);
 void client_lock_disown(struct client_op *op);
 
 /* These act on a slot of a CLIENT_LOCK by its token, and fail with ERR_EXPIRED if it is gone. */
-struct client_op *client_lock_renew(struct client *c, struct client_op *parent, const char *name, uint64_t token);
-struct client_op *client_lock_release(struct client *c, struct client_op *parent, const char *name, uint64_t token);
+struct client_op *client_lock_renew(struct client *client, struct client_op *parent, const char *name, uint64_t token);
+struct client_op *client_lock_release(struct client *client, struct client_op *parent, const char *name,
+                                      uint64_t token);
 
 struct client_lock_entry {
     const char *name;
@@ -52,7 +53,7 @@ struct client_lock_entry {
 
 /* Lists the holders and waiters in order. With a NULL name it lists those of all CLIENT_LOCKs, and removes the spaces
  * of unused ones. */
-struct client_op *client_lock_list(struct client *c, struct client_op *parent, enum client_lock_kind kind,
+struct client_op *client_lock_list(struct client *client, struct client_op *parent, enum client_lock_kind kind,
                                    const char *name);
 /* Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. The entry is valid until the next call. */
 int client_lock_list_next(struct client_op *op, struct client_lock_entry *out);

@@ -58,7 +58,7 @@ struct client_op *lock_slot_join(struct client_op *parent, const struct lock_slo
 bool lock_slot_joined(const struct client_op *join, struct lock_joined *out);
 struct client_op *lock_slot_scan(struct client_op *parent, const struct lock_slot *slot);
 /* Retries until that time, and then fails. With 0 it makes one attempt. */
-struct client_op *lock_slot_release(struct client *c, struct client_op *parent, const struct lock_slot *slot,
+struct client_op *lock_slot_release(struct client *client, struct client_op *parent, const struct lock_slot *slot,
                                     uint64_t until_ms);
 /* Takes over a join that was sent, and releases the slot that it creates in the background. */
 void lock_slot_undo_join(struct client_op **join, const struct lock_slot *slot);

@@ -1,6 +1,7 @@
 /* Lists the clients of one wait queue, or of all locks. */
 #include "crypto/errors.h"
 #include "cli/lib/core/lock_internal.h"
+#include "crypto/minmax.h"
 
 #define NAMES_BYTES_MAX (64u << 20) /* of all locks */
 #define LISTED_KEYS "li"            /* the prefix of LOCK_LIMIT, LOCK_PASSED and the slots */
@@ -66,19 +67,24 @@ static void list_step(struct client_op *op) {
 static bool entry_of(struct lock_list *l, const struct space_row *row, struct client_lock_entry *out) {
     const struct space_keys slots = client_prefix(LOCK_SLOTS);
     struct lock_list_queue *q = &l->queue;
-    q->limit = client_row_is(row, LOCK_LIMIT) ? client_row_number(row) : q->limit;
-    q->passed = client_row_is(row, LOCK_PASSED) ? client_row_number(row) : q->passed;
+    if (client_row_is(row, LOCK_LIMIT)) {
+        q->limit = client_row_number(row);
+    }
+    if (client_row_is(row, LOCK_PASSED)) {
+        q->passed = client_row_number(row);
+    }
     if (!space_keys_contain(&slots, row->key) || row->created <= q->passed) {
         return false;
     }
+
     const bool shared = lock_slot_is_shared(row);
-    const size_t mode_size = row->value.size > 0 ? 1 : 0;
+    const size_t mode_size = MIN(row->value.size, 1);
+    const bool is_admitted = q->ahead < MAX(q->limit, 1) || (shared && !q->has_exclusive);
     *out =
         (struct client_lock_entry){.name = space_of(l) + strlen(lock_space_prefix(l->kind)),
                                    .holder = {(const char *)row->value.bytes + mode_size, row->value.size - mode_size},
                                    .token = row->created,
-                                   .holds = l->kind != CLIENT_BARRIER &&
-                                            (q->ahead < (q->limit > 0 ? q->limit : 1) || (shared && !q->has_exclusive)),
+                                   .holds = l->kind != CLIENT_BARRIER && is_admitted,
                                    .shared = shared};
     q->ahead++;
     q->has_exclusive |= !shared;
@@ -109,18 +115,18 @@ int client_lock_list_next(struct client_op *op, struct client_lock_entry *out) {
             space_listed(l);
         }
     }
-    return op->status == 0 ? CLIENT_DONE : op->status;
+    return client_op_stream_status(op);
 }
 
 static void list_release(struct client_op *op) {
     buf_release(&((struct lock_list *)op)->names);
 }
 
-struct client_op *client_lock_list(struct client *c, struct client_op *parent, enum client_lock_kind kind,
+struct client_op *client_lock_list(struct client *client, struct client_op *parent, enum client_lock_kind kind,
                                    const char *name) {
     static const struct client_op_type type = {.step = list_step, .release = list_release};
     char space[CLIENT_SPACE_SIZE];
-    struct lock_list *l = client_op_new(c, parent, &type, sizeof(*l));
+    struct lock_list *l = client_op_new(client, parent, &type, sizeof(*l));
     if (!l) {
         return NULL;
     }
@@ -128,7 +134,7 @@ struct client_op *client_lock_list(struct client *c, struct client_op *parent, e
     l->all = !name && kind == CLIENT_LOCK;
     buf_init(&l->names, NAMES_BYTES_MAX);
     if (l->all) {
-        (void)client_op_replace(&l->op, &l->spaces, client_spaces(c, &l->op));
+        (void)client_op_replace(&l->op, &l->spaces, client_spaces(client, &l->op));
     } else if (client_space_name(&l->op, lock_space_prefix(kind), name, space)) {
         buf_append(&l->names, space, strlen(space) + 1);
     }

@@ -58,13 +58,13 @@ struct client_op *lock_slot_join(struct client_op *parent, const struct lock_slo
 bool lock_slot_joined(const struct client_op *join, struct lock_joined *out) {
     struct rows_reader rows;
     struct space_row row;
-    const struct space_response *a = client_txn_response(join, &rows);
+    const struct space_response *response = client_txn_response(join, &rows);
     if (rows_next(&rows, &row) != 0) {
         return false;
     }
-    *out = (struct lock_joined){.token = a->held ? a->revision : row.created,
-                                .resumed = !a->held,
-                                .first = a->held && row.step > STEP_OF_FIRST};
+    *out = (struct lock_joined){.token = response->held ? response->revision : row.created,
+                                .resumed = !response->held,
+                                .first = response->held && row.step > STEP_OF_FIRST};
     return out->token != 0;
 }
 
@@ -148,14 +148,14 @@ static void release_step(struct client_op *op) {
     if (!client_op_await(op, r->txn)) {
         return;
     }
-    const struct space_response *a = client_txn_response(r->txn, &rows);
-    const bool existed = rows_next(&rows, &row) == 0 && row.step == 0 && a->changes >= SLOT_KEYS;
+    const struct space_response *response = client_txn_response(r->txn, &rows);
+    const bool existed = rows_next(&rows, &row) == 0 && row.step == 0 && response->changes >= SLOT_KEYS;
     if (!existed && !client_txn_was_repeated(r->txn)) {
         client_op_fail(op, ERR_EXPIRED, "%s: token %" PRIu64 " has expired, was released or was never issued",
                        r->slot.space, r->slot.token);
         return;
     }
-    if (existed && r->slot.kind == CLIENT_LOCK && !a->more) {
+    if (existed && r->slot.kind == CLIENT_LOCK && !response->more) {
         client_op_detach(client_space_remove(op->client, NULL, r->slot.space));
     }
     client_op_finish(op);
@@ -176,9 +176,9 @@ static void send_release(struct slot_release *r, uint64_t until_ms) {
 
 static const struct client_op_type release_type = {.step = release_step};
 
-struct client_op *lock_slot_release(struct client *c, struct client_op *parent, const struct lock_slot *slot,
+struct client_op *lock_slot_release(struct client *client, struct client_op *parent, const struct lock_slot *slot,
                                     uint64_t until_ms) {
-    struct slot_release *r = client_op_new(c, parent, &release_type, sizeof(*r));
+    struct slot_release *r = client_op_new(client, parent, &release_type, sizeof(*r));
     if (!r) {
         return NULL;
     }
@@ -209,8 +209,9 @@ void lock_slot_undo_join(struct client_op **join, const struct lock_slot *slot) 
     }
 }
 
-struct client_op *client_lock_release(struct client *c, struct client_op *parent, const char *name, uint64_t token) {
-    struct slot_release *r = client_op_new(c, parent, &release_type, sizeof(*r));
+struct client_op *client_lock_release(struct client *client, struct client_op *parent, const char *name,
+                                      uint64_t token) {
+    struct slot_release *r = client_op_new(client, parent, &release_type, sizeof(*r));
     if (!r) {
         return NULL;
     }
@@ -221,7 +222,7 @@ struct client_op *client_lock_release(struct client *c, struct client_op *parent
     return &r->op;
 }
 
-struct client_op *client_lock_renew(struct client *c, struct client_op *parent, const char *name, uint64_t token) {
+struct client_op *client_lock_renew(struct client *client, struct client_op *parent, const char *name, uint64_t token) {
     struct client_joined_name space = client_join_name(lock_space_prefix(CLIENT_LOCK), name);
     char key[LOCK_KEY_SIZE];
     const struct client_renew_params p = {.space = space.text,
@@ -229,5 +230,5 @@ struct client_op *client_lock_renew(struct client *c, struct client_op *parent, 
                                           .key = lock_slot_key(token, key),
                                           .timeouts = client_lease_timeouts(CLIENT_TTL_MS),
                                           .ends_with_key = true};
-    return client_lease_renew(c, parent, &p);
+    return client_lease_renew(client, parent, &p);
 }

@@ -32,12 +32,13 @@ static void lost_step(struct client_op *op) {
     client_pager_step(&((struct client_lost_op *)op)->pager);
 }
 
-struct client_op *client_list_lost(struct client *c, struct client_op *parent, uint32_t node) {
+struct client_op *client_list_lost(struct client *client, struct client_op *parent, uint32_t node) {
     static const struct client_op_type type = {.step = lost_step};
-    struct client_lost_op *l = client_op_new(c, parent, &type, sizeof(*l));
-    if (l) {
-        l->pager = (struct client_pager){
-            .owner = &l->op, .verb = "lost", .request = {.kind = CLIENT_LOST, .u.telemetry.node = node}};
+    struct client_lost_op *l = client_op_new(client, parent, &type, sizeof(*l));
+    if (!l) {
+        return NULL;
     }
-    return l ? &l->op : NULL;
+    l->pager = (struct client_pager){
+        .owner = &l->op, .verb = "lost", .request = {.kind = CLIENT_LOST, .u.telemetry.node = node}};
+    return &l->op;
 }

@@ -6,6 +6,7 @@
 #include "crypto/errors.h"
 #include "node/base/chunk_header.h"
 #include "node/wire/offer.h"
+#include "crypto/minmax.h"
 
 void offer_queue_release(struct offer_queue *q) {
     for (size_t i = 0; i < OFFER_QUEUE_CHUNKS; i++) {
@@ -45,14 +46,17 @@ static void cut(struct offer_queue *q) {
 
 size_t offer_queue_add(struct offer_queue *q, const uint8_t *bytes, size_t size) {
     struct queued_chunk *c = &q->chunks[q->cut % OFFER_QUEUE_CHUNKS];
-    c->stored = c->stored ? c->stored : malloc(CHUNK_STORED_MAX);
+    if (!c->stored) {
+        c->stored = malloc(CHUNK_STORED_MAX);
+    }
     if (!c->stored) {
         client_op_fail_as(q->upload, NULL);
-    }
-    if (!c->stored || offer_queue_is_full(q)) {
         return 0;
     }
-    size = size < CHUNK_PLAIN_MAX - c->size ? size : CHUNK_PLAIN_MAX - c->size;
+    if (offer_queue_is_full(q)) {
+        return 0;
+    }
+    size = MIN(size, CHUNK_PLAIN_MAX - c->size);
     memcpy(c->stored + CHUNK_HEADER_SIZE + c->size, bytes, size);
     c->size += size;
     if (c->size == CHUNK_PLAIN_MAX) {
@@ -70,8 +74,11 @@ void offer_queue_end(struct offer_queue *q) {
 bool offer_queue_is_ready(struct offer_queue *q) {
     struct queued_chunk *c = &q->chunks[q->sent % OFFER_QUEUE_CHUNKS];
     const struct client_message *m;
-    if (!c->offer || c->offer->status == CLIENT_PENDING) {
-        return !c->offer && q->sent < q->cut;
+    if (!c->offer) {
+        return q->sent < q->cut;
+    }
+    if (c->offer->status == CLIENT_PENDING) {
+        return false;
     }
     const int rc = client_call_next(c->offer, &m, NULL);
     if (rc != 0 && rc != ERR_VERSION) {
@@ -97,9 +104,14 @@ static int send_record(struct offer_queue *q, struct client_op *call, uint64_t *
     if (skips) {
         memcpy(record + 1, c->digest.bytes, sizeof(c->digest.bytes));
     }
-    q->record_sent += q->is_unsupported && q->record_sent == 0;
+    if (q->is_unsupported && q->record_sent == 0) {
+        q->record_sent = 1; /* a plain upload has no kinds */
+    }
+
     const int rc = client_call_write(call, record + q->record_sent, size - q->record_sent, &written);
-    *sent_bytes += skips || written == 0 ? 0 : written - (q->record_sent == 0);
+    if (!skips && written != 0) {
+        *sent_bytes += written - (q->record_sent == 0);
+    }
     q->record_sent += written;
     if (q->record_sent == size) {
         *c = (struct queued_chunk){.stored = c->stored};
@@ -110,13 +122,20 @@ static int send_record(struct offer_queue *q, struct client_op *call, uint64_t *
     return rc;
 }
 
+static int send_records(struct offer_queue *q, struct client_op *call, uint64_t *sent_bytes) {
+    while (q->sent < q->cut) {
+        if (!offer_queue_is_ready(q)) {
+            return CLIENT_PENDING;
+        }
+        TRY(send_record(q, call, sent_bytes));
+    }
+    return 0;
+}
+
 /* An attempt that skips more than all earlier ones shows progress, so the upload may retry for as long as that lasts.
  */
 int offer_queue_send(struct offer_queue *q, struct client_op *call, uint64_t *sent_bytes) {
-    int rc = 0;
-    while (rc == 0 && q->sent < q->cut) {
-        rc = offer_queue_is_ready(q) ? send_record(q, call, sent_bytes) : CLIENT_PENDING;
-    }
+    const int rc = send_records(q, call, sent_bytes);
     if (q->skipped > q->skipped_max) {
         q->skipped_max = q->skipped;
         client_call_note_progress(call);

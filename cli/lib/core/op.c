@@ -13,21 +13,21 @@
 
 #define OP_TIMERS 2
 
-uint64_t client_now_ms(const struct client *c) {
-    return c->now_ms;
+uint64_t client_now_ms(const struct client *client) {
+    return client->now_ms;
 }
 
-void client_random(struct client *c, void *out, size_t size) {
+void client_random(struct client *client, void *out, size_t size) {
     uint8_t counter[8];
     struct digest d;
     CHECK(size <= sizeof(d.bytes));
-    put_u64(counter, ++c->draws);
-    digest_keyed(c->seed, counter, sizeof(counter), &d);
+    put_u64(counter, ++client->draws);
+    digest_keyed(client->seed, counter, sizeof(counter), &d);
     memcpy(out, d.bytes, size);
 }
 
-bool client_may_retry(const struct client *c) {
-    return c->node_count > 1 || c->retry_ms > 0;
+bool client_may_retry(const struct client *client) {
+    return client->node_count > 1 || client->retry_ms > 0;
 }
 
 bool client_is_node_failure(int status) {
@@ -35,15 +35,15 @@ bool client_is_node_failure(int status) {
            status == ERR_MOVED || status == ERR_UNREACHABLE || status == ERR_CLOSED || status == ERR_UNSURE;
 }
 
-uint64_t client_charge(struct client *c, uint64_t bytes) {
-    throttle_charge(&c->throttle, c->now_ms, bytes);
-    return c->now_ms + throttle_wait_ms(&c->throttle, c->now_ms);
+uint64_t client_charge(struct client *client, uint64_t bytes) {
+    throttle_charge(&client->throttle, client->now_ms, bytes);
+    return client->now_ms + throttle_wait_ms(&client->throttle, client->now_ms);
 }
 
-int client_reserve_timers(struct client *c, size_t count) {
-    int rc = timers_reserve(&c->timers, c->timers_reserved + count);
-    c->timers_reserved += rc == 0 ? count : 0;
-    return rc;
+int client_reserve_timers(struct client *client, size_t count) {
+    TRY(timers_reserve(&client->timers, client->timers_reserved + count));
+    client->timers_reserved += count;
+    return 0;
 }
 
 /* ---- scheduling ------------------------------------------------------------------------------------------------- */
@@ -82,10 +82,10 @@ void client_op_notify(struct client_op *op) {
     }
 }
 
-void client_run_ops(struct client *c) {
+void client_run_ops(struct client *client) {
     struct client_op *op;
-    while ((op = TAILQ_FIRST(&c->runnable)) != NULL) {
-        TAILQ_REMOVE(&c->runnable, op, run_link);
+    while ((op = TAILQ_FIRST(&client->runnable)) != NULL) {
+        TAILQ_REMOVE(&client->runnable, op, run_link);
         op->runnable = false;
         if (op->status == CLIENT_PENDING) {
             op->type->step(op);
@@ -139,7 +139,15 @@ void client_op_fail(struct client_op *op, int status, const char *format, ...) {
 }
 
 void client_op_fail_as(struct client_op *op, const struct client_op *child) {
-    client_op_fail(op, child ? child->status : ERR_NOMEM, "%s", child ? client_op_error(child) : err_text(ERR_NOMEM));
+    if (child) {
+        client_op_fail(op, child->status, "%s", client_op_error(child));
+    } else {
+        client_op_fail(op, ERR_NOMEM, "%s", err_text(ERR_NOMEM));
+    }
+}
+
+int client_op_stream_status(const struct client_op *op) {
+    return op->status == 0 ? CLIENT_DONE : op->status;
 }
 
 void client_op_fail_protocol(struct client_op *op) {
@@ -148,11 +156,17 @@ void client_op_fail_protocol(struct client_op *op) {
 }
 
 const char *client_op_error(const struct client_op *op) {
-    return op->error ? op->error : op->status < 0 ? err_text(op->status) : "";
+    if (op->error) {
+        return op->error;
+    }
+    if (op->status >= 0) {
+        return "";
+    }
+    return err_text(op->status);
 }
 
-static void deadline_passed(struct timer *t) {
-    struct client_op *op = CONTAINER(t, struct client_op, deadline);
+static void deadline_passed(struct timer *timer) {
+    struct client_op *op = CONTAINER(timer, struct client_op, deadline);
     if (op->changes) {
         client_op_fail(op, ERR_UNSURE, "the deadline has passed; the change may have been applied, or may still be");
     } else {
@@ -174,16 +188,16 @@ static void timer_fired(struct timer *t) {
     client_op_schedule(CONTAINER(t, struct client_op, timer));
 }
 
-void *client_op_new(struct client *c, struct client_op *parent, const struct client_op_type *type, size_t size) {
+void *client_op_new(struct client *client, struct client_op *parent, const struct client_op_type *type, size_t size) {
     CHECK(size >= sizeof(struct client_op) && type->step);
     struct client_op *op = calloc(1, size);
-    if (!op || client_reserve_timers(c, OP_TIMERS) != 0) {
+    if (!op || client_reserve_timers(client, OP_TIMERS) != 0) {
         free(op);
         return NULL;
     }
     *op = (struct client_op){.status = CLIENT_PENDING,
                              .type = type,
-                             .client = c,
+                             .client = client,
                              .parent = parent,
                              .is_gated = parent && parent->is_gated,
                              .timer.fire = timer_fired,
@@ -191,7 +205,7 @@ void *client_op_new(struct client *c, struct client_op *parent, const struct cli
     if (parent) {
         LIST_INSERT_HEAD(&parent->children, op, sibling);
     } else {
-        LIST_INSERT_HEAD(&c->ops, op, sibling);
+        LIST_INSERT_HEAD(&client->ops, op, sibling);
     }
     enqueue(op);
     return op;
@@ -205,14 +219,15 @@ static void forget_ready(struct client_op *op) {
 }
 
 void client_op_detach(struct client_op *op) {
-    if (op) {
-        LIST_REMOVE(op, sibling);
-        LIST_INSERT_HEAD(&op->client->ops, op, sibling);
-        forget_ready(op);
-        op->parent = NULL;
-        op->detached = true;
-        enqueue(op);
+    if (!op) {
+        return;
     }
+    LIST_REMOVE(op, sibling);
+    LIST_INSERT_HEAD(&op->client->ops, op, sibling);
+    forget_ready(op);
+    op->parent = NULL;
+    op->detached = true;
+    enqueue(op);
 }
 
 struct client_op *client_op_begin_undo(struct client_op *op, struct client_op **request) {
@@ -221,24 +236,25 @@ struct client_op *client_op_begin_undo(struct client_op *op, struct client_op **
     op->undoes = true;
     op->client->undo_count++;
     client_op_detach(op);
-    if (child) {
-        *request = NULL;
-        LIST_REMOVE(child, sibling);
-        LIST_INSERT_HEAD(&op->children, child, sibling);
-        child->parent = op;
+    if (!child) {
+        return NULL;
     }
+    *request = NULL;
+    LIST_REMOVE(child, sibling);
+    LIST_INSERT_HEAD(&op->children, child, sibling);
+    child->parent = op;
     return child;
 }
 
-bool client_is_undoing(const struct client *c) {
-    return c->undo_count > 0;
+bool client_is_undoing(const struct client *client) {
+    return client->undo_count > 0;
 }
 
 void client_op_free(struct client_op *op) {
     if (!op) {
         return;
     }
-    struct client *c = op->client;
+    struct client *client = op->client;
     stop(op, ERR_ABORTED);
     for (struct client_op *child = LIST_FIRST(&op->children), *next; child; child = next) {
         next = LIST_NEXT(child, sibling);
@@ -248,11 +264,11 @@ void client_op_free(struct client_op *op) {
         op->type->release(op);
     }
     if (op->runnable) {
-        TAILQ_REMOVE(&c->runnable, op, run_link);
+        TAILQ_REMOVE(&client->runnable, op, run_link);
     }
     forget_ready(op);
     LIST_REMOVE(op, sibling);
-    c->timers_reserved -= OP_TIMERS;
+    client->timers_reserved -= OP_TIMERS;
     free(op->error);
     free(op);
 }

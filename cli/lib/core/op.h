@@ -54,16 +54,18 @@ void client_op_free(struct client_op *op);
 void client_op_detach(struct client_op *op);
 /* One line on the failure: the object, the cause and the remedy. It is valid until the operation is freed. */
 const char *client_op_error(const struct client_op *op);
+/* The status as the reader of a stream gets it: CLIENT_DONE in place of 0. */
+int client_op_stream_status(const struct client_op *op);
 /* At that time the operation fails: with ERR_UNSURE if it has sent a change, else with ERR_TIMEOUT. */
 void client_op_set_deadline(struct client_op *op, uint64_t at_ms);
 /* Whether the change of a cancelled operation is still being reversed. The driver should keep running until then. */
-bool client_is_undoing(const struct client *c);
+bool client_is_undoing(const struct client *client);
 
 /* ---- for the implementations of operations ---------------------------------------------------------------------- */
 
 /* Allocates `size` zeroed bytes that begin with a struct client_op, and schedules the first step. `parent` may be NULL.
  * Returns NULL if memory runs out. */
-void *client_op_new(struct client *c, struct client_op *parent, const struct client_op_type *type, size_t size);
+void *client_op_new(struct client *client, struct client_op *parent, const struct client_op_type *type, size_t size);
 /* Runs the operation's step in the current or next client_step. */
 void client_op_schedule(struct client_op *op);
 /* Runs it at that time, instead of at an earlier requested one. CLIENT_NEVER stops the timer. */
@@ -82,10 +84,10 @@ void client_op_fail_as(struct client_op *op, const struct client_op *child);
 /* Fails with ERR_PROTOCOL, because a response has an unexpected content. */
 void client_op_fail_protocol(struct client_op *op);
 
-uint64_t client_now_ms(const struct client *c);
-void client_random(struct client *c, void *out, size_t size); /* at most 32 bytes */
+uint64_t client_now_ms(const struct client *client);
+void client_random(struct client *client, void *out, size_t size); /* at most 32 bytes */
 /* Whether a request may be repeated at all: the client has several nodes, or a time for retries. */
-bool client_may_retry(const struct client *c);
+bool client_may_retry(const struct client *client);
 /* Whether another node may succeed where this status was returned. */
 bool client_is_node_failure(int status);
 

@@ -25,32 +25,45 @@ void client_pager_step(struct client_pager *p) {
 
 static int take_page(struct client_pager *p) {
     const struct client_message *m;
-    int rc = p->call ? client_call_next(p->call, &m, &p->page) : CLIENT_PENDING;
+    p->more = p->incomplete = false;
+    if (!p->call) {
+        return CLIENT_PENDING;
+    }
+    const int rc = client_call_next(p->call, &m, &p->page);
     if (rc < 0) {
         client_op_fail_as(p->owner, p->call);
     }
-    p->has_page = rc == 0;
-    p->more = rc == 0 && m->u.list.more;
-    p->incomplete = rc == 0 && m->u.list.incomplete;
+    if (rc != 0) {
+        return rc;
+    }
+
+    p->has_page = true;
+    p->more = m->u.list.more;
+    p->incomplete = m->u.list.incomplete;
     if (p->more && p->page.left == 0) {
         client_op_fail_protocol(p->owner); /* the cursor would not advance */
         return ERR_PROTOCOL;
     }
-    return rc;
+    return 0;
 }
 
 int client_pager_next(struct client_pager *p, void *ret_row) {
     if (p->owner->status != CLIENT_PENDING) {
-        return p->owner->status < 0 ? p->owner->status : CLIENT_DONE;
+        return client_op_stream_status(p->owner);
     }
-    int rc = p->has_page ? 0 : take_page(p);
-    rc = rc ? rc : rows_next(&p->page, ret_row);
-    if (p->has_page && rc == ERR_NOT_FOUND && p->more) {
+    if (!p->has_page) {
+        TRY(take_page(p));
+    }
+    const int rc = rows_next(&p->page, ret_row);
+    if (rc == ERR_NOT_FOUND) {
+        if (!p->more) {
+            return CLIENT_DONE;
+        }
         request_page(p);
         return p->owner->status;
     }
     if (rc == ERR_PROTOCOL) {
         client_op_fail_protocol(p->owner);
     }
-    return p->has_page && rc == ERR_NOT_FOUND ? CLIENT_DONE : rc;
+    return rc;
 }

@@ -36,11 +36,12 @@ static void peers_step(struct client_op *op) {
     client_pager_step(p);
 }
 
-struct client_op *client_peers(struct client *c, struct client_op *parent) {
+struct client_op *client_peers(struct client *client, struct client_op *parent) {
     static const struct client_op_type type = {.step = peers_step};
-    struct client_peers_op *p = client_op_new(c, parent, &type, sizeof(*p));
-    if (p) {
-        p->pager = (struct client_pager){.owner = &p->op, .verb = "peers", .request.kind = CLIENT_PEER_PATHS};
+    struct client_peers_op *p = client_op_new(client, parent, &type, sizeof(*p));
+    if (!p) {
+        return NULL;
     }
-    return p ? &p->op : NULL;
+    p->pager = (struct client_pager){.owner = &p->op, .verb = "peers", .request.kind = CLIENT_PEER_PATHS};
+    return &p->op;
 }

@@ -12,6 +12,7 @@
 #include "cli/lib/core/internal.h"
 #include "cli/lib/core/offer_queue_internal.h"
 #include "cli/lib/core/stored_internal.h"
+#include "crypto/minmax.h"
 
 #define RESUME_AFTER_MS 500 /* for the failed attempt to store the chunks that it has received */
 #define KEEPALIVE_MS 30000  /* Each keepalive costs a turn of the node's intake. */
@@ -71,20 +72,20 @@ static void leave_queue(struct client_put *p) {
     }
 }
 
-static void wake_queue(struct client *c) {
-    if (!TAILQ_EMPTY(&c->queued_puts) && c->put_streams < STREAMS_MAX) {
-        client_op_schedule(&TAILQ_FIRST(&c->queued_puts)->op);
+static void wake_queue(struct client *client) {
+    if (!TAILQ_EMPTY(&client->queued_puts) && client->put_streams < STREAMS_MAX) {
+        client_op_schedule(&TAILQ_FIRST(&client->queued_puts)->op);
     }
 }
 
 static void begin_or_queue(struct client_put *p) {
-    struct client *c = p->op.client;
-    if (c->put_streams < STREAMS_MAX) {
+    struct client *client = p->op.client;
+    if (client->put_streams < STREAMS_MAX) {
         leave_queue(p);
         begin_call(p, &p->request);
-        wake_queue(c);
+        wake_queue(client);
     } else if (!p->is_queued) {
-        TAILQ_INSERT_TAIL(&c->queued_puts, p, queue_link);
+        TAILQ_INSERT_TAIL(&client->queued_puts, p, queue_link);
         p->is_queued = true;
     }
 }
@@ -155,20 +156,24 @@ static int catch_up(struct client_put *p) {
     if (p->gathers && !p->completes_chunk && !p->ended) {
         return 0;
     }
-    int rc = p->call ? offer_queue_send(&p->offers, p->call, &p->sent_bytes) : CLIENT_PENDING;
-    if (rc == 0) {
-        rc = send_backlog(p);
+    if (!p->call) {
+        return CLIENT_PENDING;
     }
-    if (rc == 0 && p->ended && !p->end_sent) {
-        rc = client_call_end(p->call, &p->system);
-        p->end_sent = rc == 0;
+    TRY(offer_queue_send(&p->offers, p->call, &p->sent_bytes));
+    TRY(send_backlog(p));
+    if (p->ended && !p->end_sent) {
+        TRY(client_call_end(p->call, &p->system));
+        p->end_sent = true;
     }
-    return rc;
+    return 0;
 }
 
 static bool takes_content(struct client_put *p) {
     const int rc = catch_up(p);
-    return p->offers.upload ? !offer_queue_is_full(&p->offers) && client_now_ms(p->op.client) >= p->resume_ms : rc == 0;
+    if (!p->offers.upload) {
+        return rc == 0;
+    }
+    return !offer_queue_is_full(&p->offers) && client_now_ms(p->op.client) >= p->resume_ms;
 }
 
 static void put_step(struct client_op *op) {
@@ -203,15 +208,24 @@ static void put_step(struct client_op *op) {
 /* Returns 0 if the caller may write. The step handles every other state of the call. A retry may succeed before
  * its end, if an earlier attempt has stored the file; the rest of the content is then discarded. */
 static int caller_state(struct client_put *p) {
-    if (p->op.status != CLIENT_PENDING || p->ended) {
-        return p->op.status < 0 || !p->ended ? p->op.status : ERR_INVALID;
+    if (p->ended && p->op.status >= 0) {
+        return ERR_INVALID;
+    }
+    if (p->op.status != CLIENT_PENDING) {
+        return p->op.status;
     }
     if (p->rewind_due) {
         p->rewind_due = false;
         return CLIENT_RESTART;
     }
     const bool takes = takes_content(p);
-    return p->op.status < 0 ? p->op.status : takes ? 0 : CLIENT_PENDING;
+    if (p->op.status < 0) {
+        return p->op.status;
+    }
+    if (takes) {
+        return 0;
+    }
+    return CLIENT_PENDING;
 }
 
 static void keep(struct client_put *p, const uint8_t *bytes, size_t size) {
@@ -266,17 +280,23 @@ static int gather(struct client_put *p, const uint8_t *bytes, size_t size, size_
 int stored_put_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size) {
     struct client_put *p = (struct client_put *)op;
     *ret_size = 0;
-    int rc = caller_state(p);
-    if (rc != 0 || op->status == 0) {
-        *ret_size = rc == 0 ? size : 0;
-        return rc;
+    TRY(caller_state(p));
+    if (op->status == 0) {
+        *ret_size = size;
+        return 0;
     }
     if (p->offers.upload && size > 0) {
         *ret_size = offer_queue_add(&p->offers, bytes, size);
         p->written = true;
-        return op->status < 0 ? op->status : 0;
+        return MIN(op->status, 0);
     }
-    rc = p->gathers ? gather(p, bytes, size, ret_size) : send_content(p, bytes, size, ret_size);
+
+    int rc;
+    if (p->gathers) {
+        rc = gather(p, bytes, size, ret_size);
+    } else {
+        rc = send_content(p, bytes, size, ret_size);
+    }
     p->size += *ret_size;
     p->written |= *ret_size > 0;
     return rc;
@@ -285,24 +305,24 @@ int stored_put_write(struct client_op *op, const uint8_t *bytes, size_t size, si
 static int keep_system(struct client_put *p, const struct system_part *system) {
     buf_clear(&p->system_bytes);
     schema_encode(&system_schema, system ? system : &(const struct system_part){0}, &p->system_bytes);
-    int rc = p->system_bytes.error;
-    return rc ? rc : schema_decode(&system_schema, p->system_bytes.bytes, p->system_bytes.size, &p->system);
+    TRY(p->system_bytes.error);
+    return schema_decode(&system_schema, p->system_bytes.bytes, p->system_bytes.size, &p->system);
 }
 
 int stored_put_end(struct client_op *op, const struct system_part *system) {
     struct client_put *p = (struct client_put *)op;
     int rc = caller_state(p);
-    if ((rc == 0 || rc == CLIENT_PENDING) && keep_system(p, system) != 0) {
+    if (rc != 0 && rc != CLIENT_PENDING) {
+        return rc;
+    }
+    if (keep_system(p, system) != 0) {
         client_op_fail_as(op, NULL);
         return op->status;
     }
-    if (rc == 0 || rc == CLIENT_PENDING) {
-        p->ended = true;
-        offer_queue_end(&p->offers);
-        client_op_schedule(op);
-        return 0;
-    }
-    return rc;
+    p->ended = true;
+    offer_queue_end(&p->offers);
+    client_op_schedule(op);
+    return 0;
 }
 
 int stored_put_result(struct client_op *op, const struct client_message **ret_result) {
@@ -344,27 +364,28 @@ static bool keep_request(struct client_put *p, const struct client_message *requ
 
 /* Gathering costs a copy. Content that exists already needs it only among many uploads, which may be written in turns.
  * A gateway must not buffer for its users. */
-static bool should_gather(const struct client *c, const struct client_message *request, bool rewindable) {
+static bool should_gather(const struct client *client, const struct client_message *request, bool rewindable) {
     const bool content_exists = rewindable || request->u.put.size != CLIENT_SIZE_UNKNOWN;
     const bool is_of_gateway = request->u.put.as_object || (content_exists && request->u.put.upload.part > 0);
-    return !is_of_gateway && (!content_exists || c->put_streams >= STREAMS_FEW);
+    return !is_of_gateway && (!content_exists || client->put_streams >= STREAMS_FEW);
 }
 
-struct client_op *stored_put(struct client *c, struct client_op *parent, const struct client_message *request,
+struct client_op *stored_put(struct client *client, struct client_op *parent, const struct client_message *request,
                              bool rewindable) {
     static const struct client_op_type type = {.step = put_step, .stop = put_stop, .release = put_release};
     CHECK(request->kind == CLIENT_PUT);
-    struct client_put *p = client_op_new(c, parent, &type, sizeof(*p));
+    struct client_put *p = client_op_new(client, parent, &type, sizeof(*p));
     if (!p) {
         return NULL;
     }
+
     p->rewindable = rewindable;
-    p->keeps = !rewindable && client_may_retry(c);
+    p->keeps = !rewindable && client_may_retry(client);
     buf_init(&p->system_bytes, SIZE_MAX);
     buf_init(&p->request_frame, SIZE_MAX);
     const bool offers = request->u.put.offered && rewindable && keep_request(p, request);
-    p->gathers = !offers && should_gather(c, request, rewindable) && keep_request(p, request);
-    put_backlog_init(&p->backlog, &c->backlogs, p->gathers);
+    p->gathers = !offers && should_gather(client, request, rewindable) && keep_request(p, request);
+    put_backlog_init(&p->backlog, &client->backlogs, p->gathers);
     if (offers) {
         p->offers = (struct offer_queue){.upload = &p->op, .name = p->request.u.put.name};
         return &p->op;
@@ -373,7 +394,7 @@ struct client_op *stored_put(struct client *c, struct client_op *parent, const s
         p->request = *request;
     }
     p->request.u.put.offered = false;
-    if (!p->gathers || c->put_streams < STREAMS_FEW) {
+    if (!p->gathers || client->put_streams < STREAMS_FEW) {
         begin_call(p, &p->request);
     }
     return &p->op;

@@ -20,19 +20,19 @@ bool queue_position_of(const struct space_row *row, const char *prefix, struct q
     return true;
 }
 
-struct space_step *queue_add_change(struct queue_steps *s, enum space_action kind, const char *prefix) {
-    CHECK(s->count < QUEUE_STEPS_MAX);
+struct space_step *queue_add_change(struct queue_steps *steps, enum space_action kind, const char *prefix) {
+    CHECK(steps->count < QUEUE_STEPS_MAX);
     const size_t size = strlen(prefix);
-    char *key = s->keys[s->count];
+    char *key = steps->keys[steps->count];
     memcpy(key, prefix, size + 1);
-    memcpy(key + size, s->position->bytes, SEQUENTIAL_SUFFIX_SIZE);
-    s->all[s->count] = (struct space_step){
+    memcpy(key + size, steps->position->bytes, SEQUENTIAL_SUFFIX_SIZE);
+    steps->all[steps->count] = (struct space_step){
         .when = SPACE_THEN, .kind = (uint8_t)kind, .keys.key = {key, size + SEQUENTIAL_SUFFIX_SIZE}};
-    return &s->all[s->count++];
+    return &steps->all[steps->count++];
 }
 
-void queue_add_condition(struct queue_steps *s, enum space_compared kind, const char *prefix, uint64_t number) {
-    struct space_step *step = queue_add_change(s, SPACE_GET, prefix);
+void queue_add_condition(struct queue_steps *steps, enum space_compared kind, const char *prefix, uint64_t number) {
+    struct space_step *step = queue_add_change(steps, SPACE_GET, prefix);
     step->when = SPACE_IF;
     step->kind = (uint8_t)kind;
     step->number = number;
@@ -40,26 +40,27 @@ void queue_add_condition(struct queue_steps *s, enum space_compared kind, const 
 
 /* ---- pushing and listing ---------------------------------------------------------------------------------------- */
 
-struct client_op *client_queue_push(struct client *c, struct client_op *parent, const char *name,
+struct client_op *client_queue_push(struct client *client, struct client_op *parent, const char *name,
                                     struct space_bytes value, const char *id) {
     static const uint8_t reserve[RESERVE_BYTES];
-    const struct space_text key = space_text_from(QUEUE_RESERVE), items = space_text_from(QUEUE_ITEMS);
+    const struct space_text key = space_text_from(QUEUE_RESERVE);
+    const struct space_text items = space_text_from(QUEUE_ITEMS);
     const struct space_step steps[] = {
         {.kind = SPACE_IF_CREATED, .keys.key = key},
         {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = key, .value = {reserve, sizeof(reserve)}},
         {.when = SPACE_THEN, .kind = SPACE_PUT_SEQUENTIAL, .keys.key = items, .value = value},
         {.when = SPACE_ELSE, .kind = SPACE_PUT_SEQUENTIAL, .keys.key = items, .value = value}};
     struct client_joined_name space = client_join_name(CLIENT_QUEUE_SPACES, name);
-    return client_txn(c, parent,
+    return client_txn(client, parent,
                       &(const struct client_txn_params){.space = space.text, .steps = steps, .count = 4, .id = id});
 }
 
-struct client_op *client_queue_list(struct client *c, struct client_op *parent, const char *name, bool failed) {
+struct client_op *client_queue_list(struct client *client, struct client_op *parent, const char *name, bool failed) {
     struct client_joined_name space = client_join_name(CLIENT_QUEUE_SPACES, name);
     const struct client_keys_params p = {.space = space.text,
                                          .keys = client_prefix(failed ? QUEUE_FAILED : QUEUE_ITEMS),
                                          .missing = CLIENT_KEYS_NEED_NOTHING};
-    return client_keys(c, parent, &p);
+    return client_keys(client, parent, &p);
 }
 
 /* ---- ending a claim --------------------------------------------------------------------------------------------- */
@@ -92,31 +93,31 @@ static void fail_expired(struct claim_end *e) {
 
 /* A delay hands the claim over to a lease that nobody renews. The pause serves for delays that are too short for that.
  */
-static void add_steps(struct claim_end *e, struct queue_steps *s) {
+static void add_steps(struct claim_end *e, struct queue_steps *steps) {
     const struct queue_claim *claim = &e->claim;
     if (e->outcome == CLIENT_JOB_DONE || e->last_value) {
-        queue_add_condition(s, SPACE_IF_CREATED, QUEUE_CLAIMS, claim->receipt);
-        (void)queue_add_change(s, SPACE_REMOVE, QUEUE_ITEMS);
-        (void)queue_add_change(s, SPACE_REMOVE, QUEUE_TRIES);
+        queue_add_condition(steps, SPACE_IF_CREATED, QUEUE_CLAIMS, claim->receipt);
+        (void)queue_add_change(steps, SPACE_REMOVE, QUEUE_ITEMS);
+        (void)queue_add_change(steps, SPACE_REMOVE, QUEUE_TRIES);
     } else if (claim->retry_delay_ms >= LEASE_LEAST_MS) {
-        queue_add_condition(s, SPACE_IF_LEASE, QUEUE_CLAIMS, claim->receipt);
-        queue_add_change(s, SPACE_PUT, QUEUE_CLAIMS)->number = LEASE_NEW;
-        s->all[s->count++] = client_lease_step(SPACE_GRANT, claim->retry_delay_ms);
+        queue_add_condition(steps, SPACE_IF_LEASE, QUEUE_CLAIMS, claim->receipt);
+        queue_add_change(steps, SPACE_PUT, QUEUE_CLAIMS)->number = LEASE_NEW;
+        steps->all[steps->count++] = client_lease_step(SPACE_GRANT, claim->retry_delay_ms);
     }
-    e->only_releases = s->count == 0;
-    s->all[s->count++] = client_lease_step(SPACE_RELEASE, claim->receipt);
+    e->only_releases = steps->count == 0;
+    steps->all[steps->count++] = client_lease_step(SPACE_RELEASE, claim->receipt);
     if (e->outcome != CLIENT_JOB_DONE && e->last_value) {
-        queue_add_change(s, SPACE_PUT, QUEUE_FAILED)->value = *e->last_value;
+        queue_add_change(steps, SPACE_PUT, QUEUE_FAILED)->value = *e->last_value;
     }
 }
 
 static void send_end(struct claim_end *e) {
-    struct queue_steps s = {.position = &e->claim.position};
+    struct queue_steps steps = {.position = &e->claim.position};
     const uint64_t until_ms = client_earlier(e->claim.expires_ms, client_now_ms(e->op.client) + RETRY_MS);
-    add_steps(e, &s);
+    add_steps(e, &steps);
     const struct client_txn_params p = {.space = e->claim.space,
-                                        .steps = s.all,
-                                        .count = s.count,
+                                        .steps = steps.all,
+                                        .count = steps.count,
                                         .timeouts = client_lease_timeouts(e->claim.ttl_ms),
                                         .persist_until_ms = until_ms};
     enter(e, CLAIM_ENDING, client_txn(e->op.client, &e->op, &p));
@@ -125,14 +126,21 @@ static void send_end(struct claim_end *e) {
 
 static uint64_t pause_ms(const struct claim_end *e) {
     const uint64_t delay_ms = e->claim.retry_delay_ms;
-    return e->outcome != CLIENT_JOB_FAILED ? 0 : delay_ms < LEASE_LEAST_MS ? delay_ms : PAUSE_MS;
+    if (e->outcome != CLIENT_JOB_FAILED) {
+        return 0;
+    }
+    if (delay_ms < LEASE_LEAST_MS) {
+        return delay_ms;
+    }
+    return PAUSE_MS;
 }
 
 static void pause_or_end(struct claim_end *e) {
-    if (pause_ms(e) == 0 || e->pauses++ == PAUSE_PARTS) {
+    if (pause_ms(e) == 0 || e->pauses == PAUSE_PARTS) {
         send_end(e);
         return;
     }
+    e->pauses++;
     const struct client_renew_params p = {
         .space = e->claim.space, .lease = e->claim.receipt, .timeouts = client_lease_timeouts(e->claim.ttl_ms)};
     e->renewed_ms = client_now_ms(e->op.client);
@@ -147,7 +155,9 @@ static void renewal_ended(struct claim_end *e) {
         send_end(e);
         return;
     }
-    e->claim.expires_ms = e->claim.expires_ms ? e->renewed_ms + e->claim.ttl_ms : 0;
+    if (e->claim.expires_ms != 0) {
+        e->claim.expires_ms = e->renewed_ms + e->claim.ttl_ms;
+    }
     e->state = CLAIM_PAUSING;
     e->pause_until_ms = client_now_ms(e->op.client) + pause_ms(e) / PAUSE_PARTS;
     client_op_schedule_at(&e->op, e->pause_until_ms);
@@ -169,8 +179,8 @@ static void find_receipt(struct claim_end *e) {
 /* While the lease is certain, only an earlier attempt can have ended the claim. */
 static void end_responded(struct claim_end *e) {
     struct rows_reader rows;
-    const struct space_response *a = client_txn_response(e->request, &rows);
-    const bool was_claimed = e->only_releases ? rows.left > 0 : a->held;
+    const struct space_response *response = client_txn_response(e->request, &rows);
+    const bool was_claimed = e->only_releases ? rows.left > 0 : response->held;
     const bool was_repeated = client_txn_was_repeated(e->request);
     if (was_claimed || (was_repeated && client_now_ms(e->op.client) < e->claim.expires_ms)) {
         client_op_finish(&e->op);
@@ -199,9 +209,9 @@ static void end_step(struct client_op *op) {
 
 static const struct client_op_type end_type = {.step = end_step};
 
-struct client_op *queue_end_claim(struct client *c, struct client_op *parent, const struct queue_claim *claim,
+struct client_op *queue_end_claim(struct client *client, struct client_op *parent, const struct queue_claim *claim,
                                   enum client_job_outcome outcome, const struct space_bytes *last_value) {
-    struct claim_end *e = client_op_new(c, parent, &end_type, sizeof(*e));
+    struct claim_end *e = client_op_new(client, parent, &end_type, sizeof(*e));
     if (!e) {
         return NULL;
     }
@@ -212,9 +222,9 @@ struct client_op *queue_end_claim(struct client *c, struct client_op *parent, co
     return &e->op;
 }
 
-struct client_op *client_queue_settle(struct client *c, struct client_op *parent, const char *name, uint64_t receipt,
-                                      enum client_job_outcome outcome, uint64_t retry_delay_ms) {
-    struct claim_end *e = client_op_new(c, parent, &end_type, sizeof(*e));
+struct client_op *client_queue_settle(struct client *client, struct client_op *parent, const char *name,
+                                      uint64_t receipt, enum client_job_outcome outcome, uint64_t retry_delay_ms) {
+    struct claim_end *e = client_op_new(client, parent, &end_type, sizeof(*e));
     if (!e) {
         return NULL;
     }
@@ -225,7 +235,7 @@ struct client_op *client_queue_settle(struct client *c, struct client_op *parent
     } else if (client_space_name(&e->op, CLIENT_QUEUE_SPACES, name, e->claim.space)) {
         const struct client_keys_params p = {
             .space = e->claim.space, .keys = client_prefix(QUEUE_CLAIMS), .missing = CLIENT_KEYS_NEED_NOTHING};
-        enter(e, CLAIM_FINDING, client_keys(c, &e->op, &p));
+        enter(e, CLAIM_FINDING, client_keys(client, &e->op, &p));
     }
     return &e->op;
 }

@@ -11,10 +11,10 @@
 #define CLIENT_QUEUE_SPACES "queue/"
 
 /* The result is that of client_txn. `id` may be NULL. */
-struct client_op *client_queue_push(struct client *c, struct client_op *parent, const char *name,
+struct client_op *client_queue_push(struct client *client, struct client_op *parent, const char *name,
                                     struct space_bytes value, const char *id);
 /* The result is that of client_keys. */
-struct client_op *client_queue_list(struct client *c, struct client_op *parent, const char *name, bool failed);
+struct client_op *client_queue_list(struct client *client, struct client_op *parent, const char *name, bool failed);
 
 enum client_take_mode {
     CLIENT_TAKE_POP,        /* removes the value, and finishes */
@@ -49,7 +49,7 @@ enum client_job_outcome {
 
 /* A held job fails with ERR_EXPIRED when its lease is no longer certain. Freeing it ends the claim in the background.
  * A take that fails or is freed while its request is under way is reversed in the background. */
-struct client_op *client_queue_take(struct client *c, struct client_op *parent,
+struct client_op *client_queue_take(struct client *client, struct client_op *parent,
                                     const struct client_take_params *params);
 /* Returns NULL until a value has been taken. */
 const struct client_job *client_queue_job(const struct client_op *op);
@@ -57,14 +57,14 @@ const struct client_job *client_queue_job(const struct client_op *op);
 void client_queue_undo(struct client_op *op);
 /* While a pop is being reversed, only this client has the value. Returns how long the driver should wait for that
  * before it frees the client: the retry time, or CLIENT_RETRY_MS if there is none. Otherwise returns 0. */
-uint64_t client_queue_undo_wait_ms(const struct client *c);
+uint64_t client_queue_undo_wait_ms(const struct client *client);
 /* As client_lock_state. */
 int client_job_state(const struct client_op *op, struct client_lease *out);
 /* Ends a held job, and then the operation. It cancels one that is still waiting, with ERR_ABORTED. */
 void client_job_settle(struct client_op *op, enum client_job_outcome outcome);
 
 /* Ends a claim by its receipt. ERR_EXPIRED if the receipt was used or has expired. */
-struct client_op *client_queue_settle(struct client *c, struct client_op *parent, const char *name, uint64_t receipt,
-                                      enum client_job_outcome outcome, uint64_t retry_delay_ms);
+struct client_op *client_queue_settle(struct client *client, struct client_op *parent, const char *name,
+                                      uint64_t receipt, enum client_job_outcome outcome, uint64_t retry_delay_ms);
 
 #endif

@@ -28,8 +28,8 @@ struct queue_steps {
     char keys[QUEUE_STEPS_MAX][QUEUE_KEY_SIZE];
     uint32_t count;
 };
-struct space_step *queue_add_change(struct queue_steps *s, enum space_action kind, const char *prefix);
-void queue_add_condition(struct queue_steps *s, enum space_compared kind, const char *prefix, uint64_t number);
+struct space_step *queue_add_change(struct queue_steps *steps, enum space_action kind, const char *prefix);
+void queue_add_condition(struct queue_steps *steps, enum space_compared kind, const char *prefix, uint64_t number);
 
 struct queue_claim {
     char space[CLIENT_SPACE_SIZE];
@@ -41,12 +41,12 @@ struct queue_claim {
 
 /* Unless `last_value` is NULL, an outcome other than DONE moves that value to the failed list. The value must outlive
  * the operation. */
-struct client_op *queue_end_claim(struct client *c, struct client_op *parent, const struct queue_claim *claim,
+struct client_op *queue_end_claim(struct client *client, struct client_op *parent, const struct queue_claim *claim,
                                   enum client_job_outcome outcome, const struct space_bytes *last_value);
 
 /* Reverses a take in the background. `popped_from` is the constant prefix of a popped key, or NULL for a claim. It
  * takes over `value`, and the transaction *claiming; if `claiming` is NULL, the take has succeeded. */
-void queue_undo_take(struct client *c, struct client_op **claiming, const struct queue_claim *claim,
+void queue_undo_take(struct client *client, struct client_op **claiming, const struct queue_claim *claim,
                      const char *popped_from, struct buf *value);
 
 #endif

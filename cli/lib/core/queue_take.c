@@ -62,7 +62,10 @@ static void enter(struct queue_take *t, enum take_state state, struct client_op 
 }
 
 static const char *items_of(const struct queue_take *t) {
-    return t->mode == CLIENT_TAKE_POP_FAILED ? QUEUE_FAILED : QUEUE_ITEMS;
+    if (t->mode == CLIENT_TAKE_POP_FAILED) {
+        return QUEUE_FAILED;
+    }
+    return QUEUE_ITEMS;
 }
 
 static bool pops(const struct queue_take *t) {
@@ -126,26 +129,26 @@ static void take_changes(struct queue_take *t) {
 /* ---- claiming --------------------------------------------------------------------------------------------------- */
 
 static void claim(struct queue_take *t) {
-    struct queue_steps s = {.position = &t->claim.position};
-    queue_add_condition(&s, SPACE_IF_CHANGED, items_of(t), t->value_revision);
-    queue_add_condition(&s, SPACE_IF_CREATED, QUEUE_CLAIMS, 0);
+    struct queue_steps steps = {.position = &t->claim.position};
+    queue_add_condition(&steps, SPACE_IF_CHANGED, items_of(t), t->value_revision);
+    queue_add_condition(&steps, SPACE_IF_CREATED, QUEUE_CLAIMS, 0);
     if (pops(t)) {
-        (void)queue_add_change(&s, SPACE_REMOVE, items_of(t));
-        (void)queue_add_change(&s, SPACE_REMOVE, QUEUE_TRIES);
+        (void)queue_add_change(&steps, SPACE_REMOVE, items_of(t));
+        (void)queue_add_change(&steps, SPACE_REMOVE, QUEUE_TRIES);
     } else {
-        struct space_step *step = queue_add_change(&s, SPACE_PUT, QUEUE_CLAIMS);
+        struct space_step *step = queue_add_change(&steps, SPACE_PUT, QUEUE_CLAIMS);
         step->value = space_bytes_from(t->holder);
         step->number = LEASE_NEW;
-        step = queue_add_change(&s, SPACE_ADD, QUEUE_TRIES);
+        step = queue_add_change(&steps, SPACE_ADD, QUEUE_TRIES);
         step->add = 1;
         step->most = INT64_MAX;
-        s.all[s.count++] = client_lease_step(SPACE_GRANT, t->claim.ttl_ms);
+        steps.all[steps.count++] = client_lease_step(SPACE_GRANT, t->claim.ttl_ms);
     }
     if (t->frees_reserve) {
-        s.all[s.count++] =
+        steps.all[steps.count++] =
             (struct space_step){.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = space_text_from(QUEUE_RESERVE)};
     }
-    const struct client_txn_params p = {.space = t->claim.space, .steps = s.all, .count = s.count};
+    const struct client_txn_params p = {.space = t->claim.space, .steps = steps.all, .count = steps.count};
     enter(t, TAKE_CLAIMING, client_txn(t->op.client, &t->op, &p));
 }
 
@@ -207,18 +210,21 @@ static uint64_t tries_of(struct rows_reader rows) {
     struct space_row row;
     uint64_t tries = 0;
     while (rows_next(&rows, &row) == 0) {
-        tries = row.value.size > 0 ? client_row_number(&row) : tries; /* another row is about the lease */
+        if (row.value.size > 0) { /* another row is about the lease */
+            tries = client_row_number(&row);
+        }
     }
     return tries;
 }
 
 static void claimed(struct queue_take *t, uint64_t revision, struct rows_reader rows) {
     t->claim.receipt = pops(t) ? 0 : revision;
-    t->job = (struct client_job){.space = t->claim.space,
-                                 .key = t->key,
-                                 .value = {t->value.bytes, t->value.size},
-                                 .receipt = t->claim.receipt,
-                                 .tries = pops(t) ? 0 : tries_of(rows)};
+    t->job = (struct client_job){
+        .space = t->claim.space, .key = t->key, .value = {t->value.bytes, t->value.size}, .receipt = t->claim.receipt};
+    if (!pops(t)) {
+        t->job.tries = tries_of(rows);
+    }
+
     t->races = 0;
     t->frees_reserve = false;
     t->has_job = t->job.tries <= t->tries_max;
@@ -240,13 +246,13 @@ static void claimed(struct queue_take *t, uint64_t revision, struct rows_reader 
 
 static void claim_ended(struct queue_take *t) {
     struct rows_reader rows;
-    const struct space_response *a = client_txn_response(t->request, &rows);
-    if (a && a->held) {
-        claimed(t, a->revision, rows);
-    } else if (!a && (t->request->status != ERR_FULL || t->frees_reserve)) {
+    const struct space_response *response = client_txn_response(t->request, &rows);
+    if (response && response->held) {
+        claimed(t, response->revision, rows);
+    } else if (!response && (t->request->status != ERR_FULL || t->frees_reserve)) {
         request_failed(t);
     } else if (++t->races < RACES_MAX) {
-        t->frees_reserve |= !a;
+        t->frees_reserve |= !response;
         read_claims(t);
     } else if (now_of(t) < t->wait_until_ms) {
         pause_briefly(t);
@@ -286,12 +292,16 @@ static void advance(struct queue_take *t) {
         }
         break;
     case TAKE_HELD:
-        t->claim.receipt = has_ended ? 0 : t->claim.receipt;
+        if (has_ended) {
+            t->claim.receipt = 0;
+        }
         (void)client_op_await(op, t->request);
         client_op_notify(op);
         break;
     case TAKE_SETTLING:
-        t->claim.receipt = has_ended ? 0 : t->claim.receipt;
+        if (has_ended) {
+            t->claim.receipt = 0;
+        }
         if (client_op_await(op, t->request)) {
             client_op_finish(op);
         }
@@ -302,16 +312,26 @@ static bool has_sent_claim(const struct queue_take *t) {
     return t->state == TAKE_CLAIMING && t->request && t->request->changes && t->request->status >= 0;
 }
 
+static uint64_t state_due_ms(const struct queue_take *t) {
+    switch (t->state) {
+    case TAKE_WATCHING:
+        return t->wait_until_ms;
+    case TAKE_PAUSED:
+        return t->entered_ms + RECONNECT_MS;
+    default:
+        return CLIENT_NEVER;
+    }
+}
+
 static void take_step(struct client_op *op) {
     struct queue_take *t = (struct queue_take *)op;
     advance(t);
-    const uint64_t due_ms =
-        t->state < TAKE_HELD ? client_grace_due_ms(&t->grace, now_of(t), t->wait_until_ms) : CLIENT_NEVER;
+    uint64_t due_ms = CLIENT_NEVER;
+    if (t->state < TAKE_HELD) {
+        due_ms = client_grace_due_ms(&t->grace, now_of(t), t->wait_until_ms);
+    }
     if (now_of(t) < due_ms) {
-        const uint64_t state_due_ms = t->state == TAKE_WATCHING ? t->wait_until_ms
-                                      : t->state == TAKE_PAUSED ? t->entered_ms + RECONNECT_MS
-                                                                : CLIENT_NEVER;
-        client_op_schedule_at(op, client_earlier(due_ms, state_due_ms));
+        client_op_schedule_at(op, client_earlier(due_ms, state_due_ms(t)));
     } else if (pops(t) && has_sent_claim(t)) {
         client_op_fail(op, ERR_UNSURE, "%s: timeout: the node did not respond, so a value may have been removed",
                        t->claim.space);
@@ -343,28 +363,35 @@ static void take_release(struct client_op *op) {
     buf_release(&t->value);
 }
 
-struct client_op *client_queue_take(struct client *c, struct client_op *parent,
+struct client_op *client_queue_take(struct client *client, struct client_op *parent,
                                     const struct client_take_params *params) {
     static const struct client_op_type type = {.step = take_step, .stop = take_stop, .release = take_release};
-    struct queue_take *t = client_op_new(c, parent, &type, sizeof(*t));
+    struct queue_take *t = client_op_new(client, parent, &type, sizeof(*t));
     if (!t) {
         return NULL;
     }
+
     t->mode = params->mode;
     t->tries_max = params->tries_max;
-    t->wait_until_ms = client_after(client_now_ms(c), params->wait_ms);
+    t->wait_until_ms = client_after(client_now_ms(client), params->wait_ms);
     t->grace.duration_ms = params->grace_ms;
     t->claim = (struct queue_claim){.ttl_ms = params->ttl_ms, .retry_delay_ms = params->retry_delay_ms};
     buf_init(&t->claimed, CLAIMS_BYTES_MAX);
     buf_init(&t->value, SPACE_VALUE_MAX);
-    if (!pops(t) && client_lease_check_ttl(&t->op, params->ttl_ms) &&
-        (params->tries_max == 0 || params->retry_delay_ms > (uint64_t)LEASE_MOST_MS ||
-         snprintf(t->holder, sizeof(t->holder), "%s", params->holder) > CLIENT_HOLDER_MAX)) {
-        client_op_fail(&t->op, ERR_INVALID, "queue: no tries, a retry delay above 24 hours, or a holder above %d bytes",
-                       CLIENT_HOLDER_MAX);
+    if (!pops(t)) {
+        if (!client_lease_check_ttl(&t->op, params->ttl_ms)) {
+            return &t->op;
+        }
+        const int holder_size = snprintf(t->holder, sizeof(t->holder), "%s", params->holder);
+        if (params->tries_max == 0 || params->retry_delay_ms > (uint64_t)LEASE_MOST_MS ||
+            holder_size > CLIENT_HOLDER_MAX) {
+            client_op_fail(&t->op, ERR_INVALID,
+                           "queue: no tries, a retry delay above 24 hours, or a holder above %d bytes",
+                           CLIENT_HOLDER_MAX);
+            return &t->op;
+        }
     }
-    if (t->op.status == CLIENT_PENDING &&
-        client_space_name(&t->op, CLIENT_QUEUE_SPACES, params->name, t->claim.space)) {
+    if (client_space_name(&t->op, CLIENT_QUEUE_SPACES, params->name, t->claim.space)) {
         read_claims(t);
     }
     return &t->op;
@@ -385,7 +412,7 @@ void client_queue_undo(struct client_op *op) {
 int client_job_state(const struct client_op *op, struct client_lease *out) {
     const struct queue_take *t = (const struct queue_take *)op;
     if (op->status != CLIENT_PENDING || t->state != TAKE_HELD) {
-        return op->status == 0 ? CLIENT_DONE : op->status;
+        return client_op_stream_status(op);
     }
     *out = *client_lease_state(t->request);
     return 0;

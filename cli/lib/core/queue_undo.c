@@ -22,19 +22,21 @@ static void send_undo(struct queue_undo *u) {
     char id[2 * ID_SIZE + 1];
     client_random(u->op.client, random, sizeof(random));
     hex_encode(random, sizeof(random), id);
-    struct queue_steps s = {.position = &u->claim.position};
+    struct queue_steps steps = {.position = &u->claim.position};
     if (u->popped_from) {
-        queue_add_change(&s, SPACE_PUT, u->popped_from)->value = (struct space_bytes){u->value.bytes, u->value.size};
+        queue_add_change(&steps, SPACE_PUT, u->popped_from)->value =
+            (struct space_bytes){u->value.bytes, u->value.size};
     } else {
-        queue_add_condition(&s, SPACE_IF_LEASE, QUEUE_CLAIMS, u->claim.receipt);
-        struct space_step *step = queue_add_change(&s, SPACE_ADD, QUEUE_TRIES);
+        queue_add_condition(&steps, SPACE_IF_LEASE, QUEUE_CLAIMS, u->claim.receipt);
+        struct space_step *step = queue_add_change(&steps, SPACE_ADD, QUEUE_TRIES);
         step->add = -1;
         step->most = INT64_MAX;
-        s.all[s.count++] = client_lease_step(SPACE_RELEASE, u->claim.receipt);
+        steps.all[steps.count++] = client_lease_step(SPACE_RELEASE, u->claim.receipt);
     }
+
     const struct client_txn_params p = {.space = u->claim.space,
-                                        .steps = s.all,
-                                        .count = s.count,
+                                        .steps = steps.all,
+                                        .count = steps.count,
                                         .id = u->popped_from ? id : NULL,
                                         .persist_until_ms = client_now_ms(u->op.client) + RETRY_MS};
     (void)client_op_replace(&u->op, &u->undoing, client_txn(u->op.client, &u->op, &p));
@@ -49,9 +51,9 @@ static void undo_step(struct client_op *op) {
     } else if (!u->claiming) {
         send_undo(u);
     } else if (client_op_await(op, u->claiming)) {
-        const struct space_response *a = client_txn_response(u->claiming, NULL);
-        u->claim.receipt = a->revision;
-        if (a->held) {
+        const struct space_response *response = client_txn_response(u->claiming, NULL);
+        u->claim.receipt = response->revision;
+        if (response->held) {
             send_undo(u);
         } else {
             client_op_finish(op);
@@ -63,10 +65,10 @@ static void undo_release(struct client_op *op) {
     buf_release(&((struct queue_undo *)op)->value);
 }
 
-void queue_undo_take(struct client *c, struct client_op **claiming, const struct queue_claim *claim,
+void queue_undo_take(struct client *client, struct client_op **claiming, const struct queue_claim *claim,
                      const char *popped_from, struct buf *value) {
     static const struct client_op_type type = {.step = undo_step, .release = undo_release};
-    struct queue_undo *u = client_op_new(c, NULL, &type, sizeof(*u));
+    struct queue_undo *u = client_op_new(client, NULL, &type, sizeof(*u));
     if (u) {
         u->claim = *claim;
         u->popped_from = popped_from;
@@ -76,12 +78,12 @@ void queue_undo_take(struct client *c, struct client_op **claiming, const struct
     }
 }
 
-uint64_t client_queue_undo_wait_ms(const struct client *c) {
+uint64_t client_queue_undo_wait_ms(const struct client *client) {
     const struct client_op *op;
-    LIST_FOREACH(op, &c->ops, sibling) {
+    LIST_FOREACH(op, &client->ops, sibling) {
         if (op->type->step == undo_step && op->status == CLIENT_PENDING &&
             ((const struct queue_undo *)op)->popped_from) {
-            return c->retry_ms ? c->retry_ms : CLIENT_RETRY_MS;
+            return client->retry_ms ? client->retry_ms : CLIENT_RETRY_MS;
         }
     }
     return 0;

@@ -4,6 +4,7 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/registry.h"
 #include "cli/lib/core/spaces_internal.h"
+#include "crypto/minmax.h"
 
 #define KNOWN_EXTRA_MS 600000 /* by which the lease of the known key exceeds that of the listed one */
 #define KNOWN_TIMEOUT_MS 2000 /* a request for that key must not delay the renewal of the listed one for longer */
@@ -51,29 +52,29 @@ static uint64_t now_of(const struct registration_keeper *r) {
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */
 
-static void start(struct registration_keeper *r, enum registration_task task, struct instance_key *k,
+static void start(struct registration_keeper *r, enum registration_task task, struct instance_key *key,
                   struct client_op *request) {
     r->task = task;
-    r->key = k;
+    r->key = key;
     r->sent_ms = now_of(r);
     r->sent_version = r->version;
     (void)client_op_replace(&r->op, &r->request, request);
 }
 
-static void renew(struct registration_keeper *r, struct instance_key *k) {
+static void renew(struct registration_keeper *r, struct instance_key *key) {
     const struct client_renew_params p = {
-        .space = k->space, .lease = k->lease, .key = r->address, .timeouts = k->timeouts};
-    start(r, TASK_RENEW, k, client_lease_renew(r->op.client, &r->op, &p));
+        .space = key->space, .lease = key->lease, .key = r->address, .timeouts = key->timeouts};
+    start(r, TASK_RENEW, key, client_lease_renew(r->op.client, &r->op, &p));
 }
 
-static void prepare_grant(struct registration_keeper *r, struct instance_key *k) {
+static void prepare_grant(struct registration_keeper *r, struct instance_key *key) {
     uint8_t id[GRANT_ID_BYTES];
     client_random(r->op.client, id, sizeof(id));
-    hex_encode(id, sizeof(id), k->grant_id);
-    buf_clear(&k->grant_info);
-    buf_append(&k->grant_info, r->info.bytes, r->info.size);
-    k->grant_version = r->version;
-    k->renewed_ms = now_of(r); /* the lease may be as old as the first request */
+    hex_encode(id, sizeof(id), key->grant_id);
+    buf_clear(&key->grant_info);
+    buf_append(&key->grant_info, r->info.bytes, r->info.size);
+    key->grant_version = r->version;
+    key->renewed_ms = now_of(r); /* the lease may be as old as the first request */
 }
 
 /* With a new lease, or with the current one if the key still has it. A delayed attempt must not undo a later write. */
@@ -86,6 +87,7 @@ static void write_key(struct registration_keeper *r, struct instance_key *k) {
         client_op_fail(&r->op, info->error, "service %s: its description: %s", r->record_key, err_text(info->error));
         return;
     }
+
     const struct space_text key = space_text_from(r->address);
     const struct space_step steps[] = {
         {.kind = SPACE_IF_LEASE, .keys.key = key, .number = k->lease},
@@ -96,12 +98,13 @@ static void write_key(struct registration_keeper *r, struct instance_key *k) {
          .value = {info->bytes, info->size},
          .number = k->lease ? k->lease : LEASE_NEW},
         client_lease_step(SPACE_GRANT, k->ttl_ms)};
-    const struct client_txn_params p = {.space = k->space,
-                                        .steps = k->lease ? steps : steps + 2,
-                                        .count = k->lease ? 3 : 2,
-                                        .id = k->lease ? NULL : k->grant_id,
-                                        .idempotent = true,
-                                        .timeouts = k->timeouts};
+    struct client_txn_params p = {
+        .space = k->space, .steps = steps, .count = 3, .idempotent = true, .timeouts = k->timeouts};
+    if (k->lease == 0) { /* the grant replaces the conditions */
+        p.steps = steps + 2;
+        p.count = 2;
+        p.id = k->grant_id;
+    }
     start(r, TASK_WRITE, k, client_txn(r->op.client, &r->op, &p));
     r->sent_version = k->lease ? r->version : k->grant_version;
 }
@@ -113,38 +116,41 @@ static void verify_record(struct registration_keeper *r) {
     start(r, TASK_VERIFY, &r->listed, client_txn(r->op.client, &r->op, &p));
 }
 
-static void release(struct registration_keeper *r, struct instance_key *k) {
-    const struct space_step step = client_lease_step(SPACE_RELEASE, k->lease);
+static void release(struct registration_keeper *r, struct instance_key *key) {
+    const struct space_step step = client_lease_step(SPACE_RELEASE, key->lease);
     const struct client_txn_params p = {
-        .space = k->space, .steps = &step, .count = 1, .idempotent = true, .timeouts = k->timeouts};
-    start(r, TASK_RELEASE, k, client_txn(r->op.client, &r->op, &p));
+        .space = key->space, .steps = &step, .count = 1, .idempotent = true, .timeouts = key->timeouts};
+    start(r, TASK_RELEASE, key, client_txn(r->op.client, &r->op, &p));
 }
 
 /* ---- the next request ------------------------------------------------------------------------------------------- */
 
 /* The time of the key's next request. */
-static uint64_t due_ms(const struct registration_keeper *r, const struct instance_key *k) {
-    const uint64_t at_ms = k->written == r->version ? client_lease_due_ms(k->renewed_ms, k->ttl_ms) : 0;
-    return at_ms > k->retry_at_ms ? at_ms : k->retry_at_ms;
+static uint64_t due_ms(const struct registration_keeper *r, const struct instance_key *key) {
+    if (key->written != r->version) {
+        return key->retry_at_ms;
+    }
+    const uint64_t at_ms = client_lease_due_ms(key->renewed_ms, key->ttl_ms);
+    return MAX(at_ms, key->retry_at_ms);
 }
 
-static void keep_key(struct registration_keeper *r, struct instance_key *k) {
-    if (k->lease != 0 && now_of(r) >= client_lease_due_ms(k->renewed_ms, k->ttl_ms)) {
-        renew(r, k);
+static void keep_key(struct registration_keeper *r, struct instance_key *key) {
+    if (key->lease != 0 && now_of(r) >= client_lease_due_ms(key->renewed_ms, key->ttl_ms)) {
+        renew(r, key);
     } else {
-        write_key(r, k);
+        write_key(r, key);
     }
 }
 
 /* A lost instance returns only if it was not deregistered meanwhile, which the known key and the record show. */
 static void keep(struct registration_keeper *r) {
     const bool is_lost = r->listed.lease == 0;
+    const bool doubts_record = (r->unverified && r->ready) || (is_lost && r->persistent && !r->record_checked);
     if (now_of(r) < r->listed.retry_at_ms) {
         client_op_schedule_at(&r->op, r->listed.retry_at_ms);
     } else if (is_lost && r->known.lease != 0 && !r->known_checked) {
         renew(r, &r->known);
-    } else if (r->record_revision != 0 &&
-               ((r->unverified && r->ready) || (is_lost && r->persistent && !r->record_checked))) {
+    } else if (r->record_revision != 0 && doubts_record) {
         verify_record(r);
     } else if (now_of(r) >= due_ms(r, &r->listed)) {
         keep_key(r, &r->listed);
@@ -157,11 +163,12 @@ static void keep(struct registration_keeper *r) {
 
 /* The listed key goes last, or the instance would seem lost in between. */
 static void leave(struct registration_keeper *r) {
-    struct instance_key *k = r->known.lease != 0 || r->known.grant_id[0] != '\0' ? &r->known : &r->listed;
-    if (k->lease != 0) {
-        release(r, k);
-    } else if (k == &r->known) {
-        write_key(r, k); /* learns the lease of a request whose response is missing */
+    const bool may_be_known = r->known.lease != 0 || r->known.grant_id[0] != '\0';
+    struct instance_key *key = may_be_known ? &r->known : &r->listed;
+    if (key->lease != 0) {
+        release(r, key);
+    } else if (key == &r->known) {
+        write_key(r, key); /* learns the lease of a request whose response is missing */
     } else if (r->replaced) {
         client_op_fail(&r->op, ERR_NOT_FOUND, "service %s: another client deregistered it or registered it again",
                        r->record_key);
@@ -172,30 +179,30 @@ static void leave(struct registration_keeper *r) {
 
 /* ---- responses -------------------------------------------------------------------------------------------------- */
 
-static void key_written(struct registration_keeper *r, struct instance_key *k) {
-    const struct space_response *a = client_txn_response(r->request, NULL);
-    k->revision = a->revision;
-    if (!a->held) {
-        k->renewed_ms = 0; /* a renewal finds out why */
+static void key_written(struct registration_keeper *r, struct instance_key *key) {
+    const struct space_response *response = client_txn_response(r->request, NULL);
+    key->revision = response->revision;
+    if (!response->held) {
+        key->renewed_ms = 0; /* a renewal finds out why */
         return;
     }
-    if (k->lease == 0) {
-        k->lease = a->revision;
+    if (key->lease == 0) {
+        key->lease = response->revision;
         r->unverified = true;
     }
-    k->written = r->sent_version;
+    key->written = r->sent_version;
     r->persistent = true;
 }
 
-static void succeeded(struct registration_keeper *r, struct instance_key *k) {
+static void succeeded(struct registration_keeper *r, struct instance_key *key) {
     if (r->task == TASK_WRITE) {
-        key_written(r, k);
+        key_written(r, key);
     } else if (r->task == TASK_RENEW) {
-        k->renewed_ms = r->sent_ms;
-        r->known_checked = k == &r->known && r->listed.lease == 0;
+        key->renewed_ms = r->sent_ms;
+        r->known_checked = key == &r->known && r->listed.lease == 0;
         r->record_checked = false;
     } else if (r->task == TASK_RELEASE) {
-        k->lease = 0;
+        key->lease = 0;
     } else if (client_txn_response(r->request, NULL)->held) {
         r->record_checked = true;
         r->unverified = false;
@@ -204,38 +211,38 @@ static void succeeded(struct registration_keeper *r, struct instance_key *k) {
     }
 }
 
-static void failed(struct registration_keeper *r, struct instance_key *k, int status) {
-    const bool is_essential = k == &r->listed || r->listed.lease == 0;
+static void failed(struct registration_keeper *r, struct instance_key *key, int status) {
+    const bool is_essential = key == &r->listed || r->listed.lease == 0;
     r->known_checked = r->record_checked = false;
-    if (r->leaving && k == &r->known) {
-        k->lease = 0;
-        k->grant_id[0] = '\0';
+    if (r->leaving && key == &r->known) {
+        key->lease = 0;
+        key->grant_id[0] = '\0';
     } else if (r->leaving || !r->persistent) {
         client_op_fail_as(&r->op, r->request);
     } else if (status == ERR_EXPIRED) {
-        k->lease = k->written = 0;
+        key->lease = key->written = 0;
     } else if (status == ERR_NOT_FOUND && is_essential) {
         r->leaving = r->replaced = true;
     } else if (is_essential) {
         r->listed.retry_at_ms = now_of(r) + RETRY_MS;
     } else {
-        k->retry_at_ms = now_of(r) + KNOWN_RETRY_MS;
+        key->retry_at_ms = now_of(r) + KNOWN_RETRY_MS;
     }
 }
 
 static void request_ended(struct registration_keeper *r) {
-    struct instance_key *k = r->key;
+    struct instance_key *key = r->key;
     const int status = r->request->status;
     r->unreachable = status == ERR_UNREACHABLE;
-    r->ready |= k == &r->known;
+    r->ready |= key == &r->known;
     /* A full disk refuses a retry, although an earlier attempt with this id may still commit. */
     if (r->task == TASK_WRITE && status != ERR_NO_SPACE && !client_is_node_failure(status)) {
-        k->grant_id[0] = '\0';
+        key->grant_id[0] = '\0';
     }
     if (status == 0) {
-        succeeded(r, k);
+        succeeded(r, key);
     } else {
-        failed(r, k, status);
+        failed(r, key, status);
     }
     client_op_free(r->request);
     r->request = NULL;
@@ -249,8 +256,13 @@ static void registration_step(struct client_op *op) {
     if (r->request && r->request->status != CLIENT_PENDING) {
         request_ended(r);
     }
-    if (op->status == CLIENT_PENDING && !r->request) {
-        (r->leaving ? leave : keep)(r);
+    if (op->status != CLIENT_PENDING || r->request) {
+        return;
+    }
+    if (r->leaving) {
+        leave(r);
+    } else {
+        keep(r);
     }
 }
 
@@ -261,24 +273,24 @@ static void registration_release(struct client_op *op) {
     buf_release(&r->known.grant_info);
 }
 
-static void take_params(struct registration_keeper *r, const struct client_register_params *p) {
-    r->record_revision = p->record_revision;
-    r->persistent = r->ready = p->persistent || p->lease != 0;
-    r->unverified = p->lease != 0;
-    r->listed.ttl_ms = p->ttl_ms;
-    r->listed.timeouts = client_lease_timeouts(p->ttl_ms);
-    r->listed.lease = p->lease;
-    r->listed.written = p->lease ? r->version : 0;
-    r->known.ttl_ms = client_earlier(p->ttl_ms + KNOWN_EXTRA_MS, (uint64_t)LEASE_MOST_MS);
+static void take_params(struct registration_keeper *r, const struct client_register_params *params) {
+    r->record_revision = params->record_revision;
+    r->persistent = r->ready = params->persistent || params->lease != 0;
+    r->unverified = params->lease != 0;
+    r->listed.ttl_ms = params->ttl_ms;
+    r->listed.timeouts = client_lease_timeouts(params->ttl_ms);
+    r->listed.lease = params->lease;
+    r->listed.written = params->lease ? r->version : 0;
+    r->known.ttl_ms = client_earlier(params->ttl_ms + KNOWN_EXTRA_MS, (uint64_t)LEASE_MOST_MS);
     r->known.timeouts = (struct client_timeouts){.idle_timeout_ms = KNOWN_TIMEOUT_MS, .retry_ms = 1};
-    r->known.lease = p->known_lease;
-    r->known.written = p->known_lease ? r->version : 0;
+    r->known.lease = params->known_lease;
+    r->known.written = params->known_lease ? r->version : 0;
 }
 
-struct client_op *client_service_register(struct client *c, struct client_op *parent,
+struct client_op *client_service_register(struct client *client, struct client_op *parent,
                                           const struct client_register_params *params) {
     static const struct client_op_type type = {.step = registration_step, .release = registration_release};
-    struct registration_keeper *r = client_op_new(c, parent, &type, sizeof(*r));
+    struct registration_keeper *r = client_op_new(client, parent, &type, sizeof(*r));
     if (!r) {
         return NULL;
     }
@@ -299,7 +311,7 @@ struct client_op *client_service_register(struct client *c, struct client_op *pa
 int client_service_state(const struct client_op *op, struct client_registration *out) {
     const struct registration_keeper *r = (const struct registration_keeper *)op;
     if (op->status != CLIENT_PENDING || !r->ready) {
-        return op->status == 0 ? CLIENT_DONE : op->status;
+        return client_op_stream_status(op);
     }
     *out = (struct client_registration){.lease = r->listed.lease,
                                         .known_lease = r->known.lease,

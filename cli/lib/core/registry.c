@@ -22,12 +22,12 @@ bool client_service_record_key(struct client_op *op, const char *name, const cha
     return true;
 }
 
-struct client_op *client_service_turn(struct client *c, struct client_op *parent, const char *name) {
+struct client_op *client_service_turn(struct client *client, struct client_op *parent, const char *name) {
     const struct space_step step = {
         .when = SPACE_THEN, .kind = SPACE_ADD, .keys.key = space_text_from(TURN_KEY), .add = 1, .most = INT64_MAX};
     struct client_joined_name space = client_join_name(CLIENT_SERVICE_KNOWN_SPACES, name);
     const struct client_txn_params p = {.space = space.text, .steps = &step, .count = 1, .idempotent = true};
-    return client_txn(c, parent, &p);
+    return client_txn(client, parent, &p);
 }
 
 /* ---- deregistering ---------------------------------------------------------------------------------------------- */
@@ -50,7 +50,9 @@ static void deregistration_step(struct client_op *op) {
     if (has_request && !client_op_await(op, d->txn)) {
         return;
     }
-    d->changes += has_request ? client_txn_response(d->txn, NULL)->changes : 0;
+    if (has_request) {
+        d->changes += client_txn_response(d->txn, NULL)->changes;
+    }
     if (d->started < REMOVALS) {
         const char *key = d->started == REMOVE_RECORD ? d->record_key : d->address;
         const struct space_step step = {.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = space_text_from(key)};
@@ -63,17 +65,27 @@ static void deregistration_step(struct client_op *op) {
     }
 }
 
-struct client_op *client_service_deregister(struct client *c, struct client_op *parent, const char *name,
+struct client_op *client_service_deregister(struct client *client, struct client_op *parent, const char *name,
                                             const char *address) {
     static const struct client_op_type type = {.step = deregistration_step};
-    struct deregistration *d = client_op_new(c, parent, &type, sizeof(*d));
-    if (d && client_space_name(&d->op, CLIENT_SERVICE_KNOWN_SPACES, name, d->spaces[REMOVE_KNOWN]) &&
-        client_space_name(&d->op, CLIENT_SERVICE_SPACES, name, d->spaces[REMOVE_LISTED]) &&
-        client_space_name(&d->op, "", CLIENT_SERVICE_RECORDS, d->spaces[REMOVE_RECORD]) &&
-        client_service_record_key(&d->op, name, address, d->record_key)) {
-        (void)snprintf(d->address, sizeof(d->address), "%s", address);
+    struct deregistration *d = client_op_new(client, parent, &type, sizeof(*d));
+    if (!d) {
+        return NULL;
     }
-    return d ? &d->op : NULL;
+    if (!client_space_name(&d->op, CLIENT_SERVICE_KNOWN_SPACES, name, d->spaces[REMOVE_KNOWN])) {
+        return &d->op;
+    }
+    if (!client_space_name(&d->op, CLIENT_SERVICE_SPACES, name, d->spaces[REMOVE_LISTED])) {
+        return &d->op;
+    }
+    if (!client_space_name(&d->op, "", CLIENT_SERVICE_RECORDS, d->spaces[REMOVE_RECORD])) {
+        return &d->op;
+    }
+    if (!client_service_record_key(&d->op, name, address, d->record_key)) {
+        return &d->op;
+    }
+    (void)snprintf(d->address, sizeof(d->address), "%s", address);
+    return &d->op;
 }
 
 /* ---- listing ---------------------------------------------------------------------------------------------------- */
@@ -141,21 +153,28 @@ static void list_release(struct client_op *op) {
     buf_release(&l->known.encoded);
 }
 
-struct client_op *client_service_list(struct client *c, struct client_op *parent, const char *name) {
+struct client_op *client_service_list(struct client *client, struct client_op *parent, const char *name) {
     static const struct client_op_type type = {.step = list_step, .release = list_release};
-    struct service_list *l = client_op_new(c, parent, &type, sizeof(*l));
-    if (l && client_space_name(&l->op, CLIENT_SERVICE_KNOWN_SPACES, name, l->known.space) &&
-        client_space_name(&l->op, CLIENT_SERVICE_SPACES, name, l->listed.space)) {
-        buf_init(&l->listed.encoded, SIZE_MAX);
-        buf_init(&l->known.encoded, SIZE_MAX);
-        read_rows(l, &l->listed);
+    struct service_list *l = client_op_new(client, parent, &type, sizeof(*l));
+    if (!l) {
+        return NULL;
     }
-    return l ? &l->op : NULL;
+    if (!client_space_name(&l->op, CLIENT_SERVICE_KNOWN_SPACES, name, l->known.space)) {
+        return &l->op;
+    }
+    if (!client_space_name(&l->op, CLIENT_SERVICE_SPACES, name, l->listed.space)) {
+        return &l->op;
+    }
+    buf_init(&l->listed.encoded, SIZE_MAX);
+    buf_init(&l->known.encoded, SIZE_MAX);
+    read_rows(l, &l->listed);
+    return &l->op;
 }
 
 /* Both lists are sorted, so this is a merge. */
 static bool is_listed(struct service_list *l, struct space_text address) {
-    const struct space_keys same = {.key = address}, below = {.span = SPACE_UNTIL, .last = address};
+    const struct space_keys same = {.key = address};
+    const struct space_keys below = {.span = SPACE_UNTIL, .last = address};
     struct rows_reader rest = l->compared;
     struct space_row row;
     while (rows_next(&rest, &row) == 0) {

@@ -31,7 +31,7 @@ struct client_registration {
 
 /* Keeps the instance in the list, and lists it again after its lease has expired. Fails with ERR_NOT_FOUND when another
  * client has ended the registration. Freeing the operation lets the leases expire, so the instance becomes lost. */
-struct client_op *client_service_register(struct client *c, struct client_op *parent,
+struct client_op *client_service_register(struct client *client, struct client_op *parent,
                                           const struct client_register_params *params);
 /* Returns CLIENT_PENDING until the first attempt on both keys has ended, and then 0, CLIENT_DONE or the error. */
 int client_service_state(const struct client_op *op, struct client_registration *out);
@@ -40,7 +40,7 @@ void client_service_update(struct client_op *op, struct space_bytes info);
 void client_service_leave(struct client_op *op);
 
 /* Removes an instance and its record, for any keeper. ERR_NOT_FOUND if there is neither. */
-struct client_op *client_service_deregister(struct client *c, struct client_op *parent, const char *name,
+struct client_op *client_service_deregister(struct client *client, struct client_op *parent, const char *name,
                                             const char *address);
 
 struct client_instance {
@@ -50,13 +50,13 @@ struct client_instance {
 };
 
 /* Lists the instances, and then the lost ones. Without a quorum it reads the node's own replica. */
-struct client_op *client_service_list(struct client *c, struct client_op *parent, const char *name);
+struct client_op *client_service_list(struct client *client, struct client_op *parent, const char *name);
 /* Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. The instance lasts as long as the operation. */
 int client_service_next(struct client_op *op, struct client_instance *out);
 bool client_service_list_is_stale(const struct client_op *op);
 
 /* Advances the round-robin counter that all clients of a service share. The result is that of client_txn, and its row
  * has the number. */
-struct client_op *client_service_turn(struct client *c, struct client_op *parent, const char *name);
+struct client_op *client_service_turn(struct client *client, struct client_op *parent, const char *name);
 
 #endif

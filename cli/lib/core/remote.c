@@ -7,6 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/knock.h"
+#include "crypto/minmax.h"
 
 #define BATCH_MAX ((size_t)4 * SESSION_PLAIN_MAX)
 #define WIRE_KEPT ((size_t)4096) /* an idle connection frees a larger buffer */
@@ -19,10 +20,10 @@ static const struct client_endpoint *endpoint_of(const struct client_conn *conn)
 }
 
 static struct client_endpoint remote_endpoint(const uint8_t id[IDENTITY_PUBLIC_SIZE], const char *address) {
-    struct client_endpoint e = {.remote = true};
-    memcpy(e.id, id, sizeof(e.id));
-    memcpy(e.address, address, strlen(address));
-    return e;
+    struct client_endpoint endpoint = {.remote = true};
+    memcpy(endpoint.id, id, sizeof(endpoint.id));
+    memcpy(endpoint.address, address, strlen(address));
+    return endpoint;
 }
 
 /* ---- credentials ------------------------------------------------------------------------------------------------ */
@@ -44,85 +45,92 @@ int client_credentials_from_ticket(const struct ticket *ticket, const uint8_t se
     return 0;
 }
 
-const struct client_credentials *client_credentials(const struct client *c) {
-    return c->remote ? &c->remote->credentials : NULL;
+const struct client_credentials *client_credentials(const struct client *client) {
+    return client->remote ? &client->remote->credentials : NULL;
 }
 
-const struct access_record *client_own_record(const struct client *c, uint64_t *ret_expires_ms) {
-    *ret_expires_ms = c->remote ? c->remote->expires_ms : 0;
-    return c->remote ? &c->remote->record : NULL;
+const struct access_record *client_own_record(const struct client *client, uint64_t *ret_expires_ms) {
+    if (!client->remote) {
+        *ret_expires_ms = 0;
+        return NULL;
+    }
+    *ret_expires_ms = client->remote->expires_ms;
+    return &client->remote->record;
 }
 
-const char *client_txn_ids_prefix(const struct client *c) {
-    return c->remote ? c->remote->credentials.txn_ids : ACCESS_TXN_IDS;
+const char *client_txn_ids_prefix(const struct client *client) {
+    return client->remote ? client->remote->credentials.txn_ids : ACCESS_TXN_IDS;
 }
 
 /* ---- endpoints -------------------------------------------------------------------------------------------------- */
 
-uint32_t client_endpoints(const struct client *c, struct client_endpoint out[CLIENT_ENDPOINTS_MAX]) {
-    for (uint32_t i = 0; i < c->node_count; i++) {
-        out[i] = c->nodes[(c->current + i) % c->node_count].endpoint;
+uint32_t client_endpoints(const struct client *client, struct client_endpoint out[CLIENT_ENDPOINTS_MAX]) {
+    for (uint32_t i = 0; i < client->node_count; i++) {
+        out[i] = client->nodes[(client->current + i) % client->node_count].endpoint;
     }
-    return c->node_count;
+    return client->node_count;
 }
 
-uint64_t client_endpoints_revision(const struct client *c) {
-    return c->remote ? c->remote->endpoints_revision : 0;
+uint64_t client_endpoints_revision(const struct client *client) {
+    return client->remote ? client->remote->endpoints_revision : 0;
 }
 
-static bool is_endpoint(const struct client_endpoint *e, const struct access_node *node) {
-    return memcmp(e->id, node->id, sizeof(e->id)) == 0 && strcmp(e->address, node->addr) == 0;
+static bool is_endpoint(const struct client_endpoint *endpoint, const struct access_node *node) {
+    return memcmp(endpoint->id, node->id, sizeof(endpoint->id)) == 0 && strcmp(endpoint->address, node->addr) == 0;
 }
 
-static void remove_endpoint(struct client *c, uint32_t index) {
+static void remove_endpoint(struct client *client, uint32_t index) {
     struct client_conn *conn;
-    CHECK(c->node_count > 1);
-    LIST_FOREACH(conn, &c->conns, link) {
+    CHECK(client->node_count > 1);
+    LIST_FOREACH(conn, &client->conns, link) {
         if (conn->node == index) {
             client_conn_fail(conn, ERR_CLOSED, NULL);
             conn->node = 0;
-        } else {
-            conn->node -= conn->node > index;
+        } else if (conn->node > index) {
+            conn->node--;
         }
     }
-    c->node_count--;
-    memmove(&c->nodes[index], &c->nodes[index + 1], (c->node_count - index) * sizeof(*c->nodes));
-    c->current = (c->current - (c->current > index)) % c->node_count;
-    c->remote->endpoints_revision++;
+    client->node_count--;
+    memmove(&client->nodes[index], &client->nodes[index + 1], (client->node_count - index) * sizeof(*client->nodes));
+    client->current = (client->current - (client->current > index)) % client->node_count;
+    client->remote->endpoints_revision++;
 }
 
 /* A member that is no longer listed may have been removed, so its key must no longer be trusted. The sender's endpoint
  * stays even if it is not listed: it works, perhaps through a forwarded port. Behind an address by hand, that keeps the
  * sender's key. */
 static void replace_endpoints(struct client_conn *sender, const struct access_node *nodes, uint32_t count) {
-    struct client *c = sender->client;
+    struct client *client = sender->client;
     bool known[ACCESS_NODES_MAX] = {0}, keeps_key = endpoint_of(sender)->by_hand;
     if (!keeps_key) { /* another connection may have exchanged the key meanwhile */
-        memcpy(c->nodes[sender->node].endpoint.id, sender->session->id, IDENTITY_PUBLIC_SIZE);
+        memcpy(client->nodes[sender->node].endpoint.id, sender->session->id, IDENTITY_PUBLIC_SIZE);
     }
     for (uint32_t k = 0; k < count; k++) {
         keeps_key = keeps_key && memcmp(nodes[k].id, sender->session->id, sizeof(nodes[k].id)) != 0;
     }
-    for (uint32_t i = c->node_count; i-- > 0;) {
-        bool stays = i == sender->node || c->nodes[i].endpoint.by_hand;
-        if (keeps_key && memcmp(c->nodes[i].endpoint.id, sender->session->id, IDENTITY_PUBLIC_SIZE) == 0) {
+
+    for (uint32_t i = client->node_count; i-- > 0;) {
+        bool stays = i == sender->node || client->nodes[i].endpoint.by_hand;
+        if (keeps_key && memcmp(client->nodes[i].endpoint.id, sender->session->id, IDENTITY_PUBLIC_SIZE) == 0) {
             stays = true;
             keeps_key = false;
         }
         for (uint32_t k = 0; k < count; k++) {
-            if (!known[k] && is_endpoint(&c->nodes[i].endpoint, &nodes[k])) {
+            if (!known[k] && is_endpoint(&client->nodes[i].endpoint, &nodes[k])) {
                 stays = known[k] = true;
             }
         }
         if (!stays) {
-            remove_endpoint(c, i);
+            remove_endpoint(client, i);
         }
     }
+
     for (uint32_t k = 0; k < count; k++) {
         if (!known[k]) {
-            CHECK(c->node_count < CLIENT_ENDPOINTS_MAX);
-            c->nodes[c->node_count++] = (struct client_node){.endpoint = remote_endpoint(nodes[k].id, nodes[k].addr)};
-            c->remote->endpoints_revision++;
+            CHECK(client->node_count < CLIENT_ENDPOINTS_MAX);
+            client->nodes[client->node_count++] =
+                (struct client_node){.endpoint = remote_endpoint(nodes[k].id, nodes[k].addr)};
+            client->remote->endpoints_revision++;
         }
     }
 }
@@ -138,19 +146,23 @@ static bool address_valid(const char *address) {
     return size > 0 && address[size] == '\0';
 }
 
-static void note_admission(struct client_conn *conn, const struct client_message *m) {
+static void note_admission(struct client_conn *conn, const struct client_message *message) {
     struct client_remote *r = conn->client->remote;
     char txn_ids[ACCESS_TXN_IDS_SIZE] = "";
-    r->record = (struct access_record){.grant.rights.access = m->u.access.access};
+    r->record = (struct access_record){.grant.rights.access = message->u.access.access};
     memcpy(r->record.key, r->credentials.identity.public_key, sizeof(r->record.key));
-    memcpy(r->record.grant.name, m->u.access.name.bytes, m->u.access.name.size);
-    memcpy(r->record.grant.rights.prefixes, m->u.access.prefixes.bytes, m->u.access.prefixes.size);
-    r->expires_ms = m->u.access.expires_ms;
+    memcpy(r->record.grant.name, message->u.access.name.bytes, message->u.access.name.size);
+    memcpy(r->record.grant.rights.prefixes, message->u.access.prefixes.bytes, message->u.access.prefixes.size);
+    r->expires_ms = message->u.access.expires_ms;
     r->credentials.login = (struct access_hello){0};
     access_txn_ids_prefix(&r->record.grant.rights, txn_ids);
-    r->endpoints_revision += strcmp(txn_ids, r->credentials.txn_ids) != 0; /* its prefixes have changed */
+    if (strcmp(txn_ids, r->credentials.txn_ids) != 0) {
+        r->endpoints_revision++; /* its prefixes have changed */
+    }
     memcpy(r->credentials.txn_ids, txn_ids, sizeof(txn_ids));
-    r->endpoints_revision += !conn->session->admitted && conn->node != 0; /* the next process starts with this node */
+    if (!conn->session->admitted && conn->node != 0) {
+        r->endpoints_revision++; /* the next process starts with this node */
+    }
     conn->session->admitted = true;
 }
 
@@ -167,6 +179,7 @@ int client_session_access(struct client_conn *conn, const struct client_frame *f
         client_conn_fail(conn, m->u.access.status, message);
         return 0;
     }
+
     while ((rc = rows_next(&rows, &nodes[count])) == 0 && address_valid(nodes[count].addr)) {
         count++;
     }
@@ -201,51 +214,59 @@ static int new_noise(struct client_conn *conn, const struct access_prologue *pro
                                     .hello = payload.bytes,
                                     .hello_size = payload.size};
     client_random(conn->client, params.ephemeral_secret, sizeof(params.ephemeral_secret));
-    int rc = payload.error ? payload.error : session_new(&params, &conn->session->noise);
+    int rc = payload.error;
+    if (rc == 0) {
+        rc = session_new(&params, &conn->session->noise);
+    }
     explicit_bzero(params.ephemeral_secret, sizeof(params.ephemeral_secret));
     buf_release(&payload);
     return rc;
 }
 
-void client_session_start(struct client_conn *conn) {
+static int begin_handshake(struct client_conn *conn) {
     const struct access_prologue prologue = access_prologue_of(conn->client->remote->credentials.swarm);
     uint8_t dh[32] = {0}, key[KNOCK_KEY_SIZE], *knock;
-    struct client_session *s = conn->session = calloc(1, sizeof(*s));
-    if (!s) {
-        client_conn_fail(conn, ERR_NOMEM, NULL);
-        return;
+    struct client_session *session = conn->session = calloc(1, sizeof(*session));
+    if (!session) {
+        return ERR_NOMEM;
     }
-    buf_init(&s->wire, 2 * BATCH_MAX);
-    s->for_any = endpoint_of(conn)->by_hand || conn->client->nodes[conn->node].knocks_for_any;
-    int rc = s->for_any ? 0 : identity_dh_public(endpoint_of(conn)->id, dh);
-    rc = rc ? rc : new_noise(conn, &prologue);
-    rc = rc ? rc : wire_reserve(conn, KNOCK_SIZE, &knock);
-    rc = rc ? rc : session_start(s->noise, wire_reserve, conn);
-    if (rc != 0) {
-        client_conn_fail(conn, rc, NULL);
-        return;
+    buf_init(&session->wire, 2 * BATCH_MAX);
+    session->for_any = endpoint_of(conn)->by_hand || conn->client->nodes[conn->node].knocks_for_any;
+    if (!session->for_any) {
+        TRY(identity_dh_public(endpoint_of(conn)->id, dh));
     }
+    TRY(new_noise(conn, &prologue));
+    TRY(wire_reserve(conn, KNOCK_SIZE, &knock));
+    TRY(session_start(session->noise, wire_reserve, conn));
     knock_key(prologue.bytes, sizeof(prologue.bytes), dh, key);
-    knock_make(key, s->wire.bytes + KNOCK_SIZE, SESSION_FIRST_SIZE, s->wire.bytes);
+    knock_make(key, session->wire.bytes + KNOCK_SIZE, SESSION_FIRST_SIZE, session->wire.bytes);
+    return 0;
 }
 
-void client_session_free(struct client_session *s) {
-    if (s) {
-        session_free(s->noise);
-        buf_release(&s->wire);
-        free(s);
+void client_session_start(struct client_conn *conn) {
+    const int rc = begin_handshake(conn);
+    if (rc != 0) {
+        client_conn_fail(conn, rc, NULL);
+    }
+}
+
+void client_session_free(struct client_session *session) {
+    if (session) {
+        session_free(session->noise);
+        buf_release(&session->wire);
+        free(session);
     }
 }
 
 /* Returns the endpoint of the member that has proved its key, or NULL. */
 static struct client_endpoint *find_proved(const struct client_conn *conn) {
-    const struct client *c = conn->client;
-    for (uint32_t i = 0; i < c->node_count; i++) {
-        struct client_endpoint *e = &c->nodes[(conn->node + i) % c->node_count].endpoint;
+    const struct client *client = conn->client;
+    for (uint32_t i = 0; i < client->node_count; i++) {
+        struct client_endpoint *endpoint = &client->nodes[(conn->node + i) % client->node_count].endpoint;
         uint8_t dh[32];
-        if (!e->by_hand && identity_dh_public(e->id, dh) == 0 &&
+        if (!endpoint->by_hand && identity_dh_public(endpoint->id, dh) == 0 &&
             memcmp(dh, session_remote_key(conn->session->noise), sizeof(dh)) == 0) {
-            return e;
+            return endpoint;
         }
     }
     return NULL;
@@ -280,12 +301,22 @@ void client_session_receive(struct client_conn *conn, const uint8_t *bytes, size
     if (rc == 0 || conn->state == CLIENT_CONN_CLOSING) {
         return;
     }
-    (void)snprintf(message, sizeof(message),
-                   conn->session->admitted ? "node at %s: the connection delivered corrupt data; check the network"
-                                           : "%s did not prove the key of a member that this login knows; check the "
-                                             "network, or log in with a new ticket",
-                   endpoint_of(conn)->address);
-    client_conn_fail(conn, rc == ERR_NOMEM ? rc : ERR_CLOSED, rc == ERR_NOMEM ? NULL : message);
+    if (rc == ERR_NOMEM) {
+        client_conn_fail(conn, rc, NULL);
+        return;
+    }
+
+    const char *address = endpoint_of(conn)->address;
+    if (conn->session->admitted) {
+        (void)snprintf(message, sizeof(message), "node at %s: the connection delivered corrupt data; check the network",
+                       address);
+    } else {
+        (void)snprintf(message, sizeof(message),
+                       "%s did not prove the key of a member that this login knows; check the "
+                       "network, or log in with a new ticket",
+                       address);
+    }
+    client_conn_fail(conn, ERR_CLOSED, message);
 }
 
 void client_session_closed(struct client_conn *conn, int status, const char *message) {
@@ -303,30 +334,31 @@ void client_session_closed(struct client_conn *conn, int status, const char *mes
 }
 
 const uint8_t *client_session_output(struct client_conn *conn, size_t *ret_size) {
-    struct client_session *s = conn->session;
+    struct client_session *session = conn->session;
     size_t waiting = conn->out.size - conn->out_sent;
-    if (s->wire.size == 0 && s->admitted && waiting > 0) {
-        s->plain_size = waiting < BATCH_MAX ? waiting : BATCH_MAX;
-        if (session_send(s->noise, conn->out.bytes + conn->out_sent, s->plain_size, wire_reserve, conn) != 0) {
+    if (session->wire.size == 0 && session->admitted && waiting > 0) {
+        session->plain_size = MIN(waiting, BATCH_MAX);
+        if (session_send(session->noise, conn->out.bytes + conn->out_sent, session->plain_size, wire_reserve, conn) !=
+            0) {
             client_conn_fail(conn, ERR_NOMEM, NULL);
             return NULL;
         }
     }
-    if (s->wire.size == 0 && conn->open_count == 0 && s->wire.capacity > WIRE_KEPT) {
-        buf_release(&s->wire);
+    if (session->wire.size == 0 && conn->open_count == 0 && session->wire.capacity > WIRE_KEPT) {
+        buf_release(&session->wire);
     }
-    *ret_size = s->wire.size - s->wire_sent;
-    return *ret_size > 0 ? s->wire.bytes + s->wire_sent : NULL;
+    *ret_size = session->wire.size - session->wire_sent;
+    return *ret_size > 0 ? session->wire.bytes + session->wire_sent : NULL;
 }
 
-size_t client_session_sent(struct client_session *s, size_t size) {
-    size_t plain_size = s->plain_size;
-    CHECK(size <= s->wire.size - s->wire_sent);
-    s->wire_sent += size;
-    if (s->wire_sent < s->wire.size) {
+size_t client_session_sent(struct client_session *session, size_t size) {
+    size_t plain_size = session->plain_size;
+    CHECK(size <= session->wire.size - session->wire_sent);
+    session->wire_sent += size;
+    if (session->wire_sent < session->wire.size) {
         return 0;
     }
-    buf_clear(&s->wire);
-    s->wire_sent = s->plain_size = 0;
+    buf_clear(&session->wire);
+    session->wire_sent = session->plain_size = 0;
     return plain_size;
 }

@@ -19,18 +19,18 @@ int client_credentials_from_ticket(const struct ticket *ticket, const uint8_t se
 
 /* These two return NULL for a local client. The record has the name, rights and key of the last admission, and its
  * name is empty before the first one. */
-const struct client_credentials *client_credentials(const struct client *c);
-const struct access_record *client_own_record(const struct client *c, uint64_t *ret_expires_ms);
+const struct client_credentials *client_credentials(const struct client *client);
+const struct access_record *client_own_record(const struct client *client, uint64_t *ret_expires_ms);
 /* The prefix of the spaces in which this client records transaction ids. */
-const char *client_txn_ids_prefix(const struct client *c);
+const char *client_txn_ids_prefix(const struct client *client);
 
 /* Writes the endpoints, starting with the one in use, and returns their number. */
-uint32_t client_endpoints(const struct client *c, struct client_endpoint out[CLIENT_ENDPOINTS_MAX]);
+uint32_t client_endpoints(const struct client *client, struct client_endpoint out[CLIENT_ENDPOINTS_MAX]);
 /* Rises whenever a remote client should store its endpoints again. */
-uint64_t client_endpoints_revision(const struct client *c);
+uint64_t client_endpoints_revision(const struct client *client);
 
 /* Lists all tickets (CLIENT_INVITES) or all remote clients (CLIENT_RECORDS). Returns NULL if memory runs out. */
-struct client_op *client_list_access(struct client *c, enum client_kind kind);
+struct client_op *client_list_access(struct client *client, enum client_kind kind);
 /* Takes the next struct client_ticket or struct access_record. Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. */
 int client_list_access_next(struct client_op *op, void *ret_row);
 

@@ -24,13 +24,13 @@ struct client_session {
 
 /* Queues the knock and the first handshake message. On failure the connection fails. */
 void client_session_start(struct client_conn *conn);
-void client_session_free(struct client_session *s); /* NULL is fine */
+void client_session_free(struct client_session *session); /* NULL is fine */
 /* Passes the decrypted bytes to `plain`, with the connection as its context. On failure the connection fails. */
 void client_session_receive(struct client_conn *conn, const uint8_t *bytes, size_t size, session_plain *plain);
 /* Returns the next bytes for the socket, or NULL if there are none. May fail the connection. */
 const uint8_t *client_session_output(struct client_conn *conn, size_t *ret_size);
 /* The socket has taken `size` bytes. Returns the number of bytes of conn->out that have now been sent. */
-size_t client_session_sent(struct client_session *s, size_t size);
+size_t client_session_sent(struct client_session *session, size_t size);
 /* The socket has failed. Fails the connection with the likely cause. */
 void client_session_closed(struct client_conn *conn, int status, const char *message);
 /* Handles an ACCESS frame. ERR_PROTOCOL. */

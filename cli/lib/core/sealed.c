@@ -19,32 +19,41 @@ bool sealed_fail(struct sealed *s, int status, const char *cause) {
 }
 
 bool sealed_fail_for_name(struct sealed *s, int status) {
-    return sealed_fail(
-        s, status,
-        status == ERR_TOO_LARGE
-            ? "the name is too long: encrypted, a key may have 1024 bytes, and each part takes 1.6 times "
-              "its size and at least 26; shorten it"
-        : status == ERR_IO ? "encrypted names need AES from libcrypto.so.3; install OpenSSL 3"
-                           : err_text(status));
+    if (status == ERR_TOO_LARGE) {
+        return sealed_fail(s, status,
+                           "the name is too long: encrypted, a key may have 1024 bytes, and each part takes 1.6 times "
+                           "its size and at least 26; shorten it");
+    }
+    if (status == ERR_IO) {
+        return sealed_fail(s, status, "encrypted names need AES from libcrypto.so.3; install OpenSSL 3");
+    }
+    return sealed_fail(s, status, err_text(status));
 }
 
 /* A node shortens a long name, which then cannot be decrypted. It is most likely that of the operation. */
 bool sealed_fail_as_child(struct sealed *s) {
     char bucket[NAME_BUCKET_MAX + 3], plain[NAME_TEXT_MAX + 1], shown[NAME_SHOWN_SIZE];
     const size_t key_at = s->name.key_at;
-    const char *message = s->child ? client_op_error(s->child) : "";
+    const char *message = "";
+    if (s->child) {
+        message = client_op_error(s->child);
+    }
+
     (void)snprintf(bucket, sizeof(bucket), " %.*s", (int)key_at, s->name.plain);
     const char *found = strstr(message, bucket);
     if (!found) {
         client_op_fail_as(&s->op, s->child);
         return false;
     }
-    const char *key = found + strlen(bucket), *rest = key + strspn(key, STORED_CHARACTERS);
+    const char *key = found + strlen(bucket);
+    const char *rest = key + strspn(key, STORED_CHARACTERS);
     memcpy(plain, s->name.plain, key_at);
     const bool is_whole = name_cipher_decrypt(s->key, key, (size_t)(rest - key), plain + key_at) == 0;
     const char *name = is_whole ? plain : s->name.plain;
     name_show(name, strlen(name), shown);
-    rest += strncmp(rest, SHORTENED, strlen(SHORTENED)) == 0 ? strlen(SHORTENED) : 0;
+    if (strncmp(rest, SHORTENED, strlen(SHORTENED)) == 0) {
+        rest += strlen(SHORTENED);
+    }
     client_op_fail(&s->op, s->child->status, "%.*s %s%s", (int)(found - message), message, shown, rest);
     return false;
 }
@@ -55,40 +64,58 @@ bool sealed_set_name(struct sealed *s, struct client_text name, struct sealed_na
     memcpy(out->stored, out->plain, out->key_at);
     const int rc =
         name_cipher_encrypt(s->key, name.bytes + out->key_at, name.size - out->key_at, out->stored + out->key_at);
-    return rc == 0 || sealed_fail_for_name(s, rc);
+    if (rc != 0) {
+        return sealed_fail_for_name(s, rc);
+    }
+    return true;
 }
 
 bool sealed_set_child(struct sealed *s, struct client_op *child) {
     client_op_free(s->child);
     s->child = child;
-    return (child && child->status >= 0) || sealed_fail_as_child(s);
+    if (!child || child->status < 0) {
+        return sealed_fail_as_child(s);
+    }
+    return true;
 }
 
 static bool open_metadata(const struct bucket_key *key, const struct seal *seal, const struct system_part *system,
                           uint8_t out[ATTRIBUTES_USER_MAX]) {
     struct digest digest;
     digest_of(system->details_size > 0 ? system->details : out, system->details_size, &digest);
-    return digest_equal(&digest, &seal->metadata) &&
-           system->details_size <= ATTRIBUTES_USER_MAX + SEALED_METADATA_OVERHEAD &&
-           (system->details_size == 0 || sealed_metadata_decrypt(key, system->details, system->details_size, out));
-}
-
-bool sealed_describe(const struct bucket_key *key, const char *name, struct sealed_description d,
-                     uint8_t user[ATTRIBUTES_USER_MAX], struct seal *ret_seal) {
-    const struct system_part stored = d.attributes->system;
-    if (!seal_open(key, stored.summary, stored.summary_size, name, ret_seal) ||
-        (user && !open_metadata(key, ret_seal, &stored, user)) ||
-        (*d.size != sealed_stored_size(ret_seal->size) && (*d.size > 0 || ret_seal->size > 0))) {
+    if (!digest_equal(&digest, &seal->metadata) ||
+        system->details_size > ATTRIBUTES_USER_MAX + SEALED_METADATA_OVERHEAD) {
         return false;
     }
-    const bool has_user = user && stored.details_size > 0;
-    *d.size = ret_seal->size;
-    memcpy(d.digest, ret_seal->content.bytes, sizeof(ret_seal->content.bytes));
-    *d.attributes = (struct attributes){
+    if (system->details_size == 0) {
+        return true;
+    }
+    return sealed_metadata_decrypt(key, system->details, system->details_size, out);
+}
+
+bool sealed_describe(const struct bucket_key *key, const char *name, struct sealed_description description,
+                     uint8_t user[ATTRIBUTES_USER_MAX], struct seal *ret_seal) {
+    const struct system_part stored = description.attributes->system;
+    if (!seal_open(key, stored.summary, stored.summary_size, name, ret_seal)) {
+        return false;
+    }
+    if (user && !open_metadata(key, ret_seal, &stored, user)) {
+        return false;
+    }
+
+    const bool is_empty = *description.size == 0 && ret_seal->size == 0;
+    if (!is_empty && *description.size != sealed_stored_size(ret_seal->size)) {
+        return false;
+    }
+    *description.size = ret_seal->size;
+    memcpy(description.digest, ret_seal->content.bytes, sizeof(ret_seal->content.bytes));
+    *description.attributes = (struct attributes){
         .mode = ret_seal->mode,
         .changed_ns = ret_seal->changed_ns,
-        .user = has_user ? user : NULL,
-        .user_size = has_user ? stored.details_size - SEALED_METADATA_OVERHEAD : 0,
         .system = {.lock = stored.lock, .flags = stored.flags & SYSTEM_VERSIONED, .revision = stored.revision}};
+    if (user && stored.details_size > 0) {
+        description.attributes->user = user;
+        description.attributes->user_size = stored.details_size - SEALED_METADATA_OVERHEAD;
+    }
     return true;
 }

@@ -6,6 +6,7 @@
 
 #include "cli/lib/core/sealed_internal.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 #define READ_MAX (4 * SEALED_BLOCK_PLAIN) /* decrypted at a time */
 #define FORGED_CONTENT "the content does not decrypt, so it was changed without the key"
@@ -28,10 +29,6 @@ struct sealed_get {
     uint64_t had;
 };
 
-static uint64_t lesser(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 static uint64_t blocks_up_to(uint64_t offset) {
     return (offset + SEALED_BLOCK_PLAIN - 1) / SEALED_BLOCK_PLAIN;
 }
@@ -40,19 +37,21 @@ static uint64_t stored_offset(uint64_t block) {
     return SEALED_HEADER_SIZE + block * SEALED_BLOCK_STORED;
 }
 
-static bool take_head(struct sealed_get *g, const struct client_message *m) {
-    const struct sealed_description d = {&g->head.u.head.size, g->head.u.head.digest, &g->head.u.head.attributes};
-    g->head = *m;
+static bool take_head(struct sealed_get *g, const struct client_message *message) {
+    const struct sealed_description description = {&g->head.u.head.size, g->head.u.head.digest,
+                                                   &g->head.u.head.attributes};
+    g->head = *message;
     g->head.u.head.composed = false;
-    if (!sealed_describe(g->s.key, g->s.name.plain + g->s.name.key_at, d, g->user, &g->seal)) {
+    if (!sealed_describe(g->s.key, g->s.name.plain + g->s.name.key_at, description, g->user, &g->seal)) {
         return sealed_fail(&g->s, ERR_CORRUPT, SEALED_FORGED);
     }
     if (g->start > g->seal.size && !g->params->request->u.get.as_object) {
         return sealed_fail(&g->s, ERR_INVALID, "the offset is past the end of the file");
     }
-    g->start = lesser(g->start, g->seal.size);
-    g->end = lesser(g->end, g->seal.size);
-    g->needs_header = g->block == 0 && m->u.head.size > 0;
+
+    g->start = MIN(g->start, g->seal.size);
+    g->end = MIN(g->end, g->seal.size);
+    g->needs_header = g->block == 0 && message->u.head.size > 0;
     if (g->params->resumes && g->start > 0 && g->end == g->seal.size) {
         g->digester = aligned_alloc(_Alignof(struct file_digester), sizeof(*g->digester));
         if (!g->digester) {
@@ -101,7 +100,7 @@ int sealed_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
 
 /* Returns the next `size` bytes of the input, which are valid until the next call, or NULL if more must arrive. */
 static const uint8_t *take_input(struct sealed_get *g, size_t size) {
-    const size_t part = lesser(size - g->partial.size, g->input_size);
+    const size_t part = MIN(size - g->partial.size, g->input_size);
     const uint8_t *bytes = g->input;
     g->input += part;
     g->input_size -= part;
@@ -131,10 +130,16 @@ static void take_block(struct sealed_get *g) {
         client_op_fail_protocol(&g->s.op);
         return;
     }
-    const size_t size = lesser(g->seal.size - g->block * SEALED_BLOCK_PLAIN, SEALED_BLOCK_PLAIN);
+    const size_t size = MIN(g->seal.size - g->block * SEALED_BLOCK_PLAIN, SEALED_BLOCK_PLAIN);
     const uint8_t *stored = take_input(g, size + SEALED_TAG_SIZE);
-    uint8_t *out = stored ? buf_extend(&g->out, size) : NULL;
-    if (out && !sealed_block_decrypt(g->s.key, &g->seal, g->block++, stored, size, out)) {
+    if (!stored) {
+        return;
+    }
+    uint8_t *out = buf_extend(&g->out, size);
+    if (!out) {
+        return;
+    }
+    if (!sealed_block_decrypt(g->s.key, &g->seal, g->block++, stored, size, out)) {
         (void)sealed_fail(&g->s, ERR_CORRUPT, FORGED_CONTENT);
     }
 }
@@ -151,7 +156,10 @@ static void content_ended(struct sealed_get *g) {
 
 /* Returns false if no input is available. */
 static bool fill_input(struct sealed_get *g) {
-    const int rc = g->input_size > 0 ? 0 : stored_get_read(g->s.child, &g->input, &g->input_size);
+    if (g->input_size > 0) {
+        return true;
+    }
+    const int rc = stored_get_read(g->s.child, &g->input, &g->input_size);
     if (rc == CLIENT_DONE) {
         content_ended(g);
     } else if (rc < 0) {
@@ -169,12 +177,17 @@ int sealed_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret
         const uint64_t at = g->block * SEALED_BLOCK_PLAIN;
         buf_clear(&g->out);
         while (op->status == CLIENT_PENDING && g->input_size > 0 && g->out.size < READ_MAX) {
-            (g->needs_header ? take_header : take_block)(g);
+            if (g->needs_header) {
+                take_header(g);
+            } else {
+                take_block(g);
+            }
             if (g->out.error || g->partial.error) {
                 client_op_fail_as(op, NULL);
             }
         }
-        const uint64_t from = at > g->start ? at : g->start, to = lesser(at + g->out.size, g->end);
+        const uint64_t from = MAX(at, g->start);
+        const uint64_t to = MIN(at + g->out.size, g->end);
         if (op->status == CLIENT_PENDING && from < to) {
             *ret_bytes = g->out.bytes + (from - at);
             *ret_size = to - from;
@@ -184,7 +197,7 @@ int sealed_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret
             return 0;
         }
     }
-    return op->status == 0 ? CLIENT_DONE : op->status;
+    return client_op_stream_status(op);
 }
 
 static void get_release(struct client_op *op) {
@@ -203,19 +216,27 @@ struct client_op *sealed_get(struct client_op *gate, const struct bucket_key *ke
     if (!g) {
         return NULL;
     }
+
     g->s.key = key;
     g->s.verb = "get";
     g->params = params;
     buf_init(&g->partial, SEALED_BLOCK_STORED);
     buf_init(&g->out, READ_MAX + SEALED_BLOCK_PLAIN);
-    g->start = lesser(m.u.get.offset, SEALED_SIZE_MAX);
-    g->end = g->start + lesser(m.u.get.length, SEALED_SIZE_MAX);
+    g->start = MIN(m.u.get.offset, SEALED_SIZE_MAX);
+    g->end = g->start + MIN(m.u.get.length, SEALED_SIZE_MAX);
     g->block = g->start / SEALED_BLOCK_PLAIN;
     if (sealed_set_name(&g->s, m.u.get.name, &g->s.name)) {
         m.u.get.name = client_text_of(g->s.name.stored);
-        m.u.get.offset = g->block > 0 ? stored_offset(g->block) : 0;
-        m.u.get.length =
-            g->end < SEALED_SIZE_MAX ? stored_offset(blocks_up_to(g->end)) - m.u.get.offset : CLIENT_SIZE_UNKNOWN;
+        if (g->block > 0) {
+            m.u.get.offset = stored_offset(g->block);
+        } else {
+            m.u.get.offset = 0;
+        }
+        if (g->end < SEALED_SIZE_MAX) {
+            m.u.get.length = stored_offset(blocks_up_to(g->end)) - m.u.get.offset;
+        } else {
+            m.u.get.length = CLIENT_SIZE_UNKNOWN;
+        }
         stored.request = &m;
         stored.resumes = false;
         (void)sealed_set_child(&g->s, stored_get(gate->client, &g->s.op, &stored));

@@ -43,7 +43,7 @@ struct sealed_description {
 };
 /* Verifies the seal of the file with this plain key, and replaces the description with the plain one. `user` receives
  * the metadata, and is NULL for a listing, which has none. It fails no operation. */
-bool sealed_describe(const struct bucket_key *key, const char *name, struct sealed_description d,
+bool sealed_describe(const struct bucket_key *key, const char *name, struct sealed_description description,
                      uint8_t user[ATTRIBUTES_USER_MAX], struct seal *ret_seal);
 
 /* ---- sealed_request.c ---- */

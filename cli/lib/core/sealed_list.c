@@ -46,27 +46,31 @@ static bool is_selected(const struct sealed_list *l, struct client_text name) {
 }
 
 /* A folder or a delete marker has no seal. It claims no more than a member can achieve by deleting files. */
-static bool open_entry(const struct sealed_list *l, const char *key, struct client_listed *e) {
-    struct client_entry *stored = &e->entry;
-    const struct sealed_description d = {&stored->size, stored->digest, &stored->attributes};
+static bool open_entry(const struct sealed_list *l, const char *key, struct client_listed *listed) {
+    struct client_entry *stored = &listed->entry;
+    const struct sealed_description description = {&stored->size, stored->digest, &stored->attributes};
     const uint8_t flags = stored->attributes.system.flags;
     struct seal seal;
-    if (!e->is_folder && !(flags & SYSTEM_MARKER)) {
-        return sealed_describe(l->s.key, key, d, NULL, &seal);
+    if (!listed->is_folder && !(flags & SYSTEM_MARKER)) {
+        return sealed_describe(l->s.key, key, description, NULL, &seal);
     }
     stored->size = 0;
     stored->attributes = (struct attributes){.system.flags = flags};
-    return e->is_folder ? l->params->delimiter.size > 0 : l->params->old_versions || l->params->scope != LISTING_FILES;
+    if (listed->is_folder) {
+        return l->params->delimiter.size > 0;
+    }
+    return l->params->old_versions || l->params->scope != LISTING_FILES;
 }
 
-static void add_entry(struct sealed_list *l, struct client_listed e) {
+static void add_entry(struct sealed_list *l, struct client_listed listed) {
     char plain[NAME_TEXT_MAX + 1];
-    const struct client_text stored = e.entry.name;
+    const struct client_text stored = listed.entry.name;
     const size_t key_at = l->s.name.key_at;
     memcpy(plain, l->s.name.plain, key_at);
-    const int rc = stored.size <= key_at
-                       ? ERR_CORRUPT
-                       : name_cipher_decrypt(l->s.key, stored.bytes + key_at, stored.size - key_at, plain + key_at);
+    int rc = ERR_CORRUPT;
+    if (stored.size > key_at) {
+        rc = name_cipher_decrypt(l->s.key, stored.bytes + key_at, stored.size - key_at, plain + key_at);
+    }
     if (rc != 0 && rc != ERR_CORRUPT) {
         (void)sealed_fail_for_name(&l->s, rc);
         return;
@@ -75,16 +79,18 @@ static void add_entry(struct sealed_list *l, struct client_listed e) {
         note_forged(l, stored);
         return;
     }
+
     const struct client_text name = client_text_of(plain);
     if (!is_selected(l, name)) {
         return;
     }
-    if (!open_entry(l, plain + key_at, &e)) {
+    if (!open_entry(l, plain + key_at, &listed)) {
         note_forged(l, name);
         return;
     }
-    e.entry.name = (struct client_text){NULL, name.size};
-    buf_append(&l->entries, &(const struct sealed_entry){e, l->names.size}, sizeof(struct sealed_entry));
+
+    listed.entry.name = (struct client_text){NULL, name.size};
+    buf_append(&l->entries, &(const struct sealed_entry){listed, l->names.size}, sizeof(struct sealed_entry));
     buf_append(&l->names, name.bytes, name.size);
     if (l->entries.error == ERR_TOO_LARGE) {
         (void)sealed_fail(&l->s, ERR_TOO_LARGE, "there are too many names to sort in memory; list a smaller folder");
@@ -94,10 +100,16 @@ static void add_entry(struct sealed_list *l, struct client_listed e) {
 }
 
 static int compare_entries(const void *left, const void *right) {
-    const struct sealed_entry *a = left, *b = right;
+    const struct sealed_entry *a = left;
+    const struct sealed_entry *b = right;
     int order = client_name_order(a->listed.entry.name, b->listed.entry.name);
-    order = order ? order : a->listed.is_old - b->listed.is_old;
-    return order ? order : (a->name_at > b->name_at) - (a->name_at < b->name_at);
+    if (!order) {
+        order = a->listed.is_old - b->listed.is_old;
+    }
+    if (order) {
+        return order;
+    }
+    return (a->name_at > b->name_at) - (a->name_at < b->name_at);
 }
 
 static void sort_entries(struct sealed_list *l) {
@@ -112,21 +124,24 @@ static void sort_entries(struct sealed_list *l) {
 
 static void list_step(struct client_op *op) {
     struct sealed_list *l = (struct sealed_list *)op;
-    struct client_listed e;
-    int rc = 0;
-    while (rc == 0 && !l->complete && op->status == CLIENT_PENDING) {
-        rc = stored_list_next(l->s.child, &e);
+    struct client_listed listed;
+    if (l->complete) {
+        return;
+    }
+    while (!l->complete) {
+        const int rc = stored_list_next(l->s.child, &listed);
         if (rc == 0) {
-            add_entry(l, e);
+            add_entry(l, listed);
         } else if (rc < 0) {
             (void)sealed_fail_as_child(&l->s);
         }
         l->complete = rc == CLIENT_DONE || (l->params->any_one && entry_count(l) > 0);
-        if (l->complete && op->status == CLIENT_PENDING) {
-            sort_entries(l);
-            client_op_notify(op);
+        if (op->status != CLIENT_PENDING || (rc != 0 && !l->complete)) {
+            return;
         }
     }
+    sort_entries(l);
+    client_op_notify(op);
 }
 
 int sealed_list_next(struct client_op *op, struct client_listed *out) {
@@ -143,7 +158,7 @@ int sealed_list_next(struct client_op *op, struct client_listed *out) {
     } else if (l->complete) {
         client_op_finish(op);
     }
-    return op->status == 0 ? CLIENT_DONE : op->status;
+    return client_op_stream_status(op);
 }
 
 static void list_release(struct client_op *op) {
@@ -152,27 +167,30 @@ static void list_release(struct client_op *op) {
 }
 
 /* Returns NULL if the listing works in an encrypted bucket. */
-static const char *refusal_of(const struct client_list_params *p) {
-    static const uint8_t no_version[sizeof(p->after_version)];
-    if (p->scope == LISTING_UPLOADS || p->scope == LISTING_PARTS) {
+static const char *refusal_of(const struct client_list_params *params) {
+    static const uint8_t no_version[sizeof(params->after_version)];
+    if (params->scope == LISTING_UPLOADS || params->scope == LISTING_PARTS) {
         return SEALED_NO_UPLOADS;
     }
-    if (p->delimiter.size > 1 || (p->delimiter.size == 1 && p->delimiter.bytes[0] != '/')) {
+    if (params->delimiter.size > 1 || (params->delimiter.size == 1 && params->delimiter.bytes[0] != '/')) {
         return "an encrypted bucket can be listed only with the delimiter '/'";
     }
-    return memcmp(p->after_version, no_version, sizeof(no_version)) != 0
-               ? "a listing of an encrypted bucket can begin after a key, but not after a version"
-               : NULL;
+    if (memcmp(params->after_version, no_version, sizeof(no_version)) != 0) {
+        return "a listing of an encrypted bucket can begin after a key, but not after a version";
+    }
+    return NULL;
 }
 
 struct client_op *sealed_list(struct client_op *gate, const struct bucket_key *key,
                               const struct client_list_params *params) {
     static const struct client_op_type type = {.step = list_step, .release = list_release};
-    const char *prefix = params->prefix.bytes, *slash = memrchr(prefix, '/', params->prefix.size);
+    const char *prefix = params->prefix.bytes;
+    const char *slash = memrchr(prefix, '/', params->prefix.size);
     struct sealed_list *l = client_op_new(gate->client, gate, &type, sizeof(*l));
     if (!l) {
         return NULL;
     }
+
     l->s.key = key;
     l->s.verb = "ls";
     l->params = params;
@@ -181,6 +199,7 @@ struct client_op *sealed_list(struct client_op *gate, const struct bucket_key *k
     if (!sealed_set_name(&l->s, (struct client_text){prefix, (size_t)(slash + 1 - prefix)}, &l->s.name)) {
         return &l->s.op;
     }
+
     const struct client_list_params stored = {.scope = params->scope,
                                               .prefix = client_text_of(l->s.name.stored),
                                               .delimiter = params->delimiter,

@@ -6,6 +6,7 @@
 #include "cli/lib/core/keyring.h"
 #include "cli/lib/core/sealed_internal.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 
 struct sealed_put {
     struct sealed s;
@@ -23,7 +24,10 @@ struct sealed_put {
 static int finish_digest(struct sealed_put *p, struct digest *out) {
     void *state = p->hasher_state;
     p->hasher_state = NULL;
-    return state ? p->hasher->finish(state, out) : ERR_NOMEM;
+    if (!state) {
+        return ERR_NOMEM;
+    }
+    return p->hasher->finish(state, out);
 }
 
 static void begin_attempt(struct client_op *op) {
@@ -58,7 +62,7 @@ static void add_content(struct client_op *op, const uint8_t *bytes, size_t size)
     struct sealed_put *p = (struct sealed_put *)op;
     p->hasher->add(p->hasher_state, bytes, size);
     for (size_t at = 0, part; at < size; at += part) {
-        part = size - at < SEALED_BLOCK_PLAIN - p->plain.size ? size - at : SEALED_BLOCK_PLAIN - p->plain.size;
+        part = MIN(size - at, SEALED_BLOCK_PLAIN - p->plain.size);
         if (part == SEALED_BLOCK_PLAIN) {
             add_block(p, bytes + at, part);
             continue;
@@ -96,16 +100,16 @@ static void end_content(struct client_op *op, const struct system_part *callers)
     seal_close(p->s.key, nonce, name, &p->seal, p->box);
 }
 
-static void set_attributes(struct sealed_put *p, const struct attributes *a) {
+static void set_attributes(struct sealed_put *p, const struct attributes *attributes) {
     uint8_t nonce[SEALED_NONCE_SIZE];
     p->put.system = (struct system_part){.summary = p->box, .summary_size = sizeof(p->box), .details = p->metadata};
-    if (a->user_size > 0) {
+    if (attributes->user_size > 0) {
         keyring_random(p->s.op.client, nonce, sizeof(nonce));
-        sealed_metadata_encrypt(p->s.key, nonce, a->user, a->user_size, p->metadata);
-        p->put.system.details_size = a->user_size + SEALED_METADATA_OVERHEAD;
+        sealed_metadata_encrypt(p->s.key, nonce, attributes->user, attributes->user_size, p->metadata);
+        p->put.system.details_size = attributes->user_size + SEALED_METADATA_OVERHEAD;
     }
-    p->seal.mode = a->mode;
-    p->seal.changed_ns = a->changed_ns;
+    p->seal.mode = attributes->mode;
+    p->seal.changed_ns = attributes->changed_ns;
     digest_of(p->metadata, p->put.system.details_size, &p->seal.metadata);
 }
 
@@ -149,6 +153,7 @@ struct client_op *sealed_put(struct client_op *gate, const struct bucket_key *ke
     if (!p) {
         return NULL;
     }
+
     p->s.key = key;
     p->s.verb = "put";
     p->put = (struct cipher_put){.type = &cipher, .op = &p->s.op, .body = body};
@@ -157,17 +162,22 @@ struct client_op *sealed_put(struct client_op *gate, const struct bucket_key *ke
     if (!sealed_set_name(&p->s, request->u.put.name, &p->s.name)) {
         return &p->s.op;
     }
-    if (upload_ref_is_set(&m.u.put.upload) || system->summary_size > 0 || system->details_size > 0) {
-        (void)sealed_fail(&p->s, ERR_ENCRYPTED,
-                          upload_ref_is_set(&m.u.put.upload) ? SEALED_NO_UPLOADS : SEALED_NO_SYSTEM);
+    if (upload_ref_is_set(&m.u.put.upload)) {
+        (void)sealed_fail(&p->s, ERR_ENCRYPTED, SEALED_NO_UPLOADS);
         return &p->s.op;
     }
+    if (system->summary_size > 0 || system->details_size > 0) {
+        (void)sealed_fail(&p->s, ERR_ENCRYPTED, SEALED_NO_SYSTEM);
+        return &p->s.op;
+    }
+
     set_attributes(p, &request->u.put.attributes);
     m.u.put.name = client_text_of(p->s.name.stored);
     m.u.put.offered = false; /* no attempt has the chunks of another */
     m.u.put.attributes = (struct attributes){.system.lock = system->lock};
-    m.u.put.size =
-        m.u.put.size > 0 && m.u.put.size <= SEALED_SIZE_MAX ? sealed_stored_size(m.u.put.size) : m.u.put.size;
+    if (m.u.put.size > 0 && m.u.put.size <= SEALED_SIZE_MAX) {
+        m.u.put.size = sealed_stored_size(m.u.put.size);
+    }
     if (sealed_set_child(&p->s, stored_put(gate->client, &p->s.op, &m, rewindable || body))) {
         p->put.child = p->s.child;
         cipher_put_start(&p->put);

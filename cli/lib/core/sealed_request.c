@@ -14,17 +14,20 @@ struct sealed_request {
     uint8_t user[ATTRIBUTES_USER_MAX];
 };
 
-static bool send_request(struct sealed_request *r, const struct client_message *m) {
-    return sealed_set_child(&r->s, stored_request(r->s.op.client, &r->s.op, m, NULL));
+static bool send_request(struct sealed_request *r, const struct client_message *message) {
+    return sealed_set_child(&r->s, stored_request(r->s.op.client, &r->s.op, message, NULL));
 }
 
 static bool open_stat(struct sealed_request *r, struct seal *ret_seal) {
     struct client_message *m = &r->response;
-    const struct sealed_description d = {&m->u.stat_reply.size, m->u.stat_reply.digest, &m->u.stat_reply.attributes};
+    const struct sealed_description description = {&m->u.stat_reply.size, m->u.stat_reply.digest,
+                                                   &m->u.stat_reply.attributes};
     m->u.stat_reply.name = client_text_of(r->s.name.plain);
     m->u.stat_reply.composed = false;
-    return sealed_describe(r->s.key, r->s.name.plain + r->s.name.key_at, d, r->user, ret_seal) ||
-           sealed_fail(&r->s, ERR_CORRUPT, SEALED_FORGED);
+    if (!sealed_describe(r->s.key, r->s.name.plain + r->s.name.key_at, description, r->user, ret_seal)) {
+        return sealed_fail(&r->s, ERR_CORRUPT, SEALED_FORGED);
+    }
+    return true;
 }
 
 static void send_copy(struct sealed_request *r, const struct seal *seal) {
@@ -51,6 +54,7 @@ static void request_step(struct client_op *op) {
     if (rc != 0) {
         return;
     }
+
     r->response = *m;
     if (m->kind == CLIENT_RESULT) {
         r->response.u.result.size = sealed_plain_size(m->u.result.size);
@@ -72,10 +76,10 @@ int sealed_request_response(struct client_op *op, const struct client_message **
 }
 
 /* Returns NULL if the request works in an encrypted bucket. */
-static const char *refusal_of(const struct client_message *m) {
-    const bool on_upload = m->kind == CLIENT_UPLOAD_BEGIN || m->kind == CLIENT_UPLOAD_ABORT ||
-                           (m->kind == CLIENT_STAT && upload_ref_is_set(&m->u.get.upload));
-    if (m->kind == CLIENT_UPDATE && (m->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM))) {
+static const char *refusal_of(const struct client_message *message) {
+    const bool on_upload = message->kind == CLIENT_UPLOAD_BEGIN || message->kind == CLIENT_UPLOAD_ABORT ||
+                           (message->kind == CLIENT_STAT && upload_ref_is_set(&message->u.get.upload));
+    if (message->kind == CLIENT_UPDATE && (message->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM))) {
         return "the attributes of a file in an encrypted bucket cannot change in place; put the file again";
     }
     return on_upload ? SEALED_NO_UPLOADS : NULL;
@@ -88,15 +92,19 @@ struct client_op *sealed_request(struct client_op *gate, const struct bucket_key
     if (!r) {
         return NULL;
     }
+
     r->s.key = key;
     r->s.verb = stored_verb(request);
     r->request = *request;
     r->reads_source = request->kind == CLIENT_COPY;
     struct client_text *name = stored_name_of(&r->request);
-    if (!sealed_set_name(&r->s, *name, &r->s.name) ||
-        (r->reads_source && !sealed_set_name(&r->s, request->u.copy.to, &r->to))) {
+    if (!sealed_set_name(&r->s, *name, &r->s.name)) {
         return &r->s.op;
     }
+    if (r->reads_source && !sealed_set_name(&r->s, request->u.copy.to, &r->to)) {
+        return &r->s.op;
+    }
+
     *name = client_text_of(r->s.name.stored);
     if (refusal_of(request)) {
         (void)sealed_fail(&r->s, ERR_ENCRYPTED, refusal_of(request));

@@ -3,6 +3,7 @@
 
 #include "crypto/errors.h"
 #include "cli/lib/core/spaces_internal.h"
+#include "crypto/minmax.h"
 
 bool client_space_name(struct client_op *op, const char *prefix, const char *name, char out[CLIENT_SPACE_SIZE]) {
     if (!name || name[0] == '\0') {
@@ -74,15 +75,20 @@ bool client_row_is(const struct space_row *row, const char *key) {
 uint64_t client_row_number(const struct space_row *row) {
     char text[24] = "";
     if (row->value.size > 0) {
-        memcpy(text, row->value.bytes, row->value.size < sizeof(text) ? row->value.size : sizeof(text) - 1);
+        memcpy(text, row->value.bytes, MIN(row->value.size, sizeof(text) - 1));
     }
     return strtoull(text, NULL, 10);
 }
 
-uint64_t client_grace_due_ms(struct client_grace *g, uint64_t now_ms, uint64_t wait_until_ms) {
-    if (g->duration_ms == 0 || now_ms < wait_until_ms) {
-        return g->duration_ms == 0 ? CLIENT_NEVER : wait_until_ms;
+uint64_t client_grace_due_ms(struct client_grace *grace, uint64_t now_ms, uint64_t wait_until_ms) {
+    if (grace->duration_ms == 0) {
+        return CLIENT_NEVER;
     }
-    g->until_ms = g->until_ms ? g->until_ms : client_after(now_ms, g->duration_ms);
-    return g->until_ms;
+    if (now_ms < wait_until_ms) {
+        return wait_until_ms;
+    }
+    if (!grace->until_ms) {
+        grace->until_ms = client_after(now_ms, grace->duration_ms);
+    }
+    return grace->until_ms;
 }

@@ -5,24 +5,24 @@
 
 #define BATCH_KEYS (SPACE_STEPS_MAX / 2)
 
-static struct client_op *set_space(struct client *c, struct client_op *parent, const char *space, uint64_t bytes_max,
-                                   bool removes) {
+static struct client_op *set_space(struct client *client, struct client_op *parent, const char *space,
+                                   uint64_t bytes_max, bool removes) {
     const struct client_message m = {
         .kind = CLIENT_SPACE_SET,
         .u.space = {.name = space_text_from(space ? space : ""), .bytes_max = bytes_max, .removes = removes}};
-    return client_call(c, parent,
+    return client_call(client, parent,
                        &(const struct client_call_params){.request = &m,
                                                           .verb = removes ? "space rm" : "space set",
                                                           .effect = CLIENT_EFFECT_IDEMPOTENT});
 }
 
-struct client_op *client_space_set_quota(struct client *c, struct client_op *parent, const char *space,
+struct client_op *client_space_set_quota(struct client *client, struct client_op *parent, const char *space,
                                          uint64_t bytes_max) {
-    return set_space(c, parent, space, bytes_max, false);
+    return set_space(client, parent, space, bytes_max, false);
 }
 
-struct client_op *client_space_remove(struct client *c, struct client_op *parent, const char *space) {
-    return set_space(c, parent, space, 0, true);
+struct client_op *client_space_remove(struct client *client, struct client_op *parent, const char *space) {
+    return set_space(client, parent, space, 0, true);
 }
 
 /* A key with a lease may be the slot of a lock, and without it a second holder would get in. So all keys are checked
@@ -61,11 +61,13 @@ static void refuse_leased(struct space_removal *r) {
 static void check_keys(struct space_removal *r) {
     struct space_row row;
     int rc;
-    while ((rc = client_keys_next(r->request, &row)) == 0 && row.lease == 0) {
+    while ((rc = client_keys_next(r->request, &row)) == 0) {
+        if (row.lease != 0) {
+            refuse_leased(r);
+            return;
+        }
     }
-    if (rc == 0) {
-        refuse_leased(r);
-    } else if (rc == CLIENT_DONE) {
+    if (rc == CLIENT_DONE) {
         read_keys(r, REMOVAL_READING);
     }
 }
@@ -73,7 +75,11 @@ static void check_keys(struct space_removal *r) {
 static void collect_batch(struct space_removal *r) {
     struct space_row row;
     int rc = 0;
-    while (r->step_count < SPACE_STEPS_MAX && (rc = client_keys_next(r->request, &row)) == 0) {
+    while (r->step_count < SPACE_STEPS_MAX) {
+        rc = client_keys_next(r->request, &row);
+        if (rc != 0) {
+            break;
+        }
         const struct space_text key = {memcpy(r->keys[r->step_count / 2], row.key.bytes, row.key.size), row.key.size};
         r->steps[r->step_count++] = (struct space_step){.when = SPACE_IF, .kind = SPACE_IF_LEASE, .keys.key = key};
         r->steps[r->step_count++] = (struct space_step){.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = key};
@@ -102,11 +108,14 @@ static void removal_step(struct client_op *op) {
     }
 }
 
-struct client_op *client_space_remove_all(struct client *c, struct client_op *parent, const char *space) {
+struct client_op *client_space_remove_all(struct client *client, struct client_op *parent, const char *space) {
     static const struct client_op_type type = {.step = removal_step};
-    struct space_removal *r = client_op_new(c, parent, &type, sizeof(*r));
-    if (r && client_space_name(&r->op, "", space, r->space)) {
+    struct space_removal *r = client_op_new(client, parent, &type, sizeof(*r));
+    if (!r) {
+        return NULL;
+    }
+    if (client_space_name(&r->op, "", space, r->space)) {
         read_keys(r, REMOVAL_CHECKING);
     }
-    return r ? &r->op : NULL;
+    return &r->op;
 }

@@ -58,21 +58,26 @@ static void keys_step(struct client_op *op) {
     }
 }
 
-struct client_op *client_keys(struct client *c, struct client_op *parent, const struct client_keys_params *params) {
+struct client_op *client_keys(struct client *client, struct client_op *parent,
+                              const struct client_keys_params *params) {
     static const struct client_op_type type = {.step = keys_step};
-    struct client_keys *k = client_op_new(c, parent, &type, sizeof(*k));
-    if (k && client_range_init(&k->op, params->space, &params->keys, &k->range)) {
-        k->missing = params->missing;
-        k->timeouts = params->timeouts;
-        k->request = (struct client_message){.kind = CLIENT_KEYS,
-                                             .u.space = {.name = space_text_from(k->range.space),
-                                                         .keys = k->range.keys,
-                                                         .revision = params->revision,
-                                                         .limit = params->page_size ? params->page_size : PAGE_ROWS,
-                                                         .stale = params->stale}};
-        request_page(k);
+    struct client_keys *k = client_op_new(client, parent, &type, sizeof(*k));
+    if (!k) {
+        return NULL;
     }
-    return k ? &k->op : NULL;
+    if (!client_range_init(&k->op, params->space, &params->keys, &k->range)) {
+        return &k->op;
+    }
+    k->missing = params->missing;
+    k->timeouts = params->timeouts;
+    k->request = (struct client_message){.kind = CLIENT_KEYS,
+                                         .u.space = {.name = space_text_from(k->range.space),
+                                                     .keys = k->range.keys,
+                                                     .revision = params->revision,
+                                                     .limit = params->page_size ? params->page_size : PAGE_ROWS,
+                                                     .stale = params->stale}};
+    request_page(k);
+    return &k->op;
 }
 
 int client_keys_next(struct client_op *op, struct space_row *out) {
@@ -92,7 +97,7 @@ int client_keys_next(struct client_op *op, struct space_row *out) {
             client_op_finish(op);
         }
     }
-    return op->status == 0 ? CLIENT_DONE : op->status;
+    return client_op_stream_status(op);
 }
 
 const struct space_response *client_keys_response(const struct client_op *op) {
@@ -110,9 +115,9 @@ static void spaces_step(struct client_op *op) {
     client_pager_step(&((struct client_space_list *)op)->pager);
 }
 
-static struct client_op *list_spaces(struct client *c, struct client_op *parent, enum client_kind kind) {
+static struct client_op *list_spaces(struct client *client, struct client_op *parent, enum client_kind kind) {
     static const struct client_op_type type = {.step = spaces_step};
-    struct client_space_list *l = client_op_new(c, parent, &type, sizeof(*l));
+    struct client_space_list *l = client_op_new(client, parent, &type, sizeof(*l));
     if (!l) {
         return NULL;
     }
@@ -121,12 +126,12 @@ static struct client_op *list_spaces(struct client *c, struct client_op *parent,
     return &l->op;
 }
 
-struct client_op *client_spaces(struct client *c, struct client_op *parent) {
-    return list_spaces(c, parent, CLIENT_SPACES);
+struct client_op *client_spaces(struct client *client, struct client_op *parent) {
+    return list_spaces(client, parent, CLIENT_SPACES);
 }
 
-struct client_op *client_spaces_current(struct client *c, struct client_op *parent) {
-    return list_spaces(c, parent, CLIENT_SPACES_CURRENT);
+struct client_op *client_spaces_current(struct client *client, struct client_op *parent) {
+    return list_spaces(client, parent, CLIENT_SPACES_CURRENT);
 }
 
 int client_spaces_next(struct client_op *op, struct client_space *out) {

@@ -113,10 +113,13 @@ const char *client_steps_refusal(const struct space_step *steps, uint32_t count,
     return space_steps_reason(steps, count, out);
 }
 
-static enum client_effect effect_of(const struct client_txn_params *p) {
-    for (uint32_t i = 0; i < p->count; i++) {
-        if (p->steps[i].when != SPACE_IF && p->steps[i].kind != SPACE_GET) {
-            return p->idempotent || p->id ? CLIENT_EFFECT_IDEMPOTENT : CLIENT_EFFECT_ONCE;
+static enum client_effect effect_of(const struct client_txn_params *params) {
+    for (uint32_t i = 0; i < params->count; i++) {
+        if (params->steps[i].when != SPACE_IF && params->steps[i].kind != SPACE_GET) {
+            if (params->idempotent || params->id) {
+                return CLIENT_EFFECT_IDEMPOTENT;
+            }
+            return CLIENT_EFFECT_ONCE;
         }
     }
     return CLIENT_EFFECT_NONE;
@@ -128,23 +131,32 @@ static uint64_t number_of(const char *id) {
     return get_u64(d.bytes) | 1;
 }
 
-struct client_op *client_txn(struct client *c, struct client_op *parent, const struct client_txn_params *params) {
+struct client_op *client_txn(struct client *client, struct client_op *parent, const struct client_txn_params *params) {
     static const struct client_op_type type = {.step = txn_step, .release = txn_release};
     char reason[SPACE_REASON_SIZE];
-    struct client_txn *t = client_op_new(c, parent, &type, sizeof(*t));
-    if (!t || !client_space_name(&t->op, "", params->space, t->space)) {
-        return t ? &t->op : NULL;
+    struct client_txn *t = client_op_new(client, parent, &type, sizeof(*t));
+    if (!t) {
+        return NULL;
     }
+    if (!client_space_name(&t->op, "", params->space, t->space)) {
+        return &t->op;
+    }
+
     const char *refusal = client_steps_refusal(params->steps, params->count, reason);
     if (refusal) {
         client_op_fail(&t->op, ERR_INVALID, "%s: %s", t->space, refusal);
         return &t->op;
     }
-    t->once = params->id ? number_of(params->id) : 0;
+    if (params->id) {
+        t->once = number_of(params->id);
+    }
+
     t->effect = effect_of(params);
     t->timeouts = params->timeouts;
     t->persist_until_ms = params->persist_until_ms;
-    t->unmet = params->unmet ? strdup(params->unmet) : NULL;
+    if (params->unmet) {
+        t->unmet = strdup(params->unmet);
+    }
     buf_init(&t->steps, CLIENT_DATA_MAX);
     space_steps_encode(params->steps, params->count, &t->steps);
     if (t->steps.error || (params->unmet && !t->unmet)) {

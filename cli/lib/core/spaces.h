@@ -34,7 +34,7 @@ struct client_txn_params {
 };
 
 /* Fails with ERR_UNSURE if a change was sent and its outcome is unknown. */
-struct client_op *client_txn(struct client *c, struct client_op *parent, const struct client_txn_params *params);
+struct client_op *client_txn(struct client *client, struct client_op *parent, const struct client_txn_params *params);
 /* The response, or NULL if there is none. The rows last as long as the operation. `ret_rows` may be NULL. */
 const struct space_response *client_txn_response(const struct client_op *op, struct rows_reader *ret_rows);
 /* Whether `persist_until_ms` has repeated an attempt that may have been applied. */
@@ -61,7 +61,7 @@ struct client_keys_params {
 };
 
 /* Reads keys in their order. All pages are of one revision. */
-struct client_op *client_keys(struct client *c, struct client_op *parent, const struct client_keys_params *params);
+struct client_op *client_keys(struct client *client, struct client_op *parent, const struct client_keys_params *params);
 /* Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. The row is valid until the next call. */
 int client_keys_next(struct client_op *op, struct space_row *out);
 /* The latest page's revision and age. It is zeroed before the first page. */
@@ -77,24 +77,25 @@ struct client_counter_params {
     const char *id;
 };
 
-struct client_op *client_counter(struct client *c, struct client_op *parent,
+struct client_op *client_counter(struct client *client, struct client_op *parent,
                                  const struct client_counter_params *params);
 /* After it has succeeded. */
 int64_t client_counter_value(const struct client_op *op, uint64_t *ret_revision);
 
 /* ---- spaces ----------------------------------------------------------------------------------------------------- */
 
-struct client_op *client_spaces(struct client *c, struct client_op *parent);
-struct client_op *client_spaces_current(struct client *c, struct client_op *parent); /* never from a stale replica */
+struct client_op *client_spaces(struct client *client, struct client_op *parent);
+struct client_op *client_spaces_current(struct client *client,
+                                        struct client_op *parent); /* never from a stale replica */
 /* As client_keys_next. */
 int client_spaces_next(struct client_op *op, struct client_space *out);
 
-struct client_op *client_space_set_quota(struct client *c, struct client_op *parent, const char *space,
+struct client_op *client_space_set_quota(struct client *client, struct client_op *parent, const char *space,
                                          uint64_t bytes_max);
 /* ERR_PRECONDITION if the space has keys or leases; the node checks that atomically. Revisions come from the group's
  * log, so they keep rising after a removal. */
-struct client_op *client_space_remove(struct client *c, struct client_op *parent, const char *space);
+struct client_op *client_space_remove(struct client *client, struct client_op *parent, const char *space);
 /* Removes the keys first. ERR_PRECONDITION if one has a lease. */
-struct client_op *client_space_remove_all(struct client *c, struct client_op *parent, const char *space);
+struct client_op *client_space_remove_all(struct client *client, struct client_op *parent, const char *space);
 
 #endif

@@ -62,6 +62,6 @@ struct client_grace {
     uint64_t until_ms;
 };
 /* Returns the time of the next call. The grace period is over if that is not later than `now_ms`. */
-uint64_t client_grace_due_ms(struct client_grace *g, uint64_t now_ms, uint64_t wait_until_ms);
+uint64_t client_grace_due_ms(struct client_grace *grace, uint64_t now_ms, uint64_t wait_until_ms);
 
 #endif

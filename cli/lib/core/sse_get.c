@@ -11,6 +11,7 @@
 #include "crypto/errors.h"
 #include "node/base/s3_record.h"
 #include "node/base/sse_decoder.h"
+#include "crypto/minmax.h"
 
 struct sse_get {
     struct client_op op;
@@ -27,8 +28,10 @@ struct sse_get {
 };
 
 static int fail(struct sse_get *g, int status, const char *cause) {
-    return keyring_fail(&g->op, status, "get", g->params->request->u.get.name,
-                        status == ERR_NOMEM ? err_text(status) : cause);
+    if (status == ERR_NOMEM) {
+        cause = err_text(status);
+    }
+    return keyring_fail(&g->op, status, "get", g->params->request->u.get.name, cause);
 }
 
 /* Ends the operation with its reader, and returns `rc` or the error. */
@@ -54,6 +57,7 @@ static int unlock(struct sse_get *g) {
     if (rc != 0) {
         return fail(g, rc, error);
     }
+
     const bool unwrapped = sse_unwrap(&master, e, g->object.layout, false, key);
     explicit_bzero(&master, sizeof(master));
     if (!unwrapped) {
@@ -63,9 +67,13 @@ static int unlock(struct sse_get *g) {
             e->master);
         return fail(g, ERR_DENIED, error);
     }
+
     rc = sse_cipher_new(key, e, &g->decoder.cipher);
     explicit_bzero(key, sizeof(key));
-    return rc == 0 ? 0 : fail(g, rc, SSE_NO_LIBCRYPTO);
+    if (rc != 0) {
+        return fail(g, rc, SSE_NO_LIBCRYPTO);
+    }
+    return 0;
 }
 
 static int request_segments(struct sse_get *g, const struct client_message *head, uint64_t offset, uint64_t length) {
@@ -75,6 +83,7 @@ static int request_segments(struct sse_get *g, const struct client_message *head
     if (!g->decoder.segment) {
         return fail(g, ERR_NOMEM, NULL);
     }
+
     sse_decoder_seek(&g->decoder, g->object.layout, &offset, &length);
     if (offset == 0 && m.u.get.offset == 0 && m.u.get.length >= head->u.head.size) {
         return 0;
@@ -88,7 +97,10 @@ static int request_segments(struct sse_get *g, const struct client_message *head
     stored.resumes = false;
     client_op_finish(g->first);
     g->reader = stored_get(g->op.client, &g->op, &stored);
-    return g->reader ? 0 : fail(g, ERR_NOMEM, NULL);
+    if (!g->reader) {
+        return fail(g, ERR_NOMEM, NULL);
+    }
+    return 0;
 }
 
 static int select_range(struct sse_get *g, const struct client_message *head) {
@@ -97,15 +109,20 @@ static int select_range(struct sse_get *g, const struct client_message *head) {
     if (m->u.get.offset > size && !m->u.get.as_object) {
         return fail(g, ERR_INVALID, "the offset is past the end of the file");
     }
-    const uint64_t offset = m->u.get.offset < size ? m->u.get.offset : size;
-    const uint64_t length = m->u.get.length < size - offset ? m->u.get.length : size - offset;
+    const uint64_t offset = MIN(m->u.get.offset, size);
+    const uint64_t length = MIN(m->u.get.length, size - offset);
     g->missing = g->params->resumes ? offset : 0;
     g->checks_etag = g->missing > 0 && offset + length == size;
-    const int rc = g->checks_etag ? s3_etag_check_init(&g->etag, g->object.layout) : 0;
-    if (rc != 0) {
-        return fail(g, rc, SSE_NO_LIBCRYPTO);
+    if (g->checks_etag) {
+        const int rc = s3_etag_check_init(&g->etag, g->object.layout);
+        if (rc != 0) {
+            return fail(g, rc, SSE_NO_LIBCRYPTO);
+        }
     }
-    return length > 0 ? request_segments(g, head, offset, length) : 0;
+    if (length == 0) {
+        return 0;
+    }
+    return request_segments(g, head, offset, length);
 }
 
 static int take_head(struct sse_get *g, const struct client_message *head) {
@@ -168,9 +185,14 @@ int sse_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
 static int read_segment(struct sse_get *g, const uint8_t **ret_bytes, size_t *ret_size) {
     struct sse_decoder *d = &g->decoder;
     for (*ret_size = 0; *ret_size == 0;) {
-        const int rc = d->input_size > 0 ? 0 : stored_get_read(g->reader, &d->input, &d->input_size);
-        if (rc != 0) {
-            return rc == CLIENT_DONE ? fail(g, ERR_CORRUPT, SSE_TRUNCATED) : follow_reader(g, rc);
+        if (d->input_size == 0) {
+            const int rc = stored_get_read(g->reader, &d->input, &d->input_size);
+            if (rc == CLIENT_DONE) {
+                return fail(g, ERR_CORRUPT, SSE_TRUNCATED);
+            }
+            if (rc != 0) {
+                return follow_reader(g, rc);
+            }
         }
         const char *cause = sse_decoder_next(d, ret_bytes, ret_size);
         if (cause) {
@@ -186,7 +208,7 @@ static int read_segment(struct sse_get *g, const uint8_t **ret_bytes, size_t *re
 int sse_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
     struct sse_get *g = (struct sse_get *)op;
     if (!g->head || op->status != CLIENT_PENDING) {
-        return op->status == 0 ? CLIENT_DONE : op->status;
+        return client_op_stream_status(op);
     }
     if (!g->decrypts) {
         return follow_reader(g, stored_get_read(g->reader, ret_bytes, ret_size));

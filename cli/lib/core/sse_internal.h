@@ -8,7 +8,7 @@
 /* ---- sse_target.c ---- */
 
 /* Whether this request has to wait for sse_target. */
-bool sse_needs_target(struct client *c, const struct client_message *request);
+bool sse_needs_target(struct client *client, const struct client_message *request);
 /* Reads the bucket's default, and the file that the request would replace. It fails if plain text would replace an
  * encrypted object, or if a client with master keys cannot follow the default. */
 struct client_op *sse_target(struct client_op *gate, const struct client_message *request);

@@ -11,6 +11,7 @@
 #include "cli/lib/core/sse_internal.h"
 #include "crypto/errors.h"
 #include "node/base/s3_record.h"
+#include "crypto/minmax.h"
 
 struct sse_put {
     struct client_op op;
@@ -27,7 +28,10 @@ struct sse_put {
 };
 
 static void fail(struct sse_put *p, int status, const char *cause) {
-    (void)keyring_fail(&p->op, status, "put", p->request->u.put.name, status == ERR_NOMEM ? err_text(status) : cause);
+    if (status == ERR_NOMEM) {
+        cause = err_text(status);
+    }
+    (void)keyring_fail(&p->op, status, "put", p->request->u.put.name, cause);
 }
 
 /* ---- the record -------------------------------------------------------------------------------------------------- */
@@ -53,6 +57,7 @@ static void set_record(struct sse_put *p, const struct system_part *callers, con
         fail(p, ERR_INVALID, "the record of SSE-S3 takes the place of this system part; use the metadata");
         return;
     }
+
     keyring_random(p->op.client, p->encryption.wrapped_key, S3_WRAP_NONCE_SIZE);
     sse_wrap(&p->master, p->key, (struct s3_layout){.size = p->put.size, .part_count = 1}, is_provisional,
              &p->encryption);
@@ -130,7 +135,7 @@ static void add_content(struct client_op *op, const uint8_t *bytes, size_t size)
             add_segment(p, false);
         }
         const size_t space = S3_SEGMENT_SIZE - p->plain.size;
-        part = size - at < space ? size - at : space;
+        part = MIN(size - at, space);
         buf_append(&p->plain, bytes + at, part);
         if (p->plain.error) {
             client_op_fail_as(op, NULL);
@@ -215,6 +220,7 @@ struct client_op *sse_put(struct client_op *gate, const struct client_message *r
     if (!p) {
         return NULL;
     }
+
     p->request = request;
     p->put = (struct cipher_put){.type = &cipher, .op = &p->op, .body = body};
     buf_init(&p->plain, S3_SEGMENT_SIZE);

@@ -22,40 +22,42 @@ struct sse_target {
     struct client_op *kind, *replaced, *source; /* each is NULL if its response cannot matter */
 };
 
-static struct client_text target_of(const struct client_message *m) {
-    return m->kind == CLIENT_COPY ? m->u.copy.to : m->u.put.name;
+static struct client_text target_of(const struct client_message *message) {
+    return message->kind == CLIENT_COPY ? message->u.copy.to : message->u.put.name;
 }
 
-static bool may_replace(const struct client_message *m) {
-    return (m->kind == CLIENT_COPY ? m->u.copy.condition : m->u.put.condition) != CLIENT_ABSENT;
+static bool may_replace(const struct client_message *message) {
+    return (message->kind == CLIENT_COPY ? message->u.copy.condition : message->u.put.condition) != CLIENT_ABSENT;
 }
 
-static bool may_store_plain_file(struct client *c, const struct client_message *m) {
-    if (m->kind == CLIENT_COPY) {
-        return keyring_lacks_key(c, m->u.copy.from);
+static bool may_store_plain_file(struct client *client, const struct client_message *message) {
+    if (message->kind == CLIENT_COPY) {
+        return keyring_lacks_key(client, message->u.copy.from);
     }
-    const bool stores = m->kind == CLIENT_PUT || m->kind == CLIENT_COMPOSE || m->kind == CLIENT_COMPOSE_PIECES ||
-                        m->kind == CLIENT_UPLOAD_BEGIN;
-    return stores && m->u.put.upload.part == 0 && !client_content_of(c, 0, &m->u.put.attributes.system).has_sse;
+    const bool stores = message->kind == CLIENT_PUT || message->kind == CLIENT_COMPOSE ||
+                        message->kind == CLIENT_COMPOSE_PIECES || message->kind == CLIENT_UPLOAD_BEGIN;
+    return stores && message->u.put.upload.part == 0 &&
+           !client_content_of(client, 0, &message->u.put.attributes.system).has_sse;
 }
 
 /* Whether the request brings content into its bucket. */
-static bool adds_content(const struct client_message *m) {
+static bool adds_content(const struct client_message *message) {
     struct name from, to;
-    if (m->kind != CLIENT_COPY) {
-        return m->kind == CLIENT_PUT || m->kind == CLIENT_UPLOAD_BEGIN;
+    if (message->kind != CLIENT_COPY) {
+        return message->kind == CLIENT_PUT || message->kind == CLIENT_UPLOAD_BEGIN;
     }
-    return name_parse(m->u.copy.from.bytes, m->u.copy.from.size, &from) == 0 &&
-           name_parse(m->u.copy.to.bytes, m->u.copy.to.size, &to) == 0 && strcmp(from.bucket, to.bucket) != 0;
+    return name_parse(message->u.copy.from.bytes, message->u.copy.from.size, &from) == 0 &&
+           name_parse(message->u.copy.to.bytes, message->u.copy.to.size, &to) == 0 &&
+           strcmp(from.bucket, to.bucket) != 0;
 }
 
-bool sse_needs_target(struct client *c, const struct client_message *request) {
-    const bool has_keys = keyring_has_master_keys(c);
-    if ((!has_keys && !c->protects_sse) || !may_store_plain_file(c, request)) {
+bool sse_needs_target(struct client *client, const struct client_message *request) {
+    const bool has_keys = keyring_has_master_keys(client);
+    if ((!has_keys && !client->protects_sse) || !may_store_plain_file(client, request)) {
         return false;
     }
     const bool follows_default = has_keys && adds_content(request);
-    return (follows_default || may_replace(request)) && keyring_lacks_key(c, target_of(request));
+    return (follows_default || may_replace(request)) && keyring_lacks_key(client, target_of(request));
 }
 
 static bool is_pending(const struct client_op *call) {
@@ -98,13 +100,19 @@ static void target_step(struct client_op *op) {
     if (is_pending(t->kind) || is_pending(t->replaced) || is_pending(t->source)) {
         return;
     }
-    const struct client_message *bucket = take_response(t, t->kind), *source = take_response(t, t->source);
+    const struct client_message *bucket = take_response(t, t->kind);
+    const struct client_message *source = take_response(t, t->source);
     const struct bucket_kind kind = bucket ? bucket->u.bucket.change.kind : (struct bucket_kind){0};
     const bool replaces_sse = has_sse(t, take_response(t, t->replaced));
     const bool has_default = kind.sse != BUCKET_SSE_OFF;
     t->encrypts = t->can_encrypt && (replaces_sse || (has_default && !is_folder(t->request))) &&
                   !is_link_in_tree(t->request, &kind);
-    const bool is_plain = t->source ? source && !has_sse(t, source) : !t->encrypts;
+    bool is_plain;
+    if (t->source) {
+        is_plain = source && !has_sse(t, source);
+    } else {
+        is_plain = !t->encrypts;
+    }
     if (is_plain && replaces_sse) {
         refuse(t, t->request->kind == CLIENT_PUT ? REPLACES PUT_REMEDY : REPLACES OTHER_REMEDY);
     } else if (has_default && t->request->kind == CLIENT_UPLOAD_BEGIN) {
@@ -136,17 +144,19 @@ static struct client_op *request_stat(struct sse_target *t, struct client_text n
 struct client_op *sse_target(struct client_op *gate, const struct client_message *request) {
     static const struct client_op_type type = {.step = target_step};
     const struct client_text target = target_of(request);
-    struct client *c = gate->client;
-    struct name n;
-    struct sse_target *t = client_op_new(c, gate, &type, sizeof(*t));
+    struct client *client = gate->client;
+    struct name parsed;
+    struct sse_target *t = client_op_new(client, gate, &type, sizeof(*t));
     if (!t) {
         return NULL;
     }
+
     t->request = request;
-    const bool follows_default = adds_content(request) && keyring_has_master_keys(c);
+    const bool follows_default = adds_content(request) && keyring_has_master_keys(client);
     t->can_encrypt = follows_default && request->kind == CLIENT_PUT;
-    if (follows_default && name_parse(target.bytes, target.size, &n) == 0) {
-        t->kind = started(t, client_bucket_key_id(c, &t->op, n.bucket, name_partition(&n), stored_verb(request)));
+    if (follows_default && name_parse(target.bytes, target.size, &parsed) == 0) {
+        t->kind = started(
+            t, client_bucket_key_id(client, &t->op, parsed.bucket, name_partition(&parsed), stored_verb(request)));
     }
     if (may_replace(request)) {
         t->replaced = request_stat(t, target);

@@ -21,17 +21,18 @@ static void request(struct client_status_op *s, enum client_kind kind) {
     }
 }
 
-static void take_members(struct client_status_op *s, const struct client_message *m, struct rows_reader *rows) {
-    struct client_status *r = &s->result;
+static void take_members(struct client_status_op *s, const struct client_message *message, struct rows_reader *rows) {
+    struct client_status *status = &s->result;
     int rc;
-    r->reply = *m;
-    r->members = calloc(rows->left + 1, sizeof(*r->members)); /* the decoder limits the count to MEMBERS_MAX */
-    if (!r->members) {
+    status->reply = *message;
+    status->members =
+        calloc(rows->left + 1, sizeof(*status->members)); /* the decoder limits the count to MEMBERS_MAX */
+    if (!status->members) {
         client_op_fail_as(&s->op, NULL);
         return;
     }
-    while ((rc = rows_next(rows, &r->members[r->member_count])) == 0) {
-        r->member_count++;
+    while ((rc = rows_next(rows, &status->members[status->member_count])) == 0) {
+        status->member_count++;
     }
     if (rc != ERR_NOT_FOUND) {
         client_op_fail_protocol(&s->op);
@@ -42,21 +43,30 @@ static void take_members(struct client_status_op *s, const struct client_message
     }
 }
 
+/* Returns false if a row is malformed. */
+static bool read_facts(struct rows_reader *rows, struct facts *out) {
+    struct fact fact;
+    int rc;
+    while ((rc = rows_next(rows, &fact)) == 0) {
+        facts_add(out, &fact);
+    }
+    return rc == ERR_NOT_FOUND;
+}
+
 /* `rows` is NULL if the node does not know the request. */
 static void take_facts(struct client_status_op *s, struct rows_reader *rows) {
-    struct client_status *r = &s->result;
-    struct fact fact;
-    int rc = ERR_NOT_FOUND;
-    while (rows && (rc = rows_next(rows, &fact)) == 0) {
-        facts_add(&r->facts, &fact);
+    struct client_status *status = &s->result;
+    bool is_valid = true;
+    if (rows) {
+        is_valid = read_facts(rows, &status->facts);
     }
-    r->verdict = calloc(1, sizeof(*r->verdict));
-    if (!r->verdict) {
+    status->verdict = calloc(1, sizeof(*status->verdict));
+    if (!status->verdict) {
         client_op_fail_as(&s->op, NULL);
-    } else if (rc != ERR_NOT_FOUND) {
+    } else if (!is_valid) {
         client_op_fail_protocol(&s->op);
     } else {
-        verdict_reach(&r->reply, r->members, r->member_count, &r->facts, r->verdict);
+        verdict_reach(&status->reply, status->members, status->member_count, &status->facts, status->verdict);
         client_op_finish(&s->op);
     }
 }
@@ -80,19 +90,20 @@ static void status_step(struct client_op *op) {
 }
 
 static void status_release(struct client_op *op) {
-    struct client_status *r = &((struct client_status_op *)op)->result;
-    free(r->members);
-    free(r->verdict);
-    facts_release(&r->facts);
+    struct client_status *status = &((struct client_status_op *)op)->result;
+    free(status->members);
+    free(status->verdict);
+    facts_release(&status->facts);
 }
 
-struct client_op *client_status(struct client *c, struct client_op *parent, bool explains) {
+struct client_op *client_status(struct client *client, struct client_op *parent, bool explains) {
     static const struct client_op_type type = {.step = status_step, .release = status_release};
-    struct client_status_op *s = client_op_new(c, parent, &type, sizeof(*s));
-    if (s) {
-        s->explains = explains;
+    struct client_status_op *s = client_op_new(client, parent, &type, sizeof(*s));
+    if (!s) {
+        return NULL;
     }
-    return s ? &s->op : NULL;
+    s->explains = explains;
+    return &s->op;
 }
 
 const struct client_status *client_status_result(const struct client_op *op) {

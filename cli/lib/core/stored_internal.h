@@ -7,7 +7,7 @@
 
 /* ---- files.c; the result is a call ---- */
 
-struct client_op *stored_request(struct client *c, struct client_op *parent, const struct client_message *request,
+struct client_op *stored_request(struct client *client, struct client_op *parent, const struct client_message *request,
                                  const struct buf *body);
 const char *stored_verb(const struct client_message *request); /* also of a GET */
 /* The first name in the request, or NULL if it concerns a whole bucket. */
@@ -15,7 +15,7 @@ struct client_text *stored_name_of(struct client_message *request);
 
 /* ---- put.c ---- */
 
-struct client_op *stored_put(struct client *c, struct client_op *parent, const struct client_message *request,
+struct client_op *stored_put(struct client *client, struct client_op *parent, const struct client_message *request,
                              bool rewindable);
 int stored_put_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size);
 int stored_put_end(struct client_op *op, const struct system_part *system);
@@ -23,14 +23,14 @@ int stored_put_result(struct client_op *op, const struct client_message **ret_re
 
 /* ---- get.c ---- */
 
-struct client_op *stored_get(struct client *c, struct client_op *parent, const struct client_get_params *params);
+struct client_op *stored_get(struct client *client, struct client_op *parent, const struct client_get_params *params);
 int stored_get_head(struct client_op *op, const struct client_message **ret_head);
 int stored_get_have(struct client_op *op, const uint8_t *bytes, size_t size);
 int stored_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size);
 
 /* ---- list.c ---- */
 
-struct client_op *stored_list(struct client *c, struct client_op *parent, const struct client_list_params *params);
+struct client_op *stored_list(struct client *client, struct client_op *parent, const struct client_list_params *params);
 int stored_list_next(struct client_op *op, struct client_listed *out);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "crypto/check.h"
 #include "node/base/time_span.h"
+#include "crypto/minmax.h"
 
 #define NAMED_MAX 4 /* entries in a list of nodes; in a longer list, the last one counts the rest */
 #define LOST_NAMES_MAX 3
@@ -23,47 +24,47 @@ typedef bool member_is(const struct client_member *m);
 
 /* ---- members ---------------------------------------------------------------------------------------------------- */
 
-static bool serves(const struct client_member *m) {
-    return m->state == MEMBER_UP;
+static bool serves(const struct client_member *member) {
+    return member->state == MEMBER_UP;
 }
-static bool serves_now(const struct client_member *m) {
-    return m->state == MEMBER_UP && m->alive;
+static bool serves_now(const struct client_member *member) {
+    return member->state == MEMBER_UP && member->alive;
 }
-static bool is_unreachable(const struct client_member *m) {
-    return (m->state == MEMBER_UP || m->state == MEMBER_DRAINING) && !m->alive;
+static bool is_unreachable(const struct client_member *member) {
+    return (member->state == MEMBER_UP || member->state == MEMBER_DRAINING) && !member->alive;
 }
-static bool in_maintenance(const struct client_member *m) {
-    return m->state == MEMBER_UP && m->away_ms > 0;
+static bool in_maintenance(const struct client_member *member) {
+    return member->state == MEMBER_UP && member->away_ms > 0;
 }
-static bool is_unexpectedly_down(const struct client_member *m) {
-    return is_unreachable(m) && !in_maintenance(m);
+static bool is_unexpectedly_down(const struct client_member *member) {
+    return is_unreachable(member) && !in_maintenance(member);
 }
-static bool is_out(const struct client_member *m) {
-    return m->state == MEMBER_OUT;
+static bool is_out(const struct client_member *member) {
+    return member->state == MEMBER_OUT;
 }
-static bool drains(const struct client_member *m) {
-    return m->state == MEMBER_DRAINING;
+static bool drains(const struct client_member *member) {
+    return member->state == MEMBER_DRAINING;
 }
-static bool disk_is_lost(const struct client_member *m) {
-    return m->alive && m->disk == DISK_LOST;
+static bool disk_is_lost(const struct client_member *member) {
+    return member->alive && member->disk == DISK_LOST;
 }
-static bool disk_hangs(const struct client_member *m) {
-    return m->alive && m->disk == DISK_HUNG;
+static bool disk_hangs(const struct client_member *member) {
+    return member->alive && member->disk == DISK_HUNG;
 }
-static bool disk_is_full(const struct client_member *m) {
-    return m->alive && m->disk == DISK_FULL;
+static bool disk_is_full(const struct client_member *member) {
+    return member->alive && member->disk == DISK_FULL;
 }
-static bool disk_is_unfit(const struct client_member *m) {
-    return m->alive && m->disk != DISK_WORKS;
+static bool disk_is_unfit(const struct client_member *member) {
+    return member->alive && member->disk != DISK_WORKS;
 }
-static bool clock_is_off(const struct client_member *m) {
-    return m->clock_off;
+static bool clock_is_off(const struct client_member *member) {
+    return member->clock_off;
 }
-static bool has_corruption(const struct client_member *m) {
-    return m->damage.found > m->damage.mended;
+static bool has_corruption(const struct client_member *member) {
+    return member->damage.found > member->damage.mended;
 }
-static bool had_corruption(const struct client_member *m) {
-    return !has_corruption(m) && (m->damage.found > 0 || m->scrub.found > 0);
+static bool had_corruption(const struct client_member *member) {
+    return !has_corruption(member) && (member->damage.found > 0 || member->scrub.found > 0);
 }
 
 static uint32_t count_members(const struct swarm_seen *s, member_is *is) {
@@ -84,6 +85,10 @@ static void __attribute__((format(printf, 2, 3))) add(char text[VERDICT_TEXT_MAX
     va_end(args);
 }
 
+static void add_plural(char text[VERDICT_TEXT_MAX], uint64_t count, const char *one, const char *many) {
+    add(text, "%s", count == 1 ? one : many);
+}
+
 struct node_list {
     uint32_t count;
     uint32_t first[NAMED_MAX];
@@ -99,9 +104,12 @@ static void list_append(struct node_list *list, uint32_t node) {
 /* "node 5", "nodes 4 and 5", "nodes 1, 2, 3 and 17 others" */
 static void add_list(char text[VERDICT_TEXT_MAX], struct node_list list) {
     uint32_t named = list.count <= NAMED_MAX ? list.count : NAMED_MAX - 1;
-    add(text, list.count == 1 ? "node" : "nodes");
+    add_plural(text, list.count, "node", "nodes");
     for (uint32_t i = 0; i < named; i++) {
-        add(text, "%s%" PRIu32, i == 0 ? " " : i + 1 == list.count ? " and " : ", ", list.first[i]);
+        if (i > 0) {
+            add(text, i + 1 == list.count ? " and" : ",");
+        }
+        add(text, " %" PRIu32, list.first[i]);
     }
     if (named < list.count) {
         add(text, " and %" PRIu32 " others", list.count - named);
@@ -122,8 +130,8 @@ static uint32_t add_nodes(char text[VERDICT_TEXT_MAX], const struct swarm_seen *
 
 static void add_span(char text[VERDICT_TEXT_MAX], uint64_t ms) {
     char span[TIME_SPAN_SIZE];
-    ms = ms > 1000 ? ms : 1000;
-    time_span_format(ms < INT64_MAX ? (int64_t)ms : INT64_MAX, span);
+    ms = MAX(ms, 1000);
+    time_span_format((int64_t)MIN(ms, INT64_MAX), span);
     add(text, "%s", span);
 }
 
@@ -142,8 +150,9 @@ static void add_arcs(const struct swarm_seen *s, uint32_t count, const char *one
 
 /* The number of replicas that an arc can have, given that each needs its own node. */
 static uint32_t copies_expected(const struct swarm_seen *s) {
-    uint32_t nodes = count_members(s, serves), replicas = s->status->u.status_reply.replicas;
-    return nodes < replicas ? nodes : replicas;
+    uint32_t nodes = count_members(s, serves);
+    uint32_t replicas = s->status->u.status_reply.replicas;
+    return MIN(nodes, replicas);
 }
 
 /* The number of arcs with fewer than `copies` replicas. */
@@ -164,7 +173,9 @@ static uint64_t largest_value(const struct swarm_seen *s, enum fact_kind kind) {
     uint64_t value = 0;
     for (uint32_t i = 0; i < s->facts->count; i++) {
         const struct fact *f = &s->facts->items[i];
-        value = f->kind == kind && f->value > value ? f->value : value;
+        if (f->kind == kind && f->value > value) {
+            value = f->value;
+        }
     }
     return value;
 }
@@ -187,14 +198,16 @@ static bool is_unavailable(const struct swarm_seen *s) {
 static void add_unreachable(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t least_ms = UINT64_MAX;
     for (size_t i = 0; i < s->count; i++) {
-        const struct client_member *m = &s->members[i];
-        least_ms = is_unreachable(m) && m->silent_ms < least_ms ? m->silent_ms : least_ms;
+        const struct client_member *member = &s->members[i];
+        if (is_unreachable(member) && member->silent_ms < least_ms) {
+            least_ms = member->silent_ms;
+        }
     }
     add(out->problem, ", because ");
     uint32_t count = add_nodes(out->problem, s, is_unreachable);
-    add(out->problem, count == 1 ? " has been unreachable for " : " have been unreachable for ");
+    add_plural(out->problem, count, " has been unreachable for ", " have been unreachable for ");
     add_span(out->problem, least_ms);
-    add(out->problem, count == 1 ? "" : " or longer");
+    add_plural(out->problem, count, "", " or longer");
 }
 
 /* Whether this node reaches no other. That needs two unreachable nodes, because a single one may simply be down. */
@@ -236,18 +249,19 @@ static struct node_list nodes_down(const struct swarm_seen *s) {
 }
 
 static bool explain_lost_writes(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
-    struct node_list stale = nodes_with(s, FACT_LOST_WRITES), down = nodes_down(s);
+    struct node_list stale = nodes_with(s, FACT_LOST_WRITES);
+    struct node_list down = nodes_down(s);
     if (stale.count == 0) {
         return false;
     }
     add(out->problem, "%s", lead);
     add_list(out->problem, stale);
-    add(out->problem, stale.count == 1 ? " runs on an old copy of its data directory, or lost writes"
-                                       : " run on old copies of their data directories, or lost writes");
+    add_plural(out->problem, stale.count, " runs on an old copy of its data directory, or lost writes",
+               " run on old copies of their data directories, or lost writes");
     if (down.count > 0) {
         add(out->problem, ", and ");
         add_list(out->problem, down);
-        add(out->problem, down.count == 1 ? " is unreachable" : " are unreachable");
+        add_plural(out->problem, down.count, " is unreachable", " are unreachable");
         add(out->remedy, "start ");
         add_list(out->remedy, down);
         add(out->remedy, "; if that is impossible, ");
@@ -261,14 +275,14 @@ static bool explain_lost_writes(const struct swarm_seen *s, const char *lead, st
     return true;
 }
 
-static bool is_behind_nat(const struct client_member *m) {
-    return m->state != MEMBER_GONE && strcmp(m->addr, MEMBER_ADDR_NONE) == 0;
+static bool is_behind_nat(const struct client_member *member) {
+    return member->state != MEMBER_GONE && strcmp(member->addr, MEMBER_ADDR_NONE) == 0;
 }
-static bool can_relay(const struct client_member *m) {
-    return m->state != MEMBER_GONE && m->state != MEMBER_JOINING && !is_behind_nat(m);
+static bool can_relay(const struct client_member *member) {
+    return member->state != MEMBER_GONE && member->state != MEMBER_JOINING && !is_behind_nat(member);
 }
-static bool relays_now(const struct client_member *m) {
-    return can_relay(m) && m->alive;
+static bool relays_now(const struct client_member *member) {
+    return can_relay(member) && member->alive;
 }
 
 static bool explain_no_relay(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
@@ -292,15 +306,17 @@ static bool explain_no_contact(const struct swarm_seen *s, const char *lead, str
         add(out->problem, " at its new address %s", address->text);
     }
     add(out->remedy, "check that ");
-    add(out->remedy, add_nodes(out->remedy, s, is_unreachable) == 1 ? " is running; if its address has changed"
-                                                                    : " are running; if their addresses have changed");
+    const uint32_t count = add_nodes(out->remedy, s, is_unreachable);
+    add_plural(out->remedy, count, " is running; if its address has changed",
+               " are running; if their addresses have changed");
     add(out->remedy,
         ", stop this node, run 'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again");
     return true;
 }
 
 static bool explain_unconfirmed(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
-    struct node_list waiting = nodes_with(s, FACT_UNCONFIRMED), awaited = {0};
+    struct node_list waiting = nodes_with(s, FACT_UNCONFIRMED);
+    struct node_list awaited = {0};
     if (waiting.count == 0) {
         return false;
     }
@@ -313,10 +329,11 @@ static bool explain_unconfirmed(const struct swarm_seen *s, const char *lead, st
             list_append(&awaited, s->members[i].node);
         }
     }
+
     add(out->problem, "%s", lead);
     add_list(out->problem, waiting);
-    add(out->problem, waiting.count == 1 ? " runs on a moved or restored directory and waits for confirmation by "
-                                         : " run on moved or restored directories and wait for confirmation by ");
+    add_plural(out->problem, waiting.count, " runs on a moved or restored directory and waits for confirmation by ",
+               " run on moved or restored directories and wait for confirmation by ");
     add_list(out->problem, awaited);
     add(out->remedy, "start ");
     add_list(out->remedy, awaited);
@@ -340,11 +357,17 @@ static bool explain_outage(const struct swarm_seen *s, struct verdict_reason *ou
 /* ---- reasons ---------------------------------------------------------------------------------------------------- */
 
 static bool reason_stale(const struct swarm_seen *s, struct verdict_reason *out) {
-    return !is_unavailable(s) && explain_lost_writes(s, "", out);
+    if (is_unavailable(s)) {
+        return false;
+    }
+    return explain_lost_writes(s, "", out);
 }
 
 static bool reason_unconfirmed(const struct swarm_seen *s, struct verdict_reason *out) {
-    return !is_unavailable(s) && explain_unconfirmed(s, "", out);
+    if (is_unavailable(s)) {
+        return false;
+    }
+    return explain_unconfirmed(s, "", out);
 }
 
 static bool reason_unreadable(const struct swarm_seen *s, struct verdict_reason *out) {
@@ -359,7 +382,8 @@ static bool reason_unreadable(const struct swarm_seen *s, struct verdict_reason 
         const struct fact *f = &s->facts->items[i];
         if (f->kind == FACT_UNREADABLE_FILE &&
             strlen(out->problem) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
-            add(out->problem, "%s%s", named++ == 0 ? ": " : ", ", f->text);
+            add(out->problem, "%s%s", named == 0 ? ": " : ", ", f->text);
+            named++;
         }
     }
     if (named > 0 && named < files->value) {
@@ -378,14 +402,16 @@ static bool is_first_with_text(const struct facts *facts, const struct fact *fac
 }
 
 static bool reason_lost_chunks(const struct swarm_seen *s, struct verdict_reason *out) {
-    uint64_t count = largest_value(s, FACT_LOST_CHUNKS), named = 0;
+    uint64_t count = largest_value(s, FACT_LOST_CHUNKS);
+    uint64_t named = 0;
     add(out->problem, "data is lost: no replica can supply at least %" PRIu64 " %s, so some files are unreadable",
         count, count == 1 ? "chunk" : "chunks");
     for (uint32_t i = 0; count > 0 && i < s->facts->count && named < LOST_NAMES_MAX; i++) {
         const struct fact *f = &s->facts->items[i];
         if (f->kind == FACT_LOST_FILE && is_first_with_text(s->facts, f) &&
             strlen(out->problem) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
-            add(out->problem, "%s%s", named++ == 0 ? ", such as " : ", ", f->text);
+            add(out->problem, "%s%s", named == 0 ? ", such as " : ", ", f->text);
+            named++;
         }
     }
     return count > 0;
@@ -425,7 +451,7 @@ static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason 
         add_unreachable(s, out);
         add(out->remedy, "check that ");
         uint32_t unreachable = add_nodes(out->remedy, s, is_unreachable);
-        add(out->remedy, unreachable == 1 ? " is running and reachable" : " are running and reachable");
+        add_plural(out->remedy, unreachable, " is running and reachable", " are running and reachable");
         add(out->remedy, "; until then these arcs have no quorum, and their files cannot be read or written");
     } else {
         add(out->remedy, "if this persists, check the logs of the nodes");
@@ -441,24 +467,29 @@ static void add_recovery_remedy(const struct swarm_seen *s, struct verdict_reaso
     uint64_t out_ms = CLIENT_NEVER;
     bool single = count_members(s, is_unreachable) == 1;
     for (size_t i = 0; i < s->count; i++) {
-        const struct client_member *m = &s->members[i];
-        out_ms = is_unreachable(m) && m->out_ms < out_ms ? m->out_ms : out_ms;
+        const struct client_member *member = &s->members[i];
+        if (is_unreachable(member) && member->out_ms < out_ms) {
+            out_ms = member->out_ms;
+        }
     }
     add(out->remedy, single ? "check that it is running and reachable" : "check that they are running and reachable");
     if (out_ms != CLIENT_NEVER && count_members(s, serves_now) >= s->status->u.status_reply.replicas) {
         add(out->remedy, single ? "; otherwise it is marked out in " : "; otherwise the first is marked out in ");
         add_span(out->remedy, out_ms);
         add(out->remedy, ", and other nodes rebuild the replicas");
+    } else if (single) {
+        add(out->remedy,
+            "; if it is permanently lost, add a new node with 'shoal invite', then 'shoal remove' the lost one");
     } else {
-        add(out->remedy, "; if %s permanently lost, add %s with 'shoal invite', then 'shoal remove' %s",
-            single ? "it is" : "they are", single ? "a new node" : "new nodes",
-            single ? "the lost one" : "the lost ones");
+        add(out->remedy,
+            "; if they are permanently lost, add new nodes with 'shoal invite', then 'shoal remove' the lost ones");
     }
 }
 
 /* Whether announced maintenance explains every missing replica. */
 static bool maintenance_explains(const struct swarm_seen *s) {
-    uint32_t expected = copies_expected(s), away = 0;
+    uint32_t expected = copies_expected(s);
+    uint32_t away = 0;
     for (size_t i = 0; i < s->count; i++) {
         away += in_maintenance(&s->members[i]) && !s->members[i].alive;
     }
@@ -473,10 +504,13 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
     }
     for (uint32_t k = 0, reported = 0; k < expected && k < s->status->u.status_reply.copies_count; k++) {
         uint32_t count = s->status->u.status_reply.copies[k];
-        if (count > 0 && reported++ == 0) {
+        if (count == 0) {
+            continue;
+        }
+        if (reported++ == 0) {
             add_arcs(s, count, "has", "have", out);
             add(out->problem, " %" PRIu32 " of %" PRIu32 " replicas", k, s->status->u.status_reply.replicas);
-        } else if (count > 0) {
+        } else {
             add(out->problem, ", %" PRIu32 " %s %" PRIu32, count, count == 1 ? "has" : "have", k);
         }
     }
@@ -495,7 +529,7 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
 /* Two nodes can count one arc while its leadership moves. */
 static uint32_t clamp_arcs(const struct swarm_seen *s, uint64_t count) {
     uint32_t total = s->status->u.status_reply.arcs_total;
-    return count < total ? (uint32_t)count : total;
+    return (uint32_t)MIN(count, total);
 }
 
 static bool reason_shards(const struct swarm_seen *s, struct verdict_reason *out) {
@@ -521,7 +555,8 @@ static bool reason_decoding(const struct swarm_seen *s, struct verdict_reason *o
 }
 
 static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *out) {
-    uint32_t nodes = count_members(s, serves), replicas = s->status->u.status_reply.replicas;
+    uint32_t nodes = count_members(s, serves);
+    uint32_t replicas = s->status->u.status_reply.replicas;
     if (nodes >= replicas) {
         return false;
     }
@@ -564,14 +599,15 @@ static bool reason_moving(const struct swarm_seen *s, struct verdict_reason *out
 static bool reason_maintenance(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t least_ms = UINT64_MAX;
     for (size_t i = 0; i < s->count; i++) {
-        least_ms =
-            in_maintenance(&s->members[i]) && s->members[i].away_ms < least_ms ? s->members[i].away_ms : least_ms;
+        if (in_maintenance(&s->members[i]) && s->members[i].away_ms < least_ms) {
+            least_ms = s->members[i].away_ms;
+        }
     }
     if (least_ms == UINT64_MAX) {
         return false;
     }
     uint32_t count = add_nodes(out->problem, s, in_maintenance);
-    add(out->problem, count == 1 ? " is in maintenance, " : " are in maintenance, the first with ");
+    add_plural(out->problem, count, " is in maintenance, ", " are in maintenance, the first with ");
     add_span(out->problem, least_ms);
     add(out->problem, " left");
     if (maintenance_explains(s) && facts_sum(s->facts, FACT_FEW_SHARDS).value > 0) {
@@ -645,7 +681,9 @@ static bool reason_zones(const struct swarm_seen *s, struct verdict_reason *out)
     for (uint32_t i = 0; i < s->facts->count; i++) {
         const struct fact *f = &s->facts->items[i];
         count += f->kind == FACT_FEW_ZONES;
-        worst = !worst && f->kind == FACT_FEW_ZONES && f->value == arcs ? f : worst;
+        if (!worst && f->kind == FACT_FEW_ZONES && f->value == arcs) {
+            worst = f;
+        }
     }
     if (!worst) {
         return false;
@@ -663,15 +701,17 @@ static bool reason_space(const struct swarm_seen *s, struct verdict_reason *out)
     const struct fact *fit = facts_find(s->facts, FACT_FILES_FIT, 0);
     struct node_list low = {0};
     for (size_t i = 0; i < s->count; i++) {
-        const struct client_member *m = &s->members[i];
-        const struct fact *usable =
-            serves_now(m) && m->disk == DISK_WORKS ? facts_find(s->facts, FACT_USABLE, m->node) : NULL;
-        if (usable && usable->value < m->capacity / DISK_WARNING_PARTS) {
-            list_append(&low, m->node);
+        const struct client_member *member = &s->members[i];
+        if (!serves_now(member) || member->disk != DISK_WORKS) {
+            continue;
+        }
+        const struct fact *usable = facts_find(s->facts, FACT_USABLE, member->node);
+        if (usable && usable->value < member->capacity / DISK_WARNING_PARTS) {
+            list_append(&low, member->node);
         }
     }
     add_list(out->problem, low);
-    add(out->problem, low.count == 1 ? " is low on space" : " are low on space");
+    add_plural(out->problem, low.count, " is low on space", " are low on space");
     if (fit) {
         add(out->problem, ": about %" PRIu64 " MiB more of files fit", fit->value >> 20);
     }
@@ -685,21 +725,28 @@ static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) 
         return false;
     }
     uint32_t count = add_nodes(out->problem, s, disk_is_full);
-    add(out->problem, count == 1 ? " has a full disk" : " have full disks");
+    add_plural(out->problem, count, " has a full disk", " have full disks");
     for (size_t i = 0; i < s->count; i++) {
-        const struct client_member *m = &s->members[i];
-        const struct fact *full = disk_is_full(m) ? facts_find(s->facts, FACT_FULL_STORES, m->node) : NULL;
-        worst = full && (!worst || full->value > worst->value) ? full : worst;
+        const struct client_member *member = &s->members[i];
+        if (!disk_is_full(member)) {
+            continue;
+        }
+        const struct fact *full = facts_find(s->facts, FACT_FULL_STORES, member->node);
+        if (full && (!worst || full->value > worst->value)) {
+            worst = full;
+        }
     }
+
     add(out->remedy, "free some space");
     if (worst) {
         add(out->remedy, " under %s on node %" PRIu32, worst->text, worst->node);
     }
-    add(out->remedy,
-        worst && worst->value > 0
-            ? ": delete other programs' files there, or enlarge the file system; until then, the node "
-              "cannot even remove files"
-            : " with 'shoal rm --now', raise the limit with 'shoal set NODE capacity=SIZE', or add a node");
+    if (worst && worst->value > 0) {
+        add(out->remedy, ": delete other programs' files there, or enlarge the file system; until then, the node "
+                         "cannot even remove files");
+    } else {
+        add(out->remedy, " with 'shoal rm --now', raise the limit with 'shoal set NODE capacity=SIZE', or add a node");
+    }
     return true;
 }
 
@@ -828,12 +875,15 @@ _Static_assert(sizeof(rows) / sizeof(rows[0]) <= VERDICT_REASONS_MAX, "every rea
 
 static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s, struct verdict_reason *out) {
     *out = (struct verdict_reason){.name = row->name, .state = row->state};
-    if (row->describe ? !row->describe(s, out) : count_members(s, row->is) == 0) {
+    if (row->describe && !row->describe(s, out)) {
         return false;
     }
     if (row->is) {
-        uint32_t count = add_nodes(out->problem, s, row->is);
-        add(out->problem, "%s", count == 1 ? row->one : row->many);
+        if (count_members(s, row->is) == 0) {
+            return false;
+        }
+        const uint32_t count = add_nodes(out->problem, s, row->is);
+        add_plural(out->problem, count, row->one, row->many);
     }
     if (row->remedy) {
         add(out->remedy, "%s", row->remedy);
@@ -848,7 +898,9 @@ void verdict_reach(const struct client_message *status, const struct client_memb
     out->count = 0;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         CHECK(i == 0 || rows[i].state <= rows[i - 1].state);
-        out->count += row_holds(&rows[i], &seen, &out->reasons[out->count]);
+        if (row_holds(&rows[i], &seen, &out->reasons[out->count])) {
+            out->count++;
+        }
     }
     out->state = out->count > 0 ? out->reasons[0].state : VERDICT_OK;
 }

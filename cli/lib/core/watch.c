@@ -49,21 +49,26 @@ static void watch_step(struct client_op *op) {
     }
 }
 
-struct client_op *client_watch(struct client *c, struct client_op *parent, const struct client_watch_params *params) {
+struct client_op *client_watch(struct client *client, struct client_op *parent,
+                               const struct client_watch_params *params) {
     static const struct client_op_type type = {.step = watch_step};
-    struct client_watch *w = client_op_new(c, parent, &type, sizeof(*w));
-    if (w && client_range_init(&w->op, params->space, &params->keys, &w->range)) {
-        w->revision = params->revision;
-        w->incarnation = params->incarnation;
-        start_call(w);
+    struct client_watch *w = client_op_new(client, parent, &type, sizeof(*w));
+    if (!w) {
+        return NULL;
     }
-    return w ? &w->op : NULL;
+    if (!client_range_init(&w->op, params->space, &params->keys, &w->range)) {
+        return &w->op;
+    }
+    w->revision = params->revision;
+    w->incarnation = params->incarnation;
+    start_call(w);
+    return &w->op;
 }
 
 /* The node is alive, so the new call has a full retry period: a watch outlasts a loss of quorum. */
 static void leave_cut_off_node(struct client_watch *w) {
-    const struct client *c = w->op.client;
-    if (c->node_count > 1 && client_now_ms(c) >= w->started_ms + STAY_MS) {
+    const struct client *client = w->op.client;
+    if (client->node_count > 1 && client_now_ms(client) >= w->started_ms + STAY_MS) {
         client_call_fail_over(w->call, ERR_UNAVAILABLE, NULL);
         start_call(w);
     }
@@ -82,6 +87,7 @@ int client_watch_next(struct client_op *op, struct space_response *ret_batch, st
     if (rc != 0 || op->status != CLIENT_PENDING) {
         return op->status; /* the step handles a restart or a failure of the call */
     }
+
     *ret_batch = m->u.answer;
     if (ret_batch->status != 0) {
         ret_rows->left = 0;

@@ -13,7 +13,8 @@ struct client_watch_params {
 };
 
 /* Returns NULL if memory runs out. The watch never finishes, except by failing. */
-struct client_op *client_watch(struct client *c, struct client_op *parent, const struct client_watch_params *params);
+struct client_op *client_watch(struct client *client, struct client_op *parent,
+                               const struct client_watch_params *params);
 /* Takes the next batch (CLIENT_CHANGES), whose rows are valid until the next call. Returns 0, CLIENT_PENDING or an
  * error. A listing that a failure interrupts begins again. */
 int client_watch_next(struct client_op *op, struct space_response *ret_batch, struct rows_reader *ret_rows);

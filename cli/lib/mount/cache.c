@@ -4,122 +4,145 @@
 
 #include "crypto/check.h"
 #include "cli/lib/mount/internal.h"
+#include "crypto/minmax.h"
 
 #define CACHED_BYTES_MAX ((size_t)48 << 20) /* blocks that are being loaded may exceed it */
 
 /* ---- blocks ---- */
 
-struct cached_block *block_find(const struct mount_file *f, uint64_t index) {
-    struct cached_block *b = LIST_FIRST(&f->cached);
-    while (b && b->index != index) {
-        b = LIST_NEXT(b, file_link);
+struct cached_block *block_find(const struct mount_file *file, uint64_t index) {
+    struct cached_block *block = LIST_FIRST(&file->cached);
+    while (block && block->index != index) {
+        block = LIST_NEXT(block, file_link);
     }
-    return b;
+    return block;
 }
 
-void block_used(struct cached_block *b) {
-    struct mount *m = b->file->mount;
-    m->now.blocks_ahead -= b->is_ahead;
-    b->is_ahead = false;
-    TAILQ_REMOVE(&m->cached, b, link);
-    TAILQ_INSERT_TAIL(&m->cached, b, link);
+void block_used(struct cached_block *block) {
+    struct mount *mount = block->file->mount;
+    mount->now.blocks_ahead -= block->is_ahead;
+    block->is_ahead = false;
+    TAILQ_REMOVE(&mount->cached, block, link);
+    TAILQ_INSERT_TAIL(&mount->cached, block, link);
 }
 
-void block_free(struct cached_block *b) {
-    if (!b) {
+void block_free(struct cached_block *block) {
+    if (!block) {
         return;
     }
-    struct mount *m = b->file->mount;
-    CHECK(m->now.cached_bytes >= b->cost);
-    m->now.cached_bytes -= b->cost;
-    m->now.blocks_ahead -= b->is_ahead;
-    TAILQ_REMOVE(&m->cached, b, link);
-    LIST_REMOVE(b, file_link);
-    client_op_free(b->load);
-    buf_release(&b->copy);
-    free(b);
+    struct mount *mount = block->file->mount;
+    CHECK(mount->now.cached_bytes >= block->cost);
+    mount->now.cached_bytes -= block->cost;
+    mount->now.blocks_ahead -= block->is_ahead;
+    TAILQ_REMOVE(&mount->cached, block, link);
+    LIST_REMOVE(block, file_link);
+    client_op_free(block->load);
+    buf_release(&block->copy);
+    free(block);
 }
 
-struct cached_block *block_new(struct mount_file *f, uint64_t index, size_t cost) {
-    struct mount *m = f->mount;
-    struct cached_block *b = TAILQ_FIRST(&m->cached), *next;
-    cost += sizeof(*b);
-    for (; b && m->now.cached_bytes + cost > CACHED_BYTES_MAX; b = next) {
-        next = TAILQ_NEXT(b, link);
-        block_free(b->is_loaded ? b : NULL);
+struct cached_block *block_new(struct mount_file *file, uint64_t index, size_t cost) {
+    struct mount *mount = file->mount;
+    struct cached_block *block = TAILQ_FIRST(&mount->cached);
+    struct cached_block *next;
+    cost += sizeof(*block);
+    for (; block && mount->now.cached_bytes + cost > CACHED_BYTES_MAX; block = next) {
+        next = TAILQ_NEXT(block, link);
+        if (block->is_loaded) {
+            block_free(block);
+        }
     }
-    b = calloc(1, sizeof(*b));
-    if (b) {
-        *b = (struct cached_block){.file = f, .index = index, .cost = cost};
-        buf_init(&b->copy, FS_PATCHES_SIZE_MAX);
-        TAILQ_INSERT_TAIL(&m->cached, b, link);
-        LIST_INSERT_HEAD(&f->cached, b, file_link);
-        m->now.cached_bytes += cost;
+    block = calloc(1, sizeof(*block));
+    if (!block) {
+        return NULL;
     }
-    return b;
+    *block = (struct cached_block){.file = file, .index = index, .cost = cost};
+    buf_init(&block->copy, FS_PATCHES_SIZE_MAX);
+    TAILQ_INSERT_TAIL(&mount->cached, block, link);
+    LIST_INSERT_HEAD(&file->cached, block, file_link);
+    mount->now.cached_bytes += cost;
+    return block;
 }
 
-void block_update(struct cached_block *b, struct space_bytes patches) {
-    if (!b || !b->is_loaded || b->error != 0) {
-        block_free(b); /* its response may be from before the commit */
+void block_update(struct cached_block *block, struct space_bytes patches) {
+    if (!block || !block->is_loaded || block->error != 0) {
+        block_free(block); /* its response may be from before the commit */
         return;
     }
-    struct mount *m = b->file->mount;
-    if (b->load) {
-        buf_append(&b->copy, b->patches.bytes, b->patches.size);
-        client_op_free(b->load);
-        b->load = NULL;
+    struct mount *mount = block->file->mount;
+    if (block->load) {
+        buf_append(&block->copy, block->patches.bytes, block->patches.size);
+        client_op_free(block->load);
+        block->load = NULL;
     }
-    fs_patches_merge(&b->copy, patches);
-    b->patches = fs_bytes_of(&b->copy);
-    m->now.cached_bytes += sizeof(*b) + b->copy.capacity - b->cost;
-    b->cost = sizeof(*b) + b->copy.capacity;
-    block_free(b->copy.error || m->now.cached_bytes > CACHED_BYTES_MAX ? b : NULL);
+    fs_patches_merge(&block->copy, patches);
+    block->patches = fs_bytes_of(&block->copy);
+    mount->now.cached_bytes += sizeof(*block) + block->copy.capacity - block->cost;
+    block->cost = sizeof(*block) + block->copy.capacity;
+    if (block->copy.error || mount->now.cached_bytes > CACHED_BYTES_MAX) {
+        block_free(block);
+    }
 }
 
-void blocks_drop(struct mount_file *f) {
-    for (struct cached_block *b = LIST_FIRST(&f->cached), *next; b; b = next) {
-        next = LIST_NEXT(b, file_link);
-        block_free(b);
+void blocks_drop(struct mount_file *file) {
+    for (struct cached_block *block = LIST_FIRST(&file->cached), *next; block; block = next) {
+        next = LIST_NEXT(block, file_link);
+        block_free(block);
     }
-    mount_wake(f->mount); /* reads start their loads again */
+    mount_wake(file->mount); /* reads start their loads again */
 }
 
 /* ---- inodes ---- */
 
-struct mount_slot *slot_find(const struct mount *m, uint64_t number) {
-    struct mount_slot *s = &m->slots[number % MOUNT_SLOTS];
-    return number != 0 && s->inode.number == number ? s : NULL;
+struct mount_slot *slot_find(const struct mount *mount, uint64_t number) {
+    struct mount_slot *s = &mount->slots[number % MOUNT_SLOTS];
+    if (number == 0 || s->inode.number != number) {
+        return NULL;
+    }
+    return s;
 }
 
-static void file_learn(struct mount_file *f, const struct fs_inode *inode, unsigned own) {
-    if (inode->change <= f->inode.change) {
+const struct fs_inode *call_cached_inode(const struct mount_call *call) {
+    if (call->is_asking) {
+        return NULL;
+    }
+    const struct mount_slot *slot = slot_find(call->mount, call->in.inode);
+    if (!slot || slot->valid_until_ms <= mount_now_ms(call->mount)) {
+        return NULL;
+    }
+    return &slot->inode;
+}
+
+static void file_learn(struct mount_file *file, const struct fs_inode *inode, unsigned own) {
+    if (inode->change <= file->inode.change) {
         return;
     }
-    if (inode->content > f->inode.content + own) {
-        blocks_drop(f);
-    } else if (f->paged == f->inode.content) {
-        f->paged = inode->content; /* the caller's pages have its own writes */
+    if (inode->content > file->inode.content + own) {
+        blocks_drop(file);
+    } else if (file->paged == file->inode.content) {
+        file->paged = inode->content; /* the caller's pages have its own writes */
     }
-    f->inode = *inode;
+    file->inode = *inode;
 }
 
 /* A slot stays with its inode while the caller may have a name of that, because an open needs it. */
-struct fs_inode mount_learn(struct mount *m, const struct fs_inode *inode, uint64_t asked_ms, unsigned own) {
+struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, uint64_t asked_ms, unsigned own) {
     const struct fs_inode learned = *inode; /* dropping a block may free the response */
-    struct mount_file *f = file_find(m, learned.number);
-    struct mount_slot *s = &m->slots[learned.number % MOUNT_SLOTS];
-    if (f) {
-        file_learn(f, &learned, own);
+    struct mount_file *file = file_find(mount, learned.number);
+    struct mount_slot *s = &mount->slots[learned.number % MOUNT_SLOTS];
+    if (file) {
+        file_learn(file, &learned, own);
     }
-    const struct fs_inode *newest = f ? &f->inode : &learned;
-    if (learned.number == 0 || (s->inode.number != learned.number && s->named_until_ms > mount_now_ms(m))) {
+    const struct fs_inode *newest = file ? &file->inode : &learned;
+    if (learned.number == 0 || (s->inode.number != learned.number && s->named_until_ms > mount_now_ms(mount))) {
         return *newest;
     }
     if (s->inode.number != learned.number) {
         *s = (struct mount_slot){0};
     }
-    s->inode = newest->change >= s->inode.change ? *newest : s->inode;
-    s->valid_until_ms = asked_ms + MOUNT_VALID_MS > s->valid_until_ms ? asked_ms + MOUNT_VALID_MS : s->valid_until_ms;
+    if (newest->change >= s->inode.change) {
+        s->inode = *newest;
+    }
+    s->valid_until_ms = MAX(asked_ms + MOUNT_VALID_MS, s->valid_until_ms);
     return s->inode;
 }

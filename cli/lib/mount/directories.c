@@ -6,90 +6,99 @@
 
 #define DOTS 2 /* the entries "." and ".." come first */
 
-void opendir_step(struct mount_call *c) {
-    struct shoal_fs_handle *h = calloc(1, sizeof(*h));
-    if (h) {
-        h->directory.number = c->in.inode;
-        buf_init(&h->page, FS_PATCHES_SIZE_MAX);
-        buf_init(&h->cursor, NAME_KEY_MAX); /* in a flat bucket, it need not be a valid name */
-        LIST_INSERT_HEAD(&c->mount->directories, h, link);
+void opendir_step(struct mount_call *call) {
+    struct shoal_fs_handle *handle = calloc(1, sizeof(*handle));
+    if (!handle) {
+        call_finish(call, ENOMEM);
+        return;
     }
-    c->result.handle = h;
-    call_finish(c, h ? 0 : ENOMEM);
+    handle->directory.number = call->in.inode;
+    buf_init(&handle->page, FS_PATCHES_SIZE_MAX);
+    buf_init(&handle->cursor, NAME_KEY_MAX); /* in a flat bucket, it need not be a valid name */
+    LIST_INSERT_HEAD(&call->mount->directories, handle, link);
+    call->result.handle = handle;
+    call_finish(call, 0);
 }
 
 /* Returns false while it waits, and after a failure. */
-static bool next_page(struct mount_call *c, struct shoal_fs_handle *h) {
-    const struct fs_request q = {.op = FS_READDIR, .inode = h->directory.number, .name = fs_bytes_of(&h->cursor)};
-    c->done = c->is_asking ? c->done : c->mount->changes;
-    if (!call_get(c, &q)) {
+static bool next_page(struct mount_call *call, struct shoal_fs_handle *handle) {
+    const struct fs_request request = {
+        .op = FS_READDIR, .inode = handle->directory.number, .name = fs_bytes_of(&handle->cursor)};
+    if (!call->is_asking) {
+        call->done = call->mount->changes;
+    }
+    if (!call_get(call, &request)) {
         return false;
     }
-    const struct fs_response *r = c->response;
-    buf_clear(&h->page);
-    buf_clear(&h->cursor);
-    buf_append(&h->page, r->data.bytes, r->data.size);
-    buf_append(&h->cursor, r->name.bytes, r->name.size);
-    h->has_page = !h->page.error && !h->cursor.error;
-    h->directory.parent = r->inode.parent;
-    h->page_offset += h->page_count;
-    h->page_count = r->number;
-    h->page_ms = c->asked_ms;
-    h->page_changes = c->done;
-    h->has_more = r->more;
-    if (!h->has_page) {
-        call_finish(c, ENOMEM);
+
+    const struct fs_response *response = call->response;
+    buf_clear(&handle->page);
+    buf_clear(&handle->cursor);
+    buf_append(&handle->page, response->data.bytes, response->data.size);
+    buf_append(&handle->cursor, response->name.bytes, response->name.size);
+    handle->has_page = !handle->page.error && !handle->cursor.error;
+    handle->directory.parent = response->inode.parent;
+    handle->page_offset += handle->page_count;
+    handle->page_count = response->number;
+    handle->page_ms = call->asked_ms;
+    handle->page_changes = call->done;
+    handle->has_more = response->more;
+    if (!handle->has_page) {
+        call_finish(call, ENOMEM);
     }
-    return h->has_page;
+    return handle->has_page;
 }
 
-static void add_entry(struct mount_call *c, struct space_bytes name, const struct shoal_fs_stat *stat) {
+static void add_entry(struct mount_call *call, struct space_bytes name, const struct shoal_fs_stat *stat) {
     struct shoal_fs_entry e = {.stat = *stat};
     memcpy(e.name, name.bytes, name.size);
-    buf_append(&c->out, &e, sizeof(e));
-    c->result.number++;
+    buf_append(&call->out, &e, sizeof(e));
+    call->result.number++;
 }
 
 /* A page from before one of the mount's own changes must not restore a name or an attribute in the caller's cache. */
-static int add_entries(struct mount_call *c, const struct shoal_fs_handle *h) {
-    struct mount *m = c->mount;
-    struct rows_reader rows = fs_rows(&fs_entry_schema, fs_bytes_of(&h->page), h->page_count);
+static int add_entries(struct mount_call *call, const struct shoal_fs_handle *handle) {
+    struct mount *mount = call->mount;
+    struct rows_reader rows = fs_rows(&fs_entry_schema, fs_bytes_of(&handle->page), handle->page_count);
     struct fs_entry e;
-    for (uint64_t at = c->in.offset; at < DOTS && c->result.number < c->in.length; at++) {
-        const uint64_t inode = at == 0 ? h->directory.number : h->directory.parent;
-        add_entry(c, space_bytes_from(at == 0 ? "." : ".."),
+    for (uint64_t at = call->in.offset; at < DOTS && call->result.number < call->in.length; at++) {
+        const uint64_t inode = at == 0 ? handle->directory.number : handle->directory.parent;
+        add_entry(call, space_bytes_from(at == 0 ? "." : ".."),
                   &(const struct shoal_fs_stat){.inode = inode, .mode = FS_DIRECTORY});
     }
-    for (uint64_t at = DOTS + h->page_offset; rows.left > 0 && c->result.number < c->in.length; at++) {
+
+    for (uint64_t at = DOTS + handle->page_offset; rows.left > 0 && call->result.number < call->in.length; at++) {
         if (rows_next(&rows, &e) != 0 || !fs_name_valid(e.name)) {
             return EIO;
         }
-        if (at >= c->in.offset) {
+        if (at >= call->in.offset) {
             struct shoal_fs_stat stat = {.inode = e.inode.number, .mode = e.inode.mode};
-            if (h->page_changes == m->changes) {
-                const struct fs_inode inode = mount_learn(m, &e.inode, h->page_ms, 0);
-                mount_describe(m, &inode, inode.moves == e.inode.moves, &stat);
+            if (handle->page_changes == mount->changes) {
+                const struct fs_inode inode = mount_learn(mount, &e.inode, handle->page_ms, 0);
+                mount_describe(mount, &inode, inode.moves == e.inode.moves, &stat);
             }
-            add_entry(c, e.name, &stat);
+            add_entry(call, e.name, &stat);
         }
     }
-    return c->out.error ? ENOMEM : 0;
+    return call->out.error ? ENOMEM : 0;
 }
 
-void readdir_step(struct mount_call *c) {
-    struct shoal_fs_handle *h = c->in.handle;
-    const uint64_t wanted = c->in.offset > DOTS ? c->in.offset - DOTS : 0;
-    if (c->stage++ == 0 && (c->in.offset == 0 || !h->has_page || wanted < h->page_offset)) {
-        h->has_page = false;
-        h->page_offset = h->page_count = 0;
-        buf_clear(&h->cursor);
+void readdir_step(struct mount_call *call) {
+    struct shoal_fs_handle *handle = call->in.handle;
+    const uint64_t wanted = call->in.offset > DOTS ? call->in.offset - DOTS : 0;
+    const bool is_first_step = call->stage++ == 0;
+    const bool rewinds = call->in.offset == 0 || !handle->has_page || wanted < handle->page_offset;
+    if (is_first_step && rewinds) {
+        handle->has_page = false;
+        handle->page_offset = handle->page_count = 0;
+        buf_clear(&handle->cursor);
     }
-    while (!h->has_page || (h->has_more && wanted >= h->page_offset + h->page_count)) {
-        if (!next_page(c, h)) {
+    while (!handle->has_page || (handle->has_more && wanted >= handle->page_offset + handle->page_count)) {
+        if (!next_page(call, handle)) {
             return;
         }
     }
-    int rc = add_entries(c, h);
-    c->result.entries = (const void *)c->out.bytes;
-    call_finish(c, rc);
+    int rc = add_entries(call, handle);
+    call->result.entries = (const void *)call->out.bytes;
+    call_finish(call, rc);
 }

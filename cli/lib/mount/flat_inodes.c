@@ -37,26 +37,30 @@ static struct flat_inode *find(const struct flat_inodes *all, uint64_t number) {
 
 /* The folders above it count as used too, because a walk of a tree returns to them. */
 static void mark_used(struct flat_inodes *all, struct flat_inode *n) {
-    for (; n; n = n->inode.number == FS_ROOT ? NULL : find(all, n->inode.parent)) {
+    for (; n; n = find(all, n->inode.parent)) {
         TAILQ_REMOVE(&kind_of(all, n)->used, n, link);
         TAILQ_INSERT_TAIL(&kind_of(all, n)->used, n, link);
+        if (n->inode.number == FS_ROOT) {
+            return;
+        }
     }
 }
 
-static bool is_open(const struct mount *m, uint64_t number) {
-    const struct shoal_fs_handle *h = LIST_FIRST(&m->directories);
-    while (h && h->directory.number != number) {
-        h = LIST_NEXT(h, link);
+static bool is_open(const struct mount *mount, uint64_t number) {
+    const struct shoal_fs_handle *handle = LIST_FIRST(&mount->directories);
+    while (handle && handle->directory.number != number) {
+        handle = LIST_NEXT(handle, link);
     }
-    return number == FS_ROOT || h || file_find(m, number);
+    return number == FS_ROOT || handle || file_find(mount, number);
 }
 
-static void evict(struct mount *m, struct flat_kind *kind) {
-    struct flat_inode *n = TAILQ_FIRST(&kind->used), *next;
+static void evict(struct mount *mount, struct flat_kind *kind) {
+    struct flat_inode *n = TAILQ_FIRST(&kind->used);
+    struct flat_inode *next;
     for (unsigned tries = 0; n && tries < EVICTION_TRIES && kind->bytes > KIND_BYTES_MAX; tries++, n = next) {
         next = TAILQ_NEXT(n, link);
         TAILQ_REMOVE(&kind->used, n, link);
-        if (is_open(m, n->inode.number)) {
+        if (is_open(mount, n->inode.number)) {
             TAILQ_INSERT_TAIL(&kind->used, n, link);
         } else {
             kind->bytes -= sizeof(*n) + n->key_size;
@@ -70,40 +74,45 @@ static uint64_t number_of(struct client_text key, const uint8_t version[FLAT_VER
     const struct digest_part parts[] = {{version, FLAT_VERSION_SIZE}, {key.bytes, key.size}};
     struct digest digest;
     digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
-    return key.size == 0 ? FS_ROOT : FS_ROOT + 1 + (get_u64(digest.bytes) >> 1);
+    if (key.size == 0) {
+        return FS_ROOT;
+    }
+    return FS_ROOT + 1 + (get_u64(digest.bytes) >> 1);
 }
 
 /* A stored set-user-ID bit would give the rights of the user who has mounted the bucket, so it is dropped. */
-static void describe_file(const struct client *c, const struct client_entry *e, struct fs_inode *inode) {
-    const uint64_t size = client_content_of(c, e->size, &e->attributes.system).size;
-    const uint32_t mode = e->attributes.mode;
+static void describe_file(const struct client *client, const struct client_entry *entry, struct fs_inode *inode) {
+    const uint64_t size = client_content_of(client, entry->size, &entry->attributes.system).size;
+    const uint32_t mode = entry->attributes.mode;
     const bool is_link = (mode & FS_TYPE) == FS_SYMLINK && size > 0 && size <= FS_TARGET_MAX;
-    inode->mode = (is_link ? FS_SYMLINK : FS_FILE) | (mode & (FS_TYPE | ACCESS_BITS) ? mode & ACCESS_BITS : FILE_MODE);
+    const bool has_mode = mode & (FS_TYPE | ACCESS_BITS);
+    inode->mode = is_link ? FS_SYMLINK : FS_FILE;
+    inode->mode |= has_mode ? mode & ACCESS_BITS : FILE_MODE;
     inode->size = inode->stored = size;
-    inode->changed_ns = (int64_t)(e->modified_ms * 1000000);
-    inode->modified_ns = e->attributes.changed_ns ? (int64_t)e->attributes.changed_ns : inode->changed_ns;
+    inode->changed_ns = (int64_t)(entry->modified_ms * 1000000);
+    inode->modified_ns = entry->attributes.changed_ns ? (int64_t)entry->attributes.changed_ns : inode->changed_ns;
     inode->accessed_ns = inode->modified_ns;
 }
 
-const struct flat_inode *flat_inode_add(struct mount *m, uint64_t parent, struct client_text key,
+const struct flat_inode *flat_inode_add(struct mount *mount, uint64_t parent, struct client_text key,
                                         const struct client_entry *file) {
     static const uint8_t no_version[FLAT_VERSION_SIZE];
-    struct flat_inodes *all = m->flat;
+    struct flat_inodes *all = mount->flat;
     const uint8_t *version = file ? file->version : no_version;
     const uint64_t number = number_of(key, version);
     struct flat_inode *n = find(all, number);
     CHECK(key.size <= NAME_KEY_MAX);
     if (!n) {
         struct flat_kind *kind = file ? &all->files : &all->folders;
-        evict(m, kind);
+        evict(mount, kind);
         n = calloc(1, sizeof(*n) + key.size);
         if (!n) {
             return NULL;
         }
         n->inode = (struct fs_inode){.number = number,
                                      .mode = file ? FS_FILE : FS_DIRECTORY | FOLDER_MODE,
-                                     .uid = m->options.uid,
-                                     .gid = m->options.gid,
+                                     .uid = mount->options.uid,
+                                     .gid = mount->options.gid,
                                      .content = 1,
                                      .parent = parent};
         n->key_size = key.size;
@@ -114,7 +123,7 @@ const struct flat_inode *flat_inode_add(struct mount *m, uint64_t parent, struct
         kind->bytes += sizeof(*n) + key.size;
     }
     if (file) {
-        describe_file(m->op.client, file, &n->inode);
+        describe_file(mount->op.client, file, &n->inode);
     }
     n->inode.links = 1; /* for a folder, this tells find(1) that the number of subfolders is unknown */
     n->inode.change = ++all->changes;
@@ -122,33 +131,37 @@ const struct flat_inode *flat_inode_add(struct mount *m, uint64_t parent, struct
     return n;
 }
 
-struct flat_inode *flat_inode_find(struct mount *m, uint64_t number) {
-    struct flat_inode *n = find(m->flat, number);
-    mark_used(m->flat, n);
+struct flat_inode *flat_inode_find(struct mount *mount, uint64_t number) {
+    struct flat_inode *n = find(mount->flat, number);
+    mark_used(mount->flat, n);
     return n;
 }
 
-void flat_inode_unlink(struct mount *m, struct flat_inode *n) {
+void flat_inode_unlink(struct mount *mount, struct flat_inode *n) {
     n->inode.links = 0;
     n->inode.moves++;
-    n->inode.change = ++m->flat->changes;
+    n->inode.change = ++mount->flat->changes;
 }
 
-bool flat_init(struct mount *m) {
-    m->flat = calloc(1, sizeof(*m->flat));
-    if (m->flat) {
-        TAILQ_INIT(&m->flat->files.used);
-        TAILQ_INIT(&m->flat->folders.used);
+bool flat_init(struct mount *mount) {
+    mount->flat = calloc(1, sizeof(*mount->flat));
+    if (!mount->flat) {
+        return false;
     }
-    return m->flat && flat_inode_add(m, FS_ROOT, client_text_of(""), NULL);
+    TAILQ_INIT(&mount->flat->files.used);
+    TAILQ_INIT(&mount->flat->folders.used);
+    return flat_inode_add(mount, FS_ROOT, client_text_of(""), NULL) != NULL;
 }
 
-void flat_release(struct mount *m) {
-    for (size_t i = 0; m->flat && i < TABLE_SIZE; i++) {
-        for (struct flat_inode *n = LIST_FIRST(&m->flat->table[i]), *next; n; n = next) {
+void flat_release(struct mount *mount) {
+    if (!mount->flat) {
+        return;
+    }
+    for (size_t i = 0; i < TABLE_SIZE; i++) {
+        for (struct flat_inode *n = LIST_FIRST(&mount->flat->table[i]), *next; n; n = next) {
             next = LIST_NEXT(n, table_link);
             free(n);
         }
     }
-    free(m->flat);
+    free(mount->flat);
 }

@@ -22,18 +22,18 @@ static inline bool flat_is_folder(const struct flat_inode *n) {
 
 /* ---- flat_inodes.c. An inode is valid until the next flat_inode_add. ---- */
 
-bool flat_init(struct mount *m); /* false: no memory */
-void flat_release(struct mount *m);
+bool flat_init(struct mount *mount); /* false: no memory */
+void flat_release(struct mount *mount);
 /* Adds or updates a file, or a folder if `file` is NULL. Returns NULL if memory runs out. */
-const struct flat_inode *flat_inode_add(struct mount *m, uint64_t parent, struct client_text key,
+const struct flat_inode *flat_inode_add(struct mount *mount, uint64_t parent, struct client_text key,
                                         const struct client_entry *file);
-struct flat_inode *flat_inode_find(struct mount *m, uint64_t number); /* NULL if it has been forgotten */
-void flat_inode_unlink(struct mount *m, struct flat_inode *n);        /* it is no longer the current version */
+struct flat_inode *flat_inode_find(struct mount *mount, uint64_t number); /* NULL if it has been forgotten */
+void flat_inode_unlink(struct mount *mount, struct flat_inode *n);        /* it is no longer the current version */
 
 /* ---- flat_queries.c ---- */
 
 /* As mount_request. It is repeated after the failure of a node, for `retry_ms` unless that is 0. */
-struct client_op *flat_request(struct mount *m, struct client_op *parent, const struct fs_request *request,
+struct client_op *flat_request(struct mount *mount, struct client_op *parent, const struct fs_request *request,
                                uint64_t retry_ms);
 const struct fs_response *flat_response(const struct client_op *request); /* after it has succeeded */
 

@@ -58,9 +58,14 @@ static void path_below(const struct flat_query *q, const char *name, const char 
     out->key = (struct client_text){out->bytes + q->key_at, size - q->key_at};
 }
 
-static int list_next(struct flat_query *q, const struct client_list_params *p, struct client_listed *out) {
-    q->child = q->child ? q->child : client_list(q->op.client, &q->op, p);
-    return q->child ? client_list_next(q->child, out) : ERR_NOMEM;
+static int list_next(struct flat_query *q, const struct client_list_params *params, struct client_listed *out) {
+    if (!q->child) {
+        q->child = client_list(q->op.client, &q->op, params);
+    }
+    if (!q->child) {
+        return ERR_NOMEM;
+    }
+    return client_list_next(q->child, out);
 }
 
 static int has_folder(struct flat_query *q, const char *name, bool *ret_has) {
@@ -68,7 +73,10 @@ static int has_folder(struct flat_query *q, const char *name, bool *ret_has) {
     struct flat_path path;
     path_below(q, name, "/", &path);
     const struct client_list_params p = {.scope = LISTING_FILES, .prefix = path.name, .page_size = 1, .any_one = true};
-    int rc = path.key.size > NAME_KEY_MAX ? CLIENT_DONE : list_next(q, &p, &first);
+    int rc = CLIENT_DONE;
+    if (path.key.size <= NAME_KEY_MAX) {
+        rc = list_next(q, &p, &first);
+    }
     if (rc != 0 && rc != CLIENT_DONE) {
         return rc;
     }
@@ -83,17 +91,24 @@ static int stat_file(struct flat_query *q, const char *name, uint64_t parent, co
     struct flat_path path;
     path_below(q, name, "", &path);
     const struct client_message request = {.kind = CLIENT_STAT, .u.get.name = path.name};
-    q->child = q->child ? q->child : client_file_request(q->op.client, &q->op, &request, NULL);
-    int rc = q->child ? client_file_response(q->child, &m) : ERR_NOMEM;
+    if (!q->child) {
+        q->child = client_file_request(q->op.client, &q->op, &request, NULL);
+    }
+
     *ret_file = NULL;
+    if (!q->child) {
+        return ERR_NOMEM;
+    }
+    const int rc = client_file_response(q->child, &m);
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? 0 : rc;
     }
-    struct client_entry e = {.size = m->u.stat_reply.size,
-                             .modified_ms = m->u.stat_reply.modified_ms,
-                             .attributes = m->u.stat_reply.attributes};
-    memcpy(e.version, m->u.stat_reply.version, sizeof(e.version));
-    *ret_file = flat_inode_add(q->mount, parent, path.key, &e);
+
+    struct client_entry entry = {.size = m->u.stat_reply.size,
+                                 .modified_ms = m->u.stat_reply.modified_ms,
+                                 .attributes = m->u.stat_reply.attributes};
+    memcpy(entry.version, m->u.stat_reply.version, sizeof(entry.version));
+    *ret_file = flat_inode_add(q->mount, parent, path.key, &entry);
     return *ret_file ? 0 : ERR_NOMEM;
 }
 
@@ -108,20 +123,21 @@ static int lookup(struct flat_query *q) {
     if (!fs_name_valid(q->request.name) || name_parse(path.name.bytes, path.name.size, &parsed) != 0) {
         return refuse(q, FS_NO_ENTRY);
     }
-    int rc = q->is_second_stage ? 0 : has_folder(q, q->name, &is_folder);
-    if (rc != 0) {
-        return rc;
+    if (!q->is_second_stage) {
+        TRY(has_folder(q, q->name, &is_folder));
+        q->is_second_stage = true;
     }
-    q->is_second_stage = true;
     if (is_folder) {
         path_below(q, q->name, "/", &path);
         n = flat_inode_add(q->mount, q->request.inode, path.key, NULL);
-        rc = n ? 0 : ERR_NOMEM;
+        if (!n) {
+            return ERR_NOMEM;
+        }
     } else {
-        rc = stat_file(q, q->name, q->request.inode, &n);
-    }
-    if (rc != 0 || !n) {
-        return rc ? rc : refuse(q, FS_NO_ENTRY);
+        TRY(stat_file(q, q->name, q->request.inode, &n));
+        if (!n) {
+            return refuse(q, FS_NO_ENTRY);
+        }
     }
     q->response.inode = n->inode;
     return 0;
@@ -139,10 +155,20 @@ static int read_block(struct flat_query *q) {
         buf_clear(&q->data);
         q->child = client_get(q->op.client, &q->op, &(const struct client_get_params){.request = &m});
     }
-    while ((rc = q->child ? client_get_read(q->child, &bytes, &size) : ERR_NOMEM) == 0) {
+    if (!q->child) {
+        return ERR_NOMEM;
+    }
+
+    while ((rc = client_get_read(q->child, &bytes, &size)) == 0) {
         fs_patches_write(&q->data, fs_patches_end(fs_bytes_of(&q->data)), bytes, (uint32_t)size);
     }
-    return rc == CLIENT_DONE ? 0 : rc == ERR_NOT_FOUND || rc == ERR_STALE ? refuse(q, FS_NO_INODE) : rc;
+    if (rc == CLIENT_DONE) {
+        return 0;
+    }
+    if (rc == ERR_NOT_FOUND || rc == ERR_STALE) {
+        return refuse(q, FS_NO_INODE);
+    }
+    return rc;
 }
 
 /* A version never changes, so only an open has a reason to ask the swarm: its name may have a newer one. */
@@ -155,10 +181,10 @@ static int getattr(struct flat_query *q) {
     if (type == FS_SYMLINK) {
         return read_block(q);
     }
-    int rc = stat_file(q, "", q->response.inode.parent, &current);
-    struct flat_inode *n = rc == 0 ? flat_inode_find(q->mount, q->request.inode) : NULL;
+    TRY(stat_file(q, "", q->response.inode.parent, &current));
+    struct flat_inode *n = flat_inode_find(q->mount, q->request.inode);
     if (!n) {
-        return rc ? rc : refuse(q, FS_NO_INODE);
+        return refuse(q, FS_NO_INODE);
     }
     if (n != current) {
         flat_inode_unlink(q->mount, n);
@@ -170,13 +196,21 @@ static int getattr(struct flat_query *q) {
 
 static int seek(struct flat_query *q) {
     q->response.number = q->request.flags & FS_TO_HOLE ? q->response.inode.size : q->request.offset;
-    return refuse(q, q->request.offset < q->response.inode.size ? FS_OK : FS_NO_DATA);
+    if (q->request.offset >= q->response.inode.size) {
+        return refuse(q, FS_NO_DATA);
+    }
+    return 0;
 }
 
 static int usage(struct flat_query *q) {
     struct client_bucket b = {0};
-    q->child = q->child ? q->child : client_buckets(q->op.client, &q->op, q->mount->bucket);
-    int rc = q->child ? client_buckets_next(q->child, &b) : ERR_NOMEM;
+    if (!q->child) {
+        q->child = client_buckets(q->op.client, &q->op, q->mount->bucket);
+    }
+    if (!q->child) {
+        return ERR_NOMEM;
+    }
+    const int rc = client_buckets_next(q->child, &b);
     if (rc != 0 && rc != CLIENT_DONE && rc != ERR_NOT_FOUND) {
         return rc;
     }
@@ -187,22 +221,26 @@ static int usage(struct flat_query *q) {
 /* ---- directories ---- */
 
 /* Moves the cursor to the entry, and adds it to the page if it has a valid name. */
-static int take_listed(struct flat_query *q, const struct client_listed *e) {
-    const struct client_text name = e->entry.name;
+static int take_listed(struct flat_query *q, const struct client_listed *listed) {
+    const struct client_text name = listed->entry.name;
     const char *slash = memchr(name.bytes, '/', name.size); /* names in the default bucket may have none */
-    const size_t key_at = slash ? (size_t)(slash + 1 - name.bytes) : 0, folder_size = q->path_size - q->key_at;
+    const size_t key_at = slash ? (size_t)(slash + 1 - name.bytes) : 0;
+    const size_t folder_size = q->path_size - q->key_at;
     const struct client_text key = {name.bytes + key_at, name.size - key_at};
-    if (key.size < folder_size + e->is_folder || key.size > NAME_KEY_MAX) {
+    if (key.size < folder_size + listed->is_folder || key.size > NAME_KEY_MAX) {
         return ERR_PROTOCOL;
     }
+
     const size_t size = key.size - folder_size;
     memcpy(q->name, key.bytes + folder_size, size);
     q->name[size] = '\0';
     q->listed++;
-    if (!fs_name_valid((struct space_bytes){(const uint8_t *)q->name, size - e->is_folder})) {
+    if (!fs_name_valid((struct space_bytes){(const uint8_t *)q->name, size - listed->is_folder})) {
         return 0;
     }
-    const struct flat_inode *n = flat_inode_add(q->mount, q->request.inode, key, e->is_folder ? NULL : &e->entry);
+
+    const struct flat_inode *n =
+        flat_inode_add(q->mount, q->request.inode, key, listed->is_folder ? NULL : &listed->entry);
     if (!n) {
         return ERR_NOMEM;
     }
@@ -213,7 +251,7 @@ static int take_listed(struct flat_query *q, const struct client_listed *e) {
 }
 
 static int list_page(struct flat_query *q) {
-    struct client_listed e;
+    struct client_listed listed;
     struct flat_path after;
     int rc;
     path_below(q, q->name, "", &after);
@@ -222,7 +260,11 @@ static int list_page(struct flat_query *q) {
                                          .delimiter = {"/", 1},
                                          .after = {after.key.bytes, q->name[0] ? after.key.size : 0},
                                          .page_size = FS_PAGE_MAX + 1};
-    while ((rc = list_next(q, &p, &e)) == 0 && q->listed < FS_PAGE_MAX && (rc = take_listed(q, &e)) == 0) {
+    while ((rc = list_next(q, &p, &listed)) == 0 && q->listed < FS_PAGE_MAX) {
+        rc = take_listed(q, &listed);
+        if (rc != 0) {
+            break;
+        }
     }
     q->response.more = rc == 0;
     q->response.name = space_bytes_from(q->name);
@@ -242,15 +284,15 @@ static int is_hidden(struct flat_query *q, const struct page_entry *file, const 
         next++;
     }
     *ret_is = next < end && strncmp(file->name, next->name, size) == 0 && next->name[size] == '/';
-    return q->response.more && folder_may_follow(file->name, q->name) ? has_folder(q, file->name, ret_is) : 0;
+    if (!q->response.more || !folder_may_follow(file->name, q->name)) {
+        return 0;
+    }
+    return has_folder(q, file->name, ret_is);
 }
 
 static int read_folder(struct flat_query *q) {
     if (!q->is_second_stage) {
-        int rc = list_page(q);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(list_page(q));
         end_child(q);
         q->is_second_stage = true;
     }
@@ -260,9 +302,8 @@ static int read_folder(struct flat_query *q) {
         const bool is_folder = (e->inode.mode & FS_TYPE) == FS_DIRECTORY;
         const struct fs_entry row = {{(const uint8_t *)e->name, strlen(e->name) - is_folder}, e->inode};
         bool hidden = false;
-        int rc = is_folder ? 0 : is_hidden(q, e, entries + count, &hidden);
-        if (rc != 0) {
-            return rc;
+        if (!is_folder) {
+            TRY(is_hidden(q, e, entries + count, &hidden));
         }
         if (!hidden) {
             schema_encode(&fs_entry_schema, &row, &q->data);
@@ -281,9 +322,15 @@ static int answer(struct flat_query *q) {
     }
     switch (q->request.op) {
     case FS_LOOKUP:
-        return is_folder ? lookup(q) : refuse(q, FS_NOT_DIRECTORY);
+        if (!is_folder) {
+            return refuse(q, FS_NOT_DIRECTORY);
+        }
+        return lookup(q);
     case FS_READDIR:
-        return is_folder ? read_folder(q) : refuse(q, FS_NOT_DIRECTORY);
+        if (!is_folder) {
+            return refuse(q, FS_NOT_DIRECTORY);
+        }
+        return read_folder(q);
     case FS_GETATTR:
         return getattr(q);
     case FS_READ:
@@ -294,16 +341,23 @@ static int answer(struct flat_query *q) {
         return usage(q);
     case FS_GETXATTR:
         return refuse(q, FS_NO_XATTR);
+    case FS_LISTXATTR:
+        return 0;
     default:
-        return refuse(q, q->request.op == FS_LISTXATTR ? FS_OK : FS_INVALID);
+        return refuse(q, FS_INVALID);
     }
 }
 
 static void query_step(struct client_op *op) {
     struct flat_query *q = (struct flat_query *)op;
     const uint64_t now = client_now_ms(op->client);
-    int rc = now < q->retry_at_ms ? CLIENT_PENDING : answer(q);
-    rc = rc ? rc : q->data.error;
+    if (now < q->retry_at_ms) {
+        return;
+    }
+    int rc = answer(q);
+    if (rc == 0) {
+        rc = q->data.error;
+    }
     if (rc == 0) {
         end_child(q);
         q->response.data = fs_bytes_of(&q->data);
@@ -324,17 +378,18 @@ static void query_release(struct client_op *op) {
     buf_release(&((struct flat_query *)op)->data);
 }
 
-struct client_op *flat_request(struct mount *m, struct client_op *parent, const struct fs_request *request,
+struct client_op *flat_request(struct mount *mount, struct client_op *parent, const struct fs_request *request,
                                uint64_t retry_ms) {
     static const struct client_op_type type = {.step = query_step, .release = query_release};
-    const struct flat_inode *n = flat_inode_find(m, request->op == FS_USAGE ? FS_ROOT : request->inode);
-    struct flat_query *q = client_op_new(m->op.client, parent, &type, sizeof(*q));
+    const struct flat_inode *n = flat_inode_find(mount, request->op == FS_USAGE ? FS_ROOT : request->inode);
+    struct flat_query *q = client_op_new(mount->op.client, parent, &type, sizeof(*q));
     if (!q) {
         return NULL;
     }
-    q->mount = m;
+
+    q->mount = mount;
     q->request = *request;
-    q->give_up_ms = mount_now_ms(m) + retry_ms;
+    q->give_up_ms = mount_now_ms(mount) + retry_ms;
     buf_init(&q->page, FS_PAGE_MAX * sizeof(struct page_entry));
     buf_init(&q->data, FS_PATCHES_SIZE_MAX);
     CHECK(request->name.size < sizeof(q->name));
@@ -343,8 +398,8 @@ struct client_op *flat_request(struct mount *m, struct client_op *parent, const 
     }
     if (n) {
         q->response.inode = n->inode;
-        q->key_at = strlen(m->bucket) + 1;
-        q->path_size = (size_t)snprintf(q->path, sizeof(q->path), "%s/%.*s", m->bucket, (int)n->key_size, n->key);
+        q->key_at = strlen(mount->bucket) + 1;
+        q->path_size = (size_t)snprintf(q->path, sizeof(q->path), "%s/%.*s", mount->bucket, (int)n->key_size, n->key);
         memcpy(q->version, n->version, sizeof(q->version));
     }
     return &q->op;

@@ -9,6 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/lib/mount/internal.h"
+#include "crypto/minmax.h"
 
 #define BATCH_BYTES_MAX ((size_t)32 << 20)
 #define DIRTY_BYTES_MAX (3 * BATCH_BYTES_MAX) /* of the mount */
@@ -16,316 +17,387 @@
 #define STORES_MAX 16 /* of the mount, but each file may have one */
 #define EXTENT_OVERHEAD 128
 
-static void dirty_block_free(struct mount_file *f, struct write_batch *b, struct dirty_block *d) {
-    struct mount *m = f->mount;
-    CHECK(b->count > 0 && b->bytes >= d->patches.capacity && m->now.dirty_bytes >= d->patches.capacity);
-    f->stores -= d->store != NULL;
-    m->now.stores -= d->store != NULL;
-    client_op_free(d->store);
-    TAILQ_REMOVE(&b->blocks, d, link);
-    b->count--;
-    b->bytes -= d->patches.capacity;
-    m->now.dirty_bytes -= d->patches.capacity;
-    buf_release(&d->patches);
-    free(d);
-}
-
-void batch_clear(struct mount_file *f, struct write_batch *b) {
-    for (struct dirty_block *d = TAILQ_FIRST(&b->blocks), *next; d; d = next) {
-        next = TAILQ_NEXT(d, link);
-        dirty_block_free(f, b, d);
+static void store_free(struct mount_file *file, struct dirty_block *block) {
+    if (!block->store) {
+        return;
     }
-    *b = (struct write_batch){0};
-    TAILQ_INIT(&b->blocks);
+    CHECK(file->stores > 0 && file->mount->now.stores >= file->stores);
+    file->stores--;
+    file->mount->now.stores--;
+    client_op_free(block->store);
+    block->store = NULL;
 }
 
-static void overlay(const struct write_batch *b, struct fs_inode *inode) {
-    const struct dirty_block *last = TAILQ_LAST(&b->blocks, dirty_blocks);
+static void dirty_block_free(struct mount_file *file, struct write_batch *batch, struct dirty_block *block) {
+    struct mount *mount = file->mount;
+    CHECK(batch->count > 0 && batch->bytes >= block->patches.capacity &&
+          mount->now.dirty_bytes >= block->patches.capacity);
+    store_free(file, block);
+    TAILQ_REMOVE(&batch->blocks, block, link);
+    batch->count--;
+    batch->bytes -= block->patches.capacity;
+    mount->now.dirty_bytes -= block->patches.capacity;
+    buf_release(&block->patches);
+    free(block);
+}
+
+void batch_clear(struct mount_file *file, struct write_batch *batch) {
+    for (struct dirty_block *block = TAILQ_FIRST(&batch->blocks), *next; block; block = next) {
+        next = TAILQ_NEXT(block, link);
+        dirty_block_free(file, batch, block);
+    }
+    *batch = (struct write_batch){0};
+    TAILQ_INIT(&batch->blocks);
+}
+
+static void overlay(const struct write_batch *batch, struct fs_inode *inode) {
+    const struct dirty_block *last = TAILQ_LAST(&batch->blocks, dirty_blocks);
     if (last) {
         const uint64_t end = last->index * FS_BLOCK + fs_patches_end(fs_bytes_of(&last->patches));
         const uint64_t growth = end > inode->size ? end - inode->size : 0;
-        inode->stored += growth < b->bytes ? growth : b->bytes; /* an estimate */
+        inode->stored += MIN(growth, batch->bytes); /* an estimate */
         inode->size += growth;
-        inode->changed_ns = b->now_ns;
-        fs_set_apply(&b->set, inode);
+        inode->changed_ns = batch->now_ns;
+        fs_set_apply(&batch->set, inode);
     }
 }
 
-struct fs_inode file_inode(const struct mount_file *f) {
-    struct fs_inode inode = f->inode;
-    overlay(f->flushing, &inode);
-    overlay(f->dirty, &inode);
+struct fs_inode file_inode(const struct mount_file *file) {
+    struct fs_inode inode = file->inode;
+    overlay(file->flushing, &inode);
+    overlay(file->dirty, &inode);
     return inode;
 }
 
 /* ---- buffering ---- */
 
 /* Returns the number of the batch that has the last write. */
-static uint64_t want_flush(struct mount_file *f) {
-    const uint64_t batch = f->started + (f->dirty->count > 0);
-    if (batch > f->wanted) {
-        f->wanted = batch;
-        client_op_schedule(&f->op);
+static uint64_t want_flush(struct mount_file *file) {
+    const uint64_t batch = file->started + (file->dirty->count > 0);
+    if (batch > file->wanted) {
+        file->wanted = batch;
+        client_op_schedule(&file->op);
     }
     return batch;
 }
 
-bool call_sync(struct mount_call *c, struct mount_file *f) {
-    c->batch = c->batch ? c->batch : 1 + want_flush(f);
-    c->waits = f->ended + 1 < c->batch;
-    return !c->waits;
+bool call_sync(struct mount_call *call, struct mount_file *file) {
+    if (!call->batch) {
+        call->batch = 1 + want_flush(file);
+    }
+    call->waits = file->ended + 1 < call->batch;
+    return !call->waits;
 }
 
-static bool has_space(struct mount_file *f, const struct dirty_block *d) {
-    const struct write_batch *b = f->dirty;
-    if (f->mount->now.dirty_bytes >= DIRTY_BYTES_MAX) {
+static bool has_space(struct mount_file *file, const struct dirty_block *block) {
+    const struct write_batch *batch = file->dirty;
+    if (file->mount->now.dirty_bytes >= DIRTY_BYTES_MAX) {
         struct mount_file *other;
-        LIST_FOREACH(other, &f->mount->files, link) {
+        LIST_FOREACH(other, &file->mount->files, link) {
             (void)want_flush(other);
         }
         return false;
     }
-    if (d ? fs_patches_count(fs_bytes_of(&d->patches)) >= FS_PATCHES_MAX
-          : b->count == FS_PAGE_MAX || b->bytes >= BATCH_BYTES_MAX) {
-        (void)want_flush(f);
+    bool is_full;
+    if (block) {
+        is_full = fs_patches_count(fs_bytes_of(&block->patches)) >= FS_PATCHES_MAX;
+    } else {
+        is_full = batch->count == FS_PAGE_MAX || batch->bytes >= BATCH_BYTES_MAX;
+    }
+    if (is_full) {
+        (void)want_flush(file);
         return false;
     }
     return true;
 }
 
-static struct dirty_block *dirty_block_new(struct write_batch *b, struct dirty_block *before, uint64_t index) {
-    struct dirty_block *d = calloc(1, sizeof(*d));
-    if (!d) {
+static struct dirty_block *dirty_block_new(struct write_batch *batch, struct dirty_block *before, uint64_t index) {
+    struct dirty_block *block = calloc(1, sizeof(*block));
+    if (!block) {
         return NULL;
     }
-    d->index = index;
-    buf_init(&d->patches, FS_PATCHES_SIZE_MAX);
+    block->index = index;
+    buf_init(&block->patches, FS_PATCHES_SIZE_MAX);
     if (before) {
-        TAILQ_INSERT_AFTER(&b->blocks, before, d, link);
+        TAILQ_INSERT_AFTER(&batch->blocks, before, block, link);
     } else {
-        TAILQ_INSERT_HEAD(&b->blocks, d, link);
+        TAILQ_INSERT_HEAD(&batch->blocks, block, link);
     }
-    b->count++;
-    return d;
+    batch->count++;
+    return block;
 }
 
-int file_buffer(struct mount_file *f, uint64_t offset, const uint8_t *bytes, uint32_t size, int64_t now_ns) {
-    struct write_batch *b = f->dirty;
+int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, uint32_t size, int64_t now_ns) {
+    CHECK(size > 0 && offset % FS_BLOCK + size <= FS_BLOCK);
+    struct write_batch *batch = file->dirty;
     const uint64_t index = offset / FS_BLOCK;
-    struct dirty_block *before = TAILQ_LAST(&b->blocks, dirty_blocks);
+    struct dirty_block *before = TAILQ_LAST(&batch->blocks, dirty_blocks);
     while (before && before->index > index) {
         before = TAILQ_PREV(before, dirty_blocks, link);
     }
-    struct dirty_block *d = before && before->index == index ? before : NULL;
-    if (!has_space(f, d)) {
+
+    struct dirty_block *block = before && before->index == index ? before : NULL;
+    if (!has_space(file, block)) {
         return EAGAIN;
     }
-    if (b->count == 0) {
-        b->since_ms = mount_now_ms(f->mount);
-        client_op_schedule_at(&f->op, b->since_ms + BATCH_AGE_MS);
+    if (batch->count == 0) {
+        batch->since_ms = mount_now_ms(file->mount);
+        client_op_schedule_at(&file->op, batch->since_ms + BATCH_AGE_MS);
     }
-    d = d ? d : dirty_block_new(b, before, index);
-    if (!d) {
+    if (!block) {
+        block = dirty_block_new(batch, before, index);
+    }
+    if (!block) {
         return ENOMEM;
     }
-    const size_t capacity = d->patches.capacity;
-    fs_patches_write(&d->patches, (uint32_t)(offset % FS_BLOCK), bytes, size);
-    b->bytes += d->patches.capacity - capacity;
-    f->mount->now.dirty_bytes += d->patches.capacity - capacity;
-    if (d->patches.error) {
-        d->patches.error = 0;
-        if (d->patches.size == 0) {
-            dirty_block_free(f, b, d);
+
+    const size_t capacity = block->patches.capacity;
+    fs_patches_write(&block->patches, (uint32_t)(offset % FS_BLOCK), bytes, size);
+    batch->bytes += block->patches.capacity - capacity;
+    file->mount->now.dirty_bytes += block->patches.capacity - capacity;
+    if (block->patches.error) {
+        block->patches.error = 0;
+        if (block->patches.size == 0) {
+            dirty_block_free(file, batch, block);
         }
         return ENOMEM;
     }
-    b->set.parts |= FS_SET_MODIFIED;
-    b->set.modified_ns = b->now_ns = now_ns;
-    b->lease = f->lease ? f->lease : b->lease;
+
+    batch->set.parts |= FS_SET_MODIFIED;
+    batch->set.modified_ns = batch->now_ns = now_ns;
+    if (file->lease) {
+        batch->lease = file->lease;
+    }
     return 0;
 }
 
 /* ---- failures ---- */
 
-static void flush_failed(struct mount_file *f, int status, enum fs_refusal refusal) {
-    struct shoal_fs_handle *h;
-    if (status == 0 ? refusal == FS_LEASE_ENDED : client_is_node_failure(status)) {
-        mount_lease_ended(f->mount, f->flushing->lease);
+static void flush_failed(struct mount_file *file, int status, enum fs_refusal refusal) {
+    struct shoal_fs_handle *handle;
+    if (refusal == FS_LEASE_ENDED || client_is_node_failure(status)) {
+        mount_lease_ended(file->mount, file->flushing->lease);
     }
-    LIST_FOREACH(h, &f->handles, link) {
-        h->error = h->writes ? mount_errno(status, refusal) : 0;
-        h->status = h->writes ? status : 0;
+    LIST_FOREACH(handle, &file->handles, link) {
+        if (handle->writes) {
+            handle->error = mount_errno(status, refusal);
+            handle->status = status;
+        } else {
+            handle->error = handle->status = 0;
+        }
     }
-    f->mount->has_dropped_writes = true;
-    f->started += f->dirty->count > 0;
-    f->ended = f->started;
-    f->paged = 0;
-    batch_clear(f, f->flushing);
-    batch_clear(f, f->dirty);
-    blocks_drop(f);
+    file->mount->has_dropped_writes = true;
+    file->started += file->dirty->count > 0;
+    file->ended = file->started;
+    file->paged = 0;
+    batch_clear(file, file->flushing);
+    batch_clear(file, file->dirty);
+    blocks_drop(file);
 }
 
 /* ---- chunks ---- */
 
 /* The group checks that the block has no bytes beyond these, so a wrong guess costs only time. */
-static bool seems_whole(const struct mount_file *f, const struct dirty_block *d) {
-    struct space_bytes rest = fs_bytes_of(&d->patches);
+static bool seems_whole(const struct mount_file *file, const struct dirty_block *block) {
+    struct space_bytes rest = fs_bytes_of(&block->patches);
     struct fs_patch p = {0};
     CHECK(fs_patches_next(&rest, &p));
-    return p.size == FS_BLOCK ||
-           (!d->must_fold && p.offset == 0 && rest.size == 0 && d->index * FS_BLOCK + p.size >= f->inode.size);
+    return p.size == FS_BLOCK || (!block->must_fold && p.offset == 0 && rest.size == 0 &&
+                                  block->index * FS_BLOCK + p.size >= file->inode.size);
 }
 
 /* A change of a part of a block stays a patch for longer, because its chunk would be read and stored again. */
-static bool needs_chunk(const struct mount_file *f, const struct dirty_block *d) {
-    const size_t most = seems_whole(f, d) ? FS_PATCH_BYTES + FS_PATCH_HEAD : FS_ROW_BYTES_MAX / 2;
-    return d->must_fold || d->patches.size > most || fs_patches_count(fs_bytes_of(&d->patches)) > FS_ROW_PATCHES_MAX;
+static bool needs_chunk(const struct mount_file *file, const struct dirty_block *block) {
+    const size_t most = seems_whole(file, block) ? FS_PATCH_BYTES + FS_PATCH_HEAD : FS_ROW_BYTES_MAX / 2;
+    return block->must_fold || block->patches.size > most ||
+           fs_patches_count(fs_bytes_of(&block->patches)) > FS_ROW_PATCHES_MAX;
 }
 
-static bool is_ready(const struct mount_file *f, const struct dirty_block *d) {
-    return d->stored.chunk.size > 0 || !needs_chunk(f, d);
+static bool is_ready(const struct mount_file *file, const struct dirty_block *block) {
+    return block->stored.chunk.size > 0 || !needs_chunk(file, block);
+}
+
+/* Takes the block's extent from the response to its FS_STORE, unless that is a refusal. */
+static int store_result(struct mount_file *file, struct dirty_block *block, enum fs_refusal *ret_refusal) {
+    const struct fs_response *response = NULL;
+    TRY(mount_response(file->mount, block->store, &response));
+    *ret_refusal = response->refusal;
+    if (response->refusal != FS_OK) {
+        return 0;
+    }
+    TRY(schema_decode(&fs_extent_schema, response->data.bytes, response->data.size, &block->stored));
+    if (block->stored.chunk.size == 0 || block->stored.index != block->index) {
+        return ERR_PROTOCOL;
+    }
+    return 0;
 }
 
 /* Starts or ends the block's FS_STORE. Returns false after a failure. */
-static bool store_step(struct mount_file *f, struct dirty_block *d) {
-    struct mount *m = f->mount;
-    const struct fs_response *r = NULL;
-    if (!d->store) {
-        const struct fs_request q = {.op = FS_STORE,
-                                     .flags = seems_whole(f, d) ? FS_WHOLE : 0,
-                                     .inode = f->inode.number,
-                                     .offset = d->index,
-                                     .data = fs_bytes_of(&d->patches)};
-        d->store = mount_request(m, &f->op, &q);
-        f->stores += d->store != NULL;
-        m->now.stores += d->store != NULL;
+static bool store_step(struct mount_file *file, struct dirty_block *block) {
+    struct mount *mount = file->mount;
+    if (!block->store) {
+        const struct fs_request request = {.op = FS_STORE,
+                                           .flags = seems_whole(file, block) ? FS_WHOLE : 0,
+                                           .inode = file->inode.number,
+                                           .offset = block->index,
+                                           .data = fs_bytes_of(&block->patches)};
+        block->store = mount_request(mount, &file->op, &request);
+        if (block->store) {
+            file->stores++;
+            mount->now.stores++;
+        }
     }
-    if (d->store && d->store->status == CLIENT_PENDING) {
+    if (block->store && block->store->status == CLIENT_PENDING) {
         return true;
     }
-    int rc = mount_response(m, d->store, &r);
-    if (rc == 0 && r->refusal == FS_OK) {
-        rc = schema_decode(&fs_extent_schema, r->data.bytes, r->data.size, &d->stored);
-        rc = rc == 0 && (d->stored.chunk.size == 0 || d->stored.index != d->index) ? ERR_PROTOCOL : rc;
-    }
-    if (rc != 0 || r->refusal != FS_OK) {
-        flush_failed(f, rc, rc ? FS_OK : r->refusal);
+
+    enum fs_refusal refusal = FS_OK;
+    const int rc = store_result(file, block, &refusal);
+    if (rc != 0 || refusal != FS_OK) {
+        flush_failed(file, rc, refusal);
         return false;
     }
-    client_op_free(d->store);
-    d->store = NULL;
-    f->stores--;
-    m->now.stores--;
+    store_free(file, block);
     return true;
 }
 
 /* Returns true when every block of the batch can be committed, or the first one of a slow batch. */
-static bool stores_step(struct mount_file *f) {
-    struct dirty_block *d;
+static bool stores_step(struct mount_file *file) {
+    struct dirty_block *block;
     bool ready = true;
-    TAILQ_FOREACH(d, &f->flushing->blocks, link) {
-        if (d->store && !store_step(f, d)) {
+    TAILQ_FOREACH(block, &file->flushing->blocks, link) {
+        if (block->store && !store_step(file, block)) {
             return false;
         }
     }
-    TAILQ_FOREACH(d, &f->flushing->blocks, link) {
-        const bool is_needed = !is_ready(f, d);
-        if (is_needed && !d->store && (f->stores == 0 || f->mount->now.stores < STORES_MAX) && !store_step(f, d)) {
+    TAILQ_FOREACH(block, &file->flushing->blocks, link) {
+        if (is_ready(file, block)) {
+            continue;
+        }
+        ready = false;
+        const bool may_start = !block->store && (file->stores == 0 || file->mount->now.stores < STORES_MAX);
+        if (may_start && !store_step(file, block)) {
             return false;
         }
-        ready = ready && !is_needed;
     }
-    return ready || (f->flushing->is_slow && is_ready(f, TAILQ_FIRST(&f->flushing->blocks)));
+    return ready || (file->flushing->is_slow && is_ready(file, TAILQ_FIRST(&file->flushing->blocks)));
 }
 
 /* ---- commits ---- */
 
-static void commit_begin(struct mount_file *f) {
-    const struct write_batch *b = f->flushing;
-    const struct dirty_block *d;
+static void commit_begin(struct mount_file *file) {
+    CHECK(!file->commit && file->flushing->count > 0);
+    const struct write_batch *batch = file->flushing;
+    const struct dirty_block *block;
     struct buf data;
     buf_init(&data, FS_DATA_MAX);
-    f->committing = 0;
-    TAILQ_FOREACH(d, &b->blocks, link) {
-        const struct fs_extent patched = {.index = d->index, .patches = fs_bytes_of(&d->patches)};
-        const struct fs_extent *e = d->stored.chunk.size > 0 ? &d->stored : &patched;
-        if (!is_ready(f, d) || data.size + e->patches.size + EXTENT_OVERHEAD > FS_DATA_MAX) {
+    file->committing = 0;
+    TAILQ_FOREACH(block, &batch->blocks, link) {
+        const struct fs_extent patched = {.index = block->index, .patches = fs_bytes_of(&block->patches)};
+        const struct fs_extent *e = block->stored.chunk.size > 0 ? &block->stored : &patched;
+        if (!is_ready(file, block) || data.size + e->patches.size + EXTENT_OVERHEAD > FS_DATA_MAX) {
             break;
         }
         schema_encode(&fs_extent_schema, e, &data);
-        f->committing++;
+        file->committing++;
     }
-    const struct fs_request q = {.op = FS_WRITE,
-                                 .lease = b->lease,
-                                 .now_ns = b->now_ns,
-                                 .inode = f->inode.number,
-                                 .set = b->set,
-                                 .data = fs_bytes_of(&data)};
-    f->commit = data.error ? NULL : mount_request(f->mount, &f->op, &q);
+
+    const struct fs_request request = {.op = FS_WRITE,
+                                       .lease = batch->lease,
+                                       .now_ns = batch->now_ns,
+                                       .inode = file->inode.number,
+                                       .set = batch->set,
+                                       .data = fs_bytes_of(&data)};
+    if (!data.error) {
+        file->commit = mount_request(file->mount, &file->op, &request);
+    }
     buf_release(&data);
 }
 
 /* Returns whether the refusal names a block that can be sent differently. */
-static bool prepare_retry(struct mount_file *f, const struct fs_response *r) {
+static bool prepare_retry(struct mount_file *file, const struct fs_response *response) {
     struct cbor_reader indexes;
-    struct dirty_block *d;
+    struct dirty_block *block;
     bool retries = false;
-    f->flushing->is_slow |= r->refusal == FS_CHUNK_GONE;
-    cbor_reader_init(&indexes, r->data.bytes, r->data.size);
+    if (response->refusal != FS_FOLD && response->refusal != FS_CHUNK_GONE) {
+        return false;
+    }
+
+    file->flushing->is_slow |= response->refusal == FS_CHUNK_GONE;
+    cbor_reader_init(&indexes, response->data.bytes, response->data.size);
     uint64_t index = cbor_get_uint(&indexes, UINT64_MAX);
-    TAILQ_FOREACH(d, &f->flushing->blocks, link) {
-        const bool folds = !indexes.error && d->index == index;
-        if (folds || r->refusal == FS_CHUNK_GONE) {
-            d->stored = (struct fs_extent){0};
-            d->must_fold |= folds;
+    TAILQ_FOREACH(block, &file->flushing->blocks, link) {
+        const bool folds = !indexes.error && block->index == index;
+        if (folds || response->refusal == FS_CHUNK_GONE) {
+            block->stored = (struct fs_extent){0};
+            block->must_fold |= folds;
             retries = true;
         }
-        index = folds ? cbor_get_uint(&indexes, UINT64_MAX) : index;
+        if (folds) {
+            index = cbor_get_uint(&indexes, UINT64_MAX);
+        }
     }
     return retries;
 }
 
-static void commit_ended(struct mount_file *f) {
-    const struct fs_response *r = NULL;
-    int rc = mount_response(f->mount, f->commit, &r);
-    if (rc == 0 && r->refusal == FS_OK) {
-        /* A block that was loaded after a later commit must not get these writes again. */
-        const bool is_last = mount_learn(f->mount, &r->inode, f->flushing->since_ms, 1).content == r->inode.content;
-        for (struct dirty_block *d = TAILQ_FIRST(&f->flushing->blocks), *next; f->committing-- > 0; d = next) {
-            next = TAILQ_NEXT(d, link);
-            block_free(is_last ? NULL : block_find(f, d->index));
-            block_update(block_find(f, d->index), fs_bytes_of(&d->patches));
-            dirty_block_free(f, f->flushing, d);
+static void commit_succeeded(struct mount_file *file, const struct fs_response *response) {
+    CHECK(file->committing <= file->flushing->count);
+    /* A block that was loaded after a later commit must not get these writes again. */
+    const bool is_last =
+        mount_learn(file->mount, &response->inode, file->flushing->since_ms, 1).content == response->inode.content;
+    for (struct dirty_block *block = TAILQ_FIRST(&file->flushing->blocks), *next; file->committing-- > 0;
+         block = next) {
+        next = TAILQ_NEXT(block, link);
+        if (!is_last) {
+            block_free(block_find(file, block->index));
         }
-        f->ended += f->flushing->count == 0;
-        mount_wake(f->mount);
-    } else if (rc != 0 || (r->refusal != FS_FOLD && r->refusal != FS_CHUNK_GONE) || !prepare_retry(f, r)) {
-        flush_failed(f, rc, rc ? FS_OK : r->refusal);
+        block_update(block_find(file, block->index), fs_bytes_of(&block->patches));
+        dirty_block_free(file, file->flushing, block);
     }
-    client_op_free(f->commit);
-    f->commit = NULL;
+    if (file->flushing->count == 0) {
+        file->ended++;
+    }
+    mount_wake(file->mount);
 }
 
-void flush_step(struct mount_file *f) {
-    if (f->commit && f->commit->status != CLIENT_PENDING) {
-        commit_ended(f);
+static void commit_ended(struct mount_file *file) {
+    const struct fs_response *response = NULL;
+    const int rc = mount_response(file->mount, file->commit, &response);
+    if (rc != 0) {
+        flush_failed(file, rc, FS_OK);
+    } else if (response->refusal == FS_OK) {
+        commit_succeeded(file, response);
+    } else if (!prepare_retry(file, response)) {
+        flush_failed(file, 0, response->refusal);
     }
-    if (f->flushing->count == 0 && f->dirty->count > 0) {
-        struct write_batch *next = f->flushing;
-        if (f->wanted <= f->started && mount_now_ms(f->mount) < f->dirty->since_ms + BATCH_AGE_MS) {
-            client_op_schedule_at(&f->op, f->dirty->since_ms + BATCH_AGE_MS);
+    client_op_free(file->commit);
+    file->commit = NULL;
+}
+
+void flush_step(struct mount_file *file) {
+    if (file->commit && file->commit->status != CLIENT_PENDING) {
+        commit_ended(file);
+    }
+    if (file->flushing->count == 0 && file->dirty->count > 0) {
+        struct write_batch *next = file->flushing;
+        if (file->wanted <= file->started && mount_now_ms(file->mount) < file->dirty->since_ms + BATCH_AGE_MS) {
+            client_op_schedule_at(&file->op, file->dirty->since_ms + BATCH_AGE_MS);
             return;
         }
-        batch_clear(f, next);
-        f->flushing = f->dirty;
-        f->dirty = next;
-        f->started++;
-        mount_wake(f->mount);
+        batch_clear(file, next);
+        file->flushing = file->dirty;
+        file->dirty = next;
+        file->started++;
+        mount_wake(file->mount);
     }
-    if (f->flushing->count > 0 && !f->commit && stores_step(f)) {
-        commit_begin(f);
-        if (!f->commit || f->commit->status != CLIENT_PENDING) {
-            commit_ended(f);
-        }
+    if (file->flushing->count == 0 || file->commit) {
+        return;
+    }
+    if (!stores_step(file)) {
+        return;
+    }
+    commit_begin(file);
+    if (!file->commit || file->commit->status != CLIENT_PENDING) {
+        commit_ended(file);
     }
 }

@@ -172,84 +172,87 @@ struct mount_call {
     struct shoal_fs_result result;
     struct buf out;
 };
-typedef void mount_step(struct mount_call *c);
+typedef void mount_step(struct mount_call *call);
 
-static inline uint64_t mount_now_ms(const struct mount *m) {
-    return client_now_ms(m->op.client);
+static inline uint64_t mount_now_ms(const struct mount *mount) {
+    return client_now_ms(mount->op.client);
 }
 
 /* Returns NULL unless the file is open. */
-static inline struct mount_file *file_find(const struct mount *m, uint64_t number) {
-    struct mount_file *f = LIST_FIRST(&m->buckets[number % MOUNT_FILE_BUCKETS]);
-    while (f && f->inode.number != number) {
-        f = LIST_NEXT(f, bucket_link);
+static inline struct mount_file *file_find(const struct mount *mount, uint64_t number) {
+    struct mount_file *file = LIST_FIRST(&mount->buckets[number % MOUNT_FILE_BUCKETS]);
+    while (file && file->inode.number != number) {
+        file = LIST_NEXT(file, bucket_link);
     }
-    return f;
+    return file;
 }
 
 /* ---- request.c ---- */
 
 /* Returns NULL if memory runs out. */
-struct client_op *mount_request(struct mount *m, struct client_op *parent, const struct fs_request *q);
+struct client_op *mount_request(struct mount *mount, struct client_op *parent, const struct fs_request *request);
 /* For a request that has ended, or is NULL: takes its response, or else returns its status and keeps its message. */
-int mount_response(struct mount *m, struct client_op *request, const struct fs_response **ret_response);
+int mount_response(struct mount *mount, struct client_op *request, const struct fs_response **ret_response);
 int mount_errno(int status, enum fs_refusal refusal);
-void mount_wake(struct mount *m); /* runs the calls that wait */
+void mount_wake(struct mount *mount); /* runs the calls that wait */
 /* The handles of all files that had locks under this lease return EIO from now on. The mount also gives a lease up if a
  * change under it has an unknown outcome, because only the lease's end keeps that from being applied later. */
-void mount_lease_ended(struct mount *m, uint64_t lease);
+void mount_lease_ended(struct mount *mount, uint64_t lease);
 
-void call_finish(struct mount_call *c, int error);
-void call_fail(struct mount_call *c, int status);
-/* Sends the request, unless it has been sent. Returns true once, when c->response has arrived. */
-bool call_ask(struct mount_call *c, const struct fs_request *q);
+void call_finish(struct mount_call *call, int error);
+void call_fail(struct mount_call *call, int status);
+/* Sends the request, unless it has been sent. Returns true once, when call->response has arrived. */
+bool call_ask(struct mount_call *call, const struct fs_request *request);
 /* The same, but a refusal ends the call. */
-bool call_get(struct mount_call *c, const struct fs_request *q);
+bool call_get(struct mount_call *call, const struct fs_request *request);
 /* A request with the call's time, inodes and names. */
-struct fs_request call_request(const struct mount_call *c, enum fs_op op);
+struct fs_request call_request(const struct mount_call *call, enum fs_op op);
 
 /* ---- cache.c: inodes and blocks ---- */
 
-struct mount_slot *slot_find(const struct mount *m, uint64_t number); /* NULL if it is unknown */
+struct mount_slot *slot_find(const struct mount *mount, uint64_t number); /* NULL if it is unknown */
+/* Returns the call's inode if its attributes are still valid, and the call has sent no request. Otherwise NULL. */
+const struct fs_inode *call_cached_inode(const struct mount_call *call);
 /* Records an inode from a response to a request of that time, and returns the newest one known. `own` is 1 if the
  * request has changed its content. */
-struct fs_inode mount_learn(struct mount *m, const struct fs_inode *inode, uint64_t asked_ms, unsigned own);
-struct cached_block *block_find(const struct mount_file *f, uint64_t index);
-struct cached_block *block_new(struct mount_file *f, uint64_t index, size_t cost); /* NULL if memory runs out */
-void block_used(struct cached_block *b);
-void block_free(struct cached_block *b);
-void block_update(struct cached_block *b, struct space_bytes patches); /* after their commit; `b` may be NULL */
-void blocks_drop(struct mount_file *f);
+struct fs_inode mount_learn(struct mount *mount, const struct fs_inode *inode, uint64_t asked_ms, unsigned own);
+struct cached_block *block_find(const struct mount_file *file, uint64_t index);
+struct cached_block *block_new(struct mount_file *file, uint64_t index, size_t cost); /* NULL if memory runs out */
+void block_used(struct cached_block *block);
+void block_free(struct cached_block *block);
+void block_update(struct cached_block *block, struct space_bytes patches); /* after their commit; `block` may be NULL */
+void blocks_drop(struct mount_file *file);
 
 /* ---- flush.c: buffered writes ---- */
 
 /* Buffers bytes of one block. Returns 0, ENOMEM, or EAGAIN until mount_wake. */
-int file_buffer(struct mount_file *f, uint64_t offset, const uint8_t *bytes, uint32_t size, int64_t now_ns);
+int file_buffer(struct mount_file *file, uint64_t offset, const uint8_t *bytes, uint32_t size, int64_t now_ns);
 /* Returns true when the writes that were buffered at its first call have been committed, or have failed. */
-bool call_sync(struct mount_call *c, struct mount_file *f);
-void flush_step(struct mount_file *f);
-void batch_clear(struct mount_file *f, struct write_batch *b);
+bool call_sync(struct mount_call *call, struct mount_file *file);
+void flush_step(struct mount_file *file);
+void batch_clear(struct mount_file *file, struct write_batch *batch);
 /* The inode with the buffered writes. */
-struct fs_inode file_inode(const struct mount_file *f);
+struct fs_inode file_inode(const struct mount_file *file);
 
 /* ---- read.c ---- */
 
 mount_step read_step;
-void loads_step(struct mount_file *f);
+void loads_step(struct mount_file *file);
 
 /* ---- files.c: open files, and attributes ---- */
 
-struct mount_file *file_get(struct mount *m, const struct fs_inode *inode); /* adds a reference; NULL: no memory */
-void file_put(struct mount_file *f);
-bool call_holds(struct mount_call *c, uint64_t number); /* sets c->file if the inode is open, and returns whether */
+struct mount_file *file_get(struct mount *mount, const struct fs_inode *inode); /* adds a reference; NULL: no memory */
+void file_put(struct mount_file *file);
+bool call_holds(struct mount_call *call,
+                uint64_t number); /* sets call->file if the inode is open, and returns whether */
 /* Describes an inode from mount_learn. With `is_named`, the caller gets it under a name. */
-void mount_describe(struct mount *m, const struct fs_inode *inode, bool is_named, struct shoal_fs_stat *out);
-void call_describe(struct mount_call *c, const struct fs_inode *inode, bool is_named); /* also sets is_changed */
-void handle_free(struct shoal_fs_handle *h);
-int file_error(const struct mount_file *f);                        /* of dropped writes, while any handle has it */
-int call_open(struct mount_call *c, const struct fs_inode *inode); /* returns a value of errno */
+void mount_describe(struct mount *mount, const struct fs_inode *inode, bool is_named, struct shoal_fs_stat *out);
+void call_describe(struct mount_call *call, const struct fs_inode *inode, bool is_named); /* also sets is_changed */
+void handle_free(struct shoal_fs_handle *handle);
+int file_error(const struct mount_file *file);                        /* of dropped writes, while any handle has it */
+int call_open(struct mount_call *call, const struct fs_inode *inode); /* returns a value of errno */
 /* After a lookup has failed, the thread's next open is another system call. */
-void mount_end_retry(struct mount *m, uint32_t thread);
+void mount_end_retry(struct mount *mount, uint32_t thread);
 mount_step getattr_step, setattr_step, open_step, fsync_step, sync_step;
 
 /* ---- the other calls ---- */
@@ -261,6 +264,6 @@ mount_step lock_step, test_lock_step, close_step, release_step;                 
 mount_step read_xattr_step, change_xattr_step, usage_step, history_step, snapshot_step, snapshots_step; /* plain.c */
 
 /* locks.c: grants and renews the lease, and returns the time of its next work. */
-uint64_t lease_step(struct mount *m);
+uint64_t lease_step(struct mount *mount);
 
 #endif

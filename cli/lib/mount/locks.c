@@ -4,6 +4,7 @@
 
 #include "cli/lib/core/lease.h"
 #include "cli/lib/mount/internal.h"
+#include "crypto/minmax.h"
 
 #define LEASE_IDLE_MS 60000 /* a lease without locks is then left to expire */
 #define RENEW_AGAIN_MS 250
@@ -12,123 +13,136 @@
 
 /* ---- the lease ---- */
 
-static bool has_locks(const struct mount *m) {
-    const struct mount_file *f = LIST_FIRST(&m->files);
-    while (f && f->lease == 0) {
-        f = LIST_NEXT(f, link);
+static bool has_locks(const struct mount *mount) {
+    const struct mount_file *file = LIST_FIRST(&mount->files);
+    while (file && file->lease == 0) {
+        file = LIST_NEXT(file, link);
     }
-    return f != NULL;
+    return file != NULL;
 }
 
-static void lease_responded(struct mount *m) {
-    const struct fs_response *r = NULL;
-    int rc = mount_response(m, m->lease.request, &r);
-    if (m->lease.is_wanted) {
-        m->lease.is_wanted = false;
-        m->lease.id = rc == 0 ? r->number : 0;
-        m->lease.failures += m->lease.id == 0;
-        m->lease.status = rc;
-        mount_wake(m);
+static void lease_responded(struct mount *mount) {
+    const struct fs_response *response = NULL;
+    int rc = mount_response(mount, mount->lease.request, &response);
+    if (mount->lease.is_wanted) {
+        mount->lease.is_wanted = false;
+        mount->lease.id = rc == 0 ? response->number : 0;
+        mount->lease.failures += mount->lease.id == 0;
+        mount->lease.status = rc;
+        mount_wake(mount);
     } else if (rc != 0) {
-        m->lease.due_ms = mount_now_ms(m) + RENEW_AGAIN_MS;
-    } else if (r->refusal != FS_OK) {
-        mount_lease_ended(m, m->lease.id);
+        mount->lease.due_ms = mount_now_ms(mount) + RENEW_AGAIN_MS;
+    } else if (response->refusal != FS_OK) {
+        mount_lease_ended(mount, mount->lease.id);
     }
-    client_op_free(m->lease.request);
-    m->lease.request = NULL;
+    client_op_free(mount->lease.request);
+    mount->lease.request = NULL;
 }
 
-uint64_t lease_step(struct mount *m) {
-    const uint64_t now = mount_now_ms(m);
-    if (m->lease.request && m->lease.request->status != CLIENT_PENDING) {
-        lease_responded(m);
+uint64_t lease_step(struct mount *mount) {
+    const uint64_t now = mount_now_ms(mount);
+    if (mount->lease.request && mount->lease.request->status != CLIENT_PENDING) {
+        lease_responded(mount);
     }
-    if (m->lease.request || (!m->lease.is_wanted && (m->lease.id == 0 || now < m->lease.due_ms))) {
-        return m->lease.request || m->lease.id == 0 ? CLIENT_NEVER : m->lease.due_ms;
-    }
-    m->lease.used_ms = has_locks(m) ? now : m->lease.used_ms;
-    if (!m->lease.is_wanted && now > m->lease.used_ms + LEASE_IDLE_MS) {
-        m->lease.id = 0;
+    if (mount->lease.request) {
         return CLIENT_NEVER;
     }
-    const struct fs_request q = {.op = m->lease.is_wanted ? FS_SESSION : FS_RENEW, .lease = m->lease.id};
-    m->lease.due_ms = client_lease_due_ms(now, FS_LEASE_MS);
-    m->lease.request = mount_request(m, &m->op, &q);
-    if (!m->lease.request || m->lease.request->status != CLIENT_PENDING) {
-        lease_responded(m);
-        return m->lease.due_ms;
+    if (!mount->lease.is_wanted && mount->lease.id == 0) {
+        return CLIENT_NEVER;
+    }
+    if (!mount->lease.is_wanted && now < mount->lease.due_ms) {
+        return mount->lease.due_ms;
+    }
+    if (has_locks(mount)) {
+        mount->lease.used_ms = now;
+    }
+    if (!mount->lease.is_wanted && now > mount->lease.used_ms + LEASE_IDLE_MS) {
+        mount->lease.id = 0;
+        return CLIENT_NEVER;
+    }
+
+    const struct fs_request request = {.op = mount->lease.is_wanted ? FS_SESSION : FS_RENEW, .lease = mount->lease.id};
+    mount->lease.due_ms = client_lease_due_ms(now, FS_LEASE_MS);
+    mount->lease.request = mount_request(mount, &mount->op, &request);
+    if (!mount->lease.request || mount->lease.request->status != CLIENT_PENDING) {
+        lease_responded(mount);
+        return mount->lease.due_ms;
     }
     return CLIENT_NEVER;
 }
 
-static bool call_has_lease(struct mount_call *c) {
-    struct mount *m = c->mount;
-    m->lease.used_ms = mount_now_ms(m);
-    if (m->lease.id != 0) {
+static bool call_has_lease(struct mount_call *call) {
+    struct mount *mount = call->mount;
+    mount->lease.used_ms = mount_now_ms(mount);
+    if (mount->lease.id != 0) {
         return true;
     }
-    if (c->done != 0 && c->done != 1 + m->lease.failures) {
-        c->result.status = m->lease.status;
-        call_finish(c, ENOLCK);
+    if (call->done != 0 && call->done != 1 + mount->lease.failures) {
+        call->result.status = mount->lease.status;
+        call_finish(call, ENOLCK);
         return false;
     }
-    if (!m->lease.is_wanted) {
-        client_op_free(m->lease.request); /* the renewal of a lease that has ended */
-        m->lease.request = NULL;
-        m->lease.is_wanted = true;
-        client_op_schedule(&m->op);
+    if (!mount->lease.is_wanted) {
+        client_op_free(mount->lease.request); /* the renewal of a lease that has ended */
+        mount->lease.request = NULL;
+        mount->lease.is_wanted = true;
+        client_op_schedule(&mount->op);
     }
-    c->done = 1 + m->lease.failures;
-    c->waits = true;
+    call->done = 1 + mount->lease.failures;
+    call->waits = true;
     return false;
 }
 
 /* ---- owners ---- */
 
-static struct lock_owner *owner_find(const struct mount_file *f, uint64_t owner, bool is_flock) {
-    struct lock_owner *o = LIST_FIRST(&f->owners);
-    while (o && (o->owner != owner || o->is_flock != is_flock)) {
-        o = LIST_NEXT(o, link);
+static struct lock_owner *owner_find(const struct mount_file *file, uint64_t owner, bool is_flock) {
+    struct lock_owner *entry = LIST_FIRST(&file->owners);
+    while (entry && (entry->owner != owner || entry->is_flock != is_flock)) {
+        entry = LIST_NEXT(entry, link);
     }
-    return o;
+    return entry;
 }
 
-static void owner_remove(struct mount_file *f, struct lock_owner *o) {
-    if (o) {
-        LIST_REMOVE(o, link);
-        free(o);
+static void owner_remove(struct mount_file *file, struct lock_owner *owner) {
+    if (owner) {
+        LIST_REMOVE(owner, link);
+        free(owner);
     }
-    f->lease = LIST_EMPTY(&f->owners) ? 0 : f->lease;
+    if (LIST_EMPTY(&file->owners)) {
+        file->lease = 0;
+    }
 }
 
 /* A lock that the mount cannot record could never be released, so it gives up the lease instead. */
-static int owner_add(struct mount_call *c) {
-    const struct fs_lock *l = &c->asked.lock;
-    struct mount_file *f = c->file;
-    struct lock_owner *o = owner_find(f, l->owner, l->is_flock);
-    if (!o && (o = calloc(1, sizeof(*o))) != NULL) {
-        LIST_INSERT_HEAD(&f->owners, o, link);
+static int owner_add(struct mount_call *call) {
+    const struct fs_lock *l = &call->asked.lock;
+    struct mount_file *file = call->file;
+    struct lock_owner *owner = owner_find(file, l->owner, l->is_flock);
+    if (!owner) {
+        owner = calloc(1, sizeof(*owner));
+        if (!owner) {
+            mount_lease_ended(call->mount, l->lease);
+            return ENOLCK;
+        }
+        LIST_INSERT_HEAD(&file->owners, owner, link);
     }
-    if (!o) {
-        mount_lease_ended(c->mount, l->lease);
-        return ENOLCK;
-    }
-    o->owner = l->owner;
-    o->is_flock = l->is_flock;
-    o->handle = c->in.handle;
-    f->lease = l->lease;
+    owner->owner = l->owner;
+    owner->is_flock = l->is_flock;
+    owner->handle = call->in.handle;
+    file->lease = l->lease;
     return 0;
 }
 
 /* The kernel does not wait for a release, and may give the number of its owner to the next open file. So a file's locks
  * and releases take turns, or the release could end the new lock. Returns false until mount_wake. */
-static bool has_turn(struct mount_call *c) {
+static bool has_turn(struct mount_call *call) {
     const struct mount_call *other;
-    LIST_FOREACH(other, &c->mount->calls, link) {
+    LIST_FOREACH(other, &call->mount->calls, link) {
         const bool releases = other->in.kind == SHOAL_FS_RELEASE && other->in.handle->calls == 1;
         const bool locks = other->in.kind == SHOAL_FS_LOCK && other->is_asking && other->asked.op == FS_LOCK;
-        if (other->file == c->file && (c->in.kind == SHOAL_FS_LOCK ? releases : locks)) {
-            c->waits = true;
+        const bool conflicts = call->in.kind == SHOAL_FS_LOCK ? releases : locks;
+        if (other->file == call->file && conflicts) {
+            call->waits = true;
             return false;
         }
     }
@@ -137,156 +151,202 @@ static bool has_turn(struct mount_call *c) {
 
 /* ---- locking ---- */
 
-static struct fs_request lock_request(const struct mount_call *c, enum fs_op op, const struct shoal_fs_lock *l) {
-    const uint64_t lease = c->mount->lease.id;
+static struct fs_request lock_request(const struct mount_call *call, enum fs_op op, const struct shoal_fs_lock *lock) {
+    const uint64_t lease = call->mount->lease.id;
     return (struct fs_request){.op = (uint8_t)op,
                                .lease = op == FS_LOCK ? lease : 0,
-                               .inode = c->file->inode.number,
-                               .lock = {.mode = (uint8_t)l->mode,
-                                        .is_flock = l->is_flock != 0,
+                               .inode = call->file->inode.number,
+                               .lock = {.mode = (uint8_t)lock->mode,
+                                        .is_flock = lock->is_flock != 0,
                                         .lease = lease,
-                                        .owner = l->owner,
-                                        .first = l->first,
-                                        .last = l->last,
-                                        .pid = l->pid}};
+                                        .owner = lock->owner,
+                                        .first = lock->first,
+                                        .last = lock->last,
+                                        .pid = lock->pid}};
 }
 
-void test_lock_step(struct mount_call *c) {
-    const struct fs_request q = lock_request(c, FS_TEST_LOCK, &c->in.lock);
-    if (call_get(c, &q)) {
-        const struct fs_lock *l = &c->response->lock;
-        c->result.lock = (struct shoal_fs_lock){.first = l->first,
-                                                .last = l->last,
-                                                .pid = l->lease == c->asked.lock.lease ? l->pid : 0,
-                                                .mode = l->mode,
-                                                .is_flock = l->is_flock};
-        call_finish(c, 0);
+void test_lock_step(struct mount_call *call) {
+    const struct fs_request request = lock_request(call, FS_TEST_LOCK, &call->in.lock);
+    if (call_get(call, &request)) {
+        const struct fs_lock *l = &call->response->lock;
+        call->result.lock = (struct shoal_fs_lock){.first = l->first,
+                                                   .last = l->last,
+                                                   .pid = l->lease == call->asked.lock.lease ? l->pid : 0,
+                                                   .mode = l->mode,
+                                                   .is_flock = l->is_flock};
+        call_finish(call, 0);
     }
 }
 
 /* Returns true when the range is unlocked, also because the lease has ended. */
-static bool unlock(struct mount_call *c, const struct shoal_fs_lock *l) {
-    struct mount_file *f = c->file;
-    const struct fs_request q = lock_request(c, FS_LOCK, l);
-    if (!c->is_asking && !owner_find(f, l->owner, l->is_flock)) {
+static bool unlock(struct mount_call *call, const struct shoal_fs_lock *lock) {
+    struct mount_file *file = call->file;
+    const struct fs_request request = lock_request(call, FS_LOCK, lock);
+    if (!call->is_asking && !owner_find(file, lock->owner, lock->is_flock)) {
         return true;
     }
-    if (!call_sync(c, f) || (!c->is_asking && f->lease == 0) || !call_ask(c, &q)) {
-        return !c->is_asking && !c->waits && c->op.status == CLIENT_PENDING;
-    }
-    if (c->response->refusal == FS_LEASE_ENDED) {
-        mount_lease_ended(c->mount, c->asked.lease);
-    } else if (c->response->refusal != FS_OK && c->response->refusal != FS_NO_INODE) {
-        call_finish(c, mount_errno(0, c->response->refusal));
+    if (!call_sync(call, file)) {
         return false;
-    } else if (c->asked.lock.first == 0 && c->asked.lock.last >= INT64_MAX) {
-        owner_remove(f, owner_find(f, c->asked.lock.owner, c->asked.lock.is_flock));
+    }
+    if (!call->is_asking && file->lease == 0) {
+        return true;
+    }
+    if (!call_ask(call, &request)) {
+        return false;
+    }
+    if (call->response->refusal == FS_LEASE_ENDED) {
+        mount_lease_ended(call->mount, call->asked.lease);
+    } else if (call->response->refusal != FS_OK && call->response->refusal != FS_NO_INODE) {
+        call_finish(call, mount_errno(0, call->response->refusal));
+        return false;
+    } else if (call->asked.lock.first == 0 && call->asked.lock.last >= INT64_MAX) {
+        owner_remove(file, owner_find(file, call->asked.lock.owner, call->asked.lock.is_flock));
     }
     return true;
 }
 
-static void pause_waiter(struct mount_call *c) {
-    const uint32_t doublings = c->stage < POLL_DOUBLINGS ? c->stage : POLL_DOUBLINGS;
-    c->resume_ms = mount_now_ms(c->mount) + ((uint64_t)POLL_LEAST_MS << doublings);
-    c->stage++;
-    client_op_schedule(&c->op);
+static void pause_waiter(struct mount_call *call) {
+    const uint32_t doublings = MIN(call->stage, POLL_DOUBLINGS);
+    call->resume_ms = mount_now_ms(call->mount) + ((uint64_t)POLL_LEAST_MS << doublings);
+    call->stage++;
+    client_op_schedule(&call->op);
 }
 
-static void lock_responded(struct mount_call *c) {
-    const struct fs_response *r = c->response;
-    const bool has_ended = r->refusal == FS_LEASE_ENDED || c->asked.lease != c->mount->lease.id;
+static void lock_responded(struct mount_call *call) {
+    const struct fs_response *response = call->response;
+    const bool has_ended = response->refusal == FS_LEASE_ENDED || call->asked.lease != call->mount->lease.id;
     if (has_ended) {
-        mount_lease_ended(c->mount, c->asked.lease);
-        c->done = 0;
-        client_op_schedule(&c->op);
-    } else if (r->refusal == FS_LOCKED && (c->in.flags & SHOAL_FS_WAIT)) {
-        pause_waiter(c);
-    } else if (r->refusal != FS_OK) {
-        call_finish(c, mount_errno(0, r->refusal));
+        mount_lease_ended(call->mount, call->asked.lease);
+        call->done = 0;
+        client_op_schedule(&call->op);
+    } else if (response->refusal == FS_LOCKED && (call->in.flags & SHOAL_FS_WAIT)) {
+        pause_waiter(call);
+    } else if (response->refusal != FS_OK) {
+        call_finish(call, mount_errno(0, response->refusal));
     } else {
-        const struct fs_inode inode = mount_learn(c->mount, &r->inode, c->asked_ms, 0);
-        call_describe(c, &inode, false);
-        call_finish(c, owner_add(c));
+        const struct fs_inode inode = mount_learn(call->mount, &response->inode, call->asked_ms, 0);
+        call_describe(call, &inode, false);
+        call_finish(call, owner_add(call));
     }
 }
 
 /* A waiter polls with queries, and sends the change only when the lock is free. Returns true then. */
-static bool wait_for_lock(struct mount_call *c) {
-    const struct fs_request q = lock_request(c, FS_TEST_LOCK, &c->in.lock);
-    if (c->is_interrupted) {
-        call_finish(c, EINTR);
-    } else if (mount_now_ms(c->mount) < c->resume_ms) {
-        client_op_schedule_at(&c->op, c->resume_ms);
-    } else if (call_get(c, &q)) {
-        c->resume_ms = 0;
-        if (c->response->lock.mode != FS_UNLOCKED) {
-            pause_waiter(c);
+static bool wait_for_lock(struct mount_call *call) {
+    const struct fs_request request = lock_request(call, FS_TEST_LOCK, &call->in.lock);
+    if (call->is_interrupted) {
+        call_finish(call, EINTR);
+    } else if (mount_now_ms(call->mount) < call->resume_ms) {
+        client_op_schedule_at(&call->op, call->resume_ms);
+    } else if (call_get(call, &request)) {
+        call->resume_ms = 0;
+        if (call->response->lock.mode != FS_UNLOCKED) {
+            pause_waiter(call);
         }
     }
-    return c->resume_ms == 0;
+    return call->resume_ms == 0;
 }
 
-void lock_step(struct mount_call *c) {
-    if (c->in.lock.mode == SHOAL_FS_UNLOCKED) {
-        if (unlock(c, &c->in.lock)) {
-            call_finish(c, c->in.handle->has_lost_locks ? EIO : 0);
+/* Returns false while it waits, and after a failure. */
+static bool prepare_lock(struct mount_call *call) {
+    if (call->in.handle->has_lost_locks) {
+        call_finish(call, EIO);
+        return false;
+    }
+    if (!call_sync(call, call->file)) {
+        return false;
+    }
+    if (!has_turn(call)) {
+        return false;
+    }
+    return call_has_lease(call);
+}
+
+void lock_step(struct mount_call *call) {
+    if (call->in.lock.mode == SHOAL_FS_UNLOCKED) {
+        if (unlock(call, &call->in.lock)) {
+            call_finish(call, call->in.handle->has_lost_locks ? EIO : 0);
         }
         return;
     }
-    if (c->resume_ms != 0 && !wait_for_lock(c)) {
+    if (call->resume_ms != 0 && !wait_for_lock(call)) {
         return;
     }
-    if (!c->is_asking && c->in.handle->has_lost_locks) {
-        call_finish(c, EIO);
-    } else if (c->is_asking || (call_sync(c, c->file) && has_turn(c) && call_has_lease(c))) {
-        const struct fs_request q = lock_request(c, FS_LOCK, &c->in.lock);
-        if (call_ask(c, &q)) {
-            mount_wake(c->mount);
-            lock_responded(c);
-        }
+    if (!call->is_asking && !prepare_lock(call)) {
+        return;
+    }
+    const struct fs_request request = lock_request(call, FS_LOCK, &call->in.lock);
+    if (call_ask(call, &request)) {
+        mount_wake(call->mount);
+        lock_responded(call);
     }
 }
 
 /* ---- closing ---- */
 
-void close_step(struct mount_call *c) {
-    const struct shoal_fs_lock all = {.owner = c->in.lock.owner, .last = UINT64_MAX};
-    c->stage += c->stage == 0 && unlock(c, &all);
-    if (c->stage == 1 && c->in.handle->writes) {
-        fsync_step(c);
-    } else if (c->stage == 1) {
-        call_finish(c, 0);
+void close_step(struct mount_call *call) {
+    enum { UNLOCKING, SYNCING };
+    const struct shoal_fs_lock all = {.owner = call->in.lock.owner, .last = UINT64_MAX};
+    if (call->stage == UNLOCKING && !unlock(call, &all)) {
+        return;
+    }
+    call->stage = SYNCING;
+    if (call->in.handle->writes) {
+        fsync_step(call);
+    } else {
+        call_finish(call, 0);
+    }
+}
+
+static const struct lock_owner *owner_of_handle(const struct shoal_fs_handle *handle) {
+    const struct lock_owner *owner = LIST_FIRST(&handle->file->owners);
+    while (owner && owner->handle != handle) {
+        owner = LIST_NEXT(owner, link);
+    }
+    return owner;
+}
+
+/* Commits the handle's writes and releases its locks. Returns false while it waits, and after a failure. */
+static bool prepare_release(struct mount_call *call) {
+    const struct shoal_fs_handle *handle = call->in.handle;
+    if (handle->writes && !call_sync(call, handle->file)) {
+        return false;
+    }
+    if (!call->is_asking && !has_turn(call)) {
+        return false;
+    }
+    for (;;) {
+        if (!call->is_asking) {
+            const struct lock_owner *owner = owner_of_handle(handle);
+            if (!owner) {
+                return true;
+            }
+            call->in.lock =
+                (struct shoal_fs_lock){.owner = owner->owner, .last = UINT64_MAX, .is_flock = owner->is_flock};
+        }
+        if (!unlock(call, &call->in.lock)) {
+            return false;
+        }
     }
 }
 
 /* Locks of flock(2) and of an open file description end here, and no call names their owner. If they cannot be
  * released, the handle stays. */
-void release_step(struct mount_call *c) {
-    struct shoal_fs_handle *h = c->in.handle;
-    struct mount_file *f = h->file;
-    c->waits = h->calls > 1;
-    if (c->waits || (f && h->writes && !call_sync(c, f)) || (f && !c->is_asking && !has_turn(c))) {
+void release_step(struct mount_call *call) {
+    struct shoal_fs_handle *handle = call->in.handle;
+    struct mount_file *file = handle->file;
+    call->waits = handle->calls > 1;
+    if (call->waits) {
         return;
     }
-    for (const struct lock_owner *o = f ? LIST_FIRST(&f->owners) : NULL; o || c->is_asking;) {
-        if (o && o->handle != h && !c->is_asking) {
-            o = LIST_NEXT(o, link);
-            continue;
-        }
-        c->in.lock = c->is_asking
-                         ? c->in.lock
-                         : (struct shoal_fs_lock){.owner = o->owner, .last = UINT64_MAX, .is_flock = o->is_flock};
-        if (!unlock(c, &c->in.lock)) {
-            return;
-        }
-        o = LIST_FIRST(&c->file->owners);
+    if (file && !prepare_release(call)) {
+        return;
     }
-    const int error = h->error;
-    c->result.status = h->status;
-    c->in.handle = NULL;
-    handle_free(h);
-    if (f) {
-        file_put(f);
+    const int error = handle->error;
+    call->result.status = handle->status;
+    call->in.handle = NULL;
+    handle_free(handle);
+    if (file) {
+        file_put(file);
     }
-    call_finish(c, error);
+    call_finish(call, error);
 }

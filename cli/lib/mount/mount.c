@@ -4,6 +4,7 @@
 
 #include "crypto/errors.h"
 #include "cli/lib/mount/flat_internal.h"
+#include "crypto/minmax.h"
 
 #define KEEP_EVERY_MS (FS_ORPHAN_MS / 3)
 
@@ -14,79 +15,89 @@ _Static_assert(SHOAL_FS_ROOT == FS_ROOT && SHOAL_FS_NAME_MAX == FS_NAME_MAX && S
                    (int)SHOAL_FS_EXCLUSIVE == FS_EXCLUSIVE,
                "the public constants are those of the protocol");
 
-static bool is_read_only(const struct mount *m) {
-    return m->options.snapshot != 0 || m->options.is_flat;
+static bool is_read_only(const struct mount *mount) {
+    return mount->options.snapshot != 0 || mount->options.is_flat;
 }
 
 /* ---- keeping removed files that are open ---- */
 
-static void send_keep(struct mount *m) {
-    const struct mount_file *f;
+static void send_keep(struct mount *mount) {
+    const struct mount_file *file;
     struct buf list;
     buf_init(&list, FS_DATA_MAX);
-    LIST_FOREACH(f, &m->files, link) {
-        uint8_t number[sizeof(f->inode.number)];
-        put_u64(number, f->inode.number);
+    LIST_FOREACH(file, &mount->files, link) {
+        uint8_t number[sizeof(file->inode.number)];
+        put_u64(number, file->inode.number);
         buf_append(&list, number, sizeof(number));
     }
-    const struct fs_request q = {.op = FS_KEEP, .data = fs_bytes_of(&list)};
-    m->keep.request = list.error ? NULL : mount_request(m, &m->op, &q);
-    m->keep.has_orphans = !m->keep.request;
-    m->keep.listed_ms = mount_now_ms(m);
+    const struct fs_request request = {.op = FS_KEEP, .data = fs_bytes_of(&list)};
+    if (!list.error) {
+        mount->keep.request = mount_request(mount, &mount->op, &request);
+    }
+    mount->keep.has_orphans = !mount->keep.request;
+    mount->keep.listed_ms = mount_now_ms(mount);
     buf_release(&list);
 }
 
 /* A query shows whether any inode has become an orphan, so open files alone cause no writes. */
-static void keep_responded(struct mount *m) {
-    const struct fs_response *r = NULL;
+static void keep_responded(struct mount *mount) {
+    const struct fs_response *response = NULL;
     struct fs_usage usage = {0};
-    int rc = mount_response(m, m->keep.request, &r);
-    if (m->keep.is_change) {
-        m->keep.has_orphans |= rc == 0 ? r->number > 0 : rc != ERR_DENIED;
-    } else if (rc == 0 && schema_decode(&fs_usage_schema, r->data.bytes, r->data.size, &usage) == 0) {
-        m->keep.has_orphans |= usage.orphanings != m->keep.orphanings;
-        m->keep.orphanings = usage.orphanings;
+    int rc = mount_response(mount, mount->keep.request, &response);
+    if (mount->keep.is_change && rc == 0) {
+        mount->keep.has_orphans |= response->number > 0;
+    } else if (mount->keep.is_change) {
+        mount->keep.has_orphans |= rc != ERR_DENIED;
+    } else if (rc == 0 && schema_decode(&fs_usage_schema, response->data.bytes, response->data.size, &usage) == 0) {
+        mount->keep.has_orphans |= usage.orphanings != mount->keep.orphanings;
+        mount->keep.orphanings = usage.orphanings;
     }
-    client_op_free(m->keep.request);
-    m->keep.request = NULL;
-    m->keep.is_change = !m->keep.is_change && m->keep.has_orphans && m->now.files > 0;
-    if (m->keep.is_change) {
-        send_keep(m);
+    client_op_free(mount->keep.request);
+    mount->keep.request = NULL;
+    mount->keep.is_change = !mount->keep.is_change && mount->keep.has_orphans && mount->now.files > 0;
+    if (mount->keep.is_change) {
+        send_keep(mount);
     }
 }
 
-static uint64_t keep_step(struct mount *m) {
-    const uint64_t now = mount_now_ms(m);
-    while (m->keep.request && m->keep.request->status != CLIENT_PENDING) {
-        keep_responded(m);
+static uint64_t keep_step(struct mount *mount) {
+    const uint64_t now = mount_now_ms(mount);
+    while (mount->keep.request && mount->keep.request->status != CLIENT_PENDING) {
+        keep_responded(mount);
     }
-    if (m->keep.request || m->now.files == 0 || is_read_only(m)) {
-        m->keep.due_ms = m->keep.request ? m->keep.due_ms : 0;
+    if (mount->keep.request) {
         return CLIENT_NEVER;
     }
-    if (m->keep.due_ms != 0 && now >= m->keep.due_ms) {
-        m->keep.is_change = false;
-        m->keep.request = mount_request(m, &m->op, &(const struct fs_request){.op = FS_USAGE});
+    if (mount->now.files == 0 || is_read_only(mount)) {
+        mount->keep.due_ms = 0;
+        return CLIENT_NEVER;
     }
-    m->keep.due_ms = m->keep.due_ms > now ? m->keep.due_ms : now + KEEP_EVERY_MS;
-    return m->keep.due_ms;
+    if (mount->keep.due_ms != 0 && now >= mount->keep.due_ms) {
+        mount->keep.is_change = false;
+        mount->keep.request = mount_request(mount, &mount->op, &(const struct fs_request){.op = FS_USAGE});
+    }
+    if (mount->keep.due_ms <= now) {
+        mount->keep.due_ms = now + KEEP_EVERY_MS;
+    }
+    return mount->keep.due_ms;
 }
 
 /* ---- the mount ---- */
 
 static void mount_run(struct client_op *op) {
-    const uint64_t lease_ms = lease_step((struct mount *)op), keep_ms = keep_step((struct mount *)op);
-    client_op_schedule_at(op, lease_ms < keep_ms ? lease_ms : keep_ms);
+    const uint64_t lease_ms = lease_step((struct mount *)op);
+    const uint64_t keep_ms = keep_step((struct mount *)op);
+    client_op_schedule_at(op, MIN(lease_ms, keep_ms));
 }
 
 static void mount_stop(struct client_op *op) {
-    struct mount *m = (struct mount *)op;
-    while (!LIST_EMPTY(&m->calls)) {
-        client_op_fail(&LIST_FIRST(&m->calls)->op, ERR_ABORTED, "the file system was closed");
+    struct mount *mount = (struct mount *)op;
+    while (!LIST_EMPTY(&mount->calls)) {
+        client_op_fail(&LIST_FIRST(&mount->calls)->op, ERR_ABORTED, "the file system was closed");
     }
-    for (struct shoal_fs_handle *h = LIST_FIRST(&m->directories), *next; h; h = next) {
-        next = LIST_NEXT(h, link);
-        handle_free(h);
+    for (struct shoal_fs_handle *handle = LIST_FIRST(&mount->directories), *next; handle; handle = next) {
+        next = LIST_NEXT(handle, link);
+        handle_free(handle);
     }
 }
 
@@ -95,24 +106,24 @@ static void mount_release(struct client_op *op) {
     free(((struct mount *)op)->slots);
 }
 
-struct client_op *mount_new(struct client *c, const char *bucket, const struct shoal_fs_options *options) {
+struct client_op *mount_new(struct client *client, const char *bucket, const struct shoal_fs_options *options) {
     static const struct client_op_type type = {.step = mount_run, .stop = mount_stop, .release = mount_release};
     struct name name;
-    struct mount *m = client_op_new(c, NULL, &type, sizeof(*m));
-    if (!m) {
+    struct mount *mount = client_op_new(client, NULL, &type, sizeof(*mount));
+    if (!mount) {
         return NULL;
     }
-    TAILQ_INIT(&m->cached);
-    m->options = *options;
-    m->slots = calloc(MOUNT_SLOTS, sizeof(*m->slots));
-    if (!m->slots || (options->is_flat && !flat_init(m))) {
-        client_op_fail_as(&m->op, NULL);
+    TAILQ_INIT(&mount->cached);
+    mount->options = *options;
+    mount->slots = calloc(MOUNT_SLOTS, sizeof(*mount->slots));
+    if (!mount->slots || (options->is_flat && !flat_init(mount))) {
+        client_op_fail_as(&mount->op, NULL);
     } else if (name_set_bucket(&name, bucket, strlen(bucket)) != 0) {
-        client_op_fail(&m->op, ERR_INVALID, "invalid bucket name: use at most 63 of a-z, 0-9, '.' and '-'");
+        client_op_fail(&mount->op, ERR_INVALID, "invalid bucket name: use at most 63 of a-z, 0-9, '.' and '-'");
     } else {
-        memcpy(m->bucket, name.bucket, name.bucket_size);
+        memcpy(mount->bucket, name.bucket, name.bucket_size);
     }
-    return &m->op;
+    return &mount->op;
 }
 
 uint64_t mount_buffered(const struct client_op *mount) {
@@ -172,28 +183,47 @@ static bool needs(const struct shoal_fs_call *in, enum call_need need) {
     return (kinds[in->kind].needs & need) == need;
 }
 
+static const struct shoal_fs_handle *target_of(const struct shoal_fs_call *in) {
+    return in->kind == SHOAL_FS_COPY ? in->to_handle : in->handle;
+}
+
+static bool has_valid_handles(const struct shoal_fs_call *in) {
+    const struct shoal_fs_handle *target = target_of(in);
+    if (!in->handle || !target) {
+        return false;
+    }
+    if (needs(in, NEEDS_FILE)) {
+        return in->handle->file && target->file;
+    }
+    return in->kind != SHOAL_FS_READDIR || !in->handle->file;
+}
+
+static bool is_too_long(const char *name) {
+    return name && strlen(name) > FS_NAME_MAX;
+}
+
 /* A call that changes the size may name the handle through which it does so. */
 static bool lacks_locks(const struct shoal_fs_call *in) {
-    const struct shoal_fs_handle *target = in->kind == SHOAL_FS_COPY ? in->to_handle : in->handle;
+    const struct shoal_fs_handle *target = target_of(in);
     return (needs(in, NEEDS_LOCKS) || in->kind == SHOAL_FS_SETATTR) && target && target->has_lost_locks;
 }
 
 /* Returns a value of errno. */
-static int check_call(const struct mount *m, const struct shoal_fs_call *in) {
-    const struct shoal_fs_handle *h = in->handle, *target = in->kind == SHOAL_FS_COPY ? in->to_handle : h;
+static int check_call(const struct mount *mount, const struct shoal_fs_call *in) {
     if (in->kind >= sizeof(kinds) / sizeof(kinds[0]) || in->lock.mode > SHOAL_FS_EXCLUSIVE ||
         (in->data_size > 0 && !in->data)) {
         return EINVAL;
     }
-    if (needs(in, NEEDS_HANDLE) && (!h || !target || (needs(in, NEEDS_FILE) && (!h->file || !target->file)) ||
-                                    (in->kind == SHOAL_FS_READDIR && h->file))) {
+    if (needs(in, NEEDS_HANDLE) && !has_valid_handles(in)) {
         return EBADF;
     }
-    if ((in->name && strlen(in->name) > FS_NAME_MAX) || (in->to_name && strlen(in->to_name) > FS_NAME_MAX) ||
-        (in->kind == SHOAL_FS_MAKE && in->data_size > FS_TARGET_MAX)) {
+    if (is_too_long(in->name) || is_too_long(in->to_name)) {
         return ENAMETOOLONG;
     }
-    if (is_read_only(m) && (needs(in, NEEDS_WRITE) || (in->flags & SHOAL_FS_WRITES))) {
+    if (in->kind == SHOAL_FS_MAKE && in->data_size > FS_TARGET_MAX) {
+        return ENAMETOOLONG;
+    }
+    if (is_read_only(mount) && (needs(in, NEEDS_WRITE) || (in->flags & SHOAL_FS_WRITES))) {
         return EROFS;
     }
     return 0;
@@ -201,29 +231,29 @@ static int check_call(const struct mount *m, const struct shoal_fs_call *in) {
 
 /* The locks may expire while the call waits. Its next request would then carry no lease. */
 static void call_run(struct client_op *op) {
-    struct mount_call *c = (struct mount_call *)op;
-    c->waits = false;
-    if (lacks_locks(&c->in)) {
-        call_finish(c, EIO);
+    struct mount_call *call = (struct mount_call *)op;
+    call->waits = false;
+    if (lacks_locks(&call->in)) {
+        call_finish(call, EIO);
     } else {
-        kinds[c->in.kind].step(c);
+        kinds[call->in.kind].step(call);
     }
 }
 
 static void call_stop(struct client_op *op) {
-    struct mount_call *c = (struct mount_call *)op;
-    struct shoal_fs_handle *const handles[] = {c->in.handle, c->in.to_handle};
-    LIST_REMOVE(c, link);
+    struct mount_call *call = (struct mount_call *)op;
+    struct shoal_fs_handle *const handles[] = {call->in.handle, call->in.to_handle};
+    LIST_REMOVE(call, link);
     for (size_t i = 0; i < sizeof(handles) / sizeof(handles[0]); i++) {
         if (handles[i] && --handles[i]->calls == 1) {
-            mount_wake(c->mount); /* the other call may be the handle's release */
+            mount_wake(call->mount); /* the other call may be the handle's release */
         }
     }
-    if (c->in.kind == SHOAL_FS_LOCK || c->in.kind == SHOAL_FS_RELEASE || c->in.kind == SHOAL_FS_READ) {
-        mount_wake(c->mount); /* another one may have waited for its turn */
+    if (call->in.kind == SHOAL_FS_LOCK || call->in.kind == SHOAL_FS_RELEASE || call->in.kind == SHOAL_FS_READ) {
+        mount_wake(call->mount); /* another one may have waited for its turn */
     }
-    if (c->file) {
-        file_put(c->file);
+    if (call->file) {
+        file_put(call->file);
     }
 }
 
@@ -232,20 +262,26 @@ static void call_release(struct client_op *op) {
     buf_release(&((struct mount_call *)op)->out);
 }
 
-static void call_take(struct mount_call *c, const struct shoal_fs_call *in) {
-    c->in = *in;
-    c->in.to_handle = in->kind == SHOAL_FS_COPY ? in->to_handle : NULL;
-    c->in.name = memcpy(c->names[0], in->name ? in->name : "", in->name ? strlen(in->name) : 0);
-    c->in.to_name = memcpy(c->names[1], in->to_name ? in->to_name : "", in->to_name ? strlen(in->to_name) : 0);
-    if (c->in.to_handle) {
-        c->in.to_handle->calls++;
+static void call_take(struct mount_call *call, const struct shoal_fs_call *in) {
+    call->in = *in;
+    call->in.to_handle = in->kind == SHOAL_FS_COPY ? in->to_handle : NULL;
+    call->in.name = call->names[0];
+    call->in.to_name = call->names[1];
+    if (in->name) {
+        memcpy(call->names[0], in->name, strlen(in->name) + 1);
+    }
+    if (in->to_name) {
+        memcpy(call->names[1], in->to_name, strlen(in->to_name) + 1);
+    }
+    if (call->in.to_handle) {
+        call->in.to_handle->calls++;
     }
     if (in->handle) {
         in->handle->calls++;
     }
     if (in->handle && in->handle->file) {
-        c->in.inode = in->handle->file->inode.number;
-        (void)call_holds(c, c->in.inode);
+        call->in.inode = in->handle->file->inode.number;
+        (void)call_holds(call, call->in.inode);
     }
 }
 
@@ -257,6 +293,7 @@ struct client_op *mount_call(struct client_op *mount, const struct shoal_fs_call
     if (!c) {
         return NULL;
     }
+
     c->mount = m;
     LIST_INSERT_HEAD(&m->calls, c, link);
     buf_init(&c->data, SIZE_MAX);

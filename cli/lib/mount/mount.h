@@ -7,7 +7,7 @@
 #include "cli/lib/shoal_fs.h"
 
 /* The operation ends only by failing, for an invalid name. */
-struct client_op *mount_new(struct client *c, const char *bucket, const struct shoal_fs_options *options);
+struct client_op *mount_new(struct client *client, const char *bucket, const struct shoal_fs_options *options);
 uint64_t mount_buffered(const struct client_op *mount);
 
 /* The operation finishes with the status 0 whenever it has a result. It fails if the mount is freed first. */

@@ -4,124 +4,144 @@
 #include "cli/lib/mount/internal.h"
 
 /* Returns the inode of the response. */
-static struct fs_inode learn_all(struct mount_call *c) {
-    (void)mount_learn(c->mount, &c->response->directory, c->asked_ms, 0);
-    (void)mount_learn(c->mount, &c->response->replaced, c->asked_ms, 0);
-    return mount_learn(c->mount, &c->response->inode, c->asked_ms, 0);
+static struct fs_inode learn_all(struct mount_call *call) {
+    (void)mount_learn(call->mount, &call->response->directory, call->asked_ms, 0);
+    (void)mount_learn(call->mount, &call->response->replaced, call->asked_ms, 0);
+    return mount_learn(call->mount, &call->response->inode, call->asked_ms, 0);
 }
 
 /* If the inode has lost a name since the response, it may be this one. */
-static void finish_named(struct mount_call *c, const struct fs_inode *inode) {
-    call_describe(c, inode, inode->moves == c->response->inode.moves);
-    call_finish(c, 0);
+static void finish_named(struct mount_call *call, const struct fs_inode *inode) {
+    call_describe(call, inode, inode->moves == call->response->inode.moves);
+    call_finish(call, 0);
 }
 
-void lookup_step(struct mount_call *c) {
-    const struct fs_request q = call_request(c, FS_LOOKUP);
-    if (call_get(c, &q)) {
-        const struct fs_inode inode = learn_all(c);
-        finish_named(c, &inode);
-    } else if (c->result.error != 0) {
-        mount_end_retry(c->mount, c->in.thread);
+void lookup_step(struct mount_call *call) {
+    const struct fs_request request = call_request(call, FS_LOOKUP);
+    if (call_get(call, &request)) {
+        const struct fs_inode inode = learn_all(call);
+        finish_named(call, &inode);
+    } else if (call->result.error != 0) {
+        mount_end_retry(call->mount, call->in.thread);
     }
 }
 
-void readlink_step(struct mount_call *c) {
-    struct fs_request q = call_request(c, FS_GETATTR);
+void readlink_step(struct mount_call *call) {
+    struct fs_request request = call_request(call, FS_GETATTR);
     struct fs_patch target = {0};
-    q.flags = FS_WITH_DATA;
-    if (call_get(c, &q)) {
-        struct space_bytes patches = c->response->data;
-        const bool is_link = (c->response->inode.mode & FS_TYPE) == FS_SYMLINK && fs_patches_valid(patches) &&
+    request.flags = FS_WITH_DATA;
+    if (call_get(call, &request)) {
+        struct space_bytes patches = call->response->data;
+        const bool is_link = (call->response->inode.mode & FS_TYPE) == FS_SYMLINK && fs_patches_valid(patches) &&
                              fs_patches_next(&patches, &target);
-        c->result.data = target.bytes;
-        c->result.data_size = target.size;
-        call_finish(c, is_link ? 0 : EINVAL);
+        call->result.data = target.bytes;
+        call->result.data_size = target.size;
+        call_finish(call, is_link ? 0 : EINVAL);
     }
 }
 
-void make_step(struct mount_call *c) {
-    struct fs_request q = call_request(c, FS_CREATE);
-    const bool opens = c->in.kind == SHOAL_FS_CREATE;
-    q.set = (struct fs_set){.mode = opens ? FS_FILE | (c->in.to.mode & FS_PERMISSIONS) : c->in.to.mode,
-                            .uid = c->in.to.uid,
-                            .gid = c->in.to.gid};
-    q.offset = c->in.to.device;
-    q.data = (struct space_bytes){c->in.data, c->in.data_size};
-    if (!call_get(c, &q)) {
+void make_step(struct mount_call *call) {
+    struct fs_request request = call_request(call, FS_CREATE);
+    const bool opens = call->in.kind == SHOAL_FS_CREATE;
+    request.set = (struct fs_set){.mode = call->in.to.mode, .uid = call->in.to.uid, .gid = call->in.to.gid};
+    if (opens) {
+        request.set.mode = FS_FILE | (call->in.to.mode & FS_PERMISSIONS);
+    }
+
+    request.offset = call->in.to.device;
+    request.data = (struct space_bytes){call->in.data, call->in.data_size};
+    if (!call_get(call, &request)) {
         return;
     }
-    const struct fs_inode inode = learn_all(c);
-    int rc = opens ? call_open(c, &inode) : 0;
-    if (rc != 0) {
-        call_finish(c, rc);
-        return;
+    const struct fs_inode inode = learn_all(call);
+    if (opens) {
+        const int rc = call_open(call, &inode);
+        if (rc != 0) {
+            call_finish(call, rc);
+            return;
+        }
+        if (call->result.handle->file->refs == 1) {
+            call->result.handle->file->paged = inode.content;
+        }
     }
-    if (opens && c->result.handle->file->refs == 1) {
-        c->result.handle->file->paged = inode.content;
-    }
-    finish_named(c, &inode);
+    finish_named(call, &inode);
 }
 
-void link_step(struct mount_call *c) {
-    const struct fs_request q = call_request(c, FS_LINK);
-    if ((c->request || !call_holds(c, q.to_inode) || call_sync(c, c->file)) && call_get(c, &q)) {
-        const struct fs_inode inode = learn_all(c);
-        finish_named(c, &inode);
+void link_step(struct mount_call *call) {
+    const struct fs_request request = call_request(call, FS_LINK);
+    if (!call->request && call_holds(call, request.to_inode)) {
+        if (!call_sync(call, call->file)) {
+            return;
+        }
+    }
+    if (call_get(call, &request)) {
+        const struct fs_inode inode = learn_all(call);
+        finish_named(call, &inode);
     }
 }
 
 /* The caller updates its own names after its own change. */
-static void note_own_move(struct mount *m, const struct fs_inode *inode) {
-    struct mount_slot *s = slot_find(m, inode->number);
+static void note_own_move(struct mount *mount, const struct fs_inode *inode) {
+    struct mount_slot *s = slot_find(mount, inode->number);
     if (s && s->named_moves + 1 == inode->moves) {
         s->named_moves++;
     }
 }
 
-static void finish_move(struct mount_call *c) {
-    (void)learn_all(c);
-    note_own_move(c->mount, &c->response->inode);
-    note_own_move(c->mount, &c->response->replaced);
-    call_finish(c, 0);
+static void finish_move(struct mount_call *call) {
+    (void)learn_all(call);
+    note_own_move(call->mount, &call->response->inode);
+    note_own_move(call->mount, &call->response->replaced);
+    call_finish(call, 0);
 }
 
-void remove_step(struct mount_call *c) {
-    struct fs_request q = call_request(c, FS_REMOVE);
-    q.flags = c->in.kind == SHOAL_FS_RMDIR ? FS_OF_DIRECTORY : 0;
-    if (call_get(c, &q)) {
-        finish_move(c);
+void remove_step(struct mount_call *call) {
+    struct fs_request request = call_request(call, FS_REMOVE);
+    request.flags = call->in.kind == SHOAL_FS_RMDIR ? FS_OF_DIRECTORY : 0;
+    if (call_get(call, &request)) {
+        finish_move(call);
     }
 }
 
 /* A file's writes are committed before it gets its new name, because many programs rename without fsync. For the same
  * reason, their failure ends the call. */
-static bool source_is_committed(struct mount_call *c) {
-    if (!c->file || c->is_asking) {
+static bool source_is_committed(struct mount_call *call) {
+    if (!call->file || call->is_asking) {
         return true;
     }
-    const bool has_ended = call_sync(c, c->file);
-    if (has_ended && file_error(c->file) != 0) {
-        call_finish(c, file_error(c->file));
+    if (!call_sync(call, call->file)) {
         return false;
     }
-    return has_ended;
+    if (file_error(call->file) != 0) {
+        call_finish(call, file_error(call->file));
+        return false;
+    }
+    return true;
 }
 
-void rename_step(struct mount_call *c) {
-    struct fs_request q = call_request(c, FS_LOOKUP);
-    c->stage += c->stage == 0 && !c->request && c->mount->now.dirty_bytes == 0 && !c->mount->has_dropped_writes;
-    if (c->stage == 0 && call_get(c, &q)) {
-        (void)call_holds(c, c->response->inode.number);
-        c->stage++;
+void rename_step(struct mount_call *call) {
+    enum { FINDING_SOURCE, RENAMING };
+    struct fs_request request = call_request(call, FS_LOOKUP);
+    const bool may_have_writes = call->mount->now.dirty_bytes > 0 || call->mount->has_dropped_writes;
+    if (call->stage == FINDING_SOURCE && (call->request || may_have_writes)) {
+        if (!call_get(call, &request)) {
+            return;
+        }
+        (void)call_holds(call, call->response->inode.number);
     }
-    q.op = FS_RENAME;
-    q.flags = c->in.flags & (FS_NO_REPLACE | FS_EXCHANGE);
-    if (c->stage == 1 && source_is_committed(c) && call_get(c, &q)) {
-        struct mount_slot *source = slot_find(c->mount, q.inode);
-        if (source && q.inode != q.to_inode) {
+
+    call->stage = RENAMING;
+    if (!source_is_committed(call)) {
+        return;
+    }
+
+    request.op = FS_RENAME;
+    request.flags = call->in.flags & (FS_NO_REPLACE | FS_EXCHANGE);
+    if (call_get(call, &request)) {
+        struct mount_slot *source = slot_find(call->mount, request.inode);
+        if (source && request.inode != request.to_inode) {
             source->valid_until_ms = 0; /* the response has only the target directory */
         }
-        finish_move(c);
+        finish_move(call);
     }
 }

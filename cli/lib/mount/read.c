@@ -3,115 +3,144 @@
 
 #include "crypto/errors.h"
 #include "cli/lib/mount/internal.h"
+#include "crypto/minmax.h"
+#include "crypto/check.h"
 
 #define READ_MAX ((uint64_t)16 << 20) /* of one call */
 #define FILE_AHEAD_MAX 8              /* blocks */
 #define MOUNT_AHEAD_MAX 24
 
 /* Returns NULL if memory runs out. */
-static struct cached_block *load(struct mount_file *f, uint64_t index) {
-    const uint64_t rest = f->inode.size - index * FS_BLOCK;
-    const struct fs_request q = {.op = FS_READ, .inode = f->inode.number, .offset = index};
-    struct cached_block *b = block_new(f, index, rest < FS_BLOCK ? rest : FS_BLOCK);
-    if (b) {
-        b->load = mount_request(f->mount, &f->op, &q);
-    }
-    if (b && (!b->load || b->load->status != CLIENT_PENDING)) {
-        block_free(b);
+static struct cached_block *load(struct mount_file *file, uint64_t index) {
+    CHECK(index * FS_BLOCK < file->inode.size);
+    const uint64_t rest = file->inode.size - index * FS_BLOCK;
+    const struct fs_request request = {.op = FS_READ, .inode = file->inode.number, .offset = index};
+    struct cached_block *block = block_new(file, index, MIN(rest, FS_BLOCK));
+    if (!block) {
         return NULL;
     }
-    return b;
+    block->load = mount_request(file->mount, &file->op, &request);
+    if (!block->load || block->load->status != CLIENT_PENDING) {
+        block_free(block);
+        return NULL;
+    }
+    return block;
 }
 
 /* If the response shows a newer content, the file's other blocks are dropped. While a commit runs, the next content is
  * taken to be its own; its response will show otherwise. */
-static void loaded(struct cached_block *b) {
-    struct mount_file *f = b->file;
-    const struct fs_response *r = NULL;
-    int rc = mount_response(f->mount, b->load, &r);
-    b->error = rc == 0 && !fs_patches_valid(r->data) ? EIO : mount_errno(rc, rc ? FS_OK : r->refusal);
-    b->is_loaded = true;
-    if (rc != 0 || b->error != 0) {
+static void loaded(struct cached_block *block) {
+    struct mount_file *file = block->file;
+    const struct fs_response *response = NULL;
+    int rc = mount_response(file->mount, block->load, &response);
+    block->is_loaded = true;
+    if (rc != 0) {
+        block->error = mount_errno(rc, FS_OK);
         return;
     }
-    b->patches = r->data;
-    if (r->inode.number == f->inode.number && r->inode.content > f->inode.content + (f->commit != NULL)) {
-        LIST_REMOVE(b, file_link);
-        (void)mount_learn(f->mount, &r->inode, 0, 0);
-        LIST_INSERT_HEAD(&f->cached, b, file_link);
+    if (!fs_patches_valid(response->data)) {
+        block->error = EIO;
+        return;
+    }
+
+    block->error = mount_errno(0, response->refusal);
+    if (block->error != 0) {
+        return;
+    }
+    block->patches = response->data;
+    if (response->inode.number == file->inode.number &&
+        response->inode.content > file->inode.content + (file->commit != NULL)) {
+        LIST_REMOVE(block, file_link);
+        (void)mount_learn(file->mount, &response->inode, 0, 0);
+        LIST_INSERT_HEAD(&file->cached, block, file_link);
     }
 }
 
-void loads_step(struct mount_file *f) {
-    for (struct cached_block *b = LIST_FIRST(&f->cached); b; b = LIST_NEXT(b, file_link)) {
-        if (!b->is_loaded && b->load->status != CLIENT_PENDING) {
-            loaded(b);
-            mount_wake(f->mount);
+void loads_step(struct mount_file *file) {
+    for (struct cached_block *block = LIST_FIRST(&file->cached); block; block = LIST_NEXT(block, file_link)) {
+        if (!block->is_loaded && block->load->status != CLIENT_PENDING) {
+            loaded(block);
+            mount_wake(file->mount);
         }
     }
 }
 
 /* The window doubles with each block that follows the last one, and closes after a seek. */
-static void read_ahead(struct mount_file *f, uint64_t index) {
-    if (index + 1 == f->read_end || index + 2 == f->read_end) {
+static void read_ahead(struct mount_file *file, uint64_t index) {
+    if (index + 1 == file->read_end || index + 2 == file->read_end) {
         return; /* the kernel's own read-ahead may arrive out of order */
     }
-    const uint32_t doubled = f->read_ahead == 0 ? 1 : 2 * f->read_ahead;
-    f->read_ahead = index != f->read_end ? 0 : doubled < FILE_AHEAD_MAX ? doubled : FILE_AHEAD_MAX;
-    f->read_end = index + 1;
-    for (uint64_t i = index + 1; i <= index + f->read_ahead && i * FS_BLOCK < f->inode.size; i++) {
-        struct cached_block *b = f->mount->now.blocks_ahead < MOUNT_AHEAD_MAX && !block_find(f, i) ? load(f, i) : NULL;
-        if (b) {
-            b->is_ahead = true;
-            f->mount->now.blocks_ahead++;
+    if (index != file->read_end) {
+        file->read_ahead = 0;
+    } else if (file->read_ahead == 0) {
+        file->read_ahead = 1;
+    } else {
+        file->read_ahead = MIN(2 * file->read_ahead, FILE_AHEAD_MAX);
+    }
+
+    file->read_end = index + 1;
+    for (uint64_t i = index + 1; i <= index + file->read_ahead && i * FS_BLOCK < file->inode.size; i++) {
+        if (file->mount->now.blocks_ahead >= MOUNT_AHEAD_MAX || block_find(file, i)) {
+            continue;
+        }
+        struct cached_block *block = load(file, i);
+        if (block) {
+            block->is_ahead = true;
+            file->mount->now.blocks_ahead++;
         }
     }
 }
 
 static void overlay(const struct write_batch *batch, uint64_t offset, uint32_t size, uint8_t *out) {
-    const struct dirty_block *d;
-    TAILQ_FOREACH(d, &batch->blocks, link) {
-        if (d->index == offset / FS_BLOCK) {
-            fs_patches_read(fs_bytes_of(&d->patches), (uint32_t)(offset % FS_BLOCK), size, out);
+    const struct dirty_block *block;
+    TAILQ_FOREACH(block, &batch->blocks, link) {
+        if (block->index == offset / FS_BLOCK) {
+            fs_patches_read(fs_bytes_of(&block->patches), (uint32_t)(offset % FS_BLOCK), size, out);
         }
     }
 }
 
 /* Appends a range within one block. Returns 0, a value of errno, or EAGAIN until mount_wake. */
-static int read_part(struct mount_call *c, uint64_t offset, uint32_t size) {
-    struct mount_file *f = c->file;
+static int read_part(struct mount_call *call, uint64_t offset, uint32_t size) {
+    CHECK(offset % FS_BLOCK + size <= FS_BLOCK);
+    struct mount_file *file = call->file;
     const uint64_t index = offset / FS_BLOCK;
-    struct cached_block *b = block_find(f, index);
-    if (index * FS_BLOCK < f->inode.size) {
-        b = b ? b : load(f, index);
-        if (!b || !b->is_loaded) {
-            read_ahead(f, index);
-            return b ? EAGAIN : ENOMEM;
+    struct cached_block *block = block_find(file, index);
+    if (index * FS_BLOCK < file->inode.size) {
+        if (!block) {
+            block = load(file, index);
         }
-        block_used(b);
+        if (!block || !block->is_loaded) {
+            read_ahead(file, index);
+            return block ? EAGAIN : ENOMEM;
+        }
+        block_used(block);
     }
-    if (b && b->error != 0) {
-        const int error = b->error;
-        c->result.status = b->load->status;
-        block_free(b);
+    if (block && block->error != 0) {
+        const int error = block->error;
+        call->result.status = block->load->status;
+        block_free(block);
         return error;
     }
-    uint8_t *out = buf_extend(&c->out, size);
+
+    uint8_t *out = buf_extend(&call->out, size);
     if (!out) {
         return ENOMEM;
     }
     memset(out, 0, size);
-    fs_patches_read(b ? b->patches : (struct space_bytes){0}, (uint32_t)(offset % FS_BLOCK), size, out);
-    overlay(f->flushing, offset, size, out);
-    overlay(f->dirty, offset, size, out);
-    read_ahead(f, index);
+    if (block) {
+        fs_patches_read(block->patches, (uint32_t)(offset % FS_BLOCK), size, out);
+    }
+    overlay(file->flushing, offset, size, out);
+    overlay(file->dirty, offset, size, out);
+    read_ahead(file, index);
     return 0;
 }
 
-static bool has_lower_read(const struct mount_call *c) {
+static bool has_lower_read(const struct mount_call *call) {
     const struct mount_call *other;
-    LIST_FOREACH(other, &c->mount->calls, link) {
-        if (other->file == c->file && other->in.kind == SHOAL_FS_READ && other->in.offset < c->in.offset) {
+    LIST_FOREACH(other, &call->mount->calls, link) {
+        if (other->file == call->file && other->in.kind == SHOAL_FS_READ && other->in.offset < call->in.offset) {
             return true;
         }
     }
@@ -120,19 +149,27 @@ static bool has_lower_read(const struct mount_call *c) {
 
 /* If another mount has shortened the file, the kernel takes the new size from the first short read that ends, and
  * fills the rest with zeros. A read beyond the end therefore must not overtake the read that contains the end. */
-void read_step(struct mount_call *c) {
-    const uint64_t size = file_inode(c->file).size, rest = size > c->in.offset ? size - c->in.offset : 0;
-    uint64_t length = c->in.length < READ_MAX ? c->in.length : READ_MAX;
-    int rc = rest == 0 && has_lower_read(c) ? EAGAIN : 0;
-    length = length < rest ? length : rest;
-    while (rc == 0 && c->out.size < length) {
-        const uint64_t offset = c->in.offset + c->out.size, space = FS_BLOCK - offset % FS_BLOCK;
-        rc = read_part(c, offset, (uint32_t)(length - c->out.size < space ? length - c->out.size : space));
+static int read_range(struct mount_call *call) {
+    const uint64_t size = file_inode(call->file).size;
+    if (call->in.offset >= size) {
+        return has_lower_read(call) ? EAGAIN : 0;
     }
-    c->waits = rc == EAGAIN;
-    if (!c->waits) {
-        c->result.data = c->out.bytes;
-        c->result.data_size = c->out.size;
-        call_finish(c, rc);
+    const uint64_t wanted = MIN(call->in.length, READ_MAX);
+    const uint64_t length = MIN(wanted, size - call->in.offset);
+    while (call->out.size < length) {
+        const uint64_t offset = call->in.offset + call->out.size;
+        const uint64_t space = FS_BLOCK - offset % FS_BLOCK;
+        TRY(read_part(call, offset, (uint32_t)MIN(length - call->out.size, space)));
+    }
+    return 0;
+}
+
+void read_step(struct mount_call *call) {
+    const int rc = read_range(call);
+    call->waits = rc == EAGAIN;
+    if (!call->waits) {
+        call->result.data = call->out.bytes;
+        call->result.data_size = call->out.size;
+        call_finish(call, rc);
     }
 }
