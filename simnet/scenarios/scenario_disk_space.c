@@ -24,7 +24,7 @@
 #define SOON_MS 10000
 #define FILES_MAX 60
 #define OVERFLOW_FILES 700
-#define BURST_FILES 64
+#define BURST_FILES 100
 #define BURST_SIZE 32000
 #define HEAP_FILES 300
 #define HEAP_FILE_SIZE 12000
@@ -415,6 +415,8 @@ void scenario_full_needed(struct script *s) {
     d->stage.swarm.low_on_disk = true;
     sim_disk_fill(fixture_host(d, full), 40 * MIB);
     script_expect(s, fixture_put(d, leader, "a", SMALL) == 0, "a put fails although a majority has space");
+    fixture_run_for(d, 500);
+    script_expect(s, fixture_rows(d, full, DISK_META, TABLE_NAMES) == 0, "a put takes the reserve of a follower");
     fixture_run_for(d, s->seed % 2 * 10 * SOON_MS);
     fixture_crash(d, lost, SIM_CRASH_PROCESS);
     fixture_run_for(d, 200000); /* Longer than the pause after a refused snapshot. */
@@ -438,6 +440,8 @@ void scenario_removal_burst(struct script *s) {
     fixture_run_for(d, SOON_MS);
     const uint32_t group = fixture_group(d, name), leader = fixture_leader(d, group), full = leader % 3 + 1;
     d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, full), 2 * MIB);
+    fixture_run_for(d, 2000); /* The stores return their spare pages. */
     sim_disk_fill(fixture_host(d, full), 3 * MIB / 2);
     fixture_isolate(d, full, true);
     for (int i = 0; i < BURST_FILES; i++) {
