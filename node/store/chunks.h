@@ -31,35 +31,36 @@ enum chunk_form {
 /* ---- full copies ---- */
 
 /* chunk_add() of CHUNK_WHOLE. The bytes must match the digest. */
-int chunk_put(struct txn *t, const struct digest *d, const uint8_t *stored, size_t size);
-int chunk_has(struct txn *t, const struct digest *d); /* 0 even if the copy is corrupt; ERR_NOT_FOUND */
+int chunk_put(struct txn *txn, const struct digest *digest, const uint8_t *stored, size_t size);
+int chunk_has(struct txn *txn, const struct digest *digest); /* 0 even if the copy is corrupt; ERR_NOT_FOUND */
 /* Copies or decompresses the stored bytes to `out`. ERR_NOT_FOUND, ERR_CORRUPT, ERR_NOMEM; ERR_TOO_LARGE if `capacity`
  * is too small, which CHUNK_STORED_MAX never is. */
-int chunk_get(struct txn *t, const struct digest *d, uint8_t *out, size_t capacity, size_t *ret_size);
+int chunk_get(struct txn *txn, const struct digest *digest, uint8_t *out, size_t capacity, size_t *ret_size);
 
 /* ---- any form ---- */
 
 /* Reads only keys, so the copy may be corrupt. ERR_NOT_FOUND. */
-int chunk_form_of(struct txn *t, const struct digest *d, enum chunk_form *ret_form);
+int chunk_form_of(struct txn *txn, const struct digest *digest, enum chunk_form *ret_form);
 /* Reads the first piece. ERR_NOT_FOUND, ERR_CORRUPT. */
-int chunk_held_size(struct txn *t, const struct digest *d, enum chunk_form *ret_form, size_t *ret_size);
+int chunk_held_size(struct txn *txn, const struct digest *digest, enum chunk_form *ret_form, size_t *ret_size);
 /* Reads only the header of a shard, and the size of the whole shard. ERR_NOT_FOUND also for a full copy; ERR_CORRUPT.
  */
-int chunk_shard_head(struct txn *t, const struct digest *d, uint8_t out[CHUNK_SHARD_HEAD], size_t *ret_size);
+int chunk_shard_head(struct txn *txn, const struct digest *digest, uint8_t out[CHUNK_SHARD_HEAD], size_t *ret_size);
 /* Copies the bytes as they are held. ERR_NOT_FOUND, ERR_CORRUPT, ERR_TOO_LARGE. */
-int chunk_read(struct txn *t, const struct digest *d, uint8_t *out, size_t capacity, enum chunk_form *ret_form,
+int chunk_read(struct txn *txn, const struct digest *digest, uint8_t *out, size_t capacity, enum chunk_form *ret_form,
                size_t *ret_size);
 
 /* Stores a copy unless the store has an equal or better one, in which case it writes nothing. A full copy must have
  * been verified, so it replaces a shard, and a full copy with other content. A compressed copy also replaces a whole
  * one. A shard cannot be verified, so it replaces only a copy that fails its checksums; ERR_EXISTS if another intact
  * shard is there. */
-int chunk_add(struct txn *t, const struct digest *d, enum chunk_form form, const uint8_t *bytes, size_t size);
+int chunk_add(struct txn *txn, const struct digest *digest, enum chunk_form form, const uint8_t *bytes, size_t size);
 /* Stores a copy in place of any other. After a crash the store has the old copy or the new one. */
-int chunk_replace(struct txn *t, const struct digest *d, enum chunk_form form, const uint8_t *bytes, size_t size);
+int chunk_replace(struct txn *txn, const struct digest *digest, enum chunk_form form, const uint8_t *bytes,
+                  size_t size);
 
-int chunk_del(struct txn *t, const struct digest *d); /* ERR_NOT_FOUND */
+int chunk_del(struct txn *txn, const struct digest *digest); /* ERR_NOT_FOUND */
 /* The first chunk whose digest is > *after (NULL: the first one). ERR_NOT_FOUND at the end. */
-int chunk_next(struct txn *t, const struct digest *after, struct digest *ret_digest);
+int chunk_next(struct txn *txn, const struct digest *after, struct digest *ret_digest);
 
 #endif

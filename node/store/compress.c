@@ -33,8 +33,11 @@ static bool samples_compress(const uint8_t *stored, size_t size) {
 static bool restores(const uint8_t *frame, size_t frame_size, const uint8_t *stored, size_t size) {
     size_t found_size;
     uint8_t *found = malloc(size);
-    bool equal = found && chunk_decompress(frame, frame_size, found, size, &found_size) == 0 && found_size == size &&
-                 memcmp(found, stored, size) == 0;
+    if (!found) {
+        return false;
+    }
+    int rc = chunk_decompress(frame, frame_size, found, size, &found_size);
+    bool equal = rc == 0 && found_size == size && memcmp(found, stored, size) == 0;
     free(found);
     return equal;
 }
@@ -46,8 +49,11 @@ uint8_t *chunk_compress(const uint8_t *stored, size_t size, size_t *ret_size) {
     }
     size_t capacity = size - (size + SAVED_SHARE - 1) / SAVED_SHARE;
     uint8_t *frame = malloc(capacity);
-    size_t frame_size = frame ? ZSTD_compress(frame, capacity, stored, size, LEVEL) : 0;
-    if (!frame || ZSTD_isError(frame_size) || !restores(frame, frame_size, stored, size)) {
+    if (!frame) {
+        return NULL;
+    }
+    size_t frame_size = ZSTD_compress(frame, capacity, stored, size, LEVEL);
+    if (ZSTD_isError(frame_size) || !restores(frame, frame_size, stored, size)) {
         free(frame);
         return NULL;
     }
@@ -67,7 +73,10 @@ static bool is_one_frame(const uint8_t *frame, size_t size) {
 }
 
 int chunk_decompress(const uint8_t *frame, size_t frame_size, uint8_t *out, size_t capacity, size_t *ret_size) {
-    unsigned long long declared = is_one_frame(frame, frame_size) ? ZSTD_getFrameContentSize(frame, frame_size) : 0;
+    if (!is_one_frame(frame, frame_size)) {
+        return ERR_CORRUPT;
+    }
+    unsigned long long declared = ZSTD_getFrameContentSize(frame, frame_size);
     if (declared == 0 || declared > CHUNK_STORED_MAX) { /* the results for "unknown" and "error" are larger too */
         return ERR_CORRUPT;
     }
@@ -77,7 +86,10 @@ int chunk_decompress(const uint8_t *frame, size_t frame_size, uint8_t *out, size
     /* A single call uses the output as its window, and so ignores the window size in the frame's header. */
     size_t size = ZSTD_decompress(out, (size_t)declared, frame, frame_size);
     if (size != declared) {
-        return ZSTD_getErrorCode(size) == ZSTD_error_memory_allocation ? ERR_NOMEM : ERR_CORRUPT;
+        if (ZSTD_getErrorCode(size) == ZSTD_error_memory_allocation) {
+            return ERR_NOMEM;
+        }
+        return ERR_CORRUPT;
     }
     *ret_size = size;
     return 0;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "node/store/file_read_internal.h"
+#include "crypto/minmax.h"
 
 #define REGION ((uint64_t)8 << 20) /* twice the extent that a full transaction of chunks writes */
 #define BLOCK 4096
@@ -35,12 +36,12 @@ static void note_hole(struct extents *e, uint64_t offset, uint64_t size_bytes) {
     if (!grow(e, end / REGION + 1)) {
         return;
     }
-    e->next = offset / REGION < e->next ? offset / REGION : e->next;
+    e->next = MIN(offset / REGION, e->next);
     while (offset < end) {
         struct extent_region *r = &e->regions[offset / REGION];
-        uint64_t limit = (offset / REGION + 1) * REGION, until = end < limit ? end : limit;
+        uint64_t until = MIN(end, (offset / REGION + 1) * REGION);
         uint64_t blocks = r->punched_blocks + (until - offset) / BLOCK;
-        r->punched_blocks = (uint16_t)(blocks < REGION / BLOCK ? blocks : REGION / BLOCK);
+        r->punched_blocks = (uint16_t)MIN(blocks, REGION / BLOCK);
         r->changed = true;
         offset = until;
     }
@@ -49,12 +50,15 @@ static void note_hole(struct extents *e, uint64_t offset, uint64_t size_bytes) {
 /* Moves *at to the next data before `end`, and returns its size; 0 if there is none. */
 static uint64_t next_data(int fd, uint64_t *at, uint64_t end) {
     off_t data = lseek(fd, (off_t)*at, SEEK_DATA);
-    off_t hole = data < 0 || (uint64_t)data >= end ? -1 : lseek(fd, data, SEEK_HOLE);
+    if (data < 0 || (uint64_t)data >= end) {
+        return 0;
+    }
+    off_t hole = lseek(fd, data, SEEK_HOLE);
     if (hole < 0) {
         return 0;
     }
     *at = (uint64_t)data;
-    return ((uint64_t)hole < end ? (uint64_t)hole : end) - *at;
+    return MIN((uint64_t)hole, end) - *at;
 }
 
 void extents_note_punch(struct extents *e, int fd, uint64_t start, uint64_t end) {
@@ -75,7 +79,7 @@ static uint64_t data_bytes(int fd, uint64_t start) {
 static void rewrite_region(int fd, uint64_t start) {
     uint8_t *bytes = malloc(COPY_BYTES);
     for (uint64_t at = start, size; bytes && (size = next_data(fd, &at, start + REGION)) > 0; at += size) {
-        size = size < COPY_BYTES ? size : COPY_BYTES;
+        size = MIN(size, COPY_BYTES);
         if (!file_read(fd, bytes, size, at) || pwrite(fd, bytes, size, (off_t)at) != (ssize_t)size) {
             break;
         }
@@ -84,8 +88,15 @@ static void rewrite_region(int fd, uint64_t start) {
     (void)sync_file_range(fd, (off_t)start, (off_t)REGION, SYNC_FILE_RANGE_WRITE);
 }
 
-bool extents_rewrite(struct extents *e, int fd) {
+static uint64_t available_bytes(int fd) {
     struct statvfs fs;
+    if (fstatvfs(fd, &fs) != 0) {
+        return 0;
+    }
+    return (uint64_t)fs.f_bavail * fs.f_frsize;
+}
+
+bool extents_rewrite(struct extents *e, int fd) {
     for (unsigned examined = 0; e->next < e->count && examined < EXAMINED_MAX; e->next++) {
         struct extent_region *r = &e->regions[e->next];
         if (!r->changed) {
@@ -97,7 +108,7 @@ bool extents_rewrite(struct extents *e, int fd) {
             r->changed = false;
             continue;
         }
-        uint64_t free_bytes = fstatvfs(fd, &fs) == 0 ? (uint64_t)fs.f_bavail * fs.f_frsize : 0;
+        uint64_t free_bytes = available_bytes(fd);
         if (data > 0 && free_bytes < FREE_LEAST) {
             return false;
         }

@@ -25,9 +25,12 @@ bool file_read(int fd, void *out, size_t size, uint64_t offset) {
 
 /* Uses huge pages, because faulting in small pages takes longer than reading the file into them. */
 uint8_t *file_memory(size_t size) {
+    if (size < HUGE_PAGE) {
+        return malloc(size);
+    }
     size_t rounded = (size + HUGE_PAGE - 1) / HUGE_PAGE * HUGE_PAGE;
-    uint8_t *bytes = size < HUGE_PAGE ? malloc(size) : aligned_alloc(HUGE_PAGE, rounded);
-    if (bytes && size >= HUGE_PAGE) {
+    uint8_t *bytes = aligned_alloc(HUGE_PAGE, rounded);
+    if (bytes) {
         (void)madvise(bytes, rounded, MADV_HUGEPAGE);
     }
     return bytes;

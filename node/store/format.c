@@ -11,6 +11,7 @@
 #include "node/store/file_read_internal.h"
 #include "node/store/pages.h"
 #include "node/store/store.h"
+#include "crypto/minmax.h"
 
 #define NUMBER_DIGITS_MAX 4
 #define JOURNAL_FILE_PREFIX "wal-"
@@ -28,7 +29,10 @@ static unsigned number_after(const char *prefix, struct slice text) {
     for (; at < text.size && at < start + NUMBER_DIGITS_MAX && text.bytes[at] >= '0' && text.bytes[at] <= '9'; at++) {
         number = number * 10 + (unsigned)(text.bytes[at] - '0');
     }
-    return at == text.size || text.bytes[at] == '\0' ? number : 0;
+    if (at == text.size || text.bytes[at] == '\0') {
+        return number;
+    }
+    return 0;
 }
 
 static int format_row_found(void *ctx, const struct pages_row *row) {
@@ -41,8 +45,10 @@ static int format_row_found(void *ctx, const struct pages_row *row) {
 
 static unsigned header_format(int fd, uint64_t offset) {
     uint8_t magic[JOURNAL_MAGIC_SIZE];
-    bool got = file_read(fd, magic, sizeof(magic), offset);
-    return got ? number_after(JOURNAL_FORMAT_PREFIX, (struct slice){magic, sizeof(magic)}) : 0;
+    if (!file_read(fd, magic, sizeof(magic), offset)) {
+        return 0;
+    }
+    return number_after(JOURNAL_FORMAT_PREFIX, (struct slice){magic, sizeof(magic)});
 }
 
 /* If either copy of the header has the current format, a different number in the other copy is corruption. */
@@ -51,7 +57,10 @@ static unsigned journal_file_format(int dir_fd, const char *name) {
     if (fd < 0) {
         return 0;
     }
-    unsigned format = header_format(fd, JOURNAL_HEADER_COPY) == JOURNAL_FORMAT ? JOURNAL_FORMAT : header_format(fd, 0);
+    unsigned format = header_format(fd, JOURNAL_HEADER_COPY);
+    if (format != JOURNAL_FORMAT) {
+        format = header_format(fd, 0);
+    }
     (void)close(fd);
     return format;
 }
@@ -65,7 +74,7 @@ static unsigned journal_format(const char *path) {
     for (const struct dirent *entry = readdir(dir); entry; entry = readdir(dir)) {
         if (strncmp(entry->d_name, JOURNAL_FILE_PREFIX, strlen(JOURNAL_FILE_PREFIX)) == 0) {
             unsigned format = journal_file_format(dirfd(dir), entry->d_name);
-            highest = format > highest ? format : highest;
+            highest = MAX(format, highest);
         }
     }
     (void)closedir(dir);

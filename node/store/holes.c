@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "crypto/minmax.h"
+
 #define FREE_LIST 0         /* LMDB's free list: transaction id -> a count, then page numbers in descending order */
 #define RUNS_MAX 512        /* runs that are sorted and merged together */
 #define PUNCH_PAGES 16      /* minimum cost of punching a hole, in pages */
@@ -29,7 +31,10 @@ struct page_runs {
 uint64_t holes_allocated(MDB_env *env) {
     mdb_filehandle_t fd;
     struct stat st;
-    return mdb_env_get_fd(env, &fd) == 0 && fstat(fd, &st) == 0 ? (uint64_t)st.st_blocks * BLOCK : 0;
+    if (mdb_env_get_fd(env, &fd) != 0 || fstat(fd, &st) != 0) {
+        return 0;
+    }
+    return (uint64_t)st.st_blocks * BLOCK;
 }
 
 /* Parses a line of mdb_reader_list(): process, thread, and the reader's transaction id or '-'. */
@@ -53,7 +58,10 @@ static int reader(const char *line, void *ctx) {
  */
 static size_t oldest_seen(MDB_env *env, MDB_txn *txn) {
     size_t oldest = mdb_txn_id(txn) - 1;
-    return mdb_reader_list(env, reader, &oldest) < 0 ? 0 : oldest;
+    if (mdb_reader_list(env, reader, &oldest) < 0) {
+        return 0;
+    }
+    return oldest;
 }
 
 bool holes_are_pinned(MDB_env *env) {
@@ -122,8 +130,11 @@ static bool gather(struct holes *h, MDB_cursor *cursor, size_t oldest, struct pa
  */
 static size_t punch(struct holes *h, int fd, struct page_run run, size_t page_size) {
     off_t from = (off_t)(run.first * page_size), end = from + (off_t)(run.count * page_size);
-    /* Moving the file offset is safe, because LMDB sets it before each write. */
-    off_t data = h->kind == HOLES_SLOW_SEEK ? from : lseek(fd, from, SEEK_DATA);
+    off_t data = from;
+    if (h->kind != HOLES_SLOW_SEEK) {
+        /* Moving the file offset is safe, because LMDB sets it before each write. */
+        data = lseek(fd, from, SEEK_DATA);
+    }
     if (data < 0 || data >= end) {
         return 1;
     }
@@ -133,7 +144,7 @@ static size_t punch(struct holes *h, int fd, struct page_run run, size_t page_si
     if (fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, end - from) != 0) {
         return 1;
     }
-    return run.count > PUNCH_PAGES ? run.count : PUNCH_PAGES;
+    return MAX(run.count, PUNCH_PAGES);
 }
 
 static int by_first(const void *a, const void *b) {
@@ -176,7 +187,10 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
         h->rests--;
         return false;
     }
-    if (mdb_env_get_fd(env, &fd) != 0 || mdb_env_stat(env, &stat) != 0 || mdb_txn_begin(env, NULL, MDB_RDONLY, &txn)) {
+    if (mdb_env_get_fd(env, &fd) != 0 || mdb_env_stat(env, &stat) != 0) {
+        return false;
+    }
+    if (mdb_txn_begin(env, NULL, MDB_RDONLY, &txn) != 0) {
         return false;
     }
     size_t oldest = oldest_seen(env, txn), pages = most / stat.ms_psize + 1;
@@ -184,10 +198,12 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
     bool all = oldest + 1 == mdb_txn_id(txn); /* no reader holds back free pages */
     bool more = mdb_cursor_open(txn, FREE_LIST, &cursor) == 0;
     if (more) {
-        for (size_t cost = 0; more && cost < pages; cost += punch_all(h, fd, &runs, stat.ms_psize)) {
+        size_t cost = 0;
+        while (more && cost < pages) {
             runs.count = 0;
             runs.pages_left = pages - cost;
             more = gather(h, cursor, oldest, &runs);
+            cost += punch_all(h, fd, &runs, stat.ms_psize);
         }
         mdb_cursor_close(cursor);
     }
@@ -201,12 +217,18 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
 
 bool holes_free_extents(MDB_env *env, struct holes *h) {
     mdb_filehandle_t fd;
-    return mdb_env_get_fd(env, &fd) == 0 && extents_rewrite(&h->extents, fd);
+    if (mdb_env_get_fd(env, &fd) != 0) {
+        return false;
+    }
+    return extents_rewrite(&h->extents, fd);
 }
 
 enum file_system_holes holes_kind(MDB_env *env) {
     mdb_filehandle_t fd;
-    return mdb_env_get_fd(env, &fd) == 0 ? file_system_holes(fd) : HOLES_PLAIN;
+    if (mdb_env_get_fd(env, &fd) == 0) {
+        return file_system_holes(fd);
+    }
+    return HOLES_PLAIN;
 }
 
 void holes_release(struct holes *h) {

@@ -73,10 +73,26 @@ int lmdb_env_error(int rc) {
 static int spare_pages(MDB_env *env, uint64_t map_size) {
     MDB_envinfo info;
     MDB_stat stat;
-    int rc = mdb_env_info(env, &info);
-    rc = rc ? rc : mdb_env_stat(env, &stat);
-    size_t used = rc ? 0 : (info.me_last_pgno + 1) * stat.ms_psize;
-    return rc || used < map_size ? rc : mdb_env_set_mapsize(env, (used + MAP_SPARE) / MAP_STEP * MAP_STEP);
+    TRY(mdb_env_info(env, &info));
+    TRY(mdb_env_stat(env, &stat));
+    size_t used = (info.me_last_pgno + 1) * stat.ms_psize;
+    if (used < map_size) {
+        return 0;
+    }
+    return mdb_env_set_mapsize(env, (used + MAP_SPARE) / MAP_STEP * MAP_STEP);
+}
+
+/* Returns an LMDB error code. */
+static int configure_and_open(MDB_env *env, const char *path, uint64_t map_size, unsigned flags) {
+    TRY(mdb_env_set_mapsize(env, (map_size + MAP_STEP - 1) / MAP_STEP * MAP_STEP));
+    TRY(mdb_env_set_maxdbs(env, LMDB_ENV_TABLES));
+    TRY(mdb_env_set_maxreaders(env, READERS_MAX));
+    /* NOTLS: a read transaction belongs to its owner, not to the thread that began it. */
+    TRY(mdb_env_open(env, path, MDB_NOTLS | flags, 0600));
+    if (flags & MDB_RDONLY) {
+        return 0;
+    }
+    return spare_pages(env, map_size);
 }
 
 int lmdb_env_open(const char *path, uint64_t map_size, unsigned flags, MDB_env **ret_env) {
@@ -85,12 +101,7 @@ int lmdb_env_open(const char *path, uint64_t map_size, unsigned flags, MDB_env *
     if (rc != 0) {
         return lmdb_env_error(rc);
     }
-    rc = mdb_env_set_mapsize(env, (map_size + MAP_STEP - 1) / MAP_STEP * MAP_STEP);
-    rc = rc ? rc : mdb_env_set_maxdbs(env, LMDB_ENV_TABLES);
-    rc = rc ? rc : mdb_env_set_maxreaders(env, READERS_MAX);
-    /* NOTLS: a read transaction belongs to its owner, not to the thread that began it. */
-    rc = rc ? rc : mdb_env_open(env, path, MDB_NOTLS | flags, 0600);
-    rc = rc || (flags & MDB_RDONLY) ? rc : spare_pages(env, map_size);
+    rc = configure_and_open(env, path, map_size, flags);
     if (rc != 0) {
         mdb_env_close(env);
         return lmdb_env_error(rc);
@@ -104,55 +115,69 @@ int lmdb_env_open(const char *path, uint64_t map_size, unsigned flags, MDB_env *
 
 static int join(char out[PATH_SIZE], const char *path, const char *name) {
     int length = snprintf(out, PATH_SIZE, "%s/%s", path, name);
-    return length < 0 || length >= PATH_SIZE ? ERR_INVALID : 0;
+    if (length < 0 || length >= PATH_SIZE) {
+        return ERR_INVALID;
+    }
+    return 0;
 }
 
-int lmdb_env_sync_directory(const char *path) {
-    int fd = open_retrying(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+static int open_and_sync(const char *path, int flags) {
+    int fd = open_retrying(path, flags);
     if (fd < 0) {
         return lmdb_env_error(errno);
     }
-    int rc = fsync(fd) == 0 ? 0 : ERR_IO;
+    int rc = fsync(fd);
     (void)close(fd);
-    return rc;
+    if (rc != 0) {
+        return ERR_IO;
+    }
+    return 0;
+}
+
+int lmdb_env_sync_directory(const char *path) {
+    return open_and_sync(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
 static int remove_file(const char *path) {
-    return unlink(path) == 0 || errno == ENOENT ? 0 : lmdb_env_error(errno);
+    if (unlink(path) != 0 && errno != ENOENT) {
+        return lmdb_env_error(errno);
+    }
+    return 0;
 }
 
 static int remove_aside(const char *path) {
     char aside[PATH_SIZE], file[PATH_SIZE];
-    int rc = join(aside, path, ASIDE_NAME);
-    rc = rc ? rc : join(file, aside, STORE_DATA_NAME);
-    rc = rc ? rc : remove_file(file);
-    return rc || rmdir(aside) == 0 || errno == ENOENT ? rc : lmdb_env_error(errno);
+    TRY(join(aside, path, ASIDE_NAME));
+    TRY(join(file, aside, STORE_DATA_NAME));
+    TRY(remove_file(file));
+    if (rmdir(aside) != 0 && errno != ENOENT) {
+        return lmdb_env_error(errno);
+    }
+    return 0;
 }
 
 /* ---- marker files ------------------------------------------------------------------------------------------------ */
 
 /* Durably creates an empty marker file. */
-static int note(const char *path, const char *file) {
+static int create_marker(const char *path, const char *file) {
     char name[PATH_SIZE];
-    int rc = join(name, path, file);
-    int fd = rc ? -1 : open_retrying(name, O_WRONLY | O_CREAT | O_CLOEXEC);
-    if (fd < 0) {
-        return rc ? rc : lmdb_env_error(errno);
-    }
-    rc = fsync(fd) == 0 ? 0 : ERR_IO;
-    (void)close(fd);
-    return rc ? rc : lmdb_env_sync_directory(path);
+    TRY(join(name, path, file));
+    TRY(open_and_sync(name, O_WRONLY | O_CREAT | O_CLOEXEC));
+    return lmdb_env_sync_directory(path);
 }
 
-static bool is_noted(const char *path, const char *file) {
+static bool has_marker(const char *path, const char *file) {
     char name[PATH_SIZE];
     return join(name, path, file) == 0 && access(name, F_OK) == 0;
 }
 
 /* Removes a marker file. If that fails, the next start handles the marker again. */
-static void note_no_more(const char *path, const char *file) {
+static void remove_marker(const char *path, const char *file) {
     char name[PATH_SIZE];
-    if (join(name, path, file) == 0 && unlink(name) == 0) {
+    if (join(name, path, file) != 0) {
+        return;
+    }
+    if (unlink(name) == 0) {
         (void)lmdb_env_sync_directory(path);
     }
 }
@@ -166,7 +191,10 @@ static off_t unclosed_openings(const char *path) {
     struct stat st;
     bool counted = join(name, path, OPENINGS_NAME) == 0 && stat(name, &st) == 0;
     CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
-    return counted && now.tv_sec - st.st_mtim.tv_sec < OPENINGS_APART_S ? st.st_size : 0;
+    if (counted && now.tv_sec - st.st_mtim.tv_sec < OPENINGS_APART_S) {
+        return st.st_size;
+    }
+    return 0;
 }
 
 /*
@@ -175,13 +203,20 @@ static off_t unclosed_openings(const char *path) {
  */
 void lmdb_env_count_opening(const char *path) {
     char name[PATH_SIZE];
-    off_t before = is_noted(path, STORE_SUSPECT_NAME) ? 0 : unclosed_openings(path);
-    int fd = join(name, path, OPENINGS_NAME) ? -1 : open_retrying(name, O_WRONLY | O_CREAT | O_CLOEXEC);
-    if (fd >= 0) {
-        int rc = ftruncate(fd, before % OPENINGS_MAX + 1);
-        (void)rc;
-        (void)close(fd);
+    off_t before = 0;
+    if (!has_marker(path, STORE_SUSPECT_NAME)) {
+        before = unclosed_openings(path);
     }
+    if (join(name, path, OPENINGS_NAME) != 0) {
+        return;
+    }
+    int fd = open_retrying(name, O_WRONLY | O_CREAT | O_CLOEXEC);
+    if (fd < 0) {
+        return;
+    }
+    int rc = ftruncate(fd, before % OPENINGS_MAX + 1);
+    (void)rc;
+    (void)close(fd);
 }
 
 /*
@@ -191,7 +226,7 @@ void lmdb_env_count_opening(const char *path) {
  */
 static uint64_t limit_factor(const char *path) {
     off_t unclosed = unclosed_openings(path);
-    if (is_noted(path, STORE_SUSPECT_NAME) || unclosed >= OPENINGS_MAX) {
+    if (has_marker(path, STORE_SUSPECT_NAME) || unclosed >= OPENINGS_MAX) {
         return 0;
     }
     uint64_t factor = 1;
@@ -209,27 +244,39 @@ static int copy_all(const char *file, bool exact_runs, MDB_env *to);
  * Builds a new environment and atomically replaces the current one. Unless `copied` is NULL, the readable rows of that
  * file are copied into it.
  */
-static int make_aside(const struct lmdb_env_options *o, const char *copied) {
+static int make_aside(const struct lmdb_env_options *options, const char *copied) {
     char aside[PATH_SIZE], made[PATH_SIZE], data[PATH_SIZE];
     MDB_env *env = NULL;
-    int status = join(aside, o->path, ASIDE_NAME);
-    status = status ? status : join(made, aside, STORE_DATA_NAME);
-    status = status ? status : join(data, o->path, STORE_DATA_NAME);
-    status = status || mkdir(aside, 0700) == 0 ? status : lmdb_env_error(errno);
-    status = status ? status : lmdb_env_open(aside, o->map_size, MDB_NOLOCK, &env);
-    if (status != 0) {
-        return status;
+    TRY(join(aside, options->path, ASIDE_NAME));
+    TRY(join(made, aside, STORE_DATA_NAME));
+    TRY(join(data, options->path, STORE_DATA_NAME));
+    if (mkdir(aside, 0700) != 0) {
+        return lmdb_env_error(errno);
     }
-    status = o->fill(env);
-    if (status == 0 && copied) {
-        status = copy_all(copied, o->exact_runs, env);
+    TRY(lmdb_env_open(aside, options->map_size, MDB_NOLOCK, &env));
+    int rc = options->fill(env);
+    if (rc == 0 && copied) {
+        rc = copy_all(copied, options->exact_runs, env);
     }
     mdb_env_close(env);
-    status = status ? status : lmdb_env_sync_directory(aside);
-    status = status || rename(made, data) == 0 ? status : lmdb_env_error(errno);
-    status = status ? status : lmdb_env_sync_directory(o->path);
-    int rc = remove_aside(o->path);
-    return status ? status : rc;
+    if (rc != 0) {
+        goto done;
+    }
+    rc = lmdb_env_sync_directory(aside);
+    if (rc != 0) {
+        goto done;
+    }
+    if (rename(made, data) != 0) {
+        rc = lmdb_env_error(errno);
+        goto done;
+    }
+    rc = lmdb_env_sync_directory(options->path);
+done:
+    if (rc != 0) {
+        (void)remove_aside(options->path);
+        return rc;
+    }
+    return remove_aside(options->path);
 }
 
 /* ---- checking ---------------------------------------------------------------------------------------------------- */
@@ -262,7 +309,7 @@ static enum txn_table table_of(struct slice name) {
     return TABLE_COUNT;
 }
 
-static bool row_whole(enum txn_table table, const struct pages_row *row) {
+static bool row_is_intact(enum txn_table table, const struct pages_row *row) {
     struct slice stored = row->stored;
     if (!stored.bytes) {
         return true; /* a large value is verified when it is read */
@@ -294,7 +341,7 @@ static int survey_row(void *ctx, const struct pages_row *row) {
             store_report_until(s->report, row->key);
         }
     }
-    if (table < TABLE_COUNT && !row_whole(table, row)) {
+    if (table < TABLE_COUNT && !row_is_intact(table, row)) {
         store_report_set(s->report, s->file, row->offset, "a row fails its checksum");
         store_report_lost(s->report, table, before, (struct slice){0});
         s->report->rows++;
@@ -321,15 +368,16 @@ static void survey_lost(void *ctx, const struct slice *name, struct slice first,
     store_report_lost(s->report, table, first, last);
 }
 
-static int look(const struct lmdb_env_options *o, const char *data, struct store_report *report, bool *ret_readable) {
+static int check_pages(const struct lmdb_env_options *options, const char *data, struct store_report *report,
+                       bool *ret_readable) {
     struct survey s = {.file = data, .report = report};
     const struct pages_visit visit = {.ctx = &s, .row = survey_row, .lost = survey_lost};
-    uint64_t factor = limit_factor(o->path);
-    const struct pages_options options = {.visit = &visit,
-                                          .timeout_ns = o->timeout_ns * factor,
-                                          .reads_max = o->reads_max * factor,
-                                          .exact_runs = o->exact_runs};
-    int rc = pages_check(data, &options, report);
+    uint64_t factor = limit_factor(options->path);
+    const struct pages_options check = {.visit = &visit,
+                                        .timeout_ns = options->timeout_ns * factor,
+                                        .reads_max = options->reads_max * factor,
+                                        .exact_runs = options->exact_runs};
+    int rc = pages_check(data, &check, report);
     *ret_readable = s.rows > 0;
     return rc;
 }
@@ -340,12 +388,9 @@ int lmdb_env_check_slice(MDB_env *env, struct pages_position *at) {
     MDB_stat stat;
     MDB_txn *txn;
     CHECK(mdb_env_get_path(env, &path) == 0 && mdb_env_stat(env, &stat) == 0);
-    int rc = join(data, path, STORE_DATA_NAME);
-    rc = rc ? rc : lmdb_env_error(mdb_txn_begin(env, NULL, MDB_RDONLY, &txn));
-    if (rc != 0) {
-        return rc;
-    }
-    rc = pages_check_slice(data, &(const struct pages_snapshot){mdb_txn_id(txn), stat.ms_psize}, SLICE_NS, at);
+    TRY(join(data, path, STORE_DATA_NAME));
+    TRY(lmdb_env_error(mdb_txn_begin(env, NULL, MDB_RDONLY, &txn)));
+    int rc = pages_check_slice(data, &(const struct pages_snapshot){mdb_txn_id(txn), stat.ms_psize}, SLICE_NS, at);
     mdb_txn_abort(txn);
     return rc;
 }
@@ -363,12 +408,18 @@ struct copy {
 
 static int copy_commit(struct copy *c) {
     struct statvfs fs;
-    int rc = c->txn ? mdb_txn_commit(c->txn) : 0;
-    c->txn = NULL;
     c->bytes = 0;
+    if (!c->txn) {
+        return 0;
+    }
+    int rc = mdb_txn_commit(c->txn);
+    c->txn = NULL;
     /* LMDB reports a short write as EIO. */
     bool full = rc == EIO && fstatvfs(c->fd, &fs) == 0 && fs.f_bavail * fs.f_frsize < COPY_BYTES;
-    return full ? ERR_NO_SPACE : lmdb_env_error(rc);
+    if (full) {
+        return ERR_NO_SPACE;
+    }
+    return lmdb_env_error(rc);
 }
 
 static int copy_table(struct copy *c, struct slice name) {
@@ -383,24 +434,26 @@ static int copy_table(struct copy *c, struct slice name) {
 /* Copies one row. An unreadable large value is replaced by zeros, so that the row reads as corrupt. */
 static int copy_row(void *ctx, const struct pages_row *row) {
     struct copy *c = ctx;
-    int rc = c->txn ? 0 : mdb_txn_begin(c->to, NULL, 0, &c->txn);
-    int status = rc ? lmdb_env_error(rc) : copy_table(c, row->table);
-    if (status != 0) {
-        return status;
+    if (!c->txn) {
+        TRY(lmdb_env_error(mdb_txn_begin(c->to, NULL, 0, &c->txn)));
     }
+    TRY(copy_table(c, row->table));
     union {
         const void *in;
         void *out;
     } key = {.in = row->key.bytes};
     MDB_val k = {row->key.size, key.out}, v = {row->stored.size, NULL};
-    rc = mdb_put(c->txn, c->dbi, &k, &v, MDB_RESERVE);
-    if (rc == 0 && row->stored.bytes) {
+    c->bytes += row->stored.size;
+    TRY(lmdb_env_error(mdb_put(c->txn, c->dbi, &k, &v, MDB_RESERVE)));
+    if (row->stored.bytes) {
         memcpy(v.mv_data, row->stored.bytes, row->stored.size);
-    } else if (rc == 0 && pread(c->fd, v.mv_data, v.mv_size, (off_t)row->offset) != (ssize_t)v.mv_size) {
+    } else if (pread(c->fd, v.mv_data, v.mv_size, (off_t)row->offset) != (ssize_t)v.mv_size) {
         memset(v.mv_data, 0, v.mv_size); /* its checksum will not match */
     }
-    c->bytes += row->stored.size;
-    return rc ? lmdb_env_error(rc) : c->bytes >= COPY_BYTES ? copy_commit(c) : 0;
+    if (c->bytes >= COPY_BYTES) {
+        return copy_commit(c);
+    }
+    return 0;
 }
 
 static int copy_all(const char *file, bool exact_runs, MDB_env *to) {
@@ -411,8 +464,7 @@ static int copy_all(const char *file, bool exact_runs, MDB_env *to) {
         return lmdb_env_error(errno);
     }
     int rc = pages_check(file, &options, NULL);
-    rc = rc == ERR_CORRUPT ? 0 : rc; /* expected: that is why the file is being copied */
-    if (rc == 0) {
+    if (rc == 0 || rc == ERR_CORRUPT) { /* corruption is expected: that is why the file is being copied */
         rc = copy_commit(&c);
     } else if (c.txn) {
         mdb_txn_abort(c.txn);
@@ -426,37 +478,37 @@ static int copy_all(const char *file, bool exact_runs, MDB_env *to) {
 static void report_noted(const char *path, struct store_report *report) {
     char name[PATH_SIZE];
     const struct slice none = {0};
-    if (is_noted(path, STORE_LOST_NAME) && join(name, path, STORE_LOST_NAME) == 0) {
+    if (has_marker(path, STORE_LOST_NAME) && join(name, path, STORE_LOST_NAME) == 0) {
         store_report_lost(report, TABLE_COUNT, none, none);
         store_report_set(report, name, 0, "an earlier start found that rows are missing");
     }
 }
 
 void lmdb_env_settle(const char *path) {
-    note_no_more(path, STORE_LOST_NAME);
+    remove_marker(path, STORE_LOST_NAME);
 }
 
 void lmdb_env_suspect(const char *path) {
-    (void)note(path, STORE_SUSPECT_NAME);
+    (void)create_marker(path, STORE_SUSPECT_NAME);
 }
 
 void lmdb_env_trust(const char *path) {
-    note_no_more(path, STORE_SUSPECT_NAME);
+    remove_marker(path, STORE_SUSPECT_NAME);
 }
 
 /* The marker must be removed durably, or a crash during this use could pass for a clean close. */
 int lmdb_env_mark_in_use(const char *path, bool *ret_rested) {
     char name[PATH_SIZE];
-    *ret_rested = is_noted(path, RESTED_NAME);
-    int rc = join(name, path, RESTED_NAME);
-    rc = rc ? rc : remove_file(name);
-    return rc ? rc : lmdb_env_sync_directory(path);
+    *ret_rested = has_marker(path, RESTED_NAME);
+    TRY(join(name, path, RESTED_NAME));
+    TRY(remove_file(name));
+    return lmdb_env_sync_directory(path);
 }
 
 void lmdb_env_mark_clean(const char *path, bool rests) {
-    note_no_more(path, OPENINGS_NAME);
+    remove_marker(path, OPENINGS_NAME);
     if (rests) {
-        (void)note(path, RESTED_NAME);
+        (void)create_marker(path, RESTED_NAME);
     }
 }
 
@@ -469,82 +521,99 @@ void lmdb_env_mark_clean(const char *path, bool rests) {
 static int link_corrupt(const char *path, const char *data, char name[NAME_MAX_BYTES]) {
     char kept[PATH_SIZE];
     struct stat own, other;
-    int rc = stat(data, &own) == 0 ? 0 : lmdb_env_error(errno);
-    for (unsigned i = 1; rc == 0 && i <= CORRUPT_MAX; i++) {
+    if (stat(data, &own) != 0) {
+        return lmdb_env_error(errno);
+    }
+    for (unsigned i = 1; i <= CORRUPT_MAX; i++) {
         (void)snprintf(name, NAME_MAX_BYTES, CORRUPT_NAME, i);
-        rc = join(kept, path, name);
-        if (rc == 0 && lstat(kept, &other) != 0) {
-            return link(data, kept) == 0 ? 0 : lmdb_env_error(errno);
+        TRY(join(kept, path, name));
+        if (lstat(kept, &other) != 0) {
+            if (link(data, kept) != 0) {
+                return lmdb_env_error(errno);
+            }
+            return 0;
         }
-        if (rc == 0 && other.st_dev == own.st_dev && other.st_ino == own.st_ino) {
+        if (other.st_dev == own.st_dev && other.st_ino == own.st_ino) {
             return 0; /* an interrupted start has already linked it */
         }
     }
-    return rc ? rc : ERR_NO_SPACE;
+    return ERR_NO_SPACE;
 }
 
 /*
  * Keeps the corrupt file for the operator, and starts an empty environment. The file is linked instead of renamed, so
  * that data.mdb exists at all times: a node with an incomplete directory may refuse to start.
  */
-static int begin_empty(const struct lmdb_env_options *o, const char *data, struct store_report *report) {
+static int begin_empty(const struct lmdb_env_options *options, const char *data, struct store_report *report) {
     const struct slice none = {0};
     char name[NAME_MAX_BYTES];
-    int rc = link_corrupt(o->path, data, name);
-    rc = rc ? rc : note(o->path, STORE_LOST_NAME);
-    rc = rc ? rc : make_aside(o, NULL);
+    TRY(link_corrupt(options->path, data, name));
+    TRY(create_marker(options->path, STORE_LOST_NAME));
+    TRY(make_aside(options, NULL));
+    store_report_lost(report, TABLE_COUNT, none, none);
+    report->emptied = true;
+    size_t length = strlen(report->text);
+    (void)snprintf(report->text + length, sizeof(report->text) - length, "; the file was saved as '%s'", name);
+    return 0;
+}
+
+static int salvage(const struct lmdb_env_options *options, const char *data, struct store_report *report,
+                   bool readable) {
+    /* Write the markers before the copy replaces the corrupt file, because the copy shows no trace of the loss. */
+    if (report->range_count > 0 || !readable) {
+        TRY(create_marker(options->path, STORE_LOST_NAME));
+    }
+    TRY(create_marker(options->path, STORE_SUSPECT_NAME));
+    int rc = ERR_NO_SPACE; /* a file without readable rows is treated like one that cannot be copied */
+    if (readable) {
+        rc = make_aside(options, data);
+    }
     if (rc == 0) {
-        store_report_lost(report, TABLE_COUNT, none, none);
-        report->emptied = true;
-        size_t length = strlen(report->text);
-        (void)snprintf(report->text + length, sizeof(report->text) - length, "; the file was saved as '%s'", name);
+        report->copied = true;
+        return 0;
+    }
+    int remove_rc = remove_aside(options->path);
+    if (remove_rc != 0) {
+        rc = remove_rc;
+    }
+    bool waits = readable && options->irreplaceable;
+    if (rc == ERR_NO_SPACE && !waits) {
+        return begin_empty(options, data, report);
     }
     return rc;
 }
 
-static int salvage(const struct lmdb_env_options *o, const char *data, struct store_report *report, bool readable) {
-    /* Write the markers before the copy replaces the corrupt file, because the copy shows no trace of the loss. */
-    int status = report->range_count > 0 || !readable ? note(o->path, STORE_LOST_NAME) : 0;
-    status = status ? status : note(o->path, STORE_SUSPECT_NAME);
-    if (status != 0) {
-        return status;
+static int make_missing(const struct lmdb_env_options *options, const char *data, struct store_report *report) {
+    const struct slice none = {0};
+    if (!store_was_created(options->path)) {
+        return make_aside(options, NULL);
     }
-    status = readable ? make_aside(o, data) : ERR_NO_SPACE;
-    if (status == 0) {
-        report->copied = true;
-        return 0;
-    }
-    int rc = remove_aside(o->path);
-    status = rc ? rc : status;
-    bool waits = readable && o->irreplaceable;
-    return status == ERR_NO_SPACE && !waits ? begin_empty(o, data, report) : status;
+    TRY(create_marker(options->path, STORE_LOST_NAME));
+    TRY(make_aside(options, NULL));
+    (void)snprintf(report->text, sizeof(report->text), "%.*s is missing", STORE_REPORT_TEXT - 16, data);
+    store_report_lost(report, TABLE_COUNT, none, none);
+    report->emptied = true;
+    return 0;
 }
 
-static int make_missing(const struct lmdb_env_options *o, const char *data, struct store_report *report) {
-    const struct slice none = {0};
-    bool deleted = store_was_created(o->path);
-    int rc = deleted ? note(o->path, STORE_LOST_NAME) : 0;
-    rc = rc ? rc : make_aside(o, NULL);
-    if (rc == 0 && deleted) {
-        (void)snprintf(report->text, sizeof(report->text), "%.*s is missing", STORE_REPORT_TEXT - 16, data);
-        store_report_lost(report, TABLE_COUNT, none, none);
-        report->emptied = true;
+static int check_and_repair(const struct lmdb_env_options *options, struct store_report *report) {
+    char data[PATH_SIZE];
+    bool readable = false;
+    TRY(join(data, options->path, STORE_DATA_NAME));
+    TRY(remove_aside(options->path));
+    int rc = check_pages(options, data, report, &readable);
+    if (rc == ERR_NOT_FOUND) {
+        return make_missing(options, data, report);
+    }
+    if (rc == ERR_CORRUPT) {
+        return salvage(options, data, report, readable);
     }
     return rc;
 }
 
 int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report *report, bool *ret_suspect) {
-    char data[PATH_SIZE];
-    bool readable = false;
-    int rc = join(data, options->path, STORE_DATA_NAME);
-    rc = rc ? rc : remove_aside(options->path);
-    rc = rc ? rc : look(options, data, report, &readable);
-    if (rc == ERR_NOT_FOUND) {
-        rc = make_missing(options, data, report);
-    } else if (rc == ERR_CORRUPT) {
-        rc = salvage(options, data, report, readable);
-    }
-    *ret_suspect = is_noted(options->path, STORE_SUSPECT_NAME);
+    int rc = check_and_repair(options, report);
+    *ret_suspect = has_marker(options->path, STORE_SUSPECT_NAME);
     if (rc == 0 && !report->copied && !report->emptied) {
         report_noted(options->path, report);
     }
@@ -555,10 +624,8 @@ int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report
     char data[PATH_SIZE];
     bool readable = false;
     CHECK(options->timeout_ns == 0 && options->reads_max == 0);
-    int rc = join(data, options->path, STORE_DATA_NAME);
-    rc = rc ? rc : look(options, data, report, &readable);
-    if (rc == 0) {
-        report_noted(options->path, report);
-    }
-    return rc;
+    TRY(join(data, options->path, STORE_DATA_NAME));
+    TRY(check_pages(options, data, report, &readable));
+    report_noted(options->path, report);
+    return 0;
 }

@@ -14,6 +14,7 @@
 #include "node/base/buf.h"
 #include "node/store/file_read_internal.h"
 #include "node/store/store_impl.h"
+#include "crypto/minmax.h"
 
 #define META_MAGIC 0xBEEFC0DEu
 #define META_VERSION 1
@@ -163,7 +164,11 @@ static bool over(struct look *l) {
 /* Skips the subtree that starts at `first`. The next slice begins at the first such subtree. */
 static void leave_out(struct tree *t, struct slice first) {
     struct pages_position *next = &t->look->next;
-    const struct slice table = t->named ? t->name : first, key = t->named ? first : (struct slice){0};
+    struct slice table = first, key = {0};
+    if (t->named) {
+        table = t->name;
+        key = first;
+    }
     t->partial = true;
     if (next->done) {
         *next = (struct pages_position){.table_size = table.size, .key_size = key.size};
@@ -259,14 +264,33 @@ static bool node_at(const struct look *l, const uint8_t *page, size_t index, boo
     return true;
 }
 
-static int compare(const struct tree *t, struct slice a, struct slice b) {
+static uint64_t key_number(struct slice key) {
+    if (key.size != sizeof(uint64_t)) {
+        return 0;
+    }
+    return u64_at(key.bytes);
+}
+
+static bool has_valid_size(const struct tree *t, struct slice key) {
     if (t->head.flags & TREE_NUMBERS) {
-        uint64_t left = a.size == 8 ? u64_at(a.bytes) : 0, right = b.size == 8 ? u64_at(b.bytes) : 0;
+        return key.size == sizeof(uint64_t);
+    }
+    return key.size > 0 && key.size <= TXN_KEY_MAX;
+}
+
+static int compare(const struct tree *t, struct slice x, struct slice y) {
+    if (t->head.flags & TREE_NUMBERS) {
+        uint64_t left = key_number(x), right = key_number(y);
         return (left > right) - (left < right);
     }
-    size_t common = a.size < b.size ? a.size : b.size;
-    int order = common > 0 ? memcmp(a.bytes, b.bytes, common) : 0;
-    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
+    size_t common = MIN(x.size, y.size);
+    if (common > 0) {
+        int order = memcmp(x.bytes, y.bytes, common);
+        if (order != 0) {
+            return order;
+        }
+    }
+    return (x.size > y.size) - (x.size < y.size);
 }
 
 /*
@@ -288,15 +312,21 @@ static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool l
         if (first && !leaf) {
             continue;
         }
-        bool sized = t->head.flags & TREE_NUMBERS ? n.key.size == 8 : n.key.size > 0 && n.key.size <= TXN_KEY_MAX;
-        int order = before.size > 0 ? compare(t, before, n.key) : -1;
-        if (!sized || (first ? order > 0 : order >= 0) || (b.last.size > 0 && compare(t, n.key, b.last) >= 0)) {
+        int order = -1;
+        if (before.size > 0) {
+            order = compare(t, before, n.key);
+        }
+        bool ascends = order < 0 || (first && order == 0);
+        bool below_limit = b.last.size == 0 || compare(t, n.key, b.last) < 0;
+        if (!has_valid_size(t, n.key) || !ascends || !below_limit) {
             return "the keys of the page are out of order";
         }
         before = n.key;
     }
-    return bytes == (size_t)(l->page_size - h.u.free_space.upper) ? NULL
-                                                                  : "the entries of the page overlap or leave gaps";
+    if (bytes != (size_t)(l->page_size - h.u.free_space.upper)) {
+        return "the entries of the page overlap or leave gaps";
+    }
+    return NULL;
 }
 
 /* ---- trees ------------------------------------------------------------------------------------------------------- */
@@ -362,11 +392,11 @@ static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_
 /* Checks a free list record: a count, followed by page numbers. */
 static void check_free_list(struct tree *t, uint64_t leaf, const uint8_t *data, size_t size) {
     struct look *l = t->look;
-    uint64_t count = size >= sizeof(uint64_t) ? u64_at(data) : 0;
-    if (size % sizeof(uint64_t) != 0 || size < sizeof(uint64_t) || count > size / sizeof(uint64_t) - 1) {
+    if (size % sizeof(uint64_t) != 0 || size < sizeof(uint64_t) || u64_at(data) > size / sizeof(uint64_t) - 1) {
         page_corrupt(l, leaf, "the free page list is invalid");
         return;
     }
+    const uint64_t count = u64_at(data);
     for (uint64_t i = 1; i <= count; i++) {
         uint64_t page = u64_at(data + i * sizeof(uint64_t));
         if (!claim(l, page, 1) || is_marked(l->kept, page)) {
@@ -395,7 +425,10 @@ static bool is_behind(const struct tree *t, struct slice limit) {
         return false;
     }
     const struct slice table = {from->table, from->table_size}, key = {from->key, from->key_size};
-    return t->named ? compare(t, t->name, table) == 0 && compare(t, limit, key) < 0 : compare(t, limit, table) < 0;
+    if (t->named) {
+        return compare(t, t->name, table) == 0 && compare(t, limit, key) < 0;
+    }
+    return compare(t, limit, table) < 0;
 }
 
 /* Whether the check needs any key from `first` on and below `limit`. A single key is passed as both. */
@@ -405,9 +438,11 @@ static bool is_wanted(const struct tree *t, struct slice first, struct slice lim
         return !is_behind(t, limit);
     }
     const struct slice table = {(const uint8_t *)r->table, strlen(r->table)};
-    struct slice low = t->named ? r->first : table, high = t->named ? r->last : table;
-    if (t->named && first.size > high.size) {
-        first.size = high.size;
+    struct slice low = table, high = table;
+    if (t->named) {
+        low = r->first;
+        high = r->last;
+        first.size = MIN(first.size, high.size);
     }
     return (limit.size == 0 || compare(t, limit, low) >= 0) && (high.size == 0 || compare(t, first, high) <= 0);
 }
@@ -493,7 +528,10 @@ static void look_below(struct tree *t, const uint8_t *page, uint64_t number, uns
     for (size_t i = 0; i < node_count(&h) && t->look->error == 0; i++) {
         struct page_node n;
         CHECK(node_at(t->look, page, i, leaf, &n));
-        const struct key_range keys = leaf ? (struct key_range){n.key, n.key} : bounds_of(t->look, page, i, b);
+        struct key_range keys = {n.key, n.key};
+        if (!leaf) {
+            keys = bounds_of(t->look, page, i, b);
+        }
         if (!is_wanted(t, keys.first, keys.last)) {
             t->partial = true;
         } else if (leaf) {
@@ -506,24 +544,35 @@ static void look_below(struct tree *t, const uint8_t *page, uint64_t number, uns
     }
 }
 
+/* Reads and validates a tree page. Returns a description of the fault, or NULL. */
+static const char *load_page(const struct tree *t, uint64_t number, bool leaf, struct key_range b, uint8_t *page) {
+    const struct look *l = t->look;
+    if ((number + 1) * l->page_size > l->file_bytes) {
+        return "the file is truncated";
+    }
+    if (!file_read(l->fd, page, l->page_size, number * l->page_size)) {
+        return "the disk returned a read error";
+    }
+    const char *fault = head_fault(l, page, number, leaf);
+    if (fault) {
+        return fault;
+    }
+    return nodes_fault(t, page, leaf, b);
+}
+
 static void check_page(struct tree *t, uint64_t number, unsigned depth, struct key_range b) {
     struct look *l = t->look;
-    bool leaf = depth == t->head.depth;
-    const char *fault = claim(l, number, 1) ? NULL : "the page is out of range or referenced twice";
+    bool claimed = claim(l, number, 1);
     uint8_t *page = malloc(l->page_size);
     if (!page) {
         l->error = ERR_NOMEM;
         return;
     }
     l->reads++;
-    if (!fault && (number + 1) * l->page_size > l->file_bytes) {
-        fault = "the file is truncated";
+    const char *fault = "the page is out of range or referenced twice";
+    if (claimed) {
+        fault = load_page(t, number, depth == t->head.depth, b, page);
     }
-    if (!fault && !file_read(l->fd, page, l->page_size, number * l->page_size)) {
-        fault = "the disk returned a read error";
-    }
-    fault = fault ? fault : head_fault(l, page, number, leaf);
-    fault = fault ? fault : nodes_fault(t, page, leaf, b);
     if (fault) {
         page_corrupt(l, number, fault);
         lost(t, b);
@@ -536,7 +585,9 @@ static void check_page(struct tree *t, uint64_t number, unsigned depth, struct k
 static void check_tree(struct look *l, const struct tree_head *head, const struct slice *name, bool is_free) {
     struct tree t = {.look = l, .head = *head, .named = name != NULL, .is_free = is_free};
     bool before = l->corrupt;
-    t.name = name ? *name : (struct slice){0};
+    if (name) {
+        t.name = *name;
+    }
     if (head->flags != (is_free ? TREE_NUMBERS : 0) || head->depth > DEPTH_MAX ||
         (head->root == NO_PAGE) != (head->depth == 0)) {
         corrupt(l, 0, "a table header is invalid");
@@ -571,15 +622,20 @@ static const char *meta_fault(const struct page_head *h, const struct meta *m, u
     if (m->txn != 0 && m->txn % METAS != number) {
         return "the meta page has the wrong transaction id";
     }
-    return m->last_page < METAS - 1 || m->last_page > PAGES_MAX ? "the meta page has an invalid page count" : NULL;
+    if (m->last_page < METAS - 1 || m->last_page > PAGES_MAX) {
+        return "the meta page has an invalid page count";
+    }
+    return NULL;
 }
 
 static bool read_meta(struct look *l, uint64_t number, uint64_t offset, struct meta *out) {
     uint8_t bytes[PAGE_HEAD + sizeof(struct meta)];
     if (!file_read(l->fd, bytes, sizeof(bytes), offset)) {
-        corrupt(l, offset,
-                offset + sizeof(bytes) > l->file_bytes ? "the file is truncated within a meta page"
-                                                       : "the disk returned a read error");
+        if (offset + sizeof(bytes) > l->file_bytes) {
+            corrupt(l, offset, "the file is truncated within a meta page");
+        } else {
+            corrupt(l, offset, "the disk returned a read error");
+        }
         return false;
     }
     const struct page_head h = head_of(bytes);
@@ -615,7 +671,11 @@ static bool read_metas(struct look *l, struct meta *out) {
     struct meta metas[METAS];
     bool whole[METAS];
     whole[0] = read_meta(l, 0, 0, &metas[0]);
-    l->page_size = whole[0] ? metas[0].trees[FREE_TREE].pad : find_page_size(l);
+    if (whole[0]) {
+        l->page_size = metas[0].trees[FREE_TREE].pad;
+    } else {
+        l->page_size = find_page_size(l);
+    }
     whole[1] = read_meta(l, 1, l->page_size, &metas[1]);
     if (whole[1] && metas[1].trees[FREE_TREE].pad != l->page_size) {
         corrupt(l, l->page_size, "the two meta pages have different page sizes");
@@ -623,7 +683,7 @@ static bool read_metas(struct look *l, struct meta *out) {
     }
     bool newer = whole[1] && (!whole[0] || metas[1].txn > metas[0].txn);
     if (whole[0] && whole[1]) {
-        uint64_t apart = newer ? metas[1].txn - metas[0].txn : metas[0].txn - metas[1].txn;
+        uint64_t apart = metas[newer].txn - metas[!newer].txn;
         if (metas[newer].txn > 0 && apart != 1) {
             corrupt(l, newer ? l->page_size : 0, "the two meta pages are not from consecutive transactions");
         }
@@ -654,7 +714,12 @@ static void look_at_all(struct look *l) {
     static const struct slice none = {0};
     const struct pages_visit *v = l->options->visit;
     struct meta meta;
-    bool found = l->from ? read_live_meta(l, &meta) : read_metas(l, &meta);
+    bool found;
+    if (l->from) {
+        found = read_live_meta(l, &meta);
+    } else {
+        found = read_metas(l, &meta);
+    }
     if (l->corrupt && v && v->lost) {
         v->lost(v->ctx, NULL, none, none);
     }
@@ -728,13 +793,21 @@ static int check_file(struct look *l) {
     buf_init(&l->heads, HEADS_MAX * PAGE_HEAD);
     l->fd = open(l->file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (l->fd < 0) {
-        return errno == ENOENT ? ERR_NOT_FOUND : errno == ENOMEM ? ERR_NOMEM : ERR_IO;
+        if (errno == ENOENT) {
+            return ERR_NOT_FOUND;
+        }
+        if (errno == ENOMEM) {
+            return ERR_NOMEM;
+        }
+        return ERR_IO;
     }
     if (fstat(l->fd, &st) != 0 || !S_ISREG(st.st_mode)) {
         l->error = ERR_IO;
     } else {
         l->file_bytes = (uint64_t)st.st_size;
-        l->until_ns = l->options->timeout_ns > 0 ? now_ns() + l->options->timeout_ns : 0;
+        if (l->options->timeout_ns > 0) {
+            l->until_ns = now_ns() + l->options->timeout_ns;
+        }
         l->reads_max = l->options->reads_max;
         look_at_all(l);
     }
@@ -745,7 +818,13 @@ static int check_file(struct look *l) {
     (void)close(l->fd);
     free(l->used);
     free(l->kept);
-    return l->error ? l->error : l->corrupt ? ERR_CORRUPT : 0;
+    if (l->error != 0) {
+        return l->error;
+    }
+    if (l->corrupt) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
 int pages_check(const char *file, const struct pages_options *options, struct store_report *report) {
@@ -761,11 +840,9 @@ int pages_check_slice(const char *file, const struct pages_snapshot *snapshot, u
                      .next.done = true,
                      .txn = snapshot->txn,
                      .page_size = snapshot->page_size};
-    int rc = check_file(&l);
-    if (rc == 0) {
-        *at = l.next;
-    }
-    return rc;
+    TRY(check_file(&l));
+    *at = l.next;
+    return 0;
 }
 
 int pages_scan(const char *file, const struct pages_range *range, pages_row_cb *row, void *ctx) {
@@ -775,19 +852,31 @@ int pages_scan(const char *file, const struct pages_range *range, pages_row_cb *
     return check_file(&(struct look){.file = file, .options = &options, .range = range});
 }
 
-/* In an LMDB 0.9 file that offset holds a map address, which is 0. One corrupt version number does not count. */
-bool pages_format_is_foreign(const char *file) {
+/* One corrupt version number does not count, so both meta pages must have the same one. */
+static bool has_other_version(int fd) {
     struct meta first, second;
+    if (!file_read(fd, &first, sizeof(first), PAGE_HEAD)) {
+        return false;
+    }
+    const uint64_t page_size = first.trees[FREE_TREE].pad;
+    if (first.magic != META_MAGIC || first.version == META_VERSION || page_size < PAGE_MIN) {
+        return false;
+    }
+    if (!file_read(fd, &second, sizeof(second), page_size + PAGE_HEAD)) {
+        return false;
+    }
+    return second.magic == META_MAGIC && second.version == first.version;
+}
+
+/* In an LMDB 0.9 file, the offset FOREIGN_PAGE_HEAD holds a map address, which is 0. */
+bool pages_format_is_foreign(const char *file) {
     uint32_t magic = 0;
     int fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) {
         return false;
     }
     bool moved = file_read(fd, &magic, sizeof(magic), FOREIGN_PAGE_HEAD) && magic == META_MAGIC;
-    bool renumbered = file_read(fd, &first, sizeof(first), PAGE_HEAD) && first.magic == META_MAGIC &&
-                      first.version != META_VERSION && first.trees[FREE_TREE].pad >= PAGE_MIN &&
-                      file_read(fd, &second, sizeof(second), (uint64_t)first.trees[FREE_TREE].pad + PAGE_HEAD) &&
-                      second.magic == META_MAGIC && second.version == first.version;
+    bool renumbered = has_other_version(fd);
     (void)close(fd);
     return moved || renumbered;
 }

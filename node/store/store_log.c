@@ -22,6 +22,7 @@
 #include "node/base/buf.h"
 #include "node/store/store_impl.h"
 #include "node/store/wal_internal.h"
+#include "crypto/minmax.h"
 
 /* A record is a series of operations: type (1), table (1), key size (2), value size (4), key, value. */
 #define OP_PUT 1
@@ -106,7 +107,10 @@ static int place_read(struct log_store *s, struct slice stored, struct slice *re
 /* ---- rows since the mark ---- */
 
 static int rows_writable(struct log_store *s) {
-    return s->rows_txn ? 0 : store_begin(s->rows, true, &s->rows_txn);
+    if (s->rows_txn) {
+        return 0;
+    }
+    return store_begin(s->rows, true, &s->rows_txn);
 }
 
 struct op {
@@ -116,13 +120,10 @@ struct op {
     uint32_t value_offset; /* within the record */
 };
 
-/* Parses the operation at *at and advances past it. Returns ERR_NOT_FOUND at the end of the record. */
+/* Parses the operation at *at and advances past it. */
 static int op_next(const struct wal_record *r, uint32_t *at, struct op *out) {
     const uint8_t *p = r->body + *at;
     uint32_t left = r->size - *at;
-    if (left == 0) {
-        return ERR_NOT_FOUND;
-    }
     if (left < OP_HEAD) {
         return ERR_CORRUPT;
     }
@@ -142,26 +143,31 @@ static int op_next(const struct wal_record *r, uint32_t *at, struct op *out) {
 
 static int row_again(struct log_store *s, const struct op *op) {
     int rc = rows_writable(s);
-    if (rc == 0) {
-        rc = op->kind == OP_PUT ? txn_put_stored(s->rows_txn, op->table, op->key, op->value, (struct slice){0})
-                                : txn_del(s->rows_txn, op->table, op->key);
+    if (rc == 0 && op->kind == OP_PUT) {
+        rc = txn_put_stored(s->rows_txn, op->table, op->key, op->value, (struct slice){0});
+    } else if (rc == 0) {
+        rc = txn_del(s->rows_txn, op->table, op->key);
     }
     /* A deleted row may be absent because its put was in a lost record, which has been reported. */
-    return rc == ERR_NOT_FOUND ? 0 : rc == ERR_INVALID ? ERR_CORRUPT : rc;
+    if (rc == ERR_NOT_FOUND) {
+        return 0;
+    }
+    if (rc == ERR_INVALID) {
+        return ERR_CORRUPT;
+    }
+    return rc;
 }
 
 static int record_rows(void *ctx, const struct wal_record *r) {
     struct log_store *s = ctx;
-    struct op op;
-    uint32_t at = 0;
-    int rc;
-    while ((rc = op_next(r, &at, &op)) == 0) {
-        rc = op.table == TABLE_LOG ? 0 : row_again(s, &op);
-        if (rc != 0) {
-            return rc;
+    for (uint32_t at = 0; at < r->size;) {
+        struct op op;
+        TRY(op_next(r, &at, &op));
+        if (op.table != TABLE_LOG) {
+            TRY(row_again(s, &op));
         }
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return 0;
 }
 
 static int rows_catch_up(struct log_store *s) {
@@ -194,10 +200,7 @@ static int note_left(struct log_txn *t, const struct place *p) {
 /* Records that the key's current value becomes garbage. Returns ERR_NOT_FOUND if it has none. */
 static int index_leave(struct log_txn *t, struct slice key) {
     struct slice stored;
-    int rc = txn_get_stored(t->index, TABLE_LOG, key, &stored);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(txn_get_stored(t->index, TABLE_LOG, key, &stored));
     const struct place p = place_decode(stored);
     return note_left(t, &p);
 }
@@ -209,14 +212,14 @@ static int index_put(struct log_txn *t, struct slice key, const struct place *p)
         return rc;
     }
     place_encode(stored, p);
-    rc = txn_put_stored(t->index, TABLE_LOG, key, (struct slice){stored, sizeof(stored)}, (struct slice){0});
-    t->added += rc == 0 ? VALUE_BYTES(p->size) : 0;
-    return rc;
+    TRY(txn_put_stored(t->index, TABLE_LOG, key, (struct slice){stored, sizeof(stored)}, (struct slice){0}));
+    t->added += VALUE_BYTES(p->size);
+    return 0;
 }
 
 static int index_del(struct log_txn *t, struct slice key) {
-    int rc = index_leave(t, key);
-    return rc ? rc : txn_del(t->index, TABLE_LOG, key);
+    TRY(index_leave(t, key));
+    return txn_del(t->index, TABLE_LOG, key);
 }
 
 static void index_settle(const struct log_txn *t, uint64_t segment) {
@@ -235,10 +238,10 @@ static int record_op(struct wal *w, uint8_t kind, enum txn_table table, struct s
     uint32_t behind;
     put_u16(head + 2, (uint16_t)key.size);
     put_u32(head + 4, (uint32_t)(value.size + sum.size));
-    int rc = wal_append(w, head, sizeof(head), ret_offset);
-    rc = rc ? rc : wal_append(w, key.bytes, key.size, ret_offset);
-    rc = rc ? rc : wal_append(w, value.bytes, value.size, ret_offset);
-    return rc ? rc : wal_append(w, sum.bytes, sum.size, &behind);
+    TRY(wal_append(w, head, sizeof(head), ret_offset));
+    TRY(wal_append(w, key.bytes, key.size, ret_offset));
+    TRY(wal_append(w, value.bytes, value.size, ret_offset));
+    return wal_append(w, sum.bytes, sum.size, &behind);
 }
 
 /* ---- carrying long-lived values forward ---- */
@@ -246,38 +249,39 @@ static int record_op(struct wal *w, uint8_t kind, enum txn_table table, struct s
 static int carry_record(void *ctx, const struct wal_record *r) {
     struct log_txn *t = ctx;
     struct log_store *s = t->store;
-    struct op op;
-    uint32_t at = 0;
-    int rc;
-    while ((rc = op_next(r, &at, &op)) == 0) {
+    for (uint32_t at = 0; at < r->size;) {
+        struct op op;
+        TRY(op_next(r, &at, &op));
         const struct place old = {r->segment, r->offset + op.value_offset, (uint32_t)op.value.size};
         struct place p = {wal_segment(s->wal), 0, old.size};
         struct slice stored;
-        if (op.kind != OP_PUT || op.table != TABLE_LOG || txn_get_stored(t->index, TABLE_LOG, op.key, &stored) != 0) {
+        if (op.kind != OP_PUT || op.table != TABLE_LOG) {
+            continue;
+        }
+        if (txn_get_stored(t->index, TABLE_LOG, op.key, &stored) != 0) {
             continue;
         }
         const struct place has = place_decode(stored);
         if (has.segment != old.segment || has.offset != old.offset) {
             continue; /* a later put has replaced it */
         }
-        rc = record_op(s->wal, OP_PUT, TABLE_LOG, op.key, op.value, (struct slice){0}, &p.offset);
-        rc = rc ? rc : index_put(t, op.key, &p);
-        if (rc != 0) {
-            return rc;
-        }
+        TRY(record_op(s->wal, OP_PUT, TABLE_LOG, op.key, op.value, (struct slice){0}, &p.offset));
+        TRY(index_put(t, op.key, &p));
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return 0;
+}
+
+static int write_carried_values(struct log_txn *t) {
+    struct wal *wal = t->store->wal;
+    TRY(wal_begin(wal));
+    TRY(wal_scan_oldest(wal, carry_record, t));
+    return wal_write(wal);
 }
 
 static int carry_oldest(struct log_store *s) {
     struct log_txn t = {.store = s};
-    int rc = store_begin(s->index, true, &t.index);
-    if (rc != 0) {
-        return rc;
-    }
-    rc = wal_begin(s->wal);
-    rc = rc ? rc : wal_scan_oldest(s->wal, carry_record, &t);
-    rc = rc ? rc : wal_write(s->wal);
+    TRY(store_begin(s->index, true, &t.index));
+    int rc = write_carried_values(&t);
     if (rc == 0) {
         CHECK(store_commit(t.index) == 0);
         index_settle(&t, wal_segment(s->wal));
@@ -309,8 +313,11 @@ static int log_txn_get(struct txn *base, enum txn_table table, struct slice key,
     if (table != TABLE_LOG) {
         return txn_get_stored(rows_of(t), table, key, ret_stored);
     }
-    int rc = txn_get_stored(t->index, TABLE_LOG, key, &place);
-    return rc || !ret_stored ? rc : place_read(t->store, place, ret_stored);
+    TRY(txn_get_stored(t->index, TABLE_LOG, key, &place));
+    if (!ret_stored) {
+        return 0;
+    }
+    return place_read(t->store, place, ret_stored);
 }
 
 static int log_txn_seek(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_key,
@@ -320,18 +327,18 @@ static int log_txn_seek(struct txn *base, enum txn_table table, struct slice key
     if (table != TABLE_LOG) {
         return txn_seek_stored(rows_of(t), table, key, ret_key, ret_stored);
     }
-    int rc = txn_seek_stored(t->index, TABLE_LOG, key, ret_key, &place);
-    return rc || !ret_stored ? rc : place_read(t->store, place, ret_stored);
+    TRY(txn_seek_stored(t->index, TABLE_LOG, key, ret_key, &place));
+    if (!ret_stored) {
+        return 0;
+    }
+    return place_read(t->store, place, ret_stored);
 }
 
 static int log_txn_put(struct txn *base, enum txn_table table, struct slice key, struct slice value, struct slice sum) {
     struct log_txn *t = log_txn_of(base);
     struct log_store *s = t->store;
     struct place p = {.segment = wal_segment(s->wal), .size = (uint32_t)(value.size + sum.size)};
-    int rc = record_op(s->wal, OP_PUT, table, key, value, sum, &p.offset);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(record_op(s->wal, OP_PUT, table, key, value, sum, &p.offset));
     if (table == TABLE_LOG) {
         return index_put(t, key, &p);
     }
@@ -346,10 +353,14 @@ static int log_txn_del(struct txn *base, enum txn_table table, struct slice lent
     uint32_t offset;
     memcpy(bytes, lent_key.bytes, lent_key.size);
     const struct slice key = {bytes, lent_key.size};
-    t->rows_written = t->rows_written || table != TABLE_LOG;
-    int rc = table == TABLE_LOG ? index_del(t, key) : txn_del(s->rows_txn, table, key);
+    if (table == TABLE_LOG) {
+        TRY(index_del(t, key));
+    } else {
+        t->rows_written = true;
+        TRY(txn_del(s->rows_txn, table, key));
+    }
     const struct slice none = {0};
-    return rc ? rc : record_op(s->wal, OP_DEL, table, key, none, none, &offset);
+    return record_op(s->wal, OP_DEL, table, key, none, none, &offset);
 }
 
 static void log_txn_free(struct log_txn *t) {
@@ -459,11 +470,8 @@ static int turn(struct log_store *s) {
     uint8_t value[MARK_SIZE];
     const struct slice key = {(const uint8_t *)MARK_KEY, strlen(MARK_KEY)};
     bool settles = settle_due(s);
-    int rc = wal_rotate(s->wal);
-    rc = rc ? rc : rows_writable(s);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(wal_rotate(s->wal));
+    TRY(rows_writable(s));
     const struct wal_mark mark = {
         .last = wal_last(s->wal), .segment = wal_segment(s->wal), .oldest = wal_oldest(s->wal)};
     put_u64(value, mark.last);
@@ -476,7 +484,7 @@ static int turn(struct log_store *s) {
         (void)put_lost(txn, 0, 0, s->lost_last);
         (void)put_gaps(txn, wal_found_gaps(s->wal));
     }
-    rc = store_commit(txn);
+    int rc = store_commit(txn);
     if (rc != 0) {
         s->rows_behind = true;
         return rc;
@@ -487,37 +495,53 @@ static int turn(struct log_store *s) {
         store_settle(s->rows);
     }
     wal_marked(s->wal, &mark);
-    for (int i = 0; i < CARRY_PER_TURN && rc == 0 && carry_due(s); i++) {
-        rc = carry_oldest(s);
+    for (int i = 0; i < CARRY_PER_TURN && carry_due(s); i++) {
+        TRY(carry_oldest(s));
     }
-    return rc;
+    return 0;
 }
 
 static int begin_write(struct log_store *s) {
-    int rc = s->error;
-    if (rc == 0 && (wal_rotation_due(s->wal) || settle_due(s) || release_due(s))) {
-        rc = turn(s);
-        s->error = rc;
+    if (s->error != 0) {
+        return s->error;
     }
-    return rc ? rc : rows_writable(s);
+    if (wal_rotation_due(s->wal) || settle_due(s) || release_due(s)) {
+        s->error = turn(s);
+        if (s->error != 0) {
+            return s->error;
+        }
+    }
+    return rows_writable(s);
+}
+
+/* After an error, the caller aborts t->rows. */
+static int log_txn_begin(struct log_txn *t) {
+    struct log_store *s = t->store;
+    if (!s->rows_txn) {
+        TRY(store_begin(s->rows, false, &t->rows));
+    }
+    if (t->base.write) {
+        TRY(wal_begin(s->wal));
+    }
+    return store_begin(s->index, t->base.write, &t->index);
 }
 
 static int log_store_begin(struct store *base, bool write, struct txn **ret_txn) {
     struct log_store *s = (struct log_store *)base;
     CHECK(!s->writing && (!write || s->readers == 0));
-    int rc = s->rows_behind ? rows_catch_up(s) : 0;
-    rc = rc || !write ? rc : begin_write(s);
-    struct log_txn *t = rc ? NULL : calloc(1, sizeof(*t));
+    if (s->rows_behind) {
+        TRY(rows_catch_up(s));
+    }
+    if (write) {
+        TRY(begin_write(s));
+    }
+    struct log_txn *t = calloc(1, sizeof(*t));
     if (!t) {
-        return rc ? rc : ERR_NOMEM;
+        return ERR_NOMEM;
     }
     t->base = (struct txn){.ops = &log_txn_ops, .write = write};
     t->store = s;
-    if (!s->rows_txn) {
-        rc = store_begin(s->rows, false, &t->rows);
-    }
-    rc = rc || !write ? rc : wal_begin(s->wal);
-    rc = rc ? rc : store_begin(s->index, write, &t->index);
+    int rc = log_txn_begin(t);
     if (rc != 0) {
         if (t->rows) {
             store_abort(t->rows);
@@ -575,47 +599,54 @@ static const struct store_ops log_store_ops = {
 
 /* ---- opening ---- */
 
-struct recovery {
-    struct log_store *store;
-    struct log_txn txn; /* uses only the index */
-};
+static int replay_into_index(struct log_txn *t, const struct wal_record *r, const struct op *op) {
+    if (op->kind == OP_DEL) {
+        return index_del(t, op->key);
+    }
+    const struct place p = {r->segment, r->offset + op->value_offset, (uint32_t)op->value.size};
+    TRY(index_put(t, op->key, &p));
+    wal_add_live(t->store->wal, r->segment, VALUE_BYTES(p.size));
+    return 0;
+}
 
 static int record_index(void *ctx, const struct wal_record *r) {
-    struct recovery *rec = ctx;
-    struct op op;
-    uint32_t at = 0;
-    int rc;
-    while ((rc = op_next(r, &at, &op)) == 0) {
-        const struct place p = {r->segment, r->offset + op.value_offset, (uint32_t)op.value.size};
+    struct log_txn *t = ctx;
+    for (uint32_t at = 0; at < r->size;) {
+        struct op op;
+        TRY(op_next(r, &at, &op));
         if (op.table != TABLE_LOG) {
             continue;
         }
-        rc = op.kind == OP_PUT ? index_put(&rec->txn, op.key, &p) : index_del(&rec->txn, op.key);
-        if (rc == 0 && op.kind == OP_PUT) {
-            wal_add_live(rec->store->wal, r->segment, VALUE_BYTES(p.size));
+        int rc = replay_into_index(t, r, &op);
+        if (rc == ERR_INVALID) {
+            return ERR_CORRUPT;
         }
         /* A deleted key may be absent because its put was in a segment that has been released. */
         if (rc != 0 && rc != ERR_NOT_FOUND) {
-            return rc == ERR_INVALID ? ERR_CORRUPT : rc;
+            return rc;
         }
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return 0;
 }
 
 static int recover_index(struct log_store *s) {
-    struct recovery rec = {.store = s, .txn = {.store = s}};
-    int status = store_begin(s->index, true, &rec.txn.index);
-    if (status != 0) {
-        return status;
+    struct log_txn t = {.store = s}; /* uses only the index */
+    TRY(store_begin(s->index, true, &t.index));
+    int rc = wal_scan(s->wal, 0, record_index, &t);
+    if (rc != 0) {
+        (void)store_commit(t.index);
+        goto done;
     }
-    status = wal_scan(s->wal, 0, record_index, &rec);
-    int rc = store_commit(rec.txn.index);
-    status = status ? status : rc;
-    for (size_t i = 0; i < rec.txn.left_count && status == 0; i++) {
-        wal_remove_live(s->wal, rec.txn.left[i].segment, VALUE_BYTES(rec.txn.left[i].size));
+    rc = store_commit(t.index);
+    if (rc != 0) {
+        goto done;
     }
-    free(rec.txn.left);
-    return status;
+    for (size_t i = 0; i < t.left_count; i++) {
+        wal_remove_live(s->wal, t.left[i].segment, VALUE_BYTES(t.left[i].size));
+    }
+done:
+    free(t.left);
+    return rc;
 }
 
 /* Reads a row of three numbers. Returns false if it is missing or corrupt. */
@@ -641,7 +672,10 @@ static void read_gaps(struct txn *t, uint64_t settled_last, struct wal_gaps *out
     if (rc == ERR_NOT_FOUND) {
         out->all[out->count++] = (struct wal_gap){1, settled_last};
     }
-    for (size_t at = 0; rc == 0 && at + GAP_SIZE <= value.size && out->count < WAL_GAPS_MAX; at += GAP_SIZE) {
+    if (rc != 0) {
+        return;
+    }
+    for (size_t at = 0; at + GAP_SIZE <= value.size && out->count < WAL_GAPS_MAX; at += GAP_SIZE) {
         out->all[out->count++] = (struct wal_gap){get_u64(value.bytes + at), get_u64(value.bytes + at + 8)};
     }
 }
@@ -650,10 +684,7 @@ static void read_gaps(struct txn *t, uint64_t settled_last, struct wal_gaps *out
 static int read_mark(struct log_store *s, struct wal_losses *ret_losses) {
     struct txn *t;
     uint64_t mark[3] = {0}, gone[3] = {0};
-    int rc = store_begin(s->rows, false, &t);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(store_begin(s->rows, false, &t));
     if (read_numbers(t, MARK_KEY, mark)) {
         s->mark = (struct wal_mark){.last = mark[0], .segment = mark[1], .oldest = mark[2]};
     }
@@ -675,7 +706,7 @@ static int read_mark(struct log_store *s, struct wal_losses *ret_losses) {
 static int note_lost(struct log_store *s, struct store_report *r, bool rows_whole) {
     struct txn *t;
     if (!rows_whole) {
-        store_report_records(r, 1, wal_last(s->wal) > 0 ? wal_last(s->wal) : 1);
+        store_report_records(r, 1, MAX(wal_last(s->wal), 1));
     }
     bool found = r->last_record > 0;
     if (s->lost_last > 0) {
@@ -687,12 +718,20 @@ static int note_lost(struct log_store *s, struct store_report *r, bool rows_whol
     if (!found) {
         return 0;
     }
-    int rc = store_begin(s->rows, true, &t);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(store_begin(s->rows, true, &t));
     (void)put_lost(t, s->lost_first, s->lost_last, s->settled_last);
     return store_commit(t);
+}
+
+static int recover(struct log_store *s, struct wal_files *files, uint32_t segment_bytes, struct store_report *report) {
+    struct wal_losses losses;
+    bool rows_whole = store_report_is_clean(report);
+    TRY(store_open_mem(&s->index));
+    TRY(read_mark(s, &losses));
+    TRY(wal_open(files, segment_bytes, &s->mark, &losses, report, &s->wal));
+    TRY(note_lost(s, report, rows_whole));
+    TRY(recover_index(s));
+    return rows_catch_up(s);
 }
 
 int store_open_log_on(struct store *rows, struct wal_files *files, uint32_t segment_bytes, struct store_report *report,
@@ -703,14 +742,7 @@ int store_open_log_on(struct store *rows, struct wal_files *files, uint32_t segm
     }
     s->base.ops = &log_store_ops;
     s->rows = rows;
-    struct wal_losses losses;
-    bool rows_whole = store_report_is_clean(report);
-    int rc = store_open_mem(&s->index);
-    rc = rc ? rc : read_mark(s, &losses);
-    rc = rc ? rc : wal_open(files, segment_bytes, &s->mark, &losses, report, &s->wal);
-    rc = rc ? rc : note_lost(s, report, rows_whole);
-    rc = rc ? rc : recover_index(s);
-    rc = rc ? rc : rows_catch_up(s);
+    int rc = recover(s, files, segment_bytes, report);
     if (rc != 0) {
         log_store_close(&s->base);
         return rc;
@@ -726,11 +758,8 @@ int store_open_log(const struct store_options *options, struct store_report *rep
     struct store_report *r = report ? report : &unseen;
     struct wal_files *files = NULL;
     struct store *rows;
-    int rc = store_open_lmdb_unlocked(options, r, &rows);
-    if (rc != 0) {
-        return rc;
-    }
-    rc = wal_files_open(options->path, &files);
+    TRY(store_open_lmdb_unlocked(options, r, &rows));
+    int rc = wal_files_open(options->path, &files);
     if (rc == 0) {
         rc = store_open_log_on(rows, files, options->segment_bytes, r, ret_store);
     }

@@ -17,6 +17,7 @@
 #include "node/base/buf.h"
 #include "node/store/heap_internal.h"
 #include "node/store/store_impl.h"
+#include "crypto/minmax.h"
 
 #define LMDB_PAGE 4096
 #define LMDB_PAGE_HEAD 16
@@ -130,7 +131,7 @@ static int key_compare(struct slice key, uint64_t prefix, const struct mem_node 
     if (prefix != n->prefix) {
         return prefix < n->prefix ? -1 : 1;
     }
-    size_t common = key.size < n->item->key_size ? key.size : n->item->key_size;
+    size_t common = MIN(key.size, n->item->key_size);
     int order = memcmp(key.bytes, n->item->bytes, common);
     if (order != 0) {
         return order;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 
 void store_report_set(struct store_report *r, const char *file, uint64_t offset, const char *reason) {
     if (r->text[0] == '\0') {
@@ -13,7 +14,7 @@ void store_report_set(struct store_report *r, const char *file, uint64_t offset,
 }
 
 static size_t cut(uint8_t out[STORE_REPORT_KEY], struct slice key) {
-    size_t size = key.size < STORE_REPORT_KEY ? key.size : STORE_REPORT_KEY;
+    size_t size = MIN(key.size, STORE_REPORT_KEY);
     if (size > 0) {
         memcpy(out, key.bytes, size);
     }
@@ -71,5 +72,8 @@ const char *store_report_outcome(const struct store_report *r) {
     if (r->last_record > 0) {
         return "votes and acknowledged writes may be lost on this node, so it needs the other replicas to recover";
     }
-    return r->copied ? "the readable rows were copied to a new file" : "the rest of the file remains in use";
+    if (r->copied) {
+        return "the readable rows were copied to a new file";
+    }
+    return "the rest of the file remains in use";
 }

@@ -23,6 +23,7 @@
 #include "node/store/disk_budget.h"
 #include "node/store/bulk_read_internal.h"
 #include "node/store/store_impl.h"
+#include "crypto/minmax.h"
 
 #define PATH_SIZE 4096
 #define MAP_STEP 65536 /* a multiple of every page size */
@@ -59,15 +60,22 @@ struct span_txn {
 static uint64_t map_bytes_of(const struct span_store *s, unsigned index) {
     uint64_t left = s->options.map_size, limit = s->options.file_limit / MAP_STEP * MAP_STEP;
     for (unsigned i = 0; i < index; i++) {
-        left -= left < limit ? left : limit;
+        left -= MIN(left, limit);
     }
-    return left < limit ? left : limit;
+    return MIN(left, limit);
 }
 
 static int path_of(const struct span_store *s, unsigned index, const char *name, char out[PATH_SIZE]) {
-    int size = index == 0 ? snprintf(out, PATH_SIZE, "%s%s", s->path, name)
-                          : snprintf(out, PATH_SIZE, "%s/%u%s", s->path, index, name);
-    return size < 0 || size >= PATH_SIZE ? ERR_INVALID : 0;
+    int size;
+    if (index == 0) {
+        size = snprintf(out, PATH_SIZE, "%s%s", s->path, name);
+    } else {
+        size = snprintf(out, PATH_SIZE, "%s/%u%s", s->path, index, name);
+    }
+    if (size < 0 || size >= PATH_SIZE) {
+        return ERR_INVALID;
+    }
+    return 0;
 }
 
 static bool file_exists(const struct span_store *s, unsigned index) {
@@ -84,20 +92,17 @@ static int open_next(struct span_store *s, struct store_report *report) {
     CHECK(index < STORE_FILES_MAX);
     uint64_t map_bytes = map_bytes_of(s, index);
     options.path = path;
-    options.map_size = map_bytes > MAP_LEAST ? map_bytes : MAP_LEAST;
+    options.map_size = MAX(map_bytes, MAP_LEAST);
     s->files[index].usable_bytes = disk_budget_file_holds(map_bytes);
-    int rc = path_of(s, index, "", path);
-    return rc ? rc : store_open_lmdb_file(&options, report, &s->files[index].store);
+    TRY(path_of(s, index, "", path));
+    return store_open_lmdb_file(&options, report, &s->files[index].store);
 }
 
 /* The new file is durable before file 0 records it, and recorded before it gets a row. */
 static int add_file(struct span_store *s) {
     unsigned index = atomic_load(&s->count);
-    int rc = open_next(s, NULL);
-    if (rc != 0) {
-        return rc;
-    }
-    rc = store_lmdb_record_files(s->files[0].store, index + 1);
+    TRY(open_next(s, NULL));
+    int rc = store_lmdb_record_files(s->files[0].store, index + 1);
     if (rc != 0) {
         store_close(s->files[index].store);
         return rc;
@@ -132,7 +137,13 @@ static unsigned choose_target(struct span_store *s) {
             return i;
         }
     }
-    return count < allowed && add_file(s) == 0 ? count : count - 1;
+    if (count >= allowed) {
+        return count - 1;
+    }
+    if (add_file(s) != 0) {
+        return count - 1;
+    }
+    return count;
 }
 
 /* ---- transactions ---- */
@@ -146,7 +157,10 @@ static unsigned files_of(const struct span_txn *t, enum txn_table table) {
 }
 
 static int begin_in(struct span_txn *t, unsigned index) {
-    return t->txns[index] ? 0 : store_begin(t->store->files[index].store, t->base.write, &t->txns[index]);
+    if (t->txns[index]) {
+        return 0;
+    }
+    return store_begin(t->store->files[index].store, t->base.write, &t->txns[index]);
 }
 
 /* A full disk must not make the store add files, so only a file that is near its limit counts as full. */
@@ -158,14 +172,31 @@ static int note_result(const struct span_txn *t, unsigned index, int rc) {
     return rc;
 }
 
+static int get_in(struct span_txn *t, unsigned index, enum txn_table table, struct slice key,
+                  struct slice *ret_stored) {
+    TRY(begin_in(t, index));
+    return txn_get_stored_into(t->txns[index], table, key, t->base.destination, ret_stored);
+}
+
+static int delete_in(struct span_txn *t, unsigned index, enum txn_table table, struct slice key) {
+    TRY(begin_in(t, index));
+    return txn_del(t->txns[index], table, key);
+}
+
+static int seek_in(struct span_txn *t, unsigned index, enum txn_table table, struct slice key, struct slice *ret_key) {
+    TRY(begin_in(t, index));
+    return txn_seek_stored(t->txns[index], table, key, ret_key, NULL);
+}
+
 static int span_txn_get(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_stored) {
     struct span_txn *t = span_txn_of(base);
-    int rc = ERR_NOT_FOUND;
-    for (unsigned i = 0; i < files_of(t, table) && rc == ERR_NOT_FOUND; i++) {
-        rc = begin_in(t, i);
-        rc = rc ? rc : txn_get_stored_into(t->txns[i], table, key, base->destination, ret_stored);
+    for (unsigned i = 0; i < files_of(t, table); i++) {
+        int rc = get_in(t, i, table, key, ret_stored);
+        if (rc != ERR_NOT_FOUND) {
+            return rc;
+        }
     }
-    return rc;
+    return ERR_NOT_FOUND;
 }
 
 /* Deletes the row in all files but `kept`. */
@@ -174,12 +205,15 @@ static int delete_except(struct span_txn *t, enum txn_table table, struct slice 
     int result = ERR_NOT_FOUND;
     memcpy(copy, key.bytes, key.size);
     for (unsigned i = 0; i < files_of(t, table); i++) {
-        int rc = i == kept ? ERR_NOT_FOUND : begin_in(t, i);
-        rc = rc ? rc : txn_del(t->txns[i], table, (struct slice){copy, key.size});
-        if (rc != 0 && rc != ERR_NOT_FOUND) {
+        if (i == kept) {
+            continue;
+        }
+        int rc = delete_in(t, i, table, (struct slice){copy, key.size});
+        if (rc == 0) {
+            result = 0;
+        } else if (rc != ERR_NOT_FOUND) {
             return rc;
         }
-        result = rc == 0 ? 0 : result;
     }
     return result;
 }
@@ -193,12 +227,15 @@ static int span_txn_put(struct txn *base, enum txn_table table, struct slice key
     struct span_txn *t = span_txn_of(base);
     unsigned index = table == TABLE_CHUNKS ? t->target : 0;
     int rc = delete_except(t, table, key, index);
-    rc = rc == 0 || rc == ERR_NOT_FOUND ? begin_in(t, index) : rc;
-    return rc ? rc : note_result(t, index, txn_put_stored(t->txns[index], table, key, value, sum));
+    if (rc != 0 && rc != ERR_NOT_FOUND) {
+        return rc;
+    }
+    TRY(begin_in(t, index));
+    return note_result(t, index, txn_put_stored(t->txns[index], table, key, value, sum));
 }
 
 static bool sorts_before(struct slice a, struct slice b) {
-    int order = memcmp(a.bytes, b.bytes, a.size < b.size ? a.size : b.size);
+    int order = memcmp(a.bytes, b.bytes, MIN(a.size, b.size));
     return order != 0 ? order < 0 : a.size < b.size;
 }
 
@@ -208,8 +245,7 @@ static int span_txn_seek(struct txn *base, enum txn_table table, struct slice ke
     struct txn *first = NULL;
     struct slice lowest = {0}, found;
     for (unsigned i = 0; i < files_of(t, table); i++) {
-        int rc = begin_in(t, i);
-        rc = rc ? rc : txn_seek_stored(t->txns[i], table, key, &found, NULL);
+        int rc = seek_in(t, i, table, key, &found);
         if (rc != 0 && rc != ERR_NOT_FOUND) {
             return rc;
         }
@@ -222,7 +258,10 @@ static int span_txn_seek(struct txn *base, enum txn_table table, struct slice ke
     if (!first) {
         return ERR_NOT_FOUND;
     }
-    return ret_stored ? txn_seek_stored(first, table, key, ret_key, ret_stored) : 0;
+    if (!ret_stored) {
+        return 0;
+    }
+    return txn_seek_stored(first, table, key, ret_key, ret_stored);
 }
 
 static void span_txn_abort(struct txn *base) {
@@ -238,17 +277,28 @@ static void span_txn_abort(struct txn *base) {
 static int commit_in(struct span_txn *t, unsigned index) {
     struct txn *txn = t->txns[index];
     t->txns[index] = NULL;
-    return txn ? store_commit(txn) : 0;
+    if (!txn) {
+        return 0;
+    }
+    return store_commit(txn);
+}
+
+static int commit_target_first(struct span_txn *t) {
+    int rc = note_result(t, t->target, commit_in(t, t->target));
+    CHECK(pthread_mutex_lock(&t->store->snapshots) == 0);
+    CHECK(pthread_mutex_unlock(&t->store->snapshots) == 0);
+    if (rc != 0) {
+        return rc;
+    }
+    for (unsigned i = 0; i < STORE_FILES_MAX; i++) {
+        TRY(commit_in(t, i));
+    }
+    return 0;
 }
 
 /* LMDB writes and syncs nothing for a file that was only read. */
 static int span_txn_commit(struct txn *base) {
-    struct span_txn *t = span_txn_of(base);
-    int rc = note_result(t, t->target, commit_in(t, t->target));
-    CHECK(pthread_mutex_lock(&t->store->snapshots) == 0 && pthread_mutex_unlock(&t->store->snapshots) == 0);
-    for (unsigned i = 0; i < STORE_FILES_MAX && rc == 0; i++) {
-        rc = commit_in(t, i);
-    }
+    int rc = commit_target_first(span_txn_of(base));
     span_txn_abort(base);
     return rc;
 }
@@ -275,9 +325,9 @@ static void span_txn_forget(struct txn *base) {
  */
 static int span_txn_require_forms(struct txn *base) {
     struct span_txn *t = span_txn_of(base);
-    int rc = begin_in(t, t->target);
-    rc = rc ? rc : note_result(t, t->target, txn_require_forms(t->txns[t->target]));
-    return rc ? rc : txn_require_forms(t->txns[0]);
+    TRY(begin_in(t, t->target));
+    TRY(note_result(t, t->target, txn_require_forms(t->txns[t->target])));
+    return txn_require_forms(t->txns[0]);
 }
 
 static const struct txn_ops span_txn_ops = {
@@ -298,8 +348,11 @@ static int begin_reading(struct span_txn *t) {
     int rc = 0;
     CHECK(pthread_mutex_lock(&t->store->snapshots) == 0);
     t->count = atomic_load(&t->store->count);
-    for (unsigned i = 0; i < t->count && rc == 0; i++) {
+    for (unsigned i = 0; i < t->count; i++) {
         rc = begin_in(t, i);
+        if (rc != 0) {
+            break;
+        }
     }
     CHECK(pthread_mutex_unlock(&t->store->snapshots) == 0);
     return rc;
@@ -319,7 +372,12 @@ static int span_begin(struct store *base, bool write, struct txn **ret_txn) {
     }
     t->base = (struct txn){.ops = &span_txn_ops, .write = write};
     t->store = s;
-    int rc = write ? begin_writing(t) : begin_reading(t);
+    int rc;
+    if (write) {
+        rc = begin_writing(t);
+    } else {
+        rc = begin_reading(t);
+    }
     if (rc != 0) {
         span_txn_abort(&t->base);
         return rc;
@@ -356,18 +414,19 @@ static bool span_give_back(struct store *base, bool all) {
     struct span_store *s = (struct span_store *)base;
     bool more = false;
     for (unsigned i = 0; i < atomic_load(&s->count); i++) {
-        more = store_return_space(s->files[i].store, all) || more;
+        if (store_return_space(s->files[i].store, all)) {
+            more = true;
+        }
     }
     return more;
 }
 
 static int span_reclaim(struct store *base, uint64_t allowed_bytes, uint64_t step_bytes) {
     struct span_store *s = (struct span_store *)base;
-    int rc = 0;
-    for (unsigned i = 0; rc == 0 && i < atomic_load(&s->count); i++) {
-        rc = store_reclaim(s->files[i].store, allowed_bytes, step_bytes);
+    for (unsigned i = 0; i < atomic_load(&s->count); i++) {
+        TRY(store_reclaim(s->files[i].store, allowed_bytes, step_bytes));
     }
-    return rc;
+    return 0;
 }
 
 static void span_settle(struct store *base) {
@@ -380,11 +439,12 @@ static void span_suspect(struct store *base) {
 
 static bool span_in_place(const struct store *base) {
     const struct span_store *s = (const struct span_store *)base;
-    bool in_place = true;
     for (unsigned i = 0; i < atomic_load(&s->count); i++) {
-        in_place = in_place && store_in_place(s->files[i].store);
+        if (!store_in_place(s->files[i].store)) {
+            return false;
+        }
     }
-    return in_place;
+    return true;
 }
 
 static void span_close(struct store *base) {
@@ -416,7 +476,11 @@ uint64_t store_span_limit_bytes(const struct store *base) {
     CHECK(base->ops == &span_ops);
     for (unsigned i = 0, allowed = files_allowed(s); i < allowed; i++) {
         uint64_t refused_at = atomic_load(&s->files[i].refused_at_bytes);
-        sum += refused_at > 0 ? refused_at - refused_at / REUSE_SHARE : disk_budget_file_holds(map_bytes_of(s, i));
+        if (refused_at > 0) {
+            sum += refused_at - refused_at / REUSE_SHARE;
+        } else {
+            sum += disk_budget_file_holds(map_bytes_of(s, i));
+        }
     }
     return s->options.file_limit < s->options.map_size ? sum : 0;
 }
@@ -434,20 +498,33 @@ static void report_missing(const struct span_store *s, unsigned index, struct st
 
 /* The record may be too low: file 0 was emptied, or a crash interrupted add_file(). */
 static int open_others(struct span_store *s, struct store_report *report) {
-    unsigned recorded = store_lmdb_recorded_files(s->files[0].store), wanted = recorded;
-    int rc = 0;
+    const unsigned recorded = store_lmdb_recorded_files(s->files[0].store);
+    unsigned wanted = recorded;
     for (unsigned i = recorded; i < STORE_FILES_MAX; i++) {
-        wanted = file_exists(s, i) ? i + 1 : wanted;
+        if (file_exists(s, i)) {
+            wanted = i + 1;
+        }
     }
-    for (unsigned i = 1; i < wanted && rc == 0; i++) {
+    for (unsigned i = 1; i < wanted; i++) {
         if (!file_exists(s, i)) {
             report_missing(s, i, report);
         }
-        rc = open_next(s, report);
-        atomic_store(&s->count, rc == 0 ? i + 1 : i);
+        TRY(open_next(s, report));
+        atomic_store(&s->count, i + 1);
     }
-    return rc == 0 && wanted > recorded && !s->options.read_only ? store_lmdb_record_files(s->files[0].store, wanted)
-                                                                 : rc;
+    if (wanted > recorded && !s->options.read_only) {
+        return store_lmdb_record_files(s->files[0].store, wanted);
+    }
+    return 0;
+}
+
+static int open_files(struct span_store *s, const char *path, struct store_report *report) {
+    if ((size_t)snprintf(s->path, sizeof(s->path), "%s", path) >= sizeof(s->path)) {
+        return ERR_INVALID;
+    }
+    TRY(open_next(s, report));
+    atomic_store(&s->count, 1);
+    return open_others(s, report);
 }
 
 int store_open_span(const struct store_options *options, struct store_report *report, struct store **ret_store) {
@@ -460,12 +537,7 @@ int store_open_span(const struct store_options *options, struct store_report *re
     CHECK(pthread_mutex_init(&s->snapshots, NULL) == 0);
     s->options = *options;
     s->options.path = s->path;
-    int rc = (size_t)snprintf(s->path, sizeof(s->path), "%s", options->path) < sizeof(s->path) ? 0 : ERR_INVALID;
-    rc = rc ? rc : open_next(s, report);
-    if (rc == 0) {
-        atomic_store(&s->count, 1);
-        rc = open_others(s, report);
-    }
+    int rc = open_files(s, options->path, report);
     if (rc != 0) {
         span_close(&s->base);
         return rc;

@@ -10,6 +10,7 @@
 #include "node/base/buf.h"
 #include "node/store/file_read_internal.h"
 #include "node/store/format.h"
+#include "crypto/minmax.h"
 
 #define PATH_SIZE 4096
 #define MAGIC JOURNAL_FORMAT_PREFIX STORE_FORMAT_TEXT(JOURNAL_FORMAT) "\0\0\0\0"
@@ -77,7 +78,9 @@ static uint32_t blocks_up(uint64_t bytes) {
 
 static int fail(struct wal *w, int error) {
     CHECK(error != 0);
-    w->error = w->error ? w->error : error;
+    if (w->error == 0) {
+        w->error = error;
+    }
     return w->error;
 }
 
@@ -103,7 +106,10 @@ static struct log_segment *find(const struct wal *w, uint64_t number) {
 
 static uint64_t checksum(const uint8_t *head, size_t head_size, const uint8_t *body, size_t size) {
     uint64_t sum = crc64_ecma_refl(0, head, head_size);
-    return size > 0 ? crc64_ecma_refl(sum, body, size) : sum;
+    if (size > 0) {
+        return crc64_ecma_refl(sum, body, size);
+    }
+    return sum;
 }
 
 /* ---- corruption ---- */
@@ -114,8 +120,8 @@ static void gaps_add(struct wal_gaps *gaps, uint64_t first, uint64_t last) {
         return;
     }
     struct wal_gap *rest = &gaps->all[WAL_GAPS_MAX - 1];
-    rest->first = first < rest->first ? first : rest->first;
-    rest->last = last > rest->last ? last : rest->last;
+    rest->first = MIN(first, rest->first);
+    rest->last = MAX(last, rest->last);
 }
 
 static bool gaps_contain(const struct wal_gaps *gaps, uint64_t first, uint64_t last) {
@@ -155,8 +161,12 @@ static int reserve_loaded(struct wal *w, size_t size) {
     }
     free(w->loaded.bytes);
     w->loaded.bytes = file_memory(size);
-    w->loaded.capacity = w->loaded.bytes ? size : 0;
-    return w->loaded.bytes ? 0 : ERR_NOMEM;
+    if (!w->loaded.bytes) {
+        w->loaded.capacity = 0;
+        return ERR_NOMEM;
+    }
+    w->loaded.capacity = size;
+    return 0;
 }
 
 /* Fills unreadable blocks with zeros, so that they hold no record. */
@@ -164,7 +174,7 @@ static int read_blocks(struct wal *w, uint32_t slot) {
     size_t suspect_end = 0; /* a long read has failed, so single blocks are read up to here */
     for (size_t at = 0; at < w->loaded.size;) {
         size_t step = at < suspect_end ? WAL_BLOCK : READ_STEP;
-        size_t size = w->loaded.size - at < step ? w->loaded.size - at : step;
+        size_t size = MIN(w->loaded.size - at, step);
         int rc = w->files->ops->read(w->files, slot, w->loaded.bytes + at, size, at);
         if (rc == ERR_DAMAGED && at >= suspect_end) {
             suspect_end = at + size;
@@ -184,18 +194,12 @@ static int read_blocks(struct wal *w, uint32_t slot) {
 static int load(struct wal *w, uint32_t slot, bool whole) {
     uint64_t file_bytes;
     w->loaded.size = 0;
-    int rc = w->files->ops->size(w->files, slot, &file_bytes);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(w->files->ops->size(w->files, slot, &file_bytes));
     if (file_bytes < WAL_BLOCK || file_bytes > UINT32_MAX - WAL_BLOCK) {
         return ERR_CORRUPT;
     }
     size_t size = whole ? (size_t)file_bytes : WAL_BLOCK;
-    rc = reserve_loaded(w, size);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(reserve_loaded(w, size));
     w->loaded.size = size;
     return read_blocks(w, slot);
 }
@@ -204,7 +208,7 @@ static int load(struct wal *w, uint32_t slot, bool whole) {
 static void keep_loaded(struct wal *w, struct log_segment *s) {
     if (w->loaded.capacity <= KEPT_MAX - w->kept_bytes) {
         s->kept = w->loaded;
-        s->kept.size = s->end < s->kept.size ? s->end : s->kept.size;
+        s->kept.size = MIN(s->end, s->kept.size);
         w->kept_bytes += s->kept.capacity;
         w->loaded = (struct file){0};
     }
@@ -235,15 +239,19 @@ static void forget_files(struct wal *w) {
     w->was_lent = false;
 }
 
+static bool is_valid_head(const uint8_t *head) {
+    return memcmp(head, MAGIC, MAGIC_SIZE) == 0 && get_u64(head + 40) == checksum(head, 40, NULL, 0);
+}
+
 /* Parses either copy of the loaded file's header. ERR_CORRUPT: neither is valid, as after a torn header write. */
 static int read_head(const struct wal *w, struct log_segment *s) {
     const uint8_t *p = w->loaded.bytes;
     CHECK(w->loaded.size >= WAL_BLOCK);
-    for (int i = 0; memcmp(p, MAGIC, MAGIC_SIZE) != 0 || get_u64(p + 40) != checksum(p, 40, NULL, 0); i++) {
-        if (i == 1) {
-            return ERR_CORRUPT;
-        }
+    if (!is_valid_head(p)) {
         p += JOURNAL_HEADER_COPY;
+    }
+    if (!is_valid_head(p)) {
+        return ERR_CORRUPT;
     }
     s->number = get_u64(p + 16);
     s->first = get_u64(p + 24);
@@ -251,7 +259,10 @@ static int read_head(const struct wal *w, struct log_segment *s) {
     s->last = s->first - 1;
     s->tail = 0;
     s->end = WAL_BLOCK;
-    return s->number == 0 || s->first == 0 ? ERR_CORRUPT : 0;
+    if (s->number == 0 || s->first == 0) {
+        return ERR_CORRUPT;
+    }
+    return 0;
 }
 
 /* Whether a valid record of this segment, with a number above s->last, starts at `offset`. */
@@ -296,16 +307,25 @@ static void segment_check(struct wal *w, struct log_segment *s) {
     }
 }
 
-static int segment_scan(struct wal *w, struct log_segment *s, uint64_t after, wal_visit *visit, void *ctx) {
-    struct wal_record r;
+static int scan_loaded(const struct wal *w, const struct log_segment *s, uint64_t after, wal_visit *visit, void *ctx) {
+    struct wal_record record;
     struct log_segment at = *s;
-    bool was_kept = take_kept(w, s);
-    int rc = was_kept ? 0 : load(w, s->slot, true);
     at.last = s->first - 1;
     at.end = WAL_BLOCK;
-    while (rc == 0 && at.last < s->last && next_record(w, &at, &r)) {
-        rc = r.number > after ? visit(ctx, &r) : 0;
+    while (at.last < s->last && next_record(w, &at, &record)) {
+        if (record.number > after) {
+            TRY(visit(ctx, &record));
+        }
     }
+    return 0;
+}
+
+static int segment_scan(struct wal *w, struct log_segment *s, uint64_t after, wal_visit *visit, void *ctx) {
+    bool was_kept = take_kept(w, s);
+    if (!was_kept) {
+        TRY(load(w, s->slot, true));
+    }
+    int rc = scan_loaded(w, s, after, visit, ctx);
     if (was_kept) {
         keep_loaded(w, s);
     }
@@ -313,13 +333,12 @@ static int segment_scan(struct wal *w, struct log_segment *s, uint64_t after, wa
 }
 
 int wal_scan(struct wal *w, uint64_t after, wal_visit *visit, void *ctx) {
-    int rc = 0;
-    for (size_t i = w->gone; i < w->count && rc == 0; i++) {
+    for (size_t i = w->gone; i < w->count; i++) {
         if (w->segments[i].last > after && w->segments[i].end > WAL_BLOCK) {
-            rc = segment_scan(w, &w->segments[i], after, visit, ctx);
+            TRY(segment_scan(w, &w->segments[i], after, visit, ctx));
         }
     }
-    return rc;
+    return 0;
 }
 
 int wal_scan_oldest(struct wal *w, wal_visit *visit, void *ctx) {
@@ -377,10 +396,14 @@ void wal_forget(struct wal *w) {
 static int write_durable(struct wal *w, const uint8_t *bytes, size_t size, uint32_t offset) {
     CHECK(size % WAL_BLOCK == 0 && offset % WAL_BLOCK == 0 && (uintptr_t)bytes % WAL_BLOCK == 0);
     int rc = w->files->ops->write(w->files, bytes, size, offset);
-    if (rc == 0) {
-        rc = w->files->ops->sync(w->files);
+    if (rc != 0) {
+        return fail(w, rc);
     }
-    return rc ? fail(w, rc) : 0;
+    rc = w->files->ops->sync(w->files);
+    if (rc != 0) {
+        return fail(w, rc);
+    }
+    return 0;
 }
 
 static int buffer_reserve(struct wal *w, size_t size) {
@@ -412,15 +435,22 @@ int wal_begin(struct wal *w) {
     }
     w->size = 0;
     w->buffer_error = buffer_reserve(w, RECORD_HEAD);
-    w->size = w->buffer_error ? 0 : RECORD_HEAD;
-    return w->buffer_error;
+    if (w->buffer_error) {
+        return w->buffer_error;
+    }
+    w->size = RECORD_HEAD;
+    return 0;
 }
 
 int wal_append(struct wal *w, const void *bytes, size_t size, uint32_t *ret_offset) {
     CHECK(w->writable);
     if (!w->buffer_error) {
         CHECK(w->size >= RECORD_HEAD);
-        w->buffer_error = size > RECORD_MAX - w->size ? ERR_TOO_LARGE : buffer_reserve(w, w->size + size);
+        if (size > RECORD_MAX - w->size) {
+            w->buffer_error = ERR_TOO_LARGE;
+        } else {
+            w->buffer_error = buffer_reserve(w, w->size + size);
+        }
     }
     if (w->buffer_error) {
         return w->buffer_error;
@@ -448,12 +478,14 @@ static void acknowledge(const struct wal *w) {
 int wal_write(struct wal *w) {
     struct log_segment *s = newest(w);
     CHECK(!wal_rotation_due(w) || s->end >= w->segment_bytes);
-    int rc = w->error ? w->error : w->buffer_error;
-    uint32_t size = blocks_up(w->size);
-    rc = rc ? rc : buffer_reserve(w, size);
-    if (rc != 0) {
-        return rc;
+    if (w->error) {
+        return w->error;
     }
+    if (w->buffer_error) {
+        return w->buffer_error;
+    }
+    uint32_t size = blocks_up(w->size);
+    TRY(buffer_reserve(w, size));
     uint8_t *p = w->buffer;
     put_u64(p, s->salt);
     put_u64(p + 8, s->number);
@@ -462,15 +494,13 @@ int wal_write(struct wal *w) {
     put_u32(p + 28, 0);
     put_u64(p + CHECKED_HEAD, checksum(p, CHECKED_HEAD, p + RECORD_HEAD, w->size - RECORD_HEAD));
     memset(p + w->size, 0, size - w->size);
-    rc = write_durable(w, p, size, s->end);
-    if (rc == 0) {
-        s->last = ++w->last;
-        s->tail = s->end;
-        s->end += size;
-        acknowledge(w);
-        (void)wal_begin(w); /* the next wal_append() returns any error */
-    }
-    return rc;
+    TRY(write_durable(w, p, size, s->end));
+    s->last = ++w->last;
+    s->tail = s->end;
+    s->end += size;
+    acknowledge(w);
+    (void)wal_begin(w); /* the next wal_append() returns any error */
+    return 0;
 }
 
 /* ---- segments ---- */
@@ -535,15 +565,18 @@ static int slot_take(struct wal *w, uint32_t *ret_slot) {
         return ERR_NO_SPACE;
     }
     *ret_slot = slot;
-    int rc = slot_open(w, slot, true);
-    return rc ? rc : w->files->ops->sync_directory(w->files);
+    TRY(slot_open(w, slot, true));
+    return w->files->ops->sync_directory(w->files);
 }
 
 static int write_head(struct wal *w, struct log_segment *s) {
     uint8_t *p = aligned_alloc(WAL_BLOCK, WAL_BLOCK);
-    if (!p || w->files->ops->draw_salt(w->files, &s->salt) != 0) {
+    if (!p) {
+        return ERR_NOMEM;
+    }
+    if (w->files->ops->draw_salt(w->files, &s->salt) != 0) {
         free(p);
-        return p ? ERR_IO : ERR_NOMEM;
+        return ERR_IO;
     }
     memset(p, 0, WAL_BLOCK);
     memcpy(p, MAGIC, MAGIC_SIZE);
@@ -571,21 +604,31 @@ static int segment_begin(struct wal *w) {
     }
     s.first = w->last + 1;
     s.last = s.first - 1;
-    int rc = slot_take(w, &s.slot);
-    rc = rc ? rc : write_head(w, &s);
-    return rc ? rc : segment_add(w, &s);
+    TRY(slot_take(w, &s.slot));
+    TRY(write_head(w, &s));
+    return segment_add(w, &s);
 }
 
 int wal_rotate(struct wal *w) {
+    int rc;
     if (w->error) {
         return w->error;
     }
     slot_close(w); /* all its records are already synced */
     /* Reuse a segment that an earlier run started but did not mark. */
-    bool begun = w->count > 0 && newest(w)->number > w->marked_segment;
-    int rc = begun ? slot_open(w, newest(w)->slot, false) : segment_begin(w);
-    rc = rc ? rc : wal_begin(w);
-    return rc ? fail(w, rc) : 0;
+    if (w->count > 0 && newest(w)->number > w->marked_segment) {
+        rc = slot_open(w, newest(w)->slot, false);
+    } else {
+        rc = segment_begin(w);
+    }
+    if (rc != 0) {
+        return fail(w, rc);
+    }
+    rc = wal_begin(w);
+    if (rc != 0) {
+        return fail(w, rc);
+    }
+    return 0;
 }
 
 /* Also deletes the files of released segments beyond SPARES_MAX, oldest first. */
@@ -635,7 +678,7 @@ uint64_t wal_last(const struct wal *w) {
 uint64_t wal_used_bytes(const struct wal *w) {
     uint64_t used = 0;
     for (size_t i = 0; i < w->count; i++) {
-        used += w->segments[i].end > w->segment_bytes ? w->segments[i].end : w->segment_bytes;
+        used += MAX(w->segments[i].end, w->segment_bytes);
     }
     return used;
 }
@@ -658,9 +701,9 @@ static int by_number(const void *a, const void *b) {
 /* A record repeats the fields of the header, and the first record has a fixed offset that no user data can reach. */
 static int read_head_from_record(struct wal *w, struct log_segment *s) {
     struct wal_record first;
-    int rc = load(w, s->slot, true);
-    if (rc != 0 || w->loaded.size < WAL_BLOCK + RECORD_HEAD) {
-        return rc ? rc : ERR_CORRUPT;
+    TRY(load(w, s->slot, true));
+    if (w->loaded.size < WAL_BLOCK + RECORD_HEAD) {
+        return ERR_CORRUPT;
     }
     const uint8_t *p = w->loaded.bytes + WAL_BLOCK;
     *s = (struct log_segment){.slot = s->slot, .salt = get_u64(p), .number = get_u64(p + 8), .end = WAL_BLOCK};
@@ -683,7 +726,13 @@ static int open_slot(void *ctx, uint32_t slot) {
     if (rc == 0 && read_head(w, &s) != 0) {
         rc = read_head_from_record(w, &s);
     }
-    return rc ? (rc == ERR_CORRUPT ? 0 : rc) : segment_add(w, &s);
+    if (rc == ERR_CORRUPT) {
+        return 0;
+    }
+    if (rc != 0) {
+        return rc;
+    }
+    return segment_add(w, &s);
 }
 
 /*
@@ -716,9 +765,12 @@ static uint64_t read_acked(const struct wal *w) {
     uint64_t acked = 0;
     for (uint32_t i = 0; i < 2; i++) {
         uint8_t bytes[ACKED_SIZE];
-        bool whole = w->files->ops->read_acked(w->files, bytes, sizeof(bytes), i * ACKED_APART) &&
-                     get_u64(bytes + 8) == checksum(bytes, 8, NULL, 0);
-        acked = whole && get_u64(bytes) > acked ? get_u64(bytes) : acked;
+        if (!w->files->ops->read_acked(w->files, bytes, sizeof(bytes), i * ACKED_APART)) {
+            continue;
+        }
+        if (get_u64(bytes + 8) == checksum(bytes, 8, NULL, 0)) {
+            acked = MAX(acked, get_u64(bytes));
+        }
     }
     return acked;
 }
@@ -728,18 +780,20 @@ static uint64_t read_acked(const struct wal *w) {
  * mark: either its run ended before marking it, or the mark is out of date and the segment holds later records.
  */
 static void check_gaps(struct wal *w, const struct wal_mark *mark) {
+    CHECK(w->last == 0);
     uint64_t acked = read_acked(w);
-    uint64_t known = acked > mark->last ? acked : mark->last, oldest = mark->oldest ? mark->oldest : 1;
+    uint64_t known = MAX(acked, mark->last);
+    uint64_t oldest = MAX(mark->oldest, 1);
     uint32_t slot = 0, end = 0;
-    known = w->losses->last > known ? w->losses->last : known;
+    known = MAX(w->losses->last, known);
     for (size_t i = 0; i < w->count; i++) {
         const struct log_segment *s = &w->segments[i];
         bool begins = i == 0 && s->number == oldest;
         if (!begins && s->first != w->last + 1) {
-            lost(w, i == 0 ? 1 : w->last + 1, s->first - 1, i == 0 ? s->slot : slot, end,
+            lost(w, w->last + 1, s->first - 1, i == 0 ? s->slot : slot, end,
                  "journal records are missing before or after this offset");
         }
-        w->last = s->last > w->last ? s->last : w->last;
+        w->last = MAX(s->last, w->last);
         slot = s->slot;
         end = s->end;
     }
@@ -748,7 +802,7 @@ static void check_gaps(struct wal *w, const struct wal_mark *mark) {
         known = w->last + 1; /* at least one record is lost */
     }
     lost(w, w->last + 1, known, slot, end, "the last acknowledged journal records are missing");
-    w->last = known > w->last ? known : w->last;
+    w->last = MAX(known, w->last);
     if (w->last > acked) {
         acknowledge(w); /* the owner will rely on a recovered record like on any other */
     }
@@ -759,17 +813,23 @@ static void check_gaps(struct wal *w, const struct wal_mark *mark) {
  * again, unchanged, so that this flush is certain to cover it.
  */
 static int sync_segment(struct wal *w, const struct log_segment *s) {
-    size_t there = (s->end < w->loaded.size ? s->end : w->loaded.size) - s->tail; /* the last block may be truncated */
+    const size_t size = s->end - s->tail;
+    const size_t present = MIN(s->end, w->loaded.size) - s->tail; /* the last block may be truncated */
+    uint8_t *copy = NULL;
     CHECK(s->tail < w->loaded.size);
     int rc = slot_open(w, s->slot, false);
-    uint8_t *copy = rc ? NULL : aligned_alloc(WAL_BLOCK, s->end - s->tail);
-    if (copy) {
-        memcpy(copy, w->loaded.bytes + s->tail, there);
-        memset(copy + there, 0, s->end - s->tail - there);
-        rc = write_durable(w, copy, s->end - s->tail, s->tail);
-    } else {
-        rc = rc ? rc : ERR_NOMEM;
+    if (rc != 0) {
+        goto done;
     }
+    copy = aligned_alloc(WAL_BLOCK, size);
+    if (!copy) {
+        rc = ERR_NOMEM;
+        goto done;
+    }
+    memcpy(copy, w->loaded.bytes + s->tail, present);
+    memset(copy + present, 0, size - present);
+    rc = write_durable(w, copy, size, s->tail);
+done:
     free(copy);
     slot_close(w);
     return rc;
@@ -785,8 +845,11 @@ static int remove_if_unused(void *ctx, uint32_t slot) {
 
 static int check_segment(struct wal *w, struct log_segment *s) {
     int rc = load(w, s->slot, true);
+    if (rc == ERR_CORRUPT) {
+        return 0;
+    }
     if (rc != 0) {
-        return rc == ERR_CORRUPT ? 0 : rc;
+        return rc;
     }
     segment_check(w, s);
     rc = sync_segment(w, s);
@@ -795,25 +858,21 @@ static int check_segment(struct wal *w, struct log_segment *s) {
 }
 
 static int open_log(struct wal *w, const struct wal_mark *mark) {
-    int rc = w->files->ops->list(w->files, open_slot, w);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(w->files->ops->list(w->files, open_slot, w));
     drop_older(w, mark->oldest);
     drop_duplicate_segments(w);
-    for (size_t i = 0; i < w->count && rc == 0; i++) {
-        rc = check_segment(w, &w->segments[i]);
-    }
-    if (rc != 0) {
-        return rc;
+    for (size_t i = 0; i < w->count; i++) {
+        TRY(check_segment(w, &w->segments[i]));
     }
     check_gaps(w, mark);
     if (w->report->last_record == 0) {
         (void)w->files->ops->list(w->files, remove_if_unused, w);
     }
-    bool goes_on = w->count > 0 && newest(w)->number == mark->segment && newest(w)->end < w->segment_bytes;
-    rc = goes_on ? slot_open(w, newest(w)->slot, false) : 0;
-    return rc ? rc : wal_begin(w);
+    bool continues = w->count > 0 && newest(w)->number == mark->segment && newest(w)->end < w->segment_bytes;
+    if (continues) {
+        TRY(slot_open(w, newest(w)->slot, false));
+    }
+    return wal_begin(w);
 }
 
 int wal_open(struct wal_files *files, uint32_t segment_bytes, const struct wal_mark *mark,

@@ -68,7 +68,28 @@ static uint32_t slot_of(const char *name) {
         return WAL_SLOTS_MAX;
     }
     (void)snprintf(again, sizeof(again), "wal-%lu", slot);
-    return strcmp(name, again) == 0 ? (uint32_t)slot : WAL_SLOTS_MAX;
+    if (strcmp(name, again) == 0) {
+        return (uint32_t)slot;
+    }
+    return WAL_SLOTS_MAX;
+}
+
+static int visit_slots(DIR *dir, int (*visit)(void *ctx, uint32_t slot), void *ctx) {
+    for (;;) {
+        errno = 0;
+        const struct dirent *entry = readdir(dir);
+        if (!entry) {
+            break;
+        }
+        uint32_t slot = slot_of(entry->d_name);
+        if (slot < WAL_SLOTS_MAX) {
+            TRY(visit(ctx, slot));
+        }
+    }
+    if (errno != 0) {
+        return io_error();
+    }
+    return 0;
 }
 
 static int list_slots(struct wal_files *f, int (*visit)(void *ctx, uint32_t slot), void *ctx) {
@@ -76,15 +97,7 @@ static int list_slots(struct wal_files *f, int (*visit)(void *ctx, uint32_t slot
     if (!dir) {
         return io_error();
     }
-    const struct dirent *entry;
-    int rc = 0;
-    while (rc == 0 && (errno = 0, entry = readdir(dir)) != NULL) {
-        uint32_t slot = slot_of(entry->d_name);
-        rc = slot < WAL_SLOTS_MAX ? visit(ctx, slot) : 0;
-    }
-    if (rc == 0 && errno != 0) {
-        rc = io_error();
-    }
+    int rc = visit_slots(dir, visit, ctx);
     (void)closedir(dir);
     return rc;
 }
@@ -107,7 +120,10 @@ static int slot_read(struct wal_files *f, uint32_t slot, void *out, size_t size,
     }
     bool whole = file_read(fd, out, size, offset);
     (void)close(fd);
-    return whole ? 0 : ERR_DAMAGED;
+    if (!whole) {
+        return ERR_DAMAGED;
+    }
+    return 0;
 }
 
 static void slot_remove(struct wal_files *f, uint32_t slot) {
@@ -120,7 +136,10 @@ static int sync_directory(struct wal_files *f) {
     if (fd < 0) {
         return io_error();
     }
-    int rc = fsync(fd) == 0 ? 0 : io_error();
+    int rc = 0;
+    if (fsync(fd) != 0) {
+        rc = io_error();
+    }
     (void)close(fd);
     return rc;
 }
@@ -130,7 +149,10 @@ static int sync_directory(struct wal_files *f) {
 /* Whether to repeat the call that has just failed. Keeps errno. */
 static bool waited_for_space(const struct wal_directory *d) {
     int error = errno;
-    bool again = (error == ENOSPC || error == EDQUOT) && space_wait_pause(&d->space_wait);
+    if (error != ENOSPC && error != EDQUOT) {
+        return false;
+    }
+    bool again = space_wait_pause(&d->space_wait);
     errno = error;
     return again;
 }
@@ -168,10 +190,14 @@ static int current_open(struct wal_files *f, uint32_t slot, bool create, uint32_
 static int write_all(const struct wal_directory *d, const uint8_t *bytes, size_t size, off_t offset) {
     for (size_t done = 0; done < size;) {
         ssize_t n = pwrite(d->fd, bytes + done, size - done, offset + (off_t)done);
-        if (n < 0 && errno != EINTR && !waited_for_space(d)) {
+        if (n >= 0) {
+            done += (size_t)n;
+            continue;
+        }
+        if (errno != EINTR && !waited_for_space(d)) {
             return io_error();
         }
-        done = n < 0 ? 0 : done + (size_t)n;
+        done = 0;
     }
     return 0;
 }
@@ -192,7 +218,10 @@ static int current_write(struct wal_files *f, const uint8_t *bytes, size_t size,
 }
 
 static int current_sync(struct wal_files *f) {
-    return fdatasync(directory_of(f)->fd) == 0 ? 0 : io_error();
+    if (fdatasync(directory_of(f)->fd) != 0) {
+        return io_error();
+    }
+    return 0;
 }
 
 static bool current_in_place(struct wal_files *f) {
@@ -226,7 +255,10 @@ static void write_acked(struct wal_files *f, const void *bytes, size_t size, uin
 
 static int draw_salt(struct wal_files *f, uint64_t *ret_salt) {
     (void)f;
-    return getrandom(ret_salt, sizeof(*ret_salt), 0) == (ssize_t)sizeof(*ret_salt) ? 0 : ERR_IO;
+    if (getrandom(ret_salt, sizeof(*ret_salt), 0) != (ssize_t)sizeof(*ret_salt)) {
+        return ERR_IO;
+    }
+    return 0;
 }
 
 static const struct wal_files_ops directory_ops = {

@@ -9,6 +9,7 @@
 #include "node/uv/address_space_internal.h"
 #include "node/uv/fingerprint_internal.h"
 #include "node/uv/disk_internal.h"
+#include "crypto/minmax.h"
 
 /* Time limit of the page check of the chunk store, which may fill the disk. Corruption beyond it is found during use.
  */
@@ -35,8 +36,13 @@ static bool store_path(const char *dir, enum disk_env env, char out[PATH_SIZE]) 
 
 uint64_t uv_disk_total_bytes(const char *dir) {
     char chunks[PATH_SIZE];
-    uint64_t bytes = store_path(dir, DISK_CHUNKS, chunks) ? file_system_space(chunks).total_bytes : 0;
-    return bytes > 0 ? bytes : file_system_space(dir).total_bytes;
+    if (store_path(dir, DISK_CHUNKS, chunks)) {
+        uint64_t bytes = file_system_space(chunks).total_bytes;
+        if (bytes > 0) {
+            return bytes;
+        }
+    }
+    return file_system_space(dir).total_bytes;
 }
 
 const char *uv_disk_network_file_system(const struct disk *d, enum disk_env env) {
@@ -46,10 +52,22 @@ const char *uv_disk_network_file_system(const struct disk *d, enum disk_env env)
 
 /* The bytes that a store may hold because of the address space and the file size limit; 0: neither limits it. */
 static uint64_t most_bytes(const struct disk *d, enum disk_env env) {
-    uint64_t mapped = d->maps.cut ? disk_budget_map_holds(d->maps.bytes[use_of(env)]) : 0;
-    uint64_t in_files = env == DISK_CHUNKS ? store_span_limit_bytes(d->stores[env])
-                                           : disk_budget_file_holds(d->writers[env].file_limit);
-    return mapped == 0 || (in_files > 0 && in_files < mapped) ? in_files : mapped;
+    uint64_t mapped = 0, in_files;
+    if (d->maps.cut) {
+        mapped = disk_budget_map_holds(d->maps.bytes[use_of(env)]);
+    }
+    if (env == DISK_CHUNKS) {
+        in_files = store_span_limit_bytes(d->stores[env]);
+    } else {
+        in_files = disk_budget_file_holds(d->writers[env].file_limit);
+    }
+    if (mapped == 0) {
+        return in_files;
+    }
+    if (in_files == 0) {
+        return mapped;
+    }
+    return MIN(mapped, in_files);
 }
 
 /* Valid only for the use of `env`, because each store may have a file system of its own. */
@@ -82,10 +100,10 @@ uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes) {
     const struct writer *w = &d->writers[DISK_CHUNKS];
     uint64_t whole = atomic_load(&w->total_bytes), most = disk_budget_map_holds(d->maps.bytes[DISK_USE_CHUNKS]);
     uint64_t capacity = disk_budget_capacity(allowed_bytes, whole);
-    most = most > w->capacity ? most : w->capacity; /* most_bytes() covers maps that were cut */
-    if (whole > 0) {                                /* otherwise the directory could not be examined */
+    most = MAX(most, w->capacity); /* most_bytes() covers maps that were cut */
+    if (whole > 0) {               /* otherwise the directory could not be examined */
         d->outgrown = capacity > most && !d->maps.cut;
-        d->capacity = capacity < most ? capacity : most;
+        d->capacity = MIN(capacity, most);
     }
     return d->capacity;
 }
@@ -113,11 +131,12 @@ int disk_full(const struct disk *d) {
 
 struct disk_space disk_space(const struct disk *d) {
     const struct disk_usage usage = usage_of(d, DISK_CHUNKS);
-    return (struct disk_space){.usable_bytes =
-                                   disk_full(d) || !disk_has_space(d, DISK_CHUNKS, 0) ? 0 : free_space_usable(&usage),
-                               .file_system_bytes = free_space_in_file_system(&usage),
-                               .file_system = d->file_system,
-                               .outgrown = d->outgrown};
+    struct disk_space space = {
+        .file_system_bytes = free_space_in_file_system(&usage), .file_system = d->file_system, .outgrown = d->outgrown};
+    if (!disk_full(d) && disk_has_space(d, DISK_CHUNKS, 0)) {
+        space.usable_bytes = free_space_usable(&usage);
+    }
+    return space;
 }
 
 int disk_space_low(const struct disk *d) {
@@ -143,7 +162,10 @@ uint64_t disk_stalled_ms(const struct disk *d, enum disk_env env) {
     CHECK(env < DISK_ENVS);
     uint64_t now_ms = uv_now(d->loop);
     const struct op_wait *w = &d->waits[env];
-    return w->under_way > 0 && now_ms > w->since_ms && !disk_waits_for_space(d, env) ? now_ms - w->since_ms : 0;
+    if (w->under_way > 0 && now_ms > w->since_ms && !disk_waits_for_space(d, env)) {
+        return now_ms - w->since_ms;
+    }
+    return 0;
 }
 
 int disk_lost(const struct disk *d, enum disk_env env) {
@@ -190,7 +212,9 @@ static void stop_threads(struct disk *d) {
     }
     pool_stop(d);
     atomic_store(&d->checker_stop, true);
-    CHECK(!d->checker_started || uv_thread_join(&d->checker) == 0);
+    if (d->checker_started) {
+        CHECK(uv_thread_join(&d->checker) == 0);
+    }
     for (size_t i = 0; i < d->writers_started; i++) {
         CHECK(uv_thread_join(&d->writers[i].thread) == 0);
     }
@@ -307,7 +331,10 @@ static int share_address_space(struct disk *d, uint64_t grown) {
     }
     uint64_t given = address_space(plan_maps(d, d->capacity));
     disk_budget_maps(d->capacity, given, &d->maps);
-    return d->maps.cut && given < DISK_BUDGET_MAPS_MIN ? ERR_NOMEM : 0;
+    if (d->maps.cut && given < DISK_BUDGET_MAPS_MIN) {
+        return ERR_NOMEM;
+    }
+    return 0;
 }
 
 /* The directory of a store may be a mount point or a symbolic link, and does not exist in a new node. */
@@ -318,9 +345,15 @@ static int locate_stores(struct disk *d) {
         if (!store_path(d->dir, env, w->dir)) {
             return ERR_INVALID;
         }
-        const char *existing = stat(w->dir, &st) == 0 ? w->dir : d->dir;
+        const char *existing = w->dir;
+        if (stat(w->dir, &st) != 0) {
+            existing = d->dir;
+        }
         w->device = file_system_space(existing).device;
-        w->file_limit = d->read_only[env] ? INT64_MAX : file_system_file_limit(existing); /* The probe writes. */
+        w->file_limit = INT64_MAX;
+        if (!d->read_only[env]) {
+            w->file_limit = file_system_file_limit(existing); /* The probe writes. */
+        }
         if (w->file_limit < FILE_LIMIT_LEAST) {
             d->opening = env;
             (void)snprintf(d->reports[env].text, sizeof(d->reports[env].text),
@@ -344,19 +377,23 @@ static void open_store(void *arg) {
     struct opening *o = arg;
     struct disk *d = o->disk;
     struct writer *w = &d->writers[o->env];
-    uint64_t headroom = d->waits_for_space ? disk_budget_headroom(d->capacity, use_of(o->env)) : 0;
-    bool later = o->env == DISK_META && d->checks_in_background;
-    uint64_t timeout_ms = o->env == DISK_CHUNKS ? CHECK_CHUNKS_MS : later ? CHECK_STATE_MS : 0;
-    const struct store_options options = {.path = w->dir,
-                                          .map_size = d->maps.bytes[use_of(o->env)],
-                                          .file_limit = w->file_limit,
-                                          .timeout_ms = timeout_ms,
-                                          .reads_max = later ? CHECK_STATE_READS : 0,
-                                          .bulk = o->env == DISK_CHUNKS,
-                                          .read_only = d->read_only[o->env],
-                                          .segment_bytes = disk_budget_segment(d->capacity),
-                                          .headroom_bytes = headroom,
-                                          .space_wait = {writer_pause, w}};
+    struct store_options options = {.path = w->dir,
+                                    .map_size = d->maps.bytes[use_of(o->env)],
+                                    .file_limit = w->file_limit,
+                                    .read_only = d->read_only[o->env],
+                                    .segment_bytes = disk_budget_segment(d->capacity),
+                                    .space_wait = {writer_pause, w}};
+    if (d->waits_for_space) {
+        options.headroom_bytes = disk_budget_headroom(d->capacity, use_of(o->env));
+    }
+    if (o->env == DISK_CHUNKS) {
+        options.bulk = true;
+        options.timeout_ms = CHECK_CHUNKS_MS;
+    }
+    if (o->env == DISK_META && d->checks_in_background) {
+        options.timeout_ms = CHECK_STATE_MS;
+        options.reads_max = CHECK_STATE_READS;
+    }
     o->status = openers[o->env](&options, &d->reports[o->env], &d->stores[o->env]);
 }
 
@@ -422,8 +459,11 @@ static int start_threads(struct disk *d, unsigned pool_threads) {
     if (!disk_checking(d)) {
         return 0;
     }
-    d->checker_started = uv_thread_create(&d->checker, checker_main, d) == 0;
-    return d->checker_started ? 0 : ERR_NOMEM;
+    if (uv_thread_create(&d->checker, checker_main, d) != 0) {
+        return ERR_NOMEM;
+    }
+    d->checker_started = true;
+    return 0;
 }
 
 /* Initializing a mutex or condition variable cannot fail on the supported systems. */
@@ -458,6 +498,22 @@ void disk_fingerprint(const struct disk *d, uint8_t out[DISK_FINGERPRINT_SIZE]) 
     directory_fingerprint(log, out);
 }
 
+/* After an error, the caller runs shut_down(). */
+static int start_up(struct disk *d, const struct uv_disk_options *options, uint64_t total_bytes) {
+    int rc = locate_stores(d);
+    d->file_system = file_system_fingerprint(d->writers[DISK_CHUNKS].device);
+    if (rc != 0) {
+        return rc;
+    }
+    uint64_t grown = 0;
+    if (options->may_grow && total_bytes < UINT64_MAX / 8 / GROWTH_MAX) {
+        grown = disk_budget_capacity(options->capacity, total_bytes * GROWTH_MAX);
+    }
+    TRY(share_address_space(d, grown));
+    TRY(open_stores(d));
+    return start_threads(d, d->pool_threads);
+}
+
 int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct disk **ret_disk) {
     unsigned pool_threads = options->pool_threads ? options->pool_threads : UV_DISK_POOL_THREADS;
     CHECK(pool_threads <= UV_DISK_POOL_THREADS_MAX);
@@ -482,19 +538,14 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
     d->capacity = disk_budget_capacity(options->capacity, whole);
     init_shared(d);
     (void)signal(SIGXFSZ, SIG_IGN);
-    int rc = locate_stores(d);
-    d->file_system = file_system_fingerprint(d->writers[DISK_CHUNKS].device);
-    const bool grows = options->may_grow && whole < UINT64_MAX / 8 / GROWTH_MAX;
-    rc = rc ? rc : share_address_space(d, grows ? disk_budget_capacity(options->capacity, whole * GROWTH_MAX) : 0);
-    rc = rc ? rc : open_stores(d);
-    rc = rc ? rc : start_threads(d, pool_threads);
-    if (rc != 0 && options->ret_failed) {
-        *options->ret_failed = d->opening;
-    }
-    if (rc != 0 && options->reason) {
-        (void)snprintf(options->reason, options->reason_size, "%s", d->reports[d->opening].text);
-    }
+    int rc = start_up(d, options, whole);
     if (rc != 0) {
+        if (options->ret_failed) {
+            *options->ret_failed = d->opening;
+        }
+        if (options->reason) {
+            (void)snprintf(options->reason, options->reason_size, "%s", d->reports[d->opening].text);
+        }
         shut_down(d);
         return rc;
     }

@@ -73,7 +73,9 @@ void disk_finish(struct disk *d, struct op_queue *reported, struct op_queue *fin
 void disk_fail(struct disk *d, int status) {
     CHECK(status != 0);
     uv_mutex_lock(&d->finished_mutex);
-    d->failure = d->failure ? d->failure : status;
+    if (d->failure == 0) {
+        d->failure = status;
+    }
     uv_mutex_unlock(&d->finished_mutex);
     CHECK(uv_async_send(&d->async) == 0);
 }

@@ -71,7 +71,10 @@ static struct disk_op *pool_take(struct disk *d, struct pool_thread *t) {
 /* Returns another read of the metadata that may use the thread's transaction, or NULL. */
 static struct disk_op *pool_take_covered(struct disk *d, const struct pool_thread *t) {
     uv_mutex_lock(&d->pool_mutex);
-    struct disk_op *op = !d->pool_stop && t->lane->popped < t->covers ? lane_pop(t->lane) : NULL;
+    struct disk_op *op = NULL;
+    if (!d->pool_stop && t->lane->popped < t->covers) {
+        op = lane_pop(t->lane);
+    }
     uv_mutex_unlock(&d->pool_mutex);
     return op;
 }
@@ -80,8 +83,10 @@ static int pool_run(struct disk *d, struct pool_thread *t, struct disk_op *op) {
     if (!t->lane->has_store || t->lane->view) {
         return op_run(t->lane->view, op);
     }
-    int rc = t->txn ? 0 : store_begin(d->stores[t->lane->env], false, &t->txn);
-    return rc ? rc : op_run(t->txn, op);
+    if (!t->txn) {
+        TRY(store_begin(d->stores[t->lane->env], false, &t->txn));
+    }
+    return op_run(t->txn, op);
 }
 
 static void end_txn(struct pool_thread *t) {
@@ -121,12 +126,19 @@ void pool_main(void *disk) {
         op->status = pool_run(d, &t, op);
         t.was_slow = uv_hrtime() - began_ns > SLOW_READ_NS;
         const bool continues = t.lane == &d->lanes[DISK_META] && op->status == 0 && !t.was_slow;
-        struct disk_op *next = continues ? pool_take_covered(d, &t) : NULL;
+        struct disk_op *next = NULL;
+        if (continues) {
+            next = pool_take_covered(d, &t);
+        }
         if (!next) {
             end_txn(&t);
         }
         pool_finish(d, t.lane, op);
-        op = next ? next : pool_take(d, &t);
+        if (next) {
+            op = next;
+        } else {
+            op = pool_take(d, &t);
+        }
     }
 }
 
