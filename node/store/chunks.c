@@ -5,11 +5,11 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/base/buf.h"
-#include "node/store/compress.h"
-#include "node/store/bulk_read_internal.h"
-#include "node/store/store.h"
 #include "crypto/minmax.h"
+#include "node/base/buf.h"
+#include "node/store/bulk_read_internal.h"
+#include "node/store/compress.h"
+#include "node/store/store.h"
 
 #define CHUNK_LENGTH_SIZE 8
 #define CHUNK_HEAD (CHUNK_PIECE - CHUNK_LENGTH_SIZE) /* bytes of a whole copy in piece 0 */

@@ -1,6 +1,7 @@
 #include "node/store/disk_budget.h"
 
 #include "crypto/check.h"
+#include "crypto/minmax.h"
 #include "node/store/chunks.h"
 
 #define MIB ((uint64_t)1 << 20)
@@ -54,78 +55,90 @@
 #define SPARE_KEPT_SHARE 10
 #define RETURNED_MAX (32 * MIB)
 
-static uint64_t least(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 static uint64_t above(uint64_t bytes, uint64_t reserve) {
     return bytes > reserve ? bytes - reserve : 0;
 }
 
 uint64_t disk_budget_capacity(uint64_t allowed, uint64_t file_system_bytes) {
-    return allowed > 0 ? least(allowed, file_system_bytes) : file_system_bytes;
+    if (allowed > 0) {
+        return MIN(allowed, file_system_bytes);
+    }
+    return file_system_bytes;
 }
 
 uint64_t disk_budget_reserve(uint64_t capacity) {
-    uint64_t share = least(capacity / RESERVE_SHARE, RESERVE);
-    uint64_t small = least(capacity / RESERVE_SMALL_SHARE, RESERVE_SMALL);
-    return share > small ? share : small;
+    uint64_t share = MIN(capacity / RESERVE_SHARE, RESERVE);
+    uint64_t small = MIN(capacity / RESERVE_SMALL_SHARE, RESERVE_SMALL);
+    return MAX(share, small);
 }
 
 uint64_t disk_budget_logs(uint64_t capacity) {
-    return least(capacity / LOGS_SHARE, LOGS);
+    return MIN(capacity / LOGS_SHARE, LOGS);
 }
 
 uint32_t disk_budget_segment(uint64_t capacity) {
-    uint64_t bytes = least(disk_budget_reserve(capacity) / SEGMENT_RESERVE_SHARE, SEGMENT);
-    return (uint32_t)(bytes > SEGMENT_LEAST ? bytes : SEGMENT_LEAST);
+    uint64_t bytes = MIN(disk_budget_reserve(capacity) / SEGMENT_RESERVE_SHARE, SEGMENT);
+    return (uint32_t)MAX(bytes, SEGMENT_LEAST);
 }
 
 uint64_t disk_budget_txn(uint64_t capacity, enum disk_use use) {
-    return use == DISK_USE_CHUNKS ? TXN_CHUNKS : least(TXN, disk_budget_reserve(capacity) / TXN_RESERVE_SHARE);
+    if (use == DISK_USE_CHUNKS) {
+        return TXN_CHUNKS;
+    }
+    return MIN(TXN, disk_budget_reserve(capacity) / TXN_RESERVE_SHARE);
 }
 
 uint64_t disk_budget_txn_space(uint64_t free_bytes) {
     return TXN_LEAST + free_bytes / TXN_FREE_SHARE;
 }
 
-uint64_t disk_budget_waste(const struct disk_usage *r) {
-    const uint64_t left = least(r->free_bytes, above(r->capacity, r->used_bytes));
-    const uint64_t reserve = disk_budget_reserve(r->capacity);
+uint64_t disk_budget_waste(const struct disk_usage *usage) {
+    const uint64_t left = MIN(usage->free_bytes, above(usage->capacity, usage->used_bytes));
+    const uint64_t reserve = disk_budget_reserve(usage->capacity);
     return above(left, reserve) / WASTE_SHARE + WASTE_LEAST;
 }
 
 uint64_t disk_budget_reclaim_step(uint64_t capacity, uint64_t free_bytes) {
-    const uint64_t usual = least(disk_budget_txn(capacity, DISK_USE_NAMES), RECLAIM_STEP);
+    const uint64_t usual = MIN(disk_budget_txn(capacity, DISK_USE_NAMES), RECLAIM_STEP);
     const uint64_t fitting = above(free_bytes, TXN_LEAST) / RECLAIM_FREE_STEPS;
-    return least(least(usual, disk_budget_txn_space(free_bytes)), fitting);
+    const uint64_t step = MIN(usual, disk_budget_txn_space(free_bytes));
+    return MIN(step, fitting);
 }
 
 /* A write of chunks can still be refused when it does not fit, so it needs none. */
 uint64_t disk_budget_headroom(uint64_t capacity, enum disk_use use) {
-    return use == DISK_USE_CHUNKS ? 0 : use == DISK_USE_LOGS ? HEADROOM_LOGS : disk_budget_txn(capacity, use);
+    if (use == DISK_USE_CHUNKS) {
+        return 0;
+    }
+    if (use == DISK_USE_LOGS) {
+        return HEADROOM_LOGS;
+    }
+    return disk_budget_txn(capacity, use);
 }
 
 /* The space available to a write, in the file system and in the free pages of the node's own files. */
-static uint64_t space_available(const struct disk_usage *r, enum disk_use use, uint64_t size) {
-    uint64_t reserve = disk_budget_reserve(r->capacity);
-    uint64_t spare = r->spare[use];
+static uint64_t space_available(const struct disk_usage *usage, enum disk_use use, uint64_t size) {
+    uint64_t reserve = disk_budget_reserve(usage->capacity);
+    uint64_t spare = usage->spare[use];
     if (use == DISK_USE_LOGS) {
-        return above(r->free_bytes, RESERVE_OF_LOGS(reserve));
+        return above(usage->free_bytes, RESERVE_OF_LOGS(reserve));
     }
-    if (spare > 0 && size <= spare / SPARE_AMPLE && r->free_bytes > RESERVE_OF_SPARE(reserve)) {
+    if (spare > 0 && size <= spare / SPARE_AMPLE && usage->free_bytes > RESERVE_OF_SPARE(reserve)) {
         return spare;
     }
     if (use == DISK_USE_NAMES) {
-        return above(r->free_bytes, RESERVE_OF_NAMES(reserve));
+        return above(usage->free_bytes, RESERVE_OF_NAMES(reserve));
     }
-    uint64_t grown = above(r->free_bytes, RESERVE_OF_GROWTH(reserve));
-    return least(above(r->free_bytes, reserve) + spare, grown);
+    uint64_t grown = above(usage->free_bytes, RESERVE_OF_GROWTH(reserve));
+    return MIN(above(usage->free_bytes, reserve) + spare, grown);
 }
 
 static uint64_t map_wanted(uint64_t capacity, enum disk_use use) {
-    uint64_t bytes = capacity + capacity / 4 + least(capacity, MAP_SLACK_MAX);
-    return use == DISK_USE_LOGS ? least(bytes, MAP_LOGS) : bytes;
+    uint64_t bytes = capacity + capacity / 4 + MIN(capacity, MAP_SLACK_MAX);
+    if (use == DISK_USE_LOGS) {
+        return MIN(bytes, MAP_LOGS);
+    }
+    return bytes;
 }
 
 void disk_budget_maps(uint64_t capacity, uint64_t address_bytes, struct disk_budget_maps *out) {
@@ -138,10 +151,10 @@ void disk_budget_maps(uint64_t capacity, uint64_t address_bytes, struct disk_bud
     out->cut = all > address_bytes;
     if (out->cut) {
         uint64_t part = address_bytes / CUT_PARTS;
-        out->bytes[DISK_USE_LOGS] = least(out->bytes[DISK_USE_LOGS], part * CUT_LOGS);
-        out->bytes[DISK_USE_NAMES] = least(out->bytes[DISK_USE_NAMES], part * CUT_NAMES);
+        out->bytes[DISK_USE_LOGS] = MIN(out->bytes[DISK_USE_LOGS], part * CUT_LOGS);
+        out->bytes[DISK_USE_NAMES] = MIN(out->bytes[DISK_USE_NAMES], part * CUT_NAMES);
         uint64_t rest = address_bytes - out->bytes[DISK_USE_LOGS] - out->bytes[DISK_USE_NAMES];
-        out->bytes[DISK_USE_CHUNKS] = least(out->bytes[DISK_USE_CHUNKS], rest);
+        out->bytes[DISK_USE_CHUNKS] = MIN(out->bytes[DISK_USE_CHUNKS], rest);
     }
 }
 
@@ -150,37 +163,43 @@ uint64_t disk_budget_map_holds(uint64_t map_bytes) {
 }
 
 uint64_t disk_budget_file_holds(uint64_t limit_bytes) {
-    return limit_bytes - least(limit_bytes / 2, FILE_MARGIN + limit_bytes / FILE_MARGIN_SHARE);
+    return limit_bytes - MIN(limit_bytes / 2, FILE_MARGIN + limit_bytes / FILE_MARGIN_SHARE);
 }
 
 uint64_t disk_budget_to_return(uint64_t used_bytes, uint64_t spare_bytes, bool all) {
-    uint64_t kept = used_bytes / SPARE_KEPT_SHARE > SPARE_KEPT ? used_bytes / SPARE_KEPT_SHARE : SPARE_KEPT;
-    return least(above(spare_bytes, all ? 0 : kept), RETURNED_MAX);
+    uint64_t kept = MAX(used_bytes / SPARE_KEPT_SHARE, SPARE_KEPT);
+    return MIN(above(spare_bytes, all ? 0 : kept), RETURNED_MAX);
 }
 
 uint64_t disk_budget_to_return_cow(uint64_t used_bytes, uint64_t spare_bytes) {
-    return least(above(spare_bytes, SPARE_KEPT_COW + used_bytes / SPARE_KEPT_SHARE), RETURNED_MAX);
+    return MIN(above(spare_bytes, SPARE_KEPT_COW + used_bytes / SPARE_KEPT_SHARE), RETURNED_MAX);
 }
 
-static uint64_t within_limits(const struct disk_usage *r, enum disk_use use, uint64_t free_space) {
-    if (use != DISK_USE_LOGS) {
-        uint64_t reserve = use == DISK_USE_CHUNKS ? disk_budget_reserve(r->capacity) : 0;
-        CHECK(reserve <= r->capacity);
-        free_space = least(free_space, above(r->capacity - reserve, r->used_bytes));
-        free_space = r->most[use] > 0 ? least(free_space, above(r->most[use], r->held[use])) : free_space;
+static uint64_t within_limits(const struct disk_usage *usage, enum disk_use use, uint64_t free_space) {
+    if (use == DISK_USE_LOGS) {
+        return free_space;
+    }
+    uint64_t reserve = 0;
+    if (use == DISK_USE_CHUNKS) {
+        reserve = disk_budget_reserve(usage->capacity);
+    }
+    CHECK(reserve <= usage->capacity);
+    free_space = MIN(free_space, above(usage->capacity - reserve, usage->used_bytes));
+    if (usage->most[use] > 0) {
+        free_space = MIN(free_space, above(usage->most[use], usage->held[use]));
     }
     return free_space;
 }
 
-bool free_space_allows(const struct disk_usage *r, enum disk_use use, uint64_t size) {
+bool free_space_allows(const struct disk_usage *usage, enum disk_use use, uint64_t size) {
     CHECK(use < DISK_USES);
-    uint64_t free_space = within_limits(r, use, space_available(r, use, size));
+    uint64_t free_space = within_limits(usage, use, space_available(usage, use, size));
     return free_space > 0 && size <= free_space;
 }
 
 enum disk_level free_space_level(const struct disk_usage *logs, const struct disk_usage *names, uint64_t size) {
     const uint64_t reserve = disk_budget_reserve(logs->capacity);
-    const uint64_t free_bytes = above(least(logs->free_bytes, names->free_bytes), size);
+    const uint64_t free_bytes = above(MIN(logs->free_bytes, names->free_bytes), size);
     if (free_bytes <= RESERVE_OF_PURGES(reserve)) {
         return DISK_LEVEL_NO_ENTRIES;
     }
@@ -190,23 +209,29 @@ enum disk_level free_space_level(const struct disk_usage *logs, const struct dis
     if (free_bytes <= RESERVE_OF_FOLLOWERS(reserve)) {
         return DISK_LEVEL_NO_REPLICATION;
     }
-    return free_space_allows(names, DISK_USE_NAMES, LEVEL_WRITE + size) ? DISK_LEVEL_NORMAL : DISK_LEVEL_NO_DATA;
+    if (free_space_allows(names, DISK_USE_NAMES, LEVEL_WRITE + size)) {
+        return DISK_LEVEL_NORMAL;
+    }
+    return DISK_LEVEL_NO_DATA;
 }
 
-uint64_t free_space_in_file_system(const struct disk_usage *r) {
-    return above(r->free_bytes, disk_budget_reserve(r->capacity)) + r->spare[DISK_USE_CHUNKS];
+uint64_t free_space_in_file_system(const struct disk_usage *usage) {
+    return above(usage->free_bytes, disk_budget_reserve(usage->capacity)) + usage->spare[DISK_USE_CHUNKS];
 }
 
-uint64_t free_space_usable(const struct disk_usage *r) {
-    return free_space_exhausted(r) ? 0 : within_limits(r, DISK_USE_CHUNKS, free_space_in_file_system(r));
+uint64_t free_space_usable(const struct disk_usage *usage) {
+    if (free_space_exhausted(usage)) {
+        return 0;
+    }
+    return within_limits(usage, DISK_USE_CHUNKS, free_space_in_file_system(usage));
 }
 
-bool free_space_exhausted(const struct disk_usage *r) {
-    return !free_space_allows(r, DISK_USE_CHUNKS, CHUNK_STORED_MAX);
+bool free_space_exhausted(const struct disk_usage *usage) {
+    return !free_space_allows(usage, DISK_USE_CHUNKS, CHUNK_STORED_MAX);
 }
 
-bool free_space_low(const struct disk_usage *r) {
-    return !free_space_allows(r, DISK_USE_CHUNKS, least(r->capacity / SCARCE_SHARE, SCARCE_MAX));
+bool free_space_low(const struct disk_usage *usage) {
+    return !free_space_allows(usage, DISK_USE_CHUNKS, MIN(usage->capacity / SCARCE_SHARE, SCARCE_MAX));
 }
 
 bool disk_budget_needs_spare(uint64_t capacity, uint64_t free_bytes) {
@@ -214,12 +239,12 @@ bool disk_budget_needs_spare(uint64_t capacity, uint64_t free_bytes) {
 }
 
 /* Names may reuse free pages below their own level. Those pages stay unless they would raise the disk above it. */
-bool disk_budget_returns_all(const struct disk_usage *r, enum disk_use use) {
-    const uint64_t reserve = disk_budget_reserve(r->capacity);
+bool disk_budget_returns_all(const struct disk_usage *usage, enum disk_use use) {
+    const uint64_t reserve = disk_budget_reserve(usage->capacity);
     if (use != DISK_USE_NAMES) {
-        return disk_budget_needs_spare(r->capacity, r->free_bytes);
+        return disk_budget_needs_spare(usage->capacity, usage->free_bytes);
     }
-    const bool is_reusable = r->free_bytes > RESERVE_OF_SPARE(reserve);
-    const bool raises = r->free_bytes + r->spare[use] > RESERVE_OF_NAMES(reserve) + SPARE_AMPLE * LEVEL_WRITE;
-    return r->spare[use] > disk_budget_waste(r) && (raises || !is_reusable);
+    const bool is_reusable = usage->free_bytes > RESERVE_OF_SPARE(reserve);
+    const bool raises = usage->free_bytes + usage->spare[use] > RESERVE_OF_NAMES(reserve) + SPARE_AMPLE * LEVEL_WRITE;
+    return usage->spare[use] > disk_budget_waste(usage) && (raises || !is_reusable);
 }

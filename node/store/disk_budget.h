@@ -73,7 +73,7 @@ uint64_t disk_budget_headroom(uint64_t capacity, enum disk_use use);
 /* The part of the free space that one transaction of the state may take. */
 uint64_t disk_budget_txn_space(uint64_t free_bytes);
 /* The garbage, and likewise the free pages, that the state may hold. Both are reclaimed beyond that. */
-uint64_t disk_budget_waste(const struct disk_usage *r);
+uint64_t disk_budget_waste(const struct disk_usage *usage);
 /* The size of a step of store_reclaim(), or 0 if none fits. */
 uint64_t disk_budget_reclaim_step(uint64_t capacity, uint64_t free_bytes);
 #define DISK_RECLAIM_STEPS_MAX 32 /* after one commit on a nearly full disk */
@@ -81,20 +81,20 @@ uint64_t disk_budget_reclaim_step(uint64_t capacity, uint64_t free_bytes);
 /* The two usages differ if the logs and the state are on separate file systems. */
 enum disk_level free_space_level(const struct disk_usage *logs, const struct disk_usage *names, uint64_t size);
 /* Whether `size` bytes may be written. Logs may exceed the capacity, or a full node could not delete anything. */
-bool free_space_allows(const struct disk_usage *r, enum disk_use use, uint64_t size);
+bool free_space_allows(const struct disk_usage *usage, enum disk_use use, uint64_t size);
 /* The bytes of chunks that still fit: into the file system alone, and within the node's limits too. */
-uint64_t free_space_in_file_system(const struct disk_usage *r);
-uint64_t free_space_usable(const struct disk_usage *r);
+uint64_t free_space_in_file_system(const struct disk_usage *usage);
+uint64_t free_space_usable(const struct disk_usage *usage);
 /* Whether there is no space for another chunk, so that the node may be unable to store its share. */
-bool free_space_exhausted(const struct disk_usage *r);
+bool free_space_exhausted(const struct disk_usage *usage);
 /* Whether space for chunks is low, so that optional data should be dropped before a write has to be refused. */
-bool free_space_low(const struct disk_usage *r);
+bool free_space_low(const struct disk_usage *usage);
 /*
  * Whether writes of names are about to stop, or have stopped. The chunk files must then return all their free pages to
  * the file system.
  */
 bool disk_budget_needs_spare(uint64_t capacity, uint64_t free_bytes);
 /* Whether the files of this use must return all their free pages now. */
-bool disk_budget_returns_all(const struct disk_usage *r, enum disk_use use);
+bool disk_budget_returns_all(const struct disk_usage *usage, enum disk_use use);
 
 #endif

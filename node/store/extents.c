@@ -6,8 +6,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "node/store/file_read_internal.h"
 #include "crypto/minmax.h"
+#include "node/store/file_read_internal.h"
 
 #define REGION ((uint64_t)8 << 20) /* twice the extent that a full transaction of chunks writes */
 #define BLOCK 4096

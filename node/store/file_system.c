@@ -12,6 +12,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "crypto/minmax.h"
+
 #define PROBE_NAME "probe"
 #define PROBE_BYTES ((off_t)4 << 20)
 
@@ -60,8 +62,11 @@ bool file_system_accepts_writes(const char *dir) {
         return false;
     }
     int fd = open_probe(dir);
-    int error = fd < 0 ? errno : posix_fallocate(fd, 0, PROBE_BYTES);
-    if (fd >= 0) {
+    int error;
+    if (fd < 0) {
+        error = errno;
+    } else {
+        error = posix_fallocate(fd, 0, PROBE_BYTES);
         (void)close(fd);
     }
     return error != ENOSPC && error != EDQUOT;
@@ -87,10 +92,15 @@ uint64_t file_system_file_limit(const char *dir) {
     int fd = open_probe(dir);
     if (fd >= 0) {
         uint64_t largest = largest_offset(fd);
-        limit = largest > 0 ? largest : limit;
+        if (largest > 0) {
+            limit = largest;
+        }
         (void)close(fd);
     }
-    return getrlimit(RLIMIT_FSIZE, &process) == 0 && process.rlim_cur < limit ? process.rlim_cur : limit;
+    if (getrlimit(RLIMIT_FSIZE, &process) != 0) {
+        return limit;
+    }
+    return MIN(process.rlim_cur, limit);
 }
 
 const char *file_system_network_name(const char *dir) {
@@ -110,7 +120,10 @@ const char *file_system_network_name(const char *dir) {
 enum file_system_holes file_system_holes(int fd) {
     struct statfs fs;
     int flags = 0;
-    uint32_t magic = fstatfs(fd, &fs) == 0 ? (uint32_t)fs.f_type : 0;
+    if (fstatfs(fd, &fs) != 0) {
+        return HOLES_PLAIN;
+    }
+    uint32_t magic = (uint32_t)fs.f_type;
     if (magic == MAGIC_BTRFS && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL)) {
         return HOLES_WHOLE_EXTENTS;
     }

@@ -8,10 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "crypto/minmax.h"
 #include "node/store/file_read_internal.h"
 #include "node/store/pages.h"
 #include "node/store/store.h"
-#include "crypto/minmax.h"
 
 #define NUMBER_DIGITS_MAX 4
 #define JOURNAL_FILE_PREFIX "wal-"

@@ -6,6 +6,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "crypto/minmax.h"
 #include "node/store/file_system.h"
 
 #define STAT_BLOCK 512
@@ -13,23 +14,25 @@
 #define SLACK_SHARE 4                   /* 1/N of the headroom is for the tree's upper pages and the free list */
 #define SLACK_MAX ((uint64_t)512 << 10) /* limit of that share */
 
-static uint64_t least(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 static uint64_t excess(uint64_t bytes, uint64_t level) {
     return bytes > level ? bytes - level : 0;
 }
 
 static uint64_t allocated_bytes(const struct headroom *h) {
     struct stat st;
-    return fstat(h->fd, &st) == 0 ? (uint64_t)st.st_blocks * STAT_BLOCK : 0;
+    if (fstat(h->fd, &st) != 0) {
+        return 0;
+    }
+    return (uint64_t)st.st_blocks * STAT_BLOCK;
 }
 
 /* A file system that reports no size must not block commits. */
 static uint64_t free_bytes_of(const struct headroom *h) {
     struct statvfs fs;
-    return fstatvfs(h->fd, &fs) == 0 && fs.f_blocks > 0 ? (uint64_t)fs.f_bavail * fs.f_frsize : INT64_MAX;
+    if (fstatvfs(h->fd, &fs) != 0 || fs.f_blocks == 0) {
+        return INT64_MAX;
+    }
+    return (uint64_t)fs.f_bavail * fs.f_frsize;
 }
 
 uint64_t headroom_bytes(const struct headroom *h, uint64_t file_bytes) {
@@ -44,7 +47,10 @@ static uint64_t refill(struct headroom *h, uint64_t file_bytes) {
         return free_bytes;
     }
     if (fallocate(h->fd, FALLOC_FL_KEEP_SIZE, (off_t)file_bytes, (off_t)h->wanted_bytes) != 0) {
-        return errno == ENOSPC || errno == EDQUOT ? 0 : free_bytes;
+        if (errno == ENOSPC || errno == EDQUOT) {
+            return 0;
+        }
+        return free_bytes;
     }
     atomic_store(&h->end, file_bytes + h->wanted_bytes);
     return free_bytes - missing;
@@ -56,15 +62,20 @@ void headroom_init(struct headroom *h, int fd, uint64_t wanted_bytes, uint64_t f
     h->fd = fd;
     h->wanted_bytes = wanted_bytes;
     h->in_place = file_system_holes(fd) == HOLES_PLAIN;
-    if (wanted_bytes > 0 && h->in_place) {
-        const bool has_holes = lseek(fd, 0, SEEK_HOLE) < (off_t)file_bytes;
-        atomic_store(&h->end, has_holes ? 0 : least(allocated_bytes(h), file_bytes + wanted_bytes));
-        (void)refill(h, file_bytes);
+    if (wanted_bytes == 0 || !h->in_place) {
+        return;
     }
+    const bool has_holes = lseek(fd, 0, SEEK_HOLE) < (off_t)file_bytes;
+    uint64_t allocated = 0;
+    if (!has_holes) {
+        allocated = allocated_bytes(h);
+    }
+    atomic_store(&h->end, MIN(allocated, file_bytes + wanted_bytes));
+    (void)refill(h, file_bytes);
 }
 
 static uint64_t needed_bytes(const struct headroom *h, uint64_t txn_bytes) {
-    return least(txn_bytes, h->wanted_bytes / 2 * 3) + least(h->wanted_bytes / SLACK_SHARE, SLACK_MAX);
+    return MIN(txn_bytes, h->wanted_bytes / 2 * 3) + MIN(h->wanted_bytes / SLACK_SHARE, SLACK_MAX);
 }
 
 /* LMDB does not reveal where a commit writes its pages. */
@@ -88,7 +99,10 @@ void headroom_yield(struct headroom *h, uint64_t file_bytes, uint64_t txn_bytes)
     if (missing == 0 || missing > headroom_bytes(h, file_bytes)) {
         return;
     }
-    if (fstat(h->fd, &st) == 0 && ftruncate(h->fd, st.st_size) == 0) {
+    if (fstat(h->fd, &st) != 0) {
+        return;
+    }
+    if (ftruncate(h->fd, st.st_size) == 0) {
         atomic_store(&h->end, 0);
     }
 }

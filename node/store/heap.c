@@ -8,6 +8,8 @@
 #include <uthash.h>
 
 #include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/store/store_impl.h"
 
@@ -70,14 +72,21 @@ static struct slice slice_of(const MDB_val *v) {
 /* Verifies and decodes a row of the usage table. */
 static int usage_read(const MDB_val *key, const MDB_val *value, int64_t *ret_live, int64_t *ret_bytes) {
     const uint8_t *p = value->mv_data;
-    if (key->mv_size != KEY_SIZE || get_u64(key->mv_data) == UINT64_MAX ||
-        value->mv_size != USAGE_SIZE + TXN_SUM_SIZE ||
-        get_u64(p + USAGE_SIZE) != store_row_sum(USAGE_TABLE, slice_of(key), (struct slice){p, USAGE_SIZE})) {
+    if (key->mv_size != KEY_SIZE || get_u64(key->mv_data) == UINT64_MAX) {
+        return MDB_CORRUPTED;
+    }
+    if (value->mv_size != USAGE_SIZE + TXN_SUM_SIZE) {
+        return MDB_CORRUPTED;
+    }
+    if (get_u64(p + USAGE_SIZE) != store_row_sum(USAGE_TABLE, slice_of(key), (struct slice){p, USAGE_SIZE})) {
         return MDB_CORRUPTED;
     }
     *ret_live = get_u32(p);
     *ret_bytes = get_u32(p + 4);
-    return *ret_live <= *ret_bytes ? 0 : MDB_CORRUPTED;
+    if (*ret_live > *ret_bytes) {
+        return MDB_CORRUPTED;
+    }
+    return 0;
 }
 
 /* A reader must not read h->next, which the writer's thread changes. */
@@ -107,7 +116,7 @@ void heap_end(struct heap_txn *t, bool committed) {
 
 /* ---- counting ---------------------------------------------------------------------------------------------------- */
 
-static int note(struct heap_txn *t, uint64_t segment, int64_t live, int64_t bytes) {
+static int note_change(struct heap_txn *t, uint64_t segment, int64_t live, int64_t bytes) {
     struct heap_change *c;
     HASH_FIND(hh, t->changes, &segment, sizeof(segment), c);
     if (!c) {
@@ -131,7 +140,10 @@ static int usage_get(const struct heap_txn *t, uint64_t segment, int64_t *ret_li
     if (rc == 0) {
         return usage_read(&k, &value, ret_live, ret_bytes);
     }
-    return rc == MDB_NOTFOUND ? 0 : rc;
+    if (rc == MDB_NOTFOUND) {
+        return 0;
+    }
+    return rc;
 }
 
 static int put_usage(struct heap_txn *t, uint64_t segment, int64_t live, int64_t bytes) {
@@ -146,44 +158,51 @@ static int put_usage(struct heap_txn *t, uint64_t segment, int64_t live, int64_t
     return mdb_put(t->txn, t->heap->usage, &k, &v, 0);
 }
 
-/* Applies a change to the usage table, and deletes the segment if it has no live bytes left. */
-static int count_segment(struct heap_txn *t, struct heap_change *c) {
+static int delete_segment(struct heap_txn *t, uint64_t segment, bool has_usage) {
     uint8_t key[KEY_SIZE];
-    MDB_val k = segment_key(key, c->segment);
-    int64_t live, bytes;
-    int rc = usage_get(t, c->segment, &live, &bytes);
-    if (rc != 0) {
-        return rc;
+    MDB_val k = segment_key(key, segment);
+    int rc = mdb_del(t->txn, t->heap->segments, &k, NULL);
+    if (rc == 0 && has_usage) {
+        rc = mdb_del(t->txn, t->heap->usage, &k, NULL);
     }
-    int64_t all = bytes + c->bytes, left = live + c->live;
+    if (rc == MDB_NOTFOUND) {
+        return MDB_CORRUPTED;
+    }
+    return rc;
+}
+
+/* Applies a change to the usage table, and deletes the segment if it has no live bytes left. */
+static int count_segment(struct heap_txn *t, struct heap_change *change) {
+    int64_t live, bytes;
+    TRY(usage_get(t, change->segment, &live, &bytes));
+    int64_t left = live + change->live;
     if (left < 0) {
         return MDB_CORRUPTED;
     }
     if (left == 0) {
-        c->bytes = -bytes;
-        rc = mdb_del(t->txn, t->heap->segments, &k, NULL);
-        rc = rc == 0 && bytes > 0 ? mdb_del(t->txn, t->heap->usage, &k, NULL) : rc;
-        return rc == MDB_NOTFOUND ? MDB_CORRUPTED : rc;
+        change->bytes = -bytes;
+        return delete_segment(t, change->segment, bytes > 0);
     }
-    return put_usage(t, c->segment, left, all);
+    return put_usage(t, change->segment, left, bytes + change->bytes);
 }
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
 static int put_segment(struct heap_txn *t, const MDB_val *bytes) {
     uint8_t key[KEY_SIZE];
-    MDB_val k = segment_key(key, t->next), v = *bytes;
-    uint32_t size = (uint32_t)bytes->mv_size;
-    int rc = mdb_put(t->txn, t->heap->segments, &k, &v, 0);
-    rc = rc ? rc : note(t, t->next, 0, size);
-    t->next++;
-    return rc;
+    const uint64_t segment = t->next++;
+    MDB_val k = segment_key(key, segment), v = *bytes;
+    TRY(mdb_put(t->txn, t->heap->segments, &k, &v, 0));
+    return note_change(t, segment, 0, (uint32_t)bytes->mv_size);
 }
 
 static int flush(struct heap_txn *t) {
     const MDB_val bytes = {.mv_size = t->used, .mv_data = t->filling};
     t->used = 0;
-    return bytes.mv_size > 0 ? put_segment(t, &bytes) : 0;
+    if (bytes.mv_size > 0) {
+        return put_segment(t, &bytes);
+    }
+    return 0;
 }
 
 /* The content of one record in a segment. */
@@ -207,64 +226,61 @@ static void write_record(uint8_t *at, const struct record *r) {
 /* A record above HEAP_SEGMENT bytes gets a segment of its own. */
 static int append_large(struct heap_txn *t, const struct record *r, struct pointer *out) {
     uint32_t size = record_size(r->key.size, value_size(r));
-    int rc = flush(t);
-    uint8_t *record = rc == 0 ? malloc(size) : NULL;
+    TRY(flush(t));
+    uint8_t *record = malloc(size);
     if (!record) {
-        return rc ? rc : ENOMEM;
+        return ENOMEM;
     }
     write_record(record, r);
     *out = (struct pointer){.segment = t->next, .size = value_size(r)};
-    rc = put_segment(t, &(const MDB_val){.mv_size = size, .mv_data = record});
+    int rc = put_segment(t, &(const MDB_val){.mv_size = size, .mv_data = record});
     free(record);
     return rc;
 }
 
 static int append(struct heap_txn *t, const struct record *r, struct pointer *out) {
     uint32_t size = record_size(r->key.size, value_size(r));
-    int rc = 0;
     if (size > HEAP_SEGMENT) {
-        rc = append_large(t, r, out);
-        return rc ? rc : note(t, out->segment, size, 0);
+        TRY(append_large(t, r, out));
+        return note_change(t, out->segment, size, 0);
     }
     if (t->used + size > HEAP_SEGMENT) {
-        rc = flush(t);
+        TRY(flush(t));
     }
     if (!t->filling) {
         t->filling = malloc(HEAP_SEGMENT);
     }
-    if (rc != 0 || !t->filling) {
-        return rc ? rc : ENOMEM;
+    if (!t->filling) {
+        return ENOMEM;
     }
     write_record(t->filling + t->used, r);
     *out = (struct pointer){.segment = t->next, .offset = t->used, .size = value_size(r)};
     t->used += size;
-    return note(t, out->segment, size, 0);
+    return note_change(t, out->segment, size, 0);
 }
 
-static int put_pointer(MDB_cursor *cursor, enum txn_table table, MDB_val *key, const struct pointer *p) {
+static int put_pointer(MDB_cursor *cursor, enum txn_table table, MDB_val *key, const struct pointer *pointer) {
     uint8_t stored[POINTER_SIZE + TXN_SUM_SIZE];
     MDB_val v = {.mv_size = sizeof(stored), .mv_data = stored};
     stored[0] = HEAP_POINTER;
-    put_u64(stored + 1, p->segment);
-    put_u32(stored + 9, p->offset);
-    put_u32(stored + 13, p->size);
+    put_u64(stored + 1, pointer->segment);
+    put_u32(stored + 9, pointer->offset);
+    put_u32(stored + 13, pointer->size);
     put_u64(stored + POINTER_SIZE, store_row_sum(table, slice_of(key), (struct slice){stored, POINTER_SIZE}));
     return mdb_cursor_put(cursor, key, &v, 0);
 }
 
 static int put_plain(MDB_cursor *cursor, MDB_val *key, struct slice value, struct slice sum) {
     MDB_val v = {.mv_size = 1 + value.size + sum.size};
-    int rc = mdb_cursor_put(cursor, key, &v, MDB_RESERVE);
-    if (rc == 0) {
-        *(uint8_t *)v.mv_data = HEAP_PLAIN;
-        store_join((uint8_t *)v.mv_data + 1, value, sum);
-    }
-    return rc;
+    TRY(mdb_cursor_put(cursor, key, &v, MDB_RESERVE));
+    *(uint8_t *)v.mv_data = HEAP_PLAIN;
+    store_join((uint8_t *)v.mv_data + 1, value, sum);
+    return 0;
 }
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-/* Decodes a row's tag and pointer. *ret_is is false if the value is in the row itself. */
+/* Decodes a row's tag and pointer. *ret_is is false if the value is in the row. The only error is HEAP_ROW_CORRUPT. */
 static int read_pointer(enum txn_table table, const MDB_val *key, const MDB_val *stored, bool *ret_is,
                         struct pointer *out) {
     const uint8_t *bytes = stored->mv_data;
@@ -272,15 +288,16 @@ static int read_pointer(enum txn_table table, const MDB_val *key, const MDB_val 
         return HEAP_ROW_CORRUPT;
     }
     *ret_is = bytes[0] == HEAP_POINTER;
-    if (*ret_is &&
-        (stored->mv_size != POINTER_SIZE + TXN_SUM_SIZE ||
-         get_u64(bytes + POINTER_SIZE) != store_row_sum(table, slice_of(key), (struct slice){bytes, POINTER_SIZE}))) {
+    if (!*ret_is) {
+        return 0;
+    }
+    if (stored->mv_size != POINTER_SIZE + TXN_SUM_SIZE) {
         return HEAP_ROW_CORRUPT;
     }
-    if (*ret_is) {
-        *out =
-            (struct pointer){.segment = get_u64(bytes + 1), .offset = get_u32(bytes + 9), .size = get_u32(bytes + 13)};
+    if (get_u64(bytes + POINTER_SIZE) != store_row_sum(table, slice_of(key), (struct slice){bytes, POINTER_SIZE})) {
+        return HEAP_ROW_CORRUPT;
     }
+    *out = (struct pointer){.segment = get_u64(bytes + 1), .offset = get_u32(bytes + 9), .size = get_u32(bytes + 13)};
     return 0;
 }
 
@@ -292,7 +309,10 @@ static int segment_bytes(const struct heap_txn *t, uint64_t segment, MDB_val *ou
         return 0;
     }
     int rc = mdb_get(t->txn, t->heap->segments, &k, out);
-    return rc == MDB_NOTFOUND ? HEAP_ROW_CORRUPT : rc;
+    if (rc == MDB_NOTFOUND) {
+        return HEAP_ROW_CORRUPT;
+    }
+    return rc;
 }
 
 static bool is_record_of(const uint8_t *record, enum txn_table table, const MDB_val *key, uint32_t size) {
@@ -305,24 +325,18 @@ int heap_follow(struct heap_txn *t, enum txn_table table, const MDB_val *key, co
     struct pointer p;
     MDB_val segment;
     bool is_pointer;
-    int rc = read_pointer(table, key, stored, &is_pointer, &p);
-    if (rc == 0 && !is_pointer) {
+    TRY(read_pointer(table, key, stored, &is_pointer, &p));
+    if (!is_pointer) {
         *ret_value = (struct slice){(const uint8_t *)stored->mv_data + 1, stored->mv_size - 1};
         return 0;
     }
-    rc = rc ? rc : segment_bytes(t, p.segment, &segment);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(segment_bytes(t, p.segment, &segment));
     uint64_t size = (uint64_t)RECORD_HEAD + key->mv_size + p.size;
     if (p.offset + size > segment.mv_size) {
         return HEAP_ROW_CORRUPT;
     }
     const uint8_t *record;
-    rc = map_read(t->read, (const uint8_t *)segment.mv_data + p.offset, (size_t)size, &record);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(map_read(t->read, (const uint8_t *)segment.mv_data + p.offset, (size_t)size, &record));
     if (!is_record_of(record, table, key, p.size)) {
         return HEAP_ROW_CORRUPT;
     }
@@ -336,13 +350,19 @@ int heap_forget(struct heap_txn *t, enum txn_table table, const MDB_val *key, co
     struct pointer p;
     MDB_val segment;
     bool is_pointer;
-    int rc = read_pointer(table, key, stored, &is_pointer, &p);
-    if (rc == 0 && is_pointer) {
-        rc = segment_bytes(t, p.segment, &segment);
-        rc = rc ? rc : note(t, p.segment, -(int64_t)record_size(key->mv_size, p.size), 0);
-        t->dropped += p.size;
+    /* A row with a bad pointer or a missing segment can be deleted too. */
+    if (read_pointer(table, key, stored, &is_pointer, &p) != 0 || !is_pointer) {
+        return 0;
     }
-    return rc == HEAP_ROW_CORRUPT ? 0 : rc; /* a row with a bad pointer or a missing segment can be deleted too */
+    t->dropped += p.size;
+    int rc = segment_bytes(t, p.segment, &segment);
+    if (rc == HEAP_ROW_CORRUPT) {
+        return 0;
+    }
+    if (rc != 0) {
+        return rc;
+    }
+    return note_change(t, p.segment, -(int64_t)record_size(key->mv_size, p.size), 0);
 }
 
 int heap_put(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_val *key, struct slice value,
@@ -351,19 +371,16 @@ int heap_put(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_v
     MDB_val stored;
     int rc = mdb_cursor_get(cursor, key, &stored, MDB_SET);
     if (rc == 0) {
-        rc = heap_forget(t, table, key, &stored);
-    } else if (rc == MDB_NOTFOUND) {
-        rc = 0;
-    }
-    if (rc != 0) {
+        TRY(heap_forget(t, table, key, &stored));
+    } else if (rc != MDB_NOTFOUND) {
         return rc;
     }
     if (value.size < HEAP_VALUE_MIN) {
         return put_plain(cursor, key, value, sum);
     }
-    rc = append(t, &(const struct record){table, slice_of(key), value, sum}, &p);
     t->appended += value.size;
-    return rc ? rc : put_pointer(cursor, table, key, &p);
+    TRY(append(t, &(const struct record){table, slice_of(key), value, sum}, &p));
+    return put_pointer(cursor, table, key, &p);
 }
 
 /* ---- compaction -------------------------------------------------------------------------------------------------- */
@@ -379,9 +396,14 @@ static int points_here(MDB_cursor *cursor, enum txn_table table, MDB_val *key, u
     if (rc == MDB_NOTFOUND) {
         return 0;
     }
-    rc = rc ? rc : read_pointer(table, key, &stored, &is_pointer, &p);
-    *ret_yes = rc == 0 && is_pointer && p.segment == segment && p.offset == offset;
-    return rc == HEAP_ROW_CORRUPT ? 0 : rc;
+    if (rc != 0) {
+        return rc;
+    }
+    if (read_pointer(table, key, &stored, &is_pointer, &p) != 0) {
+        return 0;
+    }
+    *ret_yes = is_pointer && p.segment == segment && p.offset == offset;
+    return 0;
 }
 
 /* Parses the record at offset `at`. Returns false if it is malformed or truncated. */
@@ -403,11 +425,32 @@ static bool record_at(const MDB_val *segment, size_t at, struct record *out) {
  */
 static int segment_read(const struct heap_txn *t, MDB_val *segment) {
     const uint8_t *bytes;
-    int rc = map_read(t->read, segment->mv_data, segment->mv_size, &bytes);
-    if (rc == 0) {
-        *segment = to_val(bytes, segment->mv_size);
+    TRY(map_read(t->read, segment->mv_data, segment->mv_size, &bytes));
+    *segment = to_val(bytes, segment->mv_size);
+    return 0;
+}
+
+static int move_live_records(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t segment, uint64_t *ret_moved) {
+    MDB_val bytes;
+    struct record r;
+    TRY(segment_bytes(t, segment, &bytes));
+    TRY(segment_read(t, &bytes));
+    size_t at = 0;
+    while (at < bytes.mv_size && record_at(&bytes, at, &r)) {
+        MDB_val key = {.mv_size = r.key.size, .mv_data = (uint8_t *)bytes.mv_data + at + RECORD_HEAD};
+        uint32_t size = record_size(r.key.size, value_size(&r));
+        struct pointer p;
+        bool live;
+        TRY(points_here(cursors[r.table], r.table, &key, segment, (uint32_t)at, &live));
+        if (live) {
+            *ret_moved += size;
+            TRY(append(t, &r, &p));
+            TRY(put_pointer(cursors[r.table], r.table, &key, &p));
+            TRY(note_change(t, segment, -(int64_t)size, 0));
+        }
+        at += size;
     }
-    return rc;
+    return 0;
 }
 
 /*
@@ -416,27 +459,12 @@ static int segment_read(const struct heap_txn *t, MDB_val *segment) {
  * can still locate them.
  */
 static int move_segment(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t segment, uint64_t *ret_moved) {
-    MDB_val bytes;
-    struct record r;
-    int rc = segment_bytes(t, segment, &bytes);
-    rc = rc ? rc : segment_read(t, &bytes);
-    size_t at = 0;
-    while (rc == 0 && at < bytes.mv_size && record_at(&bytes, at, &r)) {
-        MDB_val key = {.mv_size = r.key.size, .mv_data = (uint8_t *)bytes.mv_data + at + RECORD_HEAD};
-        uint32_t size = record_size(r.key.size, value_size(&r));
-        struct pointer p;
-        bool live;
-        rc = points_here(cursors[r.table], r.table, &key, segment, (uint32_t)at, &live);
-        if (rc == 0 && live) {
-            rc = append(t, &r, &p);
-            rc = rc ? rc : put_pointer(cursors[r.table], r.table, &key, &p);
-            rc = rc ? rc : note(t, segment, -(int64_t)size, 0);
-            *ret_moved += size;
-        }
-        at += size;
-    }
+    int rc = move_live_records(t, cursors, segment, ret_moved);
     map_read_end(t->read);
-    return rc == HEAP_ROW_CORRUPT ? 0 : rc; /* reads of the affected rows report the corruption */
+    if (rc == HEAP_ROW_CORRUPT) {
+        return 0; /* reads of the affected rows report the corruption */
+    }
+    return rc;
 }
 
 /* Whether more than `parts` of a segment from an earlier transaction are garbage, after this transaction's changes. */
@@ -444,13 +472,12 @@ static int sparse(const struct heap_txn *t, const MDB_val *key, const MDB_val *u
                   uint64_t *ret_segment, bool *ret_sparse) {
     struct heap_change *c;
     int64_t live, bytes;
-    int rc = usage_read(key, usage, &live, &bytes);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(usage_read(key, usage, &live, &bytes));
     uint64_t segment = get_u64(key->mv_data);
     HASH_FIND(hh, t->changes, &segment, sizeof(segment), c);
-    live += c ? c->live : 0;
+    if (c) {
+        live += c->live;
+    }
     *ret_segment = segment;
     *ret_sparse = live > 0 && (bytes - live) * PARTS > bytes * parts; /* count_segment() deletes an empty one */
     return 0;
@@ -458,9 +485,9 @@ static int sparse(const struct heap_txn *t, const MDB_val *key, const MDB_val *u
 
 /* The bytes that this transaction may compact. Deletions count too, because a full disk admits no other writes. */
 static uint64_t moves_max(const struct heap_txn *t, uint64_t space_bytes) {
-    uint64_t dropped = t->dropped < HEAP_DROPPED_MAX ? t->dropped : HEAP_DROPPED_MAX;
-    uint64_t earned = t->appended > dropped ? t->appended : dropped;
-    return earned < space_bytes / SPACE_OF_MOVE ? earned : space_bytes / SPACE_OF_MOVE;
+    uint64_t dropped = MIN(t->dropped, HEAP_DROPPED_MAX);
+    uint64_t earned = MAX(t->appended, dropped);
+    return MIN(earned, space_bytes / SPACE_OF_MOVE);
 }
 
 /* Compacts sparse segments. Each transaction continues where the previous one stopped, and wraps around. */
@@ -469,11 +496,9 @@ static int sweep(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t most, 
     uint8_t from[KEY_SIZE];
     uint64_t moved = 0;
     MDB_cursor *cursor;
-    int rc = mdb_cursor_open(t->txn, h->usage, &cursor);
-    if (rc != 0) {
-        return rc;
-    }
-    for (uint32_t i = 0; i < SWEEP_MAX && rc == 0 && moved < most; i++) {
+    int rc = 0;
+    TRY(mdb_cursor_open(t->txn, h->usage, &cursor));
+    for (uint32_t i = 0; i < SWEEP_MAX && moved < most; i++) {
         MDB_val key = segment_key(from, h->sweep), usage;
         bool is_sparse;
         rc = mdb_cursor_get(cursor, &key, &usage, MDB_SET_RANGE);
@@ -483,10 +508,19 @@ static int sweep(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t most, 
             break;
         }
         uint64_t segment = 0;
-        rc = rc ? rc : sparse(t, &key, &usage, parts, &segment, &is_sparse);
+        if (rc == 0) {
+            rc = sparse(t, &key, &usage, parts, &segment, &is_sparse);
+        }
         h->sweep = segment + 1;
-        if (rc == 0 && is_sparse) {
-            rc = move_segment(t, cursors, segment, &moved);
+        if (rc != 0) {
+            break;
+        }
+        if (!is_sparse) {
+            continue;
+        }
+        rc = move_segment(t, cursors, segment, &moved);
+        if (rc != 0) {
+            break;
         }
     }
     mdb_cursor_close(cursor);
@@ -514,23 +548,22 @@ int heap_reclaim(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t step_b
 uint64_t heap_copied_bytes(const struct heap_txn *t, size_t page_size) {
     const uint64_t scattered = (uint64_t)HASH_COUNT(t->changes) * HEAP_DBS * page_size;
     const uint64_t all = t->heap->bytes / TABLES_SHARE;
-    return scattered < all ? scattered : all;
+    return MIN(scattered, all);
 }
 
 int heap_prepare(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t space_bytes) {
     const uint64_t most = moves_max(t, space_bytes);
     struct heap *h = t->heap;
     struct heap_change *c, *next;
-    int rc = 0;
     CHECK(h->live <= h->bytes);
     if (most > 0 && h->bytes - h->live > h->live + HEAP_GARBAGE_MIN) {
-        rc = sweep(t, cursors, most, SPARSE_PARTS);
+        TRY(sweep(t, cursors, most, SPARSE_PARTS));
     }
-    rc = rc ? rc : flush(t);
+    TRY(flush(t));
     HASH_ITER(hh, t->changes, c, next) {
-        rc = rc ? rc : count_segment(t, c);
+        TRY(count_segment(t, c));
     }
-    return rc;
+    return 0;
 }
 
 /* ---- opening ----------------------------------------------------------------------------------------------------- */
@@ -539,11 +572,8 @@ static int count_all(struct heap *h, MDB_txn *txn) {
     MDB_cursor *cursor;
     MDB_val key, value;
     *h = (struct heap){.segments = h->segments, .usage = h->usage, .next = NO_SEGMENT + 1};
-    int rc = mdb_cursor_open(txn, h->usage, &cursor);
-    if (rc != 0) {
-        return rc;
-    }
-    rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
+    TRY(mdb_cursor_open(txn, h->usage, &cursor));
+    int rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
     while (rc == 0) {
         int64_t live, bytes;
         rc = usage_read(&key, &value, &live, &bytes);
@@ -556,11 +586,15 @@ static int count_all(struct heap *h, MDB_txn *txn) {
         rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT);
     }
     mdb_cursor_close(cursor);
-    return rc == MDB_NOTFOUND ? 0 : rc;
+    if (rc == MDB_NOTFOUND) {
+        return 0;
+    }
+    return rc;
 }
 
 /* Whether the pointer leads to the row's record. After a read error, the record is assumed to be there. */
-static bool lies_there(const struct heap_txn *t, enum txn_table table, const MDB_val *key, const struct pointer *p) {
+static bool pointer_is_valid(const struct heap_txn *t, enum txn_table table, const MDB_val *key,
+                             const struct pointer *p) {
     MDB_val segment;
     const uint8_t *record;
     size_t head = RECORD_HEAD + key->mv_size;
@@ -584,10 +618,10 @@ static int recount_row(struct heap_txn *t, enum txn_table table, MDB_cursor *cur
     bool is_pointer;
     int rc = read_pointer(table, key, stored, &is_pointer, &p);
     if (rc != 0 || !is_pointer || p.segment == NO_SEGMENT) {
-        return rc == HEAP_ROW_CORRUPT ? 0 : rc;
+        return 0;
     }
-    if (lies_there(t, table, key, &p)) {
-        return note(t, p.segment, record_size(key->mv_size, p.size), 0);
+    if (pointer_is_valid(t, table, key, &p)) {
+        return note_change(t, p.segment, record_size(key->mv_size, p.size), 0);
     }
     MDB_val k = {.mv_size = key->mv_size, .mv_data = own};
     memcpy(own, key->mv_data, key->mv_size);
@@ -598,57 +632,82 @@ static int recount_row(struct heap_txn *t, enum txn_table table, MDB_cursor *cur
 static int recount_rows(struct heap_txn *t, enum txn_table table, MDB_dbi rows) {
     MDB_cursor *cursor;
     MDB_val key, stored;
-    int rc = mdb_cursor_open(t->txn, rows, &cursor);
-    if (rc != 0) {
-        return rc;
-    }
-    rc = mdb_cursor_get(cursor, &key, &stored, MDB_FIRST);
+    TRY(mdb_cursor_open(t->txn, rows, &cursor));
+    int rc = mdb_cursor_get(cursor, &key, &stored, MDB_FIRST);
     while (rc == 0) {
         rc = recount_row(t, table, cursor, &key, &stored);
-        rc = rc ? rc : mdb_cursor_get(cursor, &key, &stored, MDB_NEXT);
+        if (rc != 0) {
+            break;
+        }
+        rc = mdb_cursor_get(cursor, &key, &stored, MDB_NEXT);
     }
     mdb_cursor_close(cursor);
-    return rc == MDB_NOTFOUND ? 0 : rc;
+    if (rc == MDB_NOTFOUND) {
+        return 0;
+    }
+    return rc;
 }
 
 /* Writes the usage rows, and deletes the segments that no row points into. */
 static int recount_segments(struct heap_txn *t) {
     MDB_cursor *cursor;
     MDB_val key, bytes;
-    int rc = mdb_cursor_open(t->txn, t->heap->segments, &cursor);
-    if (rc != 0) {
-        return rc;
-    }
-    rc = mdb_cursor_get(cursor, &key, &bytes, MDB_FIRST);
+    TRY(mdb_cursor_open(t->txn, t->heap->segments, &cursor));
+    int rc = mdb_cursor_get(cursor, &key, &bytes, MDB_FIRST);
     while (rc == 0) {
         struct heap_change *c = NULL;
         uint64_t segment = key.mv_size == KEY_SIZE ? get_u64(key.mv_data) : NO_SEGMENT;
         HASH_FIND(hh, t->changes, &segment, sizeof(segment), c);
-        rc = c ? put_usage(t, segment, c->live, (int64_t)bytes.mv_size) : mdb_cursor_del(cursor, 0);
-        rc = rc ? rc : mdb_cursor_get(cursor, &key, &bytes, MDB_NEXT);
+        if (c) {
+            rc = put_usage(t, segment, c->live, (int64_t)bytes.mv_size);
+        } else {
+            rc = mdb_cursor_del(cursor, 0);
+        }
+        if (rc != 0) {
+            break;
+        }
+        rc = mdb_cursor_get(cursor, &key, &bytes, MDB_NEXT);
     }
     mdb_cursor_close(cursor);
-    return rc == MDB_NOTFOUND ? 0 : rc;
+    if (rc == MDB_NOTFOUND) {
+        return 0;
+    }
+    return rc;
+}
+
+static int recount_tables(struct heap_txn *t, const MDB_dbi *tables) {
+    TRY(mdb_drop(t->txn, t->heap->usage, 0));
+    for (enum txn_table table = 0; table < TABLE_COUNT; table++) {
+        if (heap_serves(table)) {
+            TRY(recount_rows(t, table, tables[table]));
+        }
+    }
+    return recount_segments(t);
 }
 
 static int recount(struct heap *h, MDB_txn *txn, struct map_read *read, const MDB_dbi *tables) {
     struct heap_txn t = {.heap = h, .txn = txn, .read = read};
-    int rc = mdb_drop(txn, h->usage, 0);
-    for (enum txn_table i = 0; i < TABLE_COUNT && rc == 0; i++) {
-        rc = heap_serves(i) ? recount_rows(&t, i, tables[i]) : 0;
-    }
-    rc = rc ? rc : recount_segments(&t);
+    int rc = recount_tables(&t, tables);
     heap_end(&t, false);
     return rc;
 }
 
+static int open_tables(struct heap *h, MDB_txn *txn) {
+    TRY(mdb_dbi_open(txn, "heap", MDB_CREATE, &h->segments));
+    return mdb_dbi_open(txn, "heap usage", MDB_CREATE, &h->usage);
+}
+
 int heap_open(struct heap *h, MDB_txn *txn, struct map_read *read, const MDB_dbi *tables, bool again) {
-    int rc = mdb_dbi_open(txn, "heap", MDB_CREATE, &h->segments);
-    rc = rc ? rc : mdb_dbi_open(txn, "heap usage", MDB_CREATE, &h->usage);
-    rc = rc ? rc : again ? MDB_CORRUPTED : count_all(h, txn);
-    if (rc == MDB_CORRUPTED) {
-        rc = recount(h, txn, read, tables);
-        rc = rc ? rc : count_all(h, txn);
+    int rc = open_tables(h, txn);
+    if (rc == 0 && !again) {
+        rc = count_all(h, txn);
+        if (rc == 0) {
+            return 0;
+        }
     }
-    return rc;
+    if (rc != 0 && rc != MDB_CORRUPTED) {
+        return rc;
+    }
+    TRY(recount(h, txn, read, tables));
+    return count_all(h, txn);
 }

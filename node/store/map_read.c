@@ -64,7 +64,10 @@ static int read_file(const struct map_read *r, uint64_t offset, size_t size, uin
     if (mdb_env_get_fd(r->env, &fd) != 0) {
         return HEAP_ROW_CORRUPT;
     }
-    return file_read(fd, out, size, offset) ? 0 : HEAP_ROW_CORRUPT;
+    if (!file_read(fd, out, size, offset)) {
+        return HEAP_ROW_CORRUPT;
+    }
+    return 0;
 }
 
 static struct map_loan *loan_take(struct map_read *r, size_t size) {
@@ -123,7 +126,10 @@ int map_check_run(const struct map_read *r, const void *at, size_t size) {
     memcpy(&kind, head + PAGE_KIND_AT, sizeof(kind));
     memcpy(&count, head + PAGE_COUNT_AT, sizeof(count));
     bool fits = count == (PAGE_HEAD - 1 + size) / stat.ms_psize + 1;
-    return fits && number == offset / stat.ms_psize && kind == PAGE_OVERFLOW ? 0 : MDB_CORRUPTED;
+    if (!fits || number != offset / stat.ms_psize || kind != PAGE_OVERFLOW) {
+        return MDB_CORRUPTED;
+    }
+    return 0;
 }
 
 int map_read(struct map_read *r, const void *at, size_t size, const uint8_t **ret_bytes) {
@@ -143,9 +149,12 @@ int map_read(struct map_read *r, const void *at, size_t size, const uint8_t **re
 }
 
 int map_read_into(const struct map_read *r, const void *at, size_t size, uint8_t *out, const uint8_t **ret_bytes) {
-    const bool reads = in_map(r, at);
-    *ret_bytes = reads ? out : at;
-    return reads ? read_file(r, (uint64_t)((const uint8_t *)at - r->base), size, out) : 0;
+    if (!in_map(r, at)) {
+        *ret_bytes = at;
+        return 0;
+    }
+    *ret_bytes = out;
+    return read_file(r, (uint64_t)((const uint8_t *)at - r->base), size, out);
 }
 
 void map_read_end(struct map_read *r) {

@@ -11,10 +11,10 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/store/file_read_internal.h"
 #include "node/store/store_impl.h"
-#include "crypto/minmax.h"
 
 #define META_MAGIC 0xBEEFC0DEu
 #define META_VERSION 1
@@ -146,14 +146,14 @@ static void page_corrupt(struct look *l, uint64_t page, const char *reason) {
     corrupt(l, page * l->page_size, reason);
 }
 
-static void lost(const struct tree *t, struct key_range b) {
+static void lost(const struct tree *t, struct key_range bounds) {
     const struct pages_visit *v = t->look->options->visit;
     if (v && v->lost && !t->is_free) {
-        v->lost(v->ctx, t->named ? &t->name : NULL, b.first, b.last);
+        v->lost(v->ctx, t->named ? &t->name : NULL, bounds.first, bounds.last);
     }
 }
 
-static bool over(struct look *l) {
+static bool must_stop(struct look *l) {
     if (!l->given_up && l->reads >= l->reads_at_clock + READS_PER_CLOCK) {
         l->reads_at_clock = l->reads;
         l->given_up = (l->until_ns != 0 && now_ns() >= l->until_ns) || (l->reads_max != 0 && l->reads >= l->reads_max);
@@ -278,50 +278,50 @@ static bool has_valid_size(const struct tree *t, struct slice key) {
     return key.size > 0 && key.size <= TXN_KEY_MAX;
 }
 
-static int compare(const struct tree *t, struct slice x, struct slice y) {
+static int compare(const struct tree *t, struct slice a, struct slice b) {
     if (t->head.flags & TREE_NUMBERS) {
-        uint64_t left = key_number(x), right = key_number(y);
+        uint64_t left = key_number(a), right = key_number(b);
         return (left > right) - (left < right);
     }
-    size_t common = MIN(x.size, y.size);
+    size_t common = MIN(a.size, b.size);
     if (common > 0) {
-        int order = memcmp(x.bytes, y.bytes, common);
+        int order = memcmp(a.bytes, b.bytes, common);
         if (order != 0) {
             return order;
         }
     }
-    return (x.size > y.size) - (x.size < y.size);
+    return (a.size > b.size) - (a.size < b.size);
 }
 
 /*
  * Checks that the nodes fill the page from its upper end without gaps, and that their keys ascend within the bounds.
  * LMDB ignores the first key of a branch page, which stands for the lower bound.
  */
-static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool leaf, struct key_range b) {
+static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool leaf, struct key_range bounds) {
     const struct look *l = t->look;
     const struct page_head h = head_of(page);
-    struct slice before = b.first;
+    struct slice before = bounds.first;
     size_t bytes = 0;
     for (size_t i = 0; i < node_count(&h); i++) {
-        struct page_node n;
+        struct page_node node;
         bool first = i == 0;
-        if (!node_at(l, page, i, leaf, &n)) {
+        if (!node_at(l, page, i, leaf, &node)) {
             return "an entry extends beyond its page";
         }
-        bytes += n.bytes;
+        bytes += node.bytes;
         if (first && !leaf) {
             continue;
         }
         int order = -1;
         if (before.size > 0) {
-            order = compare(t, before, n.key);
+            order = compare(t, before, node.key);
         }
         bool ascends = order < 0 || (first && order == 0);
-        bool below_limit = b.last.size == 0 || compare(t, n.key, b.last) < 0;
-        if (!has_valid_size(t, n.key) || !ascends || !below_limit) {
+        bool below_limit = bounds.last.size == 0 || compare(t, node.key, bounds.last) < 0;
+        if (!has_valid_size(t, node.key) || !ascends || !below_limit) {
             return "the keys of the page are out of order";
         }
-        before = n.key;
+        before = node.key;
     }
     if (bytes != (size_t)(l->page_size - h.u.free_space.upper)) {
         return "the entries of the page overlap or leave gaps";
@@ -337,7 +337,7 @@ static void check_tree(struct look *l, const struct tree_head *head, const struc
  * Queues a corrupt overflow header for rewriting. That removes the time limit, because only a complete check shows that
  * the page has no other use.
  */
-static void look_at_exact_head(struct look *l, uint64_t first, uint64_t count) {
+static void check_exact_head(struct look *l, uint64_t first, uint64_t count) {
     const struct page_head right = {.number = first, .kind = KIND_OVERFLOW, .u.pages = (uint32_t)count};
     struct page_head h;
     if (file_read(l->fd, &h, sizeof(h), first * l->page_size) && h.number == first && h.kind == right.kind &&
@@ -355,10 +355,10 @@ static void look_at_exact_head(struct look *l, uint64_t first, uint64_t count) {
  * Checks the overflow run of a large value, and returns false if the value is lost. A run may be longer than its value
  * needs, because LMDB keeps the pages when a smaller value overwrites a larger one.
  */
-static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_node *n, uint64_t *ret_offset) {
+static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_node *node, uint64_t *ret_offset) {
     struct look *l = t->look;
     struct page_head h;
-    uint64_t first = u64_at(n->data), count = ((uint64_t)PAGE_HEAD - 1 + n->size) / l->page_size + 1;
+    uint64_t first = u64_at(node->data), count = ((uint64_t)PAGE_HEAD - 1 + node->size) / l->page_size + 1;
     *ret_offset = first * l->page_size + PAGE_HEAD;
     if (first > l->last_page || (first + count) * l->page_size > l->file_bytes) {
         page_corrupt(l, leaf, "the file is truncated within a large value");
@@ -370,7 +370,7 @@ static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_
     }
     l->reads++;
     if (l->options->exact_runs && t->named) {
-        look_at_exact_head(l, first, count);
+        check_exact_head(l, first, count);
         t->overflows += count;
         return true;
     }
@@ -406,7 +406,7 @@ static void check_free_list(struct tree *t, uint64_t leaf, const uint8_t *data, 
     }
 }
 
-static void look_at_free_run(struct tree *t, uint64_t leaf, uint64_t offset, uint32_t size) {
+static void check_free_run(struct tree *t, uint64_t leaf, uint64_t offset, uint32_t size) {
     uint8_t *data = malloc(size);
     if (!data) {
         t->look->error = ERR_NOMEM;
@@ -470,82 +470,82 @@ static void visit_row(struct look *l, struct pages_row *row) {
     free(value);
 }
 
-static void check_entry(struct tree *t, const uint8_t *page, uint64_t number, const struct page_node *n) {
+static void check_entry(struct tree *t, const uint8_t *page, uint64_t number, const struct page_node *node) {
     struct look *l = t->look;
     const struct pages_visit *v = l->options->visit;
-    struct pages_row row = {.table = t->name, .key = n->key, .stored = {n->data, n->size}};
+    struct pages_row row = {.table = t->name, .key = node->key, .stored = {node->data, node->size}};
     t->entries++;
-    row.offset = number * l->page_size + (uint64_t)(n->data - page);
-    if (n->flags & NODE_BIG) {
-        if (!check_overflow_run(t, number, n, &row.offset)) {
-            lost(t, (struct key_range){n->key, {0}});
+    row.offset = number * l->page_size + (uint64_t)(node->data - page);
+    if (node->flags & NODE_BIG) {
+        if (!check_overflow_run(t, number, node, &row.offset)) {
+            lost(t, (struct key_range){node->key, {0}});
             return;
         }
         row.stored.bytes = NULL;
     }
     if (t->is_free) {
-        if (n->flags & NODE_BIG) {
-            look_at_free_run(t, number, row.offset, n->size);
+        if (node->flags & NODE_BIG) {
+            check_free_run(t, number, row.offset, node->size);
         } else {
-            check_free_list(t, number, n->data, n->size);
+            check_free_list(t, number, node->data, node->size);
         }
     } else if (!t->named) {
         struct tree_head head;
-        if (n->flags != NODE_TREE || n->size != sizeof(head)) {
+        if (node->flags != NODE_TREE || node->size != sizeof(head)) {
             page_corrupt(l, number, "a table has no header");
             lost(t, (struct key_range){{0}, {0}});
             return;
         }
-        memcpy(&head, n->data, sizeof(head));
-        check_tree(l, &head, &n->key, false);
+        memcpy(&head, node->data, sizeof(head));
+        check_tree(l, &head, &node->key, false);
     } else if (v && v->row) {
         visit_row(l, &row);
     }
 }
 
 /* The key bounds of child `index` of a branch page. */
-static struct key_range bounds_of(const struct look *l, const uint8_t *page, size_t index, struct key_range b) {
+static struct key_range bounds_of(const struct look *l, const uint8_t *page, size_t index, struct key_range bounds) {
     const struct page_head h = head_of(page);
-    struct page_node n;
+    struct page_node node;
     if (index > 0) {
-        CHECK(node_at(l, page, index, false, &n));
-        b.first = n.key;
+        CHECK(node_at(l, page, index, false, &node));
+        bounds.first = node.key;
     }
     if (index + 1 < node_count(&h)) {
-        CHECK(node_at(l, page, index + 1, false, &n));
-        b.last = n.key;
+        CHECK(node_at(l, page, index + 1, false, &node));
+        bounds.last = node.key;
     }
-    return b;
+    return bounds;
 }
 
-static void check_page(struct tree *t, uint64_t number, unsigned depth, struct key_range b);
+static void check_page(struct tree *t, uint64_t number, unsigned depth, struct key_range bounds);
 
-static void look_below(struct tree *t, const uint8_t *page, uint64_t number, unsigned depth, struct key_range b) {
+static void check_nodes(struct tree *t, const uint8_t *page, uint64_t number, unsigned depth, struct key_range bounds) {
     const struct page_head h = head_of(page);
     bool leaf = depth == t->head.depth;
     t->branches += !leaf;
     t->leaves += leaf;
     for (size_t i = 0; i < node_count(&h) && t->look->error == 0; i++) {
-        struct page_node n;
-        CHECK(node_at(t->look, page, i, leaf, &n));
-        struct key_range keys = {n.key, n.key};
+        struct page_node node;
+        CHECK(node_at(t->look, page, i, leaf, &node));
+        struct key_range keys = {node.key, node.key};
         if (!leaf) {
-            keys = bounds_of(t->look, page, i, b);
+            keys = bounds_of(t->look, page, i, bounds);
         }
         if (!is_wanted(t, keys.first, keys.last)) {
             t->partial = true;
         } else if (leaf) {
-            check_entry(t, page, number, &n);
-        } else if (over(t->look)) {
+            check_entry(t, page, number, &node);
+        } else if (must_stop(t->look)) {
             leave_out(t, keys.first);
         } else {
-            check_page(t, n.child, depth + 1, keys);
+            check_page(t, node.child, depth + 1, keys);
         }
     }
 }
 
 /* Reads and validates a tree page. Returns a description of the fault, or NULL. */
-static const char *load_page(const struct tree *t, uint64_t number, bool leaf, struct key_range b, uint8_t *page) {
+static const char *load_page(const struct tree *t, uint64_t number, bool leaf, struct key_range bounds, uint8_t *page) {
     const struct look *l = t->look;
     if ((number + 1) * l->page_size > l->file_bytes) {
         return "the file is truncated";
@@ -557,10 +557,10 @@ static const char *load_page(const struct tree *t, uint64_t number, bool leaf, s
     if (fault) {
         return fault;
     }
-    return nodes_fault(t, page, leaf, b);
+    return nodes_fault(t, page, leaf, bounds);
 }
 
-static void check_page(struct tree *t, uint64_t number, unsigned depth, struct key_range b) {
+static void check_page(struct tree *t, uint64_t number, unsigned depth, struct key_range bounds) {
     struct look *l = t->look;
     bool claimed = claim(l, number, 1);
     uint8_t *page = malloc(l->page_size);
@@ -571,13 +571,13 @@ static void check_page(struct tree *t, uint64_t number, unsigned depth, struct k
     l->reads++;
     const char *fault = "the page is out of range or referenced twice";
     if (claimed) {
-        fault = load_page(t, number, depth == t->head.depth, b, page);
+        fault = load_page(t, number, depth == t->head.depth, bounds, page);
     }
     if (fault) {
         page_corrupt(l, number, fault);
-        lost(t, b);
+        lost(t, bounds);
     } else {
-        look_below(t, page, number, depth, b);
+        check_nodes(t, page, number, depth, bounds);
     }
     free(page);
 }
@@ -710,7 +710,7 @@ static bool read_live_meta(struct look *l, struct meta *out) {
     return !l->corrupt && l->error == 0;
 }
 
-static void look_at_all(struct look *l) {
+static void check_trees(struct look *l) {
     static const struct slice none = {0};
     const struct pages_visit *v = l->options->visit;
     struct meta meta;
@@ -750,7 +750,7 @@ static void look_at_all(struct look *l) {
         l->until_ns = 0;
         l->given_up = false;
     }
-    if (!over(l)) {
+    if (!must_stop(l)) {
         check_tree(l, &meta.trees[FREE_TREE], NULL, true);
     }
 }
@@ -809,7 +809,7 @@ static int check_file(struct look *l) {
             l->until_ns = now_ns() + l->options->timeout_ns;
         }
         l->reads_max = l->options->reads_max;
-        look_at_all(l);
+        check_trees(l);
     }
     if (l->heads.size > 0 && !l->corrupt && !l->given_up && l->error == 0) {
         rewrite_heads(l);

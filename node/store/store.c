@@ -13,13 +13,11 @@ void store_close(struct store *s) {
 
 int store_begin(struct store *s, bool write, struct txn **ret_txn) {
     struct txn *t;
-    int rc = s->ops->begin(s, write, &t);
-    if (rc == 0) {
-        CHECK(t->ops);
-        CHECK(t->write == write);
-        *ret_txn = t;
-    }
-    return rc;
+    TRY(s->ops->begin(s, write, &t));
+    CHECK(t->ops);
+    CHECK(t->write == write);
+    *ret_txn = t;
+    return 0;
 }
 
 int store_commit(struct txn *t) {
@@ -49,19 +47,31 @@ uint64_t store_used_bytes(const struct store *s) {
 }
 
 uint64_t store_spare_bytes(const struct store *s) {
-    return s->ops->spare_bytes ? s->ops->spare_bytes(s) : 0;
+    if (!s->ops->spare_bytes) {
+        return 0;
+    }
+    return s->ops->spare_bytes(s);
 }
 
 bool store_return_space(struct store *s, bool all) {
-    return s->ops->give_back && s->ops->give_back(s, all);
+    if (!s->ops->give_back) {
+        return false;
+    }
+    return s->ops->give_back(s, all);
 }
 
 int store_reclaim(struct store *s, uint64_t allowed_bytes, uint64_t step_bytes) {
-    return s->ops->reclaim ? s->ops->reclaim(s, allowed_bytes, step_bytes) : 0;
+    if (!s->ops->reclaim) {
+        return 0;
+    }
+    return s->ops->reclaim(s, allowed_bytes, step_bytes);
 }
 
 uint64_t store_position(const struct store *s) {
-    return s->ops->position ? s->ops->position(s) : 0;
+    if (!s->ops->position) {
+        return 0;
+    }
+    return s->ops->position(s);
 }
 
 bool store_checking(const struct store *s) {

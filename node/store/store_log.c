@@ -19,10 +19,10 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/store/store_impl.h"
 #include "node/store/wal_internal.h"
-#include "crypto/minmax.h"
 
 /* A record is a series of operations: type (1), table (1), key size (2), value size (4), key, value. */
 #define OP_PUT 1
@@ -86,10 +86,10 @@ struct log_txn {
 
 /* ---- positions in the log ---- */
 
-static void place_encode(uint8_t out[PLACE_SIZE], const struct place *p) {
-    put_u64(out, p->segment);
-    put_u32(out + 8, p->offset);
-    put_u32(out + 12, p->size);
+static void place_encode(uint8_t out[PLACE_SIZE], const struct place *place) {
+    put_u64(out, place->segment);
+    put_u32(out + 8, place->offset);
+    put_u32(out + 12, place->size);
 }
 
 static struct place place_decode(struct slice value) {
@@ -121,9 +121,9 @@ struct op {
 };
 
 /* Parses the operation at *at and advances past it. */
-static int op_next(const struct wal_record *r, uint32_t *at, struct op *out) {
-    const uint8_t *p = r->body + *at;
-    uint32_t left = r->size - *at;
+static int op_next(const struct wal_record *record, uint32_t *at, struct op *out) {
+    const uint8_t *p = record->body + *at;
+    uint32_t left = record->size - *at;
     if (left < OP_HEAD) {
         return ERR_CORRUPT;
     }
@@ -141,7 +141,7 @@ static int op_next(const struct wal_record *r, uint32_t *at, struct op *out) {
     return 0;
 }
 
-static int row_again(struct log_store *s, const struct op *op) {
+static int replay_row(struct log_store *s, const struct op *op) {
     int rc = rows_writable(s);
     if (rc == 0 && op->kind == OP_PUT) {
         rc = txn_put_stored(s->rows_txn, op->table, op->key, op->value, (struct slice){0});
@@ -158,13 +158,13 @@ static int row_again(struct log_store *s, const struct op *op) {
     return rc;
 }
 
-static int record_rows(void *ctx, const struct wal_record *r) {
+static int record_rows(void *ctx, const struct wal_record *record) {
     struct log_store *s = ctx;
-    for (uint32_t at = 0; at < r->size;) {
+    for (uint32_t at = 0; at < record->size;) {
         struct op op;
-        TRY(op_next(r, &at, &op));
+        TRY(op_next(record, &at, &op));
         if (op.table != TABLE_LOG) {
-            TRY(row_again(s, &op));
+            TRY(replay_row(s, &op));
         }
     }
     return 0;
@@ -183,7 +183,7 @@ static int rows_catch_up(struct log_store *s) {
 
 /* ---- the index ---- */
 
-static int note_left(struct log_txn *t, const struct place *p) {
+static int note_left(struct log_txn *t, const struct place *place) {
     if (t->left_count == t->left_capacity) {
         size_t capacity = t->left_capacity ? t->left_capacity * 2 : 16;
         struct place *larger = realloc(t->left, capacity * sizeof(*larger));
@@ -193,7 +193,7 @@ static int note_left(struct log_txn *t, const struct place *p) {
         t->left = larger;
         t->left_capacity = capacity;
     }
-    t->left[t->left_count++] = *p;
+    t->left[t->left_count++] = *place;
     return 0;
 }
 
@@ -205,15 +205,15 @@ static int index_leave(struct log_txn *t, struct slice key) {
     return note_left(t, &p);
 }
 
-static int index_put(struct log_txn *t, struct slice key, const struct place *p) {
+static int index_put(struct log_txn *t, struct slice key, const struct place *place) {
     uint8_t stored[PLACE_SIZE];
     int rc = index_leave(t, key);
     if (rc != 0 && rc != ERR_NOT_FOUND) {
         return rc;
     }
-    place_encode(stored, p);
+    place_encode(stored, place);
     TRY(txn_put_stored(t->index, TABLE_LOG, key, (struct slice){stored, sizeof(stored)}, (struct slice){0}));
-    t->added += VALUE_BYTES(p->size);
+    t->added += VALUE_BYTES(place->size);
     return 0;
 }
 
@@ -232,27 +232,27 @@ static void index_settle(const struct log_txn *t, uint64_t segment) {
 }
 
 /* Appends an operation to the pending record. *ret_offset is the file offset of its value. */
-static int record_op(struct wal *w, uint8_t kind, enum txn_table table, struct slice key, struct slice value,
+static int record_op(struct wal *wal, uint8_t kind, enum txn_table table, struct slice key, struct slice value,
                      struct slice sum, uint32_t *ret_offset) {
     uint8_t head[OP_HEAD] = {kind, (uint8_t)table};
     uint32_t behind;
     put_u16(head + 2, (uint16_t)key.size);
     put_u32(head + 4, (uint32_t)(value.size + sum.size));
-    TRY(wal_append(w, head, sizeof(head), ret_offset));
-    TRY(wal_append(w, key.bytes, key.size, ret_offset));
-    TRY(wal_append(w, value.bytes, value.size, ret_offset));
-    return wal_append(w, sum.bytes, sum.size, &behind);
+    TRY(wal_append(wal, head, sizeof(head), ret_offset));
+    TRY(wal_append(wal, key.bytes, key.size, ret_offset));
+    TRY(wal_append(wal, value.bytes, value.size, ret_offset));
+    return wal_append(wal, sum.bytes, sum.size, &behind);
 }
 
 /* ---- carrying long-lived values forward ---- */
 
-static int carry_record(void *ctx, const struct wal_record *r) {
+static int carry_record(void *ctx, const struct wal_record *record) {
     struct log_txn *t = ctx;
     struct log_store *s = t->store;
-    for (uint32_t at = 0; at < r->size;) {
+    for (uint32_t at = 0; at < record->size;) {
         struct op op;
-        TRY(op_next(r, &at, &op));
-        const struct place old = {r->segment, r->offset + op.value_offset, (uint32_t)op.value.size};
+        TRY(op_next(record, &at, &op));
+        const struct place old = {record->segment, record->offset + op.value_offset, (uint32_t)op.value.size};
         struct place p = {wal_segment(s->wal), 0, old.size};
         struct slice stored;
         if (op.kind != OP_PUT || op.table != TABLE_LOG) {
@@ -599,25 +599,25 @@ static const struct store_ops log_store_ops = {
 
 /* ---- opening ---- */
 
-static int replay_into_index(struct log_txn *t, const struct wal_record *r, const struct op *op) {
+static int replay_into_index(struct log_txn *t, const struct wal_record *record, const struct op *op) {
     if (op->kind == OP_DEL) {
         return index_del(t, op->key);
     }
-    const struct place p = {r->segment, r->offset + op->value_offset, (uint32_t)op->value.size};
+    const struct place p = {record->segment, record->offset + op->value_offset, (uint32_t)op->value.size};
     TRY(index_put(t, op->key, &p));
-    wal_add_live(t->store->wal, r->segment, VALUE_BYTES(p.size));
+    wal_add_live(t->store->wal, record->segment, VALUE_BYTES(p.size));
     return 0;
 }
 
-static int record_index(void *ctx, const struct wal_record *r) {
+static int record_index(void *ctx, const struct wal_record *record) {
     struct log_txn *t = ctx;
-    for (uint32_t at = 0; at < r->size;) {
+    for (uint32_t at = 0; at < record->size;) {
         struct op op;
-        TRY(op_next(r, &at, &op));
+        TRY(op_next(record, &at, &op));
         if (op.table != TABLE_LOG) {
             continue;
         }
-        int rc = replay_into_index(t, r, &op);
+        int rc = replay_into_index(t, record, &op);
         if (rc == ERR_INVALID) {
             return ERR_CORRUPT;
         }
@@ -703,18 +703,18 @@ static int read_mark(struct log_store *s, struct wal_losses *ret_losses) {
  * Stores the range of lost records, so that it is still reported after the files that revealed it are reused. Corrupt
  * or missing LMDB rows may stem from any record, so all records then count as lost.
  */
-static int note_lost(struct log_store *s, struct store_report *r, bool rows_whole) {
+static int note_lost(struct log_store *s, struct store_report *report, bool rows_whole) {
     struct txn *t;
     if (!rows_whole) {
-        store_report_records(r, 1, MAX(wal_last(s->wal), 1));
+        store_report_records(report, 1, MAX(wal_last(s->wal), 1));
     }
-    bool found = r->last_record > 0;
+    bool found = report->last_record > 0;
     if (s->lost_last > 0) {
-        store_report_records(r, s->lost_first, s->lost_last);
-        store_report_noted(r);
+        store_report_records(report, s->lost_first, s->lost_last);
+        store_report_noted(report);
     }
-    s->lost_first = r->first_record;
-    s->lost_last = r->last_record;
+    s->lost_first = report->first_record;
+    s->lost_last = report->last_record;
     if (!found) {
         return 0;
     }
@@ -755,13 +755,13 @@ int store_open_log_on(struct store *rows, struct wal_files *files, uint32_t segm
 
 int store_open_log(const struct store_options *options, struct store_report *report, struct store **ret_store) {
     struct store_report unseen = {.text = ""};
-    struct store_report *r = report ? report : &unseen;
+    struct store_report *findings = report ? report : &unseen;
     struct wal_files *files = NULL;
     struct store *rows;
-    TRY(store_open_lmdb_unlocked(options, r, &rows));
+    TRY(store_open_lmdb_unlocked(options, findings, &rows));
     int rc = wal_files_open(options->path, &files);
     if (rc == 0) {
-        rc = store_open_log_on(rows, files, options->segment_bytes, r, ret_store);
+        rc = store_open_log_on(rows, files, options->segment_bytes, findings, ret_store);
     }
     if (rc != 0) {
         wal_files_close(files);

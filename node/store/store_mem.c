@@ -14,10 +14,10 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/store/heap_internal.h"
 #include "node/store/store_impl.h"
-#include "crypto/minmax.h"
 
 #define LMDB_PAGE 4096
 #define LMDB_PAGE_HEAD 16

@@ -20,10 +20,10 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/store/disk_budget.h"
-#include "node/store/bulk_read_internal.h"
-#include "node/store/store_impl.h"
 #include "crypto/minmax.h"
+#include "node/store/bulk_read_internal.h"
+#include "node/store/disk_budget.h"
+#include "node/store/store_impl.h"
 
 #define PATH_SIZE 4096
 #define MAP_STEP 65536 /* a multiple of every page size */
@@ -424,7 +424,10 @@ static bool span_give_back(struct store *base, bool all) {
 static int span_reclaim(struct store *base, uint64_t allowed_bytes, uint64_t step_bytes) {
     struct span_store *s = (struct span_store *)base;
     for (unsigned i = 0; i < atomic_load(&s->count); i++) {
-        TRY(store_reclaim(s->files[i].store, allowed_bytes, step_bytes));
+        int rc = store_reclaim(s->files[i].store, allowed_bytes, step_bytes);
+        if (rc != 0) {
+            return rc; /* an error, or one step was taken */
+        }
     }
     return 0;
 }

@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/store/bulk_read_internal.h"
 #include "node/store/store_impl.h"
@@ -54,7 +55,10 @@ uint64_t store_row_sum(unsigned table, struct slice key, struct slice value) {
     put_u16(head + 1, (uint16_t)key.size);
     memcpy(head + ROW_HEAD, key.bytes, key.size);
     uint64_t sum = crc64_ecma_refl(0, head, ROW_HEAD + key.size);
-    return value.size > 0 ? crc64_ecma_refl(sum, value.bytes, value.size) : sum;
+    if (value.size > 0) {
+        return crc64_ecma_refl(sum, value.bytes, value.size);
+    }
+    return sum;
 }
 
 void store_join(uint8_t *out, struct slice a, struct slice b) {
@@ -83,8 +87,11 @@ static int verify(enum txn_table table, struct slice key, struct slice stored, s
 
 int txn_get_stored_into(struct txn *t, enum txn_table table, struct slice key, struct txn_destination to,
                         struct slice *ret_stored) {
+    if (t->error) {
+        return t->error;
+    }
     t->destination = to;
-    int rc = t->error ? t->error : txn_result(t, t->ops->get(t, table, key, ret_stored));
+    int rc = txn_result(t, t->ops->get(t, table, key, ret_stored));
     t->destination = (struct txn_destination){0};
     return rc;
 }
@@ -95,7 +102,10 @@ int txn_get_stored(struct txn *t, enum txn_table table, struct slice key, struct
 
 int txn_seek_stored(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key,
                     struct slice *ret_stored) {
-    return t->error ? t->error : txn_result(t, t->ops->seek(t, table, key, ret_key, ret_stored));
+    if (t->error) {
+        return t->error;
+    }
+    return txn_result(t, t->ops->seek(t, table, key, ret_key, ret_stored));
 }
 
 int txn_put_stored(struct txn *t, enum txn_table table, struct slice key, struct slice value, struct slice sum) {
@@ -117,16 +127,14 @@ int txn_get_into(struct txn *t, enum txn_table table, struct slice key, struct t
     if (!key_valid(key)) {
         return ERR_INVALID;
     }
-    int rc = txn_get_stored_into(t, table, key, to, ret_value ? &stored : NULL);
     if (!ret_value) {
-        return rc;
+        return txn_get_stored_into(t, table, key, to, NULL);
     }
-    rc = rc ? rc : verify(table, key, stored, &value);
-    if (rc == 0) {
-        t->lent_value = value;
-        *ret_value = value;
-    }
-    return rc;
+    TRY(txn_get_stored_into(t, table, key, to, &stored));
+    TRY(verify(table, key, stored, &value));
+    t->lent_value = value;
+    *ret_value = value;
+    return 0;
 }
 
 int txn_get(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_value) {
@@ -161,7 +169,7 @@ int txn_del(struct txn *t, enum txn_table table, struct slice key) {
 }
 
 uint64_t txn_space_left(const struct txn *t) {
-    const uint64_t taken = t->page_bytes > t->written_bytes ? t->page_bytes : t->written_bytes;
+    const uint64_t taken = MAX(t->page_bytes, t->written_bytes);
     if (t->space_bytes == 0) {
         return UINT64_MAX;
     }
@@ -232,7 +240,7 @@ int txn_next(struct txn *t, enum txn_table table, struct slice key, struct slice
 
 /* key <= last, or key starts with last. */
 static bool within_range(struct slice key, struct slice last) {
-    size_t common = key.size < last.size ? key.size : last.size;
+    size_t common = MIN(key.size, last.size);
     return common == 0 || memcmp(key.bytes, last.bytes, common) <= 0;
 }
 
@@ -246,15 +254,16 @@ int txn_del_range(struct txn *t, enum txn_table table, struct slice first, struc
     while (deleted < max) {
         struct slice key;
         int rc = txn_seek(t, table, first, &key, NULL);
-        if (rc == ERR_NOT_FOUND || (rc == 0 && !within_range(key, last))) {
+        if (rc == ERR_NOT_FOUND) {
             break;
-        }
-        if (rc == 0) {
-            rc = txn_del(t, table, key);
         }
         if (rc != 0) {
             return rc;
         }
+        if (!within_range(key, last)) {
+            break;
+        }
+        TRY(txn_del(t, table, key));
         deleted++;
     }
     CHECK(deleted <= max);

@@ -7,10 +7,10 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/minmax.h"
 #include "node/base/buf.h"
 #include "node/store/file_read_internal.h"
 #include "node/store/format.h"
-#include "crypto/minmax.h"
 
 #define PATH_SIZE 4096
 #define MAGIC JOURNAL_FORMAT_PREFIX STORE_FORMAT_TEXT(JOURNAL_FORMAT) "\0\0\0\0"

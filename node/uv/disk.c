@@ -6,10 +6,10 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 
-#include "node/uv/address_space_internal.h"
-#include "node/uv/fingerprint_internal.h"
-#include "node/uv/disk_internal.h"
 #include "crypto/minmax.h"
+#include "node/uv/address_space_internal.h"
+#include "node/uv/disk_internal.h"
+#include "node/uv/fingerprint_internal.h"
 
 /* Time limit of the page check of the chunk store, which may fill the disk. Corruption beyond it is found during use.
  */

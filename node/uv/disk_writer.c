@@ -2,6 +2,7 @@
 #include <sys/prctl.h>
 #include <time.h>
 
+#include "crypto/minmax.h"
 #include "node/uv/disk_internal.h"
 
 #define NS_PER_MS UINT64_C(1000000)
@@ -28,7 +29,10 @@ static size_t batch_max(enum disk_env env) {
 }
 
 uint64_t writer_free_bytes(const struct writer *w) {
-    return atomic_load(&w->refusing) || atomic_load(&w->paused) ? 0 : atomic_load(&w->free_bytes);
+    if (atomic_load(&w->refusing) || atomic_load(&w->paused)) {
+        return 0;
+    }
+    return atomic_load(&w->free_bytes);
 }
 
 /* Updates every store on the writer's file system. The lock keeps an older measurement from replacing a newer one. A
@@ -87,7 +91,10 @@ static uint64_t writer_timeout_ns(const struct writer *w) {
         return w->gives_more ? GIVE_MORE_NS : REFRESH_IDLE_NS;
     }
     CHECK(w->waiting_count > 0);
-    return w->urgent || now_ns >= w->due_ns ? 0 : w->due_ns - now_ns;
+    if (w->urgent || now_ns >= w->due_ns) {
+        return 0;
+    }
+    return w->due_ns - now_ns;
 }
 
 static void writer_gather(struct writer *w) {
@@ -114,7 +121,7 @@ static bool writer_take(struct writer *w, struct op_queue *ret_ops) {
         ops_push(ret_ops, ops_pop(&w->queue));
     }
     if (w->env == DISK_LOG && count > 0) {
-        w->gather_ns = count < GATHER_NS_MAX / GATHER_NS_PER_OP ? count * GATHER_NS_PER_OP : GATHER_NS_MAX;
+        w->gather_ns = MIN(count * GATHER_NS_PER_OP, GATHER_NS_MAX);
     }
     w->was_urgent = w->urgent;
     bool stop = w->stop;
@@ -141,7 +148,10 @@ static int writer_reclaim(struct writer *w, uint64_t allowed_bytes) {
         return 0;
     }
     int rc = store_reclaim(w->disk->stores[w->env], allowed_bytes, step_bytes);
-    return rc == ERR_NO_SPACE ? 0 : rc;
+    if (rc == ERR_NO_SPACE) {
+        return 0;
+    }
+    return rc;
 }
 
 uint64_t disk_used_bytes(const struct disk *d) {
@@ -162,12 +172,16 @@ static int writer_give_back(struct writer *w) {
     const uint64_t allowed_bytes = disk_budget_waste(&usage);
     const bool is_limited = w->env == DISK_META || writer_needs_spare(w);
     CHECK(!w->txn);
-    int steps = is_limited ? writer_reclaim(w, allowed_bytes) : 0;
+    int steps = 0;
+    if (is_limited) {
+        steps = writer_reclaim(w, allowed_bytes);
+    }
     if (steps < 0) {
         return steps;
     }
     usage.spare[use] = store_spare_bytes(store);
-    w->gives_more = store_return_space(store, disk_budget_returns_all(&usage, use)) || steps > 0;
+    const bool has_more = store_return_space(store, disk_budget_returns_all(&usage, use));
+    w->gives_more = has_more || steps > 0;
     w->gave_back_ns = uv_hrtime();
     writer_refresh(w);
     return 0;
@@ -175,10 +189,14 @@ static int writer_give_back(struct writer *w) {
 
 /* A removal that keeps a version copies it. On a nearly full disk, further writes wait until that is reclaimed. */
 static int writer_keep_reserve(struct writer *w) {
-    bool more = w->env == DISK_META && !w->was_urgent;
-    for (int i = 0; i < DISK_RECLAIM_STEPS_MAX && more && writer_needs_spare(w); i++) {
+    if (w->env != DISK_META || w->was_urgent) {
+        return 0;
+    }
+    for (int i = 0; i < DISK_RECLAIM_STEPS_MAX && writer_needs_spare(w); i++) {
         TRY(writer_give_back(w));
-        more = w->gives_more;
+        if (!w->gives_more) {
+            break;
+        }
     }
     return 0;
 }
@@ -188,10 +206,7 @@ static int writer_commit(struct writer *w) {
     CHECK(txn);
     uint64_t bytes = store_txn_bytes(txn), began_ns = uv_hrtime();
     w->txn = NULL;
-    int rc = store_commit(txn);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(store_commit(txn));
     atomic_store(&w->paused, false);
     w->holds_plain = false;
     w->waiting_count = 0;
@@ -219,19 +234,15 @@ static int writer_run_latest(struct writer *w, struct disk_op *op) {
     if (w->txn) {
         return op_run(w->txn, op);
     }
-    int rc = store_begin(w->disk->stores[w->env], false, &txn);
-    if (rc != 0) {
-        return rc;
-    }
-    rc = op->run(txn, op);
+    TRY(store_begin(w->disk->stores[w->env], false, &txn));
+    int rc = op->run(txn, op);
     store_abort(txn);
     return rc;
 }
 
 static int writer_run_write(struct writer *w, struct disk_op *op) {
-    int rc = w->txn ? 0 : store_begin(w->disk->stores[w->env], true, &w->txn);
-    if (rc != 0) {
-        return rc;
+    if (!w->txn) {
+        TRY(store_begin(w->disk->stores[w->env], true, &w->txn));
     }
     if (w->env == DISK_META) {
         store_limit_txn(w->txn, disk_budget_txn_space(writer_free_bytes(w)));
@@ -249,14 +260,16 @@ static int writer_run_write(struct writer *w, struct disk_op *op) {
 
 static int writer_run(struct writer *w, struct disk_op *op) {
     int rc = 0;
+    if (op->kind == OP_WRITE && !w->holds_plain) {
+        writer_report(w); /* earlier operations need not wait for this one's commit */
+    }
     if (op->kind == OP_LATEST) {
         op->status = writer_run_latest(w, op);
+    } else if (w->refuses && op->refusable) {
+        op->status = ERR_NO_SPACE;
     } else {
-        if (op->kind == OP_WRITE && !w->holds_plain) {
-            writer_report(w); /* earlier operations need not wait for this one's commit */
-        }
-        op->status = w->refuses && op->refusable ? ERR_NO_SPACE : 0;
-        rc = op->status == 0 ? writer_run_write(w, op) : 0;
+        op->status = 0;
+        rc = writer_run_write(w, op);
     }
     ops_push(&w->run, op);
     return rc;
@@ -287,15 +300,13 @@ static int writer_settle(struct writer *w, bool all_run) {
 }
 
 static int writer_run_all(struct writer *w, struct op_queue *ops) {
-    struct disk_op *op;
-    int rc = 0;
-    for (size_t count = 1; rc == 0 && (op = ops_pop(ops)) != NULL; count++) {
-        rc = writer_run(w, op);
-        if (rc == 0 && (count % REPORT_OPS == 0 || writer_full(w))) {
-            rc = writer_settle(w, false);
+    for (size_t count = 1; ops->first; count++) {
+        TRY(writer_run(w, ops_pop(ops)));
+        if (count % REPORT_OPS == 0 || writer_full(w)) {
+            TRY(writer_settle(w, false));
         }
     }
-    return rc ? rc : writer_settle(w, true);
+    return writer_settle(w, true);
 }
 
 /* Aborts the failed transaction, and runs its operations again ahead of `ops`. */
@@ -321,7 +332,10 @@ static int writer_retry(struct writer *w, struct op_queue *ops, bool refuse) {
 /* Returns whether it has paused. */
 static bool writer_await_space(struct writer *w) {
     bool paused = false;
-    while (!file_system_accepts_writes(w->dir) && writer_pause(w)) {
+    while (!file_system_accepts_writes(w->dir)) {
+        if (!writer_pause(w)) {
+            break;
+        }
         paused = true;
     }
     w->probed_ns = uv_hrtime();
@@ -345,42 +359,56 @@ static int writer_recover(struct writer *w, struct op_queue *ops) {
     atomic_store(&w->refusing, true);
     w->probed_ns = uv_hrtime();
     rc = writer_retry(w, ops, true);
-    for (bool again = true; again && rc == ERR_NO_SPACE && w->waiting_count == 0;) {
-        again = writer_await_space(w); /* without a pause, the cause is not a full disk, or the node is stopping */
+    while (rc == ERR_NO_SPACE && w->waiting_count == 0) {
+        const bool paused = writer_await_space(w);
         rc = writer_retry(w, ops, true);
+        if (!paused) {
+            break; /* the cause is not a full disk, or the node is stopping */
+        }
     }
     return rc;
 }
 
-void writer_main(void *writer) {
-    struct writer *w = writer;
+/* Runs batches until the writer is stopped or fails. */
+static int writer_loop(struct writer *w) {
     struct op_queue ops;
-    int rc = 0;
-    (void)prctl(PR_SET_NAME, "shoal-writer");
-    w->may_pause = w->disk->waits_for_space;
-    while (rc == 0 && writer_take(w, &ops)) {
-        rc = writer_run_all(w, &ops);
-        rc = rc == ERR_NO_SPACE ? writer_recover(w, &ops) : rc;
-        if (rc == 0 && uv_hrtime() - w->refreshed_ns >= REFRESH_BUSY_NS) {
+    while (writer_take(w, &ops)) {
+        int rc = writer_run_all(w, &ops);
+        if (rc == ERR_NO_SPACE) {
+            rc = writer_recover(w, &ops);
+        }
+        if (rc != 0) {
+            return rc;
+        }
+        if (uv_hrtime() - w->refreshed_ns >= REFRESH_BUSY_NS) {
             writer_refresh(w);
         }
-        if (rc == 0 && !w->txn && uv_hrtime() - w->gave_back_ns >= (w->gives_more ? GIVE_MORE_NS : GIVE_BACK_NS)) {
-            rc = writer_give_back(w);
+        const uint64_t interval_ns = w->gives_more ? GIVE_MORE_NS : GIVE_BACK_NS;
+        if (!w->txn && uv_hrtime() - w->gave_back_ns >= interval_ns) {
+            TRY(writer_give_back(w));
         }
     }
+    return 0;
+}
+
+void writer_main(void *writer) {
+    struct writer *w = writer;
+    (void)prctl(PR_SET_NAME, "shoal-writer");
+    w->may_pause = w->disk->waits_for_space;
+    int rc = writer_loop(w);
     if (w->txn) {
         store_abort(w->txn); /* this writer or another one has failed */
         w->txn = NULL;
     }
-    if (rc != 0 && rc != ERR_NO_SPACE && rc != ERR_NO_FILES && rc != ERR_NOMEM) {
-        store_suspect(w->disk->stores[w->env]);
+    if (rc == 0) {
+        return;
     }
     if (rc == ERR_NO_SPACE) {
         atomic_store(&w->refusing, true); /* so that the node's last message names this store */
+    } else if (rc != ERR_NO_FILES && rc != ERR_NOMEM) {
+        store_suspect(w->disk->stores[w->env]);
     }
-    if (rc != 0) {
-        disk_fail(w->disk, rc);
-    }
+    disk_fail(w->disk, rc);
 }
 
 /* ---- on the loop ---- */

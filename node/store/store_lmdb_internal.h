@@ -1,0 +1,64 @@
+/* The state that an LMDB store (store_lmdb.c) shares with its transactions (store_lmdb_txn.c). */
+#ifndef SHOAL_STORE_LMDB_INTERNAL_H
+#define SHOAL_STORE_LMDB_INTERNAL_H
+
+#include <lmdb.h>
+#include <stdatomic.h>
+
+#include "node/store/format.h"
+#include "node/store/headroom_internal.h"
+#include "node/store/heap_internal.h"
+#include "node/store/holes_internal.h"
+#include "node/store/lmdb_env_internal.h"
+#include "node/store/store_impl.h"
+
+#define PATH_SIZE 4096
+#define FORMAT_VALUE STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT)
+#define FORMAT_VALUE_SPAN STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_SPAN)
+#define FORMAT_VALUE_FORMS STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_FORMS)
+
+struct lmdb_store {
+    struct store base;
+    char path[PATH_SIZE];
+    MDB_env *env;
+    const uint8_t *map;
+    size_t page_size;
+    int lock_fd;
+    bool limited; /* the check at opening had limits */
+    bool rested;  /* the last close was clean */
+    atomic_bool checking, suspected;
+    struct pages_position checked; /* by store_check_slice() */
+    unsigned slices;
+    bool bulk;
+    bool may_span; /* the caller knows STORE_FORMAT_SPAN */
+    unsigned recorded_files;
+    uint64_t evicted_bytes; /* of a bulk store: up to this offset nothing is left to evict */
+    MDB_dbi tables[TABLE_COUNT];
+    MDB_dbi format_table;
+    struct heap heap;
+    struct holes holes;
+    bool unpinned; /* the last commit was that of lmdb_txn_unpin() */
+    struct headroom headroom;
+    struct space_wait space_wait;
+};
+
+/* The size of the file up to its last page, including free pages and holes. */
+uint64_t lmdb_file_bytes(const struct lmdb_store *s);
+
+/* A key or value that points to `text`, without its NUL. */
+MDB_val lmdb_text(const char *text);
+bool lmdb_is_text(MDB_val value, const char *text);
+
+/* Implements store_begin(). */
+int lmdb_store_begin(struct store *base, bool write, struct txn **ret_txn);
+
+/* ---- writes that return LMDB's error codes ---- */
+
+/* Records a FORMAT_VALUE. Never lowers the format: STORE_FORMAT_FORMS includes the others. */
+int lmdb_raise_format(const struct lmdb_store *s, MDB_txn *txn, const char *format);
+/* Moves about `step_bytes` of live values out of sparse segments. The heap must have garbage. */
+int lmdb_txn_compact(struct txn *base, uint64_t step_bytes);
+/* Makes the transaction's commit release the pages that the previous commit has freed. */
+int lmdb_txn_unpin(struct txn *base);
+
+#endif
