@@ -15,7 +15,10 @@ static enum disk_level refusal_level(unsigned traits, bool leading) {
     if (traits & COMMAND_ADDS_BYTES) {
         return leading ? DISK_LEVEL_NO_DATA : DISK_LEVEL_NO_REPLICATION;
     }
-    return traits & COMMAND_KEEPS_BYTES ? DISK_LEVEL_ONLY_PURGES : DISK_LEVEL_NO_ENTRIES;
+    if (traits & COMMAND_KEEPS_BYTES) {
+        return DISK_LEVEL_ONLY_PURGES;
+    }
+    return DISK_LEVEL_NO_ENTRIES;
 }
 
 enum disk_level admission_level_of(const struct groups *g, uint32_t node) {
@@ -31,11 +34,11 @@ enum disk_level admission_level_of(const struct groups *g, uint32_t node) {
 /* Returns whether the voters with this flag have a reachable majority only with nodes at `level` or beyond. */
 static bool quorum_is_full(const struct replica *r, uint8_t flag, enum disk_level level) {
     const struct groups *g = r->groups;
-    const struct raft_config *c = raft_config(r->raft);
+    const struct raft_config *config = raft_config(r->raft);
     uint32_t voters = 0, reachable = 0, full = 0;
-    for (uint32_t i = 0; i < c->count; i++) {
-        const uint32_t node = c->replicas[i].node;
-        if (!(c->replicas[i].flags & flag)) {
+    for (uint32_t i = 0; i < config->count; i++) {
+        const uint32_t node = config->replicas[i].node;
+        if (!(config->replicas[i].flags & flag)) {
             continue;
         }
         voters++;
@@ -49,16 +52,19 @@ static bool quorum_is_full(const struct replica *r, uint8_t flag, enum disk_leve
 
 enum disk_env admission_full_env(const struct replica *r, const uint8_t *command, size_t size) {
     const struct groups *g = r->groups;
-    const struct disk *d = g->params.disk;
+    const struct disk *disk = g->params.disk;
     const unsigned traits = command_traits(command, size);
     const enum disk_level level = refusal_level(traits, true);
     const bool adds = traits & COMMAND_ADDS_BYTES;
     const uint64_t space = SPACE_OF_ENTRY * (uint64_t)size;
-    if (adds ? !disk_has_space(d, DISK_LOG, space) : disk_level(d, 0) >= level) {
+    if (!adds && disk_level(disk, 0) >= level) {
+        return DISK_LOG;
+    }
+    if (adds && !disk_has_space(disk, DISK_LOG, space)) {
         return DISK_LOG;
     }
     /* Entries that are in the logs but not yet applied will also need space in the state. */
-    if (adds && !disk_has_space(d, DISK_META, space + SPACE_OF_STATE * g->log.excess)) {
+    if (adds && !disk_has_space(disk, DISK_META, space + SPACE_OF_STATE * g->log.excess)) {
         return DISK_META;
     }
     if (quorum_is_full(r, RAFT_VOTER, level) || quorum_is_full(r, RAFT_VOTER_OLD, level)) {
@@ -71,13 +77,13 @@ enum disk_env admission_full_env(const struct replica *r, const uint8_t *command
 
 /* Returns the size of the entries that are not in the durable state yet, and may be applied to it. */
 static uint64_t unsaved_bytes(const struct replica *r) {
-    const struct raft_entry *e;
+    const struct raft_entry *entry;
     uint64_t bytes = 0;
     if (!r || r->missing != RAFT_INTACT) {
         return 0;
     }
-    for (uint64_t index = r->saved + 1; (e = raft_entry_at(r->raft, index)) != NULL; index++) {
-        bytes += e->size;
+    for (uint64_t index = r->saved + 1; (entry = raft_entry_at(r->raft, index)) != NULL; index++) {
+        bytes += entry->size;
     }
     return bytes;
 }
@@ -91,21 +97,24 @@ static uint64_t owed_bytes(const struct groups *g) {
     return bytes;
 }
 
-static bool is_stored(const struct replica *r, const struct raft_entry *e) {
-    const struct raft_entry *own = raft_entry_at(r->raft, e->index);
-    return e->index <= r->commit || (own && own->term == e->term);
+static bool is_stored(const struct replica *r, const struct raft_entry *entry) {
+    const struct raft_entry *own = raft_entry_at(r->raft, entry->index);
+    return entry->index <= r->commit || (own && own->term == entry->term);
 }
 
 /* A new leader's no-op entry is no larger than the election's own write. Without it, a swarm with full disks could not
  * serve reads after a restart. `pending_bytes` is the space that earlier entries and this one will still take. */
-static bool entry_fits(const struct disk *d, const struct raft_entry *e, uint64_t pending_bytes,
+static bool entry_fits(const struct disk *disk, const struct raft_entry *entry, uint64_t pending_bytes,
                        enum disk_level lowest) {
-    if (e->kind == RAFT_ENTRY_NOOP) {
+    if (entry->kind == RAFT_ENTRY_NOOP) {
         return true;
     }
-    const bool has_command = e->kind != RAFT_ENTRY_CONFIG && e->size > STAMP_SIZE;
-    const unsigned traits = has_command ? command_traits(e->data + STAMP_SIZE, e->size - STAMP_SIZE) : 0;
-    const enum disk_level level = disk_level(d, traits & COMMAND_ADDS_BYTES ? pending_bytes : 0);
+    const bool has_command = entry->kind != RAFT_ENTRY_CONFIG && entry->size > STAMP_SIZE;
+    unsigned traits = 0;
+    if (has_command) {
+        traits = command_traits(entry->data + STAMP_SIZE, entry->size - STAMP_SIZE);
+    }
+    const enum disk_level level = disk_level(disk, traits & COMMAND_ADDS_BYTES ? pending_bytes : 0);
     return level < refusal_level(traits, false) || level < lowest;
 }
 
@@ -122,11 +131,11 @@ static bool quorum_waits_for(struct replica *r, uint64_t index, uint64_t commit)
 
 bool admission_is_indispensable(const struct replica *r) {
     const struct groups *g = r->groups;
-    const struct raft_config *c = raft_config(r->raft);
+    const struct raft_config *config = raft_config(r->raft);
     uint32_t voters = 0, others = 0;
-    for (uint32_t i = 0; i < c->count; i++) {
-        const uint32_t node = c->replicas[i].node;
-        if (c->replicas[i].flags & RAFT_VOTER) {
+    for (uint32_t i = 0; i < config->count; i++) {
+        const uint32_t node = config->replicas[i].node;
+        if (config->replicas[i].flags & RAFT_VOTER) {
             voters++;
             others += node != g->self && peers_alive(g->params.peers, node);
         }
@@ -135,40 +144,43 @@ bool admission_is_indispensable(const struct replica *r) {
 }
 
 /* Returns how many entries fit, if the follower uses its reserve at least until the level `lowest`. */
-static uint32_t count_fitting(const struct replica *r, const struct raft_message *m, enum disk_level lowest) {
+static uint32_t count_fitting(const struct replica *r, const struct raft_message *message, enum disk_level lowest) {
     uint64_t pending_bytes = owed_bytes(r->groups);
-    for (uint32_t i = 0; i < m->entry_count; i++) {
-        const struct raft_entry *e = m->entries[i];
-        if (is_stored(r, e)) {
+    for (uint32_t i = 0; i < message->entry_count; i++) {
+        const struct raft_entry *entry = message->entries[i];
+        if (is_stored(r, entry)) {
             continue;
         }
-        pending_bytes += SPACE_OF_ENTRY * (uint64_t)e->size;
-        if (!entry_fits(r->groups->params.disk, e, pending_bytes, lowest)) {
+        pending_bytes += SPACE_OF_ENTRY * (uint64_t)entry->size;
+        if (!entry_fits(r->groups->params.disk, entry, pending_bytes, lowest)) {
             return i;
         }
     }
-    return m->entry_count;
+    return message->entry_count;
 }
 
 /* A cheap test for the usual case: the entries would fit even if no entry of any log were applied yet. */
-static bool has_ample_space(const struct groups *g, const struct raft_message *m) {
+static bool has_ample_space(const struct groups *g, const struct raft_message *message) {
     uint64_t bytes = g->log.bytes + g->snapshots.staging_bytes;
-    for (uint32_t i = 0; i < m->entry_count; i++) {
-        bytes += m->entries[i]->size;
+    for (uint32_t i = 0; i < message->entry_count; i++) {
+        bytes += message->entries[i]->size;
     }
     return disk_level(g->params.disk, SPACE_OF_ENTRY * bytes) < DISK_LEVEL_NO_REPLICATION;
 }
 
-uint32_t admission_entries(struct replica *r, const struct raft_message *m) {
-    if (has_ample_space(r->groups, m)) {
-        return m->entry_count;
+uint32_t admission_entries(struct replica *r, const struct raft_message *message) {
+    if (has_ample_space(r->groups, message)) {
+        return message->entry_count;
     }
     const enum disk_level lowest = admission_is_indispensable(r) ? DISK_LEVEL_ONLY_PURGES : DISK_LEVEL_NORMAL;
-    const uint32_t count = count_fitting(r, m, lowest);
+    const uint32_t count = count_fitting(r, message, lowest);
     /* An append that does not continue the log is rejected anyway, and must not restart the wait. */
-    const bool is_next = m->index <= r->commit || raft_entry_at(r->raft, m->index);
-    if (count < m->entry_count && is_next && quorum_waits_for(r, m->entries[count]->index, m->commit)) {
-        return count_fitting(r, m, DISK_LEVEL_NO_ENTRIES);
+    const bool is_next = message->index <= r->commit || raft_entry_at(r->raft, message->index);
+    if (count == message->entry_count || !is_next) {
+        return count;
+    }
+    if (quorum_waits_for(r, message->entries[count]->index, message->commit)) {
+        return count_fitting(r, message, DISK_LEVEL_NO_ENTRIES);
     }
     return count;
 }
