@@ -381,8 +381,8 @@ static bool sets_record(const struct bucket_command *c) {
     return c->record.versioning != SHOAL_VERSIONING_OFF || c->record.sse != SHOAL_SSE_UNCHANGED;
 }
 
-/* A shard that has lost the record, in a rescue for example, gets it back with the same date and owner. A swarm that is
- * not upgraded yet has no records, which matters only if one of their settings was given. */
+/* A partition that has lost the record, in a rescue for example, gets it back with the same date and owner. A swarm
+ * that is not upgraded yet has no records, which matters only if one of their settings was given. */
 static int send_record(struct bucket_command *c, const struct shoal_bucket_record *has) {
     const struct shoal_bucket_options o = bucket_record_change(&c->record, has);
     int rc = shoal_finish(shoal_bucket_update(c->shoal, c->bucket, &o));

@@ -107,8 +107,8 @@ int name_set_bucket(struct name *n, const char *bucket, size_t size) {
 static void locate(struct name *n) {
     struct digest d;
     digest_of(n->key, n->key_size, &d);
-    n->shard = (unsigned)(ring_position(&d) % NAME_PARTITIONS);
-    n->position = name_partition_position(n->bucket, n->bucket_size, n->shard);
+    n->partition = (unsigned)(ring_position(&d) % NAME_PARTITIONS);
+    n->position = name_partition_position(n->bucket, n->bucket_size, n->partition);
 }
 
 /* The bucket must be set first, because the ring position depends on both. */
@@ -264,13 +264,13 @@ int name_old_version_order(const char *a, size_t a_size, const char *b, size_t b
 
 unsigned name_partition(const struct name *n) {
     CHECK(n->key_size > 0);
-    return n->shard;
+    return n->partition;
 }
 
-uint64_t name_partition_position(const char *bucket, size_t bucket_size, unsigned shard) {
+uint64_t name_partition_position(const char *bucket, size_t bucket_size, unsigned partition) {
     CHECK(bucket_size <= NAME_BUCKET_MAX);
-    CHECK(shard < NAME_PARTITIONS);
-    uint8_t number = (uint8_t)shard;
+    CHECK(partition < NAME_PARTITIONS);
+    uint8_t number = (uint8_t)partition;
     const struct digest_part parts[] = {{bucket, bucket_size}, {&number, sizeof(number)}};
     struct digest d;
     digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &d);

@@ -21,7 +21,7 @@ struct name {
     char key[NAME_KEY_MAX + 1];       /* terminated; any UTF-8 without NUL */
     size_t bucket_size, key_size;
     uint64_t position; /* ring position, cached because computing it takes two hashes */
-    unsigned shard;
+    unsigned partition;
     /* With an id, this names a row of a multipart upload to bucket/key: its record (part 0), a part, or its state. */
     uint8_t upload[UPLOAD_ID_SIZE];
     uint32_t part;
@@ -62,6 +62,6 @@ int name_key_order(const char *a, size_t a_size, const char *b, size_t b_size);
 int name_old_version_order(const char *a, size_t a_size, const char *b, size_t b_size);
 unsigned name_partition(const struct name *n); /* the partition: digest(key) mod NAME_PARTITIONS */
 uint64_t name_position(const struct name *n);
-uint64_t name_partition_position(const char *bucket, size_t bucket_size, unsigned shard);
+uint64_t name_partition_position(const char *bucket, size_t bucket_size, unsigned partition);
 
 #endif

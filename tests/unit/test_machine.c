@@ -638,7 +638,7 @@ static void test_many_responses_of_an_idle_client(void **state) {
 
 /* ---- listings ---- */
 
-static unsigned shard_of(const char *text) {
+static unsigned partition_of(const char *text) {
     struct name n = named(text);
     return name_partition(&n);
 }
@@ -670,21 +670,21 @@ static size_t list_all(struct world *w, struct query q, char last[NAME_KEY_MAX +
 
 static void test_list_in_order_with_prefix(void **state) {
     struct world *w = *state;
-    size_t per_shard[NAME_PARTITIONS] = {0}, prefixed[NAME_PARTITIONS] = {0};
+    size_t per_partition[NAME_PARTITIONS] = {0}, prefixed[NAME_PARTITIONS] = {0};
     char text[64], last[NAME_KEY_MAX + 1];
     for (int i = 0; i < 300; i++) {
         snprintf(text, sizeof(text), "b/%s/%d", i % 3 ? "many" : "few", i * 7919 % 1000);
         assert_int_equal(apply_status(w, put_inline(text, 1, "x")), 0);
-        per_shard[shard_of(text)]++;
-        prefixed[shard_of(text)] += i % 3 != 0;
+        per_partition[partition_of(text)]++;
+        prefixed[partition_of(text)] += i % 3 != 0;
     }
     assert_int_equal(apply_status(w, put_inline("c/many/1", 1, "x")), 0);
-    for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
-        struct query q = {.kind = QUERY_LIST, .name = named("b/many/"), .partition = shard, .limit = 3};
-        assert_int_equal(list_all(w, q, last), prefixed[shard]);
+    for (unsigned partition = 0; partition < NAME_PARTITIONS; partition++) {
+        struct query q = {.kind = QUERY_LIST, .name = named("b/many/"), .partition = partition, .limit = 3};
+        assert_int_equal(list_all(w, q, last), prefixed[partition]);
         q.name.key_size = 0;
         q.limit = 0;
-        assert_int_equal(list_all(w, q, last), per_shard[shard]);
+        assert_int_equal(list_all(w, q, last), per_partition[partition]);
         /* nothing follows `last` */
         memcpy(q.after, last, sizeof(last));
         q.after_size = strlen(last);
@@ -697,7 +697,7 @@ static void test_list_entry_fields(void **state) {
     struct list_entry e;
     w->stamp_ms = 77;
     assert_int_equal(apply_status(w, put_inline("b/k", 9, "four")), 0);
-    const struct query q = {.kind = QUERY_LIST, .name = named("b/k"), .partition = shard_of("b/k")};
+    const struct query q = {.kind = QUERY_LIST, .name = named("b/k"), .partition = partition_of("b/k")};
     struct page_reader p = world_page(w, &q);
     assert_int_equal(page_list_next(&p, &e), 0);
     assert_string_equal(e.key, "k");
@@ -717,34 +717,34 @@ static void long_name(char *text, size_t size, const char *tail) {
 
 #define LONG_NAMES 400
 
-static void put_long_names(struct world *w, size_t shared, size_t per_shard[NAME_PARTITIONS],
+static void put_long_names(struct world *w, size_t shared, size_t per_partition[NAME_PARTITIONS],
                            size_t hundreds[NAME_PARTITIONS]) {
     char text[NAME_TEXT_MAX], tail[32];
     for (unsigned i = 0; i < LONG_NAMES; i++) {
         snprintf(tail, sizeof(tail), "%03u", i * 37 % LONG_NAMES);
         long_name(text, 2 + shared, tail);
         assert_int_equal(apply_status(w, put_inline(text, 1, "x")), 0);
-        per_shard[shard_of(text)]++;
-        hundreds[shard_of(text)] += tail[0] == '1';
+        per_partition[partition_of(text)]++;
+        hundreds[partition_of(text)] += tail[0] == '1';
     }
 }
 
 static void check_long_names(size_t shared) {
     struct world w;
-    size_t per_shard[NAME_PARTITIONS] = {0}, hundreds[NAME_PARTITIONS] = {0};
+    size_t per_partition[NAME_PARTITIONS] = {0}, hundreds[NAME_PARTITIONS] = {0};
     char last[NAME_KEY_MAX + 1], text[NAME_TEXT_MAX];
     world_open(&w, whole_ring());
-    put_long_names(&w, shared, per_shard, hundreds);
-    for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
-        struct query q = {.kind = QUERY_LIST, .name = named("b/x"), .partition = shard};
+    put_long_names(&w, shared, per_partition, hundreds);
+    for (unsigned partition = 0; partition < NAME_PARTITIONS; partition++) {
+        struct query q = {.kind = QUERY_LIST, .name = named("b/x"), .partition = partition};
         static const uint32_t limits[] = {1, 2, 7, 0};
         for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
             q.limit = limits[i];
-            assert_int_equal(list_all(&w, q, last), per_shard[shard]);
+            assert_int_equal(list_all(&w, q, last), per_partition[partition]);
         }
         long_name(text, 2 + shared, "1");
         q.name = named(text);
-        assert_int_equal(list_all(&w, q, last), hundreds[shard]);
+        assert_int_equal(list_all(&w, q, last), hundreds[partition]);
     }
     world_close(&w);
 }
@@ -760,18 +760,18 @@ static void test_list_of_keys_longer_than_the_index(void **state) {
 static void test_long_and_short_keys_mixed(void **state) {
     struct world *w = *state;
     char text[NAME_TEXT_MAX], last[NAME_KEY_MAX + 1];
-    size_t per_shard[NAME_PARTITIONS] = {0};
+    size_t per_partition[NAME_PARTITIONS] = {0};
     for (size_t size = NAME_INDEX_KEY - 60; size < NAME_INDEX_KEY + 60; size++) {
         long_name(text, 2 + size, "");
         assert_int_equal(apply_status(w, put_inline(text, 1, "x")), 0);
-        per_shard[shard_of(text)]++;
+        per_partition[partition_of(text)]++;
         long_name(text, 2 + size, "y");
         assert_int_equal(apply_status(w, put_inline(text, 1, "x")), 0);
-        per_shard[shard_of(text)]++;
+        per_partition[partition_of(text)]++;
     }
-    for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
-        struct query q = {.kind = QUERY_LIST, .name = named("b/x"), .partition = shard, .limit = 1};
-        assert_int_equal(list_all(w, q, last), per_shard[shard]);
+    for (unsigned partition = 0; partition < NAME_PARTITIONS; partition++) {
+        struct query q = {.kind = QUERY_LIST, .name = named("b/x"), .partition = partition, .limit = 1};
+        assert_int_equal(list_all(w, q, last), per_partition[partition]);
     }
 }
 

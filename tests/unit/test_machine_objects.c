@@ -85,7 +85,7 @@ static void expect_current(struct world *w, uint32_t number) {
     assert_true(same_version(row.version, numbered(number)));
 }
 
-static struct bucket_row shard(struct world *w) {
+static struct bucket_row partition(struct world *w) {
     struct query q = {.kind = QUERY_BUCKET, .name = named(NAME)};
     struct bucket_row row = {0};
     q.partition = name_partition(&q.name);
@@ -145,7 +145,7 @@ static void only_adoption_gives_a_bucket_with_files_a_record(void **state) {
     assert_int_equal(apply(w, c), ERR_EXISTS);
     c.u.bucket.change.adopt = true;
     assert_int_equal(apply(w, c), 0);
-    assert_string_equal(shard(w).record.owner, "alice");
+    assert_string_equal(partition(w).record.owner, "alice");
     c = change(BUCKET_UPDATE, (struct bucket_record){.versioning = VERSIONING_ENABLED});
     c.u.bucket.change.if_created_ms = 8;
     assert_int_equal(apply(w, c), ERR_NO_BUCKET);
@@ -181,7 +181,7 @@ static void a_prepared_deletion_holds_back_puts(void **state) {
     struct world *w = *state;
     create(w, VERSIONING_OFF, false);
     assert_int_equal(prepare(w, change(BUCKET_DELETE, (struct bucket_record){0})), 0);
-    assert_int_equal(shard(w).record.created_ms, 7);
+    assert_int_equal(partition(w).record.created_ms, 7);
     assert_int_equal(apply(w, put_object(1)), ERR_BUSY);
 }
 
@@ -208,7 +208,7 @@ static void versions_have_no_limit(void **state) {
     w->stamp_ms += 100 * HOUR_MS;
     assert_int_equal(apply(w, expire_all()), 0);
     assert_int_equal(apply(w, rm_as(REMOVAL_NOW)), ERR_TOO_LARGE);
-    assert_int_equal(shard(w).count.retained, MANY - 1);
+    assert_int_equal(partition(w).count.retained, MANY - 1);
     for (uint32_t i = MANY; i > PURGE_VERSIONS_MAX + 1; i--) {
         assert_int_equal(find(w, numbered(1), &row), 0);
         expect_current(w, i);
@@ -253,7 +253,7 @@ static void undo_versions_expire_behind_retained_ones(void **state) {
     struct page_reader page = world_page(w, &q);
     assert_true(page_old_version_next(&page, &over) == 0 && over.over);
     assert_int_equal(apply(w, expire_all()), 0);
-    assert_true(shard(w).count.old_versions == 1 && shard(w).count.retained == 1);
+    assert_true(partition(w).count.old_versions == 1 && partition(w).count.retained == 1);
     assert_int_equal(world_page(w, &q).left, 0);
 }
 
@@ -541,7 +541,7 @@ static void check_view(struct model *m) {
     assert_int_equal(find(w, VERSION_NULL, &row), nulls == 1 ? 0 : ERR_NOT_FOUND);
     assert_int_equal(find(w, current, &row), m->count > 0 ? 0 : ERR_NOT_FOUND);
     assert_true(m->count == 0 || same_version(row.version, m->all[m->count - 1].id));
-    const struct bucket_count c = shard(w).count;
+    const struct bucket_count c = partition(w).count;
     assert_true(c.names == has_current(m) && c.names == world_rows(w, TABLE_NAMES));
     assert_true(c.retained == m->count - c.names && c.old_versions == world_rows(w, TABLE_OLD_VERSIONS));
     assert_int_equal(c.retained_bytes, (c.retained - markers) * chunked(1).size);

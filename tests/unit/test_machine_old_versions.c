@@ -32,7 +32,7 @@ static int version_status(struct world *w, const char *text, uint8_t version) {
     return rc;
 }
 
-static struct bucket_row shard_of(struct world *w, const char *text) {
+static struct bucket_row partition_of(struct world *w, const char *text) {
     const struct name n = named(text);
     const struct query q = {.kind = QUERY_BUCKET, .name = n, .partition = name_partition(&n)};
     struct bucket_row row = {0};
@@ -118,8 +118,8 @@ static void test_a_file_that_is_written_again_and_again(void **state) {
         assert_int_equal(effects_of(w, EFFECT_OUTBOX), v > 2);
         assert_int_equal(version_status(w, "f", 1), 0);
     }
-    assert_int_equal(shard_of(w, "f").count.names, 1);
-    assert_int_equal(shard_of(w, "f").count.old_versions, 1);
+    assert_int_equal(partition_of(w, "f").count.names, 1);
+    assert_int_equal(partition_of(w, "f").count.old_versions, 1);
     w->stamp_ms += HOUR_MS;
     put(w, "f", 6);
     put(w, "f", 7);
@@ -177,7 +177,7 @@ static void test_moved_away(void **state) {
     assert_int_equal(version_under(w, "f"), 0);
     assert_int_equal(version_status(w, "f", 1), 0);
     assert_int_equal(version_status(w, "f", 2), ERR_NOT_FOUND);
-    assert_int_equal(shard_of(w, "f").count.old_versions, 1);
+    assert_int_equal(partition_of(w, "f").count.old_versions, 1);
 }
 
 static void test_removed_while_free_space_is_low(void **state) {
@@ -252,15 +252,15 @@ static void test_lowering_the_version_limit(void **state) {
 
 static void test_a_bucket_is_counted(void **state) {
     struct world *w = *state;
-    assert_int_equal(shard_of(w, "b/f").bucket_size, 0);
+    assert_int_equal(partition_of(w, "b/f").bucket_size, 0);
     assert_int_equal(apply_status(w, put_inline("b/f", 1, "12345")), 0);
     assert_int_equal(apply_status(w, put_inline("b/f", 2, "123")), 0);
-    struct bucket_row row = shard_of(w, "b/f");
+    struct bucket_row row = partition_of(w, "b/f");
     assert_string_equal(row.bucket, "b");
     assert_true(row.count.names == 1 && row.count.bytes == 3);
     assert_true(row.count.old_versions == 1 && row.count.old_bytes == 5);
     assert_int_equal(apply_status(w, rm("b/f")), 0);
-    row = shard_of(w, "b/f");
+    row = partition_of(w, "b/f");
     assert_true(row.count.names == 0 && row.count.bytes == 0);
     assert_true(row.count.old_versions == 1 && row.count.old_bytes == 3);
 }
@@ -268,7 +268,7 @@ static void test_a_bucket_is_counted(void **state) {
 /* As in data from a build that did not count. */
 static void test_a_bucket_without_a_row_is_recounted(void **state) {
     struct world *w = *state;
-    struct row_key_of_shard {
+    struct row_key_of_partition {
         uint8_t bytes[TXN_KEY_MAX];
         size_t size;
     } key;
@@ -282,7 +282,7 @@ static void test_a_bucket_without_a_row_is_recounted(void **state) {
     assert_int_equal(txn_del(t, TABLE_BUCKETS, (struct slice){key.bytes, key.size}), 0);
     assert_int_equal(store_commit(t), 0);
     assert_int_equal(apply_status(w, rm("f")), 0);
-    struct bucket_row row = shard_of(w, "f");
+    struct bucket_row row = partition_of(w, "f");
     assert_true(row.count.names == 0 && row.count.old_versions == 1 && row.count.old_bytes == 1);
 }
 
@@ -294,8 +294,8 @@ static void test_settings_that_changed_last_hold(void **state) {
     assert_int_equal(apply_status(w, bucket_of("b/f", s)), ERR_STALE);
     s.versions = 7; /* a retry through a node with a slower clock */
     assert_int_equal(apply_status(w, bucket_of("b/f", s)), 0);
-    assert_int_equal(shard_of(w, "b/f").settings.changed_ms, 10);
-    assert_int_equal(shard_of(w, "b/f").settings.versions, 7);
+    assert_int_equal(partition_of(w, "b/f").settings.changed_ms, 10);
+    assert_int_equal(partition_of(w, "b/f").settings.versions, 7);
     struct command c = bucket_of("b/f", s);
     c.kind = COMMAND_BUCKET_STORAGE;
     c.u.bucket.storage = (struct storage_policy){.changed_ms = 10, .compression = COMPRESSION_ZSTD};

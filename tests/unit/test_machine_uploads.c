@@ -80,7 +80,7 @@ static void a_lost_count_is_rebuilt_with_the_parts(void **state) {
     struct row_key key;
     begin_upload(w);
     assert_int_equal(put_part(w, 1, 1), 0);
-    row_key_bucket("b", 1, named(TARGET).shard, &key);
+    row_key_bucket("b", 1, named(TARGET).partition, &key);
     struct txn *t = begin(w->store, true);
     assert_int_equal(txn_del(t, TABLE_BUCKETS, row_key_slice(&key)), 0);
     assert_int_equal(store_commit(t), 0);
@@ -204,17 +204,17 @@ static void snapshots_accept_uploads_and_pins(void **state) {
 
 static void a_listing_pauses_among_many_names_without_versions(void **state) {
     struct world *w = *state;
-    const unsigned shard = named("b/z").shard;
+    const unsigned partition = named("b/z").partition;
     char name[16], from[NAME_KEY_MAX];
     for (unsigned i = 0, removed = 0; removed < 5000; i++) {
         (void)snprintf(name, sizeof(name), "b/a%06u", i);
-        if (named(name).shard == shard) {
+        if (named(name).partition == partition) {
             assert_int_equal(apply_status(w, put_inline(name, 1, "")) | apply_status(w, rm(name)), 0);
             removed++;
         }
     }
     assert_int_equal(apply_status(w, put_inline("b/z", 1, "")), 0);
-    struct query q = {.kind = QUERY_ENTRIES, .name = named("b/z"), .partition = shard, .scope = LISTING_VERSIONS};
+    struct query q = {.kind = QUERY_ENTRIES, .name = named("b/z"), .partition = partition, .scope = LISTING_VERSIONS};
     struct list_entry e;
     struct page_reader p = world_page(w, &q);
     assert_true(p.more && page_entry_next(&p, &e) == 0 && e.kind == ENTRY_RESUME);

@@ -110,7 +110,7 @@ static void test_limits(void **state) {
 
 /* Every key of a bucket has the position of one of its partitions, so a listing needs at most NAME_PARTITIONS groups.
  */
-static void test_shards(void **state) {
+static void test_partitions(void **state) {
     (void)state;
     unsigned used[NAME_PARTITIONS] = {0};
     for (unsigned i = 0; i < 400; i++) {
@@ -118,10 +118,10 @@ static void test_shards(void **state) {
         struct name n;
         snprintf(text, sizeof(text), "bucket/file-%u", i);
         assert_int_equal(parse(text, &n), 0);
-        unsigned shard = name_partition(&n);
-        assert_true(shard < NAME_PARTITIONS);
-        used[shard]++;
-        assert_true(name_position(&n) == name_partition_position("bucket", strlen("bucket"), shard));
+        unsigned partition = name_partition(&n);
+        assert_true(partition < NAME_PARTITIONS);
+        used[partition]++;
+        assert_true(name_position(&n) == name_partition_position("bucket", strlen("bucket"), partition));
     }
     for (unsigned i = 0; i < NAME_PARTITIONS; i++) {
         assert_true(used[i] > 5);
@@ -145,7 +145,7 @@ int main(void) {
         cmocka_unit_test(test_parts),
         cmocka_unit_test(test_refused),
         cmocka_unit_test(test_limits),
-        cmocka_unit_test(test_shards),
+        cmocka_unit_test(test_partitions),
         cmocka_unit_test(test_positions_pinned),
         cmocka_unit_test(test_control_characters_are_taken_and_shown_escaped),
     };
