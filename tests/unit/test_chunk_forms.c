@@ -26,6 +26,7 @@
 struct forms {
     char directory[SCRATCH_SIZE];
     struct store *store;
+    struct store_report report;
     struct txn *txn;
     struct slice in[CHUNK_FORMS]; /* one chunk in each form */
     uint8_t *frame;
@@ -35,10 +36,10 @@ struct forms {
 static const struct digest chunk = {{7}};
 
 static void open_store(struct forms *f) {
-    struct store_report report = {.text = ""};
+    f->report = (struct store_report){0};
     const struct store_options options = {
         .path = f->directory, .map_size = 8 * FILE_LIMIT, .bulk = true, .file_limit = FILE_LIMIT};
-    assert_int_equal(store_open_span(&options, &report, &f->store), 0);
+    assert_int_equal(store_open_span(&options, &f->report, &f->store), 0);
     f->txn = begin(f->store, true);
 }
 
@@ -264,6 +265,21 @@ static void test_a_crash_between_two_files_leaves_a_copy(void **state) {
     assert_false(digest_equal(&next, &chunk));
 }
 
+static void test_a_missing_file_is_reported(void **state) {
+    struct forms *f = *state;
+    char second[SCRATCH_SIZE + sizeof("/1")];
+    fill_first_file(f);
+    replace(f, CHUNK_WHOLE);
+    commit(f);
+    (void)snprintf(second, sizeof(second), "%s/1", f->directory);
+    scratch_remove(second);
+    reopen(f);
+    assert_non_null(strstr(f->report.text, second));
+    assert_true(f->report.range_count > 0);
+    assert_int_equal(chunk_has(f->txn, &chunk), ERR_NOT_FOUND);
+    assert_int_equal(chunk_has(f->txn, &(const struct digest){{100}}), 0);
+}
+
 static void test_a_second_file_does_not_lower_the_format(void **state) {
     struct forms *f = *state;
     replace(f, CHUNK_ZSTD);
@@ -332,6 +348,7 @@ int main(void) {
         TEST(test_a_replacement_may_go_to_another_file),
         TEST(test_a_reader_finds_a_chunk_that_moves_to_an_earlier_file),
         TEST(test_a_crash_between_two_files_leaves_a_copy),
+        TEST(test_a_missing_file_is_reported),
         TEST(test_a_second_file_does_not_lower_the_format),
         TEST(test_a_frame_must_save_an_eighth),
         TEST(test_only_one_bounded_frame_is_accepted),

@@ -279,6 +279,18 @@ static void a_file_may_be_far_shorter_than_its_pages(void **state) {
     assert_int_equal(check_rows(w), 0);
 }
 
+static void a_read_only_opening_repairs_nothing(void **state) {
+    struct world *w = *state;
+    const struct store_options options = {.path = w->directory, .map_size = MAP_SIZE, .read_only = true};
+    assert_int_equal(store_open_lmdb(&options, &w->report, &w->store), 0);
+    assert_int_equal(check_rows(w), 0);
+    close_store(w);
+    write_file(w, w->whole, 3 * PAGE);
+    assert_int_equal(store_open_lmdb(&options, &w->report, &w->store), ERR_CORRUPT);
+    read_file(w);
+    assert_int_equal(w->size, 3 * PAGE);
+}
+
 static bool flip(struct world *w, size_t at, unsigned bit) {
     w->whole[at] ^= (uint8_t)(1u << bit);
     write_file(w, w->whole, w->size);
@@ -726,6 +738,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(an_intact_one_is_called_so, setup, teardown),
         cmocka_unit_test_setup_teardown(any_operation_sequence_leaves_it_intact, setup, teardown),
         cmocka_unit_test_setup_teardown(a_file_may_be_far_shorter_than_its_pages, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_read_only_opening_repairs_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(a_bit_in_the_head_is_noticed, setup, teardown),
         cmocka_unit_test_setup_teardown(no_bit_makes_a_wrong_row, setup, teardown),
         cmocka_unit_test_setup_teardown(every_page_of_a_tree_may_be_corrupt, setup, teardown),
