@@ -1,3 +1,4 @@
+#include "cli/lib/core/call.h"
 #include "simnet/scenarios/fixture.h"
 
 #include <inttypes.h>
@@ -11,6 +12,7 @@
 #include "simnet/runner/losses.h"
 #include "simnet/swarm/storage.h"
 #include "simnet/world/content.h"
+#include "simnet/world/driver.h"
 #include "simnet/world/sim.h"
 #include "simnet/world/disk_space.h"
 #include "simnet/world/stores.h"
@@ -267,6 +269,9 @@ static struct fixture_call *begin_call(struct sim_fixture *d, uint32_t node, con
     if (in_history(request->kind)) {
         call->name = name_of(d, request->name);
         call->op = history_call(&d->stage.history, call->name, &call->request);
+        /* A script sends a request at the instant of the previous response, and equal times would count as concurrent.
+         */
+        d->stage.history.names[call->name].ops[call->op].call_us++;
     }
     user_call(fixture_host(d, node), &call->request, on_done, call);
     return call;
@@ -379,6 +384,30 @@ void fixture_untracked(struct sim_fixture *d, uint32_t node, const struct user_r
 
 void fixture_wait_untracked(struct sim_fixture *d, const struct fixture_untracked *a) {
     (void)fixture_run_until(d, CALL_MS, is_true, &a->received);
+}
+
+static bool op_has_ended(const void *op) {
+    return ((const struct client_op *)op)->status != CLIENT_PENDING;
+}
+
+struct client_message fixture_exchange(struct sim_fixture *d, uint32_t node, const struct client_message *request) {
+    struct client_message copy = {0};
+    const struct client_message *response;
+    if (failed(d)) {
+        return copy;
+    }
+    const struct client_call_params params = {.request = request, .verb = client_kind_name(request->kind)};
+    struct sim_driver *driver =
+        sim_driver_new(sim_of(d), &(const struct sim_driver_params){.hosts = &node, .host_count = 1});
+    struct client_op *op = client_call(sim_driver_client(driver), NULL, &params);
+    (void)fixture_run_until(d, STAGE_CALL_US / SIM_MS, op_has_ended, op);
+    if (client_call_next(op, &response, NULL) == 0) {
+        copy = *response;
+    } else {
+        script_fail(d->script, RUN_RESPONSE, "%s fails: %s", params.verb, client_op_error(op));
+    }
+    sim_driver_free(driver);
+    return copy;
 }
 
 /* ---- faults and operator actions --------------------------------------------------------------------------------- */

@@ -109,6 +109,9 @@ void fixture_untracked(struct sim_fixture *d, uint32_t node, const struct user_r
                        struct fixture_untracked *a); /* Does not wait. */
 void fixture_wait_untracked(struct sim_fixture *d, const struct fixture_untracked *a);
 
+/* Sends any request that has one response, which must be a success. Texts in the returned copy are not valid. */
+struct client_message fixture_exchange(struct sim_fixture *d, uint32_t node, const struct client_message *request);
+
 /* ---- faults and operator actions --------------------------------------------------------------------------------- */
 
 struct sim_host *fixture_host(struct sim_fixture *d, uint32_t node);

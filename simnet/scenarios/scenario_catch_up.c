@@ -154,6 +154,11 @@ void scenario_backlog_replaced(struct script *s) {
     fixture_crash(d, 3, SIM_CRASH_POWER);
     put_files(d, 1, 0, 2 * MISSED);
     fixture_run_for(d, 5000);
+    /* The space shrinks in two steps, because a snapshot is abandoned if half of it goes during the transfer. */
+    d->stage.swarm.low_on_disk = true;
+    for (uint32_t node = 1; node <= 2; node++) {
+        leave_free(d, node, 22 * metrics_of(d, node).backlog_bytes);
+    }
     narrow_links_to(d, 4, LINK_BYTES_PER_MS / 10);
     fixture_join(d, 4, 1);
     script_expect(s, fixture_ready(d, 4, SOON_MS) && fixture_member(d, 1, CLIENT_DISMISS, 3, true) == 0,
@@ -162,11 +167,11 @@ void scenario_backlog_replaced(struct script *s) {
     fixture_run_for(d, 1000);
     const uint32_t leader = fixture_leader(d, ARC);
     script_require(s, metrics_of(d, leader).backlog_bytes > MISSED * FILE_SIZE, "the leader has a backlog");
-    d->stage.swarm.low_on_disk = true;
-    leave_free(d, leader, 12 * metrics_of(d, leader).backlog_bytes);
+    leave_free(d, leader, 15 * metrics_of(d, leader).backlog_bytes);
     put_files(d, leader, 0, 3);
     script_require(s, fixture_info(d, 4, ARC).applied == 0, "the snapshot is still in transit");
-    sim_disk_fill(fixture_host(d, leader), SIM_DISK_EMPTY);
+    sim_disk_fill(fixture_host(d, 1), SIM_DISK_EMPTY);
+    sim_disk_fill(fixture_host(d, 2), SIM_DISK_EMPTY);
     narrow_links_to(d, 4, 0);
     fixture_end(d);
 }
@@ -208,6 +213,62 @@ void scenario_install_crash(struct script *s) {
     fixture_run_for(d, SOON_MS);
     script_expect(s, s->failed || checker_state_good(d->stage.swarm.raft_checker, 3, ARC), "the state is incomplete");
     fixture_end(d);
+}
+
+static bool has_staged_file(const void *ctx) {
+    const struct replica_wait *w = ctx;
+    return fixture_rows(w->sim_fixture, w->node, DISK_META, TABLE_STAGE) > FILES / 3;
+}
+
+/* The files that a broken transfer has delivered are removed before the next one. */
+void scenario_snapshot_broken(struct script *s) {
+    struct sim_fixture *d = with_files(s, 3, 2);
+    const struct replica_wait w = {d, 3, 0};
+    narrow_links_to(d, 3, LINK_BYTES_PER_MS);
+    fixture_join(d, 3, 1);
+    script_require(s, fixture_run_until(d, SOON_MS, has_staged_file, &w), "a part of the snapshot arrives");
+    fixture_isolate(d, 3, true);
+    for (uint32_t i = 0; i < FILES; i++) {
+        char name[16];
+        snprintf(name, sizeof(name), "file %" PRIu32, i);
+        const struct fixture_call *rm = fixture_send(d, 1, USER_REMOVE, name, 0, CLIENT_ANY);
+        script_expect(s, fixture_wait_response(d, rm, SOON_MS) && rm->result.status == 0, "a removal fails");
+    }
+    fixture_run_for(d, 3 * SOON_MS);
+    script_require(s, fixture_info(d, 3, ARC).applied == 0, "the transfer breaks off");
+    narrow_links_to(d, 3, 0);
+    fixture_end(d);
+}
+
+static bool is_removed(const void *ctx) {
+    return !is_learner(ctx);
+}
+
+/* A removal writes a tombstone into the log, and wipes the state. The write to `lost` does not survive a power cut. */
+static void interrupt_removal(struct script *s, enum disk_env lost) {
+    struct sim_fixture *d = with_files(s, 3, 3);
+    const struct replica_wait w = {d, 3, 0};
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 3, true) == 0, "node 3 cannot be drained");
+    script_require(s, fixture_run_until(d, 3 * SOON_MS, is_removed, &w), "node 3 removes its replica");
+    fixture_isolate(d, 3, true);
+    fixture_hang_one(d, 3, lost, 3000);
+    fixture_run_for(d, 2000);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    const bool has_names = fixture_rows(d, 3, DISK_META, TABLE_NAMES) > 0;
+    script_require(s, has_names == (lost == DISK_META), "only one of the writes is durable");
+    fixture_start(d, 3);
+    fixture_run_for(d, 5000);
+    script_expect(s, is_removed(&w), "a removed replica returns after a power cut");
+    script_expect(s, fixture_rows(d, 3, DISK_META, TABLE_NAMES) == 0, "the rows of a removed replica stay");
+    fixture_end(d);
+}
+
+void scenario_removal_wipe_lost(struct script *s) {
+    interrupt_removal(s, DISK_META);
+}
+
+void scenario_removal_tombstone_lost(struct script *s) {
+    interrupt_removal(s, DISK_LOG);
 }
 
 /* ---- the cost of catching up ------------------------------------------------------------------------------------- */

@@ -1,4 +1,5 @@
 /* Scenarios about writing, converting and sharing erasure-coded chunks. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,9 @@
 
 #define NODES 3
 #define FILES 6
+#define SWAP_QUEUE 132 /* Its capacity with four repair items. */
+#define MANY_FILES 150
+#define SLOW_BYTES 65536 /* Per second. */
 #define RESPONSE_MS 60000
 #define NO_REUSE_BYTES ((uint64_t)48 << 20) /* So little free space that chunks may not even reuse freed pages. */
 
@@ -286,4 +290,72 @@ void scenario_coded_wrong_shard(struct script *s) {
                        err_name(result->status));
     }
     fixture_end(d);
+}
+
+/* A replica that has not applied a chunk's reference may still apply an older removal of that chunk. */
+void scenario_chunk_before_reference(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
+    fixture_run_for(d, 5000);
+    const uint32_t leader = fixture_leader(d, CODED_GROUP), late = fixture_other(d, leader, 1);
+    const uint64_t commit = fixture_info(d, leader, CODED_GROUP).commit;
+    fixture_hang_one(d, late, DISK_LOG, 3000);
+    const struct coded_file f = coded_put(d);
+    fixture_run_for(d, 500);
+    script_require(s, fixture_info(d, late, CODED_GROUP).applied <= commit, "a follower lacks the reference");
+    script_expect(s, coded_count(&f).copies == NODES - 1, "a chunk is written before its reference is applied");
+    coded_await(&f, all_copies, "after the reference");
+    fixture_end(d);
+}
+
+/* Headers may add up to a hundredth. */
+static void expect_stored_size(const struct coded_file *f, uint64_t bytes, bool partial) {
+    struct script *s = f->sim_fixture->script;
+    if (s->failed) {
+        return;
+    }
+    const struct client_message request = {.kind = CLIENT_STORED_SIZE,
+                                           .u.get.name = client_text_of(f->put->request.name)};
+    const struct client_message m = fixture_exchange(f->sim_fixture, 1, &request);
+    script_expect(s, m.u.stored.bytes >= bytes && m.u.stored.bytes <= bytes + bytes / 100,
+                  "the stored size is %" PRIu64 " instead of %" PRIu64, m.u.stored.bytes, bytes);
+    script_expect(s, m.u.stored.partial == partial, "the stored size is wrongly called %s",
+                  partial ? "complete" : "partial");
+}
+
+void scenario_coded_sizes(struct script *s) {
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
+    const struct coded_file f = coded_put(d);
+    coded_await(&f, all_copies, "before the conversion");
+    expect_stored_size(&f, NODES * CODED_FILE_SIZE, false);
+    coded_set_class(d, STORAGE_CODED, 1);
+    coded_await(&f, all_shards, "after the conversion");
+    expect_stored_size(&f, NODES * CODED_FILE_SIZE / 2, false);
+    fixture_crash(d, NODES, SIM_CRASH_POWER);
+    fixture_run_for(d, 5000);
+    expect_stored_size(&f, (NODES - 1) * CODED_FILE_SIZE / 2, true);
+    fixture_end(d);
+}
+
+/* A bandwidth limit holds up one node's swaps until more chunks are marked than its queue holds. */
+void scenario_coded_many(struct script *s) {
+    const struct fixture_options options = {.nodes = NODES, .repair_items = 4, .unique = true};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
+    for (uint32_t i = 0; i < MANY_FILES && !s->failed; i++) {
+        struct user_request q = {.kind = USER_PUT, .size = d->stage.swarm.code_min_bytes, .content = prng_mix(i + 1)};
+        snprintf(q.name, sizeof(q.name), CODED_BUCKET "/many %" PRIu32, i);
+        script_expect(s, stage_request(&d->stage, 1, &q, d->response) && d->response->status == 0, "a put fails");
+    }
+    const uint32_t slow = fixture_other(d, fixture_leader(d, CODED_GROUP), 0);
+    struct client_message limit = {.kind = CLIENT_BANDWIDTH, .u.bandwidth.background = SLOW_BYTES};
+    (void)fixture_exchange(d, slow, &limit);
+    coded_set_class(d, STORAGE_CODED, 1);
+    fixture_run_for(d, CODED_PASSES_MS);
+    const uint64_t swapped = coded_metrics(d).chunks_swapped;
+    script_require(s, swapped >= 2 * MANY_FILES && swapped < NODES * MANY_FILES - SWAP_QUEUE,
+                   "a swap queue overflows (%" PRIu64 " swaps)", swapped);
+    limit.u.bandwidth.background = 0;
+    (void)fixture_exchange(d, slow, &limit);
+    fixture_run_for(d, 3 * CODED_PASSES_MS); /* The current pause lasts about a minute. */
+    script_expect(s, coded_metrics(d).chunks_swapped == NODES * MANY_FILES, "a marked chunk keeps a full copy");
+    fixture_abandon(d); /* The history does not know these files. */
 }

@@ -2,17 +2,24 @@
  * one arc, with an intact file beside the doomed one. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "crypto/check.h"
 #include "crypto/errors.h"
+#include "cli/lib/core/admin.h"
+#include "node/store/chunks.h"
+#include "node/store/store.h"
 #include "simnet/runner/losses.h"
 #include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/holdings.h"
+#include "simnet/world/driver.h"
 
 #define OUT_AFTER_MS 20000
 #define DECLARED_MS 40000 /* several times as long as a node needs to declare a chunk lost */
 #define RETRIED_MS 120000 /* twice the interval at which a lost chunk is retried */
 #define UNTRACKED_MS 900000
+#define LISTED_FILES (3 * (LOST_ROWS_MAX + 6))
 
 struct lost_case {
     struct sim_fixture *sim_fixture;
@@ -317,4 +324,70 @@ void scenario_lost_late_bytes(struct script *s) {
         coded_throttle(d, node, false);
     }
     fixture_end(d);
+}
+
+/* ---- the list of affected files ---------------------------------------------------------------------------------- */
+
+struct listed_files {
+    uint32_t rows, times[LISTED_FILES];
+    int status;
+};
+
+static void listed_name(uint32_t file, char out[USER_NAME_SIZE]) {
+    snprintf(out, USER_NAME_SIZE, "listed/%" PRIu32, file);
+}
+
+static void lost_rows_ready(void *ctx, struct client_op *op) {
+    struct listed_files *listed = ctx;
+    struct lost_row row;
+    while ((listed->status = client_list_lost_next(op, &row)) == 0) {
+        listed->rows++;
+        for (uint32_t file = 0; file < LISTED_FILES; file++) {
+            char name[USER_NAME_SIZE];
+            listed_name(file, name);
+            listed->times[file] += strcmp(row.name, name) == 0;
+        }
+    }
+}
+
+static void corrupt_all_chunks(struct sim_fixture *d) {
+    struct digest digest = {0};
+    for (int rc = 0; rc == 0 && !d->script->failed;) {
+        const struct digest after = digest;
+        struct txn *t;
+        CHECK(store_begin(sim_host_store(fixture_host(d, 1), DISK_CHUNKS), false, &t) == 0);
+        rc = chunk_next(t, &after, &digest);
+        store_abort(t);
+        if (rc == 0 && sim_disk_rot(fixture_host(d, 1), &digest, d->script->seed)) {
+            swarm_note_corrupt(&d->stage.swarm, 1, &digest);
+        }
+    }
+}
+
+/* More chunks are lost than a page lists. Three files share each, so a page also ends within a chunk's references. */
+void scenario_lost_listed(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 1, .scrub_ms = DECLARED_MS});
+    struct listed_files listed = {0};
+    const uint32_t node = 1;
+    for (uint32_t file = 0; file < LISTED_FILES && !s->failed; file++) {
+        struct user_request q = {.kind = USER_PUT, .size = INLINE_MAX + 1, .content = prng_mix(1 + file / 3)};
+        listed_name(file, q.name);
+        script_expect(s, stage_request(&d->stage, node, &q, d->response) && d->response->status == 0, "a put fails");
+    }
+    corrupt_all_chunks(d);
+    (void)coded_put(d);
+    fixture_run_for(d, 2 * DECLARED_MS);
+
+    const struct sim_driver_params params = {.hosts = &node, .host_count = 1, .ready = lost_rows_ready, .ctx = &listed};
+    struct sim_driver *driver = sim_driver_new(d->stage.swarm.sim, &params);
+    (void)client_list_lost(sim_driver_client(driver), NULL, node);
+    fixture_run_for(d, 5000);
+    sim_driver_free(driver);
+    script_expect(s, listed.status == CLIENT_DONE && listed.rows == LISTED_FILES,
+                  "the list ends after %" PRIu32 " rows, with status %d", listed.rows, listed.status);
+    for (uint32_t file = 0; file < LISTED_FILES; file++) {
+        script_expect(s, listed.times[file] == 1, "file %" PRIu32 " is listed %" PRIu32 " times", file,
+                      listed.times[file]);
+    }
+    fixture_abandon(d); /* The final checks allow only doomed files to be lost. */
 }

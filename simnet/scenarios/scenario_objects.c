@@ -1,8 +1,10 @@
-/* Versions that a bucket with versioning retains, and kept or locked versions under wrong clocks. */
+/* Versions that a bucket with versioning retains, early responses to puts, and kept or locked versions under wrong
+ * clocks. */
 #include <string.h>
 
 #include "crypto/errors.h"
 #include "cli/lib/core/files.h"
+#include "node/base/s3_record.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/driver.h"
@@ -10,6 +12,7 @@
 #define BUCKET "ledger"
 #define NAME BUCKET "/a"
 #define CHUNKED_SIZE 100000
+#define INLINE_SIZE 100
 #define ROUNDS 4
 #define RESPONSE_MS 60000
 #define SETTLED_MS 75000
@@ -108,6 +111,49 @@ void scenario_old_versions_retained(struct script *s) {
         memcpy(m.u.get.version, versions[i], sizeof(versions[i]));
         expect_request(d, 1 + i % 3u, m, NULL, 0, NULL);
     }
+    fixture_end(d);
+}
+
+/* ---- puts that follow a precedent -------------------------------------------------------------------------------- */
+
+/* The followers commit a put, which the leader cannot apply while its own log hangs. */
+void scenario_precedent_read(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3});
+    fixture_run_for(d, BOOT_MS);
+    const uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group);
+    script_expect(s, fixture_put(d, leader, "a", INLINE_SIZE) == 0, "a put fails without faults");
+    fixture_hang_one(d, leader, DISK_LOG, 500);
+    script_expect(s, fixture_put(d, leader, "a", INLINE_SIZE) == 0, "a put fails while one log hangs");
+    fixture_run_for(d, 100);
+    const struct groups_info info = fixture_info(d, leader, group);
+    script_require(s, info.applied < info.commit, "a put is acknowledged before it is applied");
+    script_expect(s, fixture_get(d, leader, "a") == 0, "a get fails while one log hangs");
+    fixture_end(d);
+}
+
+/* In a bucket that requires SSE, an encrypted file is no precedent for plain text. */
+void scenario_precedent_kind(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 1});
+    uint8_t content[INLINE_SIZE] = {0};
+    const struct buf body = {.bytes = content, .size = sizeof(content)};
+    struct client_message m = {.kind = CLIENT_BUCKET_CHANGE, .u.bucket.bucket = client_text_of(BUCKET)};
+    m.u.bucket.change = (struct bucket_change){.action = BUCKET_CREATE, .kind.sse = BUCKET_SSE_REQUIRED};
+    expect_request(d, 1, m, NULL, 0, NULL);
+
+    const struct client_message plain = {.kind = CLIENT_PUT,
+                                         .u.put = {.name = client_text_of(NAME), .size = body.size}};
+    struct buf summary;
+    buf_init(&summary, SYSTEM_SUMMARY_MAX);
+    s3_record_summary_encode(&(const struct s3_record_summary){.encrypted = true}, &summary);
+    m = plain;
+    m.u.put.attributes.system = (struct system_part){.summary = summary.bytes, .summary_size = summary.size};
+    for (int i = 0; i < ROUNDS; i++) {
+        expect_request(d, 1, m, &body, 0, NULL);
+    }
+    buf_release(&summary);
+    const struct groups_info info = fixture_info(d, 1, fixture_group(d, NAME));
+    script_require(s, info.applied < info.commit, "a put is acknowledged before it is applied");
+    expect_request(d, 1, plain, &body, ERR_DENIED, NULL);
     fixture_end(d);
 }
 

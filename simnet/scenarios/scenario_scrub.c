@@ -14,6 +14,8 @@
 #define FILES 12
 #define PERIOD_MS 30000
 #define ROTS 4
+#define SLOW_RATE (CHUNKY / 3) /* Bytes per second. */
+#define PASS_MS 3000           /* Enough for a pass at full speed. */
 
 static const struct fixture_options three = {.nodes = 3, .bits = 1, .scrub_ms = PERIOD_MS};
 
@@ -124,22 +126,59 @@ void scenario_scrub_rows(struct script *s) {
     fixture_end(d);
 }
 
+static void start_pass(struct sim_fixture *d, uint32_t node, uint64_t rate_bytes) {
+    const struct client_message m = {.kind = CLIENT_SCRUB, .u.scrub = {.now = true, .rate_bytes = rate_bytes}};
+    (void)fixture_exchange(d, node, &m);
+}
+
+static void rot_local_row(struct sim_fixture *d, const char *name) {
+    const struct slice key = {(const uint8_t *)name, strlen(name)};
+    script_require(d->script, sim_disk_rot_row(fixture_host(d, 1), DISK_LOG, TABLE_LOCAL, key, d->script->seed),
+                   "the local row '%s' rots", name);
+}
+
+static void expect_after_pass(struct sim_fixture *d, uint64_t found, uint64_t repaired) {
+    start_pass(d, 1, 0);
+    fixture_run_for(d, PASS_MS);
+    if (d->script->failed) {
+        return;
+    }
+    const struct corruption_tally tally = node_corruption(swarm_node(swarm_of(d), 1)->node);
+    script_expect(d->script, tally.found == found && tally.mended == repaired,
+                  "%" PRIu64 " corrupt and %" PRIu64 " repaired rows are reported, not %" PRIu64 " and %" PRIu64,
+                  tally.found, tally.mended, found, repaired);
+}
+
+/* No other node has a local row. It counts as corrupt once, until it is written again. */
+void scenario_scrub_local(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    const struct client_message limit = {.kind = CLIENT_BANDWIDTH, .u.bandwidth.background = 1u << 30};
+    (void)fixture_exchange(d, 1, &limit);
+    rot_local_row(d, "bandwidth");
+    expect_after_pass(d, 1, 0);
+    expect_after_pass(d, 1, 0);
+    (void)fixture_exchange(d, 1, &limit);
+    expect_after_pass(d, 1, 1);
+    fixture_end(d);
+}
+
 /* A chunk late in the scrub's order is corrupt, and the node never runs long enough for half of a pass. */
 void scenario_scrub_restarts(struct script *s) {
     struct rotten r = {.sim_fixture = with_files(s, CHUNKY)};
-    uint32_t wipe_count = 0;
+    uint32_t restarts = 0;
     for (uint8_t byte = 0xf0; byte >= 0x80 && r.count == 0; byte -= 0x10) {
         rot_copy(&r, 2, byte);
     }
     script_require(s, r.count == 1 && !all_good(&r), "a bit rots in an unread chunk");
-    while (wipe_count < 16 && !s->failed && !all_good(&r)) {
+    start_pass(r.sim_fixture, 2, SLOW_RATE);
+    while (restarts < 16 && !s->failed && !all_good(&r)) {
         fixture_run_for(r.sim_fixture, 5000);
-        fixture_crash(r.sim_fixture, 2, wipe_count % 2 == 0 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+        fixture_crash(r.sim_fixture, 2, restarts % 2 == 0 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
         fixture_run_for(r.sim_fixture, 200);
         fixture_start(r.sim_fixture, 2);
-        wipe_count++;
+        restarts++;
     }
-    script_require(s, wipe_count > 1, "%" PRIu32 " restarts during a pass", wipe_count);
+    script_require(s, restarts > 1, "%" PRIu32 " restarts during a pass", restarts);
     script_expect(s, all_good(&r), "a node that restarts often never finishes a scrub");
     fixture_end(r.sim_fixture);
 }

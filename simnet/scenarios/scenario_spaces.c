@@ -167,8 +167,7 @@ static void expect_fenced(struct sim_fixture *d, enum client_kind kind, uint8_t 
 
 /* A name refuses older tokens, other locks and writes without a token. Its fence outlasts a removal, a restart and 40
  * days, and ends only with FENCE_NONE. */
-void scenario_lock_fenced(struct script *s) {
-    struct sim_fixture *d = space_fixture_new(s, 1);
+static void check_fence(struct sim_fixture *d) {
     expect_fenced(d, CLIENT_PUT, 1, 10, 0);
     expect_fenced(d, CLIENT_GUARD, 1, 11, 0);
     expect_fenced(d, CLIENT_PUT, 1, 10, ERR_STALE); /* Before the new holder has written anything. */
@@ -185,4 +184,14 @@ void scenario_lock_fenced(struct script *s) {
     expect_fenced(d, CLIENT_PUT, 0, FENCE_NONE, 0);
     expect_fenced(d, CLIENT_RM, 0, 0, 0);
     fixture_end(d);
+}
+
+void scenario_lock_fenced(struct script *s) {
+    check_fence(space_fixture_new(s, 1));
+}
+
+/* Only before protocol 11 do the 40 days of downtime advance an arc's own time. */
+void scenario_lock_fence_aged(struct script *s) {
+    const struct fixture_options options = {.nodes = 1, .protocol_cap = feature_version(FEATURE_CLOCK_JUMPS) - 1};
+    check_fence(sim_fixture_new(s, &options));
 }

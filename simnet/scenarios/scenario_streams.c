@@ -11,6 +11,8 @@
 #define SMALL 40000
 #define FILES 12
 #define RESPONSE_MS 90000
+#define QUEUED_REQUESTS 8
+#define QUEUED_TIMEOUT_MS 180 /* A little less than the delay of fixture_add_latency. */
 
 static void narrow(struct sim_fixture *d, uint32_t bytes_per_ms) {
     struct swarm *w = &d->stage.swarm;
@@ -110,5 +112,32 @@ void scenario_get_replaced(struct script *s) {
     fixture_isolate(d, reader, false);
     script_expect(s, succeeds(d, get, RESPONSE_MS), "a version that is kept cannot be read to its end");
     script_require(s, get && get->result.size == SIZE, "the get has begun with the first version");
+    fixture_end(d);
+}
+
+static void bulk_responded(void *ctx, int status, const uint8_t *body, size_t size) {
+    uint32_t *successes = ctx;
+    (void)body;
+    (void)size;
+    *successes += status == 0;
+}
+
+/* Responses take longer than the timeout of all requests but the first, and arrive at much shorter intervals. */
+void scenario_bulk_queued(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 2});
+    uint32_t *successes = fixture_alloc(d, sizeof(*successes));
+    uint8_t entry[DIGEST_SIZE + sizeof(uint32_t)] = {0};
+    const struct buf body = {.bytes = entry, .size = sizeof(entry)};
+    script_expect(s, fixture_put(d, 1, "opens the bulk lane", SMALL) == 0, "a put fails without faults");
+    fixture_add_latency(d, 1, true);
+    for (uint32_t i = 0; i < QUEUED_REQUESTS && !s->failed; i++) {
+        struct peers *peers = node_peers(swarm_node(&d->stage.swarm, 1)->node);
+        peers_request(peers, 2, LANE_BULK, OP_CHUNK_SIZES, &body, i == 0 ? RESPONSE_MS : QUEUED_TIMEOUT_MS,
+                      bulk_responded, successes);
+        fixture_run_for(d, QUEUED_TIMEOUT_MS / 2);
+    }
+    fixture_run_for(d, 1000);
+    script_expect(s, *successes == QUEUED_REQUESTS, "a bulk request times out while earlier ones complete");
+    fixture_add_latency(d, 1, false);
     fixture_end(d);
 }

@@ -54,6 +54,7 @@
     X(stored_again, "stored-again", "I2, content is removed and stored again just before a power cut")                 \
     X(again_interrupted, "again-interrupted", "I2, a repeated put reuses the chunks of an interrupted one")            \
     X(again_removed, "again-removed", "I2, a deduplicated put races with the removal of the same content")             \
+    X(chunk_before_reference, "chunk-before-reference", "I2, a chunk reaches a replica before its reference")          \
     X(again_corrupt, "again-corrupt", "I8, a put must not be deduplicated against corrupt or lost copies")             \
     X(applied_apart, "applied-apart", "I1, replicas crash between committing and applying an entry")                   \
     X(stored_on_one, "stored-on-one", "I6, a put must not be acknowledged while a minority holds its chunks")          \
@@ -130,6 +131,8 @@
       "repair under load is paced, and starts with the groups that have lost most")                                    \
     X(learner_suspected, "learner-suspected", "a node becomes unreachable while it receives its first replicas")       \
     X(removed_replica, "removed-replica", "I4, replicas that were removed in isolation restart and return")            \
+    X(removal_tombstone_lost, "removal-tombstone-lost", "I4, a power cut leaves a wiped state without a tombstone")    \
+    X(removal_wipe_lost, "removal-wipe-lost", "I4, a power cut leaves a tombstone beside a whole state")               \
     X(old_company, "old-company", "a node returns after most voters of its groups were replaced")                      \
     X(drains_itself, "drains-itself", "a node responds to its own drain before it leaves")                             \
     X(leader_drains, "leader-drains", "draining leaders hand over before they leave their groups")                     \
@@ -137,6 +140,8 @@
     X(old_creation, "old-creation", "I4, a delayed request must not recreate a removed replica")                       \
     X(lost_response, "lost-response", "I5, a command's response is lost after the leader applied it")                  \
     X(lost_leader, "lost-leader", "I5, the leader crashes after it applied a command")                                 \
+    X(precedent_read, "precedent-read", "a get follows a put that is acknowledged but not yet applied")                \
+    X(precedent_kind, "precedent-kind", "I20, a refused put follows accepted puts of another form")                    \
     X(settled, "settled", "I7, a put resumes after its references were settled as abandoned")                          \
     X(lease_restarts, "lease-restarts", "a lease survives a restart of all nodes with an uncertain downtime")          \
     X(lease_guessed, "lease-guessed", "a lease survives such a restart and the loss of the next leader")               \
@@ -148,6 +153,7 @@
     X(steps, "steps", "I6, I7, put, compose, cp, mv or rm crashes at a step that the seed selects")                    \
     X(narrow_put, "narrow-put", "I14, a large file is stored over links of 3 Mbit/s")                                  \
     X(narrow_many, "narrow-many", "I14, many files are stored at once over links of 3 Mbit/s")                         \
+    X(bulk_queued, "bulk-queued", "I14, bulk requests outlast their timeout while earlier ones complete")              \
     X(downloads_fair, "downloads-fair", "48 downloads with unequal windows share a connection equally")                \
     X(downloads_stalled, "downloads-stalled", "a small read overtakes 200 downloads whose callers stop reading")       \
     X(sites_zones, "sites-zones", "six nodes in three zones, 30 ms apart, read from their own zone")                   \
@@ -184,6 +190,7 @@
     X(space_stale, "space-stale", "the age of stale reads at an isolated node")                                        \
     X(lock_fair, "lock-fair", "a lock is granted in order, and its tokens rise even if its space is removed")          \
     X(lock_fenced, "lock-fenced", "writers with old tokens: after a guard, a removal, and forty days")                 \
+    X(lock_fence_aged, "lock-fence-aged", "writers with old tokens, in a swarm that counts forty days of downtime")    \
     X(watch_filtered, "watch-filtered", "filtered watches report their progress, and resume on another node")          \
     X(watch_recreated, "watch-recreated", "watches of a space that is removed and recreated")                          \
     X(watch_cut_off, "watch-cut-off", "watches at an isolated node without a replica")                                 \
@@ -329,6 +336,7 @@
     X(snapshot_limited, "snapshot-limited", "a bandwidth limit must not let a snapshot fill its sender's disk")        \
     X(snapshot_slow_link, "snapshot-slow-link", "a slow link must not let a snapshot fill its sender's disk")          \
     X(snapshot_changes, "snapshot-changes", "a snapshot needs space only for the rows that have changed")              \
+    X(snapshot_broken, "snapshot-broken", "no row of a broken transfer gets into the next snapshot")                   \
     X(backlog_replaced, "backlog-replaced", "a dead node's backlog must not stop writes during its replacement")       \
     X(install_crash, "install-crash", "I1, a power cut between the steps of an installation")                          \
     X(state_compared, "state-compared", "the comparison of replicas raises no false alarm under load")                 \
@@ -348,6 +356,7 @@
     X(scrub_chunks, "scrub-chunks", "I8, the scrub finds unread corrupt chunks")                                       \
     X(scrub_page, "scrub-page", "I8, a broken page in the tree of a store that is too large to check at a start")      \
     X(scrub_rows, "scrub-rows", "I8, the scrub finds unread corrupt rows")                                             \
+    X(scrub_local, "scrub-local", "I8, the scrub reports a corrupt local row until it is replaced")                    \
     X(corrupt_tables, "corrupt-tables", "I8, scrub, snapshot and rescue notice a corrupt row in each table")           \
     X(scrub_restarts, "scrub-restarts", "I8, a node restarts more often than a scrub takes")                           \
     X(shard_wrong_read, "shard-wrong-read", "I8, a get reads a wrong shard with a valid checksum")                     \
@@ -433,6 +442,8 @@
     X(compressed_coded, "compressed-coded", "a coded bucket with compression: each chunk takes the smaller form")      \
     X(coded_write, "coded-write", "coded writes while one voter is down, full or slow: never k shards")                \
     X(coded_mark, "coded-mark", "a conversion while a reachable voter lacks the chunk")                                \
+    X(coded_many, "coded-many", "more chunks are marked than the swap queue holds")                                    \
+    X(coded_sizes, "coded-sizes", "the stored size of copies and of shards, also while a node is down")                \
     X(coded_full_disk, "coded-full-disk", "a conversion on full disks, and its reversal")                              \
     X(coded_shared, "coded-shared", "a put and a copy of coded content into a replicated bucket")                      \
     X(coded_copy, "coded-copy", "cp, mv and compose of shards into a replicated bucket, with and without free space")  \
@@ -453,6 +464,7 @@
     X(lost_then_out, "lost-then-out", "I18, a group with a lost chunk replaces a node that is out")                    \
     X(lost_full_disks, "lost-full-disks", "I18, replicas with full disks report a lost chunk, and let a node drain")   \
     X(lost_returns, "lost-returns", "I18, a lost chunk returns while the disks are full")                              \
+    X(lost_listed, "lost-listed", "I18, every file with a lost chunk is listed once, over several pages")              \
     X(lost_untracked, "lost-untracked", "I18, a group grows with more lost chunks than its replicas can track")        \
     X(lost_decoding, "lost-decoding", "I18, a group with a lost chunk decodes in order to shrink")                     \
     X(lost_late_bytes, "lost-late-bytes", "I18, a chunk whose put is still in progress is not lost")                   \

@@ -232,7 +232,9 @@ static void carry_out(struct sim_driver *d, const struct client_output *out) {
         socket_close(k);
         break;
     case CLIENT_OUTPUT_READY:
-        d->params.ready(d->params.ctx, out->op);
+        if (d->params.ready) {
+            d->params.ready(d->params.ctx, out->op);
+        }
         step(d, (struct client_event){.kind = CLIENT_EVENT_WORK});
         break;
     }
@@ -269,7 +271,7 @@ struct sim_driver *sim_driver_new(struct sim *s, const struct sim_driver_params 
                               .bandwidth = params->bandwidth,
                               .now_ms = s->now_us / 1000};
     struct prng prng;
-    CHECK(d && endpoints && params->ready);
+    CHECK(d && endpoints);
     for (uint32_t i = 0; i < params->host_count && !params->credentials; i++) {
         (void)snprintf(endpoints[i].address, sizeof(endpoints[i].address), "%" PRIu32, params->hosts[i]);
     }

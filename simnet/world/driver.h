@@ -17,7 +17,7 @@ struct sim_driver_params {
     uint64_t plain_hosts; /* Hosts (bit number % 64) that close the connection on MULTIPLEX, as release 361ed56 does. */
     uint8_t socket_protocol; /* Unless 0, a local client sends only the fields of this version. */
     /* Called when a top-level operation can proceed. It may start and free operations, and free the driver. */
-    void (*ready)(void *ctx, struct client_op *op);
+    void (*ready)(void *ctx, struct client_op *op); /* May be NULL. */
     /* Optional. Called when the world has ended, and has freed the driver with its operations. */
     void (*ended)(void *ctx);
     void *ctx;
