@@ -50,6 +50,7 @@ struct sector_run {
     char directory[SCRATCH_SIZE];
     struct store *store;
     struct store_report report;
+    bool may_fail_once;
     struct model_row rows[ROWS];
     uint8_t key[KEY_SIZE], value[VALUE_MAX];
 };
@@ -85,8 +86,28 @@ static void expect_ok(const struct sector_run *run, int rc, const char *step) {
     }
 }
 
+static void open_store(struct sector_run *run) {
+    const struct store_options options = {.path = run->directory, .map_size = MAP_SIZE};
+    run->report = (struct store_report){0};
+    expect_ok(run, store_open_lmdb(&options, &run->report, &run->store), "the opening");
+}
+
+/* An outdated usage count has a valid checksum, so only a commit notices it. A node then restarts, which must repair
+ * the counts. Returns whether the commit has succeeded. */
+static bool check_commit(struct sector_run *run, int rc) {
+    if (rc != ERR_CORRUPT || !run->may_fail_once) {
+        expect_ok(run, rc, "a commit");
+        return true;
+    }
+    run->may_fail_once = false;
+    store_suspect(run->store);
+    store_close(run->store);
+    open_store(run);
+    return false;
+}
+
 /* Replaces or removes about one row in `share`, in one commit. */
-static void change_rows(struct sector_run *run, uint32_t share) {
+static bool try_changes(struct sector_run *run, uint32_t share) {
     struct txn *t = begin(run->store, true);
     for (uint32_t row = 0; row < ROWS; row++) {
         struct model_row *model = &run->rows[row];
@@ -102,14 +123,21 @@ static void change_rows(struct sector_run *run, uint32_t share) {
             expect_ok(run, rc == ERR_NOT_FOUND ? 0 : rc, "a removal");
         }
     }
-    expect_ok(run, store_commit(t), "a commit");
+    return check_commit(run, store_commit(t));
+}
+
+static void change_rows(struct sector_run *run, uint32_t share) {
+    struct model_row rows[ROWS];
+    memcpy(rows, run->rows, sizeof(rows));
+    while (!try_changes(run, share)) {
+        memcpy(run->rows, rows, sizeof(rows));
+    }
 }
 
 /* Returns whether it has committed a step. */
 static bool compact(struct sector_run *run) {
     const int rc = store_reclaim(run->store, 0, RECLAIM_BYTES);
-    expect_ok(run, rc, "a compaction");
-    return rc > 0;
+    return check_commit(run, rc) && rc > 0;
 }
 
 static bool is_allowed(struct sector_run *run, uint32_t row, int rc, struct slice found) {
@@ -152,12 +180,6 @@ static uint32_t check_rows(struct sector_run *run, const char *when) {
 }
 
 /* ---- the file ---------------------------------------------------------------------------------------------------- */
-
-static void open_store(struct sector_run *run) {
-    const struct store_options options = {.path = run->directory, .map_size = MAP_SIZE};
-    run->report = (struct store_report){0};
-    expect_ok(run, store_open_lmdb(&options, &run->report, &run->store), "the opening");
-}
 
 static int open_file(const struct sector_run *run) {
     char path[SCRATCH_SIZE + sizeof(STORE_DATA_NAME)];
@@ -287,6 +309,7 @@ static void lose_writes(struct sector_run *run) {
     for (uint32_t row = 0; row < ROWS; row++) {
         run->rows[row].may_be_corrupt = run->rows[row].may_be_older = true;
     }
+    run->may_fail_once = true;
 }
 
 /* ---- the runs ---------------------------------------------------------------------------------------------------- */
