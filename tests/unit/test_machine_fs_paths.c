@@ -213,6 +213,23 @@ static void a_change_in_place_keeps_the_metadata_but_not_the_digests(void **stat
     assert_int_equal(emptied.attributes.system.summary_size, 0);
 }
 
+static void a_change_in_place_drops_recorded_capabilities(void **state) {
+    struct world *w = *state;
+    /* One pair, and the record of cli/tree/metadata.h with one extended attribute. */
+    const uint8_t user[] = "\x82\x61k\x61v\x85\0\0\0\x50ggggggggggggggg_\x57security.capability\0\0\1x";
+    const uint32_t has_record = 1u << 17;
+    struct fs_path_request put = {FS_PATH_PUT, bytes_of("file"), .content = bytes_of("text")};
+    put.attributes = (struct attributes){FS_FILE | 0755 | has_record, .user = user, .user_size = sizeof(user) - 1};
+    (void)path_ok(w, put);
+    const struct fs_object stored = path_ok(w, (struct fs_path_request){FS_PATH_STAT, .key = put.key});
+    assert_int_equal(stored.attributes.user_size, sizeof(user) - 1);
+
+    const struct attributes edited = resize_and_stat(w, stored.inode, 5).attributes;
+    assert_true(edited.user_size >= 5);
+    assert_memory_equal(edited.user, user, 5);
+    assert_null(memmem(edited.user, edited.user_size, "capability", strlen("capability")));
+}
+
 /* ---- the history ---- */
 
 /* Sums the keys, versions and modes of a past time, as a client selects them. With UINT64_MAX, sums the present ones.
@@ -349,6 +366,7 @@ int main(void) {
         TEST(a_default_keeps_a_file_encrypted),
         TEST(random_changes_leave_no_rows_behind),
         TEST(a_change_in_place_keeps_the_metadata_but_not_the_digests),
+        TEST(a_change_in_place_drops_recorded_capabilities),
         TEST(versions_describe_every_time_of_the_history),
         TEST(undo_keeps_a_removed_directory_private),
         TEST(undo_keeps_a_renamed_directory_private),

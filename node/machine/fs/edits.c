@@ -53,6 +53,7 @@ int fs_description_edited(struct fs_tree *tree, struct fs_inode *inode) {
     description.stored_ms = tree->context->wall_ms;
     description.digest = (struct digest){0};
     description.attributes.mode |= inode->mode & FS_TYPE; /* With a mode, clients see the inode's modification time. */
+    fs_attributes_drop_capabilities(&description.attributes);
 
     buf_init(&space, FS_XATTR_VALUE_MAX);
     int rc = renew_record(inode, &space, &description.attributes.system);

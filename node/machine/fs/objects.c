@@ -182,6 +182,22 @@ static void owner_write(const struct owner_record *owner, const struct fs_inode 
     cbor_put_bytes(out, no_link, 0);
 }
 
+/* The whole record goes with the capabilities, because the owner is in the inode too. */
+void fs_attributes_drop_capabilities(struct attributes *attributes) {
+    static const char name[] = "security.capability";
+    struct owner_record record;
+    if (!(attributes->mode & MODE_HAS_RECORD) || attributes->user_size == 0) {
+        return;
+    }
+    if (!memmem(attributes->user, attributes->user_size, name, sizeof(name))) {
+        return;
+    }
+    attributes->mode |= MODE_HAS_OWNER | MODE_NO_XATTRS;
+    const bool is_valid = owner_read(attributes, &record);
+    attributes->user_size = is_valid ? record.pairs.size : 0;
+    attributes->mode &= ~MODE_HAS_RECORD;
+}
+
 bool fs_attributes_owner(const struct attributes *attributes, struct fs_inode *out) {
     struct owner_record owner;
     if (!owner_read(attributes, &owner)) {

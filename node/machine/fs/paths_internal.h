@@ -33,6 +33,8 @@ int fs_description_set(struct fs_tree *tree, struct fs_inode *inode, const struc
 /* Gives the inode the permissions, the time and the owner that the attributes record. */
 void fs_attributes_apply(const struct attributes *attributes, struct fs_inode *inode);
 bool fs_attributes_owner(const struct attributes *attributes, struct fs_inode *out); /* false: they record none */
+/* Removes recorded file capabilities, as a write does on a local disk. */
+void fs_attributes_drop_capabilities(struct attributes *attributes);
 struct fs_version fs_version_of(const struct fs_inode *inode);
 bool fs_version_is(const struct fs_version *version, const struct fs_inode *inode);
 bool fs_version_is_blank(const struct fs_version *version);
