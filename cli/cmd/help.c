@@ -3,9 +3,9 @@
 
 #include <ctype.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "cli/term/options.h"
+#include "crypto/minmax.h"
 
 /* A row is either the heading of a topic or a command. */
 struct help_row {

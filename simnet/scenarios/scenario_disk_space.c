@@ -478,6 +478,41 @@ void scenario_put_burst(struct script *s) {
     fixture_end(d);
 }
 
+/* A new leader has uncommitted puts. Its only follower has space for them, but not for its own estimate of them. */
+void scenario_full_election(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    char name[USER_NAME_SIZE];
+    script_require(s, fixture_put(d, 1, "first", SMALL) == 0, "a file is stored");
+    fixture_run_for(d, SOON_MS);
+    const uint32_t group = fixture_group(d, "first"), leader = fixture_leader(d, group), full = leader % 3 + 1;
+    const uint32_t lost = fixture_other(d, leader, full);
+    const uint64_t commit = fixture_info(d, leader, group).commit;
+    fixture_isolate(d, leader, true);
+    for (int i = 0, sent = 0; sent < FILES_MAX / 2; i++) {
+        snprintf(name, sizeof(name), "burst %d", i);
+        if (fixture_group(d, name) == group) {
+            (void)fixture_send(d, leader, USER_PUT, name, BURST_SIZE, CLIENT_ANY);
+            sent++;
+        }
+    }
+    fixture_crash(d, lost, SIM_CRASH_PROCESS);
+    fixture_run_for(d, 500);
+    fixture_crash(d, leader, SIM_CRASH_PROCESS);
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, full), NO_PURGES + 2 * MIB);
+    fixture_run_for(d, 2000); /* The stores return their spare pages. */
+    sim_disk_fill(fixture_host(d, full), NO_PURGES + 2 * MIB);
+    fixture_isolate(d, leader, false);
+    fixture_start(d, leader);
+    fixture_run_for(d, 4 * SOON_MS);
+    script_expect(s, fixture_info(d, full, group).commit >= commit + FILES_MAX / 2,
+                  "the puts block the group: commit %" PRIu64 " after %" PRIu64, fixture_info(d, full, group).commit,
+                  commit);
+    fixture_start(d, lost);
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
 void scenario_last_reserve(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails while there is free space");

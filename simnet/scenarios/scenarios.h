@@ -71,6 +71,7 @@
     X(full_needed, "full-needed", "a full follower catches up when the quorum needs it (I21)")                         \
     X(removal_burst, "removal-burst", "a full follower applies many removals in commits that fit (I21)")               \
     X(put_burst, "put-burst", "followers that the quorum needs keep the space for purges (I21)")                       \
+    X(full_election, "full-election", "a new leader commits its old entries with a nearly full follower (I21)")        \
     X(last_reserve, "last-reserve", "purges and tickets work when other removals no longer fit (I21)")                 \
     X(disk_full_snapshot, "disk-full-snapshot", "a node whose disk is full accepts no snapshot until there is space")  \
     X(disk_filled, "disk-filled", "the nodes fill their disks, and reuse the space of removed files")                  \

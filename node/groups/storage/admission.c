@@ -76,23 +76,26 @@ enum disk_env admission_full_env(const struct replica *r, const uint8_t *command
 /* ---- on a follower ----------------------------------------------------------------------------------------------- */
 
 /* Returns the size of the entries that are not in the durable state yet, and may be applied to it. */
-static uint64_t unsaved_bytes(const struct replica *r) {
+static uint64_t unsaved_bytes(const struct replica *r, bool only_committed) {
     const struct raft_entry *entry;
     uint64_t bytes = 0;
     if (!r || r->missing != RAFT_INTACT) {
         return 0;
     }
     for (uint64_t index = r->saved + 1; (entry = raft_entry_at(r->raft, index)) != NULL; index++) {
+        if (only_committed && index > r->commit) {
+            break;
+        }
         bytes += entry->size;
     }
     return bytes;
 }
 
 /* Returns the disk space that the accepted entries and snapshot pieces of all groups may still take. */
-static uint64_t owed_bytes(const struct groups *g) {
+static uint64_t owed_bytes(const struct groups *g, bool only_committed) {
     uint64_t bytes = SPACE_OF_STATE * g->snapshots.staging_bytes;
     for (uint32_t i = 0; i < g->count; i++) {
-        bytes += SPACE_OF_ENTRY * unsaved_bytes(g->replicas[i]);
+        bytes += SPACE_OF_ENTRY * unsaved_bytes(g->replicas[i], only_committed);
     }
     return bytes;
 }
@@ -144,8 +147,8 @@ bool admission_is_indispensable(const struct replica *r) {
 }
 
 /* Returns how many entries fit, if the follower uses its reserve at least until the level `lowest`. */
-static uint32_t count_fitting(const struct replica *r, const struct raft_message *message, enum disk_level lowest) {
-    uint64_t pending_bytes = owed_bytes(r->groups);
+static uint32_t count_fitting(const struct replica *r, const struct raft_message *message, enum disk_level lowest,
+                              uint64_t pending_bytes) {
     for (uint32_t i = 0; i < message->entry_count; i++) {
         const struct raft_entry *entry = message->entries[i];
         if (is_stored(r, entry)) {
@@ -173,14 +176,18 @@ uint32_t admission_entries(struct replica *r, const struct raft_message *message
         return message->entry_count;
     }
     const enum disk_level lowest = admission_is_indispensable(r) ? DISK_LEVEL_ONLY_PURGES : DISK_LEVEL_NORMAL;
-    const uint32_t count = count_fitting(r, message, lowest);
+    const uint32_t count = count_fitting(r, message, lowest, owed_bytes(r->groups, false));
     /* An append that does not continue the log is rejected anyway, and must not restart the wait. */
     const bool is_next = message->index <= r->commit || raft_entry_at(r->raft, message->index);
     if (count == message->entry_count || !is_next) {
         return count;
     }
-    if (quorum_waits_for(r, message->entries[count]->index, message->commit)) {
-        return count_fitting(r, message, DISK_LEVEL_NO_ENTRIES);
+    const struct raft_entry *refused = message->entries[count];
+    if (!quorum_waits_for(r, refused->index, message->commit)) {
+        return count;
     }
-    return count;
+    /* Entries of an earlier term commit only with the leader's first entry, which follows them (Raft §5.4.2). Waiting
+     * for those that are accepted already would never end. */
+    const bool is_inherited = refused->term < message->term;
+    return count_fitting(r, message, DISK_LEVEL_NO_ENTRIES, owed_bytes(r->groups, is_inherited));
 }
