@@ -30,10 +30,11 @@ void checker_init(struct raft_checker *w, struct swarm *swarm, unsigned bits) {
         w->hosts[i].held = calloc(w->groups, sizeof(*w->hosts[i].held));
         w->hosts[i].forgotten = calloc(w->groups, sizeof(*w->hosts[i].forgotten));
         w->hosts[i].logs = calloc(w->groups, sizeof(*w->hosts[i].logs));
+        w->hosts[i].sampled = calloc(w->groups, sizeof(*w->hosts[i].sampled));
         w->hosts[i].states = calloc(w->groups, sizeof(*w->hosts[i].states));
         journal_init(&w->hosts[i].journal);
         CHECK(w->hosts[i].views && w->hosts[i].dead && w->hosts[i].held && w->hosts[i].forgotten && w->hosts[i].logs &&
-              w->hosts[i].states);
+              w->hosts[i].states && w->hosts[i].sampled);
     }
 }
 
@@ -45,6 +46,7 @@ void checker_release(struct raft_checker *w) {
         free(w->hosts[i].forgotten);
         free(w->hosts[i].logs);
         free(w->hosts[i].states);
+        free(w->hosts[i].sampled);
         journal_release(&w->hosts[i].journal);
     }
     for (uint32_t i = 0; i < w->groups; i++) {
@@ -627,13 +629,32 @@ static const char *compare_table(struct checker_tables *known, uint64_t index, c
     return NULL;
 }
 
+/* A state is digested whenever a sample finds a new applied index or a known fault, and otherwise at intervals. */
+static bool is_due(struct raft_checker *w, uint32_t host, uint32_t group) {
+    struct checker_host *h = &w->hosts[host - 1];
+    struct checker_sampled *last = &h->sampled[group];
+    struct applied_row applied = {0};
+    struct txn *t = read_disk(w, host, DISK_META);
+    const int rc = applied_row_get(t, group, &applied);
+    store_abort(t);
+    if (rc != 0 || applied.missing != RAFT_INTACT || h->states[group] != CHECKER_GOOD) {
+        *last = (struct checker_sampled){0};
+        return true;
+    }
+    if (applied.index != last->index || h->boots != last->boots) {
+        *last = (struct checker_sampled){.index = applied.index, .boots = h->boots};
+        return true;
+    }
+    return ++last->repeats % CHECKER_REPEATS == 0;
+}
+
 void checker_sample(struct raft_checker *w) {
     uint32_t group = w->next_table;
     w->next_table = (w->next_table + 1) % w->groups;
     for (uint32_t host = 1; host <= w->swarm->count; host++) {
         uint64_t index;
         struct digest digest;
-        if (read_table(w, host, group, &index, &digest) && index > 0) {
+        if (is_due(w, host, group) && read_table(w, host, group, &index, &digest) && index > 0) {
             violation(w, host, group,
                       compare_table(&w->tables[group], index, &digest, &w->hosts[host - 1].states[group]));
         }

@@ -44,12 +44,20 @@ enum checker_state {
     CHECKER_FORGED   /* A row is wrong but has a valid checksum. Cleared once the state equals another's. */
 };
 
+#define CHECKER_REPEATS 8 /* Samples of an unchanged replica from one digest to the next. */
+
+struct checker_sampled { /* The last digest of one replica's state. */
+    uint64_t index;
+    uint32_t boots, repeats;
+};
+
 struct checker_host {
     uint32_t boots;
     struct journal journal;   /* The read position in its journal. */
     struct checker_log *logs; /* Indexed by group, as are the arrays below. */
     uint64_t steps;
     struct checker_view *views;
+    struct checker_sampled *sampled;
     uint64_t *dead;      /* Replica ids up to this one have a tombstone on the disk. */
     uint64_t *held;      /* The highest replica id that was on the disk. */
     uint64_t *forgotten; /* Replicas up to this id may have lost writes in a rollback. */
