@@ -141,7 +141,7 @@ static bool explain_arcs(const struct import_report *r, const struct old_swarm *
         }
     }
     for (const struct incomplete_bucket *bucket = r->incomplete; bucket; bucket = bucket->hh.next) {
-        cli_error("import: bucket %s has %u of its %d shards in these arcs", bucket->name,
+        cli_error("import: bucket %s has %u of its %d partitions in these arcs", bucket->name,
                   old_swarm_incomplete_partitions(swarm, bucket->name), OLD_PARTITIONS);
     }
     for (size_t i = 0; i < info->absent_count && (!complete || r->counts[IMPORT_FAILED] > 0); i++) {

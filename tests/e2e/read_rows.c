@@ -376,7 +376,7 @@ static void copy_member_rows(struct txn *t, struct txn *copy) {
     }
     copy_endorsement_rows(t, copy, &r);
     members_free(r.members);
-    free(r.places);
+    free(r.addresses.rows);
 }
 
 static void copy_scrub_row(struct txn *t, struct txn *copy) {
