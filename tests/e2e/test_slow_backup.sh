@@ -125,8 +125,9 @@ detects "a corrupt header" 'shoal-backup is missing or corrupt' "$b/shoal-backup
 detects "a corrupt snapshot" '00000003 is corrupt' "$newest" 70
 detects_block "a corrupt catalogue" 'catalogue of snapshot 3' "$(cut -d ' ' -f 2- "$newest" | jq -r '.catalog | flatten[-1]')"
 detects_block "a corrupt block in a pack" 'data/tree/0001' "$(digest_of "$work/tree/0001")"
-index=$(grep -Hb -m 1 "^$(digest_of "$work/tree/0003")" "$b"/packs/*.index)
-detects "a corrupt index" 'data/tree/0003.*missing' "${index%%:*}" "$(echo "$index" | cut -d : -f 2)"
+# This block is from the second backup. One from the first may be the torn block, which two indexes list.
+index=$(grep -Hb -m 1 "^$(digest_of "$work/tree/0050")" "$b"/packs/*.index)
+detects "a corrupt index" 'data/tree/0050.*missing' "${index%%:*}" "$(echo "$index" | cut -d : -f 2)"
 detects_block "a corrupt large block" 'blocks/.*: corrupt' "$large_block"
 
 cp -a "$b" "$work/repaired"
