@@ -244,13 +244,26 @@ static void take_report(struct runners *all, struct runner_handle *h) {
     }
 }
 
+/* An adopted runner may already have been exiting when it was retired. It then leaves its workspace behind. */
+static bool has_cleaned_up(const struct runners *all, const struct runner_handle *h) {
+    if (!h->slot->retires) {
+        return false;
+    }
+    if (h->slot->replaces) {
+        return true; /* A further replacement would do no better. */
+    }
+    return faccessat(all->site->attempts_fd, h->workspace.name, F_OK, 0) != 0;
+}
+
 static void runner_exited(struct runners *all, struct runner_handle *h) {
-    if (h->slot->retires) {
+    if (has_cleaned_up(all, h)) {
         handle_free(all, h);
         (void)workspace_guard(all->site);
         return;
     }
-    site_log("error", "the runner in %s has died", h->workspace.path);
+    if (!h->slot->retires) {
+        site_log("error", "the runner in %s has died", h->workspace.path);
+    }
     close(h->fd);
     h->fd = -1;
     h->slot->format = 0; /* no agent must adopt it */
