@@ -32,8 +32,8 @@ static struct swarm *swarm_of(struct sim_fixture *d) {
     return &d->stage.swarm;
 }
 
-static struct sim_fixture *with_files(struct script *s, uint64_t size) {
-    struct sim_fixture *d = sim_fixture_new(s, &three);
+static struct sim_fixture *with_files_in(struct script *s, const struct fixture_options *options, uint64_t size) {
+    struct sim_fixture *d = sim_fixture_new(s, options);
     for (uint32_t i = 0; i < FILES; i++) {
         char name[USER_NAME_SIZE];
         snprintf(name, sizeof(name), "still %" PRIu32, i);
@@ -41,6 +41,10 @@ static struct sim_fixture *with_files(struct script *s, uint64_t size) {
     }
     fixture_run_for(d, 5000);
     return d;
+}
+
+static struct sim_fixture *with_files(struct script *s, uint64_t size) {
+    return with_files_in(s, &three, size);
 }
 
 /* Corrupts the node's first expendable copy whose digest begins with `from_byte` or higher, if there is one. */
@@ -106,6 +110,31 @@ void scenario_scrub_page(struct script *s) {
     fixture_start(d, 2);
     script_require(s, s->failed || !all_good(&r), "the next start finds the page");
     script_expect(s, s->failed || good_within(&r, PERIOD_MS / 6), "a chunk on a broken page is not fetched again");
+    fixture_end(d);
+}
+
+/* A get finds the broken page, so no pass is running or due when the node starts again. */
+void scenario_scrub_page_read(struct script *s) {
+    const struct fixture_options rarely = {.nodes = 3, .bits = 1, .scrub_ms = 1000 * PERIOD_MS};
+    struct rotten r = {.sim_fixture = with_files_in(s, &rarely, CHUNKY), .count = 1, .copies[0].node = 2};
+    struct sim_fixture *d = r.sim_fixture;
+    struct digest *chunk = &r.copies[0].digest;
+    script_require(s, s->failed || copies_find_expendable(swarm_of(d), 2, &(const struct digest){0}, chunk),
+                   "a page of the tree of chunks breaks");
+    if (!s->failed) {
+        swarm_note_corrupt(swarm_of(d), 2, chunk);
+        sim_disk_break_page(fixture_host(d, 2), chunk);
+    }
+    for (uint32_t i = 0; i < FILES; i++) {
+        char name[USER_NAME_SIZE];
+        snprintf(name, sizeof(name), "still %" PRIu32, i);
+        (void)fixture_send(d, 2, USER_GET, name, 0, CLIENT_ANY);
+    }
+    fixture_run_for(d, 4 * PERIOD_MS);
+    script_require(s, !sim_host_up(fixture_host(d, 2)), "the repair of the chunk ends the node");
+    fixture_start(d, 2);
+    script_require(s, s->failed || !all_good(&r), "the next start finds the page");
+    script_expect(s, s->failed || good_within(&r, PERIOD_MS), "a chunk on a broken page is not fetched again");
     fixture_end(d);
 }
 

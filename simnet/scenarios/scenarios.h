@@ -358,6 +358,7 @@
     X(rescued_copies, "rescued-copies", "I15, a rescue from five copies of different ages, with power cuts")           \
     X(scrub_chunks, "scrub-chunks", "I8, the scrub finds unread corrupt chunks")                                       \
     X(scrub_page, "scrub-page", "I8, a broken page in the tree of a store that is too large to check at a start")      \
+    X(scrub_page_read, "scrub-page-read", "a start that drops a broken page begins a scrub")                           \
     X(scrub_rows, "scrub-rows", "I8, the scrub finds unread corrupt rows")                                             \
     X(scrub_local, "scrub-local", "I8, the scrub reports a corrupt local row until it is replaced")                    \
     X(corrupt_tables, "corrupt-tables", "I8, scrub, snapshot and rescue notice a corrupt row in each table")           \
