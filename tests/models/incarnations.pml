@@ -9,7 +9,7 @@
  * depend on reachability. */
 #include "rules.pml"
 
-#define RULE_REMOVAL_LEAVES_TOMBSTONE 1 /* destroy, serve_replica_create */
+#define RULE_REMOVAL_LEAVES_TOMBSTONE 1 /* membership_destroy, serve_replica_create */
 #define RULE_VOTE_CARRIES_COUNTER 2     /* record_frame */
 #define RULE_LOWER_COUNTER_REFUSED 3    /* claim_is_complete */
 #define RULE_OLD_SESSIONS_CLOSE 4       /* begin_incarnation */
@@ -68,7 +68,7 @@ inline start(d, next_number, is_clean) {
     process[d].confirmed[1] = false
 }
 
-/* destroy */
+/* membership_destroy */
 inline remove_replica(d) {
     disk[d].removed = true;
     disk[d].tombstone = HOLDS(RULE_REMOVAL_LEAVES_TOMBSTONE);

@@ -10,9 +10,9 @@
 #define RULE_NAME_AWAITS_MAJORITY 1    /* copies_durable */
 #define RULE_LIVE_VERSION_CONFIRMED 2  /* version_settle */
 #define RULE_ABORTED_PUT_REFUSED 3     /* version_settle, machine_version_close */
-#define RULE_LATE_PUT_REFUSED 4        /* machine_version_is_late, forget_aborted */
+#define RULE_LATE_PUT_REFUSED 4        /* machine_version_is_late, machine_aborted_forget */
 #define RULE_LAST_REFERENCE_DROPS 5    /* ref_del */
-#define RULE_WRITE_AWAITS_REFERENCE 6  /* looked, store_chunk_effect */
+#define RULE_WRITE_AWAITS_REFERENCE 6  /* reference_read, store_chunk_effect */
 #define RULE_WRITE_CANCELS_DELETION 7  /* arrival_write, drops_spare */
 #define RULE_WRITE_CANCELS_CANDIDATE 8 /* arrival_write, sweep_spare */
 #define RULE_REPLAY_DROPS_NOTHING 9    /* apply_ran, keep_chunks */
@@ -80,7 +80,7 @@ proctype release(byte v) {
         aborted[v] = true;
         releasing[v] = true
     }
-    :: d_step { /* forget_aborted: VERSION_ABORTED_MS exceeds VERSION_LATE_MS. */
+    :: d_step { /* machine_aborted_forget: VERSION_ABORTED_MS exceeds VERSION_LATE_MS. */
         aborted[v] -> aborted[v] = false; late[v] = true
     }
     :: d_step { /* ref_del */
