@@ -29,7 +29,8 @@ static void a_wake_comes_once_and_not_early(void **state) {
     clock_on_wake(w->clock, on_wake, &k);
     uint64_t at_ms = clock_now_ms(w->clock) + 20;
     clock_wake_at(w->clock, at_ms);
-    world_run_for(w, 60);
+    WORLD_WAIT(w, k.count > 0);
+    world_run_for(w, 40);
     assert_int_equal(k.count, 1);
     assert_true(k.at_ms >= at_ms);
 }
@@ -42,7 +43,8 @@ static void the_last_request_counts(void **state) {
     clock_wake_at(w->clock, now_ms);
     clock_wake_at(w->clock, now_ms + 5);
     clock_wake_at(w->clock, now_ms + 30);
-    world_run_for(w, 60);
+    WORLD_WAIT(w, k.count > 0);
+    world_run_for(w, 40);
     assert_int_equal(k.count, 1);
     assert_true(k.at_ms >= now_ms + 30);
 }
