@@ -76,7 +76,7 @@ inline commit_mark(checked_config, checked_since) {
     checked_since = 0
 }
 
-/* referenced_coded, shard_write_begin, write_succeed */
+/* coded_reference_committed, shard_write_begin, write_succeed */
 proctype coded_writer() {
     byte voters, index, stored, r;
     d_step { config != JOINT -> since++; index = since; voters = config }

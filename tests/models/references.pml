@@ -63,7 +63,7 @@ proctype put(byte v) {
         is_candidate = is_candidate && !HOLDS(RULE_WRITE_CANCELS_CANDIDATE);
         store(SLOW)
     }
-    :: atomic { /* refuse_put */
+    :: atomic { /* check_version */
         referenced && (MAJORITY(stored) || stored && !HOLDS(RULE_NAME_AWAITS_MAJORITY)) ->
         live[v] = !(aborted[v] && HOLDS(RULE_ABORTED_PUT_REFUSED)) && !(late[v] && HOLDS(RULE_LATE_PUT_REFUSED));
         stored = 0;
