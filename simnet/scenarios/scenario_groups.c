@@ -4,6 +4,7 @@
 
 #include "crypto/errors.h"
 #include "simnet/faults/forge.h"
+#include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 
@@ -13,6 +14,7 @@
 #define TERMS_OF_MOVES 5     /* Terms that moving a group may take, as departing leaders hand over. */
 #define LOOK_MS 5            /* Polling interval for the leader. */
 #define HANDOVER_MS 500      /* Longest leaderless time after a planned handover. */
+#define LOST_MS 60000        /* Age at which a reference to a chunk that no node has is settled. */
 #define HOUR_MS ((int64_t)3600 * 1000)
 
 static const struct fixture_options three = {.nodes = 3, .bits = 2};
@@ -331,6 +333,40 @@ void scenario_settled(struct script *s) {
     fixture_end(d);
 }
 
+/* A reference to a chunk that no node has keeps its arc incomplete, so it must not stay for the usual hour. */
+void scenario_settled_early(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .settle_ms = HOUR_MS});
+    const struct refs some = {d, true}, none = {d, false};
+    fixture_run_for(d, 2 * SOON_MS); /* Lets the leader move to its preferred node. */
+    const uint32_t leader = fixture_leader(d, 1), serving = fixture_other(d, leader, 0);
+    if (s->failed) {
+        fixture_end(d);
+        return;
+    }
+    const uint32_t third = fixture_other(d, leader, serving);
+    const uint64_t before = fixture_info(d, leader, 1).commit;
+    fixture_add_latency(d, serving, true);
+    coded_throttle(d, leader, true);
+    coded_throttle(d, third, true);
+    (void)fixture_send(d, serving, USER_PUT, "never sent", CHUNKY, CLIENT_ANY);
+    for (uint32_t ms = 0; ms < SOON_MS && fixture_info(d, leader, 1).commit == before; ms += LOOK_MS) {
+        fixture_run_for(d, LOOK_MS);
+    }
+    fixture_crash(d, serving, SIM_CRASH_POWER);
+    fixture_add_latency(d, serving, false);
+    coded_throttle(d, leader, false);
+    coded_throttle(d, third, false);
+    fixture_start(d, serving);
+    fixture_run_for(d, LOST_MS - SOON_MS);
+    for (uint32_t node = 1; node <= 3; node++) {
+        script_require(s, fixture_rows(d, node, DISK_CHUNKS, TABLE_CHUNKS) == 0, "no node has the chunk");
+    }
+    script_expect(s, refs_are(&some), "a reference is settled before its put has had time to send the chunk");
+    fixture_run_for(d, LOST_MS);
+    script_expect(s, refs_are(&none), "a reference to a chunk that no node has is not settled early");
+    fixture_end(d);
+}
+
 /* ---- restarts and clocks ----------------------------------------------------------------------------------------- */
 
 void scenario_rolling_restart(struct script *s) {
@@ -618,6 +654,70 @@ void scenario_learner_suspected(struct script *s) {
     fixture_add_latency(d, 2, false);
     fixture_add_latency(d, 3, false);
     script_require(s, reached > 0, "a node becomes unreachable while it awaits a snapshot");
+    fixture_end(d);
+}
+
+struct learner {
+    struct sim_fixture *sim_fixture;
+    uint32_t node, group;
+    uint64_t replica;
+};
+
+/* Finds a replica whose snapshot is older than the entry that added it, and lists only the founder. Node 0: none. */
+static struct learner find_unlisted(struct sim_fixture *d) {
+    for (uint32_t node = 2; node <= 3; node++) {
+        for (uint32_t group = 1; group < group_count(d); group++) {
+            const struct groups_info info = fixture_info(d, node, group);
+            if (info.config.count == 1 && !raft_config_find(&info.config, info.replica)) {
+                return (struct learner){.sim_fixture = d, .node = node, .group = group, .replica = info.replica};
+            }
+        }
+    }
+    return (struct learner){.sim_fixture = d};
+}
+
+static bool learner_is_added(const void *ctx) {
+    const struct learner *l = ctx;
+    return fixture_info(l->sim_fixture, 1, 1).committed.count > 1;
+}
+
+static bool any_unlisted(const void *ctx) {
+    const struct learner *l = ctx;
+    return find_unlisted(l->sim_fixture).node != 0;
+}
+
+static bool learner_is_dropped(const void *ctx) {
+    const struct learner *l = ctx;
+    const struct groups_info info = fixture_info(l->sim_fixture, 1, l->group);
+    return !raft_config_find(&info.committed, l->replica);
+}
+
+static bool learner_is_replaced(const void *ctx) {
+    const struct learner *l = ctx;
+    return fixture_info(l->sim_fixture, l->node, l->group).replica > l->replica;
+}
+
+/*
+ * A learner is isolated just after its snapshot, and the founder drops it for the third node, which then fails. Only
+ * the founder can confirm the removal. That must suffice, because it is the only voter in the snapshot.
+ */
+void scenario_learner_dropped(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .founders = 1, .bits = 2});
+    struct learner l = {.sim_fixture = d};
+    fixture_join(d, 2, 1);
+    fixture_join(d, 3, 1);
+    script_require(s, fixture_run_until(d, SOON_MS, learner_is_added, &l), "the founder adds a learner");
+    fixture_hang_one(d, 1, DISK_META, 2000); /* A snapshot contains only the durable state. */
+    script_require(s, fixture_run_until(d, SOON_MS, any_unlisted, &l), "a learner's snapshot does not include it");
+    l = find_unlisted(d);
+    const uint32_t third = l.node == 2 ? 3 : 2;
+    fixture_isolate(d, l.node, true);
+    script_require(s, fixture_run_until(d, 3 * SOON_MS, learner_is_dropped, &l), "the founder drops the learner");
+    fixture_crash(d, third, SIM_CRASH_PROCESS);
+    fixture_run_for(d, 2 * NET_STALL_MS); /* The connection breaks, so the entries on it never arrive. */
+    fixture_isolate(d, l.node, false);
+    script_expect(s, fixture_run_until(d, 3 * SOON_MS, learner_is_replaced, &l),
+                  "a dropped learner does not give way to its replacement");
     fixture_end(d);
 }
 

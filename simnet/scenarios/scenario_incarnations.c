@@ -791,6 +791,14 @@ void scenario_clone_of_lossy(struct script *s) {
     fixture_end(d);
 }
 
+/* Counts the arcs that lack a quorum because the node's replicas are passive. */
+static uint32_t blocked_arcs(struct sim_fixture *d, uint32_t node) {
+    if (d->script->failed || !sim_host_up(fixture_host(d, node))) {
+        return 0;
+    }
+    return groups_blocked(node_groups(swarm_node(&d->stage.swarm, node)->node));
+}
+
 void scenario_moved(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     uint32_t group = fixture_group(d, "file 0");
@@ -809,6 +817,8 @@ void scenario_moved(struct script *s) {
     }
     struct fixture_call *call = fixture_send(d, 1, USER_PUT, "alone", 100, CLIENT_ANY);
     script_expect(s, !fixture_wait_response(d, call, 5000), "a copy acts before its peers have confirmed it");
+    script_expect(s, blocked_arcs(d, 2) == ALL_GROUPS - 1, "a passive copy does not count the arcs that wait for it");
+    script_expect(s, blocked_arcs(d, 1) == 0, "an active node counts arcs as waiting for it");
     fixture_start(d, 3);
     script_expect(s, fixture_wait_response(d, call, 20000), "a copy stays passive after its peers have confirmed it");
     put_files(d, 2, 5, 5);

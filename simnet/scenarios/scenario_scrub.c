@@ -18,6 +18,7 @@
 #define PASS_MS 3000           /* Enough for a pass at full speed. */
 
 static const struct fixture_options three = {.nodes = 3, .bits = 1, .scrub_ms = PERIOD_MS};
+static const struct fixture_options rarely = {.nodes = 3, .bits = 1, .scrub_ms = 1000 * PERIOD_MS};
 
 struct rotten {
     struct sim_fixture *sim_fixture;
@@ -115,7 +116,6 @@ void scenario_scrub_page(struct script *s) {
 
 /* A get finds the broken page, so no pass is running or due when the node starts again. */
 void scenario_scrub_page_read(struct script *s) {
-    const struct fixture_options rarely = {.nodes = 3, .bits = 1, .scrub_ms = 1000 * PERIOD_MS};
     struct rotten r = {.sim_fixture = with_files_in(s, &rarely, CHUNKY), .count = 1, .copies[0].node = 2};
     struct sim_fixture *d = r.sim_fixture;
     struct digest *chunk = &r.copies[0].digest;
@@ -187,6 +187,32 @@ void scenario_scrub_local(struct script *s) {
     expect_after_pass(d, 1, 0);
     expect_after_pass(d, 1, 0);
     (void)fixture_exchange(d, 1, &limit);
+    expect_after_pass(d, 1, 1);
+    fixture_end(d);
+}
+
+/* The page breaks after the audit that begins a pass, so only the scan hits it. Later it is readable again. */
+void scenario_scrub_unreadable(struct script *s) {
+    struct sim_fixture *d = with_files_in(s, &rarely, CHUNKY);
+    struct digest chunk;
+    struct chunks_scrub scrub;
+    start_pass(d, 1, SLOW_RATE);
+    fixture_run_for(d, 1000);
+    script_require(s, s->failed || copies_find_expendable(swarm_of(d), 1, &(const struct digest){{0x80}}, &chunk),
+                   "a page of the tree of chunks breaks");
+    if (s->failed) {
+        fixture_end(d);
+        return;
+    }
+    sim_disk_break_page(fixture_host(d, 1), &chunk);
+    fixture_run_for(d, 2 * PERIOD_MS);
+    script_require(s, sim_host_up(fixture_host(d, 1)), "no writer hits the page");
+    if (!s->failed) {
+        chunks_scrub_info(node_chunks(swarm_node(swarm_of(d), 1)->node), &scrub);
+        script_expect(s, !scrub.running, "a pass never gets past a table that it cannot read");
+        script_expect(s, scrub.found == 1 && scrub.last_chunks < FILES, "a pass does not report an unreadable table");
+    }
+    sim_disk_repair(fixture_host(d, 1));
     expect_after_pass(d, 1, 1);
     fixture_end(d);
 }

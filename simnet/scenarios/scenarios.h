@@ -133,6 +133,7 @@
     X(repair_beside_users, "repair-beside-users",                                                                      \
       "repair under load is paced, and starts with the groups that have lost most")                                    \
     X(learner_suspected, "learner-suspected", "a node becomes unreachable while it receives its first replicas")       \
+    X(learner_dropped, "learner-dropped", "a learner is removed before its log includes it")                           \
     X(removed_replica, "removed-replica", "I4, replicas that were removed in isolation restart and return")            \
     X(removal_tombstone_lost, "removal-tombstone-lost", "I4, a power cut leaves a wiped state without a tombstone")    \
     X(removal_wipe_lost, "removal-wipe-lost", "I4, a power cut leaves a tombstone beside a whole state")               \
@@ -146,6 +147,7 @@
     X(precedent_read, "precedent-read", "a get follows a put that is acknowledged but not yet applied")                \
     X(precedent_kind, "precedent-kind", "I20, a refused put follows accepted puts of another form")                    \
     X(settled, "settled", "I7, a put resumes after its references were settled as abandoned")                          \
+    X(settled_early, "settled-early", "a put dies between its reference and its bytes")                                \
     X(lease_restarts, "lease-restarts", "a lease survives a restart of all nodes with an uncertain downtime")          \
     X(lease_guessed, "lease-guessed", "a lease survives such a restart and the loss of the next leader")               \
     X(lease_flapping, "lease-flapping", "repeated leader changes neither end a lease nor keep it alive")               \
@@ -359,6 +361,7 @@
     X(scrub_chunks, "scrub-chunks", "I8, the scrub finds unread corrupt chunks")                                       \
     X(scrub_page, "scrub-page", "I8, a broken page in the tree of a store that is too large to check at a start")      \
     X(scrub_page_read, "scrub-page-read", "a start that drops a broken page begins a scrub")                           \
+    X(scrub_unreadable, "scrub-unreadable", "I8, the scrub reports a table that it cannot read")                       \
     X(scrub_rows, "scrub-rows", "I8, the scrub finds unread corrupt rows")                                             \
     X(scrub_local, "scrub-local", "I8, the scrub reports a corrupt local row until it is replaced")                    \
     X(corrupt_tables, "corrupt-tables", "I8, scrub, snapshot and rescue notice a corrupt row in each table")           \

@@ -215,6 +215,27 @@ static void test_a_replacement_may_go_to_another_file(void **state) {
     expect_held(f, CHUNK_SHARD);
 }
 
+/* The pages that a file's last commit has freed stay pinned, so each of the two files needs one step. */
+static void test_space_is_reclaimed_in_every_file(void **state) {
+    struct forms *f = *state;
+    replace(f, CHUNK_SHARD);
+    fill_first_file(f);
+    const struct digest in_first = {{100}}, in_second = {{200}};
+    assert_int_equal(chunk_put(f->txn, &in_second, f->noise, sizeof(f->noise)), 0);
+    commit(f);
+    assert_int_equal(chunk_del(f->txn, &in_first), 0);
+    assert_int_equal(chunk_del(f->txn, &in_second), 0);
+    assert_int_equal(store_commit(f->txn), 0);
+
+    assert_int_equal(store_reclaim(f->store, FILE_LIMIT, FILE_LIMIT), 0);
+    assert_int_equal(store_reclaim(f->store, 0, FILE_LIMIT), 1);
+    assert_int_equal(store_reclaim(f->store, 0, FILE_LIMIT), 1);
+    assert_int_equal(store_reclaim(f->store, 0, FILE_LIMIT), 0);
+    f->txn = begin(f->store, false);
+    reopen(f);
+    expect_held(f, CHUNK_SHARD);
+}
+
 static void test_a_reader_finds_a_chunk_that_moves_to_an_earlier_file(void **state) {
     struct forms *f = *state;
     fill_first_file(f);
@@ -346,6 +367,7 @@ int main(void) {
         TEST(test_a_whole_copy_repairs_a_wrong_frame),
         TEST(test_the_format_rises_with_the_first_new_form),
         TEST(test_a_replacement_may_go_to_another_file),
+        TEST(test_space_is_reclaimed_in_every_file),
         TEST(test_a_reader_finds_a_chunk_that_moves_to_an_earlier_file),
         TEST(test_a_crash_between_two_files_leaves_a_copy),
         TEST(test_a_missing_file_is_reported),
