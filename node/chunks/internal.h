@@ -85,7 +85,7 @@ struct store_request {
 };
 void store_chunk_as(struct chunks *c, const struct store_request *request, store_chunk_cb *cb, void *ctx);
 /* Changes the form of a copy, or reports ERR_NOT_FOUND if the node has none by then. The write is queued at once, so it
- * precedes the writes and claims of later calls. A change to a form other than CHUNK_WHOLE frees space, and so may use
+ * precedes the writes and claims of later calls. The form is not CHUNK_WHOLE, so this frees space, and may use
  * the disk's reserve: callers keep only a few in flight. After ERR_NO_SPACE the old copy stays. */
 void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form form, struct blob *bytes,
                 store_chunk_cb *cb, void *ctx);

@@ -29,16 +29,9 @@
 
 /*
  * QUERYING ──▶ BARRIER or WAITING ──▶ WRITING. An arrival passes through CROWDED if the queued writes take all free
- * space. A swap begins in WRITING, or in REFUSED if the disk is full.
+ * space. A swap begins in WRITING.
  */
-enum arrival_state {
-    ARRIVAL_QUERYING,
-    ARRIVAL_BARRIER,
-    ARRIVAL_WAITING,
-    ARRIVAL_CROWDED,
-    ARRIVAL_WRITING,
-    ARRIVAL_REFUSED
-};
+enum arrival_state { ARRIVAL_QUERYING, ARRIVAL_BARRIER, ARRIVAL_WAITING, ARRIVAL_CROWDED, ARRIVAL_WRITING };
 
 struct arrival {
     uint32_t magic;
@@ -284,25 +277,15 @@ void store_chunk(struct chunks *c, uint32_t group, const struct digest *digest, 
     store_chunk_as(c, &r, cb, ctx);
 }
 
-static void swap_refused(struct timer *t) {
-    arrival_finish(CONTAINER(t, struct arrival, timer), ERR_NO_SPACE);
-}
-
 /* A swap needs no reference and leaves a waiting deletion alone, because it never brings back a deleted chunk. */
 void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form form, struct blob *bytes,
                 store_chunk_cb *cb, void *ctx) {
     CHECK(bytes);
+    CHECK(form != CHUNK_WHOLE);
     const struct store_request r = {.digest = digest, .form = form, .bytes = bytes, .replaces = true};
     struct arrival *a = arrival_new(c, &r, cb, ctx);
     a->swaps = true;
-    if (form != CHUNK_WHOLE || store_chunk_fits(c, c->writing_bytes + a->size)) {
-        queue_write(a);
-        return;
-    }
-    c->params.metrics->disk_refusals[DISK_CHUNKS]++;
-    a->state = ARRIVAL_REFUSED;
-    a->timer.fire = swap_refused;
-    timer_start(c->params.timers, &a->timer, clock_now_ms(c->params.clock));
+    queue_write(a);
 }
 
 static bool waits_for(const struct arrival *a, const struct machine_effect *effect) {
