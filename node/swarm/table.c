@@ -208,7 +208,7 @@ int table_take_root(const uint8_t *response, size_t size, struct members **ret_m
 
 static void root_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct roster *r = ctx;
-    struct members *table;
+    struct members *table = NULL;
     (void)config;
     CHECK(r->root_reading);
     r->root_reading = false;

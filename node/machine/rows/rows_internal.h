@@ -53,8 +53,8 @@ static inline int scan_end(int rc) {
     return ignore_not_found(rc);
 }
 
-static inline uint64_t saturating_sub(uint64_t from, uint64_t amount) {
-    return from > amount ? from - amount : 0;
+static inline uint64_t saturating_sub(uint64_t a, uint64_t b) {
+    return a > b ? a - b : 0;
 }
 
 bool machine_arc_holds(const struct machine_arc *arc, uint64_t position);
