@@ -13,6 +13,7 @@
 #define LIBCRYPTO_DIGEST(X, digest) X(digest##_Init) X(digest##_Update) X(digest##_Final)
 #define LIBCRYPTO_FUNCTIONS(X)    \
     X(EVP_CIPHER_fetch)           \
+    X(EVP_CIPHER_free)            \
     X(EVP_aes_256_ecb)            \
     X(EVP_aes_256_gcm)            \
     X(EVP_CIPHER_CTX_new)         \

@@ -11,18 +11,23 @@
 #define SAMPLE_SIZE 1000 /* enough for the widest loop of libcrypto, and a partial block */
 
 static _Thread_local struct {
-    EVP_CIPHER *cipher; /* fetched once, because that costs as much as a short record */
-    size_t seen_bytes;  /* counts up to LIBCRYPTO_GCM_LOAD_BYTES */
+    size_t seen_bytes; /* counts up to LIBCRYPTO_GCM_LOAD_BYTES */
     bool usable;
 } gcm;
 
-/* A context lasts for one record, so that no copy of a key outlives its session. NULL if there is no memory. */
+/* A context lasts for one record, so that no copy of a key outlives its session, and a thread that ends holds nothing.
+ * NULL if there is no memory or no such cipher. */
 static EVP_CIPHER_CTX *context_new(const struct gcm_record *r, bool seals) {
-    EVP_CIPHER_CTX *context = libcrypto()->EVP_CIPHER_CTX_new();
-    if (context && libcrypto()->EVP_CipherInit_ex(context, gcm.cipher, NULL, r->key, r->nonce, seals) != 1) {
-        libcrypto()->EVP_CIPHER_CTX_free(context);
+    EVP_CIPHER *cipher = libcrypto()->EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL);
+    if (!cipher) {
         return NULL;
     }
+    EVP_CIPHER_CTX *context = libcrypto()->EVP_CIPHER_CTX_new();
+    if (context && libcrypto()->EVP_CipherInit_ex(context, cipher, NULL, r->key, r->nonce, seals) != 1) {
+        libcrypto()->EVP_CIPHER_CTX_free(context);
+        context = NULL;
+    }
+    libcrypto()->EVP_CIPHER_free(cipher); /* The context has its own reference. */
     return context;
 }
 
@@ -76,8 +81,7 @@ static bool load(void) {
     if (failure) {
         return false;
     }
-    gcm.cipher = libcrypto()->EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL);
-    return gcm.cipher && agrees_with_libsodium();
+    return agrees_with_libsodium();
 }
 
 static bool takes(const struct gcm_record *r) {
