@@ -32,6 +32,7 @@ printf 'Marker-in-a-row' | dd of="$work/small" bs=1 seek=2000 conv=notrunc statu
 put 1 "$work/large" scrub/large || fail "put of the large file"
 put 1 "$work/small" scrub/small || fail "put of the small file"
 await_healthy 1 3
+wait_for 60 "node 2 has its copy" is_there "$work/2/chunks/data.mdb" Marker-in-a-chunk
 stop_node 2
 flip "$work/2/chunks/data.mdb" Marker-in-a-chunk
 flip "$work/2/meta/data.mdb" Marker-in-a-row
