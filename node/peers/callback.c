@@ -90,13 +90,20 @@ static void offer_to_clone(struct peer *peer, enum lane lane, uint64_t now) {
     }
 }
 
+/* The sessions of a node that has lost writes are refused, and close as soon as they have opened. */
+static bool reaches_directly(const struct peer *peer) {
+    if (peer->peers->claim.flags & INCARNATION_LOST_WRITES) {
+        return peer->path.direct_works;
+    }
+    const struct link *out = peer_open_link(peer, LANE_CONTROL);
+    return out && out->path == PATH_DIRECT;
+}
+
 /* For how long the peer has failed to connect to this node, although this node reaches it directly. */
 static uint64_t uncalled_ms(struct peer *peer, uint64_t now) {
     const struct link *in = peer->in[LANE_CONTROL];
-    const struct link *out = peer->out[LANE_CONTROL];
-    bool reaches_directly = out && out->state == LINK_OPEN && out->path == PATH_DIRECT;
     bool is_called = in && in->path != PATH_RELAYED;
-    if (!reaches_directly || is_called) {
+    if (!reaches_directly(peer) || is_called) {
         peer->uncalled_since_ms = 0;
         return 0;
     }

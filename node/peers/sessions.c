@@ -21,10 +21,25 @@ static int accept_refused(struct link *link, uint32_t node, const struct peer_in
     return link->out.error;
 }
 
+/*
+ * The peer is silent, and counts as alive only because this node was stalled or has extended its timeout. Its accepted
+ * incarnation has either ended or has messages waiting in its socket. A process exits if it is reported as a clone for
+ * a few seconds, so that report must not rest on an extended timeout.
+ */
+static bool is_liveness_unknown(struct peer *peer, const struct incarnation_claim *claim) {
+    if (!peer->alive || peer->presumed) {
+        return false;
+    }
+    uint64_t silent_ms = clock_now_ms(peer->peers->params.clock) - peer->liveness.contact_ms;
+    if (silent_ms > peer_timeout_ms(peer)) {
+        return true;
+    }
+    return silent_ms > PEERS_IDLE_PING_MS + PEERS_DEAD_MS && incarnation_may_be_clone(peer, claim);
+}
+
 static int accept_member(struct link *link, const struct member *member, const struct hello *hello) {
     struct peer *peer = peer_find(link->peers, member->node);
     enum lane lane = hello->lane;
-    uint64_t now = clock_now_ms(link->peers->params.clock);
     struct peer_incarnation why;
     if (!peer || peer->gone || hello->claim.life.number == 0) {
         return ERR_AUTH;
@@ -35,8 +50,7 @@ static int accept_member(struct link *link, const struct member *member, const s
         peer_used(peer);
         return ERR_BUSY; /* the distant peer may be another incarnation; give it time to reconnect */
     }
-    if (peer->alive && !peer->presumed && now > peer->liveness.contact_ms + peer_timeout_ms(peer)) {
-        /* This node was stalled. The previous incarnation has either ended or has messages waiting in its socket. */
+    if (is_liveness_unknown(peer, &hello->claim)) {
         link_close(link, NULL);
         return ERR_BUSY;
     }

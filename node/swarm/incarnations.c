@@ -643,7 +643,8 @@ void roster_refused(struct roster *r, uint32_t node, const struct peer_incarnati
         report_failed(r->params.report, ERR_IN_USE,
                       "another node runs with this identity: node %" PRIu32 " is in contact with incarnation %" PRIu64
                       ", and this is incarnation %" PRIu64
-                      ". One data directory is a copy of the other; keep the running node and remove this directory%s",
+                      ". One data directory is a copy of the other; check that the other node is running, and then "
+                      "remove this directory%s",
                       node, why->heard.life.number, l->claim.life.number,
                       l->rebuild == REBUILD_WAITING ? " once 'shoal status' reports all arcs healthy" : "");
     }

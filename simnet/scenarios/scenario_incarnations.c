@@ -157,6 +157,24 @@ void scenario_old_copy_hidden(struct script *s) {
     on_two_protocols(s, old_copy_hidden);
 }
 
+/* The member table lists an address for node 3, but a firewall blocks it by the time that the old copy starts. */
+void scenario_old_copy_firewalled(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .detours = true});
+    struct sim_copy *copy = fixture_copy(d, 3);
+    put_files(d, 1, 0, 5);
+    fixture_run_for(d, 2000);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_roll_back(d, 3, copy, SIM_ENVS_ALL);
+    sim_host_set_router(fixture_host(d, 3), 1);
+    fixture_start(d, 3);
+    fixture_run_for(d, 30000);
+    fixture_crash(d, 1, SIM_CRASH_PROCESS);
+    get_files(d, 3, 5);
+    fixture_start(d, 1);
+    sim_copy_free(copy);
+    fixture_end(d);
+}
+
 /*
  * An old copy of node 1 runs briefly on a host that accepts no connections, while node 1 is down. The address that the
  * copy announces must not outlast it: node 1 returns at its original address.
@@ -853,6 +871,23 @@ void scenario_moved_held_up(struct script *s) {
     fixture_pause_one(d, 3, 5000);
     fixture_run_for(d, 20000);
     script_expect(s, !fixture_exited_as_clone(d, 2), "a node exits as a clone after its peers were paused");
+    get_files(d, 2, 5);
+    fixture_end(d);
+}
+
+/* A pause extends the timeouts of node 1, and another one delays the last ping of the node that then moves. */
+void scenario_moved_starved(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    put_files(d, 1, 0, 5);
+    fixture_pause_one(d, 1, 3000);
+    fixture_run_for(d, 3500);
+    fixture_pause_one(d, 1, 2000);
+    fixture_run_for(d, 500);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    fixture_move(d, 2);
+    fixture_start(d, 2);
+    fixture_run_for(d, 20000);
+    script_expect(s, !fixture_exited_as_clone(d, 2), "a moved node exits as a clone beside a starved peer");
     get_files(d, 2, 5);
     fixture_end(d);
 }

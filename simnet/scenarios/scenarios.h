@@ -275,6 +275,7 @@
     X(relay_before_upgrade, "relay-before-upgrade", "I16, one node behind NAT until protocol 8")                       \
     X(circuit_forged, "circuit-forged", "an outsider, a hasty caller and a false callee dial a relay")                 \
     X(circuit_buffers, "circuit-buffers", "I13, stalled circuits stay within the limit and lose nothing")              \
+    X(old_copy_firewalled, "old-copy-firewalled", "I9, an old copy cannot be dialled at its listed address")           \
     X(old_copy_hidden, "old-copy-hidden", "I9, an old copy accepts no connections, and another member has moved")      \
     X(old_copy_gone, "old-copy-gone", "I12, an old copy that accepts no connections runs before the original returns") \
     X(old_copy_of_two, "old-copy-of-two", "I9, an old copy knows none of its replicas, in groups of two voters")       \
@@ -288,6 +289,7 @@
     X(moved, "moved", "I9, data directories are moved: first one, then all")                                           \
     X(clone_of_lossy, "clone-of-lossy", "I9, a clone is accepted before its original, which has lost records")         \
     X(moved_doubted, "moved-doubted", "I9, a peer takes a moved node for a clone, and then fails")                     \
+    X(moved_starved, "moved-starved", "I9, a node moves while a peer has extended its timeouts")                       \
     X(moved_held_up, "moved-held-up", "I9, the peers take a moved node for a clone, and are then paused")              \
     X(moved_paused, "moved-paused", "I9, a moved node starts just before all machines are paused")                     \
     X(old_log, "old-log", "I9, only a node's journal is rolled back")                                                  \
