@@ -1,3 +1,4 @@
+/* The backup directory: its lock, its header and its snapshots; see archive.h. */
 #include "cli/backup/archive.h"
 
 #include <dirent.h>
@@ -45,6 +46,7 @@ static char *read_whole(int fd, size_t size_max, size_t *ret_size) {
         errno = EFBIG;
         return NULL;
     }
+
     char *bytes = malloc(*ret_size + 1);
     if (!bytes) {
         return NULL;
@@ -164,12 +166,12 @@ static int write_header(struct archive *a) {
 static int visit_entries(struct archive *a, const char *directory, DIR *entries, archive_visitor *visit, void *ctx) {
     for (;;) {
         errno = 0;
-        const struct dirent *e = readdir(entries);
-        if (!e) {
+        const struct dirent *entry = readdir(entries);
+        if (!entry) {
             break;
         }
-        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0) {
-            TRY(visit(a, dirfd(entries), e->d_name, ctx));
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) {
+            TRY(visit(a, dirfd(entries), entry->d_name, ctx));
         }
     }
     if (errno != 0) {
@@ -232,24 +234,43 @@ static bool is_known_format(uint64_t format) {
     return format >= ARCHIVE_FORMAT_LOG && format <= ARCHIVE_FORMAT_NEWEST;
 }
 
+static bool decode_snapshot(const json_t *record, struct saved_snapshot *out) {
+    if (!record_get_number(record, "format", &out->format) || !is_known_format(out->format)) {
+        return false;
+    }
+    if (!record_get_digest(json_object_get(record, "swarm"), &out->swarm)) {
+        return false;
+    }
+    if (!record_get_number(record, "began_ms", &out->began_ms)) {
+        return false;
+    }
+    if (!record_get_number(record, "era", &out->era) || out->era >= UINT16_MAX) {
+        return false;
+    }
+    if (!record_get_number(record, "keep", &out->keep) || out->keep == 0) {
+        return false;
+    }
+    if (!json_is_array(json_object_get(record, "catalog"))) {
+        return false;
+    }
+    return out->format == ARCHIVE_FORMAT_LOG || record_get_number(record, "lost_versions", &out->lost_versions);
+}
+
+/* Sets errno, to EBADMSG for a corrupt snapshot. */
 static bool try_snapshot(const struct archive *a, uint64_t number, struct saved_snapshot *out) {
     char name[NAME_SIZE];
     snapshot_name(number, name);
     *out = (struct saved_snapshot){.number = number};
-    json_t *v = read_sealed(a, name, &out->id);
-    if (!v) {
+    json_t *record = read_sealed(a, name, &out->id);
+    if (!record) {
         return false;
     }
-    bool valid = record_get_number(v, "format", &out->format) && is_known_format(out->format) &&
-                 record_get_digest(json_object_get(v, "swarm"), &out->swarm) &&
-                 record_get_number(v, "began_ms", &out->began_ms) && record_get_number(v, "era", &out->era) &&
-                 out->era < UINT16_MAX && record_get_number(v, "keep", &out->keep) && out->keep > 0 &&
-                 json_is_array(json_object_get(v, "catalog")) &&
-                 (out->format == ARCHIVE_FORMAT_LOG || record_get_number(v, "lost_versions", &out->lost_versions));
+
+    const bool valid = decode_snapshot(record, out);
     if (valid) {
-        out->catalog = json_incref(json_object_get(v, "catalog"));
+        out->catalog = json_incref(json_object_get(record, "catalog"));
     }
-    json_decref(v);
+    json_decref(record);
     errno = EBADMSG;
     return valid;
 }
@@ -281,6 +302,7 @@ int snapshot_commit(struct archive *a, struct saved_snapshot *snapshot) {
         a->format = snapshot->format;
         TRY(write_header(a));
     }
+
     json_t *record = record_pack("{sosososososososO}", "format", record_number(snapshot->format), "swarm",
                                  record_hex(&a->swarm, DIGEST_SIZE), "began_ms", record_number(snapshot->began_ms),
                                  "era", record_number(snapshot->era), "keep", record_number(snapshot->keep), "release",
@@ -317,13 +339,13 @@ static int refuse_foreign(struct archive *a, int directory_fd, const char *name,
 /* A corrupt header must not cost the backup, so each snapshot repeats its content. */
 static int recover_header(struct archive *a, enum archive_use use) {
     for (size_t i = a->count; i-- > 0;) {
-        struct saved_snapshot s;
-        if (try_snapshot(a, a->numbers[i], &s)) {
-            json_decref(s.catalog);
+        struct saved_snapshot snapshot;
+        if (try_snapshot(a, a->numbers[i], &snapshot)) {
+            json_decref(snapshot.catalog);
             if (!a->header_corrupt) {
-                a->swarm = s.swarm;
+                a->swarm = snapshot.swarm;
             }
-            a->format = MAX(a->format, s.format);
+            a->format = MAX(a->format, snapshot.format);
             a->header_corrupt = true;
         }
     }
@@ -368,6 +390,7 @@ int archive_open(struct archive *a, const char *path, enum archive_use use) {
         cli_error("cannot open the backup directory %s: %s", path, strerror(errno));
         return rc;
     }
+
     if (flock(a->fd, (use == ARCHIVE_READ ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0) {
         if (errno != EWOULDBLOCK) {
             return archive_fail(a, "lock", ".");
@@ -375,6 +398,7 @@ int archive_open(struct archive *a, const char *path, enum archive_use use) {
         cli_error("%s is in use by another backup, restore or verification; retry when that has ended", path);
         return CLI_FAILED;
     }
+
     TRY(archive_each(a, SNAPSHOTS, note_snapshot, NULL));
     TRY(read_header(a, use));
     if (use != ARCHIVE_WRITE && a->count == 0) {
@@ -415,6 +439,7 @@ int archive_prepare(struct archive *a, const struct digest *swarm) {
         a->format = ARCHIVE_FORMAT_PACKS;
     }
     a->is_prepared = true;
+
     TRY(archive_make_directory(a, TEMPORARY));
     TRY(archive_each(a, TEMPORARY, remove_temporary, NULL));
     if (a->is_new || a->header_corrupt) {

@@ -1,3 +1,4 @@
+/* Cuts content into blocks, and stores, reads and removes them by digest; see blocks.h. */
 #include "cli/backup/blocks.h"
 
 #include <errno.h>
@@ -46,6 +47,7 @@ static int store_block(struct archive *a, const struct digest *digest, const uin
     if (same) {
         return CLI_DONE;
     }
+
     if (size <= PACKED_MAX) {
         return packs_add(a, digest, bytes, size);
     }
@@ -55,10 +57,10 @@ static int store_block(struct archive *a, const struct digest *digest, const uin
 }
 
 static void end_block(struct block_writer *w) {
-    struct digest d;
-    digest_of(w->bytes, w->size, &d);
-    w->status = store_block(w->archive, &d, w->bytes, w->size);
-    record_append(w->blocks, record_hex(&d, DIGEST_SIZE));
+    struct digest digest;
+    digest_of(w->bytes, w->size, &digest);
+    w->status = store_block(w->archive, &digest, w->bytes, w->size);
+    record_append(w->blocks, record_hex(&digest, DIGEST_SIZE));
     w->size = 0;
 }
 
@@ -86,6 +88,7 @@ void block_writer_add(struct block_writer *w, const void *bytes, size_t size) {
             hash = roll(hash, next[count++]);
             cut = hash >> (64 - CUT_BITS) == 0 && filled + count >= BLOCK_MIN;
         }
+
         memcpy(w->bytes + filled, next, count);
         w->hash = hash;
         w->size += count;
@@ -119,6 +122,7 @@ char *block_read(const struct archive *a, const json_t *id, size_t *ret_size, ch
     if (bytes) {
         return bytes;
     }
+
     block_path(&expected, path);
     bytes = archive_read(a, path, BLOCK_MAX, ret_size);
     if (!bytes && packed_fault[0]) {
@@ -129,6 +133,7 @@ char *block_read(const struct archive *a, const json_t *id, size_t *ret_size, ch
         (void)snprintf(fault, BLOCK_FAULT_SIZE, "%s: %s", path, errno == ENOENT ? "missing" : strerror(errno));
         return NULL;
     }
+
     digest_of(bytes, *ret_size, &found);
     if (!digest_equal(&found, &expected)) {
         (void)snprintf(fault, BLOCK_FAULT_SIZE, "%s: corrupt", path);
@@ -141,13 +146,13 @@ char *block_read(const struct archive *a, const json_t *id, size_t *ret_size, ch
 bool block_measure(const struct archive *a, const json_t *id, bool verify, size_t *ret_size,
                    char fault[BLOCK_FAULT_SIZE]) {
     char path[PATH_SIZE];
-    struct digest d;
+    struct digest digest;
     struct stat st;
-    if (!verify && record_get_digest(id, &d)) {
-        if (packs_find(a, &d, ret_size)) {
+    if (!verify && record_get_digest(id, &digest)) {
+        if (packs_find(a, &digest, ret_size)) {
             return true;
         }
-        block_path(&d, path);
+        block_path(&digest, path);
         if (fstatat(a->fd, path, &st, 0) == 0) {
             *ret_size = (size_t)st.st_size;
             return true;
@@ -162,10 +167,12 @@ bool block_measure(const struct archive *a, const json_t *id, bool verify, size_
 bool blocks_are_stored(const struct archive *a, const json_t *blocks, uint64_t size, bool verify) {
     char fault[BLOCK_FAULT_SIZE];
     uint64_t total = 0;
-    for (size_t i = 0, block_size = 0; i < json_array_size(blocks); i++, total += block_size) {
+    for (size_t i = 0; i < json_array_size(blocks); i++) {
+        size_t block_size = 0;
         if (!block_measure(a, json_array_get(blocks, i), verify, &block_size, fault)) {
             return false;
         }
+        total += block_size;
     }
     return total == size;
 }
@@ -178,9 +185,9 @@ struct block_sweep {
 };
 
 static int sweep_block(struct archive *a, int directory_fd, const char *name, void *ctx) {
-    const struct block_sweep *s = ctx;
-    struct digest d;
-    if (hex_decode(name, DIGEST_SIZE, d.bytes) != 0 || s->is_used(s->ctx, &d)) {
+    const struct block_sweep *sweep = ctx;
+    struct digest digest;
+    if (hex_decode(name, DIGEST_SIZE, digest.bytes) != 0 || sweep->is_used(sweep->ctx, &digest)) {
         return CLI_DONE;
     }
     if (unlinkat(directory_fd, name, 0) != 0) {

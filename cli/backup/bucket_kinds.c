@@ -1,3 +1,4 @@
+/* Recovers the properties of buckets that earlier releases did not save; see bucket_kinds.h. */
 #include "cli/backup/bucket_kinds.h"
 
 #include <inttypes.h>
@@ -16,19 +17,19 @@
 #define CHANGES_TRIED 8 /* of an inode's content */
 
 /* Returns whether the survey must continue. */
-typedef bool version_visitor(void *ctx, const struct saved_version *v);
+typedef bool version_visitor(void *ctx, const struct saved_version *version);
 
 static void survey_versions(struct catalog *catalog, const char *bucket, version_visitor *visit, void *ctx) {
     struct catalog_cursor *cursor = catalog_scan_bucket(catalog, bucket);
     bool continues = true;
-    for (const struct catalog_entry *e; continues && (e = catalog_next(cursor));) {
-        json_t *file = json_loads(e->value, 0, NULL);
+    for (const struct catalog_entry *entry; continues && (entry = catalog_next(cursor));) {
+        json_t *file = json_loads(entry->value, 0, NULL);
         const json_t *versions = json_object_get(file, "versions");
         for (size_t i = 0; continues && i < json_array_size(versions); i++) {
-            struct saved_version v;
-            CHECK(catalog_get_version(json_array_get(versions, i), &v));
-            if (!v.is_marker && !v.is_lost) {
-                continues = visit(ctx, &v);
+            struct saved_version version;
+            CHECK(catalog_get_version(json_array_get(versions, i), &version));
+            if (!version.is_marker && !version.is_lost) {
+                continues = visit(ctx, &version);
             }
         }
         json_decref(file);
@@ -44,12 +45,12 @@ struct seal_survey {
 };
 
 static bool note_seal(void *ctx, const struct saved_version *version) {
-    struct seal_survey *s = ctx;
-    if (!seal_is_present(version->summary, version->system.summary_size, s->has_seal ? s->id.bytes : NULL)) {
-        s->has_other = true;
+    struct seal_survey *survey = ctx;
+    if (!seal_is_present(version->summary, version->system.summary_size, survey->has_seal ? survey->id.bytes : NULL)) {
+        survey->has_other = true;
         return false;
     }
-    s->has_seal = seal_key_id(version->summary, version->system.summary_size, s->id.bytes);
+    survey->has_seal = seal_key_id(version->summary, version->system.summary_size, survey->id.bytes);
     return true;
 }
 
@@ -63,13 +64,13 @@ static bool find_local_key(const char *bucket, struct shoal_key_id *out) {
 /* Every seal names its key. An empty bucket has no seal, so only a key on this machine can show its kind. Later formats
  * are examined too, because their swarm may have been restored from format 1 by an earlier release. */
 static bool find_key_id(struct catalog *catalog, const char *bucket, uint64_t format, struct shoal_key_id *out) {
-    struct seal_survey s = {0};
-    survey_versions(catalog, bucket, note_seal, &s);
-    if (s.has_other) {
+    struct seal_survey survey = {0};
+    survey_versions(catalog, bucket, note_seal, &survey);
+    if (survey.has_other) {
         return false;
     }
-    *out = s.id;
-    if (s.has_seal) {
+    *out = survey.id;
+    if (survey.has_seal) {
         return true;
     }
     return format == ARCHIVE_FORMAT_LOG && find_local_key(bucket, out);
@@ -86,35 +87,35 @@ struct layout_survey {
 };
 
 static struct digest padded_id(const uint8_t *id) {
-    struct digest d = {0};
-    memcpy(d.bytes, id, sizeof(struct shoal_version));
-    return d;
+    struct digest digest = {0};
+    memcpy(digest.bytes, id, sizeof(struct shoal_version));
+    return digest;
 }
 
 static void add_inode_ids(struct digest_map *ids) {
     for (uint64_t inode = 0; inode < INODES_TRIED; inode++) {
         for (uint64_t changes = 0; changes < CHANGES_TRIED; changes++) {
             uint8_t numbers[2 * sizeof(uint64_t)];
-            struct digest d;
+            struct digest digest;
             put_u64(numbers, inode);
             put_u64(numbers + sizeof(inode), changes);
-            digest_of(numbers, sizeof(numbers), &d);
-            d = padded_id(d.bytes);
-            digest_map_add(ids, &d, 1);
+            digest_of(numbers, sizeof(numbers), &digest);
+            digest = padded_id(digest.bytes);
+            digest_map_add(ids, &digest, 1);
         }
     }
 }
 
 static bool note_layout(void *ctx, const struct saved_version *version) {
     static const char label[] = "shoal fs version";
-    struct layout_survey *s = ctx;
+    struct layout_survey *survey = ctx;
     const struct digest_part parts[] = {
-        {label, strlen(label)}, {&version->id, sizeof(version->id)}, {s->bucket, strlen(s->bucket)}};
+        {label, strlen(label)}, {&version->id, sizeof(version->id)}, {survey->bucket, strlen(survey->bucket)}};
     const struct digest id = padded_id(version->id.bytes);
     struct digest from_mount;
     digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &from_mount);
-    s->is_fs = digest_equal(&from_mount, &version->swarm_digest) || digest_map_get(&s->inode_ids, &id) != 0;
-    return !s->is_fs;
+    survey->is_fs = digest_equal(&from_mount, &version->swarm_digest) || digest_map_get(&survey->inode_ids, &id) != 0;
+    return !survey->is_fs;
 }
 
 static bool was_file_system(struct catalog *catalog, const char *bucket, struct layout_survey *survey) {
@@ -130,9 +131,9 @@ bool kinds_is_flattened(const json_t *bucket) {
 
 static void drop_old_versions(struct catalog *catalog, const char *bucket, struct catalog *changes) {
     struct catalog_cursor *cursor = catalog_scan_bucket(catalog, bucket);
-    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
         struct catalog_item file;
-        catalog_item_init(&file, e);
+        catalog_item_init(&file, entry);
         const json_t *current = catalog_current_version(file.value);
         char *value = NULL;
         if (current) {
@@ -148,9 +149,9 @@ void kinds_drop_old_paths(struct catalog *catalog) {
     struct catalog_cursor *cursor = catalog_scan(catalog, CATALOG_KIND("bucket"));
     struct catalog changes;
     catalog_init(&changes, catalog->files.archive);
-    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
         struct catalog_item bucket;
-        catalog_item_init(&bucket, e);
+        catalog_item_init(&bucket, entry);
         if (kinds_is_flattened(bucket.value)) {
             drop_old_versions(catalog, bucket.name, &changes);
         }
@@ -201,9 +202,9 @@ void kinds_recover(const struct saved_snapshot *snapshot, struct catalog *catalo
     if (snapshot->format == ARCHIVE_FORMAT_LOG) {
         add_inode_ids(&layouts.inode_ids);
     }
-    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
         struct catalog_item bucket;
-        catalog_item_init(&bucket, e);
+        catalog_item_init(&bucket, entry);
         json_t *missing = find_missing(catalog, &bucket, snapshot->format, &layouts);
         if (json_object_size(missing) > 0) {
             CHECK(json_object_update(bucket.value, missing) == 0);

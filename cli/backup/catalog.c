@@ -1,3 +1,4 @@
+/* A sorted map in bounded memory: recent changes in a hash table, over layers of sorted runs; see catalog.h. */
 #include "cli/backup/catalog.h"
 
 #include <stdlib.h>
@@ -93,7 +94,8 @@ static int compare_keys(const void *a, const void *b) {
 static size_t sort_changes(struct catalog *c) {
     const size_t count = HASH_COUNT(c->changes);
     if (!c->sorted) {
-        struct catalog_entry *next = c->sorted = calloc(count + 1, sizeof(*next));
+        c->sorted = calloc(count + 1, sizeof(*c->sorted));
+        struct catalog_entry *next = c->sorted;
         CHECK(next);
         for (const struct catalog_change *change = c->changes; change; change = change->hh.next) {
             *next++ = (struct catalog_entry){change->key, change->value ? change->value : ""};
@@ -116,12 +118,13 @@ static void spill(struct catalog *c) {
         run = add_run(c);
         first = 0;
     }
-    struct run_writer w = {.files = &c->files, .run = run};
+
+    struct run_writer writer = {.files = &c->files, .run = run};
     for (size_t i = first; i < count; i++) {
-        run_writer_add(&w, &c->sorted[i]);
+        run_writer_add(&writer, &c->sorted[i]);
         remove_change(c, find_change(c, c->sorted[i].key));
     }
-    (void)run_writer_finish(&w);
+    (void)run_writer_finish(&writer);
     free(c->sorted);
     c->sorted = NULL;
 }
@@ -137,6 +140,7 @@ void catalog_set(struct catalog *c, char *key, char *value) {
     free(c->sorted);
     c->sorted = NULL;
     c->is_counted = false;
+
     change->key = key;
     change->value = value;
     HASH_ADD_KEYPTR(hh, c->changes, key, strlen(key), change);
@@ -187,9 +191,9 @@ static const char *find_value(struct catalog *c, const char *key) {
         if (!run_may_have(&layer->run, key)) {
             continue;
         }
-        const struct catalog_entry *e = run_seek(&c->files, &layer->run, &layer->lookup, key);
-        if (e && strcmp(e->key, key) == 0) {
-            return e->value;
+        const struct catalog_entry *entry = run_seek(&c->files, &layer->run, &layer->lookup, key);
+        if (entry && strcmp(entry->key, key) == 0) {
+            return entry->value;
         }
     }
     return NULL;
@@ -215,11 +219,12 @@ struct catalog_cursor *catalog_scan(struct catalog *c, const char *prefix) {
     cursor->sources[c->count].reader.count = sort_changes(c);
     cursor->sources[c->count].reader.entries = c->sorted;
     pthread_mutex_unlock(&c->lock);
+
     for (size_t i = 0; i < cursor->count; i++) {
-        struct cursor_source *s = &cursor->sources[i];
-        s->run = i < c->count ? &c->layers[i].run : &no_run;
-        s->entry = run_seek(&c->files, s->run, &s->reader, prefix);
-        s->is_taken = !s->entry;
+        struct cursor_source *source = &cursor->sources[i];
+        source->run = i < c->count ? &c->layers[i].run : &no_run;
+        source->entry = run_seek(&c->files, source->run, &source->reader, prefix);
+        source->is_taken = !source->entry;
     }
     return cursor;
 }
@@ -227,16 +232,16 @@ struct catalog_cursor *catalog_scan(struct catalog *c, const char *prefix) {
 /* Returns the newest entry of the next key, which may be a removal. */
 static const struct catalog_entry *next_change(struct catalog_cursor *cursor) {
     const struct catalog_entry *lowest = NULL;
-    for (struct cursor_source *s = cursor->sources; s < cursor->sources + cursor->count; s++) {
-        if (s->is_taken) {
-            s->entry = run_next(&cursor->catalog->files, s->run, &s->reader);
+    for (struct cursor_source *source = cursor->sources; source < cursor->sources + cursor->count; source++) {
+        if (source->is_taken) {
+            source->entry = run_next(&cursor->catalog->files, source->run, &source->reader);
         }
-        if (s->entry && (!lowest || strcmp(s->entry->key, lowest->key) <= 0)) {
-            lowest = s->entry;
+        if (source->entry && (!lowest || strcmp(source->entry->key, lowest->key) <= 0)) {
+            lowest = source->entry;
         }
     }
-    for (struct cursor_source *s = cursor->sources; s < cursor->sources + cursor->count; s++) {
-        s->is_taken = s->entry && lowest && strcmp(s->entry->key, lowest->key) == 0;
+    for (struct cursor_source *source = cursor->sources; source < cursor->sources + cursor->count; source++) {
+        source->is_taken = source->entry && lowest && strcmp(source->entry->key, lowest->key) == 0;
     }
     if (!lowest || strncmp(lowest->key, cursor->prefix, strlen(cursor->prefix)) != 0) {
         return NULL;
@@ -245,11 +250,11 @@ static const struct catalog_entry *next_change(struct catalog_cursor *cursor) {
 }
 
 const struct catalog_entry *catalog_next(struct catalog_cursor *cursor) {
-    const struct catalog_entry *e = next_change(cursor);
-    while (e && e->value[0] == '\0') {
-        e = next_change(cursor);
+    const struct catalog_entry *entry = next_change(cursor);
+    while (entry && entry->value[0] == '\0') {
+        entry = next_change(cursor);
     }
-    return e;
+    return entry;
 }
 
 void catalog_cursor_free(struct catalog_cursor *cursor) {
@@ -265,8 +270,8 @@ void catalog_cursor_free(struct catalog_cursor *cursor) {
 
 void catalog_move(struct catalog *to, struct catalog *from) {
     struct catalog_cursor *cursor = catalog_scan(from, "");
-    for (const struct catalog_entry *e; (e = next_change(cursor));) {
-        catalog_set(to, copy_text(e->key), copy_text(e->value));
+    for (const struct catalog_entry *entry; (entry = next_change(cursor));) {
+        catalog_set(to, copy_text(entry->key), copy_text(entry->value));
     }
     catalog_cursor_free(cursor);
     catalog_clear(from);

@@ -1,3 +1,4 @@
+/* A hash table with linear probing that keeps only a keyed 64-bit hash of each digest; see digest_map.h. */
 #include "cli/backup/digest_map.h"
 
 #include <stdbool.h>

@@ -1,3 +1,4 @@
+/* Decodes, validates and counts the entries of a catalogue. FORMAT.md defines them. */
 #include "cli/backup/entries.h"
 
 #include <stdio.h>
@@ -51,6 +52,7 @@ static bool get_system(const json_t *version, struct saved_version *out) {
     out->system = (struct shoal_system){.summary = out->summary, .details = out->details};
     out->lock = (struct shoal_object_lock){.legal_hold = json_is_true(json_object_get(lock, "legal_hold"))};
     out->is_marker = json_is_true(json_object_get(version, "marker"));
+
     if (summary && !record_get_bytes(summary, out->summary, sizeof(out->summary), &out->system.summary_size)) {
         return false;
     }
@@ -58,6 +60,7 @@ static bool get_system(const json_t *version, struct saved_version *out) {
                                      &out->system.details_size)) {
         return false;
     }
+
     if (!lock) {
         return true;
     }
@@ -104,6 +107,7 @@ static bool get_extents(const json_t *version, struct saved_version *out) {
     if (!out->inode || !json_is_array(out->extents) || !S_ISREG(out->attributes.mode)) {
         return false;
     }
+
     uint64_t end = 0;
     for (size_t i = 0; i < json_array_size(out->extents); i++) {
         uint64_t offset = 0, size = 0;
@@ -116,25 +120,46 @@ static bool get_extents(const json_t *version, struct saved_version *out) {
     return true;
 }
 
-bool catalog_get_version(const json_t *version, struct saved_version *out) {
+static bool get_identity(const json_t *version, struct saved_version *out) {
     const json_t *composed = json_object_get(version, "composed");
     const json_t *digest = json_object_get(version, "digest");
-    uint64_t mode = 0;
     size_t id_size = 0;
+    if (!record_get_bytes(json_object_get(version, "version"), &out->id, sizeof(out->id), &id_size)) {
+        return false;
+    }
+    if (id_size != sizeof(out->id)) {
+        return false;
+    }
+    if (!record_get_number(version, "modified_ms", &out->modified_ms)) {
+        return false;
+    }
+    if (!record_get_digest(digest, &out->digest)) {
+        return false;
+    }
+    return record_get_digest(composed ? composed : digest, &out->swarm_digest);
+}
+
+static bool get_attributes(const json_t *version, struct saved_version *out) {
+    uint64_t mode = 0;
+    if (!record_get_number(version, "mode", &mode) || mode > UINT32_MAX) {
+        return false;
+    }
+    out->attributes.mode = (uint32_t)mode;
+    if (!record_get_number(version, "mtime_ns", &out->attributes.mtime_ns)) {
+        return false;
+    }
+    out->attributes.user = out->user;
+    return record_get_bytes(json_object_get(version, "user"), out->user, sizeof(out->user), &out->attributes.user_size);
+}
+
+bool catalog_get_version(const json_t *version, struct saved_version *out) {
     out->is_lost = json_is_true(json_object_get(version, "lost"));
     out->blocks = json_object_get(version, "blocks");
-    bool valid =
-        json_is_array(out->blocks) && record_get_number(version, "size", &out->size) &&
-        record_get_bytes(json_object_get(version, "version"), &out->id, sizeof(out->id), &id_size) &&
-        id_size == sizeof(out->id) && record_get_number(version, "modified_ms", &out->modified_ms) &&
-        record_get_digest(digest, &out->digest) &&
-        record_get_digest(composed ? composed : digest, &out->swarm_digest) &&
-        record_get_number(version, "mode", &mode) && mode <= UINT32_MAX &&
-        record_get_number(version, "mtime_ns", &out->attributes.mtime_ns) &&
-        record_get_bytes(json_object_get(version, "user"), out->user, sizeof(out->user), &out->attributes.user_size);
-    out->attributes.mode = (uint32_t)mode;
-    out->attributes.user = out->user;
-    return valid && get_system(version, out) && get_extents(version, out);
+    if (!json_is_array(out->blocks) || !record_get_number(version, "size", &out->size)) {
+        return false;
+    }
+    return get_identity(version, out) && get_attributes(version, out) && get_system(version, out) &&
+           get_extents(version, out);
 }
 
 bool catalog_get_fence(const json_t *key, const json_t *value, uint8_t id[CATALOG_FENCE_ID_MAX],
@@ -159,37 +184,55 @@ bool catalog_get_bucket(const json_t *value, struct shoal_bucket_settings *out) 
     return valid;
 }
 
-bool catalog_get_record(const json_t *value, struct shoal_bucket_options *out) {
-    const json_t *r = json_object_get(value, "record");
+static bool get_record_members(const json_t *record, struct shoal_bucket_options *out) {
     uint64_t versioning = 0, retention = 0, days = 0, years = 0;
-    *out = (struct shoal_bucket_options){.size = sizeof(*out),
-                                         .owner = json_string_value(json_object_get(r, "owner")),
-                                         .object_lock = json_is_true(json_object_get(r, "object_lock"))};
-    bool valid = !r || (out->owner && record_get_number(r, "created_ms", &out->created_ms) &&
-                        record_get_number(r, "versioning", &versioning) && versioning <= SHOAL_VERSIONING_SUSPENDED &&
-                        record_get_number(r, "retention", &retention) && retention <= SHOAL_RETENTION_COMPLIANCE &&
-                        record_get_number(r, "days", &days) && days <= UINT32_MAX &&
-                        record_get_number(r, "years", &years) && years <= UINT32_MAX);
-    if (json_object_get(value, "sse")) {
-        valid = valid && record_get_number(value, "sse", &out->sse) && out->sse <= SHOAL_SSE_REQUIRED;
+    out->owner = json_string_value(json_object_get(record, "owner"));
+    if (!out->owner || !record_get_number(record, "created_ms", &out->created_ms)) {
+        return false;
     }
+    if (!record_get_number(record, "versioning", &versioning) || versioning > SHOAL_VERSIONING_SUSPENDED) {
+        return false;
+    }
+    if (!record_get_number(record, "retention", &retention) || retention > SHOAL_RETENTION_COMPLIANCE) {
+        return false;
+    }
+    if (!record_get_number(record, "days", &days) || days > UINT32_MAX) {
+        return false;
+    }
+    if (!record_get_number(record, "years", &years) || years > UINT32_MAX) {
+        return false;
+    }
+
+    out->object_lock = json_is_true(json_object_get(record, "object_lock"));
     out->versioning = (int)versioning;
     out->default_retention = (int)retention;
     out->default_days = (uint32_t)days;
     out->default_years = (uint32_t)years;
-    return valid;
+    return true;
+}
+
+bool catalog_get_record(const json_t *value, struct shoal_bucket_options *out) {
+    const json_t *record = json_object_get(value, "record");
+    *out = (struct shoal_bucket_options){.size = sizeof(*out)};
+    if (record && !get_record_members(record, out)) {
+        return false;
+    }
+    if (!json_object_get(value, "sse")) {
+        return true;
+    }
+    return record_get_number(value, "sse", &out->sse) && out->sse <= SHOAL_SSE_REQUIRED;
 }
 
 bool catalog_get_storage(const json_t *value, struct shoal_storage_policy *out) {
-    const json_t *s = json_object_get(value, "storage");
+    const json_t *storage = json_object_get(value, "storage");
     uint64_t storage_class = 0, compression = 0;
     *out = (struct shoal_storage_policy){.size = sizeof(*out)};
-    if (!s) {
+    if (!storage) {
         return true;
     }
-    const bool valid = record_get_number(s, "class", &storage_class) && storage_class <= SHOAL_CLASS_CODED &&
-                       record_get_number(s, "after_ms", &out->after_ms) &&
-                       record_get_number(s, "compression", &compression) && compression <= SHOAL_COMPRESS_ZSTD;
+    const bool valid = record_get_number(storage, "class", &storage_class) && storage_class <= SHOAL_CLASS_CODED &&
+                       record_get_number(storage, "after_ms", &out->after_ms) &&
+                       record_get_number(storage, "compression", &compression) && compression <= SHOAL_COMPRESS_ZSTD;
     out->storage_class = (int)storage_class;
     out->compression = (int)compression;
     return valid;
@@ -202,7 +245,7 @@ bool catalog_storage_is_default(const struct shoal_storage_policy *policy) {
 static bool file_is_valid(const struct catalog_item *item) {
     const json_t *versions = json_object_get(item->value, "versions");
     const json_t *removed = json_object_get(item->value, "removed");
-    struct saved_version v;
+    struct saved_version version;
     if (!json_is_boolean(removed) || json_array_size(versions) == 0) {
         return false;
     }
@@ -210,13 +253,13 @@ static bool file_is_valid(const struct catalog_item *item) {
         if (json_is_true(removed) || json_array_size(versions) != 1) {
             return false;
         }
-        return catalog_get_version(json_array_get(versions, 0), &v) && inode_is_valid(item->name, &v);
+        return catalog_get_version(json_array_get(versions, 0), &version) && inode_is_valid(item->name, &version);
     }
     if (shoal_check_name(item->name, strlen(item->name), NULL) != 0) {
         return false;
     }
     for (size_t i = 0; i < json_array_size(versions); i++) {
-        if (!catalog_get_version(json_array_get(versions, i), &v) || v.inode) {
+        if (!catalog_get_version(json_array_get(versions, i), &version) || version.inode) {
             return false;
         }
     }
@@ -268,11 +311,11 @@ static bool item_is_valid(struct catalog *c, const struct catalog_entry *entry, 
 static void count_versions(const struct catalog_item *item, struct catalog_totals *totals) {
     const json_t *versions = json_object_get(item->value, "versions");
     for (size_t i = 0; i < json_array_size(versions); i++) {
-        const json_t *v = json_array_get(versions, i);
-        const bool is_current = v == catalog_current_version(item->value);
+        const json_t *version = json_array_get(versions, i);
+        const bool is_current = version == catalog_current_version(item->value);
         uint64_t size = 0;
-        CHECK(record_get_number(v, "size", &size));
-        if (json_is_true(json_object_get(v, "lost"))) {
+        CHECK(record_get_number(version, "size", &size));
+        if (json_is_true(json_object_get(version, "lost"))) {
             totals->lost_versions++;
         } else if (is_current) {
             totals->files++;
@@ -311,10 +354,10 @@ static bool count_all(struct catalog *c, bool validate) {
     struct catalog_cursor *cursor = catalog_scan(c, "");
     c->totals = (struct catalog_totals){0};
     c->is_counted = true;
-    for (const struct catalog_entry *e; c->is_counted && (e = catalog_next(cursor));) {
+    for (const struct catalog_entry *entry; c->is_counted && (entry = catalog_next(cursor));) {
         struct catalog_item item;
-        catalog_item_init(&item, e);
-        c->is_counted = !validate || item_is_valid(c, e, &item);
+        catalog_item_init(&item, entry);
+        c->is_counted = !validate || item_is_valid(c, entry, &item);
         if (c->is_counted) {
             count_item(&item, &c->totals);
         }
@@ -337,14 +380,14 @@ void catalog_count(struct catalog *c, struct catalog_totals *out) {
 
 void catalog_each_version(struct catalog *c, catalog_visitor *visit, void *ctx) {
     struct catalog_cursor *cursor = catalog_scan(c, CATALOG_KIND("file"));
-    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
         struct catalog_item file;
-        struct saved_version v;
-        catalog_item_init(&file, e);
+        struct saved_version version;
+        catalog_item_init(&file, entry);
         const json_t *versions = json_object_get(file.value, "versions");
         for (size_t i = 0; i < json_array_size(versions); i++) {
-            CHECK(catalog_get_version(json_array_get(versions, i), &v));
-            visit(ctx, file.name, &v, json_array_get(versions, i) == catalog_current_version(file.value));
+            CHECK(catalog_get_version(json_array_get(versions, i), &version));
+            visit(ctx, file.name, &version, json_array_get(versions, i) == catalog_current_version(file.value));
         }
         catalog_item_release(&file);
     }
@@ -368,9 +411,9 @@ int catalog_each_item(struct catalog *c, const char *prefix, struct catalog_work
     pool_start(&pool, &(const struct pool_params){
                           .args = work->args, .interrupt_fd = -1, .work = run_job, .drop = free, .ctx = work});
     pool.workers_max = MIN(pool.workers_max, work->workers_max);
-    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
         char *job = NULL;
-        CHECK(asprintf(&job, "%s%c%s", e->key, '\0', e->value) > 0);
+        CHECK(asprintf(&job, "%s%c%s", entry->key, '\0', entry->value) > 0);
         if (!pool_submit(&pool, job)) {
             break;
         }

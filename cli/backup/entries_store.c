@@ -88,22 +88,23 @@ static uint64_t write_changes(struct run_writer *writer, struct catalog *c, stru
                               uint64_t *ret_whole) {
     struct catalog_cursor *now = catalog_scan(c, "");
     struct catalog_cursor *before = catalog_scan(previous, "");
-    const struct catalog_entry *e = catalog_next(now);
+    const struct catalog_entry *entry = catalog_next(now);
     const struct catalog_entry *old = catalog_next(before);
     uint64_t size = 0;
     *ret_whole = 0;
-    while (e || old) {
-        const int order = compare_entries(e, old);
-        const struct catalog_entry change = order > 0 ? (struct catalog_entry){old->key, ""} : *e;
-        if (order != 0 || strcmp(e->value, old->value) != 0) {
+    while (entry || old) {
+        const int order = compare_entries(entry, old);
+        const struct catalog_entry change = order > 0 ? (struct catalog_entry){old->key, ""} : *entry;
+        if (order != 0 || strcmp(entry->value, old->value) != 0) {
             size += line_bytes(&change);
             if (writer) {
                 run_writer_add(writer, &change);
             }
         }
+
         if (order <= 0) {
-            *ret_whole += line_bytes(e);
-            e = catalog_next(now);
+            *ret_whole += line_bytes(entry);
+            entry = catalog_next(now);
         }
         if (order >= 0) {
             old = catalog_next(before);
@@ -115,10 +116,11 @@ static uint64_t write_changes(struct run_writer *writer, struct catalog *c, stru
 }
 
 int catalog_store(struct archive *archive, struct catalog *c, struct catalog *previous, json_t **ret_runs) {
-    struct run_writer w = {.archive = archive, .pages = record_pack("[]")};
+    struct run_writer writer = {.archive = archive, .pages = record_pack("[]")};
     struct catalog empty;
     uint64_t whole = 0;
     catalog_init(&empty, archive);
+
     bool appends = previous->stored && json_array_size(previous->stored) < RUNS_MAX;
     uint64_t changes = 0;
     if (appends) {
@@ -126,19 +128,20 @@ int catalog_store(struct archive *archive, struct catalog *c, struct catalog *pr
         appends = previous->stored_bytes + changes <= 2 * whole;
     }
     if (!appends || changes > 0) {
-        (void)write_changes(&w, c, appends ? previous : &empty, &whole);
+        (void)write_changes(&writer, c, appends ? previous : &empty, &whole);
     }
-    const int rc = run_writer_finish(&w);
+
+    const int rc = run_writer_finish(&writer);
     if (appends) {
         *ret_runs = json_copy(previous->stored);
     } else {
         *ret_runs = record_pack("[]");
     }
     CHECK(*ret_runs);
-    if (json_array_size(w.pages) > 0) {
-        record_append(*ret_runs, json_incref(w.pages));
+    if (json_array_size(writer.pages) > 0) {
+        record_append(*ret_runs, json_incref(writer.pages));
     }
-    json_decref(w.pages);
+    json_decref(writer.pages);
     catalog_clear(&empty);
     if (rc != CLI_DONE) {
         return rc;

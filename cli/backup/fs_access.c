@@ -1,3 +1,4 @@
+/* Blocking calls on a bucket with the layout fs; see fs_access.h. */
 #include "cli/backup/fs_access.h"
 
 #include <errno.h>
@@ -32,14 +33,14 @@ void access_close(struct fs_access *a) {
 }
 
 int access_call(struct fs_access *a, struct shoal_fs_call call, struct fs_reply *reply) {
-    const struct shoal_fs_result *r = NULL;
+    const struct shoal_fs_result *result = NULL;
     call.size = sizeof(call);
     call.now_ns = (int64_t)(sys_wall_ms() * NS_PER_MS);
     shoal_op_free(reply->op);
     reply->op = shoal_fs_call(a->fs, &call);
-    const int status = shoal_fs_result(reply->op, &r);
+    const int status = shoal_fs_result(reply->op, &result);
     if (status == 0) {
-        reply->r = *r;
+        reply->r = *result;
     } else {
         reply->r = (struct shoal_fs_result){.error = EIO, .status = status, .message = shoal_op_error(reply->op)};
     }
@@ -90,7 +91,9 @@ static const char *path_set(struct buf *path, size_t kept, const char *name, boo
     CHECK(name_escape(name, escaped, sizeof(escaped)));
     path->size = kept;
     buf_append(path, escaped, strlen(escaped));
-    buf_append(path, "/", is_directory);
+    if (is_directory) {
+        buf_append(path, "/", 1);
+    }
     buf_append(path, "", 1);
     CHECK(!path->error);
     path->size--;
@@ -98,13 +101,13 @@ static const char *path_set(struct buf *path, size_t kept, const char *name, boo
 }
 
 static struct open_level *descend(struct fs_access *a, struct open_level *above, uint64_t inode, size_t path_size) {
-    struct open_level *l = calloc(1, sizeof(*l));
-    CHECK(l);
-    CHECK(access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_OPENDIR, .inode = inode}, &l->page) == 0);
-    l->above = above;
-    l->handle = l->page.r.handle;
-    l->path_size = path_size;
-    return l;
+    struct open_level *level = calloc(1, sizeof(*level));
+    CHECK(level);
+    CHECK(access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_OPENDIR, .inode = inode}, &level->page) == 0);
+    level->above = above;
+    level->handle = level->page.r.handle;
+    level->path_size = path_size;
+    return level;
 }
 
 static struct open_level *ascend(struct fs_access *a, struct open_level *level) {
@@ -117,7 +120,7 @@ static struct open_level *ascend(struct fs_access *a, struct open_level *level) 
 
 int access_walk(struct fs_access *a, access_visitor *visit, void *ctx) {
     struct fs_reply root = {0};
-    struct open_level *l = NULL;
+    struct open_level *level = NULL;
     struct buf path;
     buf_init(&path, SIZE_MAX);
     (void)access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR, .inode = SHOAL_FS_ROOT}, &root);
@@ -125,36 +128,38 @@ int access_walk(struct fs_access *a, access_visitor *visit, void *ctx) {
     if (rc != CLI_DONE) {
         goto done;
     }
+
     visit(ctx, path_set(&path, 0, a->bucket, true), &root.r.stat);
-    l = descend(a, NULL, SHOAL_FS_ROOT, path.size);
-    while (l) {
-        if (l->next == l->page.r.number) {
+    level = descend(a, NULL, SHOAL_FS_ROOT, path.size);
+    while (level) {
+        if (level->next == level->page.r.number) {
             const struct shoal_fs_call call = {
-                .kind = SHOAL_FS_READDIR, .handle = l->handle, .offset = l->offset, .length = ENTRIES_MAX};
-            (void)access_call(a, call, &l->page);
-            rc = access_report(&l->page, path_set(&path, l->path_size, "", false));
+                .kind = SHOAL_FS_READDIR, .handle = level->handle, .offset = level->offset, .length = ENTRIES_MAX};
+            (void)access_call(a, call, &level->page);
+            rc = access_report(&level->page, path_set(&path, level->path_size, "", false));
             if (rc != CLI_DONE) {
                 goto done;
             }
-            l->next = 0;
+            level->next = 0;
         }
-        if (l->page.r.number == 0) {
-            l = ascend(a, l);
+        if (level->page.r.number == 0) {
+            level = ascend(a, level);
             continue;
         }
-        const struct shoal_fs_entry *e = &l->page.r.entries[l->next++];
-        l->offset++;
-        if (strcmp(e->name, ".") != 0 && strcmp(e->name, "..") != 0) {
-            CHECK(e->stat.links > 0); /* only a change through this access leaves the attributes out */
-            visit(ctx, path_set(&path, l->path_size, e->name, S_ISDIR(e->stat.mode)), &e->stat);
-            if (S_ISDIR(e->stat.mode)) {
-                l = descend(a, l, e->stat.inode, path.size);
+
+        const struct shoal_fs_entry *entry = &level->page.r.entries[level->next++];
+        level->offset++;
+        if (strcmp(entry->name, ".") != 0 && strcmp(entry->name, "..") != 0) {
+            CHECK(entry->stat.links > 0); /* only a change through this access leaves the attributes out */
+            visit(ctx, path_set(&path, level->path_size, entry->name, S_ISDIR(entry->stat.mode)), &entry->stat);
+            if (S_ISDIR(entry->stat.mode)) {
+                level = descend(a, level, entry->stat.inode, path.size);
             }
         }
     }
 done:
-    while (l) {
-        l = ascend(a, l);
+    while (level) {
+        level = ascend(a, level);
     }
     shoal_op_free(root.op);
     buf_release(&path);
@@ -188,6 +193,7 @@ static void take_block(struct content_read *content, struct shoal_hasher *hasher
     if (first == size) {
         return;
     }
+
     if (content->extents) {
         add_extent(content->extents, offset + first, size - first);
     }
@@ -236,7 +242,9 @@ int access_read(struct fs_access *a, struct content_read *content) {
     struct fs_reply reply = {0};
     struct shoal_digest digest;
     while (is_large && sem_wait(&a->large_reads) != 0) {
+        /* A signal has interrupted the wait. */
     }
+
     struct shoal_hasher *hasher = shoal_hasher_new();
     CHECK(hasher);
     if (S_ISREG(content->stat->mode) && content->stat->size > 0) {
@@ -251,6 +259,7 @@ int access_read(struct fs_access *a, struct content_read *content) {
     if (is_large) {
         CHECK(sem_post(&a->large_reads) == 0);
     }
+
     memcpy(content->digest.bytes, digest.bytes, DIGEST_SIZE);
     content->is_lost = status_is_corrupt(reply.r.status);
     int rc = CLI_DONE;

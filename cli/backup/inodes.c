@@ -1,3 +1,4 @@
+/* Encodes and decodes the saved inodes of a file system, and reads a saved version's content; see inodes.h. */
 #include "cli/backup/inodes.h"
 
 #include <inttypes.h>
@@ -78,15 +79,24 @@ bool inode_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset,
 
 bool inode_is_valid(const char *name, const struct saved_version *version) {
     const json_t *xattrs = json_object_get(version->inode, "xattrs");
-    const char *last_slash = strrchr(name, '/');
     struct shoal_fs_stat stat;
     struct saved_xattr xattr;
-    size_t count = 0;
-    while (inode_get_xattr(version, count, &xattr)) {
-        count++;
+    if (!inode_get_stat(version, &stat) || !json_is_array(xattrs)) {
+        return false;
     }
-    return inode_get_stat(version, &stat) && json_is_array(xattrs) && count == json_array_size(xattrs) && last_slash &&
-           strcspn(name, "/") <= SHOAL_BUCKET_MAX && (last_slash[1] == '\0') == S_ISDIR(stat.mode);
+    for (size_t i = 0; i < json_array_size(xattrs); i++) {
+        if (!inode_get_xattr(version, i, &xattr)) {
+            return false;
+        }
+    }
+
+    const char *last_slash = strrchr(name, '/');
+    const bool has_bucket = last_slash && strcspn(name, "/") <= SHOAL_BUCKET_MAX;
+    if (!has_bucket) {
+        return false;
+    }
+    const bool names_directory = last_slash[1] == '\0';
+    return names_directory == S_ISDIR(stat.mode);
 }
 
 /* The part of a file that the next bytes of its blocks belong to. */
@@ -133,6 +143,7 @@ int version_read(const struct archive *archive, const char *name, const struct s
             return rc;
         }
     }
+
     if (total != version->data_size) {
         cli_error("cannot restore %s: its blocks do not add up to its size", name);
         *ret_corrupt = true;

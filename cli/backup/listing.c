@@ -1,3 +1,4 @@
+/* Collects the names of a bucket, each with its versions, in a catalogue; see listing.h. */
 #include "cli/backup/listing.h"
 
 #include <stdio.h>
@@ -23,28 +24,28 @@ static void store(struct catalog *listing, const struct listed_name *listed) {
 
 /* Without a value, the name has no versions. */
 static struct listed_name *decode(const char *name, const char *value) {
-    struct listed_name *n = calloc(1, sizeof(*n));
-    CHECK(n && name);
-    n->name = strdup(name);
-    CHECK(n->name);
+    struct listed_name *listed = calloc(1, sizeof(*listed));
+    CHECK(listed && name);
+    listed->name = strdup(name);
+    CHECK(listed->name);
     if (value) {
-        n->exists = value[FLAG_EXISTS] == '1';
-        n->is_versioned = value[FLAG_VERSIONED] == '1';
-        n->count = strlen(value + FLAGS) / 2 / sizeof(*n->versions);
-        n->versions = calloc(n->count, sizeof(*n->versions));
-        CHECK(n->versions);
-        CHECK(hex_decode(value + FLAGS, n->count * sizeof(*n->versions), (uint8_t *)n->versions) == 0);
+        listed->exists = value[FLAG_EXISTS] == '1';
+        listed->is_versioned = value[FLAG_VERSIONED] == '1';
+        listed->count = strlen(value + FLAGS) / 2 / sizeof(*listed->versions);
+        listed->versions = calloc(listed->count, sizeof(*listed->versions));
+        CHECK(listed->versions);
+        CHECK(hex_decode(value + FLAGS, listed->count * sizeof(*listed->versions), (uint8_t *)listed->versions) == 0);
     }
-    return n;
+    return listed;
 }
 
 static struct listed_name *load(struct catalog *listing, const char *name) {
     char *key = catalog_key("file", name, NULL);
     char *value = catalog_get(listing, key);
-    struct listed_name *n = decode(name, value);
+    struct listed_name *listed = decode(name, value);
     free(value);
     free(key);
-    return n;
+    return listed;
 }
 
 void listed_name_free(struct listed_name *listed) {
@@ -71,12 +72,14 @@ static void add_version(struct listed_name *listed, const struct shoal_file *fil
     if (file->is_old && rewind_to(listed, &file->version)) {
         return;
     }
+
     struct listed_version *versions = reallocarray(listed->versions, listed->count + 1, sizeof(*versions));
     CHECK(versions);
     listed->versions = versions;
     size_t at = file->is_old ? listed->count : 0;
     memmove(versions + at + 1, versions + at, (listed->count - at) * sizeof(*versions));
     listed->count++;
+
     versions[at] = (struct listed_version){.version = file->version,
                                            .size = file->size,
                                            .modified_ms = file->modified_ms,
@@ -101,38 +104,38 @@ static void drop_later_versions(struct listed_name *listed) {
 }
 
 struct listed_name *listing_find(struct catalog *listing, const char *name) {
-    struct listed_name *n = load(listing, name);
-    if (n->count == 0) {
-        listed_name_free(n);
+    struct listed_name *listed = load(listing, name);
+    if (listed->count == 0) {
+        listed_name_free(listed);
         return NULL;
     }
-    drop_later_versions(n);
-    return n;
+    drop_later_versions(listed);
+    return listed;
 }
 
 struct listed_name *listing_decode(const struct catalog_entry *entry) {
     json_t *key = json_loads(entry->key, 0, NULL);
-    struct listed_name *n = decode(json_string_value(json_array_get(key, 1)), entry->value);
+    struct listed_name *listed = decode(json_string_value(json_array_get(key, 1)), entry->value);
     json_decref(key);
-    drop_later_versions(n);
-    return n;
+    drop_later_versions(listed);
+    return listed;
 }
 
 int listing_add_bucket(struct shoal *shoal, const char *bucket, bool is_versioned, struct catalog *listing) {
     char prefix[SHOAL_BUCKET_MAX + 2];
-    const struct shoal_file *f;
+    const struct shoal_file *file;
     (void)snprintf(prefix, sizeof(prefix), "%s/", bucket);
     struct shoal_op *op = shoal_list(shoal, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = true));
-    int rc = shoal_file_next(op, &f);
+    int rc = shoal_file_next(op, &file);
     while (rc == 0) {
-        struct listed_name *n = load(listing, f->name);
-        n->is_versioned = is_versioned;
+        struct listed_name *listed = load(listing, file->name);
+        listed->is_versioned = is_versioned;
         do {
-            add_version(n, f);
-            rc = shoal_file_next(op, &f);
-        } while (rc == 0 && strcmp(f->name, n->name) == 0);
-        store(listing, n);
-        listed_name_free(n);
+            add_version(listed, file);
+            rc = shoal_file_next(op, &file);
+        } while (rc == 0 && strcmp(file->name, listed->name) == 0);
+        store(listing, listed);
+        listed_name_free(listed);
     }
     rc = cli_report(op, rc);
     shoal_op_free(op);

@@ -38,10 +38,10 @@ static int end_lookup(struct shoal_op *op, int status) {
 
 /* Leaves `out` empty if the key does not exist. */
 static int read_claim(struct shoal *shoal, const char *key, char out[CLAIM_SIZE]) {
-    const struct shoal_key *k;
+    const struct shoal_key *entry;
     struct shoal_op *op = shoal_kv_get(shoal, LOAD_SPACE, key, NULL);
-    int status = shoal_key_next(op, &k);
-    (void)snprintf(out, CLAIM_SIZE, "%s", status == 0 ? k->value : "");
+    int status = shoal_key_next(op, &entry);
+    (void)snprintf(out, CLAIM_SIZE, "%s", status == 0 ? entry->value : "");
     return end_lookup(op, status);
 }
 
@@ -73,13 +73,17 @@ static int check_empty(struct shoal *shoal) {
     const struct shoal_fence *fence;
     int status;
     struct shoal_op *op = shoal_bucket_list(shoal, NULL);
-    while ((status = shoal_bucket_next(op, &bucket)) == 0 && bucket->files == 0 && bucket->old_versions == 0) {
-    }
+    do {
+        status = shoal_bucket_next(op, &bucket);
+    } while (status == 0 && bucket->files == 0 && bucket->old_versions == 0);
     TRY(end_search(op, status, "files in the bucket ", status == 0 ? bucket->name : ""));
+
     op = shoal_space_list_current(shoal);
-    while ((status = shoal_space_next(op, &space)) == 0 && !has_data(space)) {
-    }
+    do {
+        status = shoal_space_next(op, &space);
+    } while (status == 0 && !has_data(space));
     TRY(end_search(op, status, "keys in the space ", status == 0 ? space->name : ""));
+
     op = shoal_fence_list(shoal);
     return end_search(op, shoal_fence_next(op, &fence), "a guarded name", "");
 }
@@ -102,6 +106,7 @@ static int claim_swarm(const struct load_params *p, bool *ret_resumed) {
     if (*ret_resumed) {
         return load_check_keys(p->args, p->catalog, true);
     }
+
     TRY(check_empty(p->shoal));
     TRY(load_check_keys(p->args, p->catalog, true));
     if (!p->force) {
@@ -115,11 +120,11 @@ static int claim_swarm(const struct load_params *p, bool *ret_resumed) {
 
 /* NULL selects the defaults. */
 static int set_bucket(struct shoal *shoal, const char *name, struct shoal_bucket_settings *settings) {
-    const struct shoal_bucket *b;
+    const struct shoal_bucket *existing;
     struct shoal_op *op = shoal_bucket_list(shoal, name);
-    int status = shoal_bucket_next(op, &b);
+    int status = shoal_bucket_next(op, &existing);
     if (settings) {
-        settings->changed_ms = status == 0 ? b->settings.changed_ms : 0;
+        settings->changed_ms = status == 0 ? existing->settings.changed_ms : 0;
     }
     TRY(end_lookup(op, status));
     return cli_finish(shoal_bucket_set(shoal, name, settings));
@@ -170,17 +175,19 @@ static int create_file_system(struct shoal *shoal, const struct catalog_item *it
 /* Gateways bind a bucket's policy to the date of its record, so that date is restored. Until the files are complete,
  * versioning is not suspended, and there is no default retention or encryption. */
 static int create_record(struct shoal *shoal, const struct catalog_item *item) {
-    const struct shoal_bucket *b;
+    const struct shoal_bucket *existing;
     struct shoal_bucket_options saved;
     CHECK(catalog_get_record(item->value, &saved));
     struct shoal_op *op = shoal_bucket_list(shoal, item->name);
-    int status = shoal_bucket_next(op, &b);
-    const uint64_t found_ms = status == 0 ? b->record.created_ms : 0;
+    int status = shoal_bucket_next(op, &existing);
+    const uint64_t found_ms = status == 0 ? existing->record.created_ms : 0;
     TRY(end_lookup(op, status));
+
     const bool is_restored = found_ms != 0 && found_ms == saved.created_ms;
     if (found_ms != 0 && !is_restored) {
         TRY(cli_finish(shoal_bucket_delete(shoal, item->name, NULL)));
     }
+
     const bool is_fs = catalog_bucket_is_fs(item->value) || kinds_is_flattened(item->value);
     if (!is_restored && is_fs) {
         return create_file_system(shoal, item, &saved);
@@ -239,12 +246,13 @@ static int check_key(void *ctx, struct shoal *shoal, const struct catalog_item *
                   bucket->name);
         return CLI_FAILED;
     }
+
     int rc = bucket_keys_find_id(shoal, bucket->name, &found, &is_encrypted);
     bool differs = is_encrypted && memcmp(&saved, &found, sizeof(found)) != 0;
     if (rc == CLI_DONE && was_encrypted && !is_encrypted && !*replaces_records) {
-        const struct shoal_bucket *b;
+        const struct shoal_bucket *existing;
         struct shoal_op *op = shoal_bucket_list(shoal, bucket->name);
-        const int status = shoal_bucket_next(op, &b);
+        const int status = shoal_bucket_next(op, &existing);
         differs = status == 0;
         rc = end_lookup(op, status);
     }
@@ -264,9 +272,9 @@ int load_check_keys(const struct cli_args *args, struct catalog *catalog, bool r
 }
 
 int load_missing_bucket(struct shoal *shoal, const struct catalog_item *bucket) {
-    const struct shoal_bucket *b;
+    const struct shoal_bucket *existing;
     struct shoal_op *op = shoal_bucket_list(shoal, bucket->name);
-    const int status = shoal_bucket_next(op, &b);
+    const int status = shoal_bucket_next(op, &existing);
     TRY(end_lookup(op, status));
     if (status == 0) {
         return CLI_DONE;
@@ -302,25 +310,27 @@ static void batch_add(struct key_batch *batch, const struct catalog_entry *entry
 
 /* A quota may have been set below the size of its space, so it comes last. */
 static int load_space(struct shoal *shoal, struct catalog *catalog, const struct catalog_item *item) {
-    struct key_batch *b = malloc(sizeof(*b));
+    struct key_batch *batch = malloc(sizeof(*batch));
     char *prefix = catalog_key("space", item->name, NULL);
     uint64_t quota = 0;
-    CHECK(b);
+    CHECK(batch);
     CHECK(record_get_number(item->value, "quota_bytes", &quota));
-    prefix[strlen(prefix) - 1] = ',';
+
+    prefix[strlen(prefix) - 1] = ','; /* ["space",NAME] becomes the prefix of ["space",NAME,KEY] */
     struct catalog_cursor *keys = catalog_scan(catalog, prefix);
-    const struct catalog_entry *e = catalog_next(keys);
+    const struct catalog_entry *entry = catalog_next(keys);
     int rc = cli_finish(shoal_space_set_quota(shoal, item->name, QUOTA_LIFTED));
-    while (rc == CLI_DONE && e) {
-        b->count = b->size = 0;
-        for (; e && b->count < SHOAL_TXN_STEPS_MAX && b->size < BATCH_BYTES; e = catalog_next(keys)) {
-            batch_add(b, e);
+    while (rc == CLI_DONE && entry) {
+        batch->count = batch->size = 0;
+        for (; entry && batch->count < SHOAL_TXN_STEPS_MAX && batch->size < BATCH_BYTES; entry = catalog_next(keys)) {
+            batch_add(batch, entry);
         }
-        rc = cli_finish(shoal_txn(shoal, item->name, b->steps, b->count, NULL));
+        rc = cli_finish(shoal_txn(shoal, item->name, batch->steps, batch->count, NULL));
     }
+
     catalog_cursor_free(keys);
     free(prefix);
-    free(b);
+    free(batch);
     if (rc != CLI_DONE) {
         return rc;
     }

@@ -32,29 +32,30 @@ static struct shoal_storage_policy policy_of(struct catalog *catalog, const char
 }
 
 static void add_version(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
-    struct lower_bound *b = ctx;
-    const struct shoal_storage_policy policy = policy_of(b->params->catalog, name);
+    struct lower_bound *bound = ctx;
+    const struct shoal_storage_policy policy = policy_of(bound->params->catalog, name);
     (void)is_current;
     if (policy.compression != SHOAL_COMPRESS_NONE) {
         return;
     }
+
     for (size_t i = 0; i < json_array_size(version->blocks); i++) {
         const json_t *id = json_array_get(version->blocks, i);
         char fault[BLOCK_FAULT_SIZE];
-        struct digest d;
+        struct digest digest;
         size_t size = 0;
-        if (!record_get_digest(id, &d)) {
+        if (!record_get_digest(id, &digest)) {
             continue;
         }
-        uint64_t *uses = digest_map_at(&b->seen, &d);
+        uint64_t *uses = digest_map_at(&bound->seen, &digest);
         *uses += 1;
-        if (*uses == 1 && block_measure(b->params->archive, id, false, &size, fault)) {
-            b->bytes += policy.storage_class == SHOAL_CLASS_CODED ? size / b->shards : size;
+        if (*uses == 1 && block_measure(bound->params->archive, id, false, &size, fault)) {
+            bound->bytes += policy.storage_class == SHOAL_CLASS_CODED ? size / bound->shards : size;
         }
     }
 }
 
-static int compare(const struct load_params *params, const struct shoal_swarm *swarm) {
+static int compare_with_free_space(const struct load_params *params, const struct shoal_swarm *swarm) {
     char needed[FORMAT_SIZE_MAX], usable[FORMAT_SIZE_MAX];
     struct lower_bound least = {.params = params, .shards = swarm->replicas / 2 + 1};
     struct catalog_totals totals;
@@ -62,6 +63,7 @@ static int compare(const struct load_params *params, const struct shoal_swarm *s
     if (totals.bytes + totals.old_bytes <= swarm->usable) {
         return CLI_DONE;
     }
+
     catalog_each_version(params->catalog, add_version, &least);
     digest_map_clear(&least.seen);
     const bool may_fit = least.bytes <= swarm->usable;
@@ -85,7 +87,7 @@ int load_check_space(const struct load_params *params) {
     const int status = shoal_status_result(op, &swarm);
     int rc;
     if (status == 0) {
-        rc = compare(params, swarm);
+        rc = compare_with_free_space(params, swarm);
     } else {
         rc = cli_report(op, status);
     }

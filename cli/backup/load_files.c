@@ -23,7 +23,7 @@ struct file_loader {
 /* Returns a status of libshoal. It is SHOAL_ERR_CORRUPT, with a `fault`, if the backup is. */
 static int send_content(struct load_sender *sender, struct shoal_op *op, const struct saved_version *version,
                         char fault[BLOCK_FAULT_SIZE]) {
-    const struct shoal_file *f;
+    const struct shoal_file *file;
     for (size_t i = 0, size = 0; i < json_array_size(version->blocks); i++) {
         char *bytes = block_read(sender->archive, json_array_get(version->blocks, i), &size, fault);
         if (!bytes) {
@@ -38,13 +38,13 @@ static int send_content(struct load_sender *sender, struct shoal_op *op, const s
         }
     }
     TRY(shoal_write_end(op));
-    return shoal_file_info(op, &f);
+    return shoal_file_info(op, &file);
 }
 
 int load_content(struct load_sender *sender, struct shoal *shoal, const char *name, const struct saved_version *version,
                  struct shoal_change_options *options, struct shoal_version *ret_version) {
     char fault[BLOCK_FAULT_SIZE] = "";
-    const struct shoal_file *f;
+    const struct shoal_file *file;
     options->expected_size = version->size;
     options->rewindable = true;
     struct shoal_op *op = shoal_put(shoal, name, options);
@@ -52,12 +52,13 @@ int load_content(struct load_sender *sender, struct shoal *shoal, const char *na
     for (int i = 0; status == SHOAL_REWIND && i < REWINDS_MAX; i++) {
         status = send_content(sender, op, version, fault);
     }
+
     if (fault[0]) {
         cli_error("cannot restore %s: %s/%s", name, sender->archive->path, fault);
         sender->corrupt = true;
         rc = CLI_FAILED;
-    } else if (status == 0 && shoal_file_info(op, &f) == 0) {
-        *ret_version = f->version;
+    } else if (status == 0 && shoal_file_info(op, &file) == 0) {
+        *ret_version = file->version;
         rc = CLI_DONE;
     } else if (status == SHOAL_ERR_PRECONDITION || status >= 0) {
         rc = CLI_PRECONDITION;
@@ -82,21 +83,21 @@ static int put_marker(struct shoal *shoal, const char *name, struct shoal_versio
 /* Replaces *version, which is zero if the name must not exist. CLI_PRECONDITION is not reported. */
 static int put_version(struct file_loader *l, struct shoal *shoal, const char *name, const json_t *saved,
                        struct shoal_version *version) {
-    struct saved_version v;
-    CHECK(catalog_get_version(saved, &v));
-    if (v.is_marker) {
+    struct saved_version source;
+    CHECK(catalog_get_version(saved, &source));
+    if (source.is_marker) {
         return put_marker(shoal, name, version);
     }
     const bool first = memcmp(version, &(const struct shoal_version){0}, sizeof(*version)) == 0;
-    return load_content(&l->sender, shoal, name, &v,
+    return load_content(&l->sender, shoal, name, &source,
                         SHOAL_OPTIONS(shoal_change_options, .if_absent = first, .if_version = *version,
-                                      .attributes = v.attributes, .system = v.system, .lock = v.lock),
+                                      .attributes = source.attributes, .system = source.system, .lock = source.lock),
                         version);
 }
 
 /* Whether the swarm has the first versions of the file, and nothing else under its name. */
 static bool is_beginning(const struct listed_name *listed, const json_t *versions, bool removed) {
-    struct saved_version v;
+    struct saved_version saved;
     if (listed->count > json_array_size(versions)) {
         return false;
     }
@@ -106,10 +107,10 @@ static bool is_beginning(const struct listed_name *listed, const json_t *version
     }
     for (size_t i = 0; i < listed->count; i++) {
         const struct listed_version *found = &listed->versions[listed->count - 1 - i];
-        if (!catalog_get_version(json_array_get(versions, i), &v)) {
+        if (!catalog_get_version(json_array_get(versions, i), &saved)) {
             return false;
         }
-        if (v.is_marker != found->is_marker || !digest_equal(&v.digest, &found->digest)) {
+        if (saved.is_marker != found->is_marker || !digest_equal(&saved.digest, &found->digest)) {
             return false;
         }
     }
@@ -127,6 +128,7 @@ static int put_missing(struct file_loader *l, struct shoal *shoal, const struct 
     for (size_t i = listed ? listed->count : 0; i < json_array_size(versions); i++) {
         TRY(put_version(l, shoal, file->name, json_array_get(versions, i), &version));
     }
+
     if (!json_is_true(json_object_get(file->value, "removed")) || catalog_ends_with_marker(versions)) {
         return CLI_DONE;
     }
@@ -143,8 +145,8 @@ static int complete_name(struct file_loader *l, struct shoal *shoal, const struc
     const json_t *versions = json_object_get(file->value, "versions");
     const bool removed = json_is_true(json_object_get(file->value, "removed"));
     struct listed_name unmarked;
-    if (listed && removed && listed->versions[0].is_marker && listed->count > json_array_size(versions) &&
-        !catalog_ends_with_marker(versions)) {
+    const bool has_extra_marker = listed && listed->versions[0].is_marker && listed->count > json_array_size(versions);
+    if (removed && has_extra_marker && !catalog_ends_with_marker(versions)) {
         unmarked = (struct listed_name){.count = listed->count - 1, .versions = listed->versions + 1};
         listed = &unmarked; /* the removal below has added that marker */
     }
@@ -157,6 +159,7 @@ static int complete_name(struct file_loader *l, struct shoal *shoal, const struc
     if (listed && listed->count == json_array_size(versions) && listed->exists != removed) {
         return CLI_DONE;
     }
+
     l->incomplete = true;
     const int rc = put_missing(l, shoal, file, listed);
     progress_add_file(&l->sender.progress, 0);
@@ -168,18 +171,18 @@ static int load_name(void *ctx, struct shoal *shoal, const struct catalog_item *
     if (catalog_file_is_fs(file->value)) {
         return CLI_DONE;
     }
-    struct listed_name *n = listing_find(&l->stored, file->name);
-    const int rc = complete_name(l, shoal, file, n);
-    listed_name_free(n);
+    struct listed_name *listed = listing_find(&l->stored, file->name);
+    const int rc = complete_name(l, shoal, file, listed);
+    listed_name_free(listed);
     return rc;
 }
 
 static int list_buckets(struct file_loader *l) {
     struct catalog_cursor *cursor = catalog_scan(l->params->catalog, CATALOG_KIND("bucket"));
     int rc = CLI_DONE;
-    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
         struct catalog_item bucket;
-        catalog_item_init(&bucket, e);
+        catalog_item_init(&bucket, entry);
         if (!catalog_bucket_is_fs(bucket.value)) {
             rc = listing_add_bucket(l->params->shoal, bucket.name, false, &l->stored);
         }

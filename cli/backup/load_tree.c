@@ -120,44 +120,48 @@ static int write_content(struct name_job *j) {
 }
 
 static int set_attributes(struct name_job *j, uint64_t inode) {
-    struct fs_access *a = &j->loader->access;
-    struct saved_xattr x;
-    for (size_t i = 0; inode_get_xattr(&j->version, i, &x); i++) {
-        const struct shoal_fs_call set_xattr = {
-            .kind = SHOAL_FS_SETXATTR, .inode = inode, .name = x.name, .data = x.value, .data_size = x.size};
-        TRY(access_do(a, set_xattr, j->name));
+    struct fs_access *access = &j->loader->access;
+    struct saved_xattr xattr;
+    for (size_t i = 0; inode_get_xattr(&j->version, i, &xattr); i++) {
+        const struct shoal_fs_call set_xattr = {.kind = SHOAL_FS_SETXATTR,
+                                                .inode = inode,
+                                                .name = xattr.name,
+                                                .data = xattr.value,
+                                                .data_size = xattr.size};
+        TRY(access_do(access, set_xattr, j->name));
     }
     const struct shoal_fs_call set_stat = {
         .kind = SHOAL_FS_SETATTR, .inode = inode, .parts = ATTRIBUTES, .to = j->stat};
-    return access_do(a, set_stat, j->name);
+    return access_do(access, set_stat, j->name);
 }
 
 /* The content comes before the extended attributes, because its change deletes those that describe it. */
 static int write_file(struct name_job *j, uint64_t inode) {
-    struct fs_access *a = &j->loader->access;
+    struct fs_access *access = &j->loader->access;
     const struct shoal_fs_call resize = {
         .kind = SHOAL_FS_SETATTR, .inode = inode, .parts = SHOAL_FS_SIZE, .to = j->stat};
     const struct shoal_fs_call sync = {.kind = SHOAL_FS_FSYNC, .handle = j->handle};
     struct saved_xattr first;
     TRY(write_content(j));
     if (j->version.extents) {
-        TRY(access_do(a, resize, j->name));
+        TRY(access_do(access, resize, j->name));
     }
     if (inode_get_xattr(&j->version, 0, &first)) {
-        TRY(access_do(a, sync, j->name));
+        TRY(access_do(access, sync, j->name));
     }
     TRY(set_attributes(j, inode));
-    return access_do(a, sync, j->name);
+    return access_do(access, sync, j->name);
 }
 
 /* Creates the inode under a temporary name, or links the inode *inode there unless that is ABSENT. */
 static int create_temporary(struct name_job *j, const char *temporary, uint64_t *inode) {
-    struct fs_access *a = &j->loader->access;
+    struct fs_access *access = &j->loader->access;
     struct fs_reply reply = {0};
     const bool is_new = *inode == ABSENT;
     if (is_new && S_ISLNK(j->stat.mode)) {
         TRY(write_content(j));
     }
+
     struct shoal_fs_call call = {.kind = SHOAL_FS_LINK,
                                  .inode = j->inode,
                                  .name = temporary,
@@ -168,16 +172,17 @@ static int create_temporary(struct name_job *j, const char *temporary, uint64_t 
     if (is_new) {
         call.kind = S_ISREG(j->stat.mode) ? SHOAL_FS_CREATE : SHOAL_FS_MAKE;
     }
-    if (access_call(a, call, &reply) == EEXIST) {
+    if (access_call(access, call, &reply) == EEXIST) {
         const struct shoal_fs_call unlink_leftover = {.kind = SHOAL_FS_UNLINK, .inode = j->inode, .name = temporary};
-        if (access_call(a, unlink_leftover, &reply) == 0) {
-            (void)access_call(a, call, &reply);
+        if (access_call(access, unlink_leftover, &reply) == 0) {
+            (void)access_call(access, call, &reply);
         }
     }
     int rc = access_report(&reply, j->name);
     *inode = reply.r.stat.inode;
     j->handle = reply.r.handle;
     shoal_op_free(reply.op);
+
     if (rc == CLI_DONE && is_new) {
         if (j->handle) {
             rc = write_file(j, *inode);
@@ -185,7 +190,7 @@ static int create_temporary(struct name_job *j, const char *temporary, uint64_t 
             rc = set_attributes(j, *inode);
         }
     }
-    access_release(a, j->handle);
+    access_release(access, j->handle);
     return rc;
 }
 
@@ -201,6 +206,7 @@ static int put_name(struct name_job *j, bool replaces, uint64_t *inode) {
                                  .name = temporary,
                                  .to_inode = j->inode,
                                  .to_name = j->base};
+
     int rc = create_temporary(j, temporary, inode);
     if (rc == CLI_DONE) {
         rc = access_do(&j->loader->access, call, j->name);
@@ -218,23 +224,23 @@ static int put_name(struct name_job *j, bool replaces, uint64_t *inode) {
 enum name_state { NAME_ABSENT, NAME_SAME, NAME_UNREADABLE /* but it has the saved size and time */, NAME_DIFFERS };
 
 static int compare(const struct name_job *j, const struct shoal_fs_stat *found, enum name_state *out) {
-    struct content_read c = {.name = j->name, .stat = found, .progress = &j->loader->params->sender->progress};
+    struct content_read content = {.name = j->name, .stat = found, .progress = &j->loader->params->sender->progress};
     *out = NAME_DIFFERS;
     if ((found->mode & S_IFMT) != (j->stat.mode & S_IFMT) || found->size != j->stat.size ||
         found->device != j->stat.device) {
         return CLI_DONE;
     }
     if (j->version.extents) {
-        c.extents = record_pack("[]");
+        content.extents = record_pack("[]");
     }
-    const int rc = access_read(&j->loader->access, &c);
-    if (c.is_lost) {
+    const int rc = access_read(&j->loader->access, &content);
+    if (content.is_lost) {
         *out = found->modified_ns == j->stat.modified_ns ? NAME_UNREADABLE : NAME_DIFFERS;
-    } else if (digest_equal(&c.digest, &j->version.digest) &&
-               (!c.extents || json_equal(c.extents, j->version.extents))) {
+    } else if (digest_equal(&content.digest, &j->version.digest) &&
+               (!content.extents || json_equal(content.extents, j->version.extents))) {
         *out = NAME_SAME;
     }
-    json_decref(c.extents);
+    json_decref(content.extents);
     return rc;
 }
 
@@ -278,6 +284,7 @@ static int restore_name(struct name_job *j) {
                   l->params->is_whole ? "remove it and restore again" : "use --overwrite, or restore it with --to");
         return CLI_FAILED;
     }
+
     if (state != NAME_SAME && !only_plans(l, verbs[state], j->name)) {
         char *key = inode_key(j->stat.inode);
         if (j->stat.links > 1) {
@@ -291,6 +298,7 @@ static int restore_name(struct name_job *j) {
     if (j->stat.links > 1) {
         catalog_set(&l->linked, inode_key(j->stat.inode), inode_key(inode));
     }
+
     if (state == NAME_SAME) {
         l->params->unchanged++;
     } else if (state == NAME_UNREADABLE) {
@@ -309,10 +317,12 @@ static struct name_job *job_new(struct tree_loader *l, const char *name, uint64_
         file = find_file(l, "parent", name);
     }
     struct name_job *j = calloc(1, sizeof(*j));
-    const size_t end = strlen(name) - (name[strlen(name) - 1] == '/');
+    const size_t size = strlen(name);
+    const size_t end = name[size - 1] == '/' ? size - 1 : size;
     const char *slash = memrchr(name, '/', end);
     const char *base = slash ? slash + 1 : name;
     CHECK(j);
+
     j->loader = l;
     j->name = copy_text(name, SIZE_MAX);
     j->base = copy_text(base, (size_t)(name + end - base));
@@ -381,6 +391,7 @@ static int ensure_directory(const struct name_job *j, bool is_root, struct fs_re
         call.kind = SHOAL_FS_MAKE;
         (void)access_call(&l->access, call, reply);
     }
+
     TRY(access_report(reply, j->name));
     if (!S_ISDIR(reply->r.stat.mode)) {
         cli_error("%s is no directory in the swarm, so nothing below it is restored; move it away", j->name);
@@ -495,6 +506,7 @@ static int load_tree(struct tree_load *params, struct shoal *shoal, const char *
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
         catalog_init(tables[i], params->sender->archive);
     }
+
     run_step(&l, catalog_scan_bucket(params->catalog, bucket), submit_file);
     run_step(&l, catalog_scan(&l.first_links, ""), submit_first_link);
     run_step(&l, catalog_scan(&l.later_links, ""), submit_later);
@@ -510,18 +522,18 @@ static int load_tree(struct tree_load *params, struct shoal *shoal, const char *
 
 int load_trees(struct tree_load *params) {
     struct catalog_cursor *cursor = catalog_scan(params->catalog, CATALOG_KIND("bucket"));
-    struct shoal *s = NULL;
+    struct shoal *shoal = NULL;
     int rc = CLI_DONE;
-    for (const struct catalog_entry *e; rc != CLI_UNAVAILABLE && (e = catalog_next(cursor));) {
+    for (const struct catalog_entry *entry; rc != CLI_UNAVAILABLE && (entry = catalog_next(cursor));) {
         struct catalog_item bucket;
-        catalog_item_init(&bucket, e);
+        catalog_item_init(&bucket, entry);
         if (catalog_bucket_is_fs(bucket.value)) {
             int loaded = CLI_DONE;
-            if (!s) {
-                loaded = cli_connect(params->args, NULL, -1, &s);
+            if (!shoal) {
+                loaded = cli_connect(params->args, NULL, -1, &shoal);
             }
             if (loaded == CLI_DONE) {
-                loaded = load_tree(params, s, bucket.name);
+                loaded = load_tree(params, shoal, bucket.name);
             }
             if (loaded != CLI_DONE) {
                 rc = loaded;
@@ -530,6 +542,6 @@ int load_trees(struct tree_load *params) {
         catalog_item_release(&bucket);
     }
     catalog_cursor_free(cursor);
-    shoal_close(s);
+    shoal_close(shoal);
     return rc;
 }

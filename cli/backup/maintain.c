@@ -1,3 +1,4 @@
+/* Lists and verifies snapshots, and drops the versions that cannot be restored; see maintain.h. */
 #include "cli/backup/maintain.h"
 
 #include <inttypes.h>
@@ -38,24 +39,24 @@ struct loss_report {
 };
 
 static void report_if_lost(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
-    struct loss_report *r = ctx;
+    struct loss_report *report = ctx;
     char id[HEX_SIZE(sizeof(version->id))];
     if (version->is_lost) {
         hex_encode(version->id.bytes, sizeof(version->id), id);
-        cli_error("snapshot %" PRIu64 " lacks %s, %s version %s: the swarm had lost its data", r->snapshot, name,
+        cli_error("snapshot %" PRIu64 " lacks %s, %s version %s: the swarm had lost its data", report->snapshot, name,
                   is_current ? "current" : "old", id);
-        r->count++;
+        report->count++;
     }
 }
 
 uint64_t maintain_report_lost(const struct saved_snapshot *snapshot, struct catalog *catalog) {
-    struct loss_report r = {.snapshot = snapshot->number};
+    struct loss_report report = {.snapshot = snapshot->number};
     struct catalog_totals totals;
     catalog_count(catalog, &totals);
     if (totals.lost_versions > 0) {
-        catalog_each_version(catalog, report_if_lost, &r);
+        catalog_each_version(catalog, report_if_lost, &report);
     }
-    return r.count;
+    return report.count;
 }
 
 /* ---- verification ----------------------------------------------------------------------------------------------- */
@@ -74,10 +75,10 @@ static bool blocks_are_intact(struct verifier *v, const struct saved_version *sa
     uint64_t total = 0;
     for (size_t i = 0; i < json_array_size(saved->blocks); i++) {
         const json_t *id = json_array_get(saved->blocks, i);
-        struct digest d = {0};
+        struct digest digest = {0};
         uint64_t marks = 0;
-        if (record_get_digest(id, &d)) {
-            marks = digest_map_get(&v->marks, &d);
+        if (record_get_digest(id, &digest)) {
+            marks = digest_map_get(&v->marks, &digest);
         }
         size_t size = marks & MARK_SIZE_MASK;
         if (!(marks & MARK_INTACT)) {
@@ -85,7 +86,7 @@ static bool blocks_are_intact(struct verifier *v, const struct saved_version *sa
             if (!block_measure(v->archive, id, !trusted, &size, fault)) {
                 return false;
             }
-            *digest_map_at(&v->marks, &d) |= MARK_INTACT | MIN(size, MARK_SIZE_MASK);
+            *digest_map_at(&v->marks, &digest) |= MARK_INTACT | MIN(size, MARK_SIZE_MASK);
             progress_add(&v->progress, size);
         }
         total += size;
@@ -130,18 +131,18 @@ static uint64_t drop_versions(struct verifier *v, const struct saved_snapshot *s
 }
 
 /* Drops the corrupt versions, or without a verifier the lost ones. */
-static uint64_t drop(struct verifier *v, const struct saved_snapshot *snapshot, struct catalog *catalog) {
+static uint64_t drop_unusable(struct verifier *v, const struct saved_snapshot *snapshot, struct catalog *catalog) {
     struct catalog_cursor *cursor = catalog_scan(catalog, CATALOG_KIND("file"));
     struct catalog changes;
     uint64_t total = 0;
     catalog_init(&changes, catalog->files.archive);
-    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
         struct catalog_item file;
-        catalog_item_init(&file, e);
+        catalog_item_init(&file, entry);
         uint64_t dropped = drop_versions(v, snapshot, &file);
         if (dropped > 0) {
             bool any = json_array_size(json_object_get(file.value, "versions")) > 0;
-            char *key = strdup(e->key);
+            char *key = strdup(entry->key);
             CHECK(key);
             char *value = NULL;
             if (any) {
@@ -161,7 +162,7 @@ void maintain_drop_lost(const struct saved_snapshot *snapshot, struct catalog *c
     struct catalog_totals totals;
     catalog_count(catalog, &totals);
     if (totals.lost_versions > 0) {
-        (void)drop(NULL, snapshot, catalog);
+        (void)drop_unusable(NULL, snapshot, catalog);
     }
 }
 
@@ -169,7 +170,7 @@ uint64_t maintain_drop_corrupt(const struct archive *archive, const struct saved
                                struct catalog *catalog) {
     struct verifier v;
     verifier_init(&v, archive);
-    uint64_t dropped = drop(&v, snapshot, catalog);
+    uint64_t dropped = drop_unusable(&v, snapshot, catalog);
     verifier_release(&v);
     return dropped;
 }
@@ -179,23 +180,25 @@ uint64_t maintain_drop_corrupt(const struct archive *archive, const struct saved
 static bool report_snapshot(const struct archive *archive, struct verifier *v, uint64_t number,
                             struct json_writer *json, uint64_t *lost) {
     struct catalog_totals totals = {0};
-    struct saved_snapshot s;
-    struct catalog c;
-    catalog_init(&c, archive);
-    const bool readable = snapshot_read(archive, number, &s) == CLI_DONE && catalog_load(archive, &s, &c) == CLI_DONE;
+    struct saved_snapshot snapshot;
+    struct catalog catalog;
+    catalog_init(&catalog, archive);
+    const bool readable =
+        snapshot_read(archive, number, &snapshot) == CLI_DONE && catalog_load(archive, &snapshot, &catalog) == CLI_DONE;
     uint64_t corrupt = 0;
     if (readable && v) {
-        corrupt = drop(v, &s, &c);
+        corrupt = drop_unusable(v, &snapshot, &catalog);
         progress_clear(&v->progress);
-        *lost += maintain_report_lost(&s, &c);
+        *lost += maintain_report_lost(&snapshot, &catalog);
     }
     if (readable) {
-        catalog_count(&c, &totals);
+        catalog_count(&catalog, &totals);
     }
+
     if (json) {
         json_open_object(json, NULL);
         if (readable) {
-            maintain_put_snapshot(json, &s, &totals);
+            maintain_put_snapshot(json, &snapshot, &totals);
         }
         JSON_PUT(json, json_if(!readable, json_uint("snapshot", number)), json_bool("readable", readable),
                  json_if(v != NULL, json_uint("corrupt_versions", corrupt)));
@@ -203,7 +206,7 @@ static bool report_snapshot(const struct archive *archive, struct verifier *v, u
     } else if (!readable) {
         printf("snapshot %" PRIu64 ": UNREADABLE\n", number);
     } else {
-        maintain_print_snapshot(&s, &totals);
+        maintain_print_snapshot(&snapshot, &totals);
         if (corrupt > 0) {
             printf("; CORRUPT versions %" PRIu64, corrupt);
         } else if (v) {
@@ -211,45 +214,48 @@ static bool report_snapshot(const struct archive *archive, struct verifier *v, u
         }
         putchar('\n');
     }
+
     (void)fflush(stdout);
-    catalog_clear(&c);
-    json_decref(s.catalog);
+    catalog_clear(&catalog);
+    json_decref(snapshot.catalog);
     return readable && corrupt == 0;
 }
 
 int maintain_report(const char *path, bool verify, bool json) {
-    struct archive a;
+    struct archive archive;
     struct verifier v;
     uint64_t lost = 0;
-    int rc = blocks_open(&a, path, ARCHIVE_READ);
+    int rc = blocks_open(&archive, path, ARCHIVE_READ);
     if (rc != CLI_DONE) {
-        blocks_close(&a);
+        blocks_close(&archive);
         return rc;
     }
-    bool intact = !a.header_corrupt;
-    verifier_init(&v, &a);
-    struct json_writer w = json_begin_object(stdout);
+
+    bool intact = !archive.header_corrupt;
+    verifier_init(&v, &archive);
+    struct json_writer writer = json_begin_object(stdout);
     if (json) {
-        json_open_array(&w, "snapshots");
-        json_set_gap(&w, JSON_ONE_PER_LINE);
+        json_open_array(&writer, "snapshots");
+        json_set_gap(&writer, JSON_ONE_PER_LINE);
     }
-    for (size_t i = 0; i < a.count; i++) {
-        if (!report_snapshot(&a, verify ? &v : NULL, a.numbers[i], json ? &w : NULL, &lost)) {
+    for (size_t i = 0; i < archive.count; i++) {
+        if (!report_snapshot(&archive, verify ? &v : NULL, archive.numbers[i], json ? &writer : NULL, &lost)) {
             intact = false;
         }
     }
     if (json) {
-        json_close(&w);
-        JSON_PUT(&w, json_if(verify, json_bool("intact", intact)));
-        json_end(&w);
+        json_close(&writer);
+        JSON_PUT(&writer, json_if(verify, json_bool("intact", intact)));
+        json_end(&writer);
     }
+
     rc = cli_finish_output();
     if (!intact) {
         cli_error("the backup in %s is corrupt; if its swarm still runs, take a new one with 'shoal backup --full'",
                   path);
     }
     verifier_release(&v);
-    blocks_close(&a);
+    blocks_close(&archive);
     if (!intact) {
         return CLI_FAILED;
     }

@@ -37,13 +37,13 @@ enum health { VERSION_ABSENT, VERSION_READABLE, VERSION_REPAIRED, VERSION_CORRUP
 
 /* Returns true in a dry run, after it has printed the action. */
 static bool only_plans(const struct name_merge *m, const char *verb) {
-    const struct partial_params *p = m->merger->params;
-    if (p->dry_run && !p->json) {
+    const struct partial_params *params = m->merger->params;
+    if (params->dry_run && !params->json) {
         flockfile(stdout);
         format_planned(verb, m->name);
         funlockfile(stdout);
     }
-    return p->dry_run;
+    return params->dry_run;
 }
 
 static int read_version(const struct name_merge *m, struct shoal_version id, enum health *out) {
@@ -106,18 +106,18 @@ static int check_version(const struct name_merge *m, struct shoal_version id, co
 /* A swarm refuses a lock in a bucket without object lock. */
 static int fit_lock(const struct name_merge *m, struct shoal_object_lock *lock) {
     char bucket[FULL_NAME_SIZE];
-    const struct shoal_bucket *b;
+    const struct shoal_bucket *found;
     if (lock->retention == SHOAL_RETENTION_NONE && !lock->legal_hold) {
         return CLI_DONE;
     }
     bucket[strcspn(selection_full_name(m->name, bucket), "/")] = '\0';
     struct shoal_op *op = shoal_bucket_head(m->shoal, bucket);
-    const int status = shoal_bucket_next(op, &b);
+    const int status = shoal_bucket_next(op, &found);
     int rc = CLI_DONE;
     if (status != SHOAL_ERR_NO_BUCKET) {
         rc = cli_report(op, status);
     }
-    if (rc == CLI_DONE && (status != 0 || !b->record.object_lock)) {
+    if (rc == CLI_DONE && (status != 0 || !found->record.object_lock)) {
         cli_error("warning: %s is restored without its object lock, because its bucket has none", m->name);
         *lock = (struct shoal_object_lock){0};
     }
@@ -175,20 +175,20 @@ static int restore_version(const struct name_merge *m, const struct saved_versio
 static int check_old(const struct name_merge *m, const json_t *versions, struct shoal_version current,
                      enum health *ret_last) {
     char id[HEX_SIZE(sizeof(current))];
-    struct saved_version v;
+    struct saved_version saved;
     int rc = CLI_DONE;
     for (size_t i = 0; i < json_array_size(versions); i++) {
-        CHECK(catalog_get_version(json_array_get(versions, i), &v));
+        CHECK(catalog_get_version(json_array_get(versions, i), &saved));
         *ret_last = VERSION_ABSENT;
-        if (v.is_marker || memcmp(&v.id, &current, sizeof(current)) == 0) {
+        if (saved.is_marker || memcmp(&saved.id, &current, sizeof(current)) == 0) {
             continue;
         }
-        const int checked = check_version(m, v.id, &v, ret_last);
+        const int checked = check_version(m, saved.id, &saved, ret_last);
         if (rc == CLI_DONE) {
             rc = checked;
         }
         if (checked == CLI_DONE && *ret_last == VERSION_CORRUPT) {
-            hex_encode(v.id.bytes, sizeof(v.id), id);
+            hex_encode(saved.id.bytes, sizeof(saved.id), id);
             cli_error("the old version %s of %s cannot be repaired in place; restore it with --version and --to", id,
                       m->name);
             rc = CLI_FAILED;
@@ -205,7 +205,7 @@ static bool has_content(const struct shoal_file *file, const struct saved_versio
 /* Corrupt metadata hides the current version, which may be newer than the saved one. */
 static int merge_with_head(const struct name_merge *m, const json_t *file, struct shoal_op *head) {
     const struct shoal_file *current;
-    struct saved_version v;
+    struct saved_version saved;
     enum health as_old = VERSION_ABSENT;
     const int status = shoal_file_info(head, &current);
     const bool exists = status == 0 && !current->is_marker;
@@ -213,6 +213,7 @@ static int merge_with_head(const struct name_merge *m, const json_t *file, struc
         (status == 0 && current->is_marker) || status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_NO_BUCKET;
     const struct shoal_version id = exists ? current->version : (struct shoal_version){0};
     const bool is_hidden = status_is_corrupt(status);
+
     if (!absent && !is_hidden) {
         TRY(cli_report(head, status));
     }
@@ -221,6 +222,7 @@ static int merge_with_head(const struct name_merge *m, const json_t *file, struc
                   m->name);
         return CLI_FAILED;
     }
+
     /* The current version is restored even if an old one fails. */
     int old_rc = CLI_DONE;
     if (!is_hidden) {
@@ -229,11 +231,11 @@ static int merge_with_head(const struct name_merge *m, const json_t *file, struc
     if (!catalog_current_version(file)) {
         return old_rc;
     }
-    CHECK(catalog_get_version(catalog_current_version(file), &v));
-    if (exists && has_content(current, &v)) {
-        TRY(check_current(m, current, &v));
+    CHECK(catalog_get_version(catalog_current_version(file), &saved));
+    if (exists && has_content(current, &saved)) {
+        TRY(check_current(m, current, &saved));
     } else if (absent || as_old != VERSION_REPAIRED || m->merger->params->overwrite) {
-        TRY(restore_version(m, &v, absent, id));
+        TRY(restore_version(m, &saved, absent, id));
     }
     return old_rc;
 }
@@ -264,9 +266,9 @@ static int merge_entry(void *ctx, struct shoal *shoal, const struct catalog_item
 }
 
 static int merge_all(struct merger *m, const char *prefix, uint64_t *ret_failed) {
-    struct catalog_work w = {.args = m->params->args, .workers_max = MERGE_WORKERS, .work = merge_entry, .ctx = m};
-    const int rc = catalog_each_item(m->params->catalog, prefix, &w);
-    *ret_failed = w.failed;
+    struct catalog_work work = {.args = m->params->args, .workers_max = MERGE_WORKERS, .work = merge_entry, .ctx = m};
+    const int rc = catalog_each_item(m->params->catalog, prefix, &work);
+    *ret_failed = work.failed;
     return m->failure ? m->failure : rc;
 }
 
@@ -280,6 +282,7 @@ int partial_merge(const struct partial_params *params) {
                               .json = params->json};
     uint64_t failed = 0;
     progress_init(&m.sender.progress, "restore", PROGRESS_SIZE_UNKNOWN);
+
     TRY(load_check_keys(params->args, params->catalog, false));
     if (!params->dry_run) {
         TRY(merge_all(&m, CATALOG_KIND("bucket"), &failed));
@@ -291,6 +294,7 @@ int partial_merge(const struct partial_params *params) {
             rc = loaded;
         }
     }
+
     m.restored += trees.restored;
     m.repaired += trees.repaired;
     m.unchanged += trees.unchanged;
@@ -303,6 +307,7 @@ int partial_merge(const struct partial_params *params) {
         printf("%" PRIu64 " restored; %" PRIu64 " repaired; %" PRIu64 " unchanged; %" PRIu64 " failed\n",
                (uint64_t)m.restored, (uint64_t)m.repaired, (uint64_t)m.unchanged, failed + m.differing);
     }
+
     const int written = cli_finish_output();
     if (rc != CLI_DONE) {
         return rc;

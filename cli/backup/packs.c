@@ -1,3 +1,4 @@
+/* Stores small blocks many to a file, each file with a text index; see packs.h and FORMAT.md. */
 #include "cli/backup/packs.h"
 
 #include <errno.h>
@@ -87,15 +88,22 @@ static bool parse_line(char *line, struct digest *ret_digest, struct block_place
     const char *digest = strsep(&line, " ");
     const char *offset = strsep(&line, " ");
     uint64_t at = 0, size = 0;
-    const bool valid = line && hex_decode(digest, DIGEST_SIZE, ret_digest->bytes) == 0 &&
-                       parse_count(offset, 0, PACK_BYTES - 1, &at) == 0 && parse_count(line, 1, PACKED_MAX, &size) == 0;
+    if (!line || hex_decode(digest, DIGEST_SIZE, ret_digest->bytes) != 0) {
+        return false;
+    }
+    if (parse_count(offset, 0, PACK_BYTES - 1, &at) != 0) {
+        return false;
+    }
+    if (parse_count(line, 1, PACKED_MAX, &size) != 0) {
+        return false;
+    }
     out->offset = (uint32_t)at;
     out->size = (uint32_t)size;
-    return valid;
+    return true;
 }
 
 /* Visits the blocks of a pack until one fails. A malformed line costs only its own block. */
-typedef int block_visitor(struct archive *a, const struct digest *d, struct block_place place, void *ctx);
+typedef int block_visitor(struct archive *a, const struct digest *digest, struct block_place place, void *ctx);
 static int each_block(struct archive *a, uint32_t number, block_visitor *visit, void *ctx) {
     char path[PATH_SIZE];
     size_t size = 0;
@@ -106,12 +114,12 @@ static int each_block(struct archive *a, uint32_t number, block_visitor *visit, 
     int rc = CLI_DONE;
     for (char *line = text, *end; (end = memchr(line, '\n', (size_t)(text + size - line))); line = end + 1) {
         struct block_place place = {.pack = number};
-        struct digest d;
+        struct digest digest;
         *end = '\0';
-        if (!parse_line(line, &d, &place)) {
+        if (!parse_line(line, &digest, &place)) {
             continue;
         }
-        rc = visit(a, &d, place, ctx);
+        rc = visit(a, &digest, place, ctx);
         if (rc != CLI_DONE) {
             break;
         }
@@ -143,6 +151,7 @@ static int note_pack(struct archive *a, int directory_fd, const char *name, void
     if (strcmp(name + DIGITS, INDEX_SUFFIX) != 0) {
         return CLI_DONE;
     }
+
     if (fstatat(directory_fd, digits, &data, 0) != 0 && errno != ENOENT) {
         (void)archive_fail(a, "read a file in", ARCHIVE_PACKS);
     } else if (each_block(a, (uint32_t)number, note_block, &data) == CLI_DONE) {
@@ -261,6 +270,7 @@ static int begin_pack(struct archive *a) {
         cli_error("%s has used all names for packs; continue in a new directory", a->path);
         return CLI_FAILED;
     }
+
     p->highest++;
     for (int file = PACK_INDEX; file >= PACK_DATA; file--) {
         p->fds[file] = openat(a->fd, pack_path(p->highest, (enum pack_file)file, path),
@@ -297,6 +307,7 @@ static int append(struct archive *a, const struct digest *digest, const void *by
     if (p->fds[PACK_DATA] < 0) {
         TRY(begin_pack(a));
     }
+
     const struct block_place place = {p->highest, (uint32_t)p->sizes[PACK_DATA], (uint32_t)size};
     hex_encode(digest->bytes, DIGEST_SIZE, hex);
     (void)snprintf(line, sizeof(line), "%s %" PRIu32 " %zu\n", hex, place.offset, size);
@@ -340,21 +351,21 @@ struct pack_usage {
 };
 
 static int weigh_block(struct archive *a, const struct digest *digest, struct block_place place, void *ctx) {
-    struct pack_usage *u = ctx;
+    struct pack_usage *usage = ctx;
     (void)a;
-    u->bytes += place.size + LINE_SIZE;
-    if (u->is_used(u->ctx, digest)) {
-        u->used_bytes += place.size + LINE_SIZE;
+    usage->bytes += place.size + LINE_SIZE;
+    if (usage->is_used(usage->ctx, digest)) {
+        usage->used_bytes += place.size + LINE_SIZE;
     }
     return CLI_DONE;
 }
 
 /* An interrupted sweep may have copied the block already. A block beyond the end of its pack was missing before. */
 static int copy_block(struct archive *a, const struct digest *digest, struct block_place place, void *ctx) {
-    const struct pack_usage *u = ctx;
+    const struct pack_usage *usage = ctx;
     char path[PATH_SIZE];
     size_t size = 0;
-    if (!u->is_used(u->ctx, digest) || !packs_find(a, digest, &size) || has_intact(a, digest)) {
+    if (!usage->is_used(usage->ctx, digest) || !packs_find(a, digest, &size) || has_intact(a, digest)) {
         return CLI_DONE;
     }
     (void)pack_path(place.pack, PACK_DATA, path);

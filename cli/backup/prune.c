@@ -36,26 +36,34 @@ static bool load(const struct archive *archive, uint64_t number, struct saved_sn
     return snapshot_read(archive, number, snapshot) == CLI_DONE && catalog_load(archive, snapshot, catalog) == CLI_DONE;
 }
 
-/* Returns false if the snapshot is unreadable. */
+/* Returns false if the snapshot is unreadable or skipped. */
 static bool visit_versions(struct pruner *p, uint64_t number, bool only_with_losses, catalog_visitor *visit) {
-    const struct archive *a = p->verifier.archive;
-    struct saved_snapshot s;
-    struct catalog c;
-    const bool readable = snapshot_read(a, number, &s) == CLI_DONE && (!only_with_losses || s.lost_versions > 0) &&
-                          catalog_load(a, &s, &c) == CLI_DONE;
-    if (readable) {
-        catalog_each_version(&c, visit, p);
-        catalog_clear(&c);
+    const struct archive *archive = p->verifier.archive;
+    struct saved_snapshot snapshot;
+    struct catalog catalog;
+    bool is_visited = false;
+    if (snapshot_read(archive, number, &snapshot) != CLI_DONE) {
+        return false;
     }
-    json_decref(s.catalog);
-    return readable;
+    if (only_with_losses && snapshot.lost_versions == 0) {
+        goto done;
+    }
+    if (catalog_load(archive, &snapshot, &catalog) != CLI_DONE) {
+        goto done;
+    }
+    catalog_each_version(&catalog, visit, p);
+    catalog_clear(&catalog);
+    is_visited = true;
+done:
+    json_decref(snapshot.catalog);
+    return is_visited;
 }
 
 /* `blocks` may be nested; the parser limits the depth. */
 static void mark_used(struct pruner *p, const json_t *blocks) {
-    struct digest d;
-    if (record_get_digest(blocks, &d)) {
-        *digest_map_at(&p->verifier.marks, &d) |= MARK_USED;
+    struct digest digest;
+    if (record_get_digest(blocks, &digest)) {
+        *digest_map_at(&p->verifier.marks, &digest) |= MARK_USED;
     }
     for (size_t i = 0; i < json_array_size(blocks); i++) {
         mark_used(p, json_array_get(blocks, i));
@@ -69,13 +77,13 @@ static bool is_used(void *marks, const struct digest *digest) {
 /* Counts a snapshot for the blocks that all earlier ones have too. */
 static void count_shared(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
     struct verifier *verifier = &((struct pruner *)ctx)->verifier;
-    struct digest d;
+    struct digest digest;
     (void)name;
     (void)is_current;
     for (size_t i = 0; i < json_array_size(version->blocks); i++) {
-        if (record_get_digest(json_array_get(version->blocks, i), &d) &&
-            digest_map_get(&verifier->marks, &d) >> MARK_SHARED_SHIFT == verifier->trusted_shares) {
-            *digest_map_at(&verifier->marks, &d) += UINT64_C(1) << MARK_SHARED_SHIFT;
+        if (record_get_digest(json_array_get(version->blocks, i), &digest) &&
+            digest_map_get(&verifier->marks, &digest) >> MARK_SHARED_SHIFT == verifier->trusted_shares) {
+            *digest_map_at(&verifier->marks, &digest) += UINT64_C(1) << MARK_SHARED_SHIFT;
         }
     }
 }
@@ -138,27 +146,28 @@ static void keep_version(void *ctx, const char *name, const struct saved_version
 
 /* Returns whether the snapshot stays. An unreadable one may become readable again. */
 static bool visit_snapshot(struct pruner *p, const struct archive *archive, uint64_t number) {
-    struct saved_snapshot s;
-    struct catalog c;
+    struct saved_snapshot snapshot;
+    struct catalog catalog;
     p->number = number;
     p->is_corrupt = p->has_last_copy = false;
     if (!p->is_recent && !p->has_wanted) {
         return false;
     }
-    if (!load(archive, number, &s, &c)) {
+    if (!load(archive, number, &snapshot, &catalog)) {
         cli_error("no space was freed in %s; delete %s/snapshots/%08" PRIu64 " if it stays unreadable", archive->path,
                   archive->path, number);
         p->is_corrupt = p->has_unreadable = true;
     } else if (!p->is_recent) {
-        catalog_each_version(&c, find_last_copy, p);
+        catalog_each_version(&catalog, find_last_copy, p);
     }
+
     const bool stays = p->is_recent || p->is_corrupt || p->has_last_copy;
     if (stays) {
-        mark_used(p, s.catalog);
-        catalog_each_version(&c, keep_version, p);
+        mark_used(p, snapshot.catalog);
+        catalog_each_version(&catalog, keep_version, p);
     }
-    catalog_clear(&c);
-    json_decref(s.catalog);
+    catalog_clear(&catalog);
+    json_decref(snapshot.catalog);
     return stays;
 }
 
@@ -169,6 +178,7 @@ int maintain_prune(struct archive *archive, uint64_t keep) {
     uint64_t verified = 0;
     CHECK(kept && keep > 0);
     verifier_init(&p.verifier, archive);
+
     for (size_t i = 0; p.verifies && i < archive->count; i++) {
         const bool is_removable = i < archive->count - keep;
         if (is_removable && visit_versions(&p, archive->numbers[i], false, count_shared)) {
@@ -176,6 +186,7 @@ int maintain_prune(struct archive *archive, uint64_t keep) {
         }
         (void)visit_versions(&p, archive->numbers[i], true, note_loss);
     }
+
     for (size_t i = archive->count; i-- > 0;) {
         p.is_recent = verified < keep;
         kept[i] = visit_snapshot(&p, archive, archive->numbers[i]);
@@ -186,6 +197,7 @@ int maintain_prune(struct archive *archive, uint64_t keep) {
         }
     }
     progress_clear(&p.verifier.progress);
+
     int rc = snapshots_trim(archive, kept);
     if (rc == CLI_DONE && !p.has_unreadable) {
         rc = blocks_sweep(archive, is_used, &p.verifier.marks);

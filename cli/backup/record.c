@@ -1,3 +1,4 @@
+/* The JSON values and sealed lines of FORMAT.md. */
 #include "cli/backup/record.h"
 
 #include <inttypes.h>

@@ -1,3 +1,4 @@
+/* Writes and reads sorted runs of entries, in compressed pages; see runs.h. */
 #include "cli/backup/runs.h"
 
 #include <errno.h>
@@ -22,7 +23,7 @@ struct run_page {
     size_t size;
 };
 
-static _Noreturn void give_up(const char *action, const char *cause) {
+static _Noreturn void exit_with_error(const char *action, const char *cause) {
     cli_error("cannot %s the catalogue: %s", action, cause);
     (void)fflush(stdout);
     _exit(CLI_FAILED);
@@ -63,18 +64,18 @@ void run_files_release(struct run_files *files) {
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
 
 static void write_temporary(struct run_writer *w, const char *frame, size_t size) {
-    struct run_files *f = w->files;
-    if (!f->has_temporary) {
-        f->temporary_fd = archive_open_temporary(f->archive);
-        f->has_temporary = true;
+    struct run_files *files = w->files;
+    if (!files->has_temporary) {
+        files->temporary_fd = archive_open_temporary(files->archive);
+        files->has_temporary = true;
     }
-    if (f->temporary_fd < 0 || !sys_write_all(f->temporary_fd, frame, size)) {
-        (void)archive_fail_temporary(f->archive);
-        give_up("sort", "run the command again when that is resolved");
+    if (files->temporary_fd < 0 || !sys_write_all(files->temporary_fd, frame, size)) {
+        (void)archive_fail_temporary(files->archive);
+        exit_with_error("sort", "run the command again when that is resolved");
     }
     const char *text = (const char *)w->text.bytes;
-    add_page(w->run, (struct run_page){.offset = f->temporary_bytes, .size = size}, text, text + w->last_line);
-    f->temporary_bytes += size;
+    add_page(w->run, (struct run_page){.offset = files->temporary_bytes, .size = size}, text, text + w->last_line);
+    files->temporary_bytes += size;
 }
 
 static void write_blocks(struct run_writer *w, const char *frame, size_t size) {
@@ -87,7 +88,7 @@ static void write_blocks(struct run_writer *w, const char *frame, size_t size) {
 
 static void end_page(struct run_writer *w) {
     if (w->text.error) {
-        give_up("write", "an entry is too large");
+        exit_with_error("write", "an entry is too large");
     }
     if (w->text.size > 0 && w->status == CLI_DONE) {
         const size_t most = ZSTD_compressBound(w->text.size);
@@ -170,6 +171,7 @@ static bool split_lines(struct run_reader *reader, size_t size) {
         if (reader->count > 0 && strcmp(reader->entries[reader->count - 1].key, line) >= 0) {
             return false;
         }
+
         if (reader->count == capacity) {
             capacity = 2 * capacity + 1;
             struct catalog_entry *entries = reallocarray(reader->entries, capacity, sizeof(*entries));
@@ -232,10 +234,12 @@ bool run_open(const struct run_files *files, const json_t *pages, struct sorted_
     return valid;
 }
 
-static void turn_to(const struct run_files *files, const struct sorted_run *r, struct run_reader *reader, size_t page) {
+static void load_page(const struct run_files *files, const struct sorted_run *r, struct run_reader *reader,
+                      size_t page) {
     char fault[BLOCK_FAULT_SIZE] = "a page is malformed";
-    if ((!reader->text || reader->page != page) && read_page(files, &r->pages[page], reader, fault) == 0) {
-        give_up("read", fault);
+    const bool is_loaded = reader->text && reader->page == page;
+    if (!is_loaded && read_page(files, &r->pages[page], reader, fault) == 0) {
+        exit_with_error("read", fault);
     }
     reader->page = page;
     reader->at = 0;
@@ -261,8 +265,9 @@ const struct catalog_entry *run_seek(const struct run_files *files, const struct
         }
     }
     if (r->count > 0) {
-        turn_to(files, r, reader, low);
+        load_page(files, r, reader, low);
     }
+
     for (low = 0, high = reader->count; low < high;) {
         const size_t middle = low + (high - low) / 2;
         if (strcmp(reader->entries[middle].key, key) < 0) {
@@ -281,7 +286,7 @@ const struct catalog_entry *run_next(const struct run_files *files, const struct
         reader->at++;
     }
     if (reader->at == reader->count && reader->page + 1 < r->count) {
-        turn_to(files, r, reader, reader->page + 1);
+        load_page(files, r, reader, reader->page + 1);
     }
     return current(reader);
 }

@@ -55,6 +55,7 @@ static int open_journal(struct file_saver *s) {
     }
     s->journal = fdopen(fd, "a+");
     CHECK(s->journal);
+
     bool torn = false;
     for (ssize_t size; (size = getline(&line, &capacity, s->journal)) > 0;) {
         torn = line[size - 1] != '\n';
@@ -110,16 +111,17 @@ static void describe_system(const struct shoal_file *file, json_t *value) {
 }
 
 static json_t *describe_version(const struct shoal_file *file) {
-    json_t *v = record_pack("{sososososososos[]}", "version", record_hex(&file->version, sizeof(file->version)), "size",
-                            record_number(file->size), "modified_ms", record_number(file->modified_ms), "digest",
-                            record_hex(&file->digest, DIGEST_SIZE), "mode", record_number(file->attributes.mode),
-                            "mtime_ns", record_number(file->attributes.mtime_ns), "user",
-                            record_hex(file->attributes.user, file->attributes.user_size), "blocks");
+    json_t *value =
+        record_pack("{sososososososos[]}", "version", record_hex(&file->version, sizeof(file->version)), "size",
+                    record_number(file->size), "modified_ms", record_number(file->modified_ms), "digest",
+                    record_hex(&file->digest, DIGEST_SIZE), "mode", record_number(file->attributes.mode), "mtime_ns",
+                    record_number(file->attributes.mtime_ns), "user",
+                    record_hex(file->attributes.user, file->attributes.user_size), "blocks");
     if (file->composed) {
-        CHECK(json_object_set(v, "composed", json_object_get(v, "digest")) == 0);
+        CHECK(json_object_set(value, "composed", json_object_get(value, "digest")) == 0);
     }
-    describe_system(file, v);
-    return v;
+    describe_system(file, value);
+    return value;
 }
 
 /* Returns a status of libshoal. The swarm's digest of a composed file is not that of its content, which a restore
@@ -156,13 +158,13 @@ enum download { DOWNLOAD_SAVED, DOWNLOAD_ABSENT, DOWNLOAD_DROPPED /* while it wa
  * the object view is saved, because a restore would turn the undo versions into retained ones. */
 static int download(struct file_saver *s, struct shoal *shoal, const struct listed_name *listed,
                     struct shoal_version wanted, json_t *versions, enum download *out) {
-    const struct shoal_file *f;
-    struct block_writer w;
+    const struct shoal_file *file;
+    struct block_writer writer;
     json_t *version = NULL;
     struct shoal_op *op =
         shoal_get(shoal, listed->name,
                   SHOAL_OPTIONS(shoal_get_options, .version = wanted, .as_object = listed->is_versioned, .raw = true));
-    int status = shoal_file_info(op, &f);
+    int status = shoal_file_info(op, &file);
     int rc = CLI_DONE;
     *out = DOWNLOAD_ABSENT;
     if (status_is_corrupt(status)) {
@@ -176,14 +178,16 @@ static int download(struct file_saver *s, struct shoal *shoal, const struct list
         }
         goto done;
     }
-    wanted = f->version;
-    version = describe_version(f);
-    block_writer_init(&w, s->params.archive, json_object_get(version, "blocks"));
-    status = copy_content(s, op, &w, version);
-    rc = block_writer_finish(&w, status == SHOAL_DONE);
+
+    wanted = file->version;
+    version = describe_version(file);
+    block_writer_init(&writer, s->params.archive, json_object_get(version, "blocks"));
+    status = copy_content(s, op, &writer, version);
+    rc = block_writer_finish(&writer, status == SHOAL_DONE);
     if (rc != CLI_DONE) {
         goto done;
     }
+
     if (status == SHOAL_DONE) {
         *out = DOWNLOAD_SAVED;
         record_append(versions, json_incref(version));
@@ -251,8 +255,9 @@ static int check_all_reachable(struct shoal *shoal, const char *name) {
     }
     for (size_t i = 0; i < swarm->node_count; i++) {
         const struct shoal_node *node = swarm->nodes[i];
-        if (node->replicas > 0 && node->state != SHOAL_NODE_GONE &&
-            (!node->reachable || strcmp(node->disk, "hung") == 0)) {
+        const bool holds_data = node->replicas > 0 && node->state != SHOAL_NODE_GONE;
+        const bool responds = node->reachable && strcmp(node->disk, "hung") != 0;
+        if (holds_data && !responds) {
             if (reports_only_losses(shoal)) {
                 break;
             }
@@ -269,12 +274,12 @@ done:
 }
 
 static json_t *describe_lost(const struct listed_version *listed) {
-    struct shoal_file f = {.version = listed->version,
-                           .size = listed->size,
-                           .modified_ms = listed->modified_ms,
-                           .revision = listed->revision};
-    memcpy(f.digest.bytes, listed->digest.bytes, DIGEST_SIZE);
-    json_t *version = describe_version(&f);
+    struct shoal_file file = {.version = listed->version,
+                              .size = listed->size,
+                              .modified_ms = listed->modified_ms,
+                              .revision = listed->revision};
+    memcpy(file.digest.bytes, listed->digest.bytes, DIGEST_SIZE);
+    json_t *version = describe_version(&file);
     add_member(version, "lost", json_true());
     return version;
 }
@@ -294,6 +299,7 @@ static int save_version(struct file_saver *s, struct shoal *shoal, const struct 
     if (reuse(s, sources, SOURCE_RESUMED, true, version, versions)) {
         return CLI_DONE;
     }
+
     TRY(download(s, shoal, listed, version->version, versions, out));
     if (*out != DOWNLOAD_CORRUPT) {
         return CLI_DONE;
@@ -336,11 +342,13 @@ static bool is_settled(struct file_saver *s, const struct listed_name *listed, c
 /* Fills `versions`, oldest first. If the listed current version is gone, its successor takes its place. */
 static int collect_versions(struct file_saver *s, struct shoal *shoal, const struct listed_name *listed,
                             json_t *const sources[SOURCES], json_t *versions, bool *ret_exists) {
-    const size_t most = listed->is_versioned ? listed->count : (size_t)SHOAL_VERSIONS_MAX + listed->exists;
+    const size_t with_undo = listed->exists ? SHOAL_VERSIONS_MAX + 1 : SHOAL_VERSIONS_MAX;
+    const size_t most = listed->is_versioned ? listed->count : with_undo;
     enum download result = DOWNLOAD_SAVED;
     for (size_t i = MIN(listed->count, most); i-- > 0;) {
         TRY(save_version(s, shoal, listed, &listed->versions[i], sources, versions, &result));
     }
+
     if (listed->exists && result != DOWNLOAD_SAVED) {
         displace(s, &listed->versions[0].digest);
         result = DOWNLOAD_DROPPED;
@@ -436,27 +444,28 @@ static bool submit_name(struct file_saver *s, struct worker_pool *pool, const st
 
 static json_t *describe_bucket(const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy,
                                bool is_fs) {
-    const struct shoal_bucket_settings *b = &bucket->settings;
-    const struct shoal_bucket_record *r = &bucket->record;
-    json_t *v = record_pack("{sososososo}", "changed_ms", record_number(b->changed_ms), "versions",
-                            record_number(b->versions), "keep_ms", record_number(b->keep_ms), "files_max",
-                            record_number(b->files_max), "bytes_max", record_number(b->bytes_max));
+    const struct shoal_bucket_settings *settings = &bucket->settings;
+    const struct shoal_bucket_record *record = &bucket->record;
+    json_t *value =
+        record_pack("{sososososo}", "changed_ms", record_number(settings->changed_ms), "versions",
+                    record_number(settings->versions), "keep_ms", record_number(settings->keep_ms), "files_max",
+                    record_number(settings->files_max), "bytes_max", record_number(settings->bytes_max));
     if (is_fs) {
-        add_member(v, "layout", record_number(SHOAL_LAYOUT_FS));
+        add_member(value, "layout", record_number(SHOAL_LAYOUT_FS));
     }
-    if (r->created_ms != 0) {
-        add_member(v, "record",
-                   record_pack("{sosssisbsisoso}", "created_ms", record_number(r->created_ms), "owner", r->owner,
-                               "versioning", r->versioning, "object_lock", r->object_lock, "retention",
-                               r->default_retention, "days", record_number(r->default_days), "years",
-                               record_number(r->default_years)));
+    if (record->created_ms != 0) {
+        add_member(value, "record",
+                   record_pack("{sosssisbsisoso}", "created_ms", record_number(record->created_ms), "owner",
+                               record->owner, "versioning", record->versioning, "object_lock", record->object_lock,
+                               "retention", record->default_retention, "days", record_number(record->default_days),
+                               "years", record_number(record->default_years)));
     }
     if (policy && !catalog_storage_is_default(policy)) {
-        add_member(v, "storage",
+        add_member(value, "storage",
                    record_pack("{sisosi}", "class", policy->storage_class, "after_ms", record_number(policy->after_ms),
                                "compression", policy->compression));
     }
-    return v;
+    return value;
 }
 
 static int describe_encryption(struct shoal *shoal, const char *bucket, json_t *out) {
@@ -488,9 +497,9 @@ static int save_bucket(struct file_saver *s, const struct shoal_bucket *bucket, 
         rc = cli_report(op, status);
     }
     if (rc == CLI_DONE) {
-        json_t *v = describe_bucket(bucket, status == 0 ? policy : NULL, is_fs);
-        rc = describe_encryption(s->params.shoal, bucket->name, v);
-        catalog_set(s->catalog, catalog_key("bucket", bucket->name, NULL), record_text(v));
+        json_t *value = describe_bucket(bucket, status == 0 ? policy : NULL, is_fs);
+        rc = describe_encryption(s->params.shoal, bucket->name, value);
+        catalog_set(s->catalog, catalog_key("bucket", bucket->name, NULL), record_text(value));
     }
     shoal_op_free(op);
     return rc;
@@ -529,11 +538,11 @@ static int list_bucket(struct file_saver *s, const struct shoal_bucket *bucket, 
 
 /* All names are listed before any is read, which keeps the time short in which a move goes unnoticed. */
 static int list_names(struct file_saver *s, struct catalog *names) {
-    const struct shoal_bucket *b;
+    const struct shoal_bucket *bucket;
     struct shoal_op *op = shoal_bucket_list(s->params.shoal, NULL);
     int status = 0, rc = CLI_DONE;
-    while ((status = shoal_bucket_next(op, &b)) == 0) {
-        rc = list_bucket(s, b, names);
+    while ((status = shoal_bucket_next(op, &bucket)) == 0) {
+        rc = list_bucket(s, bucket, names);
         if (rc != CLI_DONE) {
             goto done;
         }
@@ -550,8 +559,8 @@ static int save_names(struct file_saver *s, struct catalog *names) {
                           .args = s->params.args, .interrupt_fd = -1, .work = save_name, .drop = free_job, .ctx = s});
     pool.workers_max = MIN(pool.workers_max, SAVE_WORKERS);
     struct catalog_cursor *cursor = catalog_scan(names, "");
-    for (const struct catalog_entry *e; !s->failure && (e = catalog_next(cursor));) {
-        if (!submit_name(s, &pool, e)) {
+    for (const struct catalog_entry *entry; !s->failure && (entry = catalog_next(cursor));) {
+        if (!submit_name(s, &pool, entry)) {
             break;
         }
     }
@@ -595,6 +604,7 @@ int save_files(const struct save_params *params, struct catalog *out, uint64_t *
     s.trees = record_pack("[]");
     catalog_init(&s.resumed, params->archive);
     progress_init(&s.progress, "backup", PROGRESS_SIZE_UNKNOWN);
+
     const int rc = save_all(&s, &trees);
     json_decref(s.trees);
     progress_clear(&s.progress);

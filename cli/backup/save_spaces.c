@@ -7,21 +7,22 @@
 
 /* Returns a status of libshoal. */
 static int read_keys(struct shoal_op *op, const struct shoal_space *space, struct catalog *out, uint64_t *ret_leased) {
-    const struct shoal_key *k;
+    const struct shoal_key *key;
     uint64_t revision = 0, age_ms = 0;
     int rc;
     *ret_leased = 0;
-    while ((rc = shoal_key_next(op, &k)) == 0) {
-        if (k->lease != 0) {
+    while ((rc = shoal_key_next(op, &key)) == 0) {
+        if (key->lease != 0) {
             ++*ret_leased;
         } else {
-            catalog_set(out, catalog_key("space", space->name, k->key),
-                        record_text(record_pack("{so}", "value", record_hex(k->value, k->value_size))));
+            catalog_set(out, catalog_key("space", space->name, key->key),
+                        record_text(record_pack("{so}", "value", record_hex(key->value, key->value_size))));
         }
     }
     if (rc != SHOAL_DONE) {
         return rc;
     }
+
     TRY(shoal_kv_revision(op, &revision, &age_ms));
     catalog_set(out, catalog_key("space", space->name, NULL),
                 record_text(record_pack("{soso}", "quota_bytes", record_number(space->quota_bytes), "revision",
@@ -39,10 +40,11 @@ static int save_space(struct shoal *shoal, const struct shoal_space *space, stru
         catalog_init(&keys, out->files.archive);
         struct shoal_op *op = shoal_kv_list(shoal, space->name, "", NULL);
         status = read_keys(op, space, &keys, &leased);
+        const bool retries = status == SHOAL_ERR_STALE && attempt < SPACE_ATTEMPTS_MAX;
         if (status == 0) {
             catalog_move(out, &keys);
             *leased_keys += leased;
-        } else if (status != SHOAL_ERR_NOT_FOUND && (status != SHOAL_ERR_STALE || attempt == SPACE_ATTEMPTS_MAX)) {
+        } else if (status != SHOAL_ERR_NOT_FOUND && !retries) {
             rc = cli_report(op, status);
         }
         catalog_clear(&keys);
@@ -72,13 +74,13 @@ done:
 }
 
 int save_fences(struct shoal *shoal, struct catalog *out) {
-    const struct shoal_fence *f;
+    const struct shoal_fence *fence;
     struct shoal_op *op = shoal_fence_list(shoal);
     int rc;
-    while ((rc = shoal_fence_next(op, &f)) == 0) {
-        catalog_set(out, record_text(record_pack("[so]", "fence", record_hex(f->id, f->id_size))),
-                    record_text(record_pack("{soso}", "lock", record_hex(&f->lock, DIGEST_SIZE), "token",
-                                            record_number(f->token))));
+    while ((rc = shoal_fence_next(op, &fence)) == 0) {
+        catalog_set(out, record_text(record_pack("[so]", "fence", record_hex(fence->id, fence->id_size))),
+                    record_text(record_pack("{soso}", "lock", record_hex(&fence->lock, DIGEST_SIZE), "token",
+                                            record_number(fence->token))));
     }
     rc = cli_report(op, rc);
     shoal_op_free(op);

@@ -49,6 +49,7 @@ static int read_xattrs(struct tree_saver *s, const struct shoal_fs_stat *stat, c
     if (rc != CLI_DONE) {
         goto done;
     }
+
     call.kind = SHOAL_FS_GETXATTR;
     for (size_t at = 0; at < list.r.data_size; at += strlen(call.name) + 1) {
         call.name = (const char *)list.r.data + at;
@@ -89,15 +90,20 @@ static int describe(struct tree_saver *s, const struct shoal_fs_stat *stat, cons
 /* Takes the content over if the saved file has it. With `verify`, the blocks are read. */
 static bool reuse(const struct tree_saver *s, const json_t *file, bool verify, json_t *version) {
     const json_t *known = catalog_current_version(file);
-    struct saved_version v;
-    if (!json_equal(json_object_get(known, "version"), json_object_get(version, "version")) ||
-        !catalog_get_version(known, &v) || v.is_lost ||
-        !blocks_are_stored(s->params->save->archive, v.blocks, v.data_size, verify)) {
+    struct saved_version saved;
+    if (!json_equal(json_object_get(known, "version"), json_object_get(version, "version"))) {
         return false;
     }
-    set_member(version, "digest", record_hex(&v.digest, DIGEST_SIZE));
+    if (!catalog_get_version(known, &saved) || saved.is_lost) {
+        return false;
+    }
+    if (!blocks_are_stored(s->params->save->archive, saved.blocks, saved.data_size, verify)) {
+        return false;
+    }
+
+    set_member(version, "digest", record_hex(&saved.digest, DIGEST_SIZE));
     set_member(version, "blocks", json_incref(json_object_get(known, "blocks")));
-    if (v.extents) {
+    if (saved.extents) {
         set_member(version, "extents", json_incref(json_object_get(known, "extents")));
     }
     return true;
@@ -116,21 +122,22 @@ static void describe_lost(const char *name, json_t *version) {
 
 static int download(struct tree_saver *s, const struct shoal_fs_stat *stat, const char *name, const json_t *previous,
                     json_t *version) {
-    struct block_writer w;
+    struct block_writer writer;
     json_t *blocks = record_pack("[]");
-    struct content_read c = {.name = name, .stat = stat, .writer = &w, .progress = s->params->progress};
+    struct content_read content = {.name = name, .stat = stat, .writer = &writer, .progress = s->params->progress};
     if (S_ISREG(stat->mode) && stat->stored < stat->size) {
-        c.extents = record_pack("[]");
+        content.extents = record_pack("[]");
     }
-    block_writer_init(&w, s->params->save->archive, blocks);
-    const int rc = access_read(&s->access, &c);
-    const int written = block_writer_finish(&w, rc == CLI_DONE && !c.is_lost);
-    *s->params->read_bytes += c.size;
-    if (!c.is_lost) {
-        set_member(version, "digest", record_hex(&c.digest, DIGEST_SIZE));
+    block_writer_init(&writer, s->params->save->archive, blocks);
+    const int rc = access_read(&s->access, &content);
+    const int written = block_writer_finish(&writer, rc == CLI_DONE && !content.is_lost);
+    *s->params->read_bytes += content.size;
+
+    if (!content.is_lost) {
+        set_member(version, "digest", record_hex(&content.digest, DIGEST_SIZE));
         set_member(version, "blocks", json_incref(blocks));
-        if (c.extents) {
-            CHECK(json_object_set(version, "extents", c.extents) == 0);
+        if (content.extents) {
+            CHECK(json_object_set(version, "extents", content.extents) == 0);
         }
     } else if (reuse(s, previous, true, version)) {
         cli_error("warning: the swarm cannot read %s, so the snapshot takes it from the previous one; "
@@ -140,7 +147,7 @@ static int download(struct tree_saver *s, const struct shoal_fs_stat *stat, cons
         describe_lost(name, version);
     }
     json_decref(blocks);
-    json_decref(c.extents);
+    json_decref(content.extents);
     if (rc != CLI_DONE) {
         return rc;
     }
@@ -182,6 +189,7 @@ static int save_inode(void *ctx, struct pool_worker *worker, void *job) {
     if (rc != CLI_DONE) {
         goto done;
     }
+
     bool is_reused = false;
     if (!s->params->save->full) {
         is_reused = reuse(s, previous, false, version);
@@ -212,12 +220,13 @@ done:
 
 static void index_files(struct catalog *catalog, const char *bucket, struct catalog *out) {
     struct catalog_cursor *cursor = catalog_scan_bucket(catalog, bucket);
-    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
-        json_t *file = json_loads(e->value, 0, NULL);
-        struct saved_version v;
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
+        json_t *file = json_loads(entry->value, 0, NULL);
+        struct saved_version saved;
         struct shoal_fs_stat stat;
-        if (catalog_get_version(catalog_current_version(file), &v) && v.inode && inode_get_stat(&v, &stat)) {
-            char *value = strdup(e->value);
+        if (catalog_get_version(catalog_current_version(file), &saved) && saved.inode &&
+            inode_get_stat(&saved, &stat)) {
+            char *value = strdup(entry->value);
             CHECK(value);
             catalog_set(out, inode_key(stat.inode), value);
         }
@@ -237,19 +246,19 @@ static void note_name(void *found, const char *name, const struct shoal_fs_stat 
 
 static int save_inodes(struct tree_saver *s) {
     struct catalog_cursor *cursor = catalog_scan(&s->found, "");
-    const struct catalog_entry *e = catalog_next(cursor);
+    const struct catalog_entry *entry = catalog_next(cursor);
     struct worker_pool pool;
     pool_start(&pool, &(const struct pool_params){.interrupt_fd = -1, .work = save_inode, .drop = free_job, .ctx = s});
     pool.workers_max = MIN(pool.workers_max, ACCESS_WORKERS);
-    while (e && !s->failure) {
+    while (entry && !s->failure) {
         char inode[INODE_KEY_SIZE - 1];
         struct inode_job *j = malloc(sizeof(*j));
         CHECK(j);
-        CHECK(hex_decode(e->value, sizeof(j->stat), (uint8_t *)&j->stat) == 0);
+        CHECK(hex_decode(entry->value, sizeof(j->stat), (uint8_t *)&j->stat) == 0);
         j->names = record_pack("[]");
-        memcpy(inode, e->key, sizeof(inode));
-        for (; e && memcmp(e->key, inode, sizeof(inode)) == 0; e = catalog_next(cursor)) {
-            record_append(j->names, json_string(e->key + sizeof(inode)));
+        memcpy(inode, entry->key, sizeof(inode));
+        for (; entry && memcmp(entry->key, inode, sizeof(inode)) == 0; entry = catalog_next(cursor)) {
+            record_append(j->names, json_string(entry->key + sizeof(inode)));
         }
         if (!pool_submit(&pool, j)) {
             break;
@@ -270,6 +279,7 @@ static int save_snapshot(const struct tree_save *params, const char *bucket, uin
         catalog_init(&s.saved[i], params->save->archive);
         index_files(sources[i], bucket, &s.saved[i]);
     }
+
     int rc = access_walk(&s.access, note_name, &s.found);
     if (rc == CLI_DONE) {
         rc = save_inodes(&s);
@@ -320,10 +330,11 @@ static int remove_leftovers(struct fs_access *access, const char *own) {
         goto done;
     }
     for (uint64_t i = 0; i < list.r.number; i++) {
-        const struct shoal_fs_snapshot *s = &list.r.snapshots[i];
-        const bool is_of_backup = strlen(s->name) == strlen(own) && strncmp(s->name, own, strlen(SNAPSHOT_START)) == 0;
-        if (is_of_backup && (strcmp(s->name, own) == 0 || s->created_ms + ABANDONED_MS < sys_wall_ms())) {
-            rc = remove_snapshot(access, s->name);
+        const struct shoal_fs_snapshot *snapshot = &list.r.snapshots[i];
+        const bool is_of_backup =
+            strlen(snapshot->name) == strlen(own) && strncmp(snapshot->name, own, strlen(SNAPSHOT_START)) == 0;
+        if (is_of_backup && (strcmp(snapshot->name, own) == 0 || snapshot->created_ms + ABANDONED_MS < sys_wall_ms())) {
+            rc = remove_snapshot(access, snapshot->name);
             if (rc != CLI_DONE) {
                 goto done;
             }

@@ -1,3 +1,4 @@
+/* Selects the files of a snapshot by name, prefix and version, and prints them; see selection.h. */
 #include "cli/backup/selection.h"
 
 #include <inttypes.h>
@@ -18,10 +19,10 @@ const char *selection_full_name(const char *name, char out[FULL_NAME_SIZE]) {
 
 static json_t *find_version(const json_t *file, const struct shoal_version *id) {
     const json_t *versions = json_object_get(file, "versions");
-    struct saved_version v;
+    struct saved_version version;
     for (size_t i = 0; i < json_array_size(versions); i++) {
-        CHECK(catalog_get_version(json_array_get(versions, i), &v));
-        if (memcmp(&v.id, id, sizeof(*id)) == 0 && !v.is_marker) {
+        CHECK(catalog_get_version(json_array_get(versions, i), &version));
+        if (memcmp(&version.id, id, sizeof(*id)) == 0 && !version.is_marker) {
             return json_array_get(versions, i);
         }
     }
@@ -66,6 +67,7 @@ static bool add_file(const struct file_selection *s, struct catalog *catalog, co
     if (!text) {
         return false;
     }
+
     catalog_set(out, catalog_key("file", name, NULL), text);
     full[strcspn(selection_full_name(name, full), "/")] = '\0';
     char *bucket = catalog_key("bucket", full, NULL);
@@ -92,12 +94,12 @@ static bool add_prefix(const struct file_selection *s, struct catalog *catalog, 
     struct catalog_cursor *cursor = catalog_scan(catalog, CATALOG_KIND("file"));
     char full[FULL_NAME_SIZE];
     bool any = false;
-    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
-        json_t *key = json_loads(e->key, 0, NULL);
+    for (const struct catalog_entry *entry; (entry = catalog_next(cursor));) {
+        json_t *key = json_loads(entry->key, 0, NULL);
         const char *name = json_string_value(json_array_get(key, 1));
         CHECK(name);
         if (strncmp(name, prefix, size) == 0 || strncmp(selection_full_name(name, full), prefix, size) == 0) {
-            char *text = strdup(e->value);
+            char *text = strdup(entry->value);
             CHECK(text);
             if (add_file(s, catalog, name, text, out)) {
                 any = true;
@@ -119,6 +121,7 @@ static bool add_name(const struct file_selection *s, struct catalog *catalog, co
     if (size == 0 || size > SHOAL_NAME_MAX) {
         return false;
     }
+
     const bool is_folder = text[size - 1] == '/' || (has_scheme && !strchr(text, '/'));
     if (!is_folder && shoal_check_name(text, size, name) == 0 && add_named_file(s, catalog, name, out)) {
         return true;
@@ -127,6 +130,7 @@ static bool add_name(const struct file_selection *s, struct catalog *catalog, co
     if (!is_folder && name_is_plain(text) && add_named_file(s, catalog, selection_full_name(text, full), out)) {
         return true;
     }
+
     (void)snprintf(name, sizeof(name), "%s%s", text, text[size - 1] == '/' ? "" : "/");
     if (add_prefix(s, catalog, name, strlen(name), out)) {
         return true;
@@ -178,17 +182,17 @@ static const char *state_name(const struct saved_version *version, bool is_curre
 }
 
 static void print_version(void *ctx, const char *name, const struct saved_version *version, bool is_current) {
-    const struct version_printer *p = ctx;
+    const struct version_printer *printer = ctx;
     char id[HEX_SIZE(sizeof(version->id))], modified[FORMAT_TIME_MAX];
     const char *state = state_name(version, is_current);
     hex_encode(version->id.bytes, sizeof(version->id), id);
     format_time(version->modified_ms, modified);
-    if (p->json) {
-        JSON_PUT_OBJECT(p->json, NULL, json_uint("snapshot", p->snapshot), json_text("name", name),
+    if (printer->json) {
+        JSON_PUT_OBJECT(printer->json, NULL, json_uint("snapshot", printer->snapshot), json_text("name", name),
                         json_big_uint("size", version->size), json_text("modified", modified), json_text("version", id),
                         json_hex("digest", version->digest.bytes, DIGEST_SIZE), json_text("state", state));
     } else {
-        printf("%-4" PRIu64 "%14" PRIu64 "  %-20s  %s  %-7s  ", p->snapshot, version->size, modified, id, state);
+        printf("%-4" PRIu64 "%14" PRIu64 "  %-20s  %s  %-7s  ", printer->snapshot, version->size, modified, id, state);
         format_name(stdout, name, strlen(name));
         putchar('\n');
     }

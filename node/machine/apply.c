@@ -18,15 +18,15 @@ static bool belongs(const struct machine_arc *arc, const struct command *command
 /* Checks for a conflict with a prepared transaction. Most arcs have none, so that is tested first. */
 static int claim(struct apply_context *context, const struct command_row *row, const struct command *command,
                  struct command_result *result) {
-    struct claims mine;
+    struct claims claims;
     bool has_transactions;
     TRY(machine_has_rows(context->txn, context->arc, TABLE_TXNS, &has_transactions));
     if (!has_transactions) {
         return 0;
     }
     context->effects->generalizes = false; /* The transaction may have claimed another name. */
-    row->claims(command, &mine);
-    return machine_claim(context, &mine, result);
+    row->claims(command, &claims);
+    return machine_claim(context, &claims, result);
 }
 
 /* Sets *ret_waits if a transaction blocked the command. Its result is then not stored, because it will be retried. */
@@ -41,6 +41,7 @@ static int apply_command(struct apply_context *context, const struct command *co
     if (outcome.status == 0) {
         TRY(handler(context, command, &outcome));
     }
+
     *ret_waits = outcome.status == ERR_BUSY;
     command_result_encode(&outcome, result);
     buf_clear(&context->row); /* The response may have pointed into it. */
@@ -81,6 +82,7 @@ int machine_apply(struct txn *txn, const struct machine_arc *arc, struct machine
         command_result_encode(&(struct command_result){.status = ERR_INVALID}, result);
         return result->error;
     }
+
     buf_init(&context.row, MACHINE_ROW_MAX);
     size_t mark = result->size;
     bool waits = false;
@@ -93,6 +95,7 @@ int machine_apply(struct txn *txn, const struct machine_arc *arc, struct machine
     }
     txn_bound_scans(txn, UINT64_MAX);
     buf_release(&context.row);
+
     if (apply_tolerates_corruption(&context, rc)) {
         result->size = mark;
         command_result_encode(&(struct command_result){.status = ERR_DAMAGED}, result);
@@ -105,14 +108,14 @@ bool machine_expected_result(const struct machine_arc *arc, struct machine_time 
                              struct machine_likeness *ret_likeness, struct buf *result) {
     struct command decoded;
     struct chunk_ref space[COMMAND_CHUNKS_MAX];
-    struct command_result r = {.modified_ms = at.wall_ms};
+    struct command_result expected = {.modified_ms = at.wall_ms};
     if (command_decode(command, size, space, &decoded) != 0 || !belongs(arc, &decoded)) {
         return false;
     }
     const struct command_row *row = command_row(decoded.kind);
-    if (!row->likeness || !row->likeness(&decoded, ret_likeness, &r.version)) {
+    if (!row->likeness || !row->likeness(&decoded, ret_likeness, &expected.version)) {
         return false;
     }
-    command_result_encode(&r, result);
+    command_result_encode(&expected, result);
     return result->error == 0;
 }

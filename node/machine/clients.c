@@ -42,6 +42,7 @@ int machine_client_recall(struct apply_context *context, const struct command *c
     if (command->seq < context->client.ack_below) {
         return response_stale(result);
     }
+
     row_key_result(context->arc, command->client, command->seq, &key);
     int rc = apply_get_row(context, row_client_table(context->arc), &key, &response);
     if (rc == ERR_NOT_FOUND) {
@@ -105,6 +106,7 @@ static int client_sweep(struct apply_context *context, uint64_t client, uint64_t
     if (saturating_sub(context->stamp_ms, value.stamp_ms) <= CLIENT_IDLE_MS) {
         return 0;
     }
+
     TRY(responses_drop(context, neighbour, UINT64_MAX, &left));
     if (left) {
         return 0;
@@ -131,6 +133,7 @@ int machine_client_record(struct apply_context *context, const struct command *c
     CHECK(command->ack_below <= command->seq);
     row_key_result(context->arc, command->client, command->seq, &key);
     TRY(txn_put(context->txn, row_client_table(context->arc), row_key_slice(&key), response));
+
     client.ack_below = MAX(command->ack_below, client.ack_below);
     client.stamp_ms = context->stamp_ms;
     client_value_encode(&client, &context->row);

@@ -49,6 +49,7 @@ void command_encode(const struct command *command, struct buf *out) {
     while (later_fields > 0 && !later_is_set(&row->later[later_fields - 1], command)) {
         later_fields--;
     }
+
     cbor_put_array(out, fixed_items(row) + later_fields);
     cbor_put_uint(out, command->kind);
     cbor_put_uint(out, command->client);
@@ -76,6 +77,7 @@ int command_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, s
     const uint64_t fields = fixed_items(row);
     const uint64_t later_fields = saturating_sub(count, fields);
     cbor_require(&reader, count >= fields && later_fields <= later_fields_of(row));
+
     command.client = cbor_get_uint(&reader, UINT64_MAX);
     command.seq = cbor_get_uint(&reader, UINT64_MAX);
     command.ack_below = cbor_get_uint(&reader, UINT64_MAX);
@@ -87,8 +89,10 @@ int command_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, s
     for (uint64_t i = 0; i < later_fields && !reader.error; i++) {
         const struct schema schema = later_schema(&row->later[i]);
         schema_get(&schema, &reader, &command);
+        /* The encoding is canonical: it never ends with a blank optional field. */
         cbor_require(&reader, i + 1 < later_fields || later_is_set(&row->later[i], &command));
     }
+
     cbor_require(&reader, !reader.error && (!row->valid || row->valid(&command)));
     TRY(cbor_finish(&reader));
     *out = command;
@@ -114,6 +118,7 @@ unsigned command_traits(const uint8_t *bytes, size_t size) {
         return 0;
     }
     unsigned traits = row->traits;
+    /* A step of a transaction also has traits of the command that it carries. */
     if (row->carries && command_decode(bytes, size, none, &command) == 0) {
         bytes = command.u.txn.command.bytes;
         size = command.u.txn.command.size;
@@ -125,6 +130,7 @@ unsigned command_traits(const uint8_t *bytes, size_t size) {
             traits |= row->traits & COMMAND_ADDS_BYTES;
         }
     }
+
     const bool depends_on_fields = row->adds_bytes || row->keeps_bytes;
     if (!depends_on_fields || command_decode(bytes, size, none, &command) != 0) {
         return traits;

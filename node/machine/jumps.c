@@ -1,3 +1,4 @@
+/* The row in which a group records the jumps of its wall clock; see jumps.h. */
 #include "node/machine/jumps.h"
 
 #include "crypto/check.h"
@@ -34,6 +35,7 @@ int machine_jumps_add(struct txn *txn, const struct machine_arc *arc, bool alone
     TRY(machine_jumps_get(txn, arc, alone, &jumps));
     clock_jumps_add(&jumps, jump);
     row_key_clients(arc, &key);
+
     buf_init(&row, MACHINE_ROW_MAX);
     clock_jumps_put(&row, &jumps);
     const int rc = row_put_encoded(txn, TABLE_CLIENTS, row_key_slice(&key), &row);

@@ -118,11 +118,11 @@ void page_put_list(struct page *page, const struct list_entry *entry) {
 static uint64_t entry_fields(enum entry_kind kind) {
     switch (kind) {
     case ENTRY_FOLDER:
-        return 2;
+        return 2; /* kind, key */
     case ENTRY_RESUME:
-        return 4;
+        return 4; /* and version, part */
     default:
-        return 9;
+        return 9; /* and size, date, digest, attributes, system part */
     }
 }
 
@@ -149,7 +149,7 @@ void page_put_upload(struct page *page, const struct old_version_row *row) {
 
 void page_put_ref(struct page *page, const struct digest *digest, const struct version *version,
                   const struct ref_value *value, uint8_t k) {
-    struct buf *out = begin_row(page, REF_FIELDS + (value->coded_index > 0));
+    struct buf *out = begin_row(page, value->coded_index > 0 ? REF_FIELDS + 1 : REF_FIELDS);
     fields_put_digest(out, digest);
     fields_put_version(out, version);
     cbor_put_uint(out, value->size);
@@ -161,9 +161,13 @@ void page_put_ref(struct page *page, const struct digest *digest, const struct v
     }
 }
 
+static uint64_t outbox_fields(uint64_t pinned_until_ms) {
+    return pinned_until_ms > 0 ? OUTBOX_FIELDS + 1 : OUTBOX_FIELDS;
+}
+
 void page_put_outbox(struct page *page, uint64_t position, const struct version *version, struct slice value,
                      uint64_t pinned_until_ms) {
-    struct buf *out = begin_row(page, OUTBOX_FIELDS + (pinned_until_ms > 0));
+    struct buf *out = begin_row(page, outbox_fields(pinned_until_ms));
     CHECK(value.size > 0);
     cbor_put_uint(out, position);
     fields_put_version(out, version);
@@ -318,6 +322,7 @@ int page_entry_next(struct page_reader *page, struct list_entry *out) {
     if (entry.key_size > 0) {
         memcpy(entry.key, key, entry.key_size);
     }
+
     if (entry.kind != ENTRY_FOLDER) {
         fields_get_version(&reader, &entry.version);
         entry.part = (uint32_t)cbor_get_uint(&reader, UPLOAD_PARTS_MAX);
@@ -367,7 +372,7 @@ int page_outbox_next(struct page_reader *page, struct chunk_ref *space, struct o
     if (fields > OUTBOX_FIELDS) {
         row.pinned_until_ms = cbor_get_uint(&reader, UINT64_MAX);
     }
-    cbor_require(&reader, fields == OUTBOX_FIELDS + (row.pinned_until_ms > 0));
+    cbor_require(&reader, fields == outbox_fields(row.pinned_until_ms));
     TRY(row_end(page, &reader));
     *out = row;
     return 0;
@@ -435,6 +440,7 @@ int page_bucket_next(struct page_reader *page, struct bucket_row *out) {
         cbor_require(&reader, cbor_get_uint(&reader, LAYOUT_FS) == LAYOUT_FS);
     }
     TRY(row_end(page, &reader));
+
     *out = (struct bucket_row){.bucket_size = name.bucket_size,
                                .partition = value.partition,
                                .settings = value.settings,

@@ -123,7 +123,7 @@ static int query_used(const struct query_context *context) {
 /* ---- pages ---- */
 
 /* Maps a row beyond the arc to ERR_NOT_FOUND, even if it is corrupt. */
-static int of_arc(const struct machine_arc *arc, int rc, const struct slice *key) {
+static int limit_to_arc(const struct machine_arc *arc, int rc, const struct slice *key) {
     if (!seek_has_row(rc)) {
         return rc;
     }
@@ -139,11 +139,11 @@ static int first_row(const struct query_context *context, enum txn_table table, 
     struct row_key first, last;
     if (!context->query->from_start) {
         int rc = txn_next(context->txn, table, row_key_slice(after), key, value);
-        return of_arc(context->arc, rc, key);
+        return limit_to_arc(context->arc, rc, key);
     }
     machine_range(context->arc, &first, &last);
     int rc = txn_seek(context->txn, table, row_key_slice(&first), key, value);
-    return of_arc(context->arc, rc, key);
+    return limit_to_arc(context->arc, rc, key);
 }
 
 static uint64_t page_limit(const struct query *query, uint64_t max) {
@@ -191,7 +191,7 @@ static int fill_refs(const struct query_context *context, struct page *page) {
             page->more = true;
             return 0;
         }
-        TRY(of_arc(context->arc, txn_next(context->txn, TABLE_REFS, key, &key, &value), &key));
+        TRY(limit_to_arc(context->arc, txn_next(context->txn, TABLE_REFS, key, &key, &value), &key));
     }
 }
 
@@ -209,7 +209,7 @@ static int fill_outbox(const struct query_context *context, struct page *page) {
         uint64_t pinned_until_ms = 0;
         TRY(machine_pinned_until(context->txn, get_u64(key.bytes), &version, &pinned_until_ms));
         page_put_outbox(page, get_u64(key.bytes), &version, value, pinned_until_ms);
-        TRY(of_arc(context->arc, txn_next(context->txn, TABLE_OUTBOX, key, &key, &value), &key));
+        TRY(limit_to_arc(context->arc, txn_next(context->txn, TABLE_OUTBOX, key, &key, &value), &key));
     }
     return 0;
 }
@@ -228,6 +228,7 @@ static int fill_root(const struct query_context *context, struct page *page) {
         return ERR_CORRUPT;
     }
     page_put_settings(page, &root);
+
     row_key_root(ROOT_MEMBER, NULL, 0, &at);
     TRY(txn_seek(context->txn, TABLE_ROOT, row_key_slice(&at), &key, &value));
     while (slice_starts(key, row_key_slice(&at)) && page_has_space(page)) {
@@ -242,15 +243,16 @@ static int fill_tickets(const struct query_context *context, struct page *page) 
     struct row_key at, tag;
     struct slice key, value;
     struct ticket_value ticket;
-    bool one = context->query->kind == QUERY_TICKET;
+    const bool is_single = context->query->kind == QUERY_TICKET;
     row_key_root(ROOT_TICKET, NULL, 0, &tag);
     row_key_root(ROOT_TICKET, context->query->ticket, context->query->from_start ? 0 : TICKET_ID_SIZE, &at);
-    if (one || context->query->from_start) {
+    if (is_single || context->query->from_start) {
         TRY(txn_seek(context->txn, TABLE_ROOT, row_key_slice(&at), &key, &value));
     } else {
         TRY(txn_next(context->txn, TABLE_ROOT, row_key_slice(&at), &key, &value));
     }
-    while (slice_starts(key, row_key_slice(one ? &at : &tag)) && page_has_space(page)) {
+
+    while (slice_starts(key, row_key_slice(is_single ? &at : &tag)) && page_has_space(page)) {
         if (key.size != 1 + TICKET_ID_SIZE || ticket_value_decode(value, &ticket) != 0) {
             return ERR_CORRUPT;
         }
@@ -268,7 +270,7 @@ static int fill_old_versions(const struct query_context *context, struct page *p
     return machine_old_versions_list(context->txn, context->arc, context->applied, context->query, page);
 }
 
-static int fill_over(const struct query_context *context, struct page *page) {
+static int fill_expired(const struct query_context *context, struct page *page) {
     return machine_old_versions_expired(context->txn, context->arc, context->query, page);
 }
 
@@ -330,8 +332,8 @@ static int page_of_old_versions(const struct query_context *context) {
     return response_page(context, fill_old_versions, page_limit(context->query, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
-static int page_of_over(const struct query_context *context) {
-    return response_page(context, fill_over, page_limit(context->query, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
+static int page_of_expired(const struct query_context *context) {
+    return response_page(context, fill_expired, page_limit(context->query, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
 static int page_of_buckets(const struct query_context *context) {
@@ -391,7 +393,7 @@ static bool outbox_belongs(const struct machine_arc *arc, const struct query *qu
     return !arc->root && (query->from_start || machine_arc_holds(arc, query->position));
 }
 
-static bool over_belongs(const struct machine_arc *arc, const struct query *query) {
+static bool expired_belong(const struct machine_arc *arc, const struct query *query) {
     return !arc->root && (query->from_start || name_belongs(arc, query));
 }
 
@@ -470,12 +472,12 @@ static int page_of_entries(const struct query_context *context) {
     return response_page(context, fill_entries, page_limit(context->query, LISTING_PAGE_MAX) + 1, PAGE_BYTES_MAX);
 }
 
-static int fill_uploads_over(const struct query_context *context, struct page *page) {
+static int fill_expired_uploads(const struct query_context *context, struct page *page) {
     return machine_uploads_expired(context->txn, context->arc, context->query, page);
 }
 
-static int page_of_uploads_over(const struct query_context *context) {
-    return response_page(context, fill_uploads_over, page_limit(context->query, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
+static int page_of_expired_uploads(const struct query_context *context) {
+    return response_page(context, fill_expired_uploads, page_limit(context->query, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
 /* ---- coded chunks ---- */
@@ -600,9 +602,9 @@ static const struct field list_fields[] = {F_OWN(struct query, name, field_prefi
 static const struct field old_versions_fields[] = {F_OWN(struct query, name, field_prefix),
                                                    F_UINT(struct query, partition), F_WHOLE(after_codec),
                                                    F_UINT(struct query, limit), F_FIXED(struct query, version)};
-static const struct field over_fields[] = {F_UINT(struct query, limit), F_UINT(struct query, before_ms),
-                                           F_BOOL(struct query, no_room), F_BOOL(struct query, from_start),
-                                           F_WHOLE(last_name_codec)};
+static const struct field expired_fields[] = {F_UINT(struct query, limit), F_UINT(struct query, before_ms),
+                                              F_BOOL(struct query, no_room), F_BOOL(struct query, from_start),
+                                              F_WHOLE(last_name_codec)};
 static const struct field bucket_fields[] = {F_OWN(struct query, name, field_bucket), F_UINT(struct query, partition)};
 static const struct field buckets_fields[] = {F_UINT(struct query, limit), F_BOOL(struct query, from_start),
                                               F_WHOLE(last_bucket_codec)};
@@ -690,11 +692,11 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_ENTRIES] = {FIELDS(entries_fields), entries_valid, partition_belongs, .response = page_of_entries,
                        .is_flat = true},
     [QUERY_PARTS] = {FIELDS(parts_fields), parts_valid, name_belongs, .response = page_of_entries},
-    [QUERY_UPLOADS_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, .response = page_of_uploads_over},
+    [QUERY_UPLOADS_EXPIRED] = {FIELDS(expired_fields), NULL, expired_belong, .response = page_of_expired_uploads},
     [QUERY_OBJECT] = {FIELDS(version_fields), NULL, name_belongs, .response = query_object, .is_flat = true},
     [QUERY_OLD_VERSIONS] = {FIELDS(old_versions_fields), partition_valid, partition_belongs,
                             .response = page_of_old_versions, .is_flat = true},
-    [QUERY_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, .response = page_of_over},
+    [QUERY_EXPIRED] = {FIELDS(expired_fields), NULL, expired_belong, .response = page_of_expired},
     [QUERY_BUCKET] = {FIELDS(bucket_fields), partition_valid, partition_belongs, .response = page_of_buckets},
     [QUERY_BUCKETS] = {FIELDS(buckets_fields), NULL, buckets_belong, .response = page_of_buckets},
     [QUERY_SPACE] = {FIELDS(space_fields), space_valid, space_belongs, .response = response_of_space},
@@ -711,7 +713,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_MARKS] = {{0}, NULL, any_arc, .response = page_of_mark},
     [QUERY_FEED] = {FIELDS(feed_fields), feed_valid, feed_belongs, .response = page_of_feed},
     [QUERY_FS] = {FIELDS(fs_fields), fs_valid, name_belongs, .response = response_of_fs},
-    [QUERY_FS_DUE] = {FIELDS(over_fields), NULL, over_belongs, .response = page_of_fs_due},
+    [QUERY_FS_DUE] = {FIELDS(expired_fields), NULL, expired_belong, .response = page_of_fs_due},
     [QUERY_VERSION_TIMES] = {FIELDS(old_versions_fields), partition_valid, partition_belongs,
                              .response = page_of_old_versions, .is_flat = true},
 };
@@ -722,7 +724,7 @@ void query_encode(const struct query *query, struct buf *out) {
     CHECK(query->kind < QUERY_KINDS);
     const struct schema *schema = &rows[query->kind].schema;
     CHECK(!query->plain_only || rows[query->kind].is_flat);
-    cbor_put_array(out, 1u + schema_items(schema) + query->plain_only);
+    cbor_put_array(out, 1u + schema_items(schema) + (query->plain_only ? 1u : 0u));
     cbor_put_uint(out, query->kind);
     schema_put(schema, query, out);
     if (query->plain_only) {
@@ -740,6 +742,7 @@ int query_decode(const uint8_t *bytes, size_t size, struct query *out) {
     const uint64_t required = 1u + schema_items(&row->schema);
     query.plain_only = row->is_flat && count == required + 1;
     cbor_require(&reader, count == required || query.plain_only);
+
     schema_get(&row->schema, &reader, &query);
     if (query.plain_only) {
         cbor_require(&reader, cbor_get_bool(&reader));
@@ -792,6 +795,7 @@ int machine_query_at(struct txn *txn, const struct machine_arc *arc, struct mach
     if (!belongs(arc, &decoded)) {
         return ERR_INVALID;
     }
+
     const struct query_context context = {.txn = txn, .arc = arc, .applied = applied, .query = &decoded, .out = out};
     txn_bound_scans(txn, arc->root ? UINT64_MAX : arc->last);
     int rc = check_flat(&context, row);
@@ -840,17 +844,23 @@ static bool claims_of_query(const struct query *query, struct claims *out) {
 }
 
 int machine_query_waits(struct txn *txn, const struct machine_arc *arc, const uint8_t *query, size_t size) {
-    struct claims mine;
+    struct claims claims;
     struct query decoded;
     struct txn_intent holder;
-    bool held = false;
-    TRY(machine_has_rows(txn, arc, TABLE_TXNS, &held));
-    if (!held || query_decode(query, size, &decoded) != 0 || !claims_of_query(&decoded, &mine)) {
+    bool has_transactions = false, held = false;
+    TRY(machine_has_rows(txn, arc, TABLE_TXNS, &has_transactions));
+    if (!has_transactions) {
         return 0;
     }
-    held = false;
+    if (query_decode(query, size, &decoded) != 0) {
+        return 0; /* machine_query reports it */
+    }
+    if (!claims_of_query(&decoded, &claims)) {
+        return 0;
+    }
+
     txn_bound_scans(txn, arc->last);
-    int rc = machine_find_holder(txn, &mine, &holder, &held);
+    int rc = machine_find_holder(txn, &claims, &holder, &held);
     txn_bound_scans(txn, UINT64_MAX);
     if (rc != 0) {
         return rc;

@@ -50,6 +50,7 @@ static bool decode_file(const struct salvage_cursor *cursor, struct slice value,
         name_set_key(&out->name, row.key, row.key_size) != 0) {
         return false;
     }
+
     out->version = row.version;
     out->label = (struct salvage_label){out->name, row.version};
     out->is_current = cursor->stage == STAGE_CURRENT;
@@ -159,6 +160,7 @@ static int index_version(struct txn *txn, struct slice key) {
     TRY(txn_get(txn, TABLE_OLD_VERSIONS, key, &value));
     TRY(old_version_name_of(key, value, &name));
     TRY(name_head_decode(value, &head));
+
     const struct retained_value entry = {.ended = old_version_key_ended(key), .version = head.version};
     TRY(put_index(txn, &name, &entry.version, &entry));
     if (!name_head_is(&head, &VERSION_NULL)) {
@@ -229,6 +231,7 @@ static int abort_upload(struct txn *txn, struct name *upload) {
     if (rc != 0) {
         return rc;
     }
+
     upload->part = 0;
     row_key_name(upload, &key);
     return ignore_not_found(txn_del(txn, TABLE_NAMES, row_key_slice(&key)));

@@ -104,6 +104,7 @@ int machine_export(struct txn *txn, const struct machine_arc *arc, struct machin
         if (size > 0 && size + key.size + value.size + PIECE_ROW_HEADS > max_bytes) {
             return 0;
         }
+
         cbor_put_array(out, PIECE_ROW_FIELDS);
         cbor_put_uint(out, cursor->table);
         cbor_put_bytes(out, key.bytes, key.size);
@@ -136,6 +137,7 @@ int machine_digest_some(struct txn *txn, const struct machine_arc *arc, struct m
             CHECK(rc != ERR_NOT_FOUND || cursor->done);
             return ignore_not_found(rc);
         }
+
         uint8_t table = (uint8_t)cursor->table;
         const struct digest_part parts[] = {
             {sum->bytes, sizeof(sum->bytes)},
@@ -196,7 +198,7 @@ static int wipe_some(struct txn *txn, const struct machine_arc *arc, size_t *bud
     size_t count = 0;
     const enum txn_table *tables = machine_tables(arc, &count);
     machine_range(arc, &first, &last);
-    for (size_t i = 0; i<count && * budget> 0; i++) {
+    for (size_t i = 0; i < count; i++) {
         TRY(delete_range(txn, tables[i], &first, &last, budget));
     }
     return 0;
@@ -277,6 +279,7 @@ static int diff_row(struct txn *txn, uint32_t group, const struct machine_arc *a
     if (table != last->table || slice_compare(key, (struct slice){last->key, last->key_size}) <= 0) {
         return ERR_PROTOCOL;
     }
+
     TRY(stage_gap(txn, group, arc, last, key));
     cursor_take(last, key);
     int rc = txn_get(txn, table, key, &old);
@@ -363,6 +366,7 @@ static int install_row(struct txn *txn, const struct machine_arc *arc, const str
     buf_append(copy, value.bytes, value.size);
     TRY(copy->error);
     value.bytes = copy->bytes;
+
     if (staged->bytes[STAGE_GROUP_SIZE] & STAGE_GAP) {
         int rc = shrink_gap(txn, arc, table, key, value);
         if (rc != ERR_NOT_FOUND) {
@@ -433,6 +437,7 @@ int machine_job_step(struct txn *txn, uint32_t group, const struct machine_arc *
     CHECK(budget > 0);
     stage_group(group, &key);
     TRY(ignore_not_found(txn_del(txn, TABLE_STAGE, row_key_slice(&key))));
+
     while (budget > 0 && *job != MACHINE_DONE) {
         if (*job == MACHINE_DISCARD) {
             TRY(discard_some(txn, group, &budget));
@@ -445,6 +450,7 @@ int machine_job_step(struct txn *txn, uint32_t group, const struct machine_arc *
             *job = next[*job];
         }
     }
+
     if (*job == MACHINE_DONE) {
         return 0;
     }

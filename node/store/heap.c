@@ -1,3 +1,4 @@
+/* Keeps the large values of names in segments, counts their use and compacts them; see heap_internal.h. */
 #include "node/store/heap_internal.h"
 
 #include <errno.h>
@@ -95,15 +96,15 @@ void heap_begin(struct heap_txn *t, struct heap *h, MDB_txn *txn, struct map_rea
 }
 
 void heap_end(struct heap_txn *t, bool committed) {
-    struct heap_change *c, *next;
+    struct heap_change *change, *next;
     struct heap *h = t->heap;
-    HASH_ITER(hh, t->changes, c, next) {
+    HASH_ITER(hh, t->changes, change, next) {
         if (committed) {
-            h->live += (uint64_t)c->live;
-            h->bytes += (uint64_t)c->bytes;
+            h->live += (uint64_t)change->live;
+            h->bytes += (uint64_t)change->bytes;
         }
-        HASH_DEL(t->changes, c);
-        free(c);
+        HASH_DEL(t->changes, change);
+        free(change);
     }
     if (committed) {
         CHECK(t->used == 0);
@@ -117,18 +118,18 @@ void heap_end(struct heap_txn *t, bool committed) {
 /* ---- counting ---------------------------------------------------------------------------------------------------- */
 
 static int note_change(struct heap_txn *t, uint64_t segment, int64_t live, int64_t bytes) {
-    struct heap_change *c;
-    HASH_FIND(hh, t->changes, &segment, sizeof(segment), c);
-    if (!c) {
-        c = calloc(1, sizeof(*c));
-        if (!c) {
+    struct heap_change *change;
+    HASH_FIND(hh, t->changes, &segment, sizeof(segment), change);
+    if (!change) {
+        change = calloc(1, sizeof(*change));
+        if (!change) {
             return ENOMEM;
         }
-        c->segment = segment;
-        HASH_ADD(hh, t->changes, segment, sizeof(c->segment), c);
+        change->segment = segment;
+        HASH_ADD(hh, t->changes, segment, sizeof(change->segment), change);
     }
-    c->live += live;
-    c->bytes += bytes;
+    change->live += live;
+    change->bytes += bytes;
     return 0;
 }
 
@@ -196,7 +197,7 @@ static int put_segment(struct heap_txn *t, const MDB_val *bytes) {
     return note_change(t, segment, 0, (uint32_t)bytes->mv_size);
 }
 
-static int flush(struct heap_txn *t) {
+static int flush_filling(struct heap_txn *t) {
     const MDB_val bytes = {.mv_size = t->used, .mv_data = t->filling};
     t->used = 0;
     if (bytes.mv_size > 0) {
@@ -211,22 +212,22 @@ struct record {
     struct slice key, value, sum;
 };
 
-static uint32_t value_size(const struct record *r) {
-    return (uint32_t)(r->value.size + r->sum.size);
+static uint32_t value_size(const struct record *record) {
+    return (uint32_t)(record->value.size + record->sum.size);
 }
 
-static void write_record(uint8_t *at, const struct record *r) {
-    at[0] = (uint8_t)r->table;
-    put_u16(at + 1, (uint16_t)r->key.size);
-    put_u32(at + 3, value_size(r));
-    memcpy(at + RECORD_HEAD, r->key.bytes, r->key.size);
-    store_join(at + RECORD_HEAD + r->key.size, r->value, r->sum);
+static void write_record(uint8_t *at, const struct record *record) {
+    at[0] = (uint8_t)record->table;
+    put_u16(at + 1, (uint16_t)record->key.size);
+    put_u32(at + 3, value_size(record));
+    memcpy(at + RECORD_HEAD, record->key.bytes, record->key.size);
+    store_join(at + RECORD_HEAD + record->key.size, record->value, record->sum);
 }
 
 /* A record above HEAP_SEGMENT bytes gets a segment of its own. */
 static int append_large(struct heap_txn *t, const struct record *r, struct pointer *out) {
     uint32_t size = record_size(r->key.size, value_size(r));
-    TRY(flush(t));
+    TRY(flush_filling(t));
     uint8_t *record = malloc(size);
     if (!record) {
         return ENOMEM;
@@ -238,14 +239,15 @@ static int append_large(struct heap_txn *t, const struct record *r, struct point
     return rc;
 }
 
-static int append(struct heap_txn *t, const struct record *r, struct pointer *out) {
-    uint32_t size = record_size(r->key.size, value_size(r));
+static int append(struct heap_txn *t, const struct record *record, struct pointer *out) {
+    uint32_t size = record_size(record->key.size, value_size(record));
     if (size > HEAP_SEGMENT) {
-        TRY(append_large(t, r, out));
+        TRY(append_large(t, record, out));
         return note_change(t, out->segment, size, 0);
     }
+
     if (t->used + size > HEAP_SEGMENT) {
-        TRY(flush(t));
+        TRY(flush_filling(t));
     }
     if (!t->filling) {
         t->filling = malloc(HEAP_SEGMENT);
@@ -253,8 +255,9 @@ static int append(struct heap_txn *t, const struct record *r, struct pointer *ou
     if (!t->filling) {
         return ENOMEM;
     }
-    write_record(t->filling + t->used, r);
-    *out = (struct pointer){.segment = t->next, .offset = t->used, .size = value_size(r)};
+
+    write_record(t->filling + t->used, record);
+    *out = (struct pointer){.segment = t->next, .offset = t->used, .size = value_size(record)};
     t->used += size;
     return note_change(t, out->segment, size, 0);
 }
@@ -330,6 +333,7 @@ int heap_follow(struct heap_txn *t, enum txn_table table, const MDB_val *key, co
         *ret_value = (struct slice){(const uint8_t *)stored->mv_data + 1, stored->mv_size - 1};
         return 0;
     }
+
     TRY(segment_bytes(t, p.segment, &segment));
     uint64_t size = (uint64_t)RECORD_HEAD + key->mv_size + p.size;
     if (p.offset + size > segment.mv_size) {
@@ -375,6 +379,7 @@ int heap_put(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_v
     } else if (rc != MDB_NOTFOUND) {
         return rc;
     }
+
     if (value.size < HEAP_VALUE_MIN) {
         return put_plain(cursor, key, value, sum);
     }
@@ -432,20 +437,20 @@ static int segment_read(const struct heap_txn *t, MDB_val *segment) {
 
 static int move_live_records(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t segment, uint64_t *ret_moved) {
     MDB_val bytes;
-    struct record r;
+    struct record record;
     TRY(segment_bytes(t, segment, &bytes));
     TRY(segment_read(t, &bytes));
     size_t at = 0;
-    while (at < bytes.mv_size && record_at(&bytes, at, &r)) {
-        MDB_val key = {.mv_size = r.key.size, .mv_data = (uint8_t *)bytes.mv_data + at + RECORD_HEAD};
-        uint32_t size = record_size(r.key.size, value_size(&r));
+    while (at < bytes.mv_size && record_at(&bytes, at, &record)) {
+        MDB_val key = {.mv_size = record.key.size, .mv_data = (uint8_t *)bytes.mv_data + at + RECORD_HEAD};
+        uint32_t size = record_size(record.key.size, value_size(&record));
         struct pointer p;
         bool live;
-        TRY(points_here(cursors[r.table], r.table, &key, segment, (uint32_t)at, &live));
+        TRY(points_here(cursors[record.table], record.table, &key, segment, (uint32_t)at, &live));
         if (live) {
             *ret_moved += size;
-            TRY(append(t, &r, &p));
-            TRY(put_pointer(cursors[r.table], r.table, &key, &p));
+            TRY(append(t, &record, &p));
+            TRY(put_pointer(cursors[record.table], record.table, &key, &p));
             TRY(note_change(t, segment, -(int64_t)size, 0));
         }
         at += size;
@@ -468,8 +473,8 @@ static int move_segment(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t
 }
 
 /* Whether more than `parts` of a segment from an earlier transaction are garbage, after this transaction's changes. */
-static int sparse(const struct heap_txn *t, const MDB_val *key, const MDB_val *usage, int64_t parts,
-                  uint64_t *ret_segment, bool *ret_sparse) {
+static int test_sparse(const struct heap_txn *t, const MDB_val *key, const MDB_val *usage, int64_t parts,
+                       uint64_t *ret_segment, bool *ret_sparse) {
     struct heap_change *c;
     int64_t live, bytes;
     TRY(usage_read(key, usage, &live, &bytes));
@@ -507,9 +512,10 @@ static int sweep(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t most, 
             rc = 0;
             break;
         }
+
         uint64_t segment = 0;
         if (rc == 0) {
-            rc = sparse(t, &key, &usage, parts, &segment, &is_sparse);
+            rc = test_sparse(t, &key, &usage, parts, &segment, &is_sparse);
         }
         h->sweep = segment + 1;
         if (rc != 0) {
@@ -554,14 +560,14 @@ uint64_t heap_copied_bytes(const struct heap_txn *t, size_t page_size) {
 int heap_prepare(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t space_bytes) {
     const uint64_t most = moves_max(t, space_bytes);
     struct heap *h = t->heap;
-    struct heap_change *c, *next;
+    struct heap_change *change, *next;
     CHECK(h->live <= h->bytes);
     if (most > 0 && h->bytes - h->live > h->live + HEAP_GARBAGE_MIN) {
         TRY(sweep(t, cursors, most, SPARSE_PARTS));
     }
-    TRY(flush(t));
-    HASH_ITER(hh, t->changes, c, next) {
-        TRY(count_segment(t, c));
+    TRY(flush_filling(t));
+    HASH_ITER(hh, t->changes, change, next) {
+        TRY(count_segment(t, change));
     }
     return 0;
 }
@@ -602,9 +608,9 @@ static bool pointer_is_valid(const struct heap_txn *t, enum txn_table table, con
         return false;
     }
     bool unread = map_read(t->read, (const uint8_t *)segment.mv_data + p->offset, head, &record) != 0;
-    bool yes = unread || is_record_of(record, table, key, p->size);
+    bool is_valid = unread || is_record_of(record, table, key, p->size);
     map_read_end(t->read);
-    return yes;
+    return is_valid;
 }
 
 /*
@@ -623,6 +629,7 @@ static int recount_row(struct heap_txn *t, enum txn_table table, MDB_cursor *cur
     if (pointer_is_valid(t, table, key, &p)) {
         return note_change(t, p.segment, record_size(key->mv_size, p.size), 0);
     }
+
     MDB_val k = {.mv_size = key->mv_size, .mv_data = own};
     memcpy(own, key->mv_data, key->mv_size);
     p.segment = NO_SEGMENT;
@@ -655,11 +662,11 @@ static int recount_segments(struct heap_txn *t) {
     TRY(mdb_cursor_open(t->txn, t->heap->segments, &cursor));
     int rc = mdb_cursor_get(cursor, &key, &bytes, MDB_FIRST);
     while (rc == 0) {
-        struct heap_change *c = NULL;
+        struct heap_change *change = NULL;
         uint64_t segment = key.mv_size == KEY_SIZE ? get_u64(key.mv_data) : NO_SEGMENT;
-        HASH_FIND(hh, t->changes, &segment, sizeof(segment), c);
-        if (c) {
-            rc = put_usage(t, segment, c->live, (int64_t)bytes.mv_size);
+        HASH_FIND(hh, t->changes, &segment, sizeof(segment), change);
+        if (change) {
+            rc = put_usage(t, segment, change->live, (int64_t)bytes.mv_size);
         } else {
             rc = mdb_cursor_del(cursor, 0);
         }

@@ -79,9 +79,9 @@ struct log_txn {
     struct txn *index;
     struct txn *rows; /* its own read transaction, or NULL to use the store's rows_txn */
     bool rows_written;
-    uint64_t added;     /* live bytes added to the current segment */
-    struct place *left; /* values that it replaced or deleted */
-    size_t left_count, left_capacity;
+    uint64_t added;        /* live bytes added to the current segment */
+    struct place *garbage; /* values that it replaced or deleted */
+    size_t garbage_count, garbage_capacity;
 };
 
 /* ---- positions in the log ---- */
@@ -128,10 +128,12 @@ static int op_next(const struct wal_record *record, uint32_t *at, struct op *out
         return ERR_CORRUPT;
     }
     uint32_t key_size = get_u16(p + 2), value_size = get_u32(p + 4);
-    if ((p[0] != OP_PUT && p[0] != OP_DEL) || p[1] >= TABLE_COUNT || key_size > left - OP_HEAD ||
-        value_size > left - OP_HEAD - key_size) {
+    const bool is_known = (p[0] == OP_PUT || p[0] == OP_DEL) && p[1] < TABLE_COUNT;
+    const bool fits = key_size <= left - OP_HEAD && value_size <= left - OP_HEAD - key_size;
+    if (!is_known || !fits) {
         return ERR_CORRUPT;
     }
+
     *out = (struct op){.kind = p[0],
                        .table = (enum txn_table)p[1],
                        .key = {p + OP_HEAD, key_size},
@@ -158,7 +160,7 @@ static int replay_row(struct log_store *s, const struct op *op) {
     return rc;
 }
 
-static int record_rows(void *ctx, const struct wal_record *record) {
+static int replay_rows(void *ctx, const struct wal_record *record) {
     struct log_store *s = ctx;
     for (uint32_t at = 0; at < record->size;) {
         struct op op;
@@ -172,7 +174,7 @@ static int record_rows(void *ctx, const struct wal_record *record) {
 
 static int rows_catch_up(struct log_store *s) {
     CHECK(!s->rows_txn);
-    int rc = wal_scan(s->wal, s->mark.last, record_rows, s);
+    int rc = wal_scan(s->wal, s->mark.last, replay_rows, s);
     s->rows_behind = rc != 0;
     if (rc != 0 && s->rows_txn) {
         store_abort(s->rows_txn);
@@ -183,31 +185,31 @@ static int rows_catch_up(struct log_store *s) {
 
 /* ---- the index ---- */
 
-static int note_left(struct log_txn *t, const struct place *place) {
-    if (t->left_count == t->left_capacity) {
-        size_t capacity = t->left_capacity ? t->left_capacity * 2 : 16;
-        struct place *larger = realloc(t->left, capacity * sizeof(*larger));
+static int note_garbage(struct log_txn *t, const struct place *place) {
+    if (t->garbage_count == t->garbage_capacity) {
+        size_t capacity = t->garbage_capacity ? t->garbage_capacity * 2 : 16;
+        struct place *larger = realloc(t->garbage, capacity * sizeof(*larger));
         if (!larger) {
             return ERR_NOMEM;
         }
-        t->left = larger;
-        t->left_capacity = capacity;
+        t->garbage = larger;
+        t->garbage_capacity = capacity;
     }
-    t->left[t->left_count++] = *place;
+    t->garbage[t->garbage_count++] = *place;
     return 0;
 }
 
 /* Records that the key's current value becomes garbage. Returns ERR_NOT_FOUND if it has none. */
-static int index_leave(struct log_txn *t, struct slice key) {
+static int index_discard(struct log_txn *t, struct slice key) {
     struct slice stored;
     TRY(txn_get_stored(t->index, TABLE_LOG, key, &stored));
     const struct place p = place_decode(stored);
-    return note_left(t, &p);
+    return note_garbage(t, &p);
 }
 
 static int index_put(struct log_txn *t, struct slice key, const struct place *place) {
     uint8_t stored[PLACE_SIZE];
-    int rc = index_leave(t, key);
+    int rc = index_discard(t, key);
     if (rc != 0 && rc != ERR_NOT_FOUND) {
         return rc;
     }
@@ -218,21 +220,21 @@ static int index_put(struct log_txn *t, struct slice key, const struct place *pl
 }
 
 static int index_del(struct log_txn *t, struct slice key) {
-    TRY(index_leave(t, key));
+    TRY(index_discard(t, key));
     return txn_del(t->index, TABLE_LOG, key);
 }
 
 static void index_settle(const struct log_txn *t, uint64_t segment) {
     struct wal *w = t->store->wal;
     wal_add_live(w, segment, t->added);
-    for (size_t i = 0; i < t->left_count; i++) {
-        wal_remove_live(w, t->left[i].segment, VALUE_BYTES(t->left[i].size));
+    for (size_t i = 0; i < t->garbage_count; i++) {
+        wal_remove_live(w, t->garbage[i].segment, VALUE_BYTES(t->garbage[i].size));
     }
     wal_trim(w);
 }
 
 /* Appends an operation to the pending record. *ret_offset is the file offset of its value. */
-static int record_op(struct wal *wal, uint8_t kind, enum txn_table table, struct slice key, struct slice value,
+static int append_op(struct wal *wal, uint8_t kind, enum txn_table table, struct slice key, struct slice value,
                      struct slice sum, uint32_t *ret_offset) {
     uint8_t head[OP_HEAD] = {kind, (uint8_t)table};
     uint32_t behind;
@@ -265,7 +267,7 @@ static int carry_record(void *ctx, const struct wal_record *record) {
         if (has.segment != old.segment || has.offset != old.offset) {
             continue; /* a later put has replaced it */
         }
-        TRY(record_op(s->wal, OP_PUT, TABLE_LOG, op.key, op.value, (struct slice){0}, &p.offset));
+        TRY(append_op(s->wal, OP_PUT, TABLE_LOG, op.key, op.value, (struct slice){0}, &p.offset));
         TRY(index_put(t, op.key, &p));
     }
     return 0;
@@ -288,7 +290,7 @@ static int carry_oldest(struct log_store *s) {
     } else {
         store_abort(t.index);
     }
-    free(t.left);
+    free(t.garbage);
     return rc;
 }
 
@@ -338,7 +340,7 @@ static int log_txn_put(struct txn *base, enum txn_table table, struct slice key,
     struct log_txn *t = log_txn_of(base);
     struct log_store *s = t->store;
     struct place p = {.segment = wal_segment(s->wal), .size = (uint32_t)(value.size + sum.size)};
-    TRY(record_op(s->wal, OP_PUT, table, key, value, sum, &p.offset));
+    TRY(append_op(s->wal, OP_PUT, table, key, value, sum, &p.offset));
     if (table == TABLE_LOG) {
         return index_put(t, key, &p);
     }
@@ -360,7 +362,7 @@ static int log_txn_del(struct txn *base, enum txn_table table, struct slice lent
         TRY(txn_del(s->rows_txn, table, key));
     }
     const struct slice none = {0};
-    return record_op(s->wal, OP_DEL, table, key, none, none, &offset);
+    return append_op(s->wal, OP_DEL, table, key, none, none, &offset);
 }
 
 static void log_txn_free(struct log_txn *t) {
@@ -377,7 +379,7 @@ static void log_txn_free(struct log_txn *t) {
     if (t->rows) {
         store_abort(t->rows);
     }
-    free(t->left);
+    free(t->garbage);
     free(t);
 }
 
@@ -401,6 +403,7 @@ static int log_txn_commit(struct txn *base) {
         log_txn_abort(base);
         return 0;
     }
+
     uint64_t segment = wal_segment(s->wal);
     int rc = wal_write(s->wal);
     if (rc != 0) {
@@ -472,6 +475,7 @@ static int turn(struct log_store *s) {
     bool settles = settle_due(s);
     TRY(wal_rotate(s->wal));
     TRY(rows_writable(s));
+
     const struct wal_mark mark = {
         .last = wal_last(s->wal), .segment = wal_segment(s->wal), .oldest = wal_oldest(s->wal)};
     put_u64(value, mark.last);
@@ -479,6 +483,7 @@ static int turn(struct log_store *s) {
     put_u64(value + 16, mark.oldest);
     struct txn *txn = s->rows_txn;
     s->rows_txn = NULL;
+    /* The commit returns the error of any put. */
     (void)txn_put(txn, TABLE_LOG, key, (struct slice){value, sizeof(value)});
     if (settles) {
         (void)put_lost(txn, 0, 0, s->lost_last);
@@ -489,6 +494,7 @@ static int turn(struct log_store *s) {
         s->rows_behind = true;
         return rc;
     }
+
     s->mark = mark;
     if (settles) {
         s->settled = true;
@@ -535,6 +541,7 @@ static int log_store_begin(struct store *base, bool write, struct txn **ret_txn)
     if (write) {
         TRY(begin_write(s));
     }
+
     struct log_txn *t = calloc(1, sizeof(*t));
     if (!t) {
         return ERR_NOMEM;
@@ -549,8 +556,11 @@ static int log_store_begin(struct store *base, bool write, struct txn **ret_txn)
         free(t);
         return rc;
     }
+
     s->writing = write;
-    s->readers += !write;
+    if (!write) {
+        s->readers++;
+    }
     *ret_txn = &t->base;
     return 0;
 }
@@ -609,7 +619,7 @@ static int replay_into_index(struct log_txn *t, const struct wal_record *record,
     return 0;
 }
 
-static int record_index(void *ctx, const struct wal_record *record) {
+static int replay_index(void *ctx, const struct wal_record *record) {
     struct log_txn *t = ctx;
     for (uint32_t at = 0; at < record->size;) {
         struct op op;
@@ -632,7 +642,7 @@ static int record_index(void *ctx, const struct wal_record *record) {
 static int recover_index(struct log_store *s) {
     struct log_txn t = {.store = s}; /* uses only the index */
     TRY(store_begin(s->index, true, &t.index));
-    int rc = wal_scan(s->wal, 0, record_index, &t);
+    int rc = wal_scan(s->wal, 0, replay_index, &t);
     if (rc != 0) {
         (void)store_commit(t.index);
         goto done;
@@ -641,11 +651,11 @@ static int recover_index(struct log_store *s) {
     if (rc != 0) {
         goto done;
     }
-    for (size_t i = 0; i < t.left_count; i++) {
-        wal_remove_live(s->wal, t.left[i].segment, VALUE_BYTES(t.left[i].size));
+    for (size_t i = 0; i < t.garbage_count; i++) {
+        wal_remove_live(s->wal, t.garbage[i].segment, VALUE_BYTES(t.garbage[i].size));
     }
 done:
-    free(t.left);
+    free(t.garbage);
     return rc;
 }
 

@@ -1,3 +1,4 @@
+/* Writes, reads and recovers the write-ahead log. wal_internal.h has its format. */
 #include "node/store/wal_internal.h"
 
 #include <isa-l/crc64.h>
@@ -16,6 +17,7 @@
 #define MAGIC JOURNAL_FORMAT_PREFIX STORE_FORMAT_TEXT(JOURNAL_FORMAT) "\0\0\0\0"
 #define MAGIC_SIZE 16
 #define FILE_HEAD 48
+#define CHECKED_FILE_HEAD 40 /* bytes of a file header before its checksum */
 #define ACKED_SIZE 16
 #define ACKED_APART 512 /* each slot has its own sector */
 #define RECORD_HEAD 40
@@ -90,7 +92,7 @@ static struct log_segment *newest(const struct wal *w) {
 }
 
 /* Finds a segment by binary search, because lost files leave gaps in the numbers. */
-static struct log_segment *find(const struct wal *w, uint64_t number) {
+static struct log_segment *find_segment(const struct wal *w, uint64_t number) {
     size_t low = 0, high = w->count;
     while (high - low > 1) {
         size_t middle = low + (high - low) / 2;
@@ -138,7 +140,8 @@ const struct wal_gaps *wal_found_gaps(const struct wal *w) {
 }
 
 /* Reports lost records, unless the range is empty or settled. `slot` and `offset` locate the fault. */
-static void lost(struct wal *w, uint64_t first, uint64_t last, uint32_t slot, uint32_t offset, const char *text) {
+static void report_lost(struct wal *w, uint64_t first, uint64_t last, uint32_t slot, uint32_t offset,
+                        const char *text) {
     char path[PATH_SIZE];
     CHECK(first > 0);
     if (last < first) {
@@ -191,7 +194,7 @@ static int read_blocks(struct wal *w, uint32_t slot) {
 }
 
 /* Reads the whole file, or its first block, into w->loaded. ERR_CORRUPT: not a regular file, or of invalid size. */
-static int load(struct wal *w, uint32_t slot, bool whole) {
+static int load_file(struct wal *w, uint32_t slot, bool whole) {
     uint64_t file_bytes;
     w->loaded.size = 0;
     TRY(w->files->ops->size(w->files, slot, &file_bytes));
@@ -240,7 +243,8 @@ static void forget_files(struct wal *w) {
 }
 
 static bool is_valid_head(const uint8_t *head) {
-    return memcmp(head, MAGIC, MAGIC_SIZE) == 0 && get_u64(head + 40) == checksum(head, 40, NULL, 0);
+    return memcmp(head, MAGIC, MAGIC_SIZE) == 0 &&
+           get_u64(head + CHECKED_FILE_HEAD) == checksum(head, CHECKED_FILE_HEAD, NULL, 0);
 }
 
 /* Parses either copy of the loaded file's header. ERR_CORRUPT: neither is valid, as after a torn header write. */
@@ -253,6 +257,7 @@ static int read_head(const struct wal *w, struct log_segment *s) {
     if (!is_valid_head(p)) {
         return ERR_CORRUPT;
     }
+
     s->number = get_u64(p + 16);
     s->first = get_u64(p + 24);
     s->salt = get_u64(p + 32);
@@ -268,10 +273,13 @@ static int read_head(const struct wal *w, struct log_segment *s) {
 /* Whether a valid record of this segment, with a number above s->last, starts at `offset`. */
 static bool record_at(const struct wal *w, const struct log_segment *s, uint32_t offset, struct wal_record *out) {
     const uint8_t *p = w->loaded.bytes + offset;
-    if (w->loaded.size < RECORD_HEAD || offset > w->loaded.size - RECORD_HEAD || get_u64(p) != s->salt ||
-        get_u64(p + 8) != s->number) {
+    if (w->loaded.size < RECORD_HEAD || offset > w->loaded.size - RECORD_HEAD) {
         return false;
     }
+    if (get_u64(p) != s->salt || get_u64(p + 8) != s->number) {
+        return false; /* left over from an earlier use of the file */
+    }
+
     *out = (struct wal_record){.number = get_u64(p + 16),
                                .segment = s->number,
                                .offset = offset + RECORD_HEAD,
@@ -301,7 +309,7 @@ static void segment_check(struct wal *w, struct log_segment *s) {
     uint32_t end = s->end;
     CHECK(s->end == WAL_BLOCK && s->last + 1 == s->first);
     while (next_record(w, s, &r)) {
-        lost(w, before + 1, r.number - 1, s->slot, end, "journal records fail their checksum");
+        report_lost(w, before + 1, r.number - 1, s->slot, end, "journal records fail their checksum");
         before = s->last;
         end = s->end;
     }
@@ -323,7 +331,7 @@ static int scan_loaded(const struct wal *w, const struct log_segment *s, uint64_
 static int segment_scan(struct wal *w, struct log_segment *s, uint64_t after, wal_visit *visit, void *ctx) {
     bool was_kept = take_kept(w, s);
     if (!was_kept) {
-        TRY(load(w, s->slot, true));
+        TRY(load_file(w, s->slot, true));
     }
     int rc = scan_loaded(w, s, after, visit, ctx);
     if (was_kept) {
@@ -362,7 +370,7 @@ static int lend(struct wal *w, const struct log_segment *s, uint32_t offset, uin
 }
 
 int wal_bytes(struct wal *w, uint64_t segment, uint32_t offset, uint32_t size, const uint8_t **ret_bytes) {
-    struct log_segment *s = find(w, segment);
+    struct log_segment *s = find_segment(w, segment);
     if (s == newest(w) && offset >= s->end) {
         CHECK(offset - s->end + (size_t)size <= w->size);
         *ret_bytes = w->buffer + (offset - s->end);
@@ -414,6 +422,7 @@ static int buffer_reserve(struct wal *w, size_t size) {
     while (wanted < size) {
         wanted *= 2;
     }
+
     uint8_t *larger = aligned_alloc(WAL_BLOCK, wanted);
     if (!larger) {
         return ERR_NOMEM;
@@ -455,6 +464,7 @@ int wal_append(struct wal *w, const void *bytes, size_t size, uint32_t *ret_offs
     if (w->buffer_error) {
         return w->buffer_error;
     }
+
     *ret_offset = newest(w)->end + (uint32_t)w->size;
     if (size > 0) {
         memcpy(w->buffer + w->size, bytes, size);
@@ -484,6 +494,7 @@ int wal_write(struct wal *w) {
     if (w->buffer_error) {
         return w->buffer_error;
     }
+
     uint32_t size = blocks_up(w->size);
     TRY(buffer_reserve(w, size));
     uint8_t *p = w->buffer;
@@ -494,6 +505,7 @@ int wal_write(struct wal *w) {
     put_u32(p + 28, 0);
     put_u64(p + CHECKED_HEAD, checksum(p, CHECKED_HEAD, p + RECORD_HEAD, w->size - RECORD_HEAD));
     memset(p + w->size, 0, size - w->size);
+
     TRY(write_durable(w, p, size, s->end));
     s->last = ++w->last;
     s->tail = s->end;
@@ -558,6 +570,7 @@ static int slot_take(struct wal *w, uint32_t *ret_slot) {
         segments_drop_first(w);
         return slot_open(w, *ret_slot, false);
     }
+
     while (slot < WAL_SLOTS_MAX && slot_in_use(w, slot)) {
         slot++;
     }
@@ -578,12 +591,13 @@ static int write_head(struct wal *w, struct log_segment *s) {
         free(p);
         return ERR_IO;
     }
+
     memset(p, 0, WAL_BLOCK);
     memcpy(p, MAGIC, MAGIC_SIZE);
     put_u64(p + 16, s->number);
     put_u64(p + 24, s->first);
     put_u64(p + 32, s->salt);
-    put_u64(p + 40, checksum(p, 40, NULL, 0));
+    put_u64(p + CHECKED_FILE_HEAD, checksum(p, CHECKED_FILE_HEAD, NULL, 0));
     memcpy(p + JOURNAL_HEADER_COPY, p, FILE_HEAD);
     int rc = write_durable(w, p, WAL_BLOCK, 0);
     free(p);
@@ -643,11 +657,11 @@ void wal_marked(struct wal *w, const struct wal_mark *mark) {
 }
 
 void wal_add_live(struct wal *w, uint64_t segment, uint64_t bytes) {
-    find(w, segment)->needed += bytes;
+    find_segment(w, segment)->needed += bytes;
 }
 
 void wal_remove_live(struct wal *w, uint64_t segment, uint64_t bytes) {
-    struct log_segment *s = find(w, segment);
+    struct log_segment *s = find_segment(w, segment);
     CHECK(s->needed >= bytes);
     s->needed -= bytes;
 }
@@ -701,7 +715,7 @@ static int by_number(const void *a, const void *b) {
 /* A record repeats the fields of the header, and the first record has a fixed offset that no user data can reach. */
 static int read_head_from_record(struct wal *w, struct log_segment *s) {
     struct wal_record first;
-    TRY(load(w, s->slot, true));
+    TRY(load_file(w, s->slot, true));
     if (w->loaded.size < WAL_BLOCK + RECORD_HEAD) {
         return ERR_CORRUPT;
     }
@@ -722,7 +736,7 @@ static int read_head_from_record(struct wal *w, struct log_segment *s) {
 static int open_slot(void *ctx, uint32_t slot) {
     struct wal *w = ctx;
     struct log_segment s = {.slot = slot};
-    int rc = load(w, slot, false);
+    int rc = load_file(w, slot, false);
     if (rc == 0 && read_head(w, &s) != 0) {
         rc = read_head_from_record(w, &s);
     }
@@ -753,7 +767,8 @@ static void drop_duplicate_segments(struct wal *w) {
     size_t kept = 0;
     for (size_t i = 0; i < w->count; i++) {
         if (kept > 0 && w->segments[kept - 1].number == w->segments[i].number) {
-            lost(w, 1, w->segments[i].first, w->segments[i].slot, 0, "two journal files have the same segment number");
+            report_lost(w, 1, w->segments[i].first, w->segments[i].slot, 0,
+                        "two journal files have the same segment number");
             continue;
         }
         w->segments[kept++] = w->segments[i];
@@ -790,18 +805,19 @@ static void check_gaps(struct wal *w, const struct wal_mark *mark) {
         const struct log_segment *s = &w->segments[i];
         bool begins = i == 0 && s->number == oldest;
         if (!begins && s->first != w->last + 1) {
-            lost(w, w->last + 1, s->first - 1, i == 0 ? s->slot : slot, end,
-                 "journal records are missing before or after this offset");
+            report_lost(w, w->last + 1, s->first - 1, i == 0 ? s->slot : slot, end,
+                        "journal records are missing before or after this offset");
         }
         w->last = MAX(s->last, w->last);
         slot = s->slot;
         end = s->end;
     }
+
     bool cut_off = mark->segment > 0 && (w->count == 0 || newest(w)->number < mark->segment);
     if (cut_off && known <= w->last) {
         known = w->last + 1; /* at least one record is lost */
     }
-    lost(w, w->last + 1, known, slot, end, "the last acknowledged journal records are missing");
+    report_lost(w, w->last + 1, known, slot, end, "the last acknowledged journal records are missing");
     w->last = MAX(known, w->last);
     if (w->last > acked) {
         acknowledge(w); /* the owner will rely on a recovered record like on any other */
@@ -844,7 +860,7 @@ static int remove_if_unused(void *ctx, uint32_t slot) {
 }
 
 static int check_segment(struct wal *w, struct log_segment *s) {
-    int rc = load(w, s->slot, true);
+    int rc = load_file(w, s->slot, true);
     if (rc == ERR_CORRUPT) {
         return 0;
     }
@@ -868,6 +884,7 @@ static int open_log(struct wal *w, const struct wal_mark *mark) {
     if (w->report->last_record == 0) {
         (void)w->files->ops->list(w->files, remove_if_unused, w);
     }
+
     bool continues = w->count > 0 && newest(w)->number == mark->segment && newest(w)->end < w->segment_bytes;
     if (continues) {
         TRY(slot_open(w, newest(w)->slot, false));
@@ -888,6 +905,7 @@ int wal_open(struct wal_files *files, uint32_t segment_bytes, const struct wal_m
     w->segment_bytes = segment_bytes;
     w->marked_oldest = mark->oldest;
     w->marked_segment = mark->segment;
+
     int rc = open_log(w, mark);
     if (rc != 0) {
         wal_close(w);

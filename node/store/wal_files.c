@@ -1,3 +1,4 @@
+/* The files of the write-ahead log in a real directory; see wal_files.h. */
 #include "node/store/wal_files.h"
 
 #include <dirent.h>
@@ -59,7 +60,7 @@ static const char *path_of(struct wal_files *f, uint32_t slot, char out[PATH_SIZ
 
 /* Returns N for the name "wal-N", and WAL_SLOTS_MAX for any other name. */
 static uint32_t slot_of(const char *name) {
-    char again[32];
+    char canonical[32];
     if (strncmp(name, "wal-", 4) != 0) {
         return WAL_SLOTS_MAX;
     }
@@ -67,8 +68,8 @@ static uint32_t slot_of(const char *name) {
     if (slot >= WAL_SLOTS_MAX) {
         return WAL_SLOTS_MAX;
     }
-    (void)snprintf(again, sizeof(again), "wal-%lu", slot);
-    if (strcmp(name, again) == 0) {
+    (void)snprintf(canonical, sizeof(canonical), "wal-%lu", slot);
+    if (strcmp(name, canonical) == 0) {
         return (uint32_t)slot;
     }
     return WAL_SLOTS_MAX;
@@ -157,18 +158,28 @@ static bool waited_for_space(const struct wal_directory *d) {
     return again;
 }
 
+static bool set_direct(int fd, bool direct) {
+    const int flags = fcntl(fd, F_GETFL);
+    if (flags < 0) {
+        return false;
+    }
+    return fcntl(fd, F_SETFL, direct ? flags | O_DIRECT : flags & ~O_DIRECT) == 0;
+}
+
 /* Uses O_DIRECT if the file system supports it. */
 static int current_open(struct wal_files *f, uint32_t slot, bool create, uint32_t allocate_bytes) {
     struct wal_directory *d = directory_of(f);
     char path[PATH_SIZE];
     CHECK(d->fd < 0);
     d->slot = slot;
+    const int flags = O_WRONLY | O_CLOEXEC | (create ? O_CREAT | O_TRUNC : 0);
     do {
-        d->fd = open_retrying(path_of(f, slot, path), O_WRONLY | O_CLOEXEC | (create ? O_CREAT | O_TRUNC : 0));
+        d->fd = open_retrying(path_of(f, slot, path), flags);
     } while (d->fd < 0 && waited_for_space(d));
     if (d->fd < 0) {
         return io_error();
     }
+
     int rc;
     do {
         rc = posix_fallocate(d->fd, 0, allocate_bytes);
@@ -181,8 +192,7 @@ static int current_open(struct wal_files *f, uint32_t slot, bool create, uint32_
     if (rc != 0 && create && ftruncate(d->fd, 0) != 0) {
         return io_error();
     }
-    int now = fcntl(d->fd, F_GETFL);
-    d->direct = now >= 0 && fcntl(d->fd, F_SETFL, now | O_DIRECT) == 0;
+    d->direct = set_direct(d->fd, true);
     return 0;
 }
 
@@ -209,9 +219,9 @@ static int current_write(struct wal_files *f, const uint8_t *bytes, size_t size,
     if (rc == 0 || !d->direct || errno != EINVAL) {
         return rc;
     }
+
     d->direct = false;
-    int flags = fcntl(d->fd, F_GETFL);
-    if (flags < 0 || fcntl(d->fd, F_SETFL, flags & ~O_DIRECT) != 0) {
+    if (!set_direct(d->fd, false)) {
         return rc;
     }
     return write_all(d, bytes, size, offset);
@@ -238,7 +248,7 @@ static void current_close(struct wal_files *f) {
     }
 }
 
-/* ---- the rest ---- */
+/* ---- the file "acked", and salts ---- */
 
 static bool read_acked(struct wal_files *f, void *out, size_t size, uint32_t offset) {
     int fd = directory_of(f)->acked_fd;
@@ -286,6 +296,7 @@ int wal_files_open(const char *path, struct wal_files **ret_files) {
     if (!d) {
         return ERR_NOMEM;
     }
+
     memcpy(d->path, path, strlen(path) + 1);
     (void)snprintf(acked, sizeof(acked), "%s/" JOURNAL_ACKED_NAME, d->path);
     d->base = (struct wal_files){.ops = &directory_ops, .path = d->path};

@@ -112,14 +112,15 @@ static int bucket_set(struct apply_context *context, const struct command *comma
     struct bucket_partition partition;
     CHECK(command->kind == COMMAND_BUCKET_SET);
     TRY(machine_partition_get(context, name->bucket, name->bucket_size, command->u.bucket.partition, &partition));
-    bool forgets = to->changed_ms == 0;
-    const struct bucket_settings *has = &partition.value.settings;
-    if (!forgets && to->changed_ms < has->changed_ms) {
-        result->status = status_of_older(to->versions == has->versions && to->lasts_ms == has->lasts_ms &&
-                                         to->names_max == has->names_max && to->bytes_max == has->bytes_max);
+    bool resets = to->changed_ms == 0;
+    const struct bucket_settings *stored = &partition.value.settings;
+    if (!resets && to->changed_ms < stored->changed_ms) {
+        result->status = status_of_older(to->versions == stored->versions && to->lasts_ms == stored->lasts_ms &&
+                                         to->names_max == stored->names_max && to->bytes_max == stored->bytes_max);
         return 0;
     }
-    if (forgets) {
+
+    if (resets) {
         partition.value.settings = BUCKET_SETTINGS_DEFAULT;
         partition.value.storage = (struct storage_policy){0};
     } else {
@@ -133,10 +134,10 @@ static int bucket_storage(struct apply_context *context, const struct command *c
     struct bucket_partition partition;
     CHECK(command->kind == COMMAND_BUCKET_STORAGE);
     TRY(machine_partition_get(context, name->bucket, name->bucket_size, command->u.bucket.partition, &partition));
-    const struct storage_policy *to = &command->u.bucket.storage, *has = &partition.value.storage;
-    if (to->changed_ms < has->changed_ms) {
-        result->status = status_of_older(to->storage_class == has->storage_class && to->after_ms == has->after_ms &&
-                                         to->compression == has->compression);
+    const struct storage_policy *to = &command->u.bucket.storage, *stored = &partition.value.storage;
+    if (to->changed_ms < stored->changed_ms) {
+        result->status = status_of_older(to->storage_class == stored->storage_class &&
+                                         to->after_ms == stored->after_ms && to->compression == stored->compression);
         return 0;
     }
     partition.value.storage = *to;
@@ -168,12 +169,13 @@ static int apply_modes(const struct bucket_record *to, struct bucket_record *rec
  * deletion accepts a missing one. */
 static int change_record(const struct bucket_change *change, struct bucket_value *bucket) {
     struct bucket_record *record = &bucket->record;
-    bool exists = record->created_ms != 0, empty = bucket->count.names == 0 && bucket->count.retained == 0;
+    const bool exists = record->created_ms != 0;
+    const bool empty = bucket->count.names == 0 && bucket->count.retained == 0;
     if (change->action == BUCKET_CREATE && (exists || !(empty || change->adopt))) {
         return ERR_EXISTS;
     }
-    if (change->action == BUCKET_CREATE && bucket_key_id_is_set(change->kind.key_id) &&
-        (!empty || bucket->count.old_versions > 0)) {
+    const bool creates_encrypted = change->action == BUCKET_CREATE && bucket_key_id_is_set(change->kind.key_id);
+    if (creates_encrypted && (!empty || bucket->count.old_versions > 0)) {
         return ERR_EXISTS; /* plain files would remain */
     }
     if (exists && change->if_created_ms != 0 && change->if_created_ms != record->created_ms) {
@@ -182,6 +184,7 @@ static int change_record(const struct bucket_change *change, struct bucket_value
     if (!exists && change->action == BUCKET_UPDATE && !change->adopt) {
         return ERR_NO_BUCKET;
     }
+
     if (change->action == BUCKET_DELETE) {
         *record = (struct bucket_record){0};
         bucket->kind = (struct bucket_kind){0};
@@ -190,6 +193,7 @@ static int change_record(const struct bucket_change *change, struct bucket_value
         }
         return 0;
     }
+
     if (!exists) {
         record->created_ms = change->record.created_ms;
         memcpy(record->owner, change->record.owner, sizeof(record->owner));
@@ -205,6 +209,7 @@ static int change_record(const struct bucket_change *change, struct bucket_value
         }
         bucket->kind.layout = LAYOUT_FS;
     }
+
     if (record->versioning != VERSIONING_OFF) {
         TRY(bucket_kind_refusal(&bucket->kind, BUCKET_OP_VERSIONING));
     }
@@ -287,6 +292,7 @@ int machine_buckets(struct txn *txn, const struct machine_arc *arc, const struct
         row_key_bucket(query->name.bucket, query->name.bucket_size, query->partition, &at);
         rc = txn_next(txn, TABLE_BUCKETS, row_key_slice(&at), &key, &value);
     }
+
     for (;;) {
         TRY(skip_feeds(txn, arc, rc, &key, &value));
         const bool is_in_arc = key.size > sizeof(uint64_t) && machine_arc_holds(arc, get_u64(key.bytes));

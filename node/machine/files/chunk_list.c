@@ -35,13 +35,16 @@ int chunk_list_decode(const struct chunk_ref *ref, const uint8_t *stored, size_t
     struct cbor_reader reader;
     uint32_t flags = 0;
     uint64_t size = 0;
-    if (chunk_header_decode(stored, stored_size, &flags, &size) || flags != CHUNK_IS_LIST ||
-        size != stored_size - CHUNK_HEADER_SIZE) {
+    if (chunk_header_decode(stored, stored_size, &flags, &size) != 0) {
         return ERR_CORRUPT;
     }
+    if (flags != CHUNK_IS_LIST || size != stored_size - CHUNK_HEADER_SIZE) {
+        return ERR_CORRUPT;
+    }
+
     cbor_reader_init(&reader, stored + CHUNK_HEADER_SIZE, stored_size - CHUNK_HEADER_SIZE);
     uint32_t count = fields_get_chunks(&reader, ref->size, space);
-    if (cbor_finish(&reader) || count == 0) {
+    if (cbor_finish(&reader) != 0 || count == 0) {
         return ERR_CORRUPT;
     }
     *ret_count = count;

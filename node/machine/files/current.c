@@ -112,13 +112,13 @@ int current_drop(struct apply_context *context, const struct name *name, const s
  * rewritten rapidly, the version from before the burst is the more useful one. */
 int current_replace(struct apply_context *context, const struct name *name, const struct current *now,
                     struct bucket_partition *partition) {
-    bool brief = now->exists && !undo_is_configured(&partition->value.settings) &&
-                 context->wall_ms >= now->head.modified_ms && context->wall_ms - now->head.modified_ms < UNDO_BRIEF_MS;
-    bool has = false;
-    if (brief) {
-        TRY(machine_old_versions_holds(context, name, partition, &has));
+    const uint64_t modified_ms = now->head.modified_ms;
+    const bool is_brief = context->wall_ms >= modified_ms && context->wall_ms - modified_ms < UNDO_BRIEF_MS;
+    bool keeps_older = false;
+    if (now->exists && is_brief && !undo_is_configured(&partition->value.settings)) {
+        TRY(machine_old_versions_holds(context, name, partition, &keeps_older));
     }
-    if (has) {
+    if (keeps_older) {
         return current_drop(context, name, now, false, partition);
     }
     return current_retire(context, name, now, partition);

@@ -151,6 +151,7 @@ static int add(struct apply_context *context, const struct name *name, struct fe
     change->sequence = context->revision;
     change->time_ms = context->wall_ms;
     change->key = (struct space_text){name->key, name->key_size};
+
     key_of_change(context->arc, &feed, change->sequence, &key);
     schema_encode(&feed_change_schema, change, &context->row);
     TRY(apply_put_row(context, TABLE_FEEDS_IN_BUCKETS, &key));
@@ -203,6 +204,7 @@ int feed_fill_page(struct txn *txn, const struct machine_arc *arc, const struct 
     struct slice key = {0}, value;
     TRY(state_get(txn, arc, feed, &state));
     page_put_feed_state(page, &state);
+
     key_of(arc, TAG_CHANGE, feed, &changes);
     key_of_change(arc, feed, feed->sequence, &after);
     int rc = txn_next(txn, TABLE_FEEDS_IN_BUCKETS, row_key_slice(&after), &key, &value);
@@ -252,6 +254,7 @@ static int feed_apply(struct apply_context *context, const struct command *comma
     if (result->status != 0) {
         return 0;
     }
+
     if (feed->action != FEED_TRIM) {
         TRY(number_put(context, TAG_SERIAL, feed, feed->serial));
     }

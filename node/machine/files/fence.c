@@ -81,8 +81,8 @@ int machine_fence_see(struct apply_context *context, const struct name *name, co
 }
 
 int fence_row_check(struct slice value) {
-    struct fence_value v;
-    if (decode(value, &v) != 0) {
+    struct fence_value decoded;
+    if (decode(value, &decoded) != 0) {
         return ERR_PROTOCOL;
     }
     return 0;
@@ -157,6 +157,7 @@ int machine_fences(struct txn *txn, const struct machine_arc *arc, const struct 
     if (query->after_fence.size > 0) {
         row_key_set(&at, (struct slice){query->after_fence.bytes, query->after_fence.size});
     }
+
     int rc = txn_next(txn, TABLE_FENCES, row_key_slice(&at), &key, &value);
     while (seek_has_row(rc)) {
         if (key.size >= FENCE_ID_MIN && !machine_arc_holds(arc, get_u64(key.bytes))) {

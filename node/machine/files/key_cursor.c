@@ -71,7 +71,8 @@ static int read_row(const struct key_cursor *cursor, const struct row_key *at, c
 }
 
 static bool is_in_run(const struct key_cursor *cursor, const struct cursor_row *row) {
-    return row->row_key.size - cursor->base.size - cursor->tail > cursor->indexed + (cursor->tail > 0);
+    const size_t terminator = cursor->tail > 0 ? 1 : 0;
+    return row->row_key.size - cursor->base.size - cursor->tail > cursor->indexed + terminator;
 }
 
 /* The smallest row key after all rows of this key. */
@@ -187,8 +188,8 @@ static bool run_take(struct key_cursor *cursor, struct slice from) {
  * row keys that agree on the folder are sufficient evidence instead. */
 static bool find_full_folder(struct key_cursor *cursor, const struct row_key *at, const struct row_key *within) {
     struct slice first = {0}, second = {0};
-    if (txn_seek(cursor->txn, cursor->table, row_key_slice(at), &first, NULL) != 0 ||
-        !slice_starts(first, row_key_slice(within))) {
+    int rc = txn_seek(cursor->txn, cursor->table, row_key_slice(at), &first, NULL);
+    if (rc != 0 || !slice_starts(first, row_key_slice(within))) {
         return false;
     }
     const struct slice indexed =
@@ -197,11 +198,12 @@ static bool find_full_folder(struct key_cursor *cursor, const struct row_key *at
     if (folder == 0) {
         return false;
     }
+
     struct row_key shared;
     row_key_set(&shared, head_of(first, cursor->base.size + folder));
     set_key(&cursor->key, indexed, folder);
-    return txn_next(cursor->txn, cursor->table, first, &second, NULL) == 0 &&
-           slice_starts(second, row_key_slice(&shared));
+    rc = txn_next(cursor->txn, cursor->table, first, &second, NULL);
+    return rc == 0 && slice_starts(second, row_key_slice(&shared));
 }
 
 static int find_key(struct key_cursor *cursor, struct slice from) {
@@ -223,6 +225,7 @@ static int find_key(struct key_cursor *cursor, struct slice from) {
             cursor->value = row.value;
             return 0;
         }
+
         const struct slice indexed = head_of(row.key, cursor->indexed);
         if (cursor->is_listed) {
             cursor->skipped++;
@@ -232,6 +235,7 @@ static int find_key(struct key_cursor *cursor, struct slice from) {
             cursor->state = CURSOR_PAUSED;
             return 0;
         }
+
         if (!is_in_run(cursor, &row)) {
             row_after(cursor, &row, &at);
             continue;

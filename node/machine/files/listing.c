@@ -157,11 +157,13 @@ static int list_versions(struct listing *listing) {
     if (rc == 0) {
         return list_rows(listing, retained, at, ENTRY_OLD, ENTRY_OLD);
     }
+
     rc = read_current(listing, &head);
     TRY(ignore_not_found(rc));
     if (rc == 0 && !name_head_is(&head, &listing->last)) {
         put_row(listing, ENTRY_CURRENT, &head);
     }
+
     at = listing->base;
     row_key_old_version_in(cursor_key_slice(&listing->key), &at);
     return list_rows(listing, retained, at, rc == 0 ? ENTRY_OLD : ENTRY_CURRENT, ENTRY_OLD);
@@ -217,6 +219,7 @@ static int list_keys(struct listing *listing, struct key_bound bound, const stru
         if (is_first && after && name_key_order(listing->key.bytes, listing->key.size, bound.bytes, bound.size) == 0) {
             listing->last = *after;
         }
+
         if (cursor->state == CURSOR_PAUSED) {
             end_page(listing);
         } else if (!listing->key.is_folder) {

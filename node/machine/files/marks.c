@@ -36,8 +36,11 @@ static void counts_key(const struct machine_arc *arc, struct row_key *out) {
 static void counts_encode(const struct mark_counts *counts, struct buf *out) {
     unsigned rows = 0;
     for (unsigned k = K_MIN; k <= SHARD_K_MAX; k++) {
-        rows += counts->chunks[k] > 0;
+        if (counts->chunks[k] > 0) {
+            rows++;
+        }
     }
+
     cbor_put_array(out, rows);
     for (unsigned k = K_MIN; k <= SHARD_K_MAX; k++) {
         if (counts->chunks[k] > 0) {
@@ -179,7 +182,10 @@ int mark_fill_page(struct txn *txn, const struct digest *digest, struct page *pa
 int machine_mark_response(const uint8_t *bytes, size_t size, struct chunk_mark *out) {
     struct page_reader page;
     uint64_t k = 0, since = 0;
-    if (page_open(bytes, size, &page) || page_number_next(&page, &k) || page_number_next(&page, &since)) {
+    if (page_open(bytes, size, &page) != 0) {
+        return ERR_PROTOCOL;
+    }
+    if (page_number_next(&page, &k) != 0 || page_number_next(&page, &since) != 0) {
         return ERR_PROTOCOL;
     }
     if (k != 0 && (k < K_MIN || k > SHARD_K_MAX)) {
@@ -228,6 +234,7 @@ static int count_mark(struct apply_context *context, const struct mark_value *ma
         machine_count_subtract(&counts.chunks[mark->k], 1);
         machine_count_subtract(&counts.bytes[mark->k], mark->size);
     }
+
     counts_key(context->arc, &key);
     if (mark_counts_k_max(&counts) == 0) {
         return apply_del_row(context, TABLE_ABORTED, &key);

@@ -166,8 +166,8 @@ static bool put_likeness(const struct command *command, struct machine_likeness 
     const bool is_conditional =
         command->u.put.since_ms != 0 || command->u.put.condition != CONDITION_ANY || command->u.put.fence.token != 0;
     const bool needs_record = command->u.put.as_object || object_lock_is_set(&command->u.put.attributes.system.lock);
-    if (!command->u.put.is_inline || is_conditional || needs_record || name_is_upload(name) ||
-        completes_upload(command)) {
+    const bool is_multipart = name_is_upload(name) || completes_upload(command);
+    if (!command->u.put.is_inline || is_conditional || needs_record || is_multipart) {
         return false;
     }
     *ret_likeness = (struct machine_likeness){.partition = (uint8_t)name_partition(name), .file = file_of(command)};
@@ -202,6 +202,7 @@ static int store_version(struct name_put *put, const struct system_part *system,
     if (null.exists) {
         TRY(retained_drop(context, name, &null, partition));
     }
+
     TRY(write_name(context, command, system, &put->key));
     partition->value.count.names++;
     partition->value.count.bytes += command->u.put.size;
@@ -209,6 +210,7 @@ static int store_version(struct name_put *put, const struct system_part *system,
         TRY(machine_upload_complete(context, command, result, partition));
     }
     TRY(machine_partition_put(context, partition));
+
     TRY(feed_add_current(context, name, completes_upload(command) ? FEED_COMPLETED : FEED_STORED, partition));
     TRY(machine_fence_see(context, name, &command->u.put.fence));
     if (command->u.put.is_inline) {
@@ -230,6 +232,7 @@ static int name_put(struct apply_context *context, const struct command *command
     if (result->status != 0) {
         return 0;
     }
+
     current_report(&put.now, result);
     bool repeats = current_is(&put.now, &command->u.put.version);
     if (!repeats && (name_is_upload(name) || completes_upload(command))) {
@@ -245,6 +248,7 @@ static int name_put(struct apply_context *context, const struct command *command
     if (result->status != 0) {
         return 0;
     }
+
     result->version = command->u.put.version;
     result->modified_ms = context->wall_ms;
     if (name_is_upload(name)) {
@@ -255,6 +259,7 @@ static int name_put(struct apply_context *context, const struct command *command
     if (context->phase == APPLY_PREPARE) {
         return 0;
     }
+
     TRY(store_version(&put, &system, result));
     if (context->effects->generalizes && context->effects->verdict == VERDICT_PARTICULAR && rules_are_general(&put)) {
         context->effects->verdict = VERDICT_GENERAL;
@@ -294,11 +299,13 @@ static void get_name_put(struct cbor_reader *reader, struct chunk_ref *space, st
     out->u.put.bytes = content.bytes;
     out->u.put.chunk_count = content.chunk_count;
     out->u.put.chunks = content.chunks;
+
     const struct name *name = &out->u.put.name;
     cbor_require(reader, name->part <= UPLOAD_PARTS_MAX);
-    cbor_require(reader,
-                 !name_is_upload(name) || name->part > 0 ||
-                     (out->u.put.size == 0 && memcmp(name->upload, &out->u.put.version, sizeof(name->upload)) == 0));
+    if (name_is_upload(name) && name->part == 0) { /* The record of an upload is empty, and has its id. */
+        cbor_require(reader, out->u.put.size == 0);
+        cbor_require(reader, memcmp(name->upload, &out->u.put.version, sizeof(name->upload)) == 0);
+    }
 }
 
 static bool has_fence(const struct command *command) {

@@ -51,6 +51,7 @@ static int refuse_rm(struct apply_context *context, const struct command *comman
     if (*ret_status != 0) {
         return 0;
     }
+
     TRY(machine_fence_check(context, &command->u.rm.name, &command->u.rm.fence, ret_status));
     if (*ret_status != 0 || !purges) {
         return 0;
@@ -79,6 +80,7 @@ static int remove_current(struct apply_context *context, const struct command *c
     struct retained null;
     struct version marker;
     CHECK(now->exists || marks);
+
     TRY(retained_find_replaced(context, name, partition, &null));
     if (all || command->u.rm.removal == REMOVAL_MOVED) {
         TRY(current_drop(context, name, now, all, partition));
@@ -116,6 +118,7 @@ static int name_rm(struct apply_context *context, const struct command *command,
     if (result->status != 0) {
         return 0;
     }
+
     current_report(&now, result);
     TRY(refuse_rm(context, command, &now, &partition, &result->status));
     if (result->status != 0) {
@@ -125,6 +128,7 @@ static int name_rm(struct apply_context *context, const struct command *command,
     if (result->status != 0 || context->phase == APPLY_PREPARE) {
         return 0;
     }
+
     if (command->u.rm.removal == REMOVAL_NOW) {
         TRY(purge(context, name, &now, &partition));
     } else {
@@ -178,6 +182,7 @@ static bool rm_keeps_bytes(const struct command *command) {
 static void claim_rm(const struct command *command, struct claims *out) {
     claims_name(&command->u.rm.name, command->kind != COMMAND_NAME_CHECK, out);
 }
+
 static const struct command_optional removal_later_fields[] = {
     {F_RANGE(struct command, u.rm.removal, 0, REMOVAL_MOVED), NULL},
     {F_STRUCT(struct command, u.rm.fence, fence_schema), has_removal_fence},

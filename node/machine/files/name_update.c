@@ -23,6 +23,7 @@ static int find_row(struct apply_context *context, const struct name *name, cons
         out->head = now.head;
         return 0;
     }
+
     out->table = TABLE_OLD_VERSIONS;
     TRY(machine_retained_find(context->txn, name, version, &out->key));
     TRY(name_head_get(context->txn, TABLE_OLD_VERSIONS, row_key_slice(&out->key), &value, &out->head));
@@ -32,15 +33,15 @@ static int find_row(struct apply_context *context, const struct name *name, cons
     return 0;
 }
 
-static int refusal(uint64_t date_ms, const struct attributes_update *update, const struct system_part *has,
+static int refusal(uint64_t date_ms, const struct attributes_update *update, const struct system_part *stored,
                    const struct bucket_record *record) {
-    if (update->if_revision && has->revision != update->to.system.revision) {
+    if (update->if_revision && stored->revision != update->to.system.revision) {
         return ERR_PRECONDITION;
     }
     if ((update->parts & (UPDATE_RETENTION | UPDATE_LEGAL_HOLD)) && !record->object_lock) {
         return ERR_INVALID;
     }
-    bool allowed = object_lock_allows(&has->lock, &update->to.system.lock, date_ms, update->bypass_governance);
+    bool allowed = object_lock_allows(&stored->lock, &update->to.system.lock, date_ms, update->bypass_governance);
     if ((update->parts & UPDATE_RETENTION) && !allowed) {
         return ERR_LOCKED;
     }
@@ -83,6 +84,7 @@ static int name_update(struct apply_context *context, const struct command *comm
     if (result->status != 0) {
         return 0;
     }
+
     const int rc = find_row(context, name, &command->u.update.version, &row);
     if (rc == ERR_NOT_FOUND) {
         result->status = rc;
@@ -91,6 +93,7 @@ static int name_update(struct apply_context *context, const struct command *comm
     if (rc != 0) {
         return rc;
     }
+
     uint64_t date_ms;
     TRY(machine_lock_date(context, &row.head.attributes.system.lock, row.head.modified_ms, &date_ms));
     result->version = row.head.version;
@@ -106,6 +109,7 @@ static int name_update(struct apply_context *context, const struct command *comm
     if (result->status != 0 || context->phase == APPLY_PREPARE) {
         return 0;
     }
+
     merge(&command->u.update.change, &row.head.attributes);
     name_head_encode(&row.head, &context->row);
     return apply_put_row(context, row.table, &row.key);

@@ -22,7 +22,7 @@ struct old_versions_listing {
 
 /* The first row after (after, version), or for a version of zeros after all rows of the name. If the version is gone,
  * its position is unknown, so the name is listed from its start: a repeated version is better than a missing one. */
-static int behind(const struct old_versions_listing *listing, const struct query *query, struct slice *ret_key) {
+static int seek_behind(const struct old_versions_listing *listing, const struct query *query, struct slice *ret_key) {
     struct row_key start = listing->partition, from;
     struct name after = query->name;
     row_key_old_version_in((struct slice){(const uint8_t *)query->after, query->after_size}, &start);
@@ -31,6 +31,7 @@ static int behind(const struct old_versions_listing *listing, const struct query
         start.bytes[start.size - 1] = 1;
         return txn_seek(listing->txn, TABLE_OLD_VERSIONS, row_key_slice(&start), ret_key, NULL);
     }
+
     int rc = machine_undo_find(listing->txn, &after, &query->version, &from);
     if (rc == ERR_NOT_FOUND) {
         rc = machine_retained_find(listing->txn, &after, &query->version, &from);
@@ -44,13 +45,13 @@ static int behind(const struct old_versions_listing *listing, const struct query
     return txn_next(listing->txn, TABLE_OLD_VERSIONS, row_key_slice(&from), ret_key, NULL);
 }
 
-static int first_listed(const struct old_versions_listing *listing, const struct query *query, struct slice *ret_key) {
+static int seek_first(const struct old_versions_listing *listing, const struct query *query, struct slice *ret_key) {
     const struct slice after = {(const uint8_t *)query->after, query->after_size};
     bool begins = after.size == 0 || slice_compare(listing->prefix, after) > 0;
     if (begins) {
         return txn_seek(listing->txn, TABLE_OLD_VERSIONS, row_key_slice(&listing->range), ret_key, NULL);
     }
-    return behind(listing, query, ret_key);
+    return seek_behind(listing, query, ret_key);
 }
 
 /* The key holds the group's stamp. */
@@ -91,7 +92,8 @@ int machine_old_versions_list(struct txn *txn, const struct machine_arc *arc, st
     if (listing.with_times) {
         TRY(machine_jumps_get(txn, arc, false, &listing.jumps));
     }
-    int rc = first_listed(&listing, query, &key);
+
+    int rc = seek_first(&listing, query, &key);
     while (rc == 0 && slice_starts(key, row_key_slice(&listing.range)) && page_has_space(page)) {
         rc = list_row(&listing, key);
         txn_forget(txn);
@@ -106,14 +108,15 @@ int machine_old_versions_list(struct txn *txn, const struct machine_arc *arc, st
 /* ---- expired versions, for the leader's cleanup ---- */
 
 /* Returns false for a corrupt row, which is skipped: detecting corruption is not this query's job. */
-static bool put_name(const struct old_versions_walk *walk, const struct row_key *key, bool over, struct page *page) {
+static bool put_name(const struct old_versions_walk *walk, const struct row_key *key, bool has_expired,
+                     struct page *page) {
     struct slice value;
     struct name_head head;
     if (name_head_get(walk->txn, TABLE_OLD_VERSIONS, row_key_slice(key), &value, &head) != 0) {
         return false;
     }
     page_put_old_version(page, (struct slice){key->bytes + sizeof(uint64_t) + 1, key->bytes[sizeof(uint64_t)]}, &head,
-                         over);
+                         has_expired);
     txn_forget(walk->txn);
     return true;
 }
@@ -129,19 +132,21 @@ int machine_old_versions_expired(struct txn *txn, const struct machine_arc *arc,
     } else {
         rc = old_versions_walk_behind(&walk, &query->name);
     }
+
     while (rc == 0 && page_has_space(page)) {
         const struct row_key first = walk.key;
-        bool over = false;
+        bool has_expired = false;
         do {
-            over = over || walk.over;
+            has_expired = has_expired || walk.over;
             seen++;
             rc = old_versions_walk_next(&walk);
         } while (rc == 0 && walk.nth > 0);
+
         bool last = seen >= OLD_VERSIONS_SCAN_MAX;
-        if (!over && !last) {
+        if (!has_expired && !last) {
             continue;
         }
-        const bool is_listed = put_name(&walk, &first, over, page);
+        const bool is_listed = put_name(&walk, &first, has_expired, page);
         if (is_listed && last) {
             page->more = rc == 0;
             break;

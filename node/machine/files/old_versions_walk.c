@@ -71,7 +71,7 @@ static int skip_retained(struct old_versions_walk *walk, struct slice *key) {
 }
 
 /* Moves the walk to `key`. Returns ERR_NOT_FOUND beyond the arc. */
-static int stand_at(struct old_versions_walk *walk, struct slice key) {
+static int move_to(struct old_versions_walk *walk, struct slice key) {
     if (old_version_key_is_retained(key)) {
         TRY(skip_retained(walk, &key));
     }
@@ -82,10 +82,12 @@ static int stand_at(struct old_versions_walk *walk, struct slice key) {
     if (!machine_arc_holds(walk->arc, get_u64(key.bytes))) {
         return ERR_NOT_FOUND;
     }
+
     const struct slice name = {key.bytes, key.size - OLD_VERSIONS_TAIL};
     bool same = walk->key.size == key.size && slice_starts(row_key_slice(&walk->key), name);
     walk->nth = same ? walk->nth + 1 : 0;
     row_key_set(&walk->key, key);
+
     TRY(read_settings(walk, (struct slice){walk->key.bytes, partition}));
     const struct expiry_rules rules = {.settings = walk->settings, .now_ms = walk->now_ms, .no_room = walk->no_room};
     walk->over = !old_version_key_is_retained(row_key_slice(&walk->key)) &&
@@ -96,7 +98,7 @@ static int stand_at(struct old_versions_walk *walk, struct slice key) {
 static int seek(struct old_versions_walk *walk, const struct row_key *from) {
     struct slice key = {0};
     TRY(txn_seek(walk->txn, TABLE_OLD_VERSIONS, row_key_slice(from), &key, NULL));
-    return stand_at(walk, key);
+    return move_to(walk, key);
 }
 
 int old_versions_walk_first(struct old_versions_walk *walk) {
@@ -125,5 +127,5 @@ int old_versions_walk_next(struct old_versions_walk *walk) {
         return seek(walk, &behind);
     }
     TRY(txn_next(walk->txn, TABLE_OLD_VERSIONS, row_key_slice(&walk->key), &key, NULL));
-    return stand_at(walk, key);
+    return move_to(walk, key);
 }

@@ -124,6 +124,7 @@ int retained_add(struct apply_context *context, const struct name *name, const s
     count->retained++;
     count->old_bytes += head->size;
     count->retained_bytes += head->size;
+
     row_key_old_version(name, entry.ended | OLD_VERSIONS_RETAINED, &entry.version, &key);
     name_head_encode(head, &context->row);
     TRY(apply_put_row(context, TABLE_OLD_VERSIONS, &key));
@@ -186,6 +187,7 @@ static int remove_row(struct apply_context *context, const struct name *name, co
     machine_count_subtract(&count->old_bytes, row->size);
     machine_count_subtract(&count->retained_bytes, row->size);
     partition->unsure = partition->unsure || row->corrupt;
+
     if (is_null(context, name, row)) {
         TRY(index_del(context, name, &VERSION_NULL));
     }

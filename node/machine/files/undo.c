@@ -8,8 +8,8 @@
 /* A command stops expiring versions once it has processed this many bytes of rows. */
 #define UNDO_BYTES_MAX (1u << 20)
 
-static int first_of(struct apply_context *context, const struct name *name, struct row_key *ret_name,
-                    struct slice *ret_key) {
+static int first_undo(struct apply_context *context, const struct name *name, struct row_key *ret_name,
+                      struct slice *ret_key) {
     struct row_key from;
     row_key_old_version_name(name, ret_name);
     row_key_undo(name, &from);
@@ -20,7 +20,8 @@ static int first_of(struct apply_context *context, const struct name *name, stru
     return 0;
 }
 
-static int next_of(struct apply_context *context, const struct row_key *name, struct slice at, struct slice *ret_key) {
+static int next_undo(struct apply_context *context, const struct row_key *name, struct slice at,
+                     struct slice *ret_key) {
     TRY(txn_next(context->txn, TABLE_OLD_VERSIONS, at, ret_key, NULL));
     if (!slice_starts(*ret_key, row_key_slice(name))) {
         return ERR_NOT_FOUND;
@@ -33,7 +34,7 @@ int machine_old_versions_holds(struct apply_context *context, const struct name 
     const struct expiry_rules rules = {.settings = partition->value.settings, .now_ms = context->stamp_ms};
     struct row_key name;
     struct slice key = {0};
-    int rc = first_of(context, file, &name, &key);
+    int rc = first_undo(context, file, &name, &key);
     *ret_holds = rc == 0 && !old_version_is_expired(&rules, 0, old_version_key_ended(key));
     return ignore_not_found(rc);
 }
@@ -64,7 +65,7 @@ int machine_old_versions_forget(struct apply_context *context, const struct name
 /* Options for deleting the expired undo versions of a name. */
 struct pruning {
     bool all;                      /* Also delete those that have not expired. */
-    bool looks;                    /* Only read them. A command must find corrupt rows before its first write. */
+    bool reads_only;               /* Only read them. A command must find corrupt rows before its first write. */
     bool one_more;                 /* Count one more version, which is about to be added. */
     const struct row_key *instead; /* Do not count this row, which is about to be taken out; may be NULL. */
 };
@@ -76,12 +77,12 @@ static int prune(struct apply_context *context, const struct name *file, const s
     struct row_key name, at;
     struct slice key = {0}, value;
     uint32_t nth = options->one_more ? 1 : 0;
-    int rc = first_of(context, file, &name, &key);
+    int rc = first_undo(context, file, &name, &key);
     while (rc == 0) {
         bool counts = !options->instead || !slice_equal(key, row_key_slice(options->instead));
         row_key_set(&at, key);
         if (counts && (options->all || old_version_is_expired(&rules, nth, old_version_key_ended(key)))) {
-            if (options->looks) {
+            if (options->reads_only) {
                 rc = apply_ignore_corruption(context, apply_get_row(context, TABLE_OLD_VERSIONS, &at, &value));
             } else {
                 rc = machine_old_versions_forget(context, file, &at, partition);
@@ -90,15 +91,17 @@ static int prune(struct apply_context *context, const struct name *file, const s
                 break;
             }
         }
-        nth += counts;
-        rc = next_of(context, &name, row_key_slice(&at), &key);
+        if (counts) {
+            nth++;
+        }
+        rc = next_undo(context, &name, row_key_slice(&at), &key);
     }
     return ignore_not_found(rc);
 }
 
 int machine_old_versions_check(struct apply_context *context, const struct name *name,
                                struct bucket_partition *partition) {
-    return prune(context, name, &(const struct pruning){.all = true, .looks = true}, partition);
+    return prune(context, name, &(const struct pruning){.all = true, .reads_only = true}, partition);
 }
 
 int machine_old_versions_clear(struct apply_context *context, const struct name *name,
@@ -110,7 +113,7 @@ int machine_old_versions_take(struct apply_context *context, const struct name *
                               struct bucket_partition *partition, struct buf *ret_row) {
     struct slice value;
     struct name_head head = {0};
-    TRY(prune(context, name, &(const struct pruning){.looks = true, .one_more = true, .instead = key}, partition));
+    TRY(prune(context, name, &(const struct pruning){.reads_only = true, .one_more = true, .instead = key}, partition));
     TRY(read_last(context, key, partition, &value, &head));
     buf_append(ret_row, value.bytes, value.size);
     TRY(ret_row->error);
@@ -118,10 +121,10 @@ int machine_old_versions_take(struct apply_context *context, const struct name *
 }
 
 /* The end time is the stamp, raised if necessary to sort after the name's newest undo version. */
-static int ends_at(struct apply_context *context, const struct name *file, uint64_t *ret_ended) {
+static int next_end_time(struct apply_context *context, const struct name *file, uint64_t *ret_ended) {
     struct row_key name;
     struct slice key = {0};
-    int rc = first_of(context, file, &name, &key);
+    int rc = first_undo(context, file, &name, &key);
     uint64_t last = 0;
     if (rc == 0) {
         last = old_version_key_ended(key);
@@ -140,8 +143,8 @@ int machine_old_versions_add(struct apply_context *context, const struct name *n
         }
         return machine_outbox_add(context, name, &head->version, head->chunks);
     }
-    TRY(prune(context, name, &(const struct pruning){.looks = true, .one_more = true}, partition));
-    TRY(ends_at(context, name, &ended));
+    TRY(prune(context, name, &(const struct pruning){.reads_only = true, .one_more = true}, partition));
+    TRY(next_end_time(context, name, &ended));
     partition->value.count.old_versions++;
     partition->value.count.old_bytes += head->size;
     row_key_old_version(name, ended, &head->version, &key);
@@ -165,6 +168,7 @@ static int expire(struct apply_context *context, const struct old_versions_walk 
     if (rc != 0) {
         return apply_ignore_corruption(context, rc);
     }
+
     *bytes += value.size;
     TRY(machine_partition_get(context, name.bucket, name.bucket_size, name_partition(&name), &partition));
     TRY(machine_old_versions_forget(context, &name, &walk->key, &partition));
@@ -180,13 +184,14 @@ static int old_versions_expire(struct apply_context *context, const struct comma
                                      .lenient = context->effects->alone};
     struct row_key last;
     size_t bytes = 0;
-    uint32_t seen = 0, gone = 0;
+    uint32_t seen = 0, expired = 0;
     CHECK(command->kind == COMMAND_OLD_VERSIONS_EXPIRE);
     CHECK(result->status == 0);
+
     row_key_behind_old_versions(&command->u.old_versions.last, &last);
     int rc = old_versions_walk_from(&walk, &command->u.old_versions.first);
     while (rc == 0 && slice_compare(row_key_slice(&walk.key), row_key_slice(&last)) < 0) {
-        if (seen >= 2 * OLD_VERSIONS_SCAN_MAX || gone >= MACHINE_EFFECTS_COMMAND_MAX || bytes >= UNDO_BYTES_MAX) {
+        if (seen >= 2 * OLD_VERSIONS_SCAN_MAX || expired >= MACHINE_EFFECTS_COMMAND_MAX || bytes >= UNDO_BYTES_MAX) {
             break;
         }
         if (walk.over) {
@@ -194,7 +199,7 @@ static int old_versions_expire(struct apply_context *context, const struct comma
             if (rc != 0) {
                 break;
             }
-            gone++;
+            expired++;
         }
         seen++;
         rc = old_versions_walk_next(&walk);

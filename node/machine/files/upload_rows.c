@@ -94,6 +94,7 @@ int upload_name_of(struct slice key, struct slice value, struct name *out) {
         name_set_key(out, head.key, head.key_size) != 0) {
         return ERR_PROTOCOL;
     }
+
     const uint8_t *id = key.bytes + key.size - tail;
     uint32_t part = 0;
     if (region == REGION_PARTS) {
@@ -102,6 +103,7 @@ int upload_name_of(struct slice key, struct slice value, struct name *out) {
     if (name_set_upload(out, id, part) != 0) {
         return ERR_PROTOCOL;
     }
+
     row_key_name(out, &expected);
     if (!slice_equal(key, row_key_slice(&expected))) {
         return ERR_PROTOCOL;
@@ -134,6 +136,7 @@ int machine_parts(struct txn *txn, const struct query *query, struct page *page)
     if (state.phase != UPLOAD_OPEN) {
         return ERR_NOT_FOUND;
     }
+
     row_key_part(&query->name, query->name.part, &at);
     for (uint32_t last = query->name.part;;) {
         struct slice key = {0}, value;
@@ -149,6 +152,7 @@ int machine_parts(struct txn *txn, const struct query *query, struct page *page)
         if (last == UPLOAD_STATE_PART) {
             return 0;
         }
+
         if (page_is_nearly_full(page)) {
             page_put_entry(page, &entry);
             page->more = true;
@@ -163,7 +167,7 @@ int machine_parts(struct txn *txn, const struct query *query, struct page *page)
 
 /* Reads the upload whose first row has this key, and sets out->over if it needs an UPLOAD_END. Returns false if that
  * row cannot be read or decoded. */
-static bool judge_upload(struct txn *txn, const struct row_key *key, uint64_t now_ms, struct old_version_row *out) {
+static bool read_upload(struct txn *txn, const struct row_key *key, uint64_t now_ms, struct old_version_row *out) {
     struct upload_state state;
     struct slice value;
     txn_forget(txn);
@@ -191,7 +195,7 @@ int machine_uploads_expired(struct txn *txn, const struct machine_arc *arc, cons
         if (!page_has_space(page)) {
             return 0;
         }
-        if (!judge_upload(txn, &at, query->before_ms, &row)) {
+        if (!read_upload(txn, &at, query->before_ms, &row)) {
             if (at.size == sizeof(at.bytes)) {
                 return ERR_CORRUPT;
             }

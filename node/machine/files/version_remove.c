@@ -128,6 +128,7 @@ int machine_remove_version(struct apply_context *context, const struct command *
     if (!removal.is_current && !removal.target.exists && !command->u.rm.as_object) {
         return remove_undo(context, command, &removal, result);
     }
+
     result->status = refusal(command, &removal);
     if (result->status != 0) {
         return 0;
@@ -155,6 +156,7 @@ int machine_remove_version(struct apply_context *context, const struct command *
     if (context->phase == APPLY_PREPARE) {
         return 0;
     }
+
     CHECK(removal.is_current || removal.target.exists);
     if (removal.is_current) {
         TRY(remove_current(context, command, &removal));
@@ -179,7 +181,7 @@ static int drop_retained(struct apply_context *context, const struct command *dr
     const struct command command = {
         .kind = COMMAND_NAME_RM, .counts_return = drop->counts_return, .u.rm = {.name = *name, .version = *version}};
     struct row_key key;
-    struct claims mine;
+    struct claims claims;
     int rc = machine_retained_find(context->txn, name, version, &key);
     if (rc == ERR_NOT_FOUND) {
         result->status = rc;
@@ -188,8 +190,9 @@ static int drop_retained(struct apply_context *context, const struct command *dr
     if (rc != 0) {
         return rc;
     }
-    claims_name(name, true, &mine);
-    TRY(machine_claim(context, &mine, result));
+
+    claims_name(name, true, &claims);
+    TRY(machine_claim(context, &claims, result));
     if (result->status != 0) {
         return 0;
     }

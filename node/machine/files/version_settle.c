@@ -7,7 +7,7 @@
 #include "node/machine/files/marks_internal.h"
 #include "node/machine/fs/layout_internal.h"
 
-#define ABORTED_LOOKS 2
+#define ABORTED_SWEEP_ROWS 2 /* Number of rows that one command checks for expiry. */
 
 /* Reads the ABORTED row of a version that is not under its name. */
 static int version_get(struct apply_context *context, const struct name *name, const struct version *version,
@@ -69,7 +69,7 @@ bool machine_version_is_late(const struct apply_context *context, uint64_t since
  * disappear without a full scan, and at the same entry on every replica. */
 int machine_aborted_forget(struct apply_context *context, const struct row_key *from) {
     struct row_key at = *from;
-    for (int i = 0; i < ABORTED_LOOKS; i++) {
+    for (int i = 0; i < ABORTED_SWEEP_ROWS; i++) {
         struct slice key, value;
         struct version_value aborted;
         const int rc = txn_next(context->txn, TABLE_ABORTED, row_key_slice(&at), &key, &value);
@@ -79,6 +79,7 @@ int machine_aborted_forget(struct apply_context *context, const struct row_key *
         if (!machine_arc_holds(context->arc, get_u64(key.bytes))) {
             return 0;
         }
+
         row_key_set(&at, key);
         if (key.size == RETAINED_KEY_SIZE) {
             memset(at.bytes + sizeof(uint64_t), UINT8_MAX, at.size - sizeof(uint64_t));
@@ -124,6 +125,7 @@ static int version_settle(struct apply_context *context, const struct command *c
     if (result->live) {
         return 0;
     }
+
     TRY(current_get(context, &command->u.version.name, &key, &now));
     if (now.corrupt) {
         result->status = ERR_DAMAGED; /* The corrupt row may be this version. */
@@ -138,6 +140,7 @@ static int version_settle(struct apply_context *context, const struct command *c
     if (result->live) {
         return 0;
     }
+
     TRY(version_in_use(context, command, &key, &known, &used));
     if (used) {
         result->status = ERR_IN_USE;
@@ -163,6 +166,7 @@ static int version_keep(struct apply_context *context, const struct command *com
     if (current_is(&now, &command->u.version.version)) {
         return 0;
     }
+
     TRY(machine_version_close(context, name, &command->u.version.version, &closed));
     if (closed) {
         result->status = ERR_ABORTED;
