@@ -1,3 +1,4 @@
+/* An arena is a list of blocks. Only the first one has free space. */
 #include "cli/gateways/http/arena.h"
 
 #include <stdalign.h>

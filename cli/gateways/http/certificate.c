@@ -36,8 +36,22 @@ static bool parse(const struct http_server *s, struct http_certificate *c, char 
     return rc >= 0;
 }
 
+static bool read_files(const struct http_server *s, struct http_certificate *c, char error[HTTP_ERROR_SIZE]) {
+    if (!read_pem(s->options.cert_path, &c->chain, error)) {
+        return false;
+    }
+    if (!read_pem(s->options.key_path, &c->key, error)) {
+        return false;
+    }
+    return parse(s, c, error);
+}
+
 void http_certificate_unref(const struct http_server *s, struct http_certificate *c) {
-    if (!c || --c->references > 0) {
+    if (!c) {
+        return;
+    }
+    c->references--;
+    if (c->references > 0) {
         return;
     }
     if (c->credentials) {
@@ -62,7 +76,8 @@ static bool note_change(const char *path, struct stat *seen) {
 
 bool http_certificate_changed(struct http_server *s) {
     const bool chain_changed = note_change(s->options.cert_path, &s->chain_seen);
-    return note_change(s->options.key_path, &s->key_seen) || chain_changed;
+    const bool key_changed = note_change(s->options.key_path, &s->key_seen);
+    return chain_changed || key_changed;
 }
 
 bool http_certificate_load(struct http_server *s, char error[HTTP_ERROR_SIZE]) {
@@ -73,8 +88,7 @@ bool http_certificate_load(struct http_server *s, char error[HTTP_ERROR_SIZE]) {
         return false;
     }
     c->references = 1;
-    if (!read_pem(s->options.cert_path, &c->chain, error) || !read_pem(s->options.key_path, &c->key, error) ||
-        !parse(s, c, error)) {
+    if (!read_files(s, c, error)) {
         http_certificate_unref(s, c);
         return false;
     }

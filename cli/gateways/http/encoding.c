@@ -1,3 +1,4 @@
+/* The text encodings of HTTP: URLs, queries, hexadecimal, base64, UTF-8, numbers and dates. */
 #include "cli/gateways/http/encoding.h"
 
 #include <ctype.h>
@@ -121,11 +122,15 @@ bool http_parse_query(struct http_arena *arena, const char *text, size_t count_m
                       size_t *ret_count) {
     size_t capacity = 1, count = 0;
     for (const char *at = text; *at && capacity < count_max; at++) {
-        capacity += *at == '&';
+        if (*at == '&') {
+            capacity++;
+        }
     }
+
     struct http_pair *pairs = http_arena_alloc(arena, capacity * sizeof(*pairs));
     for (const char *at = text + strspn(text, "&"); *at; at += strspn(at, "&")) {
-        size_t size = strcspn(at, "&"), name_size = strcspn(at, "&="), skipped = name_size + (name_size < size);
+        size_t size = strcspn(at, "&"), name_size = strcspn(at, "&=");
+        const size_t skipped = MIN(name_size + 1, size); /* the name, and its '=' if it has one */
         struct http_pair pair = {http_url_decode(arena, at, name_size, true),
                                  http_url_decode(arena, at + skipped, size - skipped, true)};
         if (count == count_max || !pair.name || !pair.value) {
@@ -142,18 +147,23 @@ bool http_parse_query(struct http_arena *arena, const char *text, size_t count_m
 /* RFC 3629 §4: the range of the second byte excludes overlong forms, surrogates and values above U+10FFFF. */
 size_t http_utf8_size(const char *text, size_t size) {
     const uint8_t *b = (const uint8_t *)text;
-    if (size == 0 || b[0] < 0x80) {
-        return size > 0;
+    if (size == 0) {
+        return 0;
+    }
+    if (b[0] < 0x80) {
+        return 1;
     }
     if (b[0] < 0xc2 || b[0] > 0xf4) {
         return 0;
     }
+
     size_t wanted = 2;
     if (b[0] >= 0xf0) {
         wanted = 4;
     } else if (b[0] >= 0xe0) {
         wanted = 3;
     }
+
     uint8_t low = 0x80, high = 0xbf;
     if (b[0] == 0xe0) {
         low = 0xa0;
@@ -164,6 +174,7 @@ size_t http_utf8_size(const char *text, size_t size) {
     } else if (b[0] == 0xf4) {
         high = 0x8f;
     }
+
     if (wanted > size || b[1] < low || b[1] > high) {
         return 0;
     }
@@ -185,16 +196,21 @@ bool http_is_utf8(const char *text, size_t size) {
 
 bool http_parse_number(const char *text, uint64_t *ret_number) {
     uint64_t number = 0;
+    if (text[0] == '\0') {
+        return false;
+    }
     for (const char *at = text; *at; at++) {
-        if (!isdigit((unsigned char)*at) || number > (INT64_MAX - (uint64_t)(*at - '0')) / 10) {
+        if (!isdigit((unsigned char)*at)) {
             return false;
         }
-        number = number * 10 + (uint64_t)(*at - '0');
+        const uint64_t digit = (uint64_t)(*at - '0');
+        if (number > (INT64_MAX - digit) / 10) {
+            return false;
+        }
+        number = number * 10 + digit;
     }
-    if (text[0]) {
-        *ret_number = number;
-    }
-    return text[0] != '\0';
+    *ret_number = number;
+    return true;
 }
 
 /* The program never sets a locale, so the names of days and months are English. */

@@ -1,3 +1,4 @@
+/* Compares an entity tag with the list of a precondition (RFC 9110 §8.8.3.2). */
 #include "cli/gateways/http/etag.h"
 
 #include <string.h>

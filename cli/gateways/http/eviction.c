@@ -1,3 +1,4 @@
+/* Ranks idle connections by the share of their address, and then by their age. */
 #include "cli/gateways/http/eviction.h"
 
 #include <stdlib.h>

@@ -105,11 +105,8 @@ void http_add_header(struct http_request *request, const char *name, const char 
     uint8_t *out = buf_extend(headers, size + 1);
     for (size_t i = 0; out && i <= size; i++) {
         uint8_t byte = (uint8_t)value[i];
-        if (i < size && ((byte < ' ' && byte != '\t') || byte == 0x7f)) {
-            out[i] = ' ';
-        } else {
-            out[i] = byte;
-        }
+        const bool is_control = (byte < ' ' && byte != '\t') || byte == 0x7f;
+        out[i] = is_control && i < size ? ' ' : byte;
     }
 }
 
@@ -211,6 +208,7 @@ static enum MHD_Result queue_response(struct http_exchange *x) {
     if (x->response_headers.error) {
         return MHD_NO;
     }
+
     if (x->streaming) {
         response =
             mhd->create_response_from_callback(x->response_size, sends_body(x) ? BLOCK_SIZE : 1, block_wanted, x, NULL);
@@ -221,14 +219,17 @@ static enum MHD_Result queue_response(struct http_exchange *x) {
     if (!response) {
         return MHD_NO;
     }
+
     for (size_t at = 0; at < x->response_headers.size;) {
         const char *name = (const char *)x->response_headers.bytes + at, *value = name + strlen(name) + 1;
         (void)mhd->add_response_header(response, name, value);
         at += (size_t)(value - name) + strlen(value) + 1;
     }
-    if (x->last || server->draining || (server->crowded && !x->request.admitted)) {
+    const bool yields_place = server->crowded && !x->request.admitted;
+    if (x->last || server->draining || yields_place) {
         (void)mhd->add_response_header(response, "Connection", "close");
     }
+
     x->queued = true;
     enum MHD_Result result = mhd->queue_response(x->connection->mhd, x->request.status, response);
     mhd->destroy_response(response);
@@ -245,23 +246,23 @@ struct head_reader {
 };
 
 static enum MHD_Result header_found(void *ctx, enum MHD_ValueKind kind, const char *name, const char *value) {
-    struct head_reader *h = ctx;
-    struct http_exchange *x = h->exchange;
+    struct head_reader *reader = ctx;
+    struct http_exchange *x = reader->exchange;
     (void)kind;
     if (!value) {
         value = "";
     }
-    h->size_bytes += strlen(name) + strlen(value) + 4;
-    h->malformed |= strpbrk(name, " \t\r") != NULL;
-    if (x->request.header_count < h->capacity) {
+    reader->size_bytes += strlen(name) + strlen(value) + strlen(": \r\n");
+    reader->malformed |= strpbrk(name, " \t\r") != NULL;
+    if (x->request.header_count < reader->capacity) {
         x->headers[x->request.header_count++] = (struct http_header){name, value};
     }
     if (strcasecmp(name, "content-length") == 0) {
-        h->malformed |= h->length && strcmp(h->length, value) != 0;
-        h->length = value;
+        reader->malformed |= reader->length && strcmp(reader->length, value) != 0;
+        reader->length = value;
     } else if (strcasecmp(name, "transfer-encoding") == 0) {
-        h->malformed |= h->chunked || strcasecmp(value, "chunked") != 0;
-        h->chunked = true;
+        reader->malformed |= reader->chunked || strcasecmp(value, "chunked") != 0;
+        reader->chunked = true;
     } else if (strcasecmp(name, "expect") == 0) {
         x->expects_continue = strcasecmp(value, "100-continue") == 0;
     }
@@ -282,12 +283,13 @@ static const char *tls_version_of(const struct http_connection *connection) {
 static struct http_exchange *exchange_new(struct http_connection *connection, const char *method) {
     const struct http_library *mhd = &connection->server->mhd;
     size_t count = (size_t)mhd->get_connection_values(connection->mhd, MHD_HEADER_KIND, NULL, NULL);
-    struct head_reader h = {.capacity = count <= HTTP_HEADERS_MAX ? count : 0,
-                            .size_bytes = strlen(connection->target)};
-    struct http_exchange *x = calloc(1, sizeof(*x) + h.capacity * sizeof(x->headers[0]));
+    struct head_reader reader = {.capacity = count <= HTTP_HEADERS_MAX ? count : 0,
+                                 .size_bytes = strlen(connection->target)};
+    struct http_exchange *x = calloc(1, sizeof(*x) + reader.capacity * sizeof(x->headers[0]));
     if (!x) {
         return NULL;
     }
+
     x->connection = connection;
     connection->idle_since_ms = uv_now(connection->server->loop);
     (void)snprintf(x->method, sizeof(x->method), "%s", method);
@@ -298,21 +300,23 @@ static struct http_exchange *exchange_new(struct http_connection *connection, co
                                        .client_address = connection->address,
                                        .tls_version = tls_version_of(connection),
                                        .started_ns = uv_hrtime()};
-    h.exchange = x;
-    (void)mhd->get_connection_values(connection->mhd, MHD_HEADER_KIND, header_found, &h);
-    x->request.head_too_large = count > HTTP_HEADERS_MAX || h.size_bytes > HTTP_HEAD_MAX;
+
+    reader.exchange = x;
+    (void)mhd->get_connection_values(connection->mhd, MHD_HEADER_KIND, header_found, &reader);
+    x->request.head_too_large = count > HTTP_HEADERS_MAX || reader.size_bytes > HTTP_HEAD_MAX;
     x->request.header_count = x->request.head_too_large ? 0 : count;
-    if (h.chunked || h.malformed) {
+
+    if (reader.chunked || reader.malformed) {
         x->request.body_size = HTTP_SIZE_UNKNOWN;
-    } else if (h.length) {
-        x->request.body_size = strtoull(h.length, NULL, 10);
+    } else if (reader.length) {
+        x->request.body_size = strtoull(reader.length, NULL, 10);
     } else {
         x->request.body_size = 0;
     }
-    if (h.malformed) {
+    if (reader.malformed) {
         x->request.status = 400;
     }
-    x->last = h.chunked && h.length;
+    x->last = reader.chunked && reader.length;
     return x;
 }
 
@@ -322,7 +326,9 @@ static enum MHD_Result step_at_head(struct http_exchange *x) {
         x->announced = true;
         handlers_of(x)->head(&x->request, x->connection->server->options.ctx);
     }
-    if (request->body_size > 0 && request->status != 0 && (x->expects_continue || request->body_size > SKIP_SIZE_MAX)) {
+    const bool refuses_body = request->body_size > 0 && request->status != 0;
+    const bool can_skip_body = !x->expects_continue && request->body_size <= SKIP_SIZE_MAX;
+    if (refuses_body && !can_skip_body) {
         x->connection->unread_input = true;
         return queue_response(x);
     }
@@ -344,11 +350,13 @@ static enum MHD_Result step_in_body(struct http_exchange *x, const char *bytes, 
         x->discarded_bytes += *size - taken;
         taken = *size;
     }
+
     x->request.received_bytes += taken;
     *size -= taken;
     if (x->request.received_bytes - x->progress_bytes >= PROGRESS_SIZE_MIN) {
         restart_timeout(x);
     }
+
     if (x->discarded_bytes > DISCARD_SIZE_MAX) {
         return MHD_NO;
     }

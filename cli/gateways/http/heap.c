@@ -1,3 +1,4 @@
+/* Sets the thresholds of the C library's allocator. */
 #include "cli/gateways/http/heap.h"
 
 #include <malloc.h>

@@ -24,23 +24,23 @@ static void lingerer_closed(uv_handle_t *handle) {
     free(handle->data);
 }
 
-static void lingerer_close(struct http_lingerer *x) {
-    LIST_REMOVE(x, link);
-    x->owner->count--;
-    uv_close((uv_handle_t *)&x->poll, lingerer_closed);
-    close(x->fd);
+static void lingerer_close(struct http_lingerer *lingerer) {
+    LIST_REMOVE(lingerer, link);
+    lingerer->owner->count--;
+    uv_close((uv_handle_t *)&lingerer->poll, lingerer_closed);
+    close(lingerer->fd);
 }
 
 static void input_arrived(uv_poll_t *poll, int status, int events) {
-    struct http_lingerer *x = poll->data;
+    struct http_lingerer *lingerer = poll->data;
     char discarded[DISCARD_SIZE];
     (void)events;
     ssize_t size = 0;
     if (status >= 0) {
-        size = recv(x->fd, discarded, sizeof(discarded), MSG_DONTWAIT);
+        size = recv(lingerer->fd, discarded, sizeof(discarded), MSG_DONTWAIT);
     }
     if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR)) {
-        lingerer_close(x);
+        lingerer_close(lingerer);
     }
 }
 
@@ -48,28 +48,29 @@ void http_linger(struct http_lingering *l, uv_loop_t *loop, int fd) {
     if (l->count >= LINGERERS_MAX) {
         return;
     }
-    struct http_lingerer *x = malloc(sizeof(*x));
-    if (!x) {
+    struct http_lingerer *lingerer = malloc(sizeof(*lingerer));
+    if (!lingerer) {
         return;
     }
-    *x = (struct http_lingerer){.owner = l, .fd = fcntl(fd, F_DUPFD_CLOEXEC, 0), .until_ms = uv_now(loop) + LINGER_MS};
-    if (x->fd < 0 || uv_poll_init(loop, &x->poll, x->fd) != 0) {
-        sys_close(x->fd);
-        free(x);
+    *lingerer =
+        (struct http_lingerer){.owner = l, .fd = fcntl(fd, F_DUPFD_CLOEXEC, 0), .until_ms = uv_now(loop) + LINGER_MS};
+    if (lingerer->fd < 0 || uv_poll_init(loop, &lingerer->poll, lingerer->fd) != 0) {
+        sys_close(lingerer->fd);
+        free(lingerer);
         return;
     }
-    (void)shutdown(x->fd, SHUT_WR);
-    x->poll.data = x;
-    (void)uv_poll_start(&x->poll, UV_READABLE, input_arrived);
-    LIST_INSERT_HEAD(&l->list, x, link);
+    (void)shutdown(lingerer->fd, SHUT_WR);
+    lingerer->poll.data = lingerer;
+    (void)uv_poll_start(&lingerer->poll, UV_READABLE, input_arrived);
+    LIST_INSERT_HEAD(&l->list, lingerer, link);
     l->count++;
 }
 
 void http_linger_expire(struct http_lingering *l, uint64_t now_ms) {
-    struct http_lingerer *x, *next;
-    LIST_FOREACH_SAFE(x, &l->list, link, next) {
-        if (x->until_ms <= now_ms) {
-            lingerer_close(x);
+    struct http_lingerer *lingerer, *next;
+    LIST_FOREACH_SAFE(lingerer, &l->list, link, next) {
+        if (lingerer->until_ms <= now_ms) {
+            lingerer_close(lingerer);
         }
     }
 }

@@ -1,3 +1,4 @@
+/* IP networks. An IPv4 address is held in its IPv4-mapped form (RFC 4291 §2.5.5.2). */
 #include "cli/gateways/http/network.h"
 
 #include <arpa/inet.h>

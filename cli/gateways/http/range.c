@@ -1,3 +1,4 @@
+/* Parses and resolves a single byte range (RFC 9110 §14.1.2). */
 #include "cli/gateways/http/range.h"
 
 #include <string.h>

@@ -130,6 +130,7 @@ static void evict_idle_connections(struct http_server *s) {
     if (!s->crowded) {
         return;
     }
+
     struct http_idler *idlers = calloc(s->connection_count, sizeof(*idlers));
     if (!idlers) {
         return;
@@ -142,6 +143,7 @@ static void evict_idle_connections(struct http_server *s) {
                 .connection = c, .address = c->address, .idle_ms = uv_now(s->loop) - c->idle_since_ms};
         }
     }
+
     count = http_choose_evictions(idlers, count, waiting);
     for (size_t i = 0; i < count; i++) {
         c = idlers[i].connection;
@@ -210,6 +212,7 @@ static bool start_daemon(struct http_server *s, char error[HTTP_ERROR_SIZE]) {
     if (s->listen_fd < 0) {
         return false;
     }
+
     unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME;
     const char *chain = NULL, *key = NULL;
     if (tls) {
@@ -232,6 +235,17 @@ static bool start_daemon(struct http_server *s, char error[HTTP_ERROR_SIZE]) {
     return s->daemon != NULL;
 }
 
+static bool start_library(struct http_server *s, char error[HTTP_ERROR_SIZE]) {
+    if (!load_library(s->options.cert_path != NULL, &s->mhd, error)) {
+        return false;
+    }
+    if (!start_daemon(s, error)) {
+        return false;
+    }
+    const int epoll_fd = s->mhd.get_daemon_info(s->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+    return uv_poll_init(s->loop, &s->poll, epoll_fd) == 0;
+}
+
 static void server_free(struct http_server *s) {
     http_certificate_unref(s, s->certificate);
     free(s);
@@ -245,20 +259,22 @@ struct http_server *http_server_open(uv_loop_t *loop, const struct http_options 
     }
     s->options = *options;
     s->loop = loop;
-    if (!load_library(options->cert_path != NULL, &s->mhd, error) || !start_daemon(s, error) ||
-        uv_poll_init(loop, &s->poll, s->mhd.get_daemon_info(s->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd) != 0) {
+    if (!start_library(s, error)) {
         if (s->daemon) {
             s->mhd.stop_daemon(s->daemon);
         }
         server_free(s);
         return NULL;
     }
+
     (void)uv_idle_init(loop, &s->idle); /* these cannot fail */
     (void)uv_timer_init(loop, &s->timer);
     (void)uv_prepare_init(loop, &s->prepare);
-    CHECK(uv_signal_init(loop, &s->hangup) == 0 && uv_signal_start(&s->hangup, hangup_received, SIGHUP) == 0);
+    CHECK(uv_signal_init(loop, &s->hangup) == 0);
+    CHECK(uv_signal_start(&s->hangup, hangup_received, SIGHUP) == 0);
     s->poll.data = s->idle.data = s->timer.data = s->prepare.data = s->hangup.data = s;
     s->open_handles = 5;
+
     (void)uv_prepare_start(&s->prepare, before_poll);
     (void)uv_poll_start(&s->poll, UV_READABLE, sockets_ready);
     (void)uv_timer_start(&s->timer, sweep_due, 0, SWEEP_INTERVAL_MS);

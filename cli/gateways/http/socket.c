@@ -28,6 +28,11 @@ void http_host_text(const struct sockaddr *address, char out[HTTP_ADDRESS_SIZE])
     }
 }
 
+static bool is_port(const char *text) {
+    const size_t digits = strspn(text, "0123456789");
+    return digits > 0 && text[digits] == '\0' && strtoul(text, NULL, 10) <= PORT_MAX;
+}
+
 /* Returns the port, or NULL if the text is no address. A port alone is on the loopback address. */
 static const char *split_address(const char *text, char host[HOST_SIZE]) {
     const char *colon = strrchr(text, ':'), *port = text;
@@ -36,7 +41,7 @@ static const char *split_address(const char *text, char host[HOST_SIZE]) {
         port = colon + 1;
         size = (int)(colon - text);
     }
-    if (size >= HOST_SIZE || !port[0] || port[strspn(port, "0123456789")] || strtoul(port, NULL, 10) > PORT_MAX) {
+    if (size >= HOST_SIZE || !is_port(port)) {
         return NULL;
     }
     if (size == 0) {
@@ -47,6 +52,24 @@ static const char *split_address(const char *text, char host[HOST_SIZE]) {
         (void)snprintf(host, HOST_SIZE, "%.*s", size, text);
     }
     return port;
+}
+
+/* Sets errno after a failure. */
+static bool bind_and_listen(int fd, const struct addrinfo *at, struct sockaddr *ret_bound, socklen_t *size) {
+    if (at->ai_family == AF_INET6) {
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int)); /* [::] includes IPv4 */
+    }
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_MAX}, sizeof(int)); /* connections inherit it */
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0) {
+        return false;
+    }
+    if (bind(fd, at->ai_addr, at->ai_addrlen) != 0) {
+        return false;
+    }
+    if (listen(fd, SOMAXCONN) != 0) {
+        return false;
+    }
+    return getsockname(fd, ret_bound, size) == 0;
 }
 
 static int listen_at(const struct addrinfo *at, char address[HTTP_ADDRESS_SIZE]) {
@@ -61,17 +84,12 @@ static int listen_at(const struct addrinfo *at, char address[HTTP_ADDRESS_SIZE])
     if (fd < 0) {
         return -errno;
     }
-    if (at->ai_family == AF_INET6) {
-        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int)); /* [::] includes IPv4 */
-    }
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_MAX}, sizeof(int)); /* connections inherit it */
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0 ||
-        bind(fd, at->ai_addr, at->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0 ||
-        getsockname(fd, &bound.any, &size) != 0) {
+    if (!bind_and_listen(fd, at, &bound.any, &size)) {
         int rc = -errno;
         close(fd);
         return rc;
     }
+
     http_host_text(&bound.any, host);
     const in_port_t port = at->ai_family == AF_INET ? bound.v4.sin_port : bound.v6.sin6_port;
     if (strchr(host, ':')) {
@@ -99,11 +117,13 @@ int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HT
     if (strcmp(host, "::") == 0 && !has_ipv6()) {
         (void)snprintf(host, sizeof(host), "0.0.0.0");
     }
+
     int rc = getaddrinfo(host, port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
     if (rc != 0) {
         (void)snprintf(error, HTTP_ERROR_SIZE, "cannot listen on %.200s: %s", text, gai_strerror(rc));
         return -1;
     }
+
     int fd = listen_at(found, address);
     freeaddrinfo(found);
     if (fd < 0) {

@@ -1,5 +1,6 @@
-/*     route -> [form fields] -> credentials -> key -> signature -> [form policy] -> authorization -> [document] ->
- * handler
+/* The steps before a handler:
+ *
+ *     route -> [form fields] -> credentials -> key -> signature -> [form policy] -> authorization -> [document]
  *
  * Only the access key is looked up before the signature has been verified, and no body is read but a form's fields. */
 #include "cli/gateways/s3/dispatch_internal.h"
@@ -19,22 +20,22 @@
 
 static struct s3_verdict read_payload(struct s3_call *c) {
     struct s3_request *r = &c->request;
-    struct s3_body *b = s3_body_of(c);
+    struct s3_body *body = s3_body_of(c);
     if (r->route->body == S3_BODY_STREAM && r->body_size == 0 && !s3_header(r, "content-length")) {
         return S3_REJECT(MissingContentLength, NULL);
     }
-    struct s3_verdict verdict = s3_parse_payload(r, r->route->body != S3_BODY_PARTS, &b->payload);
-    if (!verdict.error && b->form && b->payload.chunked) {
+    struct s3_verdict verdict = s3_parse_payload(r, r->route->body != S3_BODY_PARTS, &body->payload);
+    if (!verdict.error && body->form && body->payload.chunked) {
         return S3_REJECT(InvalidRequest, "The file of a form cannot be aws-chunked.");
     }
-    r->body_size = b->payload.size;
+    r->body_size = body->payload.size;
     return verdict;
 }
 
-static void authorized(struct s3_request *r) {
+static void request_authorized(struct s3_request *r) {
     const char *encoding = s3_header(r, "content-encoding");
-    const bool unauthorized =
-        !r->caller && r->route->action == S3_ACTION_NONE; /* the handler has yet to authorize it */
+    /* A route without an action leaves the authorization to its handler. */
+    const bool unauthorized = !r->caller && r->route->action == S3_ACTION_NONE;
     s3_call_of(r)->http->admitted = !unauthorized;
     if (r->route->body != S3_BODY_NONE && s3_rejected(r, read_payload(s3_call_of(r)))) {
         return;
@@ -53,19 +54,19 @@ static void authorized(struct s3_request *r) {
 
 static struct s3_verdict accept_form(struct s3_call *c) {
     struct s3_request *r = &c->request;
-    struct s3_body *b = c->body;
+    struct s3_body *body = c->body;
     struct s3_form_check check = {.arena = &r->arena,
                                   .bucket = r->bucket,
-                                  .fields = b->form->fields,
-                                  .field_count = b->form->field_count,
+                                  .fields = body->form->fields,
+                                  .field_count = body->form->field_count,
                                   .time_ms = r->time_ms,
                                   .size_max = UINT64_MAX};
     struct s3_verdict verdict = S3_ACCEPT;
     if (c->credentials.policy) {
         verdict = s3_check_form_policy(&check, c->credentials.policy);
     }
-    b->size_min = check.size_min;
-    b->size_max = check.size_max;
+    body->size_min = check.size_min;
+    body->size_max = check.size_max;
     r->body_size = S3_SIZE_UNKNOWN;
     s3_take_form_headers(r, check.fields, check.field_count);
     return verdict;
@@ -88,7 +89,7 @@ static bool route(struct s3_request *r) {
     return false;
 }
 
-static void authenticated(struct s3_call *c) {
+static void request_authenticated(struct s3_call *c) {
     struct s3_request *r = &c->request;
     r->signature = c->credentials.version;
     r->signed_in = c->credentials.place;
@@ -102,7 +103,7 @@ static void authenticated(struct s3_call *c) {
         }
     }
     if (!s3_rejected(r, s3_refuse_unsupported(r))) {
-        s3_authorize(r, authorized);
+        s3_authorize(r, request_authorized);
     }
 }
 
@@ -118,7 +119,7 @@ static void key_loaded(struct s3_request *r) {
         return;
     }
     c->access_key = c->credentials.access_key;
-    authenticated(c);
+    request_authenticated(c);
 }
 
 static void authenticate(struct s3_call *c, struct s3_verdict parsed) {
@@ -126,7 +127,7 @@ static void authenticate(struct s3_call *c, struct s3_verdict parsed) {
         return;
     }
     if (c->credentials.version == S3_ANONYMOUS) {
-        authenticated(c);
+        request_authenticated(c);
     } else {
         s3_load_key(&c->request, c->credentials.access_key, key_loaded);
     }

@@ -1,3 +1,4 @@
+/* The table of S3's errors, and the error for each status of the library. */
 #include "cli/gateways/s3/errors.h"
 
 #include "cli/lib/shoal.h"

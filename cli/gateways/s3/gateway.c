@@ -53,9 +53,11 @@ static void send_health(struct s3_call *c) {
 static void send_metrics(struct s3_call *c) {
     struct buf text;
     buf_init(&text, METRICS_SIZE_MAX);
-    const size_t visitors = c->service->website_server ? http_server_connections(c->service->website_server) : 0;
-    s3_metrics_write(&c->service->metrics, http_server_connections(c->service->server) + visitors,
-                     is_healthy(c->service), &text);
+    size_t connections = http_server_connections(c->service->server);
+    if (c->service->website_server) {
+        connections += http_server_connections(c->service->website_server);
+    }
+    s3_metrics_write(&c->service->metrics, connections, is_healthy(c->service), &text);
     s3_delivery_write_metrics(c->service->delivery, &(struct prometheus){.out = &text});
     if (text.error) {
         s3_fail(&c->request, S3_InternalError);
@@ -73,12 +75,17 @@ static void begin_request(struct http_request *http, struct s3_service *service,
     service->metrics.active_requests++;
     http->note = "- - - - -";
     s3_add_header(r, "x-amz-request-id", r->id);
+
     const struct s3_verdict parsed = s3_parse_head(r, http, service->hosts, &c->raw_path);
     const struct s3_verdict forwarded = s3_take_forwarded(r, service->proxies);
     http->client_address = r->client_address; /* for the access log */
-    if (s3_rejected(r, parsed) || s3_rejected(r, forwarded)) {
+    if (s3_rejected(r, parsed)) {
         return;
     }
+    if (s3_rejected(r, forwarded)) {
+        return;
+    }
+
     bool reads = !r->virtual_host && (strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0);
     if (reads && strcmp(c->raw_path, HEALTH_PATH) == 0) {
         send_health(c);
@@ -107,7 +114,10 @@ static void body_ended(struct http_request *http) {
 
 static ssize_t response_wanted(struct http_request *http, uint8_t *out, size_t size) {
     struct s3_call *c = http->data;
-    return c->over || !c->source ? -1 : c->source(&c->request, out, size);
+    if (c->over || !c->source) {
+        return -1;
+    }
+    return c->source(&c->request, out, size);
 }
 
 static void request_finished(struct http_request *http) {
@@ -154,6 +164,9 @@ static void reload_requested(uv_signal_t *handle, int signal) {
     struct s3_master_keys *keys = g->service.master_keys;
     char cause[S3_KEYS_ERROR_SIZE];
     (void)signal;
+    if (!g->master_keys_path) {
+        return;
+    }
     if (s3_master_keys_load(g->master_keys_path, keys, cause)) {
         cli_error("s3: reloaded the master keys; the current one is %s", keys->at[keys->current].name);
     } else {
@@ -161,19 +174,27 @@ static void reload_requested(uv_signal_t *handle, int signal) {
     }
 }
 
+static void handle_signal(struct s3_gateway *g, uv_signal_t *handle, uv_signal_cb callback, int signal) {
+    CHECK(uv_signal_init(&g->loop, handle) == 0);
+    handle->data = g;
+    CHECK(uv_signal_start(handle, callback, signal) == 0);
+}
+
 static void serve(struct s3_gateway *g, bool tls) {
-    CHECK(uv_signal_init(&g->loop, &g->interrupt) == 0 && uv_signal_init(&g->loop, &g->terminate) == 0);
-    CHECK(uv_signal_init(&g->loop, &g->hangup) == 0 && uv_timer_init(&g->loop, &g->stop_timer) == 0);
-    g->interrupt.data = g->terminate.data = g->hangup.data = g->stop_timer.data = g;
-    CHECK(uv_signal_start(&g->interrupt, stop_requested, SIGINT) == 0);
-    CHECK(uv_signal_start(&g->terminate, stop_requested, SIGTERM) == 0);
-    CHECK(!g->master_keys_path || uv_signal_start(&g->hangup, reload_requested, SIGHUP) == 0);
+    handle_signal(g, &g->interrupt, stop_requested, SIGINT);
+    handle_signal(g, &g->terminate, stop_requested, SIGTERM);
+    handle_signal(g, &g->hangup, reload_requested, SIGHUP);
+    CHECK(uv_timer_init(&g->loop, &g->stop_timer) == 0);
+    g->stop_timer.data = g;
+
     g->service.config = s3_config_open(g->service.shoal, &g->loop);
     struct s3_default_migration *migration = s3_default_migration_open(g->service.shoal, g->service.config, &g->loop);
     struct s3_lifecycle_worker *lifecycle = s3_lifecycle_worker_open(g->service.shoal, g->service.config, &g->loop);
     g->service.delivery = s3_delivery_open(g->service.shoal, &g->loop, g->service.webhooks, g->service.region);
-    struct s3_notifier *notifier =
-        g->service.webhooks->count > 0 ? s3_notifier_open(g->service.shoal, &g->loop, g->service.delivery) : NULL;
+    struct s3_notifier *notifier = NULL;
+    if (g->service.webhooks->count > 0) {
+        notifier = s3_notifier_open(g->service.shoal, &g->loop, g->service.delivery);
+    }
 
     if (g->service.website_server) {
         printf("websites at %s://%s\n", tls ? "https" : "http", http_server_address(g->service.website_server));
@@ -210,6 +231,7 @@ static bool open_server(struct s3_gateway *g, const struct s3_gateway_options *o
         cli_error("%s", shoal_error());
         return false;
     }
+
     http.handlers = &handlers;
     http.ctx = &g->service;
     g->service.server = http_server_open(&g->loop, &http, error);
@@ -217,9 +239,14 @@ static bool open_server(struct s3_gateway *g, const struct s3_gateway_options *o
         cli_error("%s", error);
         return false;
     }
+    if (!options->website_listen) {
+        return true;
+    }
+
     http.handlers = &website_handlers;
     http.listen = options->website_listen;
-    if (http.listen && !(g->service.website_server = http_server_open(&g->loop, &http, error))) {
+    g->service.website_server = http_server_open(&g->loop, &http, error);
+    if (!g->service.website_server) {
         cli_error("--website-listen: %s", error);
         http_server_close(g->service.server);
         return false;
@@ -237,6 +264,7 @@ int s3_gateway_run(struct shoal *s, const struct s3_gateway_options *options) {
     }
     (void)signal(SIGPIPE, SIG_IGN);
     heap_reuse_buffers(HEAP_KEPT_MIB);
+
     g->service.loop = g->service.digesters.loop = &g->loop;
     g->service.shoal = s;
     g->service.webhooks = &options->webhooks;
@@ -247,6 +275,7 @@ int s3_gateway_run(struct shoal *s, const struct s3_gateway_options *options) {
     g->service.proxies = &options->proxies;
     g->service.logs_access = options->http.access_log != NULL;
     randombytes_buf(&g->service.next_id, sizeof(g->service.next_id));
+
     bool opened = open_server(g, options);
     if (opened) {
         serve(g, options->http.cert_path != NULL);

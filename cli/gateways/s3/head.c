@@ -1,3 +1,4 @@
+/* Reads the bucket, the key, the query and the headers of a request. */
 #include "cli/gateways/s3/head.h"
 
 #include <string.h>
@@ -18,13 +19,22 @@ static void read_headers(struct s3_request *r, const struct http_request *http) 
     r->header_count = http_join_pairs(&r->arena, headers, http->header_count);
 }
 
+static bool is_in_domain(const char *host, size_t host_size, const char *domain) {
+    const size_t size = strlen(domain);
+    if (size > host_size) {
+        return false;
+    }
+    const char *suffix = host + host_size - size;
+    const bool begins_label = suffix == host || suffix[-1] == '.';
+    return begins_label && strncasecmp(suffix, domain, size) == 0;
+}
+
 /* Returns the size of the longest domain in which the host lies, or 0. */
 static size_t match_domain(const struct s3_domains *domains, const char *host, size_t host_size) {
     size_t best = 0;
     for (size_t i = 0; i < domains->count; i++) {
         size_t size = strlen(domains->names[i]);
-        if (size > best && size <= host_size && strncasecmp(host + host_size - size, domains->names[i], size) == 0 &&
-            (size == host_size || host[host_size - size - 1] == '.')) {
+        if (size > best && is_in_domain(host, host_size, domains->names[i])) {
             best = size;
         }
     }
@@ -81,7 +91,10 @@ static struct s3_verdict read_path(struct s3_request *r, const char *raw_path) {
     if (!r->virtual_host && path[0]) {
         size_t size = strcspn(path, "/");
         r->bucket = http_arena_copy(&r->arena, path, size);
-        path += size + (path[size] == '/');
+        path += size;
+        if (*path == '/') {
+            path++;
+        }
     }
     if (r->bucket && (!r->bucket[0] || strchr(r->bucket, '/'))) {
         return S3_REJECT(InvalidBucketName, NULL);
@@ -110,6 +123,7 @@ struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request 
     if (http->head_too_large) {
         return S3_REJECT(RequestHeaderSectionTooLarge, "The request's head exceeds 32 KiB or 256 headers.");
     }
+
     read_headers(r, http);
     if (target[path_size]) {
         if (!http_parse_query(&r->arena, target + path_size + 1, QUERY_PAIRS_MAX, &query, &r->query_count)) {
@@ -117,10 +131,12 @@ struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request 
         }
         r->query = query;
     }
+
     read_host(r, hosts);
     if (r->on_website && !has_valid_port(r)) {
         return S3_REJECT(InvalidRequest, "The Host header of a website must be NAME or NAME:PORT.");
     }
+
     if (path_size > 0) {
         *ret_raw_path = http_arena_copy(&r->arena, target, path_size);
     } else {
@@ -183,7 +199,10 @@ bool s3_is_listed(const char *list, const char *name) {
         if (strncasecmp(name, list, size) == 0 && (list[size - 1] == '-' || name[size] == '\0')) {
             return true;
         }
-        list += size + (list[size] == ' ');
+        list += size;
+        if (*list == ' ') {
+            list++;
+        }
     }
     return false;
 }

@@ -1,3 +1,4 @@
+/* Counts finished requests, and writes the counters for Prometheus. */
 #include "cli/gateways/s3/metrics.h"
 
 #include "node/base/prometheus.h"

@@ -1,3 +1,4 @@
+/* Takes the client's address and protocol from the headers of trusted proxies. */
 #include "cli/gateways/s3/proxy.h"
 
 #include <arpa/inet.h>

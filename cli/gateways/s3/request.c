@@ -71,7 +71,9 @@ void s3_call_free(struct s3_call *c) {
     }
     s3_xml_release(&c->xml);
     c->service->buffered_bytes -= c->reserved_bytes;
-    c->service->large_windows -= c->has_large_window;
+    if (c->has_large_window) {
+        c->service->large_windows--;
+    }
     struct http_arena arena = c->request.arena;
     http_arena_release(&arena);
 }

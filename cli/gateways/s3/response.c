@@ -159,10 +159,12 @@ static void fail_with(struct s3_call *c, enum s3_error error, const char *messag
     if (c->over) {
         return;
     }
+
     c->error = error;
     if (info->status >= 500 && error != S3_NotImplemented) {
         warn(c, message);
     }
+
     if (has_responded(c)) {
         c->over = true;
         s3_annotate(c);
@@ -173,6 +175,7 @@ static void fail_with(struct s3_call *c, enum s3_error error, const char *messag
         r->send_error(r, info);
         return;
     }
+
     s3_xml_text(s3_begin_xml(r, "Error"), "Code", info->code);
     put_readable(c, "Message", message);
     put_readable(c, "BucketName", r->bucket);

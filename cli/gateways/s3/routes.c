@@ -1,3 +1,4 @@
+/* Finds the operation of a request by its scope, method and subresource. */
 #include "cli/gateways/s3/routes.h"
 
 #include <string.h>
@@ -19,25 +20,44 @@ const struct s3_route *s3_route_of(enum s3_operation operation) {
     return &routes[operation];
 }
 
-const struct s3_route *s3_route_find(const struct s3_request *r) {
-    enum s3_scope scope;
+static enum s3_scope scope_of(const struct s3_request *r) {
     if (r->on_website) {
-        scope = S3_ON_WEBSITE;
-    } else if (r->key) {
-        scope = S3_ON_OBJECT;
-    } else if (r->bucket) {
-        scope = S3_ON_BUCKET;
-    } else {
-        scope = S3_ON_SERVICE;
+        return S3_ON_WEBSITE;
     }
-    const char *selector = "";
-    for (size_t i = 0; i < r->query_count && strcmp(r->method, "OPTIONS") != 0; i++) {
-        if (s3_is_subresource(r->query[i].name)) {
-            if (selector[0] && strcmp(selector, r->query[i].name) != 0) {
-                return NULL;
-            }
-            selector = r->query[i].name;
+    if (r->key) {
+        return S3_ON_OBJECT;
+    }
+    return r->bucket ? S3_ON_BUCKET : S3_ON_SERVICE;
+}
+
+/* Returns "" without a subresource, and NULL with several. A preflight request only repeats the URL of another one. */
+static const char *subresource_of(const struct s3_request *r) {
+    const char *found = "";
+    if (strcmp(r->method, "OPTIONS") == 0) {
+        return found;
+    }
+    for (size_t i = 0; i < r->query_count; i++) {
+        const char *name = r->query[i].name;
+        if (!s3_is_subresource(name)) {
+            continue;
         }
+        if (found[0] && strcmp(found, name) != 0) {
+            return NULL;
+        }
+        found = name;
+    }
+    return found;
+}
+
+static bool has_selector(const struct s3_route *route, const char *subresource, const char *suffix) {
+    return http_starts_with(route->selector, subresource) && strcmp(route->selector + strlen(subresource), suffix) == 0;
+}
+
+const struct s3_route *s3_route_find(const struct s3_request *r) {
+    const enum s3_scope scope = scope_of(r);
+    const char *subresource = subresource_of(r);
+    if (!subresource) {
+        return NULL;
     }
     const char *suffix = "";
     if (strcmp(r->method, "PUT") == 0 && s3_header(r, "x-amz-copy-source")) {
@@ -45,7 +65,7 @@ const struct s3_route *s3_route_find(const struct s3_request *r) {
     }
     for (const struct s3_route *route = routes; route->name; route++) {
         if (route->scope == scope && strcmp(route->method, r->method) == 0 &&
-            http_starts_with(route->selector, selector) && strcmp(route->selector + strlen(selector), suffix) == 0) {
+            has_selector(route, subresource, suffix)) {
             return route;
         }
     }

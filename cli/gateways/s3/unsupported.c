@@ -1,3 +1,4 @@
+/* Refuses the parameters and headers whose meaning the gateway would otherwise ignore (I20). */
 #include "cli/gateways/s3/unsupported.h"
 
 #include <string.h>

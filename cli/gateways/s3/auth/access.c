@@ -1,3 +1,4 @@
+/* The steps that load the key and the bucket of a request, and then authorize it. */
 #include "cli/gateways/s3/auth/access.h"
 
 #include <string.h>

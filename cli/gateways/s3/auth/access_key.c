@@ -1,3 +1,4 @@
+/* An access key's rules, and its record in JSON. */
 #include "cli/gateways/s3/auth/access_key.h"
 
 #include <ctype.h>
@@ -87,8 +88,12 @@ enum s3_decision s3_key_verdict(const struct s3_key *key, const char *bucket, co
     const struct s3_key_rule *best = NULL;
     for (size_t i = 0; key && i < key->rule_count; i++) {
         const struct s3_key_rule *rule = &key->rules[i];
-        if (((rule->allowed | rule->denied) & right) && covers(rule->bucket, rule->prefix, bucket, name) &&
-            (!best || covers(best->bucket, best->prefix, rule->bucket, rule->prefix))) {
+        const bool names_right = ((rule->allowed | rule->denied) & right) != 0;
+        if (!names_right || !covers(rule->bucket, rule->prefix, bucket, name)) {
+            continue;
+        }
+        /* The narrowest rule decides. */
+        if (!best || covers(best->bucket, best->prefix, rule->bucket, rule->prefix)) {
             best = rule;
         }
     }
@@ -116,8 +121,10 @@ static bool decode_rule(json_t *json, struct s3_key *key) {
     const char *bucket, *prefix;
     int allowed, denied;
     if (json_unpack(json, "{s:s,s:s,s:i,s:i!}", "bucket", &bucket, "prefix", &prefix, "allowed", &allowed, "denied",
-                    &denied) != 0 ||
-        ((allowed | denied) & ~S3_RIGHTS_ALL) || (allowed & denied)) {
+                    &denied) != 0) {
+        return false;
+    }
+    if (((allowed | denied) & ~S3_RIGHTS_ALL) || (allowed & denied)) {
         return false;
     }
     append_rule(key, bucket, prefix, (unsigned)allowed, (unsigned)denied);
@@ -139,6 +146,7 @@ static bool decode_key(json_t *root, struct s3_key *out) {
     if (!json_is_array(rules) || json_array_size(rules) > S3_KEY_RULES_MAX) {
         return false;
     }
+
     memcpy(out->name, name, strlen(name));
     memcpy(out->access_key, access_key, strlen(access_key));
     memcpy(out->secret_key, secret_key, strlen(secret_key));

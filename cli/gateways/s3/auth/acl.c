@@ -1,3 +1,4 @@
+/* Converts ACLs between headers, XML and their stored text. */
 #include "cli/gateways/s3/auth/acl.h"
 
 #include <stdio.h>
@@ -180,11 +181,15 @@ static bool add_element(char acl[S3_ACL_TEXT_MAX], const struct s3_element *gran
         !s3_expect_children(grantee, "ID? DisplayName? URI? EmailAddress? Type?", why)) {
         return false;
     }
-    for (size_t i = 0; i < COUNT(permissions) * COUNT(types); i++) {
-        const struct permission_name *p = &permissions[i / COUNT(types)];
-        const char *type = types[i % COUNT(types)], *value = s3_xml_child_text(grantee, type);
-        if (value && value[0] != '\0' && strcmp(s3_xml_child_text(grant, "Permission"), p->name) == 0) {
-            return add_grantee(acl, type, value, p->permission, why);
+    for (size_t i = 0; i < COUNT(permissions); i++) {
+        if (strcmp(s3_xml_child_text(grant, "Permission"), permissions[i].name) != 0) {
+            continue;
+        }
+        for (size_t k = 0; k < COUNT(types); k++) {
+            const char *value = s3_xml_child_text(grantee, types[k]);
+            if (value && value[0] != '\0') {
+                return add_grantee(acl, types[k], value, permissions[i].permission, why);
+            }
         }
     }
     return s3_refuse(why, S3_MalformedACLError, "A grant has no grantee, or an unknown permission.");
@@ -206,6 +211,7 @@ bool s3_acl_from_xml(const struct s3_element *root, const char *owner, char out[
         }
         return false;
     }
+
     if (named_owner && named_owner[0] != '\0' && strcmp(named_owner, owner) != 0) {
         return s3_refuse(why, S3_AccessDenied, "An ACL cannot change the owner, which is '%s'.", owner);
     }
@@ -251,19 +257,23 @@ static void write_grant(struct s3_xml *xml, const char *grantee, unsigned permis
     s3_xml_close(xml);
 }
 
-void s3_acl_write(struct s3_xml *xml, const char *acl, const char *owner) {
+static void write_grants(struct s3_xml *xml, const char *acl, bool to_groups) {
     struct s3_grant grant;
+    while (s3_acl_next(&acl, &grant)) {
+        const bool is_group = grant.grantee[0] == '*';
+        if (is_group == to_groups) {
+            write_grant(xml, grant.grantee, grant.permission);
+        }
+    }
+}
+
+void s3_acl_write(struct s3_xml *xml, const char *acl, const char *owner) {
     s3_xml_user(xml, "Owner", owner);
     s3_xml_open(xml, "AccessControlList");
     if (acl[0] == '\0') {
         write_grant(xml, owner, S3_PERMISSION_FULL_CONTROL);
     }
-    for (int groups_first = 1; groups_first >= 0; groups_first--) {
-        for (const char *at = acl; s3_acl_next(&at, &grant);) {
-            if ((grant.grantee[0] == '*') == groups_first) {
-                write_grant(xml, grant.grantee, grant.permission);
-            }
-        }
-    }
+    write_grants(xml, acl, true);
+    write_grants(xml, acl, false);
     s3_xml_close(xml);
 }

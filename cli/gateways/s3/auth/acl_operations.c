@@ -26,6 +26,7 @@ static const char *read_acl(struct s3_request *r, const char *owner) {
                  "The request needs an ACL either in its headers or in its body.");
         return NULL;
     }
+
     bool valid;
     if (in_headers) {
         valid = s3_acl_from_headers(r->headers, r->header_count, owners, acl, &why);
@@ -40,6 +41,7 @@ static const char *read_acl(struct s3_request *r, const char *owner) {
         s3_fail_as(r, &why);
         return NULL;
     }
+
     if (!s3_acl_is_acceptable(r, r->settings, acl)) {
         return NULL;
     }

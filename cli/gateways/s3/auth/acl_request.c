@@ -1,3 +1,4 @@
+/* Checks the ACL of a request against the settings of its bucket. */
 #include "cli/gateways/s3/auth/acl_request.h"
 
 #include <string.h>

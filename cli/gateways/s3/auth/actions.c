@@ -1,3 +1,4 @@
+/* The table of the actions that policies name. */
 #include "cli/gateways/s3/auth/actions.h"
 
 #include "cli/gateways/s3/auth/access_key.h"

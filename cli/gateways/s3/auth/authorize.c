@@ -1,3 +1,4 @@
+/* Combines the rights of a key, the bucket policy and the ACLs into one decision. */
 #include "cli/gateways/s3/auth/authorize.h"
 
 #include <string.h>
@@ -56,6 +57,7 @@ bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum 
     if (bucket->unreadable) {
         return by_key == S3_ALLOWED && info->resource == S3_RESOURCE_BUCKET;
     }
+
     enum s3_decision by_policy = S3_UNDECIDED;
     if (bucket->policy) {
         by_policy = s3_policy_verdict(bucket->policy, &attempt);

@@ -51,6 +51,10 @@ static struct s3_verdict read_scope(struct s3_request *r, const char *credential
     return S3_ACCEPT;
 }
 
+static bool is_v4_algorithm(const char *name) {
+    return name && strcmp(name, V4_ALGORITHM) == 0;
+}
+
 static bool parse_v4_date(const char *text, uint64_t *ret_time_ms) {
     return text && strlen(text) == V4_DATE_SIZE && text[V4_DAY_SIZE] == 'T' && http_parse_iso_date(text, ret_time_ms);
 }
@@ -129,9 +133,11 @@ static struct s3_verdict parse_v4_header(struct s3_request *r, const char *text,
     if (!credential || !c->signed_headers || !c->signature) {
         return malformed(c, "The Authorization header needs Credential, SignedHeaders and Signature.");
     }
+
     if (!c->date && date && http_parse_date(date, &signed_ms)) {
         char t[HTTP_DATE_SIZE];
         http_format_iso_date(signed_ms, t);
+        /* 2013-05-24T00:00:00.000Z becomes 20130524T000000Z. */
         date = s3_printf(r, "%.4s%.2s%.5s%.2s%.2sZ", t, t + 5, t + 8, t + 14, t + 17);
     }
     if (!c->date) {
@@ -140,12 +146,14 @@ static struct s3_verdict parse_v4_header(struct s3_request *r, const char *text,
     if (!parse_v4_date(c->date, &signed_ms)) {
         return missing_date();
     }
+
     if (!c->payload_hash && r->body_size > 0) {
         return S3_REJECT(InvalidRequest, "A signed request with a body needs the header x-amz-content-sha256.");
     }
     if (!c->payload_hash) {
         c->payload_hash = EMPTY_SHA256;
     }
+
     S3_TRY(check_skew(r, signed_ms));
     S3_TRY(read_scope(r, credential, c));
     return check_signed_headers(r, c);
@@ -158,11 +166,13 @@ static struct s3_verdict parse_v4_query(struct s3_request *r, struct s3_credenti
     c->signed_headers = s3_query(r, "X-Amz-SignedHeaders");
     c->signature = s3_query(r, "X-Amz-Signature");
     c->date = s3_query(r, "X-Amz-Date");
-    if (!algorithm || strcmp(algorithm, V4_ALGORITHM) != 0 || !credential || !expires || !c->signed_headers ||
-        !c->signature || !parse_v4_date(c->date, &signed_ms)) {
+    const bool has_parameters =
+        is_v4_algorithm(algorithm) && credential && expires && c->signed_headers && c->signature;
+    if (!has_parameters || !parse_v4_date(c->date, &signed_ms)) {
         return malformed(c, "A presigned URL needs X-Amz-Algorithm=" V4_ALGORITHM ", X-Amz-Credential, X-Amz-Date, "
                             "X-Amz-Expires, X-Amz-SignedHeaders and X-Amz-Signature.");
     }
+
     if (!http_parse_number(expires, &expires_s) || expires_s > EXPIRES_S_MAX) {
         return malformed(c, "X-Amz-Expires must be at most 604800 seconds (a week), and not negative.");
     }
@@ -172,6 +182,7 @@ static struct s3_verdict parse_v4_query(struct s3_request *r, struct s3_credenti
     if (r->time_ms >= signed_ms + expires_s * 1000) {
         return S3_REJECT(AccessDenied, "Request has expired"); /* clients look for these words */
     }
+
     if (lists_name(c->signed_headers, "x-amz-content-sha256")) {
         c->payload_hash = s3_header(r, "x-amz-content-sha256");
     } else {
@@ -232,9 +243,10 @@ struct s3_verdict s3_parse_credentials(struct s3_request *r, struct s3_credentia
         header = NULL;
     }
     *out = (struct s3_credentials){.place = v4_query || v2_query ? S3_IN_QUERY : S3_IN_HEADER};
-    if ((header != NULL) + v4_query + v2_query > 1) {
+    if ((v4_query && v2_query) || (header && out->place == S3_IN_QUERY)) {
         return S3_REJECT(InvalidArgument, "The request has more than one signature.");
     }
+
     if (v4_query || (header && http_starts_with(header, V4_ALGORITHM " "))) {
         out->version = S3_SIGV4;
         if (header) {
@@ -274,11 +286,12 @@ struct s3_verdict s3_parse_form_credentials(struct s3_request *r, const struct h
     if (!credential && !out->access_key && !out->signature && !http_pair_value(fields, count, "x-amz-signature")) {
         return S3_ACCEPT;
     }
+
     out->version = credential ? S3_SIGV4 : S3_SIGV2;
     if (!out->policy || !out->signature || (!credential && !out->access_key)) {
         return malformed(out, "A signed form needs a policy, a signature and an access key.");
     }
-    if (credential && (!algorithm || strcmp(algorithm, V4_ALGORITHM) != 0 || !parse_v4_date(out->date, &signed_ms))) {
+    if (credential && (!is_v4_algorithm(algorithm) || !parse_v4_date(out->date, &signed_ms))) {
         return malformed(out, "The form needs x-amz-algorithm=" V4_ALGORITHM " and a valid x-amz-date.");
     }
     if (credential) {

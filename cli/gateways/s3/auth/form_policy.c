@@ -1,3 +1,4 @@
+/* Checks the fields of a POST form against its signed policy. */
 #include "cli/gateways/s3/auth/form_policy.h"
 
 #include <jansson.h>
@@ -13,7 +14,7 @@ struct policy_walk {
     const char *failed; /* the field of the first condition that does not hold */
 };
 
-static struct s3_verdict invalid(const char *message) {
+static struct s3_verdict reject_policy(const char *message) {
     return S3_REJECT(InvalidPolicyDocument, message);
 }
 
@@ -29,22 +30,23 @@ static bool all_start_with(const char *list, const char *prefix) {
 }
 
 /* A missing field counts as empty. */
-static struct s3_verdict compare(struct policy_walk *w, const char *name, const char *wanted, bool prefix) {
-    const struct s3_form_check *c = w->check;
+static struct s3_verdict compare(struct policy_walk *walk, const char *name, const char *wanted, bool prefix) {
+    const struct s3_form_check *check = walk->check;
     const char *value = "";
     if (!wanted) {
-        return invalid("The value in a condition must be a string.");
+        return reject_policy("The value in a condition must be a string.");
     }
-    for (size_t i = 0; i < c->field_count; i++) {
-        if (strcasecmp(c->fields[i].name, name) == 0) {
-            w->covered[i] = true;
-            value = c->fields[i].value;
+    for (size_t i = 0; i < check->field_count; i++) {
+        if (strcasecmp(check->fields[i].name, name) == 0) {
+            walk->covered[i] = true;
+            value = check->fields[i].value;
         }
     }
     if (strcasecmp(name, "bucket") == 0) {
-        w->bucket_covered = true;
-        value = c->bucket;
+        walk->bucket_covered = true;
+        value = check->bucket;
     }
+
     bool holds;
     if (!prefix) {
         holds = strcmp(value, wanted) == 0;
@@ -53,8 +55,8 @@ static struct s3_verdict compare(struct policy_walk *w, const char *name, const 
     } else {
         holds = http_starts_with(value, wanted);
     }
-    if (!holds && !w->failed) {
-        w->failed = http_arena_copy(c->arena, name, strlen(name));
+    if (!holds && !walk->failed) {
+        walk->failed = http_arena_copy(check->arena, name, strlen(name));
     }
     return S3_ACCEPT;
 }
@@ -67,37 +69,39 @@ static bool read_size(const json_t *value, uint64_t *ret_size) {
     return json_is_integer(value) && json_integer_value(value) >= 0;
 }
 
-static struct s3_verdict check_array(struct policy_walk *w, const json_t *condition) {
+static struct s3_verdict check_array(struct policy_walk *walk, const json_t *condition) {
     const char *verb = json_string_value(json_array_get(condition, 0));
     const json_t *first = json_array_get(condition, 1), *second = json_array_get(condition, 2);
     const char *name = json_string_value(first);
     uint64_t least, most;
     if (!verb || json_array_size(condition) != 3) {
-        return invalid("A condition must be an object with a field, or an array of an operator and two arguments.");
+        return reject_policy(
+            "A condition must be an object with a field, or an array of an operator and two arguments.");
     }
     if (strcasecmp(verb, "content-length-range") == 0) {
         if (!read_size(first, &least) || !read_size(second, &most)) {
-            return invalid("content-length-range needs two sizes.");
+            return reject_policy("content-length-range needs two sizes.");
         }
-        w->check->size_min = MAX(least, w->check->size_min);
-        w->check->size_max = MIN(most, w->check->size_max);
+        walk->check->size_min = MAX(least, walk->check->size_min);
+        walk->check->size_max = MIN(most, walk->check->size_max);
         return S3_ACCEPT;
     }
+
     bool prefix = strcasecmp(verb, "starts-with") == 0;
     if ((!prefix && strcasecmp(verb, "eq") != 0) || !name || name[0] != '$') {
-        return invalid("A condition must be eq or starts-with on a $field, or content-length-range.");
+        return reject_policy("A condition must be eq or starts-with on a $field, or content-length-range.");
     }
-    return compare(w, name + 1, json_string_value(second), prefix);
+    return compare(walk, name + 1, json_string_value(second), prefix);
 }
 
-static struct s3_verdict check_condition(struct policy_walk *w, json_t *condition) {
+static struct s3_verdict check_condition(struct policy_walk *walk, json_t *condition) {
     const char *name;
     json_t *value;
     if (json_object_size(condition) == 0) {
-        return check_array(w, condition);
+        return check_array(walk, condition);
     }
     json_object_foreach(condition, name, value) {
-        S3_TRY(compare(w, name, json_string_value(value), false));
+        S3_TRY(compare(walk, name, json_string_value(value), false));
     }
     return S3_ACCEPT;
 }
@@ -107,46 +111,49 @@ static bool needs_condition(const char *name) {
            strcmp(name, "awsaccesskeyid") != 0 && !http_starts_with(name, "x-ignore-");
 }
 
-static struct s3_verdict check_document(struct s3_form_check *c, const json_t *document) {
-    struct policy_walk w = {.check = c, .covered = http_arena_alloc(c->arena, c->field_count * sizeof(bool))};
+static struct s3_verdict check_document(struct s3_form_check *check, const json_t *document) {
+    struct policy_walk walk = {.check = check,
+                               .covered = http_arena_alloc(check->arena, check->field_count * sizeof(bool))};
     const char *expiration = json_string_value(json_object_get(document, "expiration"));
     const json_t *conditions = json_object_get(document, "conditions");
     uint64_t expires_ms;
     if (!expiration || !http_parse_iso_date(expiration, &expires_ms) || !json_is_array(conditions) ||
         json_object_size(document) != 2) {
-        return invalid("The policy must be the base64 of a JSON object with only 'expiration', such as "
-                       "2030-01-01T12:00:00Z, and the array 'conditions'.");
+        return reject_policy("The policy must be the base64 of a JSON object with only 'expiration', such as "
+                             "2030-01-01T12:00:00Z, and the array 'conditions'.");
     }
+
     for (size_t i = 0; i < json_array_size(conditions); i++) {
-        S3_TRY(check_condition(&w, json_array_get(conditions, i)));
+        S3_TRY(check_condition(&walk, json_array_get(conditions, i)));
     }
-    if (c->time_ms >= expires_ms) {
+    if (check->time_ms >= expires_ms) {
         return S3_REJECT(AccessDenied, "The policy of the form has expired.");
     }
-    if (w.failed) {
+    if (walk.failed) {
         return S3_REJECT(AccessDenied,
-                         http_arena_printf(c->arena, "The field %s does not satisfy the policy.", w.failed));
+                         http_arena_printf(check->arena, "The field %s does not satisfy the policy.", walk.failed));
     }
-    const char *extra = w.bucket_covered ? NULL : "bucket";
-    for (size_t i = 0; i < c->field_count && !extra; i++) {
-        if (!w.covered[i] && needs_condition(c->fields[i].name)) {
-            extra = c->fields[i].name;
+
+    const char *extra = walk.bucket_covered ? NULL : "bucket";
+    for (size_t i = 0; i < check->field_count && !extra; i++) {
+        if (!walk.covered[i] && needs_condition(check->fields[i].name)) {
+            extra = check->fields[i].name;
         }
     }
     if (extra) {
-        return S3_REJECT(AccessDenied, http_arena_printf(c->arena, "The policy has no condition for %s.", extra));
+        return S3_REJECT(AccessDenied, http_arena_printf(check->arena, "The policy has no condition for %s.", extra));
     }
     return S3_ACCEPT;
 }
 
-struct s3_verdict s3_check_form_policy(struct s3_form_check *c, const char *policy) {
+struct s3_verdict s3_check_form_policy(struct s3_form_check *check, const char *policy) {
     size_t size = strlen(policy);
-    uint8_t *text = http_arena_alloc(c->arena, size);
+    uint8_t *text = http_arena_alloc(check->arena, size);
     json_t *document = NULL;
     if (http_parse_base64(policy, size, text, &size)) {
         document = json_loadb((const char *)text, size, JSON_REJECT_DUPLICATES, NULL);
     }
-    struct s3_verdict verdict = check_document(c, document);
+    struct s3_verdict verdict = check_document(check, document);
     json_decref(document);
     return verdict;
 }

@@ -15,6 +15,6 @@ struct s3_form_check {
 };
 
 /* `policy` is in base64. Every condition must hold, and every field must have a condition. */
-struct s3_verdict s3_check_form_policy(struct s3_form_check *c, const char *policy);
+struct s3_verdict s3_check_form_policy(struct s3_form_check *check, const char *policy);
 
 #endif

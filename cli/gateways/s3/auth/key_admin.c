@@ -1,3 +1,4 @@
+/* Generates, stores, removes and prints access keys. */
 #include "cli/gateways/s3/auth/key_admin.h"
 
 #include <string.h>
@@ -38,11 +39,15 @@ bool s3_key_generate(const char *name, struct s3_key *out) {
 bool s3_key_read_target(const char *text, char bucket[SHOAL_BUCKET_MAX + 1], const char **ret_prefix,
                         char why[S3_TARGET_ERROR_SIZE]) {
     char probe[SHOAL_NAME_MAX + 2];
-    if (strncmp(text, "s3://", 5) == 0) {
-        text += 5;
+    if (http_starts_with(text, "s3://")) {
+        text += strlen("s3://");
     }
     const int size = (int)strcspn(text, "/");
-    const char *prefix = text + size + (text[size] == '/');
+    const char *prefix = text + size;
+    if (*prefix == '/') {
+        prefix++;
+    }
+
     (void)snprintf(probe, sizeof(probe), "%.*s/%s", size, text, prefix[0] ? prefix : "x");
     if (strcmp(text, S3_ALL_BUCKETS) != 0 && (size == 0 || shoal_check_name(probe, strlen(probe), NULL) != 0)) {
         (void)snprintf(why, S3_TARGET_ERROR_SIZE, "'%.300s' is not BUCKET, BUCKET/PREFIX or '*'", text);
@@ -80,6 +85,7 @@ static const char *summarize(struct http_arena *arena, const struct s3_key_chang
     } else {
         text = "deny";
     }
+
     for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
         if (change->rights & right) {
             text = http_arena_printf(arena, "%s%s%s", text, change->rights & (right - 1) ? "," : " ",
@@ -105,23 +111,24 @@ static struct shoal_step put_step(struct http_arena *arena, const char *row, con
 
 static struct shoal_op *store(struct shoal *shoal, const struct s3_key *key, const char *record,
                               const struct s3_key_change *change, uint64_t revision, const char *creator) {
-    struct http_arena a = {0};
+    struct http_arena arena = {0};
     struct shoal_step steps[STORE_STEPS_MAX] = {
-        {.kind = SHOAL_IF_REVISION, .key = http_arena_printf(&a, S3_KEY_ROW "%s", key->name), .number = revision}};
+        {.kind = SHOAL_IF_REVISION, .key = http_arena_printf(&arena, S3_KEY_ROW "%s", key->name), .number = revision}};
     size_t count = 1;
     if (change->imports) {
         steps[count++] =
             (struct shoal_step){.kind = SHOAL_IF_REVISION, .key = S3_KEY_IMPORT_ROW, .number = change->import_revision};
-        steps[count++] = put_step(&a, S3_KEY_IMPORT_ROW, "", key->name);
+        steps[count++] = put_step(&arena, S3_KEY_IMPORT_ROW, "", key->name);
     }
-    steps[count++] = put_step(&a, S3_KEY_ROW, key->name, record);
-    steps[count++] = put_step(&a, S3_KEY_CHANGE_ROW, key->name, summarize(&a, change));
+    steps[count++] = put_step(&arena, S3_KEY_ROW, key->name, record);
+    steps[count++] = put_step(&arena, S3_KEY_CHANGE_ROW, key->name, summarize(&arena, change));
     if (revision == 0) {
-        const char *value = http_arena_printf(&a, "%s%s", key->access_key, creator);
-        steps[count++] = put_step(&a, S3_KEY_CREATOR_ROW, key->name, value);
+        const char *value = http_arena_printf(&arena, "%s%s", key->access_key, creator);
+        steps[count++] = put_step(&arena, S3_KEY_CREATOR_ROW, key->name, value);
     }
+
     struct shoal_op *op = shoal_txn(shoal, S3_CONFIG_SPACE, steps, count, NULL);
-    http_arena_release(&a);
+    http_arena_release(&arena);
     return op;
 }
 
@@ -136,15 +143,15 @@ struct shoal_op *s3_key_update(struct shoal *shoal, const struct s3_key *key, co
 }
 
 struct shoal_op *s3_key_remove(struct shoal *shoal, const char *name) {
-    struct http_arena a = {0};
-    const char *row = http_arena_printf(&a, S3_KEY_ROW "%s", name);
+    struct http_arena arena = {0};
+    const char *row = http_arena_printf(&arena, S3_KEY_ROW "%s", name);
     const struct shoal_step steps[] = {
         {.kind = SHOAL_IF_REVISION, .relation = SHOAL_GREATER, .key = row},
         {.kind = SHOAL_STEP_REMOVE, .key = row},
-        {.kind = SHOAL_STEP_REMOVE, .key = http_arena_printf(&a, S3_KEY_CHANGE_ROW "%s", name)},
-        {.kind = SHOAL_STEP_REMOVE, .key = http_arena_printf(&a, S3_KEY_CREATOR_ROW "%s", name)}};
+        {.kind = SHOAL_STEP_REMOVE, .key = http_arena_printf(&arena, S3_KEY_CHANGE_ROW "%s", name)},
+        {.kind = SHOAL_STEP_REMOVE, .key = http_arena_printf(&arena, S3_KEY_CREATOR_ROW "%s", name)}};
     struct shoal_op *op = shoal_txn(shoal, S3_CONFIG_SPACE, steps, sizeof(steps) / sizeof(steps[0]), NULL);
-    http_arena_release(&a);
+    http_arena_release(&arena);
     return op;
 }
 

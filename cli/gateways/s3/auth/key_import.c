@@ -1,3 +1,4 @@
+/* Imports an access key that another system has issued. */
 #include "cli/gateways/s3/auth/key_import.h"
 
 #include <stdarg.h>
@@ -132,6 +133,7 @@ static int store_key(struct shoal *shoal, const struct s3_key_import *import, st
     if (!out->changed) {
         return 0;
     }
+
     (void)snprintf(key->secret_key, sizeof(key->secret_key), "%s", import->secret_key);
     s3_key_apply(key, &change);
     char *record = s3_key_encode(key);
@@ -143,6 +145,7 @@ static int store_key(struct shoal *shoal, const struct s3_key_import *import, st
         rc = shoal_finish(s3_key_update(shoal, key, record, &change, found->revision));
     }
     free(record);
+
     if (rc == SHOAL_ERR_PRECONDITION) {
         return SHOAL_PENDING;
     }

@@ -1,3 +1,4 @@
+/* Parses and evaluates bucket policies. */
 #include "cli/gateways/s3/auth/policy.h"
 
 #include <jansson.h>
@@ -142,6 +143,7 @@ static bool read_principals(struct policy_parser *p, json_t *object, struct poli
     if (!expect_members(p, json, "A Principal other than \"*\"", " AWS CanonicalUser ")) {
         return false;
     }
+
     size_t most =
         json_array_size(json_object_get(json, "AWS")) + json_array_size(json_object_get(json, "CanonicalUser"));
     statement->users.items = http_arena_alloc(p->arena, (most + 2) * sizeof(*statement->users.items));
@@ -175,9 +177,13 @@ static bool read_actions(struct policy_parser *p, json_t *object, struct policy_
     struct s3_texts patterns;
     bool negated;
     json_t *json = member_or_negation(p, object, "Action", &negated);
-    if (!json || !read_texts(p, json, "Action", &patterns)) {
+    if (!json) {
         return false;
     }
+    if (!read_texts(p, json, "Action", &patterns)) {
+        return false;
+    }
+
     for (size_t i = 0; i < patterns.count; i++) {
         bool known = false;
         for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
@@ -201,7 +207,10 @@ static bool read_actions(struct policy_parser *p, json_t *object, struct policy_
 
 static bool read_resources(struct policy_parser *p, json_t *object, struct policy_statement *statement) {
     json_t *json = member_or_negation(p, object, "Resource", &statement->not_resource);
-    if (!json || !read_texts(p, json, "Resource", &statement->resources)) {
+    if (!json) {
+        return false;
+    }
+    if (!read_texts(p, json, "Resource", &statement->resources)) {
         return false;
     }
     for (size_t i = 0; i < statement->resources.count; i++) {
@@ -230,6 +239,7 @@ static bool read_conditions(struct policy_parser *p, json_t *json, struct policy
     json_object_foreach(json, test, block) {
         count += json_object_size(block);
     }
+
     statement->conditions = http_arena_alloc(p->arena, (count + 1) * sizeof(*statement->conditions));
     json_object_foreach(json, test, block) {
         if (!expect_members(p, block, test, NULL)) {
@@ -327,6 +337,7 @@ static bool read_policy(struct policy_parser *p, json_t *root, struct s3_policy 
     if (json_object_get(root, "Version") && !p->has_variables && !has_text(root, "Version", "2008-10-17")) {
         return MALFORMED(p, "The Version of the policy must be 2012-10-17.");
     }
+
     if (json_is_object(list)) {
         policy->count = 1;
     } else {
@@ -411,9 +422,13 @@ static bool statement_applies(const struct policy_statement *statement, const st
     for (size_t i = 0; user && !names_user && i < statement->users.count; i++) {
         names_user = strcmp(statement->users.items[i], user) == 0;
     }
-    if (!(statement->actions & S3_ACTION_BIT(attempt->action)) || names_user == statement->not_principal) {
+    if (!(statement->actions & S3_ACTION_BIT(attempt->action))) {
         return false;
     }
+    if (names_user == statement->not_principal) {
+        return false;
+    }
+
     for (size_t i = 0; !names_resource && i < statement->resources.count; i++) {
         names_resource = s3_pattern_matches(statement->resources.items[i], resource, user, S3_MATCH_WILDCARDS);
     }

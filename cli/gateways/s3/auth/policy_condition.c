@@ -1,3 +1,4 @@
+/* The conditions of a bucket policy: their patterns, operators and keys. */
 #include "cli/gateways/s3/auth/policy_condition.h"
 
 #include <inttypes.h>
@@ -69,6 +70,7 @@ static bool match_one(const char **pattern, const char **text, const char *user,
         *text = next_character(*text);
         return true;
     }
+
     size_t size = 1;
     if (variable) {
         size = strlen(wanted);
@@ -107,8 +109,8 @@ const char *s3_principal_user(struct http_arena *arena, const char *principal) {
     if (strcmp(rest, ":root") == 0) {
         return http_arena_copy(arena, account, (size_t)(rest - account));
     }
-    if (strncmp(rest, ":user/", 6) == 0) {
-        return rest + 6;
+    if (http_starts_with(rest, ":user/")) {
+        return rest + strlen(":user/");
     }
     return principal;
 }
@@ -368,7 +370,9 @@ static size_t form_tags(struct http_arena *arena, const char *document, struct h
     size_t count = 0;
     for (const struct s3_element *tag = s3_xml_child(set, "Tag"); tag && count < TAGS_MAX; tag = s3_xml_next(tag)) {
         tags[count] = (struct http_pair){s3_xml_child_text(tag, "Key"), s3_xml_child_text(tag, "Value")};
-        count += tags[count].name && tags[count].value;
+        if (tags[count].name && tags[count].value) {
+            count++;
+        }
     }
     return count;
 }
@@ -402,7 +406,7 @@ static size_t actual_values(struct http_arena *arena, const struct s3_condition 
     }
     if (c->key->source < FROM_OBJECT_TAG) {
         out[0] = single_value(arena, c->key, attempt);
-        return out[0] != NULL;
+        return out[0] ? 1 : 0;
     }
     const size_t tag_count = find_tags(arena, c->key->source == FROM_OBJECT_TAG, attempt, &tags);
     for (size_t i = 0; i < tag_count; i++) {
@@ -470,6 +474,7 @@ bool s3_condition_init(struct s3_condition *c, struct http_arena *arena, const c
     if (!c->test) {
         return s3_refuse(why, S3_MalformedPolicy, "The condition operator '%s' is not supported.", test);
     }
+
     for (size_t i = 0; i < COUNT(keys); i++) {
         size_t size = strlen(keys[i].name);
         if (strncasecmp(key, keys[i].name, size) == 0 && (key[size] != '\0') == (key[size - 1] == '/')) {
@@ -486,6 +491,7 @@ bool s3_condition_init(struct s3_condition *c, struct http_arena *arena, const c
     if (c->key->source != FROM_USER_ARN && http_starts_with(c->test->name, "Arn")) {
         return s3_refuse(why, S3_MalformedPolicy, "The operator %s applies only to aws:PrincipalArn.", test);
     }
+
     for (size_t i = 0; i < values.count; i++) {
         if (!is_valid(c->test->type, values.items[i])) {
             return s3_refuse(why, S3_MalformedPolicy, "'%s' is not a valid value for %s.", values.items[i], test);
@@ -523,6 +529,7 @@ const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct h
         return http_arena_printf(arena, "The operator %s cannot compare %s%s; use IpAddress with aws:SourceIp.",
                                  c->test->name, c->key->name, c->tag);
     }
+
     if (missing == actions) {
         c->unenforceable = actions;
     } else if (selects_objects) {
@@ -556,9 +563,12 @@ bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *a
     struct http_arena scratch = {0};
     size_t count = actual_values(&scratch, c, attempt, actual), satisfied = 0;
     for (size_t i = 0; i < count; i++) {
-        satisfied += any_value_matches(c, actual[i], user) != c->test->negated;
+        if (any_value_matches(c, actual[i], user) != c->test->negated) {
+            satisfied++;
+        }
     }
     http_arena_release(&scratch);
+
     if (c->test->type == PRESENCE) {
         return any_value_matches(c, count == 0 ? "true" : "false", NULL);
     }
@@ -573,18 +583,32 @@ bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *a
 }
 
 /* AWS counts ranges wider than /8, or /32 for IPv6, as public. */
-bool s3_condition_identifies(const struct s3_condition *c) {
+static bool is_narrow(const struct http_network *range) {
+    enum { V4_MAPPED_BITS = 96, V4_BITS_MIN = 8, V6_BITS_MIN = 32 };
     static const uint8_t v4_prefix[10] = {0};
-    bool identifies = !c->test->negated && !c->if_exists && !c->for_all;
-    for (size_t i = 0; identifies && i < c->values.count; i++) {
-        struct http_network range;
-        if (c->key->source == FROM_ADDRESS && c->test->type == ADDRESS &&
-            http_parse_network(c->values.items[i], &range)) {
-            identifies = range.bits >= (memcmp(range.bytes, v4_prefix, sizeof(v4_prefix)) == 0 ? 96 + 8 : 32);
-        } else {
-            identifies = (c->key->source == FROM_USER || c->key->source == FROM_USER_ARN) && c->test->type == TEXT &&
-                         s3_user_is_valid(c->values.items[i]);
+    if (memcmp(range->bytes, v4_prefix, sizeof(v4_prefix)) == 0) {
+        return range->bits >= V4_MAPPED_BITS + V4_BITS_MIN;
+    }
+    return range->bits >= V6_BITS_MIN;
+}
+
+static bool value_identifies(const struct s3_condition *c, const char *value) {
+    struct http_network range;
+    if (c->key->source == FROM_ADDRESS && c->test->type == ADDRESS) {
+        return http_parse_network(value, &range) && is_narrow(&range);
+    }
+    const bool tests_user = c->key->source == FROM_USER || c->key->source == FROM_USER_ARN;
+    return tests_user && c->test->type == TEXT && s3_user_is_valid(value);
+}
+
+bool s3_condition_identifies(const struct s3_condition *c) {
+    if (c->test->negated || c->if_exists || c->for_all) {
+        return false;
+    }
+    for (size_t i = 0; i < c->values.count; i++) {
+        if (!value_identifies(c, c->values.items[i])) {
+            return false;
         }
     }
-    return identifies;
+    return true;
 }

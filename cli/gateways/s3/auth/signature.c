@@ -55,6 +55,7 @@ static void derive_key(struct s3_credentials *c, const char *secret, struct s3_s
     for (const char *at = c->access_key; *at; at++) {
         slot = slot * 31 + (unsigned char)*at;
     }
+
     struct s3_signing_key *cached = &cache->keys[slot % S3_SIGNING_KEYS];
     if (!s3_secrets_equal(cached->source, source, (size_t)size + 1)) {
         const char *region = strchr(c->scope, '/') + 1;
@@ -129,6 +130,7 @@ static bool matches_v4(struct s3_request *r, const char *path, struct s3_credent
     if (!c->canonical_request) {
         return false;
     }
+
     s3_hash_bytes(S3_SHA256, c->canonical_request, strlen(c->canonical_request), digest);
     http_hex(digest, sizeof(digest), digest_text);
     c->string_to_sign = s3_printf(r, "AWS4-HMAC-SHA256\n%s\n%s\n%s", c->date, c->scope, digest_text);
@@ -297,6 +299,7 @@ struct s3_verdict s3_verify_signature(struct s3_request *r, const char *raw_path
         derive_key(c, secret, cache);
         valid = verify_v4(r, raw_path, c);
     }
+
     if (!valid && c->signed_headers) {
         return S3_REJECT(SignatureDoesNotMatch,
                          s3_printf(r,

@@ -80,6 +80,7 @@ static void complete_if_hashed(struct s3_call *c) {
     if (s3_rejected(r, verify_digests(c, digests))) {
         return;
     }
+
     memcpy(b->digests.md5, digests[S3_MD5], S3_MD5_SIZE);
     memcpy(b->digests.checksum.bytes, digests[b->digests.checksum.algorithm], S3_HASH_MAX);
     if (b->collected.limit > 0) {
@@ -121,6 +122,7 @@ static size_t data_decoded(void *ctx, const uint8_t *bytes, size_t size) {
     } else if (size > b->payload.size - b->size) {
         s3_failf(&c->request, S3_IncompleteBody, "The body is longer than x-amz-decoded-content-length.");
     }
+
     while (used < size && !c->over) {
         size_t space = s3_digester_space(b->digester);
         size_t offered = MIN(size - used, space);
@@ -187,6 +189,7 @@ void s3_stream_body(struct s3_request *r, const struct s3_body_options *options,
         (void)s3_rejected(r, too_large(c));
         return;
     }
+
     b->sink = sink;
     b->complete = options->complete;
     if (p->checksum.algorithm) {
@@ -194,11 +197,13 @@ void s3_stream_body(struct s3_request *r, const struct s3_body_options *options,
     } else {
         b->digests.checksum.algorithm = options->checksum;
     }
+
     unsigned algorithms = 1U << S3_MD5 | 1U << b->digests.checksum.algorithm;
     if (p->has_sha256) {
         algorithms |= 1U << S3_SHA256;
     }
     b->digester = s3_digester_new(&c->service->digesters, algorithms, p->size, digester_progressed, c);
+
     if (p->chunked) {
         b->chunked = s3_alloc(r, sizeof(*b->chunked));
         const char *trailer_name = NULL;

@@ -1,3 +1,4 @@
+/* Decodes an aws-chunked body, and verifies the signatures of its chunks and its trailer. */
 #include "cli/gateways/s3/body/chunked.h"
 
 #include <stdio.h>
@@ -50,6 +51,7 @@ static struct s3_verdict read_head(struct s3_chunked *d) {
         memcpy(d->claimed, rest + strlen(SIGNATURE_PREFIX), S3_SIGNATURE_SIZE);
         s3_hash_init(&d->hash, S3_SHA256);
     }
+
     d->left = strtoull(d->line, NULL, 16);
     if (d->left > 0) {
         d->state = S3_CHUNK_DATA;
@@ -63,19 +65,24 @@ static struct s3_verdict read_head(struct s3_chunked *d) {
 static struct s3_verdict read_trailer(struct s3_chunked *d) {
     char *value = strchr(d->line, ':');
     d->trailer_lines++;
-    if (d->trailer_lines > TRAILER_LINES_MAX || (d->line[0] && (!value || d->trailer_signed))) {
+    const bool is_stray_text = d->line[0] && (!value || d->trailer_signed);
+    if (d->trailer_lines > TRAILER_LINES_MAX || is_stray_text) {
         return S3_REJECT(MalformedTrailerError, NULL);
     }
     if (!value) {
         return S3_ACCEPT;
     }
+
     *value++ = '\0';
     value += strspn(value, " \t");
     if (d->credentials && strcasecmp(d->line, "x-amz-trailer-signature") == 0) {
         d->trailer_signed = true;
         return verify(d, true, value);
     }
-    if (!d->trailer_name || strcasecmp(d->line, d->trailer_name) != 0 || d->trailer_value[0] || !value[0]) {
+
+    const bool is_declared = d->trailer_name && strcasecmp(d->line, d->trailer_name) == 0;
+    const bool is_repeated = d->trailer_value[0] != '\0';
+    if (!is_declared || is_repeated || !value[0]) {
         return S3_REJECT(MalformedTrailerError, "The trailer is not the one that x-amz-trailer declares.");
     }
     memcpy(d->trailer_value, value, strlen(value) + 1);
@@ -89,9 +96,13 @@ static struct s3_verdict read_trailer(struct s3_chunked *d) {
 }
 
 static struct s3_verdict read_line(struct s3_chunked *d) {
-    size_t size = d->line_size - (d->line_size > 0 && d->line[d->line_size - 1] == '\r');
+    size_t size = d->line_size;
+    if (size > 0 && d->line[size - 1] == '\r') {
+        size--;
+    }
     d->line[size] = '\0';
     d->line_size = 0;
+
     if (d->state == S3_CHUNK_HEAD) {
         return read_head(d);
     }

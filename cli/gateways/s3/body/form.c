@@ -1,3 +1,4 @@
+/* Decodes a POST form (RFC 7578). The fields are collected, and the file is streamed. */
 #include "cli/gateways/s3/body/form.h"
 
 #include <stdio.h>
@@ -15,9 +16,14 @@ static const char *parameter(struct http_arena *arena, const char *text, const c
         text += strspn(text, "; \t");
         size_t name_size = strcspn(text, "=;\r");
         bool wanted = name_size == strlen(name) && strncasecmp(text, name, name_size) == 0;
-        text += name_size + (text[name_size] == '=');
+        text += name_size;
+        if (*text == '=') {
+            text++;
+        }
         bool quoted = *text == '"';
-        text += quoted;
+        if (quoted) {
+            text++;
+        }
         size_t size = strcspn(text, quoted ? "\"\r" : "; \t\r");
         if (wanted) {
             return http_arena_copy(arena, text, size);
@@ -125,13 +131,15 @@ size_t s3_form_feed_file(struct s3_form *f, const uint8_t *bytes, size_t size, s
             }
             f->matched = f->released = 0;
         } else {
-            size_t offered = plain_size(f, bytes + used, size - used), taken = data(ctx, bytes + used, offered);
+            size_t offered = plain_size(f, bytes + used, size - used);
+            size_t taken = data(ctx, bytes + used, offered);
             used += taken;
             if (taken < offered) {
                 return used;
             }
         }
     }
+
     f->rest_size += size - used;
     if (f->rest_size > S3_FORM_HEAD_MAX) {
         f->verdict = S3_REJECT(MalformedPOSTRequest, "The file must be the last large field of the form.");

@@ -1,3 +1,4 @@
+/* One interface to the hashes of libcrypto, the CRCs of ISA-L, and CRC64NVME. */
 #include "cli/gateways/s3/body/hash.h"
 
 #include <isa-l/crc.h>
@@ -12,6 +13,8 @@
 #include "crypto/libcrypto.h"
 
 #define HMAC_BLOCK_SIZE 64
+#define HMAC_INNER_PAD 0x36
+#define HMAC_OUTER_PAD 0x5c
 #define CRC_STEP_MAX ((size_t)1 << 30) /* ISA-L takes an int */
 
 _Static_assert(sizeof(SHA512_CTX) <= sizeof(((struct s3_hash *)0)->state), "the largest context fits");
@@ -148,7 +151,9 @@ static void store_crc(uint64_t crc, size_t size, uint8_t *out) {
 static uint64_t multiply(uint64_t a, uint64_t b, uint64_t one, uint64_t polynomial) {
     uint64_t product = 0;
     for (uint64_t bit = one; bit != 0; bit >>= 1) {
-        product ^= a & bit ? b : 0;
+        if (a & bit) {
+            product ^= b;
+        }
         b = times_x(b, polynomial);
     }
     return product;
@@ -158,9 +163,13 @@ static uint64_t multiply(uint64_t a, uint64_t b, uint64_t one, uint64_t polynomi
 void s3_crc_combine(enum s3_algorithm algorithm, uint8_t *crc, const uint8_t *next, uint64_t next_size) {
     CHECK(algorithm >= S3_CRC32 && algorithm <= S3_CRC64NVME);
     size_t size = algorithms[algorithm].size;
-    uint64_t one = (uint64_t)1 << (8 * size - 1), value = load_crc(crc, size), power = one >> 8;
+    const uint64_t one = (uint64_t)1 << (8 * size - 1);
+    uint64_t value = load_crc(crc, size);
+    uint64_t power = one >> 8; /* x^8, which is squared for each bit of the size */
     for (; next_size > 0; next_size >>= 1) {
-        value = next_size & 1 ? multiply(value, power, one, polynomials[algorithm]) : value;
+        if (next_size & 1) {
+            value = multiply(value, power, one, polynomials[algorithm]);
+        }
         power = multiply(power, power, one, polynomials[algorithm]);
     }
     store_crc(value ^ load_crc(next, size), size, crc);
@@ -185,7 +194,10 @@ void s3_hash_init(struct s3_hash *h, enum s3_algorithm algorithm) {
 
 void s3_hash_add(struct s3_hash *h, const void *bytes, size_t size) {
     void *state = h->state;
-    switch (size > 0 ? h->algorithm : S3_NO_CHECKSUM) {
+    if (size == 0) {
+        return;
+    }
+    switch (h->algorithm) {
     case S3_CRC32:
         h->state[0] = crc32_gzip_refl((uint32_t)h->state[0], bytes, size);
         break;
@@ -256,8 +268,8 @@ void s3_hmac(enum s3_algorithm algorithm, const void *key, size_t key_size, cons
     } else {
         memcpy(padded, key, key_size);
     }
-    hash_padded(algorithm, padded, 0x36, bytes, size, inner);
-    hash_padded(algorithm, padded, 0x5c, inner, algorithms[algorithm].size, out);
+    hash_padded(algorithm, padded, HMAC_INNER_PAD, bytes, size, inner);
+    hash_padded(algorithm, padded, HMAC_OUTER_PAD, inner, algorithms[algorithm].size, out);
 }
 
 bool s3_secrets_equal(const void *a, const void *b, size_t size) {

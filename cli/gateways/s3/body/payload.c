@@ -1,3 +1,4 @@
+/* Reads the headers that declare the framing, the size and the digests of a body. */
 #include "cli/gateways/s3/body/payload.h"
 
 #include <string.h>

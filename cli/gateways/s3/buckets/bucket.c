@@ -1,3 +1,4 @@
+/* A bucket with its parsed settings, and the rules for new buckets. */
 #include "cli/gateways/s3/buckets/bucket.h"
 
 #include <arpa/inet.h>
@@ -10,6 +11,7 @@
 #include "cli/gateways/s3/auth/policy.h"
 #include "crypto/check.h"
 
+#define BUCKET_NAME_MIN 3
 #define COMMANDS_BUCKET "default"
 #define JOBS_BUCKET "jobs"
 
@@ -23,7 +25,11 @@ struct s3_bucket *s3_bucket_new(const char *name, const struct shoal_bucket_reco
 }
 
 void s3_bucket_unref(struct s3_bucket *b) {
-    if (b && --b->references == 0) {
+    if (!b) {
+        return;
+    }
+    b->references--;
+    if (b->references == 0) {
         struct http_arena arena = b->arena;
         http_arena_release(&arena);
     }
@@ -49,9 +55,13 @@ bool s3_bucket_is_visible(const struct shoal_bucket *bucket) {
 
 bool s3_bucket_name_is_valid(const char *name) {
     size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-");
-    return name[size] == '\0' && size >= 3 && size <= SHOAL_BUCKET_MAX && !strchr(".-", name[0]) &&
-           !strchr(".-", name[size - 1]) && !strstr(name, "..") && !strstr(name, ".-") && !strstr(name, "-.") &&
-           inet_pton(AF_INET, name, &(struct in_addr){0}) != 1;
+    if (name[size] != '\0' || size < BUCKET_NAME_MIN || size > SHOAL_BUCKET_MAX) {
+        return false;
+    }
+    const bool has_bad_end = strchr(".-", name[0]) || strchr(".-", name[size - 1]);
+    const bool has_bad_dot = strstr(name, "..") || strstr(name, ".-") || strstr(name, "-.");
+    const bool is_address = inet_pton(AF_INET, name, &(struct in_addr){0}) == 1;
+    return !has_bad_end && !has_bad_dot && !is_address;
 }
 
 bool s3_bucket_may_create(const struct s3_key *key, const char *name, struct s3_refusal *why) {
@@ -144,6 +154,7 @@ static bool read_encryption(struct s3_bucket *b, const struct s3_element *root, 
     if (!s3_child_bool(rule, "BucketKeyEnabled", &(bool){false}, why)) {
         return false;
     }
+
     const char *algorithm = s3_xml_child_text(applied, "SSEAlgorithm");
     const char *kms_key = s3_xml_child_text(applied, "KMSMasterKeyID");
     if (http_starts_with(algorithm, "aws:kms")) {
@@ -196,6 +207,7 @@ static bool apply_xml(struct s3_bucket *b, enum s3_setting setting, const char *
     if (!kind->read(b, root, why)) {
         return false;
     }
+
     s3_xml_init(&x, kind->root);
     if (setting == S3_SETTING_LIFECYCLE) {
         s3_lifecycle_write(&x, b->lifecycle);

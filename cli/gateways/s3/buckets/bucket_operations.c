@@ -31,18 +31,28 @@ struct bucket_listing {
     uint64_t left;
 };
 
+static bool is_selected(const struct bucket_listing *l, const struct s3_key *caller,
+                        const struct shoal_bucket *bucket) {
+    if (l->prefix && !http_starts_with(bucket->name, l->prefix)) {
+        return false;
+    }
+    if (l->after && strcmp(bucket->name, l->after) <= 0) {
+        return false;
+    }
+    return s3_bucket_is_visible(bucket) && may_use(caller, bucket->name, bucket->record.owner);
+}
+
 static void buckets_listed(struct s3_request *r, struct shoal_op *op, int status) {
     struct bucket_listing *l = r->state;
     const struct shoal_bucket *b;
     while ((status = shoal_bucket_next(op, &b)) == 0) {
-        if (!s3_bucket_is_visible(b) || !may_use(r->caller, b->name, b->record.owner) ||
-            (l->prefix && strncmp(b->name, l->prefix, strlen(l->prefix)) != 0) ||
-            (l->after && strcmp(b->name, l->after) <= 0)) {
+        if (!is_selected(l, r->caller, b)) {
             continue;
         }
-        if (l->left-- == 0) {
+        if (l->left == 0) {
             break;
         }
+        l->left--;
         l->last = s3_printf(r, "%s", b->name);
         s3_xml_open(l->xml, "Bucket");
         s3_xml_text(l->xml, "Name", b->name);
@@ -136,6 +146,7 @@ static bool read_first_settings(struct s3_request *r, struct s3_bucket *draft, s
     if (lock && !draft->record.object_lock && strcasecmp(lock, "false") != 0) {
         return s3_refuse(why, S3_InvalidArgument, "x-amz-bucket-object-lock-enabled must be true or false.");
     }
+
     if (ownership) {
         const char *document =
             s3_printf(r, "<OwnershipControls><Rule><ObjectOwnership>%s</ObjectOwnership></Rule></OwnershipControls>",
@@ -144,6 +155,7 @@ static bool read_first_settings(struct s3_request *r, struct s3_bucket *draft, s
             return false;
         }
     }
+
     if (!s3_acl_from_headers(r->headers, r->header_count, (struct s3_acl_owners){r->caller->name, r->caller->name}, acl,
                              why)) {
         return false;
@@ -347,11 +359,14 @@ static bool read_default_retention(const struct s3_element *retention, struct sh
         return false;
     }
     bool governance = has_text(retention, "Mode", "GOVERNANCE");
-    if ((!governance && !has_text(retention, "Mode", "COMPLIANCE")) ||
-        !s3_xml_child(retention, "Days") == !s3_xml_child(retention, "Years")) {
+    const bool has_mode = governance || has_text(retention, "Mode", "COMPLIANCE");
+    const bool has_days = s3_xml_child(retention, "Days") != NULL;
+    const bool has_years = s3_xml_child(retention, "Years") != NULL;
+    if (!has_mode || has_days == has_years) {
         return s3_refuse(why, S3_MalformedXML,
                          "A default retention has the mode GOVERNANCE or COMPLIANCE, and either days or years.");
     }
+
     if (!s3_child_number(retention, "Days", 1, UINT64_C(365) * RETENTION_YEARS_MAX, &days, why) ||
         !s3_child_number(retention, "Years", 1, RETENTION_YEARS_MAX, &years, why)) {
         if (why->error == S3_InvalidArgument) {
@@ -365,16 +380,29 @@ static bool read_default_retention(const struct s3_element *retention, struct sh
     return true;
 }
 
+static bool read_lock_configuration(const struct s3_element *root, struct shoal_bucket_options *out,
+                                    struct s3_refusal *why) {
+    const struct s3_element *rule = s3_xml_child(root, "Rule");
+    if (!s3_expect_children(root, "ObjectLockEnabled /Rule?", why)) {
+        return false;
+    }
+    if (!rule) {
+        return true;
+    }
+    if (!s3_expect_children(rule, "/DefaultRetention", why)) {
+        return false;
+    }
+    return read_default_retention(rule->children, out, why);
+}
+
 void s3_put_bucket_object_lock(struct s3_request *r) {
-    const struct s3_element *root = s3_read_xml(r, "ObjectLockConfiguration"), *rule = s3_xml_child(root, "Rule");
+    const struct s3_element *root = s3_read_xml(r, "ObjectLockConfiguration");
     struct shoal_bucket_options options = {.object_lock = true};
     struct s3_refusal why;
     if (!root) {
         return;
     }
-    if (!s3_expect_children(root, "ObjectLockEnabled /Rule?", &why) ||
-        !s3_expect_children(rule, "/DefaultRetention", &why) ||
-        (rule && !read_default_retention(rule->children, &options, &why))) {
+    if (!read_lock_configuration(root, &options, &why)) {
         s3_fail_as(r, &why);
     } else if (!has_text(root, "ObjectLockEnabled", "Enabled")) {
         s3_failf(r, S3_MalformedXML, "<ObjectLockEnabled> must be Enabled; object lock cannot be turned off.");

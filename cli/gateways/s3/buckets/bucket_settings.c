@@ -70,8 +70,12 @@ void s3_put_setting(struct s3_request *r) {
     enum s3_setting setting = route_of(r)->setting;
     struct s3_bucket *draft = s3_bucket_draft(r, &r->settings->record);
     struct s3_refusal why;
-    if (!apply_body(r, draft, setting, &why) ||
-        (r->settings->is_encrypted && !s3_suits_encrypted_bucket(draft, &why))) {
+    if (!apply_body(r, draft, setting, &why)) {
+        s3_fail_as(r, &why);
+        return;
+    }
+
+    if (r->settings->is_encrypted && !s3_suits_encrypted_bucket(draft, &why)) {
         s3_fail_as(r, &why);
     } else if (draft->policy && s3_policy_flaw(draft->policy)) {
         s3_failf(r, S3_MalformedPolicy, "%s", s3_policy_flaw(draft->policy));

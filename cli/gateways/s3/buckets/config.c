@@ -1,3 +1,4 @@
+/* The watched copy of the configuration space, and the cache of buckets. */
 #include "cli/gateways/s3/buckets/config.h"
 
 #include <stdio.h>
@@ -57,17 +58,21 @@ void s3_key_ref(const struct s3_key *key) {
 }
 
 void s3_key_unref(const struct s3_key *key) {
-    struct cached_key *k = cached_key_of(key);
-    if (k && --k->references == 0) {
-        s3_key_release(&k->key);
-        free(k);
+    struct cached_key *cached = cached_key_of(key);
+    if (!cached) {
+        return;
+    }
+    cached->references--;
+    if (cached->references == 0) {
+        s3_key_release(&cached->key);
+        free(cached);
     }
 }
 
 static struct cached_key *key_named(const struct s3_config *c, const char *name) {
-    struct cached_key *k;
-    HASH_FIND(by_name, c->keys_by_name, name, strlen(name), k);
-    return k;
+    struct cached_key *cached;
+    HASH_FIND(by_name, c->keys_by_name, name, strlen(name), cached);
+    return cached;
 }
 
 bool s3_config_has_user(const struct s3_config *c, const char *name) {
@@ -75,51 +80,52 @@ bool s3_config_has_user(const struct s3_config *c, const char *name) {
 }
 
 const struct s3_key *s3_config_key(const struct s3_config *c, const char *access_key) {
-    struct cached_key *k;
-    HASH_FIND(by_access_key, c->keys_by_access_key, access_key, strlen(access_key), k);
-    return k ? &k->key : NULL;
+    struct cached_key *cached;
+    HASH_FIND(by_access_key, c->keys_by_access_key, access_key, strlen(access_key), cached);
+    return cached ? &cached->key : NULL;
 }
 
-static void remove_key(struct s3_config *c, struct cached_key *k) {
+static void remove_key(struct s3_config *c, struct cached_key *cached) {
     CHECK(c->keys_by_name && c->keys_by_access_key);
-    HASH_DELETE(by_name, c->keys_by_name, k);
-    HASH_DELETE(by_access_key, c->keys_by_access_key, k);
-    s3_key_unref(&k->key);
+    HASH_DELETE(by_name, c->keys_by_name, cached);
+    HASH_DELETE(by_access_key, c->keys_by_access_key, cached);
+    s3_key_unref(&cached->key);
 }
 
 static void key_changed(struct s3_config *c, const char *name, const struct shoal_key *row) {
-    struct cached_key *k = key_named(c, name);
-    if (k) {
-        remove_key(c, k);
+    struct cached_key *cached = key_named(c, name);
+    if (cached) {
+        remove_key(c, cached);
     }
     if (row->version == 0) {
         return;
     }
-    k = calloc(1, sizeof(*k));
-    CHECK(k);
-    k->references = 1;
-    if (!s3_key_decode(row->value, row->value_size, &k->key) || strcmp(k->key.name, name) != 0) {
+
+    cached = calloc(1, sizeof(*cached));
+    CHECK(cached);
+    cached->references = 1;
+    if (!s3_key_decode(row->value, row->value_size, &cached->key) || strcmp(cached->key.name, name) != 0) {
         cli_error("s3: the key %s is corrupt or from a later release, and is ignored; upgrade this gateway", name);
-        s3_key_unref(&k->key);
+        s3_key_unref(&cached->key);
         return;
     }
-    HASH_ADD(by_name, c->keys_by_name, key.name, strlen(name), k);
-    HASH_ADD(by_access_key, c->keys_by_access_key, key.access_key, strlen(k->key.access_key), k);
+    HASH_ADD(by_name, c->keys_by_name, key.name, strlen(name), cached);
+    HASH_ADD(by_access_key, c->keys_by_access_key, key.access_key, strlen(cached->key.access_key), cached);
 }
 
 /* ---- buckets ---------------------------------------------------------------------------------------------------- */
 
-static void evict(struct s3_config *c, struct cached_bucket *e) {
-    HASH_DELETE(hh, c->buckets, e);
-    s3_bucket_unref(e->bucket);
-    free(e);
+static void evict(struct s3_config *c, struct cached_bucket *entry) {
+    HASH_DELETE(hh, c->buckets, entry);
+    s3_bucket_unref(entry->bucket);
+    free(entry);
 }
 
 void s3_config_forget_bucket(struct s3_config *c, const char *name) {
-    struct cached_bucket *e;
-    HASH_FIND_STR(c->buckets, name, e);
-    if (e) {
-        evict(c, e);
+    struct cached_bucket *entry;
+    HASH_FIND_STR(c->buckets, name, entry);
+    if (entry) {
+        evict(c, entry);
     }
 }
 
@@ -141,7 +147,11 @@ static void bucket_changed(struct s3_config *c, const char *path, const struct s
     if (row) {
         remove_row(c, row);
     }
-    for (unsigned i = 0; i < S3_SETTINGS && changed->version > 0; i++) {
+    if (changed->version == 0) {
+        return;
+    }
+
+    for (unsigned i = 0; i < S3_SETTINGS; i++) {
         if (strcmp(strrchr(changed->key, '/') + 1, s3_setting_name(i)) == 0) {
             row = malloc(sizeof(*row));
             CHECK(row);
@@ -155,18 +165,18 @@ static void bucket_changed(struct s3_config *c, const char *path, const struct s
 }
 
 struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name) {
-    struct cached_bucket *e;
+    struct cached_bucket *entry;
     uint64_t now_ms = shoal_now_ms();
-    HASH_FIND_STR(c->buckets, name, e);
-    if (!e || now_ms >= c->trusted_until_ms || now_ms >= e->expires_at_ms) {
+    HASH_FIND_STR(c->buckets, name, entry);
+    if (!entry || now_ms >= c->trusted_until_ms || now_ms >= entry->expires_at_ms) {
         return NULL;
     }
-    if (now_ms >= e->refresh_at_ms) {
-        e->refresh_at_ms = e->expires_at_ms;
+    if (now_ms >= entry->refresh_at_ms) {
+        entry->refresh_at_ms = entry->expires_at_ms;
         return NULL;
     }
-    e->bucket->references++;
-    return e->bucket;
+    entry->bucket->references++;
+    return entry->bucket;
 }
 
 static void apply_rows(const struct s3_config *c, struct s3_bucket *bucket) {
@@ -177,11 +187,14 @@ static void apply_rows(const struct s3_config *c, struct s3_bucket *bucket) {
         (void)snprintf(key, sizeof(key), S3_BUCKET_ROW_FORMAT, bucket->name, bucket->record.created_ms,
                        s3_setting_name(i));
         HASH_FIND_STR(c->rows, key, row);
-        if (row && !s3_bucket_apply(bucket, i, row->document, strlen(row->document), &why)) {
+        if (!row) {
+            continue;
+        }
+        if (!s3_bucket_apply(bucket, i, row->document, strlen(row->document), &why)) {
             cli_error("s3: bucket %s: cannot read its %s; set it again, or upgrade this gateway: %s", bucket->name,
                       s3_setting_name(i), why.message);
             bucket->unreadable = bucket->unreadable || i <= S3_SETTING_OWNERSHIP;
-        } else if (row && i == S3_SETTING_POLICY && s3_policy_flaw(bucket->policy) && !row->flaw_reported) {
+        } else if (i == S3_SETTING_POLICY && s3_policy_flaw(bucket->policy) && !row->flaw_reported) {
             cli_error("s3: bucket %s: replace its policy, which may refuse more requests than it states: %s",
                       bucket->name, s3_policy_flaw(bucket->policy));
             row->flaw_reported = true;
@@ -203,12 +216,12 @@ void s3_config_add_bucket(struct s3_config *c, struct s3_bucket *bucket, uint64_
     if (HASH_COUNT(c->buckets) >= CACHED_BUCKETS_MAX) {
         evict(c, c->buckets); /* the oldest */
     }
-    struct cached_bucket *e = malloc(sizeof(*e));
-    CHECK(e);
-    *e = (struct cached_bucket){.bucket = bucket,
-                                .refresh_at_ms = shoal_now_ms() + RECORD_REFRESH_MS,
-                                .expires_at_ms = shoal_now_ms() + RECORD_TRUST_MS};
-    HASH_ADD_KEYPTR(hh, c->buckets, bucket->name, strlen(bucket->name), e);
+    struct cached_bucket *entry = malloc(sizeof(*entry));
+    CHECK(entry);
+    *entry = (struct cached_bucket){.bucket = bucket,
+                                    .refresh_at_ms = shoal_now_ms() + RECORD_REFRESH_MS,
+                                    .expires_at_ms = shoal_now_ms() + RECORD_TRUST_MS};
+    HASH_ADD_KEYPTR(hh, c->buckets, bucket->name, strlen(bucket->name), entry);
     bucket->references++;
 }
 
@@ -253,9 +266,9 @@ static void clear(struct s3_config *c) {
 static void take_event(struct s3_config *c, const struct shoal_watch_event *event) {
     if (event->kind == SHOAL_WATCH_RESET) {
         clear(c);
-    } else if (event->kind == SHOAL_WATCH_KEY && strncmp(event->key->key, S3_KEY_ROW, strlen(S3_KEY_ROW)) == 0) {
+    } else if (event->kind == SHOAL_WATCH_KEY && http_starts_with(event->key->key, S3_KEY_ROW)) {
         key_changed(c, event->key->key + strlen(S3_KEY_ROW), event->key);
-    } else if (event->kind == SHOAL_WATCH_KEY && strncmp(event->key->key, S3_BUCKET_ROW, strlen(S3_BUCKET_ROW)) == 0) {
+    } else if (event->kind == SHOAL_WATCH_KEY && http_starts_with(event->key->key, S3_BUCKET_ROW)) {
         bucket_changed(c, event->key->key + strlen(S3_BUCKET_ROW), event->key);
     } else if (event->kind == SHOAL_WATCH_PROGRESS && !event->listing) {
         c->revision = event->revision;
@@ -278,6 +291,7 @@ static void watch_ready(struct shoal_op *op, void *ctx) {
     if (rc == SHOAL_PENDING) {
         return;
     }
+
     if (rc != c->failure) {
         cli_error("s3: cannot read the access keys, and will retry: %s", shoal_op_error(op));
     }

@@ -1,3 +1,4 @@
+/* Validates CORS rules, and applies them to responses. */
 #include "cli/gateways/s3/buckets/cors.h"
 
 #include <string.h>
@@ -16,11 +17,12 @@ static bool check_patterns(const struct s3_element *rule, const char *name, stru
 
 bool s3_cors_knows_method(const char *method) {
     static const char *const methods[] = {"GET", "HEAD", "PUT", "POST", "DELETE"};
-    bool known = false;
     for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
-        known = known || strcmp(method, methods[i]) == 0;
+        if (strcmp(method, methods[i]) == 0) {
+            return true;
+        }
     }
-    return known;
+    return false;
 }
 
 static bool check_methods(const struct s3_element *rule, struct s3_refusal *why) {
@@ -61,18 +63,24 @@ bool s3_cors_check(const struct s3_element *root, struct s3_refusal *why) {
     return true;
 }
 
+/* A pattern has at most one '*'. */
+static bool pattern_matches(const char *pattern, const char *text, size_t size) {
+    const size_t head_size = strcspn(pattern, "*");
+    if (size < head_size || strncasecmp(text, pattern, head_size) != 0) {
+        return false;
+    }
+    if (pattern[head_size] == '\0') {
+        return size == head_size;
+    }
+    const char *tail = pattern + head_size + 1;
+    const size_t tail_size = strlen(tail);
+    return size >= head_size + tail_size && strncasecmp(text + size - tail_size, tail, tail_size) == 0;
+}
+
 /* Returns the first of the rule's patterns with this name that matches the text. */
 static const char *find_match(const struct s3_element *rule, const char *name, const char *text, size_t size) {
     for (const struct s3_element *e = s3_xml_child(rule, name); e; e = s3_xml_next(e)) {
-        size_t head = strcspn(e->text, "*");
-        bool has_star = e->text[head] == '*';
-        size_t tail = 0;
-        if (has_star) {
-            tail = strlen(e->text + head + 1);
-        }
-        bool size_fits = has_star ? size >= head + tail : size == head;
-        if (size_fits && strncasecmp(text, e->text, head) == 0 &&
-            strncasecmp(text + size - tail, e->text + head + has_star, tail) == 0) {
+        if (pattern_matches(e->text, text, size)) {
             return e->text;
         }
     }

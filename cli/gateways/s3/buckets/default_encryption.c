@@ -1,3 +1,4 @@
+/* Keeps the encryption mode in a bucket's record equal to its S3 setting. */
 #include "cli/gateways/s3/buckets/default_encryption.h"
 
 #include <stdio.h>
@@ -53,14 +54,17 @@ void s3_change_default_encryption(struct s3_request *r, const char *document) {
     if (document && r->settings->is_encrypted) {
         s3_failf(r, S3_InvalidRequest,
                  "The bucket is encrypted by its clients, so it cannot also have server-side encryption.");
-    } else if (!document || s3_require_master_key(r)) {
-        if (document) {
-            r->state = s3_printf(r, "%s", document);
-        } else {
-            r->state = NULL;
-        }
-        s3_await(r, shoal_bucket_key_id(r->shoal, r->bucket), mode_read);
+        return;
     }
+
+    r->state = NULL;
+    if (document) {
+        if (!s3_require_master_key(r)) {
+            return;
+        }
+        r->state = s3_printf(r, "%s", document);
+    }
+    s3_await(r, shoal_bucket_key_id(r->shoal, r->bucket), mode_read);
 }
 
 /* ---- the migration ----------------------------------------------------------------------------------------------- */
@@ -89,12 +93,17 @@ static void next_bucket(struct s3_default_migration *m, int status) {
     if (status == SHOAL_PENDING) {
         return;
     }
-    if (status < 0 && status != SHOAL_ERR_NOT_FOUND && status != SHOAL_ERR_NO_BUCKET && status != SHOAL_ERR_ENCRYPTED) {
+    const bool needs_no_mode =
+        status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_NO_BUCKET || status == SHOAL_ERR_ENCRYPTED;
+    if (status < 0 && !needs_no_mode) {
         m->retry_at_ms = shoal_now_ms() + RETRY_MS;
     }
     shoal_op_free(m->op);
     m->op = NULL;
-    if (status != SHOAL_ERR_VERSION && s3_config_next_with(m->config, S3_SETTING_ENCRYPTION, m->bucket)) {
+    if (status == SHOAL_ERR_VERSION) {
+        return;
+    }
+    if (s3_config_next_with(m->config, S3_SETTING_ENCRYPTION, m->bucket)) {
         start_op(m, shoal_bucket_key_id(m->shoal, m->bucket), old_mode_read);
     }
 }
@@ -154,7 +163,8 @@ static void protocol_read(struct shoal_op *op, void *ctx) {
 static void tick(uv_timer_t *timer) {
     struct s3_default_migration *m = timer->data;
     const uint64_t changes = s3_config_changes_of(m->config, S3_SETTING_ENCRYPTION);
-    if (m->op || (changes == m->changes && shoal_now_ms() < m->retry_at_ms)) {
+    const bool is_due = changes != m->changes || shoal_now_ms() >= m->retry_at_ms;
+    if (m->op || !is_due) {
         return;
     }
     m->changes = changes;

@@ -1,3 +1,4 @@
+/* Refuses the settings that need plain names in a bucket that its clients encrypt. */
 #include "cli/gateways/s3/buckets/encrypted.h"
 
 #include <string.h>

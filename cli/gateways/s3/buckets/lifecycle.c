@@ -1,3 +1,4 @@
+/* Parses lifecycle rules, and computes when they remove a version or an upload. */
 #include "cli/gateways/s3/buckets/lifecycle.h"
 
 #include <string.h>
@@ -58,6 +59,7 @@ static bool read_filter(const struct s3_element *element, struct lifecycle_rule 
     if (!s3_child_number(terms, "ObjectSizeLessThan", rule->size_above + 1, INT64_MAX, &rule->size_below, why)) {
         return false;
     }
+
     const char *prefix = s3_xml_child_text(filter ? terms : element, "Prefix");
     rule->prefix = prefix ? prefix : "";
     rule->has_size_above = s3_xml_child(terms, "ObjectSizeGreaterThan") != NULL;
@@ -92,6 +94,7 @@ static bool read_actions(const struct s3_element *element, struct lifecycle_rule
     if (!expiry && !noncurrent && !uploads) {
         return s3_refuse(why, S3_InvalidRequest, "The rule '%s' has no action.", rule->id);
     }
+
     if (s3_xml_child(expiry, "Days") && s3_xml_child(expiry, "Date")) {
         return s3_refuse(why, S3_MalformedXML, "<Expiration> cannot have both <Days> and <Date>.");
     }
@@ -107,6 +110,7 @@ static bool read_actions(const struct s3_element *element, struct lifecycle_rule
     if (!s3_child_bool(expiry, "ExpiredObjectDeleteMarker", &rule->removes_markers, why)) {
         return false;
     }
+
     if (!s3_expect_children(noncurrent, "NoncurrentDays NewerNoncurrentVersions?", why)) {
         return false;
     }
@@ -116,6 +120,7 @@ static bool read_actions(const struct s3_element *element, struct lifecycle_rule
     if (!s3_child_number(noncurrent, "NewerNoncurrentVersions", 0, NEWER_VERSIONS_MAX, &rule->newer_kept, why)) {
         return false;
     }
+
     if (!s3_expect_children(uploads, "DaysAfterInitiation", why)) {
         return false;
     }
@@ -139,7 +144,11 @@ static bool read_rule(const struct s3_element *element, struct lifecycle_rule *r
     if (!rule->enabled && strcmp(status, "Disabled") != 0) {
         return s3_refuse(why, S3_MalformedXML, "The <Status> of a rule must be Enabled or Disabled.");
     }
-    if (!read_filter(element, rule, why) || !read_actions(element, rule, why)) {
+
+    if (!read_filter(element, rule, why)) {
+        return false;
+    }
+    if (!read_actions(element, rule, why)) {
         return false;
     }
     bool filters_objects = rule->tags || rule->has_size_above || rule->size_below != UINT64_MAX;
@@ -153,7 +162,9 @@ static bool read_rule(const struct s3_element *element, struct lifecycle_rule *r
 static size_t count_id(const struct s3_lifecycle *l, const char *id) {
     size_t count = 0;
     for (size_t i = 0; i < l->count; i++) {
-        count += strcmp(l->rules[i].id, id) == 0;
+        if (strcmp(l->rules[i].id, id) == 0) {
+            count++;
+        }
     }
     return count;
 }
@@ -169,6 +180,7 @@ const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *arena, const st
         (void)s3_refuse(why, S3_InvalidRequest, "A bucket can have at most %d rules.", RULES_MAX);
         return NULL;
     }
+
     l->rules = http_arena_alloc(arena, count * sizeof(*l->rules));
     for (const struct s3_element *e = root->children; e; e = e->next) {
         struct lifecycle_rule *rule = &l->rules[l->count++];
@@ -180,6 +192,7 @@ const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *arena, const st
             return NULL;
         }
     }
+
     for (struct lifecycle_rule *rule = l->rules; rule < l->rules + l->count; rule++) {
         while (rule->id[0] == '\0') {
             const char *id = http_arena_printf(arena, "rule-%zu", ++generated);
@@ -226,9 +239,16 @@ static bool has_tags(const struct lifecycle_rule *rule, const char *encoded) {
 }
 
 static bool selects(const struct lifecycle_rule *rule, const struct s3_lifecycle_item *item) {
-    return rule->enabled && strncmp(item->key, rule->prefix, strlen(rule->prefix)) == 0 &&
-           (!rule->has_size_above || item->size > rule->size_above) && item->size < rule->size_below &&
-           (!rule->tags || item->any_tags || has_tags(rule, item->tags));
+    if (!rule->enabled || !http_starts_with(item->key, rule->prefix)) {
+        return false;
+    }
+    if (rule->has_size_above && item->size <= rule->size_above) {
+        return false;
+    }
+    if (item->size >= rule->size_below) {
+        return false;
+    }
+    return !rule->tags || item->any_tags || has_tags(rule, item->tags);
 }
 
 /* As in S3, the time is rounded up to the next midnight UTC. */

@@ -1,3 +1,4 @@
+/* Lists the versions and then the uploads of one bucket, and removes those that are due. */
 #include "cli/gateways/s3/buckets/lifecycle_sweep.h"
 
 #include <stdio.h>
@@ -10,7 +11,8 @@
 #include "cli/term/command.h"
 #include "crypto/check.h"
 
-#define REMOVALS_MAX 16 /* in progress */
+#define REMOVALS_MAX 16      /* in progress */
+#define ENTRY_REMOVALS_MAX 2 /* its own, and that of the previous key's marker */
 
 struct sweep_target {
     struct s3_lifecycle_item item; /* its key is set from `name` when it is needed */
@@ -88,20 +90,20 @@ static void target_removed(struct shoal_op *op, void *ctx) {
 }
 
 static void send_removal(struct sweep_removal *removal) {
-    const struct sweep_target *t = &removal->target;
+    const struct sweep_target *target = &removal->target;
     struct shoal *s = removal->sweep->shoal;
     struct shoal_change_options options = {.size = sizeof(options), .as_object = true};
-    if (t->item.kind == S3_ITEM_CURRENT) {
-        options.if_version = t->version;
+    if (target->item.kind == S3_ITEM_CURRENT) {
+        options.if_version = target->version;
     } else {
-        options.version = t->version;
-        options.if_version = t->if_current;
+        options.version = target->version;
+        options.if_version = target->if_current;
     }
     struct shoal_op *op;
-    if (t->item.kind == S3_ITEM_UPLOAD) {
-        op = shoal_upload_abort(s, t->name, &t->version);
+    if (target->item.kind == S3_ITEM_UPLOAD) {
+        op = shoal_upload_abort(s, target->name, &target->version);
     } else {
-        op = shoal_remove(s, t->name, &options);
+        op = shoal_remove(s, target->name, &options);
     }
     removal->op = shoal_op_notify(op, target_removed, removal);
     CHECK(removal->op);
@@ -122,13 +124,14 @@ static void latest_read(struct shoal_op *op, void *ctx) {
 /* A removal cannot depend on a delete marker. Since the listing, a client may have restored the version by deleting
  * that marker, so the latest version is read again. */
 static void confirm_removal(struct sweep_removal *removal) {
-    const struct sweep_target *t = &removal->target;
-    if (t->item.kind != S3_ITEM_NONCURRENT ||
-        memcmp(&t->if_current, &(struct shoal_version){0}, sizeof(t->if_current)) != 0) {
+    const struct sweep_target *target = &removal->target;
+    const bool is_conditional =
+        memcmp(&target->if_current, &(struct shoal_version){0}, sizeof(target->if_current)) != 0;
+    if (target->item.kind != S3_ITEM_NONCURRENT || is_conditional) {
         send_removal(removal);
         return;
     }
-    removal->op = shoal_op_notify(shoal_head(removal->sweep->shoal, t->name, NULL), latest_read, removal);
+    removal->op = shoal_op_notify(shoal_head(removal->sweep->shoal, target->name, NULL), latest_read, removal);
     CHECK(removal->op);
 }
 
@@ -156,6 +159,7 @@ static bool consider(struct s3_sweep *sweep, const struct sweep_target *target, 
     if (!is_due(sweep, target, NULL, may_have_tags)) {
         return false;
     }
+
     CHECK(sweep->removal_count < REMOVALS_MAX);
     while (removal->op) {
         removal++;
@@ -180,7 +184,7 @@ static void end_key(struct s3_sweep *sweep) {
     sweep->has_marker = false;
 }
 
-/* Starts at most two removals. */
+/* Starts at most ENTRY_REMOVALS_MAX removals. */
 static void take_entry(struct s3_sweep *sweep, const struct shoal_file *file) {
     struct s3_summary summary;
     struct sweep_target target = {.item = {.kind = S3_ITEM_UPLOAD, .since_ms = file->modified_ms},
@@ -191,6 +195,7 @@ static void take_entry(struct s3_sweep *sweep, const struct shoal_file *file) {
     } else {
         target.item.size = file->size;
     }
+
     if (sweep->lists_uploads) {
         (void)consider(sweep, &target, false);
     } else if (file->is_old) {
@@ -200,7 +205,9 @@ static void take_entry(struct s3_sweep *sweep, const struct shoal_file *file) {
         target.item.newer = sweep->newer;
         target.if_current = sweep->current; /* the version becomes current again if a client deletes that one */
         (void)consider(sweep, &target, !file->is_marker);
-        sweep->newer += !file->is_marker;
+        if (!file->is_marker) {
+            sweep->newer++;
+        }
     } else {
         /* The key recurs if the removal of its latest version has made an older one current. */
         sweep->has_marker = sweep->has_marker && strcmp(sweep->marker.name, file->name) != 0;
@@ -236,7 +243,7 @@ static void advance(struct shoal_op *op, void *ctx) {
     struct s3_sweep *sweep = ctx;
     const struct shoal_file *file;
     (void)op;
-    while (sweep->listing && sweep->removal_count + 2 <= REMOVALS_MAX) {
+    while (sweep->listing && sweep->removal_count + ENTRY_REMOVALS_MAX <= REMOVALS_MAX) {
         int rc = shoal_file_next(sweep->listing, &file);
         if (rc == SHOAL_PENDING) {
             return;
@@ -269,6 +276,7 @@ struct s3_sweep *s3_sweep_new(struct shoal *shoal, struct s3_bucket *bucket, con
     sweep->time = *time;
     sweep->swept = swept;
     sweep->ctx = ctx;
+
     sweep->upload_prefix = s3_lifecycle_prefix(&sweep->arena, bucket->lifecycle, true);
     const char *object_prefix = s3_lifecycle_prefix(&sweep->arena, bucket->lifecycle, false);
     if (!object_prefix && !sweep->upload_prefix) {

@@ -1,3 +1,4 @@
+/* Records the jumps of the swarm's clock, so that none of them expires an object early. */
 #include "cli/gateways/s3/buckets/lifecycle_time.h"
 
 #include "crypto/minmax.h"

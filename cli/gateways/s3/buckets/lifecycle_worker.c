@@ -1,3 +1,4 @@
+/* Elects one gateway, which sweeps the buckets that have lifecycle rules. */
 #include "cli/gateways/s3/buckets/lifecycle_worker.h"
 
 #include <stdlib.h>

@@ -183,6 +183,7 @@ static struct object_listing *begin(struct s3_request *r, enum listing_api api) 
         s3_failf(r, S3_InvalidArgument, "encoding-type must be 'url'.");
         return NULL;
     }
+
     l->api = api;
     l->url_encoded = encoding[0] != '\0';
     l->with_owner = api != LIST_V2 || strcmp(parameter(r, "fetch-owner"), "true") == 0;
@@ -190,6 +191,7 @@ static struct object_listing *begin(struct s3_request *r, enum listing_api api) 
     l->folders = s3_alloc(r, (l->keys_max + 1) * sizeof(*l->folders));
     l->options = *SHOAL_OPTIONS(shoal_list_options, .as_object = true, .old_versions = api == LIST_VERSIONS,
                                 .delimiter = parameter(r, "delimiter"), .page_size = (uint32_t)l->keys_max + 1);
+
     l->xml = s3_begin_xml(r, api == LIST_VERSIONS ? "ListVersionsResult" : "ListBucketResult");
     s3_xml_text(l->xml, "Name", r->bucket);
     write_key(r, "Prefix", parameter(r, "prefix"));
@@ -242,6 +244,7 @@ void s3_list_objects_v2(struct s3_request *r) {
         s3_failf(r, S3_InvalidArgument, "The continuation token is not from an earlier page.");
         return;
     }
+
     struct object_listing *l = begin(r, LIST_V2);
     if (l) {
         s3_xml_text(l->xml, "ContinuationToken", s3_query(r, "continuation-token"));

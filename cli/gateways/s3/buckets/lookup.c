@@ -1,3 +1,4 @@
+/* The steps in which a request reads a bucket, or reads or changes the configuration space. */
 #include "cli/gateways/s3/buckets/lookup.h"
 
 #include <string.h>

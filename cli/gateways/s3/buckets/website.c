@@ -1,3 +1,4 @@
+/* Parses the configuration of a website, and applies its routing rules. */
 #include "cli/gateways/s3/buckets/website.h"
 
 #include <string.h>
@@ -16,13 +17,17 @@ struct website_rule {
 
 /* ---- parsing ---------------------------------------------------------------------------------------------------- */
 
+static bool is_host(const char *text) {
+    return text[0] != '\0' && text[strspn(text, HOST_CHARACTERS)] == '\0' && !strstr(text, "//");
+}
+
 static bool read_origin(const struct s3_element *redirect, struct website_rule *rule, struct s3_refusal *why) {
     rule->scheme = s3_xml_child_text(redirect, "Protocol");
     rule->host = s3_xml_child_text(redirect, "HostName");
     if (rule->scheme && strcmp(rule->scheme, "http") != 0 && strcmp(rule->scheme, "https") != 0) {
         return s3_refuse(why, S3_InvalidRequest, "The <Protocol> of a redirect must be http or https.");
     }
-    if (rule->host && (!rule->host[0] || rule->host[strspn(rule->host, HOST_CHARACTERS)] || strstr(rule->host, "//"))) {
+    if (rule->host && !is_host(rule->host)) {
         return s3_refuse(why, S3_InvalidRequest, "The <HostName> of a redirect must be a host, without a protocol.");
     }
     return true;
@@ -55,12 +60,14 @@ static bool read_rule(const struct s3_element *element, struct website_rule *rul
     if (!redirect->children || (condition && !condition->children)) {
         return s3_refuse(why, S3_MalformedXML, "<Condition> and <Redirect> cannot be empty.");
     }
+
     const char *prefix = s3_xml_child_text(condition, "KeyPrefixEquals");
     const char *new_key = s3_xml_child_text(redirect, "ReplaceKeyWith");
     const char *new_prefix = s3_xml_child_text(redirect, "ReplaceKeyPrefixWith");
     if (new_key && new_prefix) {
         return s3_refuse(why, S3_InvalidRequest, "A redirect cannot replace both the key and its prefix.");
     }
+
     *rule = (struct website_rule){.prefix = prefix ? prefix : "",
                                   .status = 301,
                                   .replacement = new_key ? new_key : new_prefix,
@@ -85,6 +92,7 @@ static bool read_documents(const struct s3_element *root, struct s3_website *w, 
     if (!s3_expect_children(error, "Key", why)) {
         return false;
     }
+
     w->index = s3_xml_child_text(index, "Suffix");
     w->error = s3_xml_child_text(error, "Key");
     if (!w->index[0] || strchr(w->index, '/') || strlen(w->index) > SHOAL_FILE_KEY_MAX) {
@@ -113,7 +121,11 @@ const struct s3_website *s3_website_parse(struct http_arena *arena, const struct
         }
         return w;
     }
-    if (!read_documents(root, w, why) || !s3_expect_children(rules, "/RoutingRule*", why)) {
+
+    if (!read_documents(root, w, why)) {
+        return NULL;
+    }
+    if (!s3_expect_children(rules, "/RoutingRule*", why)) {
         return NULL;
     }
     if (s3_count_children(rules, "RoutingRule") > ROUTING_RULES_MAX) {
@@ -142,6 +154,7 @@ static const char *location_of(struct http_arena *arena, const struct website_ru
     if (rule->replaces_key) {
         rest = "";
     }
+
     size_t host_size;
     if (rule->host || strcmp(scheme, url->scheme) == 0) {
         host_size = strlen(host);

@@ -1,3 +1,4 @@
+/* Reads the feeds of buckets, and posts their changes to webhooks. */
 #include "cli/gateways/s3/events/delivery.h"
 
 #include <bsd/sys/queue.h>
@@ -78,7 +79,7 @@ static struct shoal_op *follow(struct shoal_op *op, shoal_callback *callback, vo
     return shoal_op_notify(op, callback, ctx);
 }
 
-static uint64_t doubled(uint64_t delay_ms, uint64_t least_ms, uint64_t most_ms) {
+static uint64_t next_backoff_ms(uint64_t delay_ms, uint64_t least_ms, uint64_t most_ms) {
     if (delay_ms < least_ms) {
         return least_ms;
     }
@@ -109,29 +110,31 @@ static bool log_failure(const struct event_lane *lane, const char *cause, uint64
 }
 
 static void retry_later(struct sender *s) {
-    s->lane->retry_ms = doubled(s->lane->retry_ms, RETRY_MIN_MS, RETRY_MAX_MS);
+    s->lane->retry_ms = next_backoff_ms(s->lane->retry_ms, RETRY_MIN_MS, RETRY_MAX_MS);
     end_turn(s, s->lane->retry_ms);
 }
 
 static void post_failed(struct sender *s, const char *cause) {
-    struct destination *d = s->destination;
-    d->failures++;
-    d->is_logged_as_failing |= log_failure(s->lane, cause, &d->next_log_ms);
+    struct destination *destination = s->destination;
+    destination->failures++;
+    if (log_failure(s->lane, cause, &destination->next_log_ms)) {
+        destination->is_logged_as_failing = true;
+    }
     retry_later(s);
 }
 
 /* The first failure is not logged, because it is normal while the rules change or a leader is elected. */
 static void op_failed(struct sender *s, int status) {
-    struct subscription *u = s->lane->subscription;
+    struct subscription *subscription = s->lane->subscription;
     const char *cause;
     if (status == SHOAL_ERR_STALE) {
         cause = "the stored rules are older than the bucket's feed; put them again";
     } else {
         cause = shoal_op_error(s->op);
     }
-    u->needs_start |= status == SHOAL_ERR_NOT_FOUND;
+    subscription->needs_start |= status == SHOAL_ERR_NOT_FOUND;
     if (s->lane->retry_ms > 0) {
-        (void)log_failure(s->lane, cause, &u->delivery->next_log_ms);
+        (void)log_failure(s->lane, cause, &subscription->delivery->next_log_ms);
     }
     retry_later(s);
 }
@@ -139,18 +142,18 @@ static void op_failed(struct sender *s, int status) {
 static void post_done(void *ctx, const char *failure);
 
 static void post(struct sender *s, const struct s3_event_rule *rule, const struct shoal_change *change) {
-    const struct subscription *u = s->lane->subscription;
+    const struct subscription *subscription = s->lane->subscription;
     const struct s3_webhook *webhook = s->destination->webhook;
     if (!webhook) {
         post_failed(s, "this gateway has no such webhook; give all gateways the same --webhook options");
         return;
     }
     if (!s->poster) {
-        s->poster = s3_poster_open(u->delivery->tick.loop, webhook, post_done, s);
+        s->poster = s3_poster_open(subscription->delivery->tick.loop, webhook, post_done, s);
     }
     s->is_posting = true;
     s->sequence = change->sequence;
-    s3_poster_send(s->poster, s3_event_json(u->delivery->region, u->feed.bucket, rule, change));
+    s3_poster_send(s->poster, s3_event_json(subscription->delivery->region, subscription->feed.bucket, rule, change));
 }
 
 /* Returns SHOAL_PENDING while the page or a post is outstanding, SHOAL_DONE at the end of the page, or an error. */
@@ -194,9 +197,11 @@ static void page_ready(struct shoal_op *op, void *ctx) {
 
 static void post_done(void *ctx, const char *failure) {
     struct sender *s = ctx;
-    struct destination *d = s->destination;
+    struct destination *destination = s->destination;
     s->is_posting = false;
-    d->delivered += !failure;
+    if (!failure) {
+        destination->delivered++;
+    }
     if (!s->lane) {
         return;
     }
@@ -204,9 +209,9 @@ static void post_done(void *ctx, const char *failure) {
         post_failed(s, failure);
         return;
     }
-    if (d->is_logged_as_failing && s->lane->retry_ms > 0) {
+    if (destination->is_logged_as_failing && s->lane->retry_ms > 0) {
         cli_error("s3: webhook %s: delivering events again", s->lane->webhook);
-        d->is_logged_as_failing = false;
+        destination->is_logged_as_failing = false;
     }
     s->lane->retry_ms = 0;
     s->lane->handled = s->sequence;
@@ -215,9 +220,10 @@ static void post_done(void *ctx, const char *failure) {
 
 static void read_page(struct sender *s) {
     const struct event_lane *lane = s->lane;
-    const struct subscription *u = lane->subscription;
+    const struct subscription *subscription = lane->subscription;
     shoal_op_free(s->op);
-    s->op = follow(shoal_feed_read(u->delivery->shoal, &u->feed, lane->partition, lane->handled), page_ready, s);
+    s->op = follow(shoal_feed_read(subscription->delivery->shoal, &subscription->feed, lane->partition, lane->handled),
+                   page_ready, s);
 }
 
 static void feed_trimmed(struct shoal_op *op, void *ctx) {
@@ -232,25 +238,29 @@ static void feed_trimmed(struct shoal_op *op, void *ctx) {
 }
 
 static void begin_turn(struct sender *s, struct event_lane *lane) {
-    const struct subscription *u = lane->subscription;
+    const struct subscription *subscription = lane->subscription;
     TAILQ_REMOVE(&lane->destination->waiting, lane, link);
     s->lane = lane;
     lane->sender = s;
-    lane->poll_ms = doubled(lane->poll_ms, TICK_MS, POLL_MAX_MS);
+    lane->poll_ms = next_backoff_ms(lane->poll_ms, TICK_MS, POLL_MAX_MS);
+
+    /* The partition can drop the changes that all its webhooks have handled. */
     s->sequence = UINT64_MAX;
-    for (size_t i = lane->partition; i < u->lane_count; i += SHOAL_FEED_PARTITIONS) {
-        s->sequence = MIN(u->lanes[i].handled, s->sequence);
+    for (size_t i = lane->partition; i < subscription->lane_count; i += SHOAL_FEED_PARTITIONS) {
+        s->sequence = MIN(subscription->lanes[i].handled, s->sequence);
     }
-    if (s->sequence > u->trimmed[lane->partition]) {
-        s->op = follow(shoal_feed_trim(u->delivery->shoal, &u->feed, lane->partition, s->sequence), feed_trimmed, s);
+    if (s->sequence > subscription->trimmed[lane->partition]) {
+        s->op =
+            follow(shoal_feed_trim(subscription->delivery->shoal, &subscription->feed, lane->partition, s->sequence),
+                   feed_trimmed, s);
     } else {
         read_page(s);
     }
 }
 
-static void assign_senders(struct destination *d, uint64_t now_ms) {
-    struct event_lane *lane = TAILQ_FIRST(&d->waiting);
-    for (struct sender *s = d->senders; s < d->senders + SENDERS; s++) {
+static void assign_senders(struct destination *destination, uint64_t now_ms) {
+    struct event_lane *lane = TAILQ_FIRST(&destination->waiting);
+    for (struct sender *s = destination->senders; s < destination->senders + SENDERS; s++) {
         while (lane && lane->due_ms > now_ms) {
             lane = TAILQ_NEXT(lane, link);
         }
@@ -265,24 +275,25 @@ static void assign_senders(struct destination *d, uint64_t now_ms) {
 /* ---- starting and stopping feeds -------------------------------------------------------------------------------- */
 
 static void change_done(struct shoal_op *op, void *ctx) {
-    struct subscription *u = ctx;
+    struct subscription *subscription = ctx;
     if (shoal_wait(op) != SHOAL_PENDING) {
         shoal_op_free(op);
-        u->op = NULL;
-        u->due_ms = shoal_now_ms() + RETRY_MIN_MS;
+        subscription->op = NULL;
+        subscription->due_ms = shoal_now_ms() + RETRY_MIN_MS;
     }
 }
 
 static void feed_stopped(struct shoal_op *op, void *ctx) {
-    struct subscription *u = ctx;
+    struct subscription *subscription = ctx;
     if (shoal_wait(op) != 0) {
-        change_done(op, u);
+        change_done(op, subscription);
         return;
     }
     shoal_op_free(op);
-    u->op = follow(shoal_kv_remove(u->delivery->shoal, S3_CONFIG_SPACE, u->row,
-                                   SHOAL_OPTIONS(shoal_write_options, .if_revision = u->feed.serial)),
-                   change_done, u);
+    subscription->op =
+        follow(shoal_kv_remove(subscription->delivery->shoal, S3_CONFIG_SPACE, subscription->row,
+                               SHOAL_OPTIONS(shoal_write_options, .if_revision = subscription->feed.serial)),
+               change_done, subscription);
 }
 
 /* Whether it has no rules, or has delivered the last event of a deleted bucket. */
@@ -309,9 +320,9 @@ static void maintain(struct subscription *subscription) {
 static void tick(uv_timer_t *timer) {
     struct s3_delivery *d = timer->data;
     const uint64_t now_ms = shoal_now_ms();
-    for (struct subscription *u = d->subscriptions; u; u = u->hh.next) {
-        if (!u->op && now_ms >= u->due_ms) {
-            maintain(u);
+    for (struct subscription *subscription = d->subscriptions; subscription; subscription = subscription->hh.next) {
+        if (!subscription->op && now_ms >= subscription->due_ms) {
+            maintain(subscription);
         }
     }
     for (size_t i = 0; i <= d->webhooks->count; i++) {
@@ -376,22 +387,23 @@ static bool read_row(struct subscription *subscription, const struct shoal_key *
 static struct subscription *subscription_new(struct s3_delivery *d, const struct shoal_key *row,
                                              const struct subscription *old) {
     struct http_arena arena = {0};
-    struct subscription *u = http_arena_alloc(&arena, sizeof(*u));
-    *u = (struct subscription){.arena = arena, .delivery = d};
-    if (!read_row(u, row)) {
+    struct subscription *subscription = http_arena_alloc(&arena, sizeof(*subscription));
+    *subscription = (struct subscription){.arena = arena, .delivery = d};
+    if (!read_row(subscription, row)) {
         cli_error("s3: bucket %s: cannot read its notification rules; put them again, or upgrade this gateway",
-                  u->feed.bucket);
-        arena = u->arena;
+                  subscription->feed.bucket);
+        arena = subscription->arena;
         http_arena_release(&arena);
         return NULL;
     }
-    u->lanes = http_arena_alloc(&u->arena, u->rules.count * SHOAL_FEED_PARTITIONS * sizeof(*u->lanes));
-    for (size_t i = 0; i < u->rules.count; i++) {
-        if (!find_lanes(u, u->rules.rules[i].webhook)) {
-            add_lanes(u, u->rules.rules[i].webhook, old);
+    subscription->lanes = http_arena_alloc(&subscription->arena, subscription->rules.count * SHOAL_FEED_PARTITIONS *
+                                                                     sizeof(*subscription->lanes));
+    for (size_t i = 0; i < subscription->rules.count; i++) {
+        if (!find_lanes(subscription, subscription->rules.rules[i].webhook)) {
+            add_lanes(subscription, subscription->rules.rules[i].webhook, old);
         }
     }
-    return u;
+    return subscription;
 }
 
 static void subscription_remove(struct s3_delivery *d, struct subscription *subscription) {
@@ -413,15 +425,15 @@ static void subscription_remove(struct s3_delivery *d, struct subscription *subs
 void s3_delivery_update(struct s3_delivery *d, const struct shoal_key *row) {
     struct subscription *old;
     HASH_FIND_STR(d->subscriptions, row->key, old);
-    struct subscription *u = NULL;
+    struct subscription *subscription = NULL;
     if (row->version > 0) {
-        u = subscription_new(d, row, old);
+        subscription = subscription_new(d, row, old);
     }
     if (old) {
         subscription_remove(d, old);
     }
-    if (u) {
-        HASH_ADD_KEYPTR(hh, d->subscriptions, u->row, strlen(u->row), u);
+    if (subscription) {
+        HASH_ADD_KEYPTR(hh, d->subscriptions, subscription->row, strlen(subscription->row), subscription);
     }
     if (!uv_is_active((uv_handle_t *)&d->tick)) {
         (void)uv_timer_start(&d->tick, tick, TICK_MS, TICK_MS);
@@ -438,9 +450,10 @@ void s3_delivery_clear(struct s3_delivery *d) {
 
 void s3_delivery_write_metrics(const struct s3_delivery *d, struct prometheus *prometheus) {
     uint64_t backlog = 0;
-    for (const struct subscription *u = d->subscriptions; u; u = u->hh.next) {
+    for (const struct subscription *subscription = d->subscriptions; subscription;
+         subscription = subscription->hh.next) {
         for (size_t i = 0; i < SHOAL_FEED_PARTITIONS; i++) {
-            backlog += u->counts[i];
+            backlog += subscription->counts[i];
         }
     }
     prometheus_family(prometheus, "shoal_s3_event_backlog", "gauge", "Changes that wait for delivery by this gateway.");
@@ -483,10 +496,12 @@ static void timer_closed(uv_handle_t *handle) {
 
 void s3_delivery_close(struct s3_delivery *d) {
     s3_delivery_clear(d);
-    for (size_t i = 0; i < d->webhooks->count * SENDERS; i++) {
-        struct s3_poster *poster = d->destinations[i / SENDERS].senders[i % SENDERS].poster;
-        if (poster) {
-            s3_poster_close(poster);
+    for (size_t i = 0; i < d->webhooks->count; i++) {
+        for (size_t k = 0; k < SENDERS; k++) {
+            struct s3_poster *poster = d->destinations[i].senders[k].poster;
+            if (poster) {
+                s3_poster_close(poster);
+            }
         }
     }
     uv_close((uv_handle_t *)&d->tick, timer_closed);

@@ -1,3 +1,4 @@
+/* Writes the body of an event in MinIO's format. */
 #include "cli/gateways/s3/events/event_json.h"
 
 #include <ctype.h>
@@ -70,6 +71,7 @@ static void put_content(struct json_writer *writer, struct http_arena *arena, co
         }
     }
     json_close(writer);
+
     if (!type) {
         type = "binary/octet-stream";
     }
@@ -81,48 +83,52 @@ static void put_content(struct json_writer *writer, struct http_arena *arena, co
 static void put_record(struct json_writer *writer, struct http_arena *arena, const char *bucket, const char *rule_id,
                        const struct shoal_change *change) {
     const struct shoal_file *file = change->file;
-    struct s3_object o;
+    struct s3_object object;
     char time[HTTP_DATE_SIZE];
-    const bool has_content = change->kind <= SHOAL_CHANGE_COMPLETED && s3_object_decode(arena, file, &o) == 0;
+    const bool has_content = change->kind <= SHOAL_CHANGE_COMPLETED && s3_object_decode(arena, file, &object) == 0;
     http_format_iso_date(change->time_ms, time);
     JSON_PUT(writer, json_text("eventTime", time), json_text("eventName", s3_event_name(change->kind)));
-    JSON_PUT_OBJECT(writer, "userIdentity", json_text("principalId", has_content ? o.summary.owner : ""));
+    JSON_PUT_OBJECT(writer, "userIdentity", json_text("principalId", has_content ? object.summary.owner : ""));
     JSON_PUT_OBJECT(writer, "requestParameters", json_text("sourceIPAddress", ""));
     JSON_PUT_OBJECT(writer, "responseElements", json_text("x-amz-request-id", ""), json_text("x-amz-id-2", ""));
     JSON_PUT_OBJECT(writer, "source", json_text("host", ""), json_text("port", ""), json_text("userAgent", ""));
+
     json_open_object(writer, "s3");
     JSON_PUT(writer, json_text("s3SchemaVersion", "1.0"), json_text("configurationId", rule_id));
     json_open_object(writer, "bucket");
     JSON_PUT(writer, json_text("name", bucket), json_text("arn", http_arena_printf(arena, "arn:aws:s3:::%s", bucket)));
     JSON_PUT_OBJECT(writer, "ownerIdentity", json_text("principalId", ""));
     json_close(writer);
+
     json_open_object(writer, "object");
     JSON_PUT(writer, json_text("key", encode_key(arena, file->key)),
              json_if(file->is_versioned, json_hex("versionId", file->version.bytes, sizeof(file->version.bytes))),
              json_text("sequencer", http_arena_printf(arena, "%016" PRIX64, change->sequence)));
     if (has_content) {
-        put_content(writer, arena, file, &o);
+        put_content(writer, arena, file, &object);
     }
 }
 
 char *s3_event_json(const char *region, const char *bucket, const struct s3_event_rule *rule,
                     const struct shoal_change *change) {
-    struct http_arena a = {0};
+    struct http_arena arena = {0};
     char *text = NULL;
     size_t size = 0;
     FILE *out = open_memstream(&text, &size);
     CHECK(out);
-    struct json_writer w = json_begin_object(out);
-    JSON_PUT(&w, json_text("EventName", s3_event_name(change->kind)),
-             json_text("Key", http_arena_printf(&a, "%s/%s", bucket, change->file->key)));
-    json_open_array(&w, "Records");
-    json_open_object(&w, NULL);
-    JSON_PUT(&w, json_text("eventVersion", "2.0"), json_text("eventSource", "minio:s3"),
+
+    struct json_writer writer = json_begin_object(out);
+    JSON_PUT(&writer, json_text("EventName", s3_event_name(change->kind)),
+             json_text("Key", http_arena_printf(&arena, "%s/%s", bucket, change->file->key)));
+    json_open_array(&writer, "Records");
+    json_open_object(&writer, NULL);
+    JSON_PUT(&writer, json_text("eventVersion", "2.0"), json_text("eventSource", "minio:s3"),
              json_text("awsRegion", region));
-    put_record(&w, &a, bucket, rule->id, change);
-    json_end(&w);
+    put_record(&writer, &arena, bucket, rule->id, change);
+    json_end(&writer);
+
     const bool written = !ferror(out);
     CHECK(fclose(out) == 0 && written);
-    http_arena_release(&a);
+    http_arena_release(&arena);
     return text;
 }

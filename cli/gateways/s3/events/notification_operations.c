@@ -122,13 +122,20 @@ static bool check_rules(struct s3_request *r, const struct s3_event_rules *rules
     return true;
 }
 
-static bool normalize(struct s3_request *r, const struct s3_element *root, const char **ret_document,
-                      struct s3_refusal *why) {
-    struct s3_xml x;
-    s3_xml_init(&x, S3_NOTIFY_ROOT);
-    s3_copy_children(&x, root);
-    *ret_document = s3_finish_document(&r->arena, &x, S3_NOTIFY_ROOT, why);
-    return *ret_document != NULL;
+static bool read_rules(struct s3_request *r, const struct s3_element *root, struct rules_change *c,
+                       struct s3_refusal *why) {
+    if (!s3_event_rules_parse(&r->arena, root, &c->rules, why)) {
+        return false;
+    }
+    if (!check_rules(r, &c->rules, why)) {
+        return false;
+    }
+
+    struct s3_xml xml;
+    s3_xml_init(&xml, S3_NOTIFY_ROOT);
+    s3_copy_children(&xml, root);
+    c->document = s3_finish_document(&r->arena, &xml, S3_NOTIFY_ROOT, why);
+    return c->document != NULL;
 }
 
 void s3_put_bucket_notification(struct s3_request *r) {
@@ -139,8 +146,7 @@ void s3_put_bucket_notification(struct s3_request *r) {
         return;
     }
     c->feed = (struct shoal_feed){.bucket = r->bucket, .created_ms = r->settings->record.created_ms};
-    if (!s3_event_rules_parse(&r->arena, root, &c->rules, &why) || !check_rules(r, &c->rules, &why) ||
-        !normalize(r, root, &c->document, &why)) {
+    if (!read_rules(r, root, c, &why)) {
         s3_fail_as(r, &why);
     } else if (c->rules.count > 0) {
         probe_layout(r);

@@ -1,3 +1,4 @@
+/* Elects one gateway, which watches the notification rules and delivers the events. */
 #include "cli/gateways/s3/events/notifier.h"
 
 #include <stdlib.h>

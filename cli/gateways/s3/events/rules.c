@@ -1,3 +1,4 @@
+/* Parses notification rules, and matches changes against them. */
 #include "cli/gateways/s3/events/rules.h"
 
 #include <string.h>
@@ -6,9 +7,11 @@
 #include "crypto/check.h"
 
 #define EVENT_RULES_MAX 100
-#define ARN_FIELDS 6 /* arn:PARTITION:sqs:REGION:NAME:webhook */
 #define KIND(name) (1u << SHOAL_CHANGE_##name)
 #define REPORTED_AS_PUT (KIND(MARKED) << 1) /* no change has this kind */
+
+/* arn:PARTITION:sqs:REGION:NAME:webhook */
+enum { ARN_SCHEME, ARN_PARTITION, ARN_SERVICE, ARN_REGION, ARN_NAME, ARN_TYPE, ARN_FIELDS };
 
 /* The first rows are in the order of enum shoal_change_kind. */
 static const struct event_type {
@@ -85,6 +88,11 @@ static bool read_filter(const struct s3_element *filter, struct s3_event_rule *r
 }
 
 /* Any partition and region are accepted, so the ARNs of MinIO stay valid. */
+static bool names_webhook(const char *const fields[ARN_FIELDS]) {
+    return strcmp(fields[ARN_SCHEME], "arn") == 0 && strcmp(fields[ARN_SERVICE], "sqs") == 0 &&
+           strcmp(fields[ARN_TYPE], "webhook") == 0;
+}
+
 static bool read_arn(struct http_arena *arena, const char *arn, struct s3_event_rule *rule, struct s3_refusal *why) {
     char *rest = http_arena_copy(arena, arn, strlen(arn));
     const char *fields[ARN_FIELDS];
@@ -92,12 +100,11 @@ static bool read_arn(struct http_arena *arena, const char *arn, struct s3_event_
     while (rest && count < ARN_FIELDS) {
         fields[count++] = strsep(&rest, ":");
     }
-    if (rest || count < ARN_FIELDS || strcmp(fields[0], "arn") != 0 || strcmp(fields[2], "sqs") != 0 ||
-        strcmp(fields[5], "webhook") != 0) {
+    if (rest || count < ARN_FIELDS || !names_webhook(fields)) {
         return s3_refuse(why, S3_InvalidArgument,
                          "The queue must be arn:shoal:sqs::NAME:webhook, with a name from 'shoal s3 --webhook'.");
     }
-    rule->webhook = fields[4];
+    rule->webhook = fields[ARN_NAME];
     return true;
 }
 
@@ -114,6 +121,7 @@ bool s3_event_rules_parse(struct http_arena *arena, const struct s3_element *roo
     if (count > EVENT_RULES_MAX) {
         return s3_refuse(why, S3_InvalidArgument, "A bucket has at most %d notification rules.", EVENT_RULES_MAX);
     }
+
     *out = (struct s3_event_rules){0};
     if (count > 0) {
         out->rules = http_arena_alloc(arena, count * sizeof(*out->rules));
@@ -138,15 +146,19 @@ bool s3_event_rules_parse(struct http_arena *arena, const struct s3_element *roo
     return true;
 }
 
+static bool passes_filter(const struct s3_event_rule *rule, const char *key) {
+    const size_t size = strlen(key), suffix_size = strlen(rule->suffix);
+    const bool has_suffix = suffix_size <= size && strcmp(key + size - suffix_size, rule->suffix) == 0;
+    return has_suffix && http_starts_with(key, rule->prefix);
+}
+
 const struct s3_event_rule *s3_event_rules_match(const struct s3_event_rules *rules, const char *webhook,
                                                  const struct shoal_change *change) {
-    const char *key = change->file->key;
-    const size_t size = strlen(key);
     for (size_t i = 0; i < rules->count; i++) {
-        const struct s3_event_rule *r = &rules->rules[i];
-        if ((r->kinds >> change->kind & 1) && strcmp(r->webhook, webhook) == 0 && http_starts_with(key, r->prefix) &&
-            strlen(r->suffix) <= size && strcmp(key + size - strlen(r->suffix), r->suffix) == 0) {
-            return r;
+        const struct s3_event_rule *rule = &rules->rules[i];
+        const bool has_kind = (rule->kinds & 1U << change->kind) != 0;
+        if (has_kind && strcmp(rule->webhook, webhook) == 0 && passes_filter(rule, change->file->key)) {
+            return rule;
         }
     }
     return NULL;

@@ -1,3 +1,4 @@
+/* The options of webhooks, and their posts. Each post runs libcurl on a thread of its own. */
 #include "cli/gateways/s3/events/webhook.h"
 
 #include <stdatomic.h>
@@ -35,6 +36,7 @@ static int read_named(const struct cli_value *v, bool is_url) {
         return cli_refuse(v->args, "--%s needs %s, with a name of at most %d letters, digits, '.', '-' and '_'",
                           v->option->name, v->option->argument, S3_WEBHOOK_NAME_MAX);
     }
+
     memcpy(named.name, v->text, size);
     const struct s3_webhook *known = s3_webhook_find(all, named.name);
     size_t index = all->count;
@@ -47,6 +49,7 @@ static int read_named(const struct cli_value *v, bool is_url) {
     if (!known) {
         all->list[all->count++] = named;
     }
+
     const char *value = v->text + size + 1;
     if (is_url) {
         all->list[index].url = value;
@@ -173,6 +176,7 @@ static void post(void *arg) {
         rc = p->curl.easy_getinfo(p->request, CURLINFO_RESPONSE_CODE, &status);
     }
     explicit_bzero(header, sizeof(header));
+
     if (cause) {
         (void)snprintf(p->failure, sizeof(p->failure), "cannot read the token's file: %s", cause);
     } else if (rc != CURLE_OK) {
@@ -217,7 +221,9 @@ void s3_poster_interrupt(struct s3_poster *p) {
 
 struct s3_poster *s3_poster_open(uv_loop_t *loop, const struct s3_webhook *webhook, s3_post_done *done, void *ctx) {
     struct s3_poster *p = calloc(1, sizeof(*p));
-    CHECK(p && libcurl_load(&p->curl, p->failure) && uv_async_init(loop, &p->finished, post_finished) == 0);
+    CHECK(p);
+    CHECK(libcurl_load(&p->curl, p->failure));
+    CHECK(uv_async_init(loop, &p->finished, post_finished) == 0);
     p->finished.data = p;
     p->webhook = webhook;
     p->done = done;

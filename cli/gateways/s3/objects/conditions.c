@@ -1,3 +1,4 @@
+/* Evaluates the preconditions of a read in the order of RFC 9110 §13.2.2. */
 #include "cli/gateways/s3/objects/conditions.h"
 
 #include <string.h>

@@ -40,18 +40,18 @@ static bool is_part(const struct s3_copy *c) {
 
 static void respond(struct s3_request *r, struct shoal_op *op) {
     const struct s3_copy *c = r->state;
-    const struct s3_object *o = &c->target.object;
+    const struct s3_object *target = &c->target.object;
     s3_target_stored(r, op);
     s3_add_version_header(r, "x-amz-copy-source-version-id", c->from.bucket, &c->source->version,
                           c->source->is_versioned);
     struct s3_xml *x = s3_begin_xml(r, is_part(c) ? "CopyPartResult" : "CopyObjectResult");
-    s3_xml_date(x, "LastModified", o->modified_ms);
-    s3_xml_etag(x, &o->summary);
+    s3_xml_date(x, "LastModified", target->modified_ms);
+    s3_xml_etag(x, &target->summary);
     if (!is_part(c) || c->requested.summary.checksum.algorithm != S3_NO_CHECKSUM) {
-        s3_xml_checksum(r, x, &o->summary);
+        s3_xml_checksum(r, x, &target->summary);
     }
-    if (!is_part(c) && o->summary.checksum.algorithm != S3_NO_CHECKSUM) {
-        s3_xml_text(x, "ChecksumType", s3_checksum_type(&o->summary));
+    if (!is_part(c) && target->summary.checksum.algorithm != S3_NO_CHECKSUM) {
+        s3_xml_text(x, "ChecksumType", s3_checksum_type(&target->summary));
     }
     s3_send_xml(r, 200);
 }
@@ -191,6 +191,7 @@ static void read_source(struct s3_request *r, struct s3_copy *c, enum s3_algorit
         s3_failf(r, S3_InvalidRequest, "This copy can have at most 5 GiB; copy ranges with UploadPartCopy.");
         return;
     }
+
     c->rewrites = c->target.cipher || c->source_cipher;
     c->is_read = false;
     s3_hash_init(&c->md5, S3_MD5);
@@ -201,6 +202,7 @@ static void read_source(struct s3_request *r, struct s3_copy *c, enum s3_algorit
     if (!s3_target_encode_provisional(r, &c->target)) {
         return;
     }
+
     if (c->rewrites) {
         s3_writer_start(&c->writer, r, &c->target.options, c->target.cipher, c->range.length);
         s3_follow(r, c->writer.op, streams_advanced);
@@ -213,37 +215,38 @@ static void read_source(struct s3_request *r, struct s3_copy *c, enum s3_algorit
 
 /* The target has the same stored bytes as the source, so it takes the description of those bytes. */
 static void inherit_content(struct s3_copy *c) {
-    struct s3_object *o = &c->target.object;
-    o->summary = c->source->summary;
-    memcpy(o->summary.owner, c->requested.summary.owner, sizeof(o->summary.owner));
-    o->encryption = c->source->encryption;
-    o->part_table = c->source->part_table;
-    o->part_table_size = c->source->part_table_size;
+    struct s3_object *target = &c->target.object;
+    target->summary = c->source->summary;
+    memcpy(target->summary.owner, c->requested.summary.owner, sizeof(target->summary.owner));
+    target->encryption = c->source->encryption;
+    target->part_table = c->source->part_table;
+    target->part_table_size = c->source->part_table_size;
     c->target.cipher = c->source_cipher;
 }
 
 static void copy_whole(struct s3_request *r, struct s3_copy *c) {
     const struct s3_object *source = c->source;
-    struct s3_object *o = &c->target.object;
-    enum s3_algorithm algorithm = o->summary.checksum.algorithm;
+    struct s3_object *target = &c->target.object;
+    enum s3_algorithm algorithm = target->summary.checksum.algorithm;
     if (!c->replaces_metadata) {
-        s3_inherit_metadata(r, o, source);
+        s3_inherit_metadata(r, target, source);
     }
     if (!c->replaces_tags) {
-        o->tags = source->tags;
-        o->tag_count = source->tag_count;
-        if (!s3_target_is_allowed(r, o)) {
+        target->tags = source->tags;
+        target->tag_count = source->tag_count;
+        if (!s3_target_is_allowed(r, target)) {
             return;
         }
     }
-    if (!c->replaces_tags && o->tag_count > 0 && !s3_allows_object(r, &c->from, S3_GET_OBJECT_TAGGING, source)) {
+    if (!c->replaces_tags && target->tag_count > 0 && !s3_allows_object(r, &c->from, S3_GET_OBJECT_TAGGING, source)) {
         s3_failf(r, S3_AccessDenied, "Copying the tags needs the right to read them; set x-amz-tagging-directive.");
         return;
     }
     if (algorithm == S3_NO_CHECKSUM) {
         algorithm = source->summary.checksum.algorithm;
     }
-    bool keeps_encryption = s3_copy_keeps_key(r) && s3_has_master_key(o) == s3_has_master_key(source);
+
+    bool keeps_encryption = s3_copy_keeps_key(r) && s3_has_master_key(target) == s3_has_master_key(source);
     if (keeps_encryption && algorithm == source->summary.checksum.algorithm) {
         inherit_content(c);
         compose_target(r);
@@ -277,8 +280,10 @@ static void copy_part(struct s3_request *r, struct s3_copy *c) {
     if (!select_range(r, c)) {
         return;
     }
-    if (c->range.length == source->size && source->part_count == 0 && !c->source_cipher && !c->target.cipher &&
-        (algorithm == S3_NO_CHECKSUM || algorithm == source->checksum.algorithm)) {
+    const bool has_md5 = c->range.length == source->size && source->part_count == 0;
+    const bool has_checksum = algorithm == S3_NO_CHECKSUM || algorithm == source->checksum.algorithm;
+    const bool is_plain = !c->source_cipher && !c->target.cipher;
+    if (has_md5 && has_checksum && is_plain) {
         s3_target_set_content(&c->target, source->size, source->md5, &source->checksum);
         compose_target(r);
     } else {
@@ -292,8 +297,10 @@ static void source_found(struct s3_request *r, struct s3_object *object) {
     c->range = (struct http_range){0, object->summary.size};
     c->target.object = c->requested;
     c->target.cipher = c->requested_cipher;
-    if (!s3_cipher_unlock(r, object, true, &c->source_cipher) ||
-        s3_check_read_conditions(r, object, true) != S3_PROCEED) {
+    if (!s3_cipher_unlock(r, object, true, &c->source_cipher)) {
+        return;
+    }
+    if (s3_check_read_conditions(r, object, true) != S3_PROCEED) {
         return;
     }
     s3_cipher_mask_checksum(c->source_cipher, &object->summary);
@@ -338,6 +345,7 @@ static bool parse_source(struct s3_request *r, struct s3_address *out) {
     if (name && name[0] == '/') {
         name++;
     }
+
     const char *slash = NULL;
     if (name) {
         slash = strchr(name, '/');
@@ -365,9 +373,11 @@ static bool parse_directive(struct s3_request *r, const char *header, bool *ret_
 }
 
 static bool changes_nothing(const struct s3_request *r, const struct s3_copy *c) {
-    return strcmp(c->from.name, r->name) == 0 && !c->from.has_version && !c->replaces_metadata && !c->replaces_tags &&
-           s3_copy_keeps_key(r) && !s3_has_master_key(&c->target.object) && !s3_header(r, "x-amz-storage-class") &&
-           !s3_header(r, "x-amz-checksum-algorithm") && !s3_header(r, S3_REDIRECT_HEADER);
+    const bool is_onto_itself = strcmp(c->from.name, r->name) == 0 && !c->from.has_version;
+    const bool changes_attributes = c->replaces_metadata || c->replaces_tags || s3_header(r, S3_REDIRECT_HEADER);
+    const bool changes_key = !s3_copy_keeps_key(r) || s3_has_master_key(&c->target.object);
+    const bool changes_storage = s3_header(r, "x-amz-storage-class") || s3_header(r, "x-amz-checksum-algorithm");
+    return is_onto_itself && !changes_attributes && !changes_key && !changes_storage;
 }
 
 void s3_copy_object(struct s3_request *r) {
@@ -387,6 +397,7 @@ void s3_copy_object(struct s3_request *r) {
     if (!s3_algorithm_of_request(r, &c->target.object.summary.checksum.algorithm)) {
         return;
     }
+
     if (changes_nothing(r, c)) {
         s3_failf(r, S3_InvalidRequest,
                  "A copy of an object onto itself must change something; set x-amz-metadata-directive to REPLACE.");

@@ -294,6 +294,7 @@ void s3_delete_objects(struct s3_request *r) {
         s3_failf(r, S3_MalformedXML, "Delete needs 1 to %d Object elements.", KEYS_MAX);
         return;
     }
+
     struct s3_deletion *d = b->deletions = s3_alloc(r, b->count * sizeof(*d));
     for (const struct s3_element *e = first; e; e = s3_xml_next(e)) {
         *d++ = (struct s3_deletion){.key = s3_xml_child_text(e, "Key"),
@@ -302,6 +303,7 @@ void s3_delete_objects(struct s3_request *r) {
                                     .size = optional_text(e, "Size"),
                                     .modified = optional_text(e, "LastModifiedTime")};
     }
+
     if (quiet && (strcmp(quiet, "true") == 0 || strcmp(quiet, "1") == 0)) {
         b->respond = respond_with_errors;
     } else {

@@ -1,3 +1,4 @@
+/* Chooses, checks and unwraps the key of an object for SSE-C and SSE-S3. */
 #include "cli/gateways/s3/objects/encryption.h"
 
 #include <sodium.h>
@@ -58,6 +59,7 @@ static bool read_key(struct s3_request *r, bool is_source, uint8_t out[S3_KEY_SI
         s3_failf(r, S3_InvalidArgument, "%skey must be the base64 of 32 bytes.", prefix);
         return false;
     }
+
     s3_hash_bytes(S3_MD5, out, S3_KEY_SIZE, digest);
     http_base64(digest, sizeof(digest), expected);
     if (strcmp(md5, expected) != 0) {
@@ -180,6 +182,7 @@ bool s3_cipher_create(struct s3_request *r, struct s3_object *object, struct s3_
     if (!object->summary.encrypted) {
         return true;
     }
+
     if (choose_key(r, object, key)) {
         randombytes_buf(object->encryption.salt, sizeof(object->encryption.salt));
         sse_set_check(key, &object->encryption);
@@ -201,6 +204,7 @@ bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *object, bool
     } else {
         subject = "object";
     }
+
     uint8_t key[S3_KEY_SIZE], check[S3_SHA256_SIZE];
     *ret_cipher = NULL;
     if (has_key(r, is_source) && !s3_needs_customer_key(object)) {

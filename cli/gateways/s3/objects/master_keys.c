@@ -1,3 +1,4 @@
+/* Loads the master keys of SSE-S3, and wraps the keys of objects with them. */
 #include "cli/gateways/s3/objects/master_keys.h"
 
 #include <sodium.h>

@@ -54,18 +54,25 @@ bool s3_read_limit(struct s3_request *r, const char *name, const char *text, uin
 static void upload_read(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_target *t = r->state;
     const struct s3_object *upload = s3_take_upload(r, op, status);
-    if (upload && s3_cipher_unlock(r, upload, false, &t->cipher)) {
-        t->object = (struct s3_object){.summary.checksum.algorithm = upload->summary.checksum.algorithm,
-                                       .summary.encrypted = upload->summary.encrypted,
-                                       .encryption = upload->encryption};
-        t->next(r);
+    if (!upload) {
+        return;
     }
+    if (!s3_cipher_unlock(r, upload, false, &t->cipher)) {
+        return;
+    }
+    t->object = (struct s3_object){.summary.checksum.algorithm = upload->summary.checksum.algorithm,
+                                   .summary.encrypted = upload->summary.encrypted,
+                                   .encryption = upload->encryption};
+    t->next(r);
 }
 
 void s3_target_from_upload(struct s3_request *r, s3_step *next) {
     struct s3_target *t = r->state;
     t->next = next;
-    if (s3_part_number_of_request(r, &t->options.part) && s3_upload_id_of_request(r, &t->options.upload)) {
+    if (!s3_part_number_of_request(r, &t->options.part)) {
+        return;
+    }
+    if (s3_upload_id_of_request(r, &t->options.upload)) {
         s3_await(r, shoal_upload_stat(r->shoal, r->name, &t->options.upload, 0), upload_read);
     }
 }
@@ -121,11 +128,13 @@ static void upload_begun(struct s3_request *r, struct shoal_op *op, int status) 
         s3_fail_op(r, op, rc);
         return;
     }
+
     s3_add_encryption_headers(r, o);
     if (summary->checksum.algorithm != S3_NO_CHECKSUM) {
         s3_add_header(r, "x-amz-checksum-algorithm", s3_algorithm_info(summary->checksum.algorithm)->name);
         s3_add_header(r, "x-amz-checksum-type", s3_checksum_type(summary));
     }
+
     s3_version_id_text(&file->version, true, id);
     struct s3_xml *x = s3_begin_xml(r, "InitiateMultipartUploadResult");
     s3_xml_text(x, "Bucket", r->bucket);

@@ -68,22 +68,30 @@ static bool unlock(struct s3_request *r, struct s3_target *t) {
 
 /* ---- a repeated request ----------------------------------------------------------------------------------------- */
 
+/* Decodes the file into the target, and returns whether this upload and these parts have produced it. */
+static bool take_own_object(struct s3_request *r, struct s3_completion *c, const struct shoal_file *file) {
+    struct s3_object *object = &c->target.object;
+    uint8_t md5[S3_MD5_SIZE];
+    if (s3_object_decode(&r->arena, file, object) != 0) {
+        return false;
+    }
+    compute_etag(c, md5);
+    return memcmp(&object->upload, &c->upload, sizeof(c->upload)) == 0 &&
+           memcmp(object->summary.md5, md5, sizeof(md5)) == 0;
+}
+
 /* A client that has missed the response retries. That succeeds as long as the upload's object is the current one. */
 static void current_object_read(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_completion *c = r->state;
-    struct s3_object *o = &c->target.object;
+    struct s3_object *object = &c->target.object;
     const struct shoal_file *file = NULL;
-    uint8_t md5[S3_MD5_SIZE];
     int rc = s3_file_result(op, status, &file);
-    compute_etag(c, md5);
     if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
         s3_fail_op(r, op, rc);
-    } else if (rc != 0 || s3_object_decode(&r->arena, file, o) != 0 ||
-               memcmp(&o->upload, &c->upload, sizeof(c->upload)) != 0 ||
-               memcmp(o->summary.md5, md5, sizeof(md5)) != 0) {
+    } else if (rc != 0 || !take_own_object(r, c, file)) {
         s3_fail(r, S3_NoSuchUpload);
     } else if (unlock(r, &c->target)) {
-        s3_cipher_mask_checksum(c->target.cipher, &o->summary);
+        s3_cipher_mask_checksum(c->target.cipher, &object->summary);
         respond(r, op);
     }
 }
@@ -189,6 +197,7 @@ static bool set_checksum(struct s3_request *r, struct s3_completion *c) {
     if (!combine_checksums(r, c, summary)) {
         return false;
     }
+
     const char *actual = s3_checksum_text(&r->arena, summary);
     size_t size = strcspn(actual, "-");
     if (claimed && strcmp(claimed, actual) != 0 && (strlen(claimed) != size || strncmp(claimed, actual, size) != 0)) {
@@ -221,14 +230,19 @@ static bool set_size(struct s3_request *r, struct s3_completion *c) {
 }
 
 static void describe_object(struct s3_request *r, struct s3_completion *c) {
-    struct s3_object *o = &c->target.object;
-    o->upload = c->upload;
-    o->summary.part_count = (uint32_t)c->count;
-    compute_etag(c, o->summary.md5);
-    if (!set_size(r, c) || !set_checksum(r, c)) {
+    struct s3_object *object = &c->target.object;
+    object->upload = c->upload;
+    object->summary.part_count = (uint32_t)c->count;
+    compute_etag(c, object->summary.md5);
+    if (!set_size(r, c)) {
         return;
     }
-    if (!s3_part_table_encode(&r->arena, c->parts, c->count, o) && o->summary.encrypted) {
+    if (!set_checksum(r, c)) {
+        return;
+    }
+
+    const bool table_fits = s3_part_table_encode(&r->arena, c->parts, c->count, object);
+    if (!table_fits && object->summary.encrypted) {
         s3_failf(r, S3_InvalidRequest, "An encrypted upload can change its part size at most 500 times.");
     } else if (s3_target_encode(r, &c->target)) {
         s3_target_check_conditions(r, commit);
@@ -254,15 +268,23 @@ static bool has_listed_checksums(const struct s3_element *element, const struct 
 static bool match_part(struct s3_completion *c, const struct shoal_file *file) {
     struct s3_chosen_part *chosen = &c->chosen[c->matched];
     struct s3_summary stored;
-    if (file->part != c->parts[c->matched].number || s3_summary_decode(file, &stored) != 0 || !chosen->has_md5 ||
-        memcmp(stored.md5, chosen->md5, sizeof(stored.md5)) != 0 ||
-        !s3_cipher_accepts_part(c->target.cipher, &stored)) {
+    if (file->part != c->parts[c->matched].number) {
+        return false;
+    }
+    if (s3_summary_decode(file, &stored) != 0) {
+        return false;
+    }
+    if (!chosen->has_md5 || memcmp(stored.md5, chosen->md5, sizeof(stored.md5)) != 0) {
+        return false;
+    }
+    if (!s3_cipher_accepts_part(c->target.cipher, &stored)) {
         return false;
     }
     s3_cipher_mask_checksum(c->target.cipher, &stored);
     if ((c->target.cipher || !stored.encrypted) && !has_listed_checksums(chosen->element, &stored.checksum)) {
         return false;
     }
+
     chosen->checksum = stored.checksum;
     c->parts[c->matched].size = stored.size;
     c->pieces[c->matched++] =
@@ -335,7 +357,7 @@ static bool parse_part(struct s3_request *r, struct s3_completion *c, const stru
     const char *text = s3_xml_child_text(element, "PartNumber"), *etag = s3_xml_child_text(element, "ETag");
     struct s3_chosen_part *chosen = &c->chosen[c->count];
     uint64_t number = 0;
-    if (!text || !etag || !http_parse_number(text + (text[0] == '-'), &number)) {
+    if (!text || !etag || !http_parse_number(text[0] == '-' ? text + 1 : text, &number)) {
         s3_failf(r, S3_MalformedXML, "A Part needs a PartNumber and an ETag.");
     } else if (text[0] == '-' || number < 1 || number > S3_PARTS_MAX) {
         s3_failf(r, S3_InvalidArgument, "A part number must be from 1 to %d.", S3_PARTS_MAX);
@@ -361,6 +383,7 @@ static bool parse_parts(struct s3_request *r, struct s3_completion *c) {
         s3_failf(r, S3_MalformedXML, "CompleteMultipartUpload needs 1 to %d Part elements.", S3_PARTS_MAX);
         return false;
     }
+
     c->chosen = s3_alloc(r, count * sizeof(*c->chosen));
     c->parts = s3_alloc(r, count * sizeof(*c->parts));
     c->pieces = s3_alloc(r, count * sizeof(*c->pieces));

@@ -80,6 +80,7 @@ static void upload_read(struct s3_request *r, struct shoal_op *op, int status) {
     if (has_key && !s3_cipher_unlock(r, upload, false, &l->cipher)) {
         return;
     }
+
     l->xml = s3_begin_xml(r, "ListPartsResult");
     s3_xml_text(l->xml, "Bucket", r->bucket);
     s3_xml_text(l->xml, "Key", r->key);
@@ -137,6 +138,7 @@ static int write_upload(struct s3_request *r, struct s3_upload_listing *l, const
         l->folders[l->folder_count++] = l->last_key;
         return 0;
     }
+
     TRY(s3_summary_decode(file, &upload));
     s3_version_id_text(&file->version, true, l->last_id);
     s3_xml_open(l->xml, "Upload");
@@ -188,19 +190,26 @@ void s3_list_multipart_uploads(struct s3_request *r) {
     l->encodes_keys = encoding != NULL;
     if (encoding && strcmp(encoding, "url") != 0) {
         s3_failf(r, S3_InvalidArgument, "encoding-type must be url.");
-    } else if (key_marker[0] && id_marker[0] && !s3_version_id_parse(id_marker, &o.after_version)) {
-        s3_failf(r, S3_InvalidArgument, "upload-id-marker is not the id of an upload.");
-    } else if (s3_read_limit(r, "max-uploads", s3_query(r, "max-uploads"), PAGE_MAX, &l->page_size)) {
-        l->xml = s3_begin_xml(r, "ListMultipartUploadsResult");
-        s3_xml_text(l->xml, "Bucket", r->bucket);
-        write_key(r, "KeyMarker", key_marker);
-        s3_xml_text(l->xml, "UploadIdMarker", id_marker);
-        write_key(r, "Prefix", s3_query(r, "prefix"));
-        write_key(r, "Delimiter", o.delimiter);
-        s3_xml_number(l->xml, "MaxUploads", l->page_size);
-        s3_xml_text(l->xml, "EncodingType", encoding);
-        o.after = key_marker[0] ? key_marker : NULL;
-        o.page_size = l->page_size + 1;
-        s3_follow(r, shoal_list(r->shoal, s3_printf(r, "%s/%s", r->bucket, prefix), &o), uploads_arrived);
+        return;
     }
+    if (key_marker[0] && id_marker[0] && !s3_version_id_parse(id_marker, &o.after_version)) {
+        s3_failf(r, S3_InvalidArgument, "upload-id-marker is not the id of an upload.");
+        return;
+    }
+    if (!s3_read_limit(r, "max-uploads", s3_query(r, "max-uploads"), PAGE_MAX, &l->page_size)) {
+        return;
+    }
+
+    l->xml = s3_begin_xml(r, "ListMultipartUploadsResult");
+    s3_xml_text(l->xml, "Bucket", r->bucket);
+    write_key(r, "KeyMarker", key_marker);
+    s3_xml_text(l->xml, "UploadIdMarker", id_marker);
+    write_key(r, "Prefix", s3_query(r, "prefix"));
+    write_key(r, "Delimiter", o.delimiter);
+    s3_xml_number(l->xml, "MaxUploads", l->page_size);
+    s3_xml_text(l->xml, "EncodingType", encoding);
+
+    o.after = key_marker[0] ? key_marker : NULL;
+    o.page_size = l->page_size + 1;
+    s3_follow(r, shoal_list(r->shoal, s3_printf(r, "%s/%s", r->bucket, prefix), &o), uploads_arrived);
 }

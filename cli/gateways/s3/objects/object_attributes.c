@@ -84,6 +84,7 @@ static void send_attributes(struct s3_request *r, struct s3_object *object) {
         return;
     }
     s3_cipher_mask_checksum(cipher, &object->summary);
+
     s3_add_date_header(r, object);
     s3_add_version_header(r, "x-amz-version-id", r->settings, &object->version, object->is_versioned);
     struct s3_xml *x = s3_begin_xml(r, "GetObjectAttributesResponse");

@@ -1,3 +1,4 @@
+/* Converts the metadata of an object from and to headers. */
 #include "cli/gateways/s3/objects/object_headers.h"
 
 #include <string.h>
@@ -145,12 +146,12 @@ static uint64_t open_user_pairs(const struct s3_object *object, struct cbor_read
  * recognized by an ETag with the suffix -1 that no multipart upload has produced. */
 static const char *header_of_commands(struct s3_request *r, const struct s3_object *object, const char *name) {
     static const struct shoal_version no_upload;
-    struct cbor_reader c;
+    struct cbor_reader reader;
     struct http_pair pair;
     if (object->summary.part_count != 1 || memcmp(&object->upload, &no_upload, sizeof(no_upload)) != 0) {
         return NULL;
     }
-    for (uint64_t left = open_user_pairs(object, &c); next_user_pair(r, object, &c, &left, &pair);) {
+    for (uint64_t left = open_user_pairs(object, &reader); next_user_pair(r, object, &reader, &left, &pair);) {
         if (strcasecmp(pair.name, name) == 0 && pair.value[0] != '\0') {
             return pair.value;
         }
@@ -190,9 +191,9 @@ static bool add_user_pair(struct s3_request *r, const char *name, const char *va
 
 static void add_user_metadata(struct s3_request *r, const struct s3_object *object) {
     unsigned missing = 0;
-    struct cbor_reader c;
+    struct cbor_reader reader;
     struct http_pair pair;
-    for (uint64_t left = open_user_pairs(object, &c); next_user_pair(r, object, &c, &left, &pair);) {
+    for (uint64_t left = open_user_pairs(object, &reader); next_user_pair(r, object, &reader, &left, &pair);) {
         if (!add_user_pair(r, s3_printf(r, META_PREFIX "%s", pair.name), pair.value)) {
             missing++;
         }

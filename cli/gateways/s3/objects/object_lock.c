@@ -1,3 +1,4 @@
+/* The retention and the legal hold of an object: their headers and operations. */
 #include "cli/gateways/s3/objects/object_lock.h"
 
 #include <string.h>
@@ -58,8 +59,9 @@ bool s3_lock_from_request(struct s3_request *r, struct shoal_object_lock *out) {
     if (!mode && !date && !hold) {
         return true;
     }
-    if ((mode && !s3_allows(r, r->settings, S3_PUT_OBJECT_RETENTION, r->key, NULL)) ||
-        (hold && !s3_allows(r, r->settings, S3_PUT_OBJECT_LEGAL_HOLD, r->key, NULL))) {
+    const bool may_retain = !mode || s3_allows(r, r->settings, S3_PUT_OBJECT_RETENTION, r->key, NULL);
+    const bool may_hold = !hold || s3_allows(r, r->settings, S3_PUT_OBJECT_LEGAL_HOLD, r->key, NULL);
+    if (!may_retain || !may_hold) {
         s3_fail(r, S3_AccessDenied);
         return false;
     }
@@ -155,8 +157,11 @@ static const struct s3_element *read_lock(struct s3_request *r, const char *name
 static void store_retention(struct s3_request *r, struct s3_object *object) {
     const struct s3_element *root = read_lock(r, "Retention", "Mode? RetainUntilDate?");
     struct shoal_object_lock lock = {0};
-    if (root && parse_retention(r, s3_xml_child_text(root, "Mode"), s3_xml_child_text(root, "RetainUntilDate"),
-                                S3_MalformedXML, &lock)) {
+    if (!root) {
+        return;
+    }
+    if (parse_retention(r, s3_xml_child_text(root, "Mode"), s3_xml_child_text(root, "RetainUntilDate"), S3_MalformedXML,
+                        &lock)) {
         const struct shoal_update_options *options =
             SHOAL_OPTIONS(shoal_update_options, .version = object->version, .as_object = true, .retention = &lock,
                           .bypass_governance = s3_bypasses_governance(r, r->key));
@@ -171,7 +176,10 @@ void s3_put_object_retention(struct s3_request *r) {
 static void store_legal_hold(struct s3_request *r, struct s3_object *object) {
     const struct s3_element *root = read_lock(r, "LegalHold", "Status");
     bool hold = false;
-    if (root && parse_hold(r, s3_xml_child_text(root, "Status"), S3_MalformedXML, &hold)) {
+    if (!root) {
+        return;
+    }
+    if (parse_hold(r, s3_xml_child_text(root, "Status"), S3_MalformedXML, &hold)) {
         const struct shoal_update_options *options =
             SHOAL_OPTIONS(shoal_update_options, .version = object->version, .as_object = true, .legal_hold = &hold);
         s3_await(r, shoal_update(r->shoal, r->name, options), lock_stored);

@@ -1,3 +1,4 @@
+/* The steps that find and authorize one version of an object, and change its attributes. */
 #include "cli/gateways/s3/objects/object_lookup.h"
 
 #include "cli/gateways/s3/auth/authorize.h"

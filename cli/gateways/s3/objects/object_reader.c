@@ -1,3 +1,4 @@
+/* Reads a range of an object's content, and decrypts it if necessary. */
 #include "cli/gateways/s3/objects/object_reader.h"
 
 #include "crypto/check.h"

@@ -1,3 +1,4 @@
+/* Converts between an object and the S3 record that is stored with its file. */
 #include "cli/gateways/s3/objects/object_record.h"
 
 #include <inttypes.h>
@@ -47,35 +48,40 @@ static bool has_record(const struct shoal_file *file) {
 }
 
 int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out) {
-    struct s3_record_summary s;
+    struct s3_record_summary stored;
     if (!has_record(file)) {
         summarize_plain_file(file, out);
         return 0;
     }
+
     *out = (struct s3_summary){0};
-    int rc = s3_record_summary_decode(file->system.summary, file->system.summary_size, &s);
+    int rc = s3_record_summary_decode(file->system.summary, file->system.summary_size, &stored);
     if (rc != 0) {
         return decode_error(rc);
     }
-    if (s.algorithm >= S3_ALGORITHMS) {
+    if (stored.algorithm >= S3_ALGORITHMS) {
         return SHOAL_ERR_VERSION;
     }
-    if (s.md5.size != sizeof(out->md5) || s.part_count > S3_PARTS_MAX ||
-        s.checksum.size != checksum_size((enum s3_algorithm)s.algorithm) || s.owner.size >= sizeof(out->owner) ||
-        s.size > file->size) {
+    const bool digests_fit = stored.md5.size == sizeof(out->md5) &&
+                             stored.checksum.size == checksum_size((enum s3_algorithm)stored.algorithm);
+    if (!digests_fit || stored.owner.size >= sizeof(out->owner)) {
         return SHOAL_ERR_CORRUPT;
     }
-    if (!s.encrypted && s.size != file->size) {
+    if (stored.part_count > S3_PARTS_MAX || stored.size > file->size) {
         return SHOAL_ERR_CORRUPT;
     }
-    *out = (struct s3_summary){.size = s.size,
-                               .part_count = (uint32_t)s.part_count,
-                               .checksum.algorithm = (enum s3_algorithm)s.algorithm,
-                               .composite = s.composite,
-                               .encrypted = s.encrypted};
-    copy_bytes(out->md5, s.md5);
-    copy_bytes(out->checksum.bytes, s.checksum);
-    copy_bytes(out->owner, s.owner);
+    if (!stored.encrypted && stored.size != file->size) {
+        return SHOAL_ERR_CORRUPT;
+    }
+
+    *out = (struct s3_summary){.size = stored.size,
+                               .part_count = (uint32_t)stored.part_count,
+                               .checksum.algorithm = (enum s3_algorithm)stored.algorithm,
+                               .composite = stored.composite,
+                               .encrypted = stored.encrypted};
+    copy_bytes(out->md5, stored.md5);
+    copy_bytes(out->checksum.bytes, stored.checksum);
+    copy_bytes(out->owner, stored.owner);
     return 0;
 }
 
@@ -91,16 +97,16 @@ static const char *get_string(struct http_arena *arena, struct cbor_reader *read
 /* Returns false if the list has a name without a value. */
 static bool get_pairs(struct http_arena *arena, struct s3_record_bytes list, const struct http_pair **ret_pairs,
                       size_t *ret_count) {
-    struct cbor_reader c;
-    cbor_reader_init(&c, list.bytes, list.size);
-    const size_t items = (size_t)cbor_get_array(&c, c.size), count = items / 2;
+    struct cbor_reader reader;
+    cbor_reader_init(&reader, list.bytes, list.size);
+    const size_t items = (size_t)cbor_get_array(&reader, reader.size), count = items / 2;
     struct http_pair *pairs = NULL;
     if (count > 0) {
         pairs = http_arena_alloc(arena, count * sizeof(*pairs));
     }
     for (size_t i = 0; i < count; i++) {
-        pairs[i].name = get_string(arena, &c);
-        pairs[i].value = get_string(arena, &c);
+        pairs[i].name = get_string(arena, &reader);
+        pairs[i].value = get_string(arena, &reader);
     }
     *ret_pairs = pairs;
     *ret_count = count;
@@ -108,31 +114,34 @@ static bool get_pairs(struct http_arena *arena, struct s3_record_bytes list, con
 }
 
 static int decode_details(struct http_arena *arena, const struct shoal_system *system, struct s3_object *o) {
-    struct s3_record_details d;
-    int rc = s3_record_details_decode(system->details, system->details_size, &d);
+    struct s3_record_details stored;
+    int rc = s3_record_details_decode(system->details, system->details_size, &stored);
     if (rc != 0) {
         return decode_error(rc);
     }
-    if (!get_pairs(arena, d.headers, &o->headers, &o->header_count) ||
-        !get_pairs(arena, d.tags, &o->tags, &o->tag_count)) {
+    if (!get_pairs(arena, stored.headers, &o->headers, &o->header_count)) {
+        return SHOAL_ERR_CORRUPT;
+    }
+    if (!get_pairs(arena, stored.tags, &o->tags, &o->tag_count)) {
         return SHOAL_ERR_CORRUPT;
     }
     const size_t encryption_size_max = o->summary.encrypted ? sizeof(o->encryption) - 1 : 0;
-    if (d.encryption.size > encryption_size_max || d.upload.size > sizeof(o->upload)) {
+    if (stored.encryption.size > encryption_size_max || stored.upload.size > sizeof(o->upload)) {
         return SHOAL_ERR_CORRUPT;
     }
-    if (d.acl.size > 0) {
-        o->acl = http_arena_copy(arena, d.acl.bytes, d.acl.size);
+
+    if (stored.acl.size > 0) {
+        o->acl = http_arena_copy(arena, stored.acl.bytes, stored.acl.size);
     } else {
         o->acl = "";
     }
-    copy_bytes(&o->encryption, d.encryption);
-    copy_bytes(o->upload.bytes, d.upload);
-    o->part_table_size = d.part_table.size;
-    if (d.part_table.size > 0) {
-        o->part_table = (const uint8_t *)http_arena_copy(arena, d.part_table.bytes, d.part_table.size);
+    copy_bytes(&o->encryption, stored.encryption);
+    copy_bytes(o->upload.bytes, stored.upload);
+    o->part_table_size = stored.part_table.size;
+    if (stored.part_table.size > 0) {
+        o->part_table = (const uint8_t *)http_arena_copy(arena, stored.part_table.bytes, stored.part_table.size);
     }
-    if (d.encryption.size != encryption_size(o)) {
+    if (stored.encryption.size != encryption_size(o)) {
         return SHOAL_ERR_CORRUPT;
     }
     return 0;
@@ -190,6 +199,7 @@ static void encode_details(struct buf *buf, const struct s3_object *o) {
     buf_init(&tags, SHOAL_DETAILS_MAX);
     put_pairs(&headers, o->headers, o->header_count);
     put_pairs(&tags, o->tags, o->tag_count);
+
     const char *acl = o->acl ? o->acl : "";
     const struct s3_record_details record = {.headers = {headers.bytes, headers.size},
                                              .tags = {tags.bytes, tags.size},

@@ -1,3 +1,4 @@
+/* The steps that all writes of an object share: its description, its conditions and its result. */
 #include "cli/gateways/s3/objects/object_target.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Streams an object's content to the node, and encrypts it if necessary. */
 #include "cli/gateways/s3/objects/object_writer.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* The parts of an object: their checksums, if these fit, and then runs of parts of one size. */
 #include "cli/gateways/s3/objects/part_table.h"
 
 #include "node/base/codec.h"
@@ -32,6 +33,7 @@ bool s3_part_table_encode(struct http_arena *arena, const struct s3_part *parts,
     if (algorithm != S3_NO_CHECKSUM && parts[0].checksum) {
         checksum_size = s3_algorithm_info(algorithm)->size;
     }
+
     struct buf b;
     buf_init(&b, S3_PART_TABLE_MAX);
     put_checksums(arena, &b, parts, count, checksum_size);
@@ -41,6 +43,7 @@ bool s3_part_table_encode(struct http_arena *arena, const struct s3_part *parts,
         put_checksums(arena, &b, parts, count, 0);
         put_runs(&b, parts, count);
     }
+
     object->part_table_size = 0;
     object->part_table = NULL;
     if (!b.error) {

@@ -33,10 +33,11 @@ static void respond_to_form(struct s3_request *r, const struct s3_summary *summa
     if (!url) {
         url = s3_header(r, "redirect");
     }
-    if (url && (strncmp(url, "http://", strlen("http://")) == 0 || strncmp(url, "https://", strlen("https://")) == 0)) {
+    if (url && (http_starts_with(url, "http://") || http_starts_with(url, "https://"))) {
         redirect_form(r, url, summary);
         return;
     }
+
     s3_add_header(r, "Location", s3_location(r, r->key));
     if (status && strcmp(status, "200") == 0) {
         s3_send(r, 200);
@@ -46,6 +47,7 @@ static void respond_to_form(struct s3_request *r, const struct s3_summary *summa
         s3_send(r, 204);
         return;
     }
+
     struct s3_xml *x = s3_begin_xml(r, "PostResponse");
     s3_xml_text(x, "Location", s3_location(r, r->key));
     s3_xml_text(x, "Bucket", r->bucket);
@@ -153,7 +155,10 @@ static void stream_advanced(struct s3_request *r, struct shoal_op *op, int statu
 static void body_streamed(struct s3_request *r) {
     struct s3_put *p = r->state;
     p->received = true;
-    if (p->writer.op && take_digests(r)) {
+    if (!p->writer.op) {
+        return;
+    }
+    if (take_digests(r)) {
         stream_advanced(r, p->writer.op, 0);
     }
 }
@@ -168,6 +173,7 @@ static void receive_body(struct s3_request *r) {
     if (options.checksum == S3_NO_CHECKSUM && sent == S3_NO_CHECKSUM) {
         options.checksum = s3_target_default_checksum(&p->target);
     }
+
     if (options.checksum != S3_NO_CHECKSUM && sent != S3_NO_CHECKSUM && sent != options.checksum) {
         s3_failf(r, S3_InvalidRequest, "The body has a %s checksum, but %s was announced.",
                  s3_algorithm_info(sent)->name, s3_algorithm_info(options.checksum)->name);
@@ -186,8 +192,10 @@ static void receive_body(struct s3_request *r) {
 
 void s3_put_object(struct s3_request *r) {
     struct s3_put *p = r->state = s3_alloc(r, sizeof(*p));
-    if (s3_target_from_request(r, &p->target) &&
-        s3_algorithm_of_request(r, &p->target.object.summary.checksum.algorithm)) {
+    if (!s3_target_from_request(r, &p->target)) {
+        return;
+    }
+    if (s3_algorithm_of_request(r, &p->target.object.summary.checksum.algorithm)) {
         s3_target_check_conditions(r, receive_body);
     }
 }

@@ -1,3 +1,4 @@
+/* Wraps the key of every SSE-S3 object with the current master key. */
 #include "cli/gateways/s3/objects/rewrap.h"
 
 #include <stdio.h>
@@ -7,7 +8,7 @@
 
 #define ATTEMPTS_MAX 8
 
-static int leave(struct s3_rewrap *w, const char *name, const struct s3_object *object, const char *cause) {
+static int report_unchanged(struct s3_rewrap *w, const char *name, const struct s3_object *object, const char *cause) {
     char version[S3_VERSION_ID_SIZE];
     s3_version_id_text(&object->version, true, version);
     cli_error("%s, version %s, keeps the key '%s': %s", name, version, object->encryption.master, cause);
@@ -21,18 +22,21 @@ static int store_wrapped(struct s3_rewrap *w, struct http_arena *arena, const ch
     struct shoal_system system;
     s3_wrap_key(w->keys, key, false, &changed);
     if (!s3_object_encode(arena, &changed, &system)) {
-        return leave(w, name, object, "its headers and tags leave no space for a longer key name");
+        return report_unchanged(w, name, object, "its headers and tags leave no space for a longer key name");
     }
     const int rc =
         shoal_finish(shoal_update(w->shoal, name,
                                   SHOAL_OPTIONS(shoal_update_options, .version = object->version, .if_revision = true,
                                                 .revision = object->revision, .system = &system)));
-    w->rewrapped += rc == 0;
+    if (rc == 0) {
+        w->rewrapped++;
+    }
+
     /* A version that is kept only for undo cannot be updated, but can become current again. */
     if (rc == SHOAL_ERR_NOT_FOUND) {
         const int found = shoal_finish(shoal_stat(w->shoal, name, &object->version));
         if (found == 0) {
-            return leave(w, name, object, "it is kept for undo; let it expire, or use 'shoal rm --version'");
+            return report_unchanged(w, name, object, "it is kept for undo; let it expire, or use 'shoal rm --version'");
         }
         return found;
     }
@@ -45,15 +49,15 @@ static int rewrap_object(struct s3_rewrap *w, struct http_arena *arena, const ch
     uint8_t key[S3_KEY_SIZE];
     int rc = 0;
     if (!master) {
-        return leave(w, name, object, "the file has no such key");
+        return report_unchanged(w, name, object, "the file has no such key");
     }
     if (!s3_unwrap_key(master, object, is_upload, key)) {
-        return leave(w, name, object, "the file's key of that name does not open it");
+        return report_unchanged(w, name, object, "the file's key of that name does not open it");
     }
     if (master == &w->keys->at[w->keys->current]) {
         w->current++;
     } else if (is_upload) {
-        rc = leave(w, name, object, "it is an open multipart upload; complete or abort it");
+        rc = report_unchanged(w, name, object, "it is an open multipart upload; complete or abort it");
     } else {
         rc = store_wrapped(w, arena, name, object, key);
     }
@@ -101,11 +105,11 @@ static void rewrap_entry(struct s3_rewrap *w, const struct shoal_file *file, boo
 static void rewrap_listed(struct s3_rewrap *w, const char *prefix, bool uploads) {
     struct shoal_op *op =
         shoal_list(w->shoal, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = !uploads, .uploads = uploads));
-    const struct shoal_file *f;
+    const struct shoal_file *file;
     int rc;
-    while ((rc = shoal_file_next(op, &f)) == 0) {
-        if (f->has_sse) {
-            rewrap_entry(w, f, uploads);
+    while ((rc = shoal_file_next(op, &file)) == 0) {
+        if (file->has_sse) {
+            rewrap_entry(w, file, uploads);
         }
     }
     if (rc < 0) {
@@ -139,11 +143,12 @@ int s3_rewrap_all(struct s3_rewrap *w) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+
     struct shoal_op *op = shoal_bucket_list(w->shoal, NULL);
-    const struct shoal_bucket *b;
-    while ((status = shoal_bucket_next(op, &b)) == 0) {
+    const struct shoal_bucket *bucket;
+    while ((status = shoal_bucket_next(op, &bucket)) == 0) {
         char prefix[SHOAL_BUCKET_MAX + 2];
-        (void)snprintf(prefix, sizeof(prefix), "%s/", b->name);
+        (void)snprintf(prefix, sizeof(prefix), "%s/", bucket->name);
         rewrap_listed(w, prefix, true);
         rewrap_listed(w, prefix, false);
     }

@@ -1,3 +1,4 @@
+/* Validates tags, and converts them from and to XML and URL-encoded text. */
 #include "cli/gateways/s3/objects/tags.h"
 
 #include <stdio.h>
@@ -14,7 +15,11 @@ static bool is_valid(const char *text, size_t characters_max) {
         if (*c < ' ') {
             return false;
         }
-        characters += (size_t)((*c & 0xc0) != 0x80) + (*c >= 0xf0);
+        if (*c >= 0xf0) {
+            characters += 2; /* a surrogate pair */
+        } else if ((*c & 0xc0) != 0x80) {
+            characters++;
+        }
     }
     return characters <= characters_max && http_is_utf8(text, strlen(text));
 }

@@ -1,3 +1,4 @@
+/* Checks the shape and the values of a parsed document, and copies it. */
 #include "cli/gateways/s3/xml/document.h"
 
 #include <inttypes.h>
@@ -38,12 +39,17 @@ struct expected_child {
 static bool next_expected(const char **at, struct expected_child *out) {
     const char *name = *at + strspn(*at, " ");
     out->nested = *name == '/';
-    name += out->nested;
+    if (out->nested) {
+        name++;
+    }
     size_t size = strcspn(name, " ?*+");
     (void)snprintf(out->name, sizeof(out->name), "%.*s", (int)size, name);
     out->optional = name[size] == '?' || name[size] == '*';
     out->repeated = name[size] == '+' || name[size] == '*';
-    *at = name + size + (out->optional || out->repeated);
+    *at = name + size;
+    if (out->optional || out->repeated) {
+        (*at)++;
+    }
     return size > 0;
 }
 
@@ -72,9 +78,11 @@ bool s3_expect_children(const struct s3_element *element, const char *names, str
     }
     while (next_expected(&names, &expected)) {
         size_t count = s3_count_children(element, expected.name);
-        if ((count == 0 && !expected.optional) || (count > 1 && !expected.repeated)) {
-            return s3_refuse(why, S3_MalformedXML, "<%s> has %s <%s>.", element->name,
-                             count == 0 ? "no" : "more than one", expected.name);
+        if (count == 0 && !expected.optional) {
+            return s3_refuse(why, S3_MalformedXML, "<%s> has no <%s>.", element->name, expected.name);
+        }
+        if (count > 1 && !expected.repeated) {
+            return s3_refuse(why, S3_MalformedXML, "<%s> has more than one <%s>.", element->name, expected.name);
         }
     }
     return true;
@@ -83,10 +91,14 @@ bool s3_expect_children(const struct s3_element *element, const char *names, str
 bool s3_child_number(const struct s3_element *element, const char *name, uint64_t least, uint64_t most,
                      uint64_t *ret_number, struct s3_refusal *why) {
     const char *text = s3_xml_child_text(element, name);
-    if (text && !http_parse_number(text + (text[0] == '-'), ret_number)) {
+    if (!text) {
+        return true;
+    }
+    const bool is_negative = text[0] == '-';
+    if (!http_parse_number(is_negative ? text + 1 : text, ret_number)) {
         return s3_refuse(why, S3_MalformedXML, "<%s> must be a whole number.", name);
     }
-    if (text && (text[0] == '-' || *ret_number < least || *ret_number > most)) {
+    if (is_negative || *ret_number < least || *ret_number > most) {
         return s3_refuse(why, S3_InvalidArgument, "<%s> must be from %" PRIu64 " to %" PRIu64 ".", name, least, most);
     }
     return true;

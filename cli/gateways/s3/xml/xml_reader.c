@@ -36,6 +36,7 @@ static void element_opened(void *ctx, const char *name, const char **attributes)
         refuse(x, "there are too many elements");
         return;
     }
+
     struct s3_element *e = http_arena_alloc(x->arena, sizeof(*e));
     name = local_name(name);
     *e = (struct s3_element){.name = http_arena_copy(x->arena, name, strlen(name)), .text = ""};
@@ -44,6 +45,7 @@ static void element_opened(void *ctx, const char *name, const char **attributes)
             e->type = http_arena_copy(x->arena, attributes[1], strlen(attributes[1]));
         }
     }
+
     *x->tail = x->open[x->depth++] = e;
     x->tail = &e->children;
     x->count++;
@@ -84,12 +86,14 @@ const struct s3_element *s3_xml_parse(struct http_arena *arena, const void *byte
         *ret_cause = "out of memory";
         return NULL;
     }
+
     x.tail = &x.root;
     buf_init(&x.text, SIZE_MAX);
     XML_SetUserData(x.parser, &x);
     XML_SetElementHandler(x.parser, element_opened, element_closed);
     XML_SetCharacterDataHandler(x.parser, text_found);
     XML_SetStartDoctypeDeclHandler(x.parser, doctype_found);
+
     if (XML_Parse(x.parser, bytes, (int)size, XML_TRUE) != XML_STATUS_OK) {
         if (x.cause) {
             *ret_cause = x.cause;

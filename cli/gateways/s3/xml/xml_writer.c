@@ -1,3 +1,4 @@
+/* Writes an XML document into a buffer, and escapes its text. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
