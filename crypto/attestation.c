@@ -75,16 +75,20 @@ void attestation_encode(const struct attestation *a, char out[ATTESTATION_TEXT_S
 int attestation_decode(const char *text, size_t size, struct attestation *out) {
     uint8_t body[BODY_SIZE] = {0};
     char again[ATTESTATION_TEXT_SIZE];
-    if (size != ATTESTATION_TEXT_SIZE - 1 ||
-        sodium_base642bin(body, sizeof(body), text, size, NULL, NULL, NULL, BASE64) != 0) {
+    if (size != ATTESTATION_TEXT_SIZE - 1) {
         return ERR_INVALID;
     }
+    if (sodium_base642bin(body, sizeof(body), text, size, NULL, NULL, NULL, BASE64) != 0) {
+        return ERR_INVALID;
+    }
+
     out->node = (uint32_t)get_number(body + AT_NODE, sizeof(out->node));
     out->serial = (uint32_t)get_number(body + AT_SERIAL, sizeof(out->serial));
     memcpy(out->client, body + AT_CLIENT, sizeof(out->client));
     out->issued_ms = get_number(body + AT_ISSUED, sizeof(out->issued_ms));
     out->expires_ms = get_number(body + AT_EXPIRES, sizeof(out->expires_ms));
     memcpy(out->signature, body + AT_SIGNATURE, sizeof(out->signature));
+
     attestation_encode(out, again);
     if (memcmp(again, text, size) != 0) {
         return ERR_INVALID;

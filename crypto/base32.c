@@ -1,3 +1,4 @@
+/* Base 32 without padding, in any alphabet (RFC 4648 §6). */
 #include <string.h>
 
 #include "crypto/base32_internal.h"

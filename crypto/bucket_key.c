@@ -1,3 +1,4 @@
+/* Derives the keys of an encrypted bucket, and encodes its recovery key and its key file. */
 #include "crypto/bucket_key.h"
 
 #include <sodium.h>

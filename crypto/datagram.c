@@ -8,7 +8,9 @@
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 
-#define PLAIN_SIZE (2 + DATAGRAM_MESSAGE_MAX) /* the message's size (big-endian), the message, and zero padding */
+#define LENGTH_SIZE 2
+#define PLAIN_SIZE \
+    (LENGTH_SIZE + DATAGRAM_MESSAGE_MAX) /* the message's size (big-endian), the message, and zero padding */
 
 _Static_assert(DATAGRAM_KEY_SIZE == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "the cipher's key");
 _Static_assert(DATAGRAM_NONCE_SIZE == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES, "the cipher's nonce");
@@ -27,7 +29,7 @@ void datagram_seal(const uint8_t key[DATAGRAM_KEY_SIZE], const uint8_t nonce[DAT
                    size_t size, uint8_t ret_datagram[DATAGRAM_SIZE]) {
     uint8_t plain[PLAIN_SIZE] = {(uint8_t)(size >> 8), (uint8_t)size};
     CHECK(size <= DATAGRAM_MESSAGE_MAX);
-    memcpy(plain + 2, message, size);
+    memcpy(plain + LENGTH_SIZE, message, size);
     memcpy(ret_datagram, nonce, DATAGRAM_NONCE_SIZE);
     int failed = crypto_aead_xchacha20poly1305_ietf_encrypt(ret_datagram + DATAGRAM_NONCE_SIZE, NULL, plain,
                                                             sizeof(plain), NULL, 0, NULL, nonce, key);
@@ -38,8 +40,10 @@ int datagram_open(const uint8_t key[DATAGRAM_KEY_SIZE], const void *datagram, si
                   uint8_t ret_message[DATAGRAM_MESSAGE_MAX], size_t *ret_size) {
     const uint8_t *nonce = datagram;
     uint8_t plain[PLAIN_SIZE];
-    if (size != DATAGRAM_SIZE ||
-        crypto_aead_xchacha20poly1305_ietf_decrypt(plain, NULL, NULL, nonce + DATAGRAM_NONCE_SIZE,
+    if (size != DATAGRAM_SIZE) {
+        return ERR_AUTH;
+    }
+    if (crypto_aead_xchacha20poly1305_ietf_decrypt(plain, NULL, NULL, nonce + DATAGRAM_NONCE_SIZE,
                                                    DATAGRAM_SIZE - DATAGRAM_NONCE_SIZE, NULL, 0, nonce, key) != 0) {
         return ERR_AUTH;
     }
@@ -47,7 +51,7 @@ int datagram_open(const uint8_t key[DATAGRAM_KEY_SIZE], const void *datagram, si
     if (length > DATAGRAM_MESSAGE_MAX) {
         return ERR_AUTH;
     }
-    memcpy(ret_message, plain + 2, length);
+    memcpy(ret_message, plain + LENGTH_SIZE, length);
     *ret_size = length;
     return 0;
 }

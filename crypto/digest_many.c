@@ -37,12 +37,14 @@ static size_t lane_feed(struct digest_lanes *l, size_t lane, const struct digest
     } else {
         at = done - in->head_size;
     }
+
     l->offset[lane] = done + size;
     l->last[lane] = left == size ? UINT64_MAX : 0;
     if (left > size && head_size == 0) {
         l->blocks[lane] = (const uint8_t *)in->bytes + at;
         return (left - 1) / DIGEST_BLOCK_SIZE;
     }
+
     memset(spare, 0, DIGEST_BLOCK_SIZE);
     if (head_size > 0) {
         memcpy(spare, in->head, head_size);
@@ -74,6 +76,7 @@ void digest_in_lanes(const struct digest_kernel *k, const struct digest_input *i
         }
         l.state[0][lane] ^= PARAMETERS;
     }
+
     for (size_t done = 0, remaining = count; remaining > 0;) {
         size_t blocks = SIZE_MAX, busy = 0;
         for (size_t lane = 0; lane < count; lane++) {
@@ -89,6 +92,7 @@ void digest_in_lanes(const struct digest_kernel *k, const struct digest_input *i
                 l.blocks[lane] = l.blocks[busy];
             }
         }
+
         k->compress(&l, blocks);
         done += blocks * DIGEST_BLOCK_SIZE;
         for (size_t lane = 0; lane < count; lane++) {
@@ -117,6 +121,7 @@ static size_t digest_group(const struct digest_kernel *k, const struct digest_in
             others += input_size(&group[i]);
         }
     }
+
     /* A kernel runs until its largest input is done. In that time, libsodium hashes up to twice as many bytes. */
     if (!k->compress || others < DIGEST_BLOCK_SIZE || others < largest - largest / 4) {
         digest_alone(&inputs[order[0]], &out[order[0]]);

@@ -53,8 +53,10 @@ void identity_release(struct identity *id) {
 int identity_dh_public(const uint8_t ed25519_public[32], uint8_t ret_x25519[32]) {
     /* The validity check also rejects non-canonical encodings of a point, so that a key has only one id. */
     uint8_t x25519[32];
-    if (crypto_core_ed25519_is_valid_point(ed25519_public) != 1 ||
-        crypto_sign_ed25519_pk_to_curve25519(x25519, ed25519_public) != 0) {
+    if (crypto_core_ed25519_is_valid_point(ed25519_public) != 1) {
+        return ERR_INVALID;
+    }
+    if (crypto_sign_ed25519_pk_to_curve25519(x25519, ed25519_public) != 0) {
         return ERR_INVALID;
     }
     memcpy(ret_x25519, x25519, sizeof(x25519));
@@ -85,7 +87,7 @@ size_t identity_encode(const struct identity *id, char out[IDENTITY_FILE_MAX]) {
     return FILE_SIZE;
 }
 
-static int has_prefix(const char *text, size_t size, const char *prefix) {
+static bool has_prefix(const char *text, size_t size, const char *prefix) {
     size_t length = strlen(prefix);
     return size >= length && memcmp(text, prefix, length) == 0;
 }
@@ -128,6 +130,7 @@ int identity_decode(const char *text, size_t size, struct identity *out) {
     if (size != FILE_SIZE || text[FILE_ID - 1] != ' ' || text[size - 1] != '\n') {
         return ERR_INVALID;
     }
+
     struct identity id = {0};
     uint8_t seed[IDENTITY_SEED_SIZE], sent[IDENTITY_PUBLIC_SIZE];
     int rc = read_hex(text + FILE_SEED, seed);

@@ -1,3 +1,4 @@
+/* Loads libcrypto when a thread first needs it. */
 #include "crypto/libcrypto.h"
 
 #include <dlfcn.h>

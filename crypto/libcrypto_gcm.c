@@ -34,8 +34,16 @@ static EVP_CIPHER_CTX *context_new(const struct gcm_record *r, bool seals) {
 static bool transform(EVP_CIPHER_CTX *context, const struct gcm_record *r, uint8_t *out) {
     int size = 0, rest = 0;
     CHECK(r->size <= NOISE_MESSAGE_MAX);
-    return libcrypto()->EVP_CipherUpdate(context, out, &size, r->in, (int)r->size) == 1 && size == (int)r->size &&
-           libcrypto()->EVP_CipherFinal_ex(context, out + size, &rest) == 1 && rest == 0;
+    if (libcrypto()->EVP_CipherUpdate(context, out, &size, r->in, (int)r->size) != 1) {
+        return false;
+    }
+    if (size != (int)r->size) {
+        return false;
+    }
+    if (libcrypto()->EVP_CipherFinal_ex(context, out + size, &rest) != 1) {
+        return false;
+    }
+    return rest == 0;
 }
 
 static int seal_record(const struct gcm_record *r, uint8_t *out) {
@@ -43,8 +51,10 @@ static int seal_record(const struct gcm_record *r, uint8_t *out) {
     if (!context) {
         return ERR_UNAVAILABLE;
     }
-    bool sealed = transform(context, r, out) &&
-                  libcrypto()->EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, NOISE_TAG_SIZE, out + r->size) == 1;
+    bool sealed = transform(context, r, out);
+    if (sealed) {
+        sealed = libcrypto()->EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, NOISE_TAG_SIZE, out + r->size) == 1;
+    }
     libcrypto()->EVP_CIPHER_CTX_free(context);
     return sealed ? 0 : ERR_INVALID;
 }
@@ -56,8 +66,10 @@ static int open_record(const struct gcm_record *r, uint8_t *out) {
         return ERR_UNAVAILABLE;
     }
     memcpy(tag, r->in + r->size, sizeof(tag));
-    bool authentic = libcrypto()->EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, sizeof(tag), tag) == 1 &&
-                     transform(context, r, out);
+    bool authentic = libcrypto()->EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, sizeof(tag), tag) == 1;
+    if (authentic) {
+        authentic = transform(context, r, out);
+    }
     libcrypto()->EVP_CIPHER_CTX_free(context);
     if (!authentic) {
         sodium_memzero(out, r->size);
@@ -70,10 +82,13 @@ static bool agrees_with_libsodium(void) {
     const uint8_t key[NOISE_KEY_SIZE] = {1}, nonce[GCM_NONCE_SIZE] = {2}, plain[SAMPLE_SIZE] = {3};
     uint8_t expected[SAMPLE_SIZE + NOISE_TAG_SIZE], found[sizeof(expected)];
     CHECK(crypto_aead_aes256gcm_encrypt(expected, NULL, plain, sizeof(plain), NULL, 0, NULL, nonce, key) == 0);
-    return seal_record(&(const struct gcm_record){key, nonce, plain, sizeof(plain)}, found) == 0 &&
-           memcmp(found, expected, sizeof(expected)) == 0 &&
-           open_record(&(const struct gcm_record){key, nonce, expected, sizeof(plain)}, found) == 0 &&
-           memcmp(found, plain, sizeof(plain)) == 0;
+
+    int rc = seal_record(&(const struct gcm_record){key, nonce, plain, sizeof(plain)}, found);
+    if (rc != 0 || memcmp(found, expected, sizeof(expected)) != 0) {
+        return false;
+    }
+    rc = open_record(&(const struct gcm_record){key, nonce, expected, sizeof(plain)}, found);
+    return rc == 0 && memcmp(found, plain, sizeof(plain)) == 0;
 }
 
 static bool load(void) {
@@ -84,23 +99,32 @@ static bool load(void) {
     return agrees_with_libsodium();
 }
 
-static bool takes(const struct gcm_record *r) {
+/* Counts the record, and loads libcrypto once enough large ones have passed. */
+static bool accept_record(const struct gcm_record *r) {
     if (r->size < LIBCRYPTO_GCM_RECORD_MIN) {
         return false;
     }
     if (gcm.seen_bytes < LIBCRYPTO_GCM_LOAD_BYTES) {
         gcm.seen_bytes += r->size;
-        gcm.usable = gcm.seen_bytes >= LIBCRYPTO_GCM_LOAD_BYTES && load();
+        if (gcm.seen_bytes >= LIBCRYPTO_GCM_LOAD_BYTES) {
+            gcm.usable = load();
+        }
     }
     return gcm.usable;
 }
 
 int libcrypto_gcm_seal(const struct gcm_record *r, uint8_t *out) {
-    int rc = takes(r) ? seal_record(r, out) : ERR_UNAVAILABLE;
+    if (!accept_record(r)) {
+        return ERR_UNAVAILABLE;
+    }
+    const int rc = seal_record(r, out);
     CHECK(rc == 0 || rc == ERR_UNAVAILABLE); /* with a context, encryption cannot fail */
     return rc;
 }
 
 int libcrypto_gcm_open(const struct gcm_record *r, uint8_t *out) {
-    return takes(r) ? open_record(r, out) : ERR_UNAVAILABLE;
+    if (!accept_record(r)) {
+        return ERR_UNAVAILABLE;
+    }
+    return open_record(r, out);
 }

@@ -80,10 +80,15 @@ static void eme_transform(const struct eme *e, uint8_t *blocks, size_t size) {
     sodium_memzero(m, sizeof(m));
 }
 
-static bool set_key(const struct eme *e, const struct bucket_key *key, bool encrypts) {
-    return libcrypto()->EVP_CipherInit_ex(e->context, libcrypto()->EVP_aes_256_ecb(), NULL, key->rclone.name, NULL,
-                                          encrypts) == 1 &&
-           libcrypto()->EVP_CIPHER_CTX_set_padding(e->context, 0) == 1;
+static int set_key(const struct eme *e, const struct bucket_key *key, bool encrypts) {
+    const EVP_CIPHER *cipher = libcrypto()->EVP_aes_256_ecb();
+    if (libcrypto()->EVP_CipherInit_ex(e->context, cipher, NULL, key->rclone.name, NULL, encrypts) != 1) {
+        return ERR_IO;
+    }
+    if (libcrypto()->EVP_CIPHER_CTX_set_padding(e->context, 0) != 1) {
+        return ERR_IO;
+    }
+    return 0;
 }
 
 static int eme_init(struct eme *e, const struct bucket_key *key, bool encrypts) {
@@ -93,12 +98,18 @@ static int eme_init(struct eme *e, const struct bucket_key *key, bool encrypts) 
         return ERR_IO;
     }
     e->context = libcrypto()->EVP_CIPHER_CTX_new();
-    if (!e->context || !set_key(e, key, true)) {
-        return e->context ? ERR_IO : ERR_NOMEM;
+    if (!e->context) {
+        return ERR_NOMEM;
     }
+
+    /* In both directions, L is twice the encryption of zeros. */
+    TRY(set_key(e, key, true));
     cipher_blocks(e, e->l, BLOCK);
     double_block(e->l);
-    return encrypts || set_key(e, key, false) ? 0 : ERR_IO;
+    if (encrypts) {
+        return 0;
+    }
+    return set_key(e, key, false);
 }
 
 static void eme_release(struct eme *e) {
@@ -128,20 +139,54 @@ static int encrypt_part(const struct eme *e, const char *part, size_t size, char
 static int decrypt_part(const struct eme *e, const char *part, size_t size, char *out, size_t *used) {
     uint8_t blocks[PART_MAX] = {0};
     const size_t padded = BASE32_BYTES(size);
-    if (padded == 0 || padded % BLOCK != 0 || !base32_decode(BASE32_HEX, part, size, blocks)) {
+    if (padded == 0 || padded % BLOCK != 0) {
+        return ERR_CORRUPT;
+    }
+    if (!base32_decode(BASE32_HEX, part, size, blocks)) {
         return ERR_CORRUPT;
     }
     eme_transform(e, blocks, padded);
-    const size_t padding = blocks[padded - 1], plain = padded - padding;
-    bool valid = padding > 0 && padding <= BLOCK && padding < padded;
-    for (size_t i = 0; valid && i < padded; i++) {
-        valid = i < plain ? blocks[i] != '/' && blocks[i] != '\0' : blocks[i] == padding;
-    }
-    if (!valid) {
+
+    const size_t padding = blocks[padded - 1];
+    if (padding == 0 || padding > BLOCK || padding >= padded) {
         return ERR_CORRUPT;
+    }
+    const size_t plain = padded - padding;
+    if (memchr(blocks, '/', plain) || memchr(blocks, '\0', plain)) {
+        return ERR_CORRUPT;
+    }
+    for (size_t i = plain; i < padded; i++) {
+        if (blocks[i] != padding) {
+            return ERR_CORRUPT;
+        }
     }
     memcpy(out + *used, blocks, plain);
     *used += plain;
+    return 0;
+}
+
+/* Slashes are copied as they are. */
+static int transform_parts(const struct eme *e, bool encrypts, const char *path, size_t size, char *out, size_t *used) {
+    if (size > NAME_CIPHER_MAX) {
+        return ERR_TOO_LARGE;
+    }
+    for (size_t at = 0; at < size;) {
+        if (path[at] == '/') {
+            if (*used >= NAME_CIPHER_MAX) {
+                return ERR_TOO_LARGE;
+            }
+            out[(*used)++] = path[at++];
+            continue;
+        }
+        const char *slash = memchr(path + at, '/', size - at);
+        const size_t end = slash ? (size_t)(slash - path) : size;
+        if (encrypts) {
+            TRY(encrypt_part(e, path + at, end - at, out, used));
+        } else {
+            TRY(decrypt_part(e, path + at, end - at, out, used));
+        }
+        at = end;
+    }
     return 0;
 }
 
@@ -149,18 +194,8 @@ static int transform_path(const struct bucket_key *key, bool encrypts, const cha
     struct eme e;
     size_t used = 0;
     int rc = eme_init(&e, key, encrypts);
-    rc = rc == 0 && size > NAME_CIPHER_MAX ? ERR_TOO_LARGE : rc;
-    for (size_t at = 0; rc == 0 && at < size;) {
-        const char *slash = memchr(path + at, '/', size - at);
-        const size_t part_size = slash ? (size_t)(slash - path) - at : size - at;
-        if (part_size > 0) {
-            rc = (encrypts ? encrypt_part : decrypt_part)(&e, path + at, part_size, out, &used);
-            at += part_size;
-        } else if (used < NAME_CIPHER_MAX) {
-            out[used++] = path[at++];
-        } else {
-            rc = ERR_TOO_LARGE;
-        }
+    if (rc == 0) {
+        rc = transform_parts(&e, encrypts, path, size, out, &used);
     }
     out[used] = '\0';
     eme_release(&e);
@@ -177,9 +212,15 @@ int name_cipher_decrypt(const struct bucket_key *key, const char *path, size_t s
 
 size_t name_cipher_size(const char *path) {
     size_t total = 0;
-    for (size_t size; *path != '\0'; path += size > 0 ? size : 1) {
-        size = strcspn(path, "/");
-        total += size > 0 ? BASE32_SIZE(size + BLOCK - size % BLOCK) : 1;
+    while (*path != '\0') {
+        if (*path == '/') {
+            total++;
+            path++;
+            continue;
+        }
+        const size_t size = strcspn(path, "/");
+        total += BASE32_SIZE(size + BLOCK - size % BLOCK);
+        path += size;
     }
     return total;
 }
@@ -188,16 +229,19 @@ bool name_cipher_has_form(const char *path, size_t size) {
     bool has_part = false;
     size_t length = 0;
     for (size_t i = 0; i <= size; i++) {
-        if (i < size && memchr(BASE32_HEX, path[i], strlen(BASE32_HEX))) {
+        const bool ends_part = i == size || path[i] == '/';
+        if (!ends_part) {
+            if (!memchr(BASE32_HEX, path[i], strlen(BASE32_HEX))) {
+                return false;
+            }
             length++;
-            continue;
+        } else if (length > 0) {
+            if (BASE32_BYTES(length) == 0 || BASE32_BYTES(length) % BLOCK != 0) {
+                return false;
+            }
+            has_part = true;
+            length = 0;
         }
-        const bool has_blocks = BASE32_BYTES(length) > 0 && BASE32_BYTES(length) % BLOCK == 0;
-        if ((i < size && path[i] != '/') || (length > 0 && !has_blocks)) {
-            return false;
-        }
-        has_part = has_part || has_blocks;
-        length = 0;
     }
     return has_part;
 }

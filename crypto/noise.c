@@ -167,10 +167,13 @@ int noise_new(const struct noise_params *params, struct noise **ret_noise) {
     CHECK(params->prologue || params->prologue_size == 0);
     CHECK(params->pattern == NOISE_XX || params->pattern == NOISE_IK);
     bool wants_remote = params->pattern == NOISE_IK && params->initiator;
-    if ((params->remote_static != NULL) != wants_remote ||
-        (params->cipher == NOISE_AESGCM && !noise_aesgcm_available())) {
+    if ((params->remote_static != NULL) != wants_remote) {
         return ERR_INVALID;
     }
+    if (params->cipher == NOISE_AESGCM && !noise_aesgcm_available()) {
+        return ERR_INVALID;
+    }
+
     /* The AES key schedule needs a stricter alignment than malloc guarantees on some processors. */
     struct noise *n = aligned_alloc(alignof(struct noise), sizeof(*n));
     if (!n) {
@@ -322,6 +325,7 @@ void noise_split(struct noise *n, struct noise_key *ret_send, struct noise_key *
     noise_key_init(first, n->cipher.cipher, first_key);
     noise_key_init(second, n->cipher.cipher, second_key);
     memcpy(ret_hash, n->hash, NOISE_HASH_SIZE);
+
     n->has_key = false;
     noise_key_release(&n->cipher);
     sodium_memzero(first_key, sizeof(first_key));

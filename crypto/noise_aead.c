@@ -47,6 +47,17 @@ void noise_aead_schedule(struct noise_key *k) {
     }
 }
 
+static int seal_aesgcm(const struct noise_key *k, struct noise_ad ad, const struct gcm_record *record, uint8_t *out) {
+    if (ad.size == 0) {
+        const int rc = libcrypto_gcm_seal(record, out);
+        if (rc != ERR_UNAVAILABLE) {
+            return rc;
+        }
+    }
+    return crypto_aead_aes256gcm_encrypt_afternm(out, NULL, record->in, record->size, ad.bytes, ad.size, NULL,
+                                                 record->nonce, schedule_of(k));
+}
+
 void noise_aead_seal(const struct noise_key *k, struct noise_ad ad, const uint8_t *plain, size_t size, uint8_t *out) {
     CHECK(size <= NOISE_MESSAGE_MAX - NOISE_TAG_SIZE);
     uint8_t nonce[NONCE_BYTES];
@@ -54,13 +65,22 @@ void noise_aead_seal(const struct noise_key *k, struct noise_ad ad, const uint8_
     nonce_bytes(k->cipher, k->nonce, nonce);
     if (k->cipher == NOISE_CHACHAPOLY) {
         rc = crypto_aead_chacha20poly1305_ietf_encrypt(out, NULL, plain, size, ad.bytes, ad.size, NULL, nonce, k->key);
-    } else if (ad.size == 0 && libcrypto_gcm_seal(&(const struct gcm_record){k->key, nonce, plain, size}, out) == 0) {
-        rc = 0;
     } else {
-        rc = crypto_aead_aes256gcm_encrypt_afternm(out, NULL, plain, size, ad.bytes, ad.size, NULL, nonce,
-                                                   schedule_of(k));
+        const struct gcm_record record = {k->key, nonce, plain, size};
+        rc = seal_aesgcm(k, ad, &record, out);
     }
     CHECK(rc == 0);
+}
+
+static int open_aesgcm(const struct noise_key *k, struct noise_ad ad, const struct gcm_record *record, uint8_t *out) {
+    if (ad.size == 0) {
+        const int rc = libcrypto_gcm_open(record, out);
+        if (rc != ERR_UNAVAILABLE) {
+            return rc;
+        }
+    }
+    return crypto_aead_aes256gcm_decrypt_afternm(out, NULL, NULL, record->in, record->size + NOISE_TAG_SIZE, ad.bytes,
+                                                 ad.size, record->nonce, schedule_of(k));
 }
 
 int noise_aead_open(const struct noise_key *k, struct noise_ad ad, const uint8_t *sealed, size_t size, uint8_t *out) {
@@ -74,11 +94,7 @@ int noise_aead_open(const struct noise_key *k, struct noise_ad ad, const uint8_t
         rc = crypto_aead_chacha20poly1305_ietf_decrypt(out, NULL, NULL, sealed, size, ad.bytes, ad.size, nonce, k->key);
     } else {
         const struct gcm_record record = {k->key, nonce, sealed, size - NOISE_TAG_SIZE};
-        rc = ad.size == 0 ? libcrypto_gcm_open(&record, out) : ERR_UNAVAILABLE;
-        if (rc == ERR_UNAVAILABLE) {
-            rc = crypto_aead_aes256gcm_decrypt_afternm(out, NULL, NULL, sealed, size, ad.bytes, ad.size, nonce,
-                                                       schedule_of(k));
-        }
+        rc = open_aesgcm(k, ad, &record, out);
     }
     return rc == 0 ? 0 : ERR_AUTH;
 }

@@ -1,3 +1,4 @@
+/* Parses the master keys of server-side encryption. */
 #include "crypto/s3_master_keys.h"
 
 #include <sodium.h>
@@ -6,6 +7,7 @@
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define MALFORMED_KEY "expected " S3_KEY_WORD "NAME: and 64 hexadecimal digits"
 #define SEPARATORS " \t\r\n,"
 
 const struct s3_master_key *s3_master_key_find(const struct s3_master_keys *keys, const char *name) {
@@ -47,9 +49,11 @@ static const char *read_key(const char *text, const char *end, struct s3_master_
     }
     struct s3_master_key *k = &keys->at[keys->count];
     const char *colon = read_name(text, k->name);
-    if (!colon || *colon != ':' || end - colon != S3_KEY_DIGITS_SIZE ||
-        sodium_hex2bin(k->bytes, sizeof(k->bytes), colon + 1, 2 * sizeof(k->bytes), NULL, NULL, NULL) != 0) {
-        return "expected " S3_KEY_WORD "NAME: and 64 hexadecimal digits";
+    if (!colon || *colon != ':' || end - colon != S3_KEY_DIGITS_SIZE) {
+        return MALFORMED_KEY;
+    }
+    if (sodium_hex2bin(k->bytes, sizeof(k->bytes), colon + 1, 2 * sizeof(k->bytes), NULL, NULL, NULL) != 0) {
+        return MALFORMED_KEY;
     }
     if (s3_master_key_find(keys, k->name)) {
         return "an earlier key has the same name";
@@ -91,18 +95,22 @@ bool s3_master_keys_parse(const char *text, struct s3_master_keys *out, char err
     if (starts_with(text, BYTE_ORDER_MARK)) {
         text += strlen(BYTE_ORDER_MARK); /* of a file that became a variable */
     }
+
     for (const char *at = text, *end; *at && !fault; at = end) {
         if (*at == '#') {
             end = at + strcspn(at, "\n");
             fault = check_comment(at, end);
         } else if (strchr(SEPARATORS, *at)) {
             end = at + 1;
-            line += *at == '\n';
+            if (*at == '\n') {
+                line++;
+            }
         } else {
             end = at + strcspn(at, SEPARATORS);
             fault = read_word(at, end, &keys, used);
         }
     }
+
     const struct s3_master_key *current = s3_master_key_find(&keys, used[0] ? used : keys.at[0].name);
     if (fault) {
         (void)snprintf(error, S3_KEYS_ERROR_SIZE, "line %u: %s", line, fault);

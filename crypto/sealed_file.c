@@ -1,3 +1,4 @@
+/* Encrypts the content, the metadata and the seal of a file; ENCRYPTION.md has the formats. */
 #include "crypto/sealed_file.h"
 
 #include <sodium.h>
@@ -107,6 +108,7 @@ void seal_close(const struct bucket_key *key, const uint8_t nonce[SEALED_NONCE_S
     put_number(r.size, sizeof(r.size), seal->size);
     put_number(r.mode, sizeof(r.mode), seal->mode);
     put_number(r.changed_ns, sizeof(r.changed_ns), seal->changed_ns);
+
     memcpy(box.magic, seal_magic, sizeof(box.magic));
     memcpy(box.key_id, key->id, sizeof(box.key_id));
     memcpy(box.nonce, nonce, sizeof(box.nonce));
@@ -130,6 +132,7 @@ bool seal_open(const struct bucket_key *key, const uint8_t *bytes, size_t size, 
                                                    (const uint8_t *)name, strlen(name), box.nonce, key->seal) != 0) {
         return false;
     }
+
     *out = (struct seal){.size = get_number(r.size, sizeof(r.size)),
                          .mode = (uint32_t)get_number(r.mode, sizeof(r.mode)),
                          .changed_ns = get_number(r.changed_ns, sizeof(r.changed_ns)),

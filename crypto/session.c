@@ -279,7 +279,7 @@ static int read_offer(struct session *s, struct input message) {
     return take_cipher(s, taken);
 }
 
-static int response_offer(struct session *s, struct input message, const struct session_callbacks *cb) {
+static int respond_to_offer(struct session *s, struct input message, const struct session_callbacks *cb) {
     TRY(read_offer(s, message));
     return write_handshake(s, cb->reserve, cb->ctx);
 }
@@ -328,7 +328,7 @@ static int receive_last(struct session *s, struct input message, const struct se
 static int receive_handshake(struct session *s, struct input message, const struct session_callbacks *cb) {
     bool first = !s->initiator && !s->noise;
     if (first) {
-        return response_offer(s, message, cb);
+        return respond_to_offer(s, message, cb);
     }
     return receive_last(s, message, cb);
 }

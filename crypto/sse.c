@@ -1,3 +1,4 @@
+/* The cryptography of S3 server-side encryption: key wrapping, segments and MD5. */
 #include "crypto/sse.h"
 
 #include <sodium.h>
@@ -7,6 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "crypto/libcrypto.h"
+#include "crypto/minmax.h"
 
 #define TAG_SIZE (S3_SEGMENT_OVERHEAD - S3_SEGMENT_NONCE_SIZE)
 
@@ -26,8 +28,10 @@ static void put_number(uint8_t *out, size_t size, uint64_t number) {
 /* ---- keys -------------------------------------------------------------------------------------------------------- */
 
 size_t sse_record_size(const struct s3_encryption *e) {
-    return e->master[0] != '\0' ? offsetof(struct s3_encryption, master) + strlen(e->master)
-                                : offsetof(struct s3_encryption, wrapped_key);
+    if (e->master[0] == '\0') {
+        return offsetof(struct s3_encryption, wrapped_key);
+    }
+    return offsetof(struct s3_encryption, master) + strlen(e->master);
 }
 
 void sse_derive(const uint8_t key[S3_KEY_SIZE], enum sse_purpose purpose, const uint8_t input[S3_SALT_SIZE],
@@ -45,15 +49,17 @@ void sse_set_check(const uint8_t key[S3_KEY_SIZE], struct s3_encryption *e) {
 
 /* The name of the object is left out, because nodes move and copy objects without a key. */
 static void hash_layout(struct s3_layout layout, bool is_provisional, uint8_t out[crypto_generichash_BYTES]) {
+    struct {
+        uint8_t size[8], part_count[4], is_provisional;
+    } head = {.is_provisional = is_provisional};
+    put_number(head.size, sizeof(head.size), layout.size);
+    put_number(head.part_count, sizeof(head.part_count), layout.part_count);
+
     crypto_generichash_state state;
-    uint8_t head[13];
-    put_number(head, 8, layout.size);
-    put_number(head + 8, 4, layout.part_count);
-    head[12] = is_provisional;
-    CHECK(crypto_generichash_init(&state, NULL, 0, crypto_generichash_BYTES) == 0 &&
-          crypto_generichash_update(&state, head, sizeof(head)) == 0 &&
-          crypto_generichash_update(&state, layout.part_table, layout.part_table_size) == 0 &&
-          crypto_generichash_final(&state, out, crypto_generichash_BYTES) == 0);
+    CHECK(crypto_generichash_init(&state, NULL, 0, crypto_generichash_BYTES) == 0);
+    CHECK(crypto_generichash_update(&state, (const uint8_t *)&head, sizeof(head)) == 0);
+    CHECK(crypto_generichash_update(&state, layout.part_table, layout.part_table_size) == 0);
+    CHECK(crypto_generichash_final(&state, out, crypto_generichash_BYTES) == 0);
 }
 
 void sse_wrap(const struct s3_master_key *master, const uint8_t key[S3_KEY_SIZE], struct s3_layout layout,
@@ -82,8 +88,15 @@ struct sse_cipher {
     EVP_CIPHER_CTX *context;
 };
 
+static bool cipher_init(struct sse_cipher *c, const uint8_t key[S3_KEY_SIZE]) {
+    c->context = libcrypto()->EVP_CIPHER_CTX_new();
+    if (!c->context) {
+        return false;
+    }
+    return libcrypto()->EVP_CipherInit_ex(c->context, libcrypto()->EVP_aes_256_gcm(), NULL, key, NULL, 1) == 1;
+}
+
 int sse_cipher_new(const uint8_t key[S3_KEY_SIZE], const struct s3_encryption *e, struct sse_cipher **ret_cipher) {
-    uint8_t content_key[S3_KEY_SIZE];
     const char *failure = libcrypto_load();
     if (failure) {
         return ERR_IO;
@@ -92,10 +105,10 @@ int sse_cipher_new(const uint8_t key[S3_KEY_SIZE], const struct s3_encryption *e
     if (!c) {
         return ERR_NOMEM;
     }
+
+    uint8_t content_key[S3_KEY_SIZE];
     sse_derive(key, SSE_FOR_CONTENT, e->salt, content_key);
-    c->context = libcrypto()->EVP_CIPHER_CTX_new();
-    const bool ready = c->context && libcrypto()->EVP_CipherInit_ex(c->context, libcrypto()->EVP_aes_256_gcm(), NULL,
-                                                                    content_key, NULL, 1) == 1;
+    const bool ready = cipher_init(c, content_key);
     sodium_memzero(content_key, sizeof(content_key));
     if (!ready) {
         sse_cipher_free(c);
@@ -112,37 +125,62 @@ void sse_cipher_free(struct sse_cipher *c) {
     free(c);
 }
 
-static bool transform(struct sse_cipher *c, const struct s3_segment *segment, uint8_t *bytes, int encrypts) {
-    uint8_t position[13], *text = bytes + S3_SEGMENT_NONCE_SIZE, *tag = text + segment->size;
-    int size = 0;
+/* The position is authenticated, so that segments cannot be reordered or cut off. */
+static bool transform(struct sse_cipher *c, const struct s3_segment *segment, uint8_t *bytes, bool encrypts) {
     CHECK(segment->size <= S3_SEGMENT_SIZE);
-    put_number(position, 4, segment->part);
-    put_number(position + 4, 8, segment->index);
-    position[12] = segment->is_last;
-    return libcrypto()->EVP_CipherInit_ex(c->context, NULL, NULL, NULL, bytes, encrypts) == 1 &&
-           libcrypto()->EVP_CipherUpdate(c->context, NULL, &size, position, sizeof(position)) == 1 &&
-           libcrypto()->EVP_CipherUpdate(c->context, text, &size, text, (int)segment->size) == 1 &&
-           (encrypts || libcrypto()->EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_SET_TAG, TAG_SIZE, tag) == 1) &&
-           libcrypto()->EVP_CipherFinal_ex(c->context, tag, &size) == 1 &&
-           (!encrypts || libcrypto()->EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_GET_TAG, TAG_SIZE, tag) == 1);
+    struct {
+        uint8_t part[4], index[8], is_last;
+    } position = {.is_last = segment->is_last};
+    put_number(position.part, sizeof(position.part), segment->part);
+    put_number(position.index, sizeof(position.index), segment->index);
+
+    uint8_t *text = bytes + S3_SEGMENT_NONCE_SIZE;
+    int size = 0;
+    if (libcrypto()->EVP_CipherInit_ex(c->context, NULL, NULL, NULL, bytes, encrypts) != 1) {
+        return false;
+    }
+    if (libcrypto()->EVP_CipherUpdate(c->context, NULL, &size, (const uint8_t *)&position, sizeof(position)) != 1) {
+        return false;
+    }
+    return libcrypto()->EVP_CipherUpdate(c->context, text, &size, text, (int)segment->size) == 1;
 }
 
 bool sse_seal(struct sse_cipher *c, const struct s3_segment *segment, uint8_t *bytes) {
-    return transform(c, segment, bytes, 1);
+    uint8_t *tag = bytes + S3_SEGMENT_NONCE_SIZE + segment->size;
+    int size = 0;
+    if (!transform(c, segment, bytes, true)) {
+        return false;
+    }
+    if (libcrypto()->EVP_CipherFinal_ex(c->context, tag, &size) != 1) {
+        return false;
+    }
+    return libcrypto()->EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_GET_TAG, TAG_SIZE, tag) == 1;
 }
 
 bool sse_open(struct sse_cipher *c, const struct s3_segment *segment, uint8_t *bytes) {
-    return transform(c, segment, bytes, 0);
+    uint8_t *tag = bytes + S3_SEGMENT_NONCE_SIZE + segment->size;
+    int size = 0;
+    if (!transform(c, segment, bytes, false)) {
+        return false;
+    }
+    if (libcrypto()->EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_SET_TAG, TAG_SIZE, tag) != 1) {
+        return false;
+    }
+    return libcrypto()->EVP_CipherFinal_ex(c->context, tag, &size) == 1;
 }
 
 uint64_t s3_sealed_size(uint64_t size) {
-    return size + (size == 0 ? 1 : (size - 1) / S3_SEGMENT_SIZE + 1) * S3_SEGMENT_OVERHEAD;
+    if (size == 0) {
+        return S3_SEGMENT_OVERHEAD;
+    }
+    const uint64_t segments = (size - 1) / S3_SEGMENT_SIZE + 1;
+    return size + segments * S3_SEGMENT_OVERHEAD;
 }
 
 uint64_t s3_unsealed_size(uint64_t stored_size) {
-    const uint64_t rest = stored_size % S3_SEALED_SEGMENT_SIZE;
-    return stored_size / S3_SEALED_SEGMENT_SIZE * S3_SEGMENT_SIZE +
-           (rest > S3_SEGMENT_OVERHEAD ? rest - S3_SEGMENT_OVERHEAD : 0);
+    const uint64_t last = stored_size % S3_SEALED_SEGMENT_SIZE;
+    const uint64_t last_plain = last - MIN(last, S3_SEGMENT_OVERHEAD);
+    return stored_size / S3_SEALED_SEGMENT_SIZE * S3_SEGMENT_SIZE + last_plain;
 }
 
 /* ---- MD5 --------------------------------------------------------------------------------------------------------- */
@@ -165,8 +203,11 @@ int sse_md5_new(struct sse_md5 **ret_md5) {
     if (!m) {
         return ERR_NOMEM;
     }
+    *m = (struct sse_md5){0};
     m->context = libcrypto()->EVP_MD_CTX_new();
-    m->works = m->context && begin_md5(m);
+    if (m->context) {
+        m->works = begin_md5(m);
+    }
     if (!m->works) {
         sse_md5_free(m);
         return ERR_IO;
@@ -176,11 +217,20 @@ int sse_md5_new(struct sse_md5 **ret_md5) {
 }
 
 void sse_md5_add(struct sse_md5 *m, const uint8_t *bytes, size_t size) {
-    m->works = m->works && libcrypto()->EVP_DigestUpdate(m->context, bytes, size) == 1;
+    if (m->works) {
+        m->works = libcrypto()->EVP_DigestUpdate(m->context, bytes, size) == 1;
+    }
 }
 
 bool sse_md5_finish(struct sse_md5 *m, uint8_t out[SSE_MD5_SIZE]) {
-    m->works = m->works && libcrypto()->EVP_DigestFinal_ex(m->context, out, NULL) == 1 && begin_md5(m);
+    if (!m->works) {
+        return false;
+    }
+    if (libcrypto()->EVP_DigestFinal_ex(m->context, out, NULL) != 1) {
+        m->works = false;
+        return false;
+    }
+    m->works = begin_md5(m);
     return m->works;
 }
 

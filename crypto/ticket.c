@@ -142,6 +142,7 @@ static int body_decode(const uint8_t *body, size_t size, struct ticket *t) {
     for (unsigned i = 0; i < 8; i++) {
         t->expires_ms = t->expires_ms << 8 | get_u8(&r);
     }
+
     size_t count = get_u8(&r);
     if (count > TICKET_HOSTS_MAX) {
         return ERR_INVALID;
@@ -197,6 +198,7 @@ int ticket_decode(const char *text, size_t size, struct ticket *out) {
     if (rc != 0) {
         return rc;
     }
+
     uint8_t body[BODY_MAX];
     uint8_t sum[CHECKSUM_SIZE];
     struct ticket t;

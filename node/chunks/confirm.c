@@ -75,6 +75,7 @@ void serve_chunk_copies(struct chunks *c, struct peers_call *call, const uint8_t
         peers_reply(call, ERR_BUSY, NULL, 0);
         return;
     }
+
     struct copies_lookup *lookup = malloc(sizeof(*lookup) + size);
     if (!lookup) {
         peers_reply(call, ERR_NOMEM, NULL, 0);
@@ -113,7 +114,8 @@ static void copies_reported(void *ctx, int status, const uint8_t *body, size_t s
     CHECK(confirmation->pending > 0 && copy->state == COPY_REQUESTED);
     copy->state = status == 0 ? COPY_STORED : COPY_REFUSED;
     const bool confirmed = copies_durable(&confirmation->copies);
-    if (confirmation->cb && !confirmation->chunks->stopped && (confirmed || !copies_possible(&confirmation->copies))) {
+    const bool is_decided = confirmed || !copies_possible(&confirmation->copies);
+    if (is_decided && confirmation->cb && !confirmation->chunks->stopped) {
         confirmation->cb(confirmation->ctx, confirmed);
         confirmation->cb = NULL;
     }
@@ -129,10 +131,12 @@ void chunks_confirm_copies(struct chunks *c, const struct raft_config *config, c
     CHECK(confirmation && config->count > 0 && count > 0 && count <= COMMAND_CHUNKS_MAX);
     *confirmation = (struct confirmation){.chunks = c, .cb = cb, .ctx = ctx};
     TAILQ_INSERT_TAIL(&c->confirmations, confirmation, link);
+
     buf_init(&body, PEER_BODY_MAX);
     for (uint32_t i = 0; i < count; i++) {
         buf_append(&body, refs[i].digest.bytes, DIGEST_SIZE);
     }
+
     copies_set_config(&confirmation->copies, config);
     copies_plan(&confirmation->copies, groups_route(c->params.groups, chunks_group_of(c, &refs[0].digest)));
     for (struct copy *copy = confirmation->copies.all; copy < confirmation->copies.all + confirmation->copies.count;

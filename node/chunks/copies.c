@@ -1,10 +1,11 @@
+/* The rules of redundancy: which nodes keep a chunk, where they get it, and when it is durable. */
 #include "node/chunks/copies_internal.h"
 
 uint32_t chunks_group_of(const struct chunks *c, const struct digest *digest) {
     return groups_of(c->params.groups, ring_position(digest));
 }
 
-static void add(struct copies *c, uint32_t node) {
+static void add_copy(struct copies *c, uint32_t node) {
     for (uint32_t i = 0; i < c->count; i++) {
         if (c->all[i].node == node) {
             return;
@@ -18,21 +19,24 @@ static void add(struct copies *c, uint32_t node) {
 void copies_plan(struct copies *c, const struct route *route) {
     if (c->config.count == 0) {
         for (uint32_t i = 0; i < route->count; i++) {
-            add(c, route->nodes[i]);
+            add_copy(c, route->nodes[i]);
         }
         return;
     }
     for (uint32_t i = 0; i < c->config.count; i++) {
         if (c->config.replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) {
-            add(c, c->config.replicas[i].node);
+            add_copy(c, c->config.replicas[i].node);
         }
     }
 }
 
 static bool may_be_source(const struct chunks_params *params, const struct copy *copy) {
     const struct raft_config *config = &copy->copies->config;
-    return copy->node != groups_self(params->groups) && !copy->has_failed && peers_reaches(params->peers, copy->node) &&
-           (config->count == 0 || raft_config_find_node(config, copy->node));
+    if (copy->node == groups_self(params->groups) || copy->has_failed) {
+        return false;
+    }
+    const bool is_replica = config->count == 0 || raft_config_find_node(config, copy->node);
+    return is_replica && peers_reaches(params->peers, copy->node);
 }
 
 /* A source is always an earlier copy, so no two wait for each other. */

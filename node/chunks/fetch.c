@@ -314,7 +314,9 @@ static void attempt_done(struct disk_op *op, int status) {
     if (local_wrong && x->purpose == FETCH_SCRUB) {
         fetch_finish(x, ERR_DAMAGED, NULL, 0);
     } else if (status == 0 && !attempt->found_shard) {
-        c->params.metrics->chunks_decoded += attempt->kind == ATTEMPT_SHARDS;
+        if (attempt->kind == ATTEMPT_SHARDS) {
+            c->params.metrics->chunks_decoded++;
+        }
         x->frame = attempt->frame;
         fetch_finish(x, 0, attempt->bytes, attempt->size);
         attempt->bytes = NULL;
@@ -564,6 +566,7 @@ static uint32_t choose(struct fetch *x) {
     CHECK(n > 0);
     uint32_t a = (uint32_t)(random_u64(c->params.random) % n);
     uint32_t b = (uint32_t)(random_u64(c->params.random) % n);
+
     uint64_t costs[FETCH_NODES_MAX];
     uint32_t best = 0;
     bool has_own_zone = false;
@@ -582,6 +585,7 @@ static uint32_t choose(struct fetch *x) {
             best = i;
         }
     }
+
     const uint32_t drawn = costs[a] <= costs[b] ? a : b;
     const bool is_similar = costs[drawn] <= 2 * costs[best] + (uint64_t)SIMILAR_MS * LATENCY_SCORE_MS &&
                             is_in_other_zone(x, x->candidates[drawn]) == is_in_other_zone(x, x->candidates[best]);
@@ -625,7 +629,9 @@ static bool may_request(const struct fetch *x, unsigned wanted) {
     const unsigned late_max = x->shards.count > 0 ? x->shards.at[0].info.k - 1u : 1;
     unsigned timely = 0;
     for (uint32_t i = 0; i < x->request_count; i++) {
-        timely += !x->requests[i]->late;
+        if (!x->requests[i]->late) {
+            timely++;
+        }
     }
     return x->candidate_count > 0 && timely < wanted && x->request_count < wanted + late_max;
 }
@@ -659,6 +665,7 @@ static void advance(struct fetch *x) {
         watch_lateness(x);
         return;
     }
+
     /* A replica that declared the chunk lost has had a response from the nodes that the swarm has given up since. */
     if (chunks_is_lost(x->chunks, &x->digest)) {
         x->reported_lost = true;

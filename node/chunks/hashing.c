@@ -1,3 +1,4 @@
+/* Collects chunks into batches that fill the vector lanes, and hashes them on the pool. */
 #include "node/chunks/hashing_internal.h"
 
 #include <stdlib.h>
@@ -114,7 +115,10 @@ static void deadline_passed(struct timer *t) {
 
 void hashing_flush_within(struct hashing *h, uint64_t wait_ms) {
     const uint64_t at_ms = clock_now_ms(h->params->clock) + wait_ms;
-    if (!h->stopped && h->queued > 0 && (h->deadline.slot == 0 || at_ms < h->deadline.at_ms)) {
+    if (h->stopped || h->queued == 0) {
+        return;
+    }
+    if (h->deadline.slot == 0 || at_ms < h->deadline.at_ms) {
         timer_start(h->params->timers, &h->deadline, at_ms);
     }
 }

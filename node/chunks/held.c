@@ -1,3 +1,4 @@
+/* Reads and verifies a chunk in the form that the local disk holds. */
 #include "node/chunks/held.h"
 
 #include "node/chunks/copies_internal.h"

@@ -100,6 +100,7 @@ static void references_read(void *ctx, int status, const struct raft_config *non
         marking_end(m, is_marked ? 0 : ERR_IN_USE);
         return;
     }
+
     groups_info(m->chunks->params.groups, m->group, &info);
     m->command.u.mark.k = mark_k_for(m->chunks, m->group, &info.config);
     m->command.u.mark.config_index = info.config.index;

@@ -191,6 +191,7 @@ void chunks_removed(struct chunks *c, uint32_t group) {
     g->again = false;
     g->lost_untracked = false;
     repair_group_set_unverified(r, g, false);
+
     while (!TAILQ_EMPTY(&g->items)) {
         struct repair_item *it = TAILQ_FIRST(&g->items);
         if (it->corrupt) {
@@ -303,6 +304,7 @@ void repair_free(struct chunks *c) {
         timer_stop(c->params.timers, &r->audits[i].timer);
     }
     timer_stop(c->params.timers, &r->pause);
+
     while (r->items) {
         struct repair_item *it = r->items;
         if (repair_item_held(it)) {

@@ -17,6 +17,7 @@ static int audit_read_page(struct chunk_audit *a, const uint8_t *bytes, size_t s
     if (rc) {
         return rc;
     }
+
     while (rows < CHUNKS_PAGE_MAX) {
         rc = page_ref_next(&page, &row);
         if (rc == ERR_NOT_FOUND) {

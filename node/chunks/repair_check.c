@@ -32,11 +32,11 @@ static int find_chunk(struct txn *t, const struct digest *digest, struct finding
  * the store. */
 static int check_run(struct txn *t, struct disk_op *op) {
     struct check *c = check_of(op);
-    c->looked = 0;
-    while (c->looked < c->count) {
-        struct finding *f = &c->findings[c->looked];
-        int rc = find_chunk(t, &c->digests[c->looked], f);
-        c->looked++;
+    c->checked_count = 0;
+    while (c->checked_count < c->count) {
+        struct finding *f = &c->findings[c->checked_count];
+        int rc = find_chunk(t, &c->digests[c->checked_count], f);
+        c->checked_count++;
         if (rc == ERR_NOT_FOUND) {
             f->holding = HOLDS_NOTHING;
         } else if (rc == ERR_CORRUPT) {
@@ -52,7 +52,7 @@ static int check_run(struct txn *t, struct disk_op *op) {
 /* A mark that cannot be read counts as absent, which requires a full copy. */
 static int marks_run(struct txn *t, struct disk_op *op) {
     struct check *c = check_of(op);
-    for (uint32_t i = 0; i < c->looked; i++) {
+    for (uint32_t i = 0; i < c->checked_count; i++) {
         uint8_t k;
         if (machine_chunk_mark(t, &c->digests[i], &k) != 0) {
             break;
@@ -92,7 +92,7 @@ void repair_item_grace(struct repair_item *it) {
     const struct chunks_params *p = &it->repair->chunks->params;
     const uint64_t step_ms = p->tuning.grace_ms / GRACE_STEPS + 1;
     it->graces--;
-    it->received_at_look = repair_bulk_received(it->repair);
+    it->received_at_check = repair_bulk_received(it->repair);
     repair_item_wait(it, p->tuning.grace_ms + step_ms - 1 - (clock_now_ms(p->clock) + p->tuning.grace_ms) % step_ms);
 }
 
@@ -112,7 +112,7 @@ static void check_done(struct disk_op *op, int status) {
             free(it);
         } else if (status) {
             repair_item_failed(it);
-        } else if (i >= c->looked) {
+        } else if (i >= c->checked_count) {
             repair_item_ready(it);
         } else if (is_enough(it, f) && !it->corrupt) {
             if (f->holding == HOLDS_COPY && f->marked_k > 0) {
@@ -122,7 +122,7 @@ static void check_done(struct disk_op *op, int status) {
         } else if (may_be_queued(it) && waits_for_link(r->chunks)) {
             it->graces++; /* A slow link needs more periods, and the queue's size limits them. */
             repair_item_grace(it);
-        } else if (may_be_queued(it) && repair_bulk_received(r) - it->received_at_look >= REPAIR_FLOWING) {
+        } else if (may_be_queued(it) && repair_bulk_received(r) - it->received_at_check >= REPAIR_FLOWING) {
             repair_item_grace(it);
         } else {
             it->occupied = f->holding != HOLDS_NOTHING;
@@ -134,7 +134,7 @@ static void check_done(struct disk_op *op, int status) {
 }
 
 static bool may_be_marked(const struct check *c, const struct groups *groups) {
-    for (uint32_t i = 0; i < c->looked; i++) {
+    for (uint32_t i = 0; i < c->checked_count; i++) {
         if (c->findings[i].holding == HOLDS_SHARD) {
             return true;
         }

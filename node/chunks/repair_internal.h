@@ -67,9 +67,9 @@ struct repair_item {
     bool counted;      /* in the counts of missing chunks */
 
     /* repair_check.c */
-    uint32_t graces;                              /* remaining grace periods */
-    uint64_t received_at_first, received_at_look; /* see repair_bulk_received */
-    bool corrupt;                                 /* the local copy is corrupt, and counts as missing */
+    uint32_t graces;                               /* remaining grace periods */
+    uint64_t received_at_first, received_at_check; /* see repair_bulk_received */
+    bool corrupt;                                  /* the local copy is corrupt, and counts as missing */
     bool occupied; /* the disk holds something else of the chunk, which only a full copy may replace */
 
     /* repair_pull.c and repair_lost.c */
@@ -142,7 +142,7 @@ struct check {
     struct disk_op op;
     bool busy;
     uint32_t count;
-    uint32_t looked; /* fewer when a broken page has ended the transaction */
+    uint32_t checked_count; /* fewer when a broken page has ended the transaction */
     struct repair_item *items[REPAIR_CHECKS];
     struct digest digests[REPAIR_CHECKS];
     struct finding findings[REPAIR_CHECKS];

@@ -36,18 +36,20 @@ void repair_log_repaired(const struct repair_item *it, bool is_fetched) {
 /* ERR_NOT_FOUND: the chunk has no reference any more. PULL_LOST: no replica can supply it. */
 static void pull_over(struct pull *p, int status) {
     struct repair_item *it = pull_item(p);
+    const struct chunks_params *params = &p->repair->chunks->params;
     p->item = NULL;
-    pace_refund(groups_pace(p->repair->chunks->params.groups), PACE_CHUNKS, CHUNK_STORED_MAX - p->size);
+    pace_refund(groups_pace(params->groups), PACE_CHUNKS, CHUNK_STORED_MAX - p->size);
+
     if (it->pending == PENDING_FREE) {
         free(it);
     } else if (status == PULL_LOST && it->settled && p->config_index == repair_config_index(p->repair, it->group)) {
         repair_lost_declare(it, p->config_index, &p->name);
     } else if (status == 0 || status == ERR_NOT_FOUND) {
         if (status == 0) {
-            p->repair->chunks->params.metrics->chunks_repaired++;
-            p->repair->chunks->params.metrics->chunks_repaired_bytes += p->size;
+            params->metrics->chunks_repaired++;
+            params->metrics->chunks_repaired_bytes += p->size;
             /* The mark may have changed meanwhile, and a full copy of a marked chunk must be converted. */
-            if (groups_has_feature(p->repair->chunks->params.groups, FEATURE_CODED_CHUNKS)) {
+            if (groups_has_feature(params->groups, FEATURE_CODED_CHUNKS)) {
                 it->pending = PENDING_RECHECK;
             }
         }
@@ -135,6 +137,7 @@ static void pull_failed_everywhere(struct pull *p, const struct fetch *fetch) {
         pull_over(p, ERR_UNAVAILABLE);
         return;
     }
+
     groups_info(p->repair->chunks->params.groups, it->group, &info);
     const uint32_t leaving = predecessor(&info);
     struct blob *shard = NULL;
@@ -190,6 +193,7 @@ static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
         repair_lost_revoke(it); /* The chunk is not lost, even if it cannot be stored. */
     }
     repair_item_recount(it);
+
     if (it->supply == SUPPLY_NOWHERE && it->pending != PENDING_FREE) {
         pull_failed_everywhere(p, fetch);
     } else if (status || it->pending == PENDING_FREE || !store_chunk_fits(p->repair->chunks, CHUNK_STORED_MAX)) {
@@ -292,6 +296,7 @@ static void references_read(void *ctx, int status, const struct raft_config *con
         pull_fetch(p);
         return;
     }
+
     int rc;
     while ((rc = page_ref_next(&page, &row)) == 0) {
         continues = digest_equal(&row.digest, &it->digest);

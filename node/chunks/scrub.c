@@ -43,6 +43,9 @@
 #define SCRUB_RATE_NOW (64 * 1024 * 1024)
 #define SCRUB_CHUNK_PAGES 8 /* per second: higher rates read larger pages, whose chunks are hashed together */
 #define SCRUB_SHORT_ID 8
+#define ROWS_PERMILLE 100   /* of a pass; rows are usually the smaller part */
+#define CHUNKS_PERMILLE 899 /* a running pass never shows as complete */
+#define DIGEST_PREFIXES 65536
 
 static const struct slice ROW_KEY = {.bytes = (const uint8_t *)"scrub", .size = 5};
 
@@ -102,21 +105,21 @@ static int decode(struct scrub *s, struct slice value) {
     return 0;
 }
 
-static struct scrub *of_io(struct disk_op *op) {
+static struct scrub *scrub_of_io(struct disk_op *op) {
     struct scrub *s = CONTAINER(op, struct scrub, io);
     CHECK(s->magic == SCRUB_MAGIC);
     return s;
 }
 
 static int save_run(struct txn *t, struct disk_op *op) {
-    const struct scrub *s = of_io(op);
+    const struct scrub *s = scrub_of_io(op);
     return txn_put(t, TABLE_LOCAL, ROW_KEY, (struct slice){s->row.bytes, s->row.size});
 }
 
 static void save(struct scrub *s);
 
 static void save_done(struct disk_op *op, int status) {
-    struct scrub *s = of_io(op);
+    struct scrub *s = scrub_of_io(op);
     CHECK((status == 0 || s->chunks->stopped) && s->saving);
     s->saving = false;
     if (s->chunks->stopped) {
@@ -168,7 +171,7 @@ static bool clients_wait(const struct chunks *c) {
     return !TAILQ_EMPTY(&c->incoming) || !TAILQ_EMPTY(&c->writes) || c->params.hooks.busy(c->params.hooks.ctx);
 }
 
-static void rest(struct scrub *s) {
+static void pause_after_page(struct scrub *s) {
     uint64_t exact = clock_exact_us(s->chunks->params.clock) / 1000;
     uint64_t took = exact > s->submitted_ms ? exact - s->submitted_ms : 0;
     uint64_t per_second = rate(s);
@@ -186,7 +189,7 @@ static void rest(struct scrub *s) {
 
 /* ---- reporting corruption ---------------------------------------------------------------------------------------- */
 
-static const char *shown(const struct scrub_find *find, char out[HEX_SIZE(SCRUB_SHORT_ID)]) {
+static const char *format_key(const struct scrub_find *find, char out[HEX_SIZE(SCRUB_SHORT_ID)]) {
     hex_encode(find->key, MIN(find->key_size, SCRUB_SHORT_ID), out);
     return out;
 }
@@ -239,7 +242,7 @@ static void settle_standing(struct scrub *s) {
 static void report_row(struct scrub *s, enum scrub_stage stage, const struct scrub_find *find) {
     char key[HEX_SIZE(SCRUB_SHORT_ID)];
     uint32_t group = 0;
-    shown(find, key);
+    format_key(find, key);
     if (scrub_env(stage) == DISK_LOG) {
         report_standing(
             s, stage == SCRUB_LOCAL ? CORRUPTION_LOCAL : CORRUPTION_JOURNAL,
@@ -276,7 +279,7 @@ static bool report_find(struct scrub *s, const struct scrub_find *find) {
 
 /* ---- a pass ----------------------------------------------------------------------------------------------------- */
 
-static void idle(struct scrub *s) {
+static void wait_for_next_pass(struct scrub *s) {
     uint64_t wall = clock_wall_ms(s->chunks->params.clock);
     uint64_t half = half_period_ms(s);
     uint64_t since = wall > s->last_began_ms ? wall - s->last_began_ms : 0;
@@ -315,7 +318,7 @@ static void pass_end(struct scrub *s) {
               "finished: checked %" PRIu64 " rows and %" PRIu64 " chunks, %" PRIu64 " corrupt", s->info.rows,
               s->info.chunks, s->info.found);
     save(s);
-    idle(s);
+    wait_for_next_pass(s);
 }
 
 static void next_table(struct scrub *s) {
@@ -337,7 +340,7 @@ static void page_failed(struct scrub *s, int status) {
         "replace this node by joining with an empty directory",
         scrub_table_name(s->place.stage), err_text(status));
     next_table(s);
-    rest(s);
+    pause_after_page(s);
 }
 
 /* Grows with the uptime: a node that restarts often still makes progress, and an idle one seldom writes. */
@@ -358,6 +361,7 @@ static void page_over(struct scrub *s) {
         }
         s->reported++;
     }
+
     s->info.rows += p->rows;
     s->info.chunks += p->chunks;
     s->chunks->params.metrics->scrubbed_rows += p->rows;
@@ -370,7 +374,7 @@ static void page_over(struct scrub *s) {
     if (now_ms(s) >= s->saved_ms + save_interval_ms(s) && s->place.stage < SCRUB_STAGES) {
         save(s);
     }
-    rest(s);
+    pause_after_page(s);
 }
 
 static void shard_decoded(void *ctx, int status, uint8_t *stored, size_t size);
@@ -388,7 +392,7 @@ static void decode_shards(struct scrub *s) {
     }
     if (s->stale) {
         s->stale = false;
-        rest(s);
+        pause_after_page(s);
     } else {
         page_over(s);
     }
@@ -446,7 +450,7 @@ static void scrub_fire(struct timer *t) {
     if (!s->info.running) {
         bool due = wall < s->last_began_ms || wall - s->last_began_ms >= half_period_ms(s);
         if (!due && !s->requested) {
-            idle(s);
+            wait_for_next_pass(s);
             return;
         }
         pass_begin(s);
@@ -462,7 +466,7 @@ static void scrub_fire(struct timer *t) {
 
 /* Runs on a disk thread while the loop may read the scrub's state, so it only copies the row's bytes. */
 static int load_run(struct txn *t, struct disk_op *op) {
-    struct scrub *s = of_io(op);
+    struct scrub *s = scrub_of_io(op);
     struct slice value;
     buf_clear(&s->row);
     TRY(txn_get(t, TABLE_LOCAL, ROW_KEY, &value));
@@ -471,7 +475,7 @@ static int load_run(struct txn *t, struct disk_op *op) {
 }
 
 static void load_done(struct disk_op *op, int status) {
-    struct scrub *s = of_io(op);
+    struct scrub *s = scrub_of_io(op);
     CHECK(s->state == SCRUB_LOADING);
     if (s->chunks->stopped) {
         return;
@@ -495,12 +499,13 @@ static void load_done(struct disk_op *op, int status) {
         }
         save(s); /* otherwise a node that restarts every half period would never scrub */
     }
+
     /* The corruption may have removed later pieces of a chunk and left the first, which is all that an audit checks. */
     if (!store_report_is_clean(disk_report(s->chunks->params.disk, DISK_CHUNKS))) {
         s->requested = s->settles = true;
         pass_begin(s);
     }
-    idle(s);
+    wait_for_next_pass(s);
     if (s->requested || s->info.running) {
         fire_after(s, SCRUB_STEP_MS);
     }
@@ -550,15 +555,15 @@ static uint32_t permille(const struct scrub *s) {
         return 0;
     }
     if (p->stage < SCRUB_CHUNKS) {
-        return 100 * p->stage / SCRUB_CHUNKS; /* rows are usually the smaller part */
+        return ROWS_PERMILLE * p->stage / SCRUB_CHUNKS;
     }
     uint32_t first = 0; /* the first two bytes of the digest */
     if (p->stage == SCRUB_STAGES) {
-        first = 65536;
+        first = DIGEST_PREFIXES;
     } else if (p->key_size >= 2) {
         first = (uint32_t)p->key[0] << 8 | p->key[1];
     }
-    return 100 + 899 * first / 65536;
+    return ROWS_PERMILLE + CHUNKS_PERMILLE * first / DIGEST_PREFIXES;
 }
 
 void chunks_scrub_info(const struct chunks *c, struct chunks_scrub *out) {

@@ -3,6 +3,7 @@
  * chunk a digest. A hook also checks the content of each row whose checksum is valid.
  */
 #include "node/base/container.h"
+#include "node/chunks/copies_internal.h"
 #include "node/chunks/held.h"
 #include "node/chunks/scrub_internal.h"
 
@@ -128,10 +129,7 @@ static void verify_and_free(struct scrub_page *p, struct copy_batch *batch) {
     struct digest actual[DIGEST_BATCH];
     digest_many(batch->inputs, batch->count, actual);
     for (uint32_t i = 0; i < batch->count; i++) {
-        uint32_t flags;
-        uint64_t plain_size;
-        if (!digest_equal(&actual[i], &batch->digests[i]) ||
-            chunk_header_decode(batch->bytes[i], batch->inputs[i].size, &flags, &plain_size) != 0) {
+        if (copies_verify_hashed(&batch->digests[i], &actual[i], batch->bytes[i], batch->inputs[i].size) != 0) {
             find_chunk(p, &batch->digests[i], ERR_CORRUPT);
         }
         free(batch->bytes[i]);

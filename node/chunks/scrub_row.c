@@ -9,6 +9,7 @@
 #include "node/chunks/scrub_internal.h"
 
 #define SCRUB_FORMAT 1
+#define SCRUB_FIELDS 13
 #define LATER_STAGES (SCRUB_CHUNKS - SCRUB_CLIENTS - 1)
 #define LATER_PREFIX UINT32_MAX /* No arc begins there. */
 #define LATER_HEAD_SIZE (sizeof(uint32_t) + 1)
@@ -36,8 +37,8 @@ static void get_position(struct cbor_reader *r, struct scrub_position *out) {
     const uint64_t stage = cbor_get_uint(r, SCRUB_STAGES - LATER_STAGES);
     const uint8_t *key = cbor_get_bytes(r, sizeof(out->key), &out->key_size);
     out->stage = (enum scrub_stage)(stage <= SCRUB_CLIENTS ? stage : stage + LATER_STAGES);
-    if (stage == SCRUB_CLIENTS && out->key_size >= LATER_HEAD_SIZE && get_u32(key) == LATER_PREFIX &&
-        is_later(key[LATER_HEAD_SIZE - 1])) {
+    const bool has_later_head = out->key_size >= LATER_HEAD_SIZE && get_u32(key) == LATER_PREFIX;
+    if (stage == SCRUB_CLIENTS && has_later_head && is_later(key[LATER_HEAD_SIZE - 1])) {
         out->stage = (enum scrub_stage)key[LATER_HEAD_SIZE - 1];
         out->key_size -= LATER_HEAD_SIZE;
         key += LATER_HEAD_SIZE;
@@ -49,7 +50,7 @@ static void get_position(struct cbor_reader *r, struct scrub_position *out) {
 
 void scrub_row_encode(const struct scrub_row *row, struct buf *b) {
     const struct chunks_scrub *i = &row->info;
-    cbor_put_array(b, 13);
+    cbor_put_array(b, SCRUB_FIELDS);
     cbor_put_uint(b, SCRUB_FORMAT);
     cbor_put_uint(b, i->rate);
     cbor_put_uint(b, i->ended_ms);
@@ -69,7 +70,7 @@ int scrub_row_decode(struct slice value, struct scrub_row *out) {
     struct scrub_position place = {0};
     struct cbor_reader r;
     cbor_reader_init(&r, value.bytes, value.size);
-    cbor_expect_array(&r, 13);
+    cbor_expect_array(&r, SCRUB_FIELDS);
     bool known = cbor_get_uint(&r, UINT64_MAX) == SCRUB_FORMAT;
     i.rate = cbor_get_uint(&r, UINT64_MAX);
     i.ended_ms = cbor_get_uint(&r, UINT64_MAX);

@@ -64,7 +64,7 @@ static void incoming_free(struct incoming *in) {
     free(in);
 }
 
-static void stored(void *ctx, int status, bool before) {
+static void incoming_reply(void *ctx, int status, bool before) {
     struct incoming *in = ctx;
     struct buf body;
     if (status == 0 && in->size == 0 && repair_is_corrupt(in->chunks, &in->digest)) {
@@ -87,7 +87,7 @@ static void incoming_done(struct disk_op *op, int status) {
     if (c->stopped) {
         incoming_free(in);
     } else if (status) {
-        stored(in, status, false);
+        incoming_reply(in, status, false);
     } else {
         const struct store_request request = {.group = in->group,
                                               .digest = &in->digest,
@@ -96,7 +96,7 @@ static void incoming_done(struct disk_op *op, int status) {
                                               .bytes = in->bytes,
                                               .wait = true};
         in->bytes = NULL;
-        store_chunk_as(c, &request, stored, in);
+        store_chunk_as(c, &request, incoming_reply, in);
     }
 }
 
@@ -212,8 +212,10 @@ int serve_chunk_refusal(const struct chunks *c, size_t size) {
     if (disk_waits_for_space(c->params.disk, DISK_CHUNKS)) {
         return ERR_NO_SPACE;
     }
-    if (disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS ||
-        c->waiting_bytes + size > CHUNKS_WAITING_MAX) {
+    if (disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
+        return ERR_BUSY;
+    }
+    if (c->waiting_bytes + size > CHUNKS_WAITING_MAX) {
         return ERR_BUSY;
     }
     if (size > 0 && !store_chunk_fits(c, size)) {
@@ -237,10 +239,16 @@ static size_t size_of_put(const struct chunk_put_request *req) {
 
 static int put_refusal(struct chunks *c, const struct chunk_put_request *req) {
     const size_t size = size_of_put(req);
-    if (req->size > CHUNK_STORED_MAX || req->group != chunks_group_of(c, &req->digest) || req->form >= CHUNK_FORMS ||
-        (req->source != 0 && req->size > 0)) {
+    if (req->size > CHUNK_STORED_MAX || req->form >= CHUNK_FORMS) {
         return ERR_INVALID;
     }
+    if (req->group != chunks_group_of(c, &req->digest)) {
+        return ERR_INVALID;
+    }
+    if (req->source != 0 && req->size > 0) {
+        return ERR_INVALID;
+    }
+
     int rc;
     if (req->form == CHUNK_SHARD) {
         rc = serve_shard_refusal(c, &req->digest, size);

@@ -67,6 +67,7 @@ void serve_chunk_sizes(struct chunks *c, struct peers_call *call, const uint8_t 
         peers_reply(call, ERR_BUSY, NULL, 0);
         return;
     }
+
     struct sizes_lookup *lookup = malloc(sizeof(*lookup) + size);
     if (!lookup) {
         peers_reply(call, ERR_NOMEM, NULL, 0);

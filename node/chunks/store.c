@@ -40,8 +40,8 @@ struct arrival {
     struct disk_op op; /* barrier, then write */
     struct timer timer;
     enum arrival_state state;
-    bool looking; /* a query or the barrier is running */
-    bool seen;    /* the reference was reported to the loop */
+    bool is_reading; /* a query or the barrier is running */
+    bool seen;       /* the reference was reported to the loop */
     bool wait;
     uint32_t group;
     struct digest digest;
@@ -134,8 +134,9 @@ static void write_done(struct disk_op *op, int status) {
     struct arrival *a = arrival_of(op), *next;
     struct chunks *c = a->chunks;
     CHECK(status == 0 || status == ERR_NO_SPACE);
-    c->params.metrics->disk_refusals[DISK_CHUNKS] += status == ERR_NO_SPACE;
-    if (status == 0) {
+    if (status == ERR_NO_SPACE) {
+        c->params.metrics->disk_refusals[DISK_CHUNKS]++;
+    } else {
         status = a->refusal;
     }
     arrival_finish(a, status);
@@ -188,7 +189,7 @@ static int barrier_run(struct txn *t, struct disk_op *op) {
 
 static void barrier_done(struct disk_op *op, int status) {
     struct arrival *a = arrival_of(op);
-    a->looking = false;
+    a->is_reading = false;
     if (a->chunks->stopped) {
         arrival_free(a);
     } else if (status) {
@@ -203,7 +204,7 @@ static void reference_read(void *ctx, int status, const struct raft_config *conf
     struct arrival *a = ctx;
     (void)config;
     CHECK(a->magic == ARRIVAL_MAGIC);
-    a->looking = false;
+    a->is_reading = false;
     if (a->seen) {
         arrival_write(a);
         return;
@@ -214,7 +215,7 @@ static void reference_read(void *ctx, int status, const struct raft_config *conf
     }
     if (rc == 0) {
         a->state = ARRIVAL_BARRIER;
-        a->looking = true;
+        a->is_reading = true;
         a->op = (struct disk_op){.run = barrier_run, .done = barrier_done};
         disk_read_latest(a->chunks->params.disk, DISK_META, &a->op);
     } else if (rc == ERR_NOT_FOUND && a->wait) {
@@ -227,7 +228,7 @@ static void reference_read(void *ctx, int status, const struct raft_config *conf
 static void arrival_fire(struct timer *t) {
     struct arrival *a = CONTAINER(t, struct arrival, timer);
     CHECK(a->magic == ARRIVAL_MAGIC);
-    if (a->looking) {
+    if (a->is_reading) {
         timer_start(a->chunks->params.timers, &a->timer, clock_now_ms(a->chunks->params.clock) + ARRIVAL_WATCH_MS);
     } else {
         arrival_finish(a, ERR_TIMEOUT);
@@ -236,7 +237,7 @@ static void arrival_fire(struct timer *t) {
 
 static void read_reference(struct arrival *a) {
     struct query q = {.kind = a->any_version ? QUERY_USED : QUERY_REF, .digest = a->digest, .version = a->version};
-    a->looking = true;
+    a->is_reading = true;
     groups_query_local(a->chunks->params.groups, a->group, &q, reference_read, a);
 }
 
@@ -302,7 +303,7 @@ void store_chunk_effect(struct chunks *c, const struct machine_effect *effect) {
         next = TAILQ_NEXT(a, link);
         if (waits_for(a, effect)) {
             a->seen = true;
-            if (!a->looking) {
+            if (!a->is_reading) {
                 arrival_write(a);
             }
         }

@@ -114,7 +114,9 @@ static enum swap_outcome outcome_of(int status) {
 static void shard_stored(void *ctx, int status, bool before) {
     struct swap_run *run = run_of(ctx);
     (void)before;
-    run->swaps->chunks->params.metrics->chunks_swapped += status == 0;
+    if (status == 0) {
+        run->swaps->chunks->params.metrics->chunks_swapped++;
+    }
     run_end(run, outcome_of(status));
 }
 
@@ -188,11 +190,11 @@ static void mark_read(void *ctx, int status, const struct raft_config *config, c
     }
 }
 
-static int attempt_run(struct txn *t, struct disk_op *op) {
+static int find_copy_run(struct txn *t, struct disk_op *op) {
     return chunk_has(t, &CONTAINER(op, struct swap_run, op)->digest);
 }
 
-static void attempt_done(struct disk_op *op, int status) {
+static void copy_found(struct disk_op *op, int status) {
     struct swap_run *run = run_of(op);
     struct chunks *c = run->swaps->chunks;
     const struct query q = {.kind = QUERY_MARK, .digest = run->digest};
@@ -240,7 +242,7 @@ static void work(struct swaps *s) {
         if (run->item) {
             run->item->restarted = false;
             run->digest = run->item->digest;
-            run->op = (struct disk_op){.run = attempt_run, .done = attempt_done};
+            run->op = (struct disk_op){.run = find_copy_run, .done = copy_found};
             disk_read(p->disk, DISK_CHUNKS, &run->op);
         }
     }

@@ -93,9 +93,12 @@ static void write_unref(struct chunk_write *c) {
  * chunks of a batch also share their messages and syncs.
  */
 static void hash_unless_busy(struct chunk_writer *writer) {
-    if (writer->unhashed > 0 && (!writer->streams || writer->over)) {
+    if (writer->unhashed == 0) {
+        return;
+    }
+    if (!writer->streams || writer->over) {
         hashing_flush(writer->chunks->hashing);
-    } else if (writer->unhashed > 0 && writer->unhashed >= writer->hashed) {
+    } else if (writer->unhashed >= writer->hashed) {
         hashing_flush_within(writer->chunks->hashing, WRITE_BATCH_MS);
     }
 }
@@ -123,7 +126,7 @@ static void write_finish(struct chunk_write *c, bool durable) {
 }
 
 /* Ends the write if it was cancelled or the node has stopped. Returns whether it continues. */
-static bool wanted(struct chunk_write *c) {
+static bool continue_or_finish(struct chunk_write *c) {
     if (c->writer && (c->writer->over || c->chunks->stopped)) {
         write_finish(c, false);
     }
@@ -210,7 +213,7 @@ static void forward_all(struct chunk_write *c) {
     }
 }
 
-static void announced(void *ctx, int status, const uint8_t *body, size_t size) {
+static void announcement_responded(void *ctx, int status, const uint8_t *body, size_t size) {
     (void)ctx;
     (void)status;
     (void)body;
@@ -227,7 +230,7 @@ static void announce_all(struct chunk_write *c) {
     for (struct copy *copy = c->copies.all; copy < c->copies.all + c->copies.count; copy++) {
         const bool is_queued = c->forwards && c->chunks->has_thin_uplink && copy->state == COPY_REQUESTED;
         if ((is_queued || source_of(c, copy)) && peers_reaches(c->chunks->params.peers, copy->node)) {
-            (void)send_without_bytes(c, copy, (struct chunk_put_request){.announces = true}, announced);
+            (void)send_without_bytes(c, copy, (struct chunk_put_request){.announces = true}, announcement_responded);
         }
     }
 }
@@ -250,6 +253,7 @@ static void copy_responded(void *ctx, int status, bool before) {
     if (status == 0 && !copy->given && copy->node != groups_self(c->chunks->params.groups)) {
         c->chunks->params.metrics->chunks_spared_bytes += c->size;
     }
+
     /* A node that does not support claims reports one as corrupt bytes. */
     bool is_missing = !copy->given && (status == ERR_NOT_FOUND || status == ERR_CORRUPT);
     if (is_missing) {
@@ -261,8 +265,9 @@ static void copy_responded(void *ctx, int status, bool before) {
         c->chunks->direct_until_ms = clock_now_ms(c->chunks->params.clock) + WRITE_DIRECT_MS;
     }
     copy->forwarded = false;
+
     forward_all(c);
-    if (wanted(c)) {
+    if (continue_or_finish(c)) {
         if (status == 0) {
             note_progress(c);
         }
@@ -385,8 +390,11 @@ static void note_referenced(struct chunk_write *c, const struct command_result *
  * reference is committed again, and the configuration of that commit counts (I6). */
 static bool group_has_moved(struct chunk_write *c) {
     const struct chunks_params *p = &c->chunks->params;
-    return c->referenced_ms != UINT64_MAX && clock_now_ms(p->clock) >= c->referenced_ms + WRITE_MOVED_MS &&
-           copies_outdated(&c->copies, groups_route(p->groups, c->group));
+    const bool is_committing = c->referenced_ms == UINT64_MAX;
+    if (is_committing || clock_now_ms(p->clock) < c->referenced_ms + WRITE_MOVED_MS) {
+        return false;
+    }
+    return copies_outdated(&c->copies, groups_route(p->groups, c->group));
 }
 
 static bool waits_for_link(const struct chunk_write *c) {
@@ -402,7 +410,7 @@ static void write_fire(struct timer *t) {
     struct chunk_write *c = CONTAINER(t, struct chunk_write, timer);
     CHECK(c->magic == WRITE_MAGIC && c->writer);
     c->refs++;
-    if (wanted(c)) {
+    if (continue_or_finish(c)) {
         if (waits_for_link(c)) {
             c->writer->progress_ms = clock_now_ms(c->chunks->params.clock);
         }
@@ -420,7 +428,7 @@ static void reference_committed(void *ctx, int status, const struct raft_config 
                                 const struct command_result *result) {
     struct chunk_write *c = ctx;
     CHECK(c->magic == WRITE_MAGIC);
-    if (!wanted(c)) {
+    if (!continue_or_finish(c)) {
         goto done;
     }
     if (status) {
@@ -452,7 +460,7 @@ static void shards_reported(void *ctx, enum shard_write_event event) {
     if (event != SHARDS_PROGRESS) {
         c->shards = NULL;
     }
-    if (!wanted(c)) {
+    if (!continue_or_finish(c)) {
         goto done;
     }
     if (event == SHARDS_FAILED) {
@@ -493,7 +501,7 @@ static void coded_reference_committed(void *ctx, int status, const struct raft_c
                                       const struct command_result *result) {
     struct chunk_write *c = ctx;
     CHECK(c->magic == WRITE_MAGIC);
-    if (!wanted(c)) {
+    if (!continue_or_finish(c)) {
         goto done;
     }
     if (status) {
@@ -509,7 +517,8 @@ done:
 /* Compressed copies that are no larger than shards take less space, and are safer. */
 static bool wants_shards(const struct chunk_write *c) {
     const struct storage_policy *policy = &c->writer->policy;
-    if (policy->storage_class != STORAGE_CODED || policy->after_ms > 0 || !chunks_codes_size(c->chunks, c->ref->size)) {
+    const bool codes_at_once = policy->storage_class == STORAGE_CODED && policy->after_ms == 0;
+    if (!codes_at_once || !chunks_codes_size(c->chunks, c->ref->size)) {
         return false;
     }
     unsigned k = groups_placed_k(c->chunks->params.groups, c->group);
@@ -539,6 +548,7 @@ static void reference_and_send(struct chunk_write *c) {
     c->announced_ms = clock_now_ms(c->chunks->params.clock);
     c->forwards = copy_bytes(c)->size >= FORWARDED_SIZE_MIN && c->announced_ms >= c->chunks->direct_until_ms &&
                   groups_has_feature(c->chunks->params.groups, FEATURE_FORWARDING);
+
     if (!c->holds_back) {
         commit_reference(c, false, reference_committed);
     } else if (shards_may_succeed(c)) {
@@ -564,7 +574,7 @@ static void compress_done(struct disk_op *op, int status) {
         c->frame = blob_take(c->compressed, c->compressed_size);
         c->compressed = NULL;
     }
-    if (wanted(c)) {
+    if (continue_or_finish(c)) {
         reference_and_send(c);
     }
     write_unref(c);
@@ -577,7 +587,7 @@ static void hash_done(struct hash_job *job, int status) {
     CHECK(c->writer->unhashed > 0);
     c->writer->unhashed--;
     c->writer->hashed++;
-    if (wanted(c)) {
+    if (continue_or_finish(c)) {
         *c->ref = (struct chunk_ref){.digest = c->digest, .size = c->size - CHUNK_HEADER_SIZE};
         if (is_repeated(c)) {
             c->writer->before = true;
@@ -611,6 +621,7 @@ void chunk_write(struct chunk_writer *writer, struct chunk_ref *ref, uint8_t *st
     c->timer.fire = write_fire;
     c->refs = 1;
     TAILQ_INSERT_TAIL(&c->chunks->writes, c, link);
+
     c->hash = (struct hash_job){.bytes = stored, .size = size, .done = hash_done};
     writer->unhashed++;
     hashing_defer(c->chunks->hashing, &c->hash);

@@ -1,3 +1,4 @@
+/* Sends each voter its shard of a chunk, and marks the chunk when all have stored theirs (CODING.md). */
 #include "node/chunks/write_shards_internal.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Measures the available address space by mapping ranges on trial. */
 #include "node/uv/address_space_internal.h"
 
 #include <malloc.h>
@@ -9,8 +10,8 @@
 #include "crypto/check.h"
 
 /* Margin for thread stacks, heaps, journal files in memory, and client requests. */
-#define OTHERS ((uint64_t)512 << 20)
-#define FINE ((uint64_t)16 << 20)
+#define MARGIN_BYTES ((uint64_t)512 << 20)
+#define PRECISION_BYTES ((uint64_t)16 << 20)
 /* Each of glibc's malloc arenas reserves 64 MiB, so threads share this many when address space is short. */
 #define HEAPS 2
 /* The kernel maps this much in microseconds. An emulator keeps a record for each page, and takes far longer. */
@@ -31,15 +32,15 @@ static bool can_map(uint64_t bytes) {
 }
 
 uint64_t address_space(uint64_t wanted) {
-    CHECK(wanted < UINT64_MAX - OTHERS);
-    if (can_map(wanted + OTHERS)) {
+    CHECK(wanted < UINT64_MAX - MARGIN_BYTES);
+    if (can_map(wanted + MARGIN_BYTES)) {
         return wanted;
     }
     (void)mallopt(M_ARENA_MAX, HEAPS);
     uint64_t fits = 0, fails = wanted;
-    while (fails - fits > FINE) {
+    while (fails - fits > PRECISION_BYTES) {
         uint64_t middle = fits + (fails - fits) / 2;
-        if (can_map(middle + OTHERS)) {
+        if (can_map(middle + MARGIN_BYTES)) {
             fits = middle;
         } else {
             fails = middle;
@@ -63,5 +64,5 @@ bool address_space_is_ample(uint64_t wanted) {
     if (!is_cheap || wanted >= UINT64_MAX / 4) {
         return false;
     }
-    return can_map(2 * wanted + OTHERS);
+    return can_map(2 * wanted + MARGIN_BYTES);
 }

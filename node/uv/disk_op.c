@@ -93,9 +93,13 @@ void op_begins(struct disk *d, struct disk_op *op, int env) {
     op->disk = d;
     op->env = env;
     d->unfinished++;
-    if (env != DISK_ENVS && d->waits[env].under_way++ == 0) {
+    if (env == DISK_ENVS) {
+        return;
+    }
+    if (d->waits[env].under_way == 0) {
         d->waits[env].since_ms = uv_now(d->loop);
     }
+    d->waits[env].under_way++;
 }
 
 void op_ends(struct disk_op *op) {

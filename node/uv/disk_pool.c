@@ -5,8 +5,11 @@
 
 /* Chunk reads may not occupy all threads. Chunks may be on a separate disk, and its hang must not block other reads. */
 static bool lane_may_take(const struct disk *d, const struct pool_lane *lane) {
-    bool last = lane->taken + 1 >= d->pool_threads && d->pool_threads > 1;
-    return !lane->busy && !(last && lane == &d->lanes[DISK_CHUNKS]);
+    if (lane->busy) {
+        return false;
+    }
+    const bool needs_last_thread = lane->taken + 1 >= d->pool_threads && d->pool_threads > 1;
+    return lane != &d->lanes[DISK_CHUNKS] || !needs_last_thread;
 }
 
 static struct pool_lane *pool_next_lane(struct disk *d) {

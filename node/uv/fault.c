@@ -31,7 +31,7 @@ struct map_line {
     size_t size;
 };
 
-static const char *hex(const char *p, uint64_t *out) {
+static const char *parse_hex(const char *p, uint64_t *out) {
     *out = 0;
     for (;; p++) {
         int digit;
@@ -47,22 +47,24 @@ static const char *hex(const char *p, uint64_t *out) {
 }
 
 /* Parses a line such as "55d0c0-55d0c8 r--s 00001000 08:01 1234 /path". Returns false if the address is outside it. */
-static bool holds(const struct map_line *line, uint64_t address, const char **ret_path, uint64_t *ret_offset) {
+static bool mapping_contains(const struct map_line *line, uint64_t address, const char **ret_path,
+                             uint64_t *ret_offset) {
     uint64_t first, end, offset;
-    const char *p = hex(line->bytes, &first);
+    const char *p = parse_hex(line->bytes, &first);
     if (*p != '-') {
         return false;
     }
-    p = hex(p + 1, &end);
+    p = parse_hex(p + 1, &end);
     if (address < first || address >= end) {
         return false;
     }
+
     for (int field = 1; field < FIELDS_BEFORE_PATH; field++) {
         while (*p == ' ') {
             p++;
         }
         if (field == 2) {
-            (void)hex(p, &offset);
+            (void)parse_hex(p, &offset);
             *ret_offset = offset + (address - first);
         }
         while (*p != ' ' && *p != '\0') {
@@ -77,7 +79,7 @@ static bool holds(const struct map_line *line, uint64_t address, const char **re
 }
 
 /* Finds the mapping that contains the address. Speed does not matter, because this runs once. */
-static bool find(int fd, uint64_t address, struct map_line *line, const char **ret_path, uint64_t *ret_offset) {
+static bool find_mapping(int fd, uint64_t address, struct map_line *line, const char **ret_path, uint64_t *ret_offset) {
     char bytes[READ_BYTES];
     ssize_t n;
     line->size = 0;
@@ -90,7 +92,7 @@ static bool find(int fd, uint64_t address, struct map_line *line, const char **r
                 continue;
             }
             line->bytes[line->size] = '\0';
-            if (holds(line, address, ret_path, ret_offset)) {
+            if (mapping_contains(line, address, ret_path, ret_offset)) {
                 return true;
             }
             line->size = 0;
@@ -108,7 +110,7 @@ struct fault_message {
     size_t size;
 };
 
-static void add(struct fault_message *message, const char *text) {
+static void add_text(struct fault_message *message, const char *text) {
     size_t size = strlen(text), free_space = sizeof(message->bytes) - message->size;
     size = MIN(size, free_space);
     memcpy(message->bytes + message->size, text, size);
@@ -123,17 +125,17 @@ static void add_number(struct fault_message *message, uint64_t number) {
         digits[--at] = (char)('0' + number % 10);
         number /= 10;
     } while (number > 0);
-    add(message, digits + at);
+    add_text(message, digits + at);
 }
 
 /* Has the effect of store_suspect(), if the file is a store's. It may also be the program or a library. */
-static void leave_suspicion(const char *path) {
+static void mark_store_suspect(const char *path) {
     struct fault_message name = {.size = 0};
     const char *base = strrchr(path, '/') + 1;
     if (strcmp(base, STORE_DATA_NAME) == 0) {
         name.size = (size_t)(base - path);
         memcpy(name.bytes, path, name.size);
-        add(&name, STORE_SUSPECT_NAME);
+        add_text(&name, STORE_SUSPECT_NAME);
         (void)open(name.bytes, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     }
 }
@@ -144,23 +146,30 @@ static void on_fault(int number, siginfo_t *info, void *context) {
     const char *path = "";
     uint64_t offset = 0;
     int fd = open("/proc/self/maps", O_RDONLY | O_CLOEXEC);
-    bool found = fd >= 0 && find(fd, (uint64_t)(uintptr_t)info->si_addr, &line, &path, &offset) && path[0] == '/';
+    bool found = false;
+    if (fd >= 0) {
+        found = find_mapping(fd, (uint64_t)(uintptr_t)info->si_addr, &line, &path, &offset);
+    }
+    if (path[0] != '/') {
+        found = false; /* anonymous memory */
+    }
     (void)number;
     (void)context;
+
     message.size = 0;
-    add(&message, "shoal: ");
-    add(&message, found ? path : "a memory-mapped file");
-    add(&message, " cannot be read");
+    add_text(&message, "shoal: ");
+    add_text(&message, found ? path : "a memory-mapped file");
+    add_text(&message, " cannot be read");
     if (found) {
-        add(&message, " at byte ");
+        add_text(&message, " at byte ");
         add_number(&message, offset);
     }
-    add(&message, ": the disk failed, or the file was truncated; restart the node: it keeps the readable data and "
-                  "fetches the rest from other nodes\n");
+    add_text(&message, ": the disk failed, or the file was truncated; restart the node: it keeps the readable data and "
+                       "fetches the rest from other nodes\n");
     ssize_t n = write(STDERR_FILENO, message.bytes, message.size);
     (void)n;
     if (found) {
-        leave_suspicion(path);
+        mark_store_suspect(path);
     }
     _exit(UV_FAULT_EXIT);
 }

@@ -1,3 +1,4 @@
+/* Identifies a directory and a file system by properties that a copy does not share. */
 #include "node/uv/fingerprint_internal.h"
 
 #include <fcntl.h>

@@ -1,3 +1,4 @@
+/* Tunes glibc's allocator for chunk buffers, and trims the heap after a burst. */
 #include "node/uv/memory_internal.h"
 
 #include <malloc.h>
@@ -7,7 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
-#define LOOK_MS 10000
+#define TRIM_EVERY_MS 10000
 #define IDLE_BYTES (4 * 1024 * 1024) /* less is not worth trimming */
 #define PAGE_BYTES 4096
 #define HEAP_BLOCK_MAX (4 * 1024 * 1024) /* above the largest frame */
@@ -27,7 +28,7 @@ static uint64_t faults(void) {
     return usage.ru_minflt;
 }
 
-static void memory_look(uv_timer_t *timer) {
+static void trim_if_worthwhile(uv_timer_t *timer) {
     struct uv_memory *m = timer->data;
     uint64_t free = mallinfo2().fordblks; /* includes memory that was trimmed and not touched since */
     bool touched = free >= IDLE_BYTES && faults() - m->faults >= IDLE_BYTES / PAGE_BYTES;
@@ -43,7 +44,7 @@ static void memory_look(uv_timer_t *timer) {
 static void loop_started(uv_timer_t *timer) {
     (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_MAX);
     (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
-    CHECK(uv_timer_start(timer, memory_look, LOOK_MS, LOOK_MS) == 0);
+    CHECK(uv_timer_start(timer, trim_if_worthwhile, TRIM_EVERY_MS, TRIM_EVERY_MS) == 0);
 }
 
 int memory_watch(uv_loop_t *loop, struct uv_memory **ret_memory) {

@@ -109,6 +109,7 @@ int net_new(uv_loop_t *loop, struct net **ret_net) {
         free(n);
         return ERR_NOMEM;
     }
+
     n->magic = NET_MAGIC;
     n->loop = loop;
     net_limit(n, NET_CONNS_MAX, NET_CONNS_MAX);
@@ -118,6 +119,7 @@ int net_new(uv_loop_t *loop, struct net **ret_net) {
     TAILQ_INIT(&n->closings);
     TAILQ_INIT(&n->throttled);
     SLIST_INIT(&n->listeners);
+
     CHECK(uv_prepare_init(loop, &n->prepare) == 0);
     CHECK(uv_idle_init(loop, &n->idle) == 0);
     CHECK(uv_timer_init(loop, &n->timer) == 0);

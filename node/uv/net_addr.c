@@ -1,3 +1,4 @@
+/* Parses and formats "host:port". */
 #include "node/uv/net_addr.h"
 
 #include <arpa/inet.h>

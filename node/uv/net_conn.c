@@ -110,7 +110,9 @@ int conn_new(struct net *n, enum net_kind kind, enum conn_state state, struct ne
     }
     TAILQ_INSERT_TAIL(&n->conns, c, link);
     n->conn_count++;
-    n->local_count += kind == NET_LOCAL;
+    if (kind == NET_LOCAL) {
+        n->local_count++;
+    }
     *ret_conn = c;
     return 0;
 }
@@ -132,7 +134,9 @@ void conn_free(struct net_conn *c) {
     CHECK(!c->resolving && !c->in_turn && !c->deadline_queue);
     TAILQ_REMOVE(&c->net->conns, c, link);
     c->net->conn_count--;
-    c->net->local_count -= c->kind == NET_LOCAL;
+    if (c->kind == NET_LOCAL) {
+        c->net->local_count--;
+    }
     while (!STAILQ_EMPTY(&c->out)) {
         struct net_segment *s = STAILQ_FIRST(&c->out);
         STAILQ_REMOVE_HEAD(&c->out, link);
@@ -577,11 +581,12 @@ size_t net_undelivered(const struct net_conn *c) {
  * 5482) ends the connection if they are not acknowledged.
  */
 static void watch_other_end(struct net_conn *c) {
-    const int options[][2] = {{TCP_USER_TIMEOUT, NET_STALL_MS}, {TCP_KEEPINTVL, KEEPALIVE_S}};
+    const int stall_ms = NET_STALL_MS, interval_s = KEEPALIVE_S;
     uv_os_fd_t fd;
     uv_tcp_keepalive(&c->handle.tcp, 1, KEEPALIVE_S);
-    for (size_t i = 0; i < 2 && uv_fileno(&c->handle.base, &fd) == 0; i++) {
-        (void)setsockopt(fd, IPPROTO_TCP, options[i][0], &options[i][1], sizeof(options[i][1]));
+    if (uv_fileno(&c->handle.base, &fd) == 0) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &stall_ms, sizeof(stall_ms));
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
     }
 }
 

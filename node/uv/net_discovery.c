@@ -27,7 +27,7 @@ static void name_interface(const uv_interface_address_t *interface, char out[INT
 }
 
 /* Whether to use this address. Skips loopback, and all but the first of an interface's consecutive IPv6 addresses. */
-static bool counts(const uv_interface_address_t *interface, const uv_interface_address_t *before) {
+static bool is_usable(const uv_interface_address_t *interface, const uv_interface_address_t *before) {
     bool v6 = interface->address.address4.sin_family == AF_INET6;
     bool again =
         v6 && before && before->address.address4.sin_family == AF_INET6 && strcmp(interface->name, before->name) == 0;
@@ -56,7 +56,7 @@ static void on_every_interface(struct net *n,
         bool v6 = all[i].address.address4.sin_family == AF_INET6;
         bool used;
         if (net_addr_is_wildcard(&n->discovery.listen)) {
-            used = counts(&all[i], i > 0 ? &all[i - 1] : NULL);
+            used = is_usable(&all[i], i > 0 ? &all[i - 1] : NULL);
         } else {
             used = has_address(&all[i], &n->discovery.listen);
         }
@@ -68,12 +68,12 @@ static void on_every_interface(struct net *n,
     uv_free_interface_addresses(all, count);
 }
 
-static void join(struct net_discovery *discovery, bool v6, const char *interface) {
+static void join_group(struct net_discovery *discovery, bool v6, const char *interface) {
     (void)uv_udp_set_membership(&discovery->sockets[v6], v6 ? GROUP_V6 : GROUP_V4, interface, UV_JOIN_GROUP);
 }
 
 static void discovery_on_timer(uv_timer_t *timer) {
-    on_every_interface(timer->data, join);
+    on_every_interface(timer->data, join_group);
 }
 
 static void discovery_on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *out) {
@@ -131,14 +131,14 @@ static bool choose_address(const struct net_discovery *discovery, bool v6, struc
 }
 
 static void open_socket(struct net *n, bool v6) {
-    struct net_discovery *a = &n->discovery;
-    uv_udp_t *socket = &a->sockets[v6];
+    struct net_discovery *discovery = &n->discovery;
+    uv_udp_t *socket = &discovery->sockets[v6];
     struct net_addr addr;
     uv_os_fd_t fd;
     const int off = 0;
     CHECK(uv_udp_init(n->loop, socket) == 0);
     socket->data = n;
-    if (!choose_address(a, v6, &addr)) {
+    if (!choose_address(discovery, v6, &addr)) {
         return;
     }
     if (uv_udp_bind(socket, &addr.sa, UV_UDP_REUSEADDR | (v6 ? UV_UDP_IPV6ONLY : 0)) != 0) {
@@ -147,7 +147,7 @@ static void open_socket(struct net *n, bool v6) {
     if (uv_udp_recv_start(socket, discovery_on_alloc, discovery_on_datagram) != 0) {
         return;
     }
-    a->open[v6] = true;
+    discovery->open[v6] = true;
     /* Otherwise the socket also receives from interfaces on which only other programs have joined the group. */
     if (!v6 && uv_fileno((uv_handle_t *)socket, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_IP, IP_MULTICAST_ALL, &off, sizeof(off));
@@ -184,7 +184,7 @@ void net_discovery_listen(struct net *n, net_discovery_cb *on_datagram, void *ct
     }
 }
 
-static void report(struct net_discovery *discovery, bool v6, const char *interface) {
+static void send_datagram(struct net_discovery *discovery, bool v6, const char *interface) {
     struct net_addr to;
     uv_buf_t bytes = uv_buf_init((char *)discovery->sent, (unsigned)discovery->sent_size);
     group_address(v6, &to);
@@ -197,7 +197,7 @@ void net_discovery_send(struct net *n, const uint8_t *bytes, size_t size) {
     CHECK(n->magic == NET_MAGIC && n->discovery.cb && size <= NET_DISCOVERY_MAX);
     memcpy(n->discovery.sent, bytes, size);
     n->discovery.sent_size = size;
-    on_every_interface(n, report);
+    on_every_interface(n, send_datagram);
 }
 
 void net_discovery_shut(struct net *n) {

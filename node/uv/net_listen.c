@@ -67,6 +67,7 @@ void listener_accept(struct net_listener *l) {
         net_arm(n);
         return;
     }
+
     int uv_error = uv_accept(&l->handle.stream, &c->handle.stream);
     c->no_callbacks = full || uv_error != 0;
     if (c->no_callbacks) {
@@ -188,6 +189,7 @@ static int listen_local(struct net_listener *l, const char *path) {
     if (uv_error != 0) {
         return net_error(uv_error);
     }
+
     if (!local_set_access(l->net, path)) {
         return ERR_IO;
     }
@@ -278,6 +280,7 @@ int net_address(struct net *n, bool stay, char *ret_addr, size_t size) {
     if (!l) {
         return ERR_NOT_FOUND;
     }
+
     CHECK(uv_tcp_getsockname(&l->handle.tcp, &bound.sa, &bound_size) == 0);
     bool v6 = bound.sa.sa_family == AF_INET6;
     bound.numeric = true;

@@ -44,11 +44,11 @@ static void format(const struct sockaddr *sa, uint16_t port, char out[NET_ADDR_S
     net_addr_format(&addr.sa, out);
 }
 
-static bool leaves_from(const char *far, uint16_t port, char out[NET_ADDR_SIZE]) {
+static bool find_source_address(const char *destination, uint16_t port, char out[NET_ADDR_SIZE]) {
     struct net_addr to = {0};
     struct sockaddr_storage own = {0};
     socklen_t size = sizeof(own);
-    CHECK(net_addr_parse(far, &to) == 0 && to.numeric);
+    CHECK(net_addr_parse(destination, &to) == 0 && to.numeric);
     bool v6 = to.sa.sa_family == AF_INET6;
     int fd = socket(to.sa.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     bool found = false;
@@ -73,32 +73,35 @@ done:
  * as a container bridge, may be unreachable. No packet is sent, and the two destinations are reserved for documentation
  * (RFC 5737, RFC 3849).
  */
-static void find_way_out(bool v6, uint16_t port, char out[NET_ADDR_SIZE]) {
+static void find_default_source(bool v6, uint16_t port, char out[NET_ADDR_SIZE]) {
     out[0] = '\0';
-    const bool found = leaves_from("192.0.2.1:9", port, out);
+    const bool found = find_source_address("192.0.2.1:9", port, out);
     if (!found && v6) {
-        (void)leaves_from("[2001:db8::1]:9", port, out);
+        (void)find_source_address("[2001:db8::1]:9", port, out);
     }
 }
 
 /* Chooses loopback only if there is no other interface, in which case the whole swarm must be on this machine. */
 int net_guess_self(struct net *n, bool stay, bool v6, uint16_t port) {
     struct ifaddrs *interfaces;
-    char text[NET_ADDR_SIZE], way_out[NET_ADDR_SIZE], best[NET_ADDR_SIZE] = "";
+    char text[NET_ADDR_SIZE], default_source[NET_ADDR_SIZE], best[NET_ADDR_SIZE] = "";
     int best_rank = RANK_NONE;
-    bool others = false;
+    bool has_other_interfaces = false;
     if (getifaddrs(&interfaces) != 0) {
         return ERR_IO;
     }
-    find_way_out(v6, port, way_out);
+
+    find_default_source(v6, port, default_source);
     for (const struct ifaddrs *i = interfaces; i; i = i->ifa_next) {
         int rank = address_rank(i, v6);
-        others = others || !(i->ifa_flags & IFF_LOOPBACK);
+        if (!(i->ifa_flags & IFF_LOOPBACK)) {
+            has_other_interfaces = true;
+        }
         if (rank == RANK_NONE) {
             continue;
         }
         format(i->ifa_addr, port, text);
-        if (strcmp(text, way_out) == 0) {
+        if (strcmp(text, default_source) == 0) {
             rank = RANK_ROUTE;
         }
         if (stay && rank > RANK_LOOPBACK && strcmp(text, n->self) == 0) {
@@ -110,7 +113,8 @@ int net_guess_self(struct net *n, bool stay, bool v6, uint16_t port) {
         }
     }
     freeifaddrs(interfaces);
-    if (best_rank == RANK_NONE || (best_rank == RANK_LOOPBACK && others)) {
+
+    if (best_rank == RANK_NONE || (best_rank == RANK_LOOPBACK && has_other_interfaces)) {
         return ERR_NOT_FOUND;
     }
     memcpy(n->self, best, sizeof(n->self));

@@ -55,7 +55,10 @@ static void response_received(void *ctx, int status, int timeouts, unsigned char
     }
     for (const struct ares_srv_reply *r = records; r && l->count < FOUND_MAX; r = r->next) {
         (void)snprintf(l->addrs[l->count], NET_ADDR_SIZE, "%s:%u", r->host, r->port);
-        l->count += net_addr_parse(l->addrs[l->count], &addr) == 0 && addr.port_number != 0;
+        const int rc = net_addr_parse(l->addrs[l->count], &addr);
+        if (rc == 0 && addr.port_number != 0) {
+            l->count++;
+        }
     }
     ares_free_data(records);
 }
@@ -77,6 +80,7 @@ static void poll_sockets(ares_channel channel) {
             fds[count++] = (struct pollfd){.fd = sockets[i], .events = (short)events};
         }
     }
+
     (void)poll(fds, count, POLL_MS);
     for (nfds_t i = 0; i < count; i++) {
         const ares_socket_t readable = fds[i].revents & ~POLLOUT ? fds[i].fd : ARES_SOCKET_BAD;
@@ -139,6 +143,7 @@ void net_find(struct net *n, const char *domain, net_found_cb *found, net_not_fo
             return;
         }
     }
+
     l = calloc(1, sizeof(*l));
     if (!l) {
         return;

@@ -1,3 +1,4 @@
+/* Creates, runs and releases a loop with its ports and signal handlers. */
 #include "node/uv/uv_world.h"
 
 #include <signal.h>
@@ -99,6 +100,7 @@ int uv_world_init(struct uv_world *w) {
     if (!uv_fault_watch()) {
         return ERR_IO;
     }
+
     w->loop = calloc(1, sizeof(*w->loop));
     if (!w->loop) {
         return ERR_NOMEM;
@@ -176,12 +178,14 @@ void uv_world_release(struct uv_world *w) {
     if (w->memory) {
         memory_shut(w->memory);
     }
+
     /* A stop flag left by uv_world_stop() makes uv_run() return early, so repeat it. */
     int open;
     do {
         open = uv_run(w->loop, UV_RUN_DEFAULT);
     } while (open != 0);
     CHECK(uv_loop_close(w->loop) == 0);
+
     if (w->random) {
         random_free(w->random);
     }
