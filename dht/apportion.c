@@ -15,6 +15,8 @@
 #include "dht/mix_internal.h"
 #include "dht/ring.h"
 
+#define GOLDEN_RATIO_64 UINT64_C(0x9e3779b97f4a7c15)
+
 /*
  * A node bids for OFFERS_FACTOR times as many arcs as its share, plus OFFERS_MIN. If some arc gets too few offers, the
  * factor grows by OFFERS_WIDEN for all nodes.
@@ -57,9 +59,9 @@ static uint32_t shuffled_arc(uint32_t rank, unsigned bits, uint64_t seed) {
     uint32_t mask = (UINT32_C(1) << bits) - 1;
     uint32_t x = rank;
     for (unsigned round = 0; round < SHUFFLE_ROUNDS; round++) {
-        uint64_t h = mix64(seed + round * UINT64_C(0x9e3779b97f4a7c15));
-        x = (x * ((uint32_t)h | 1) + (uint32_t)(h >> 32)) & mask;
-        x ^= x >> ((bits + 1) / 2 + (bits == 0));
+        uint64_t hash = mix64(seed + round * GOLDEN_RATIO_64);
+        x = (x * ((uint32_t)hash | 1) + (uint32_t)(hash >> 32)) & mask;
+        x ^= x >> MAX((bits + 1) / 2, 1u);
     }
     CHECK(x <= mask);
     return x;
@@ -238,6 +240,7 @@ static bool minimums_kept(struct auction *a, uint32_t arc, unsigned minimums) {
         }
         a->in_zone[zone]++;
     }
+
     for (uint32_t k = a->arc_first[arc]; k < a->arc_first[arc + 1]; k++) {
         a->in_zone[zone_of(a, &a->offers[k])] = 0;
     }
@@ -279,6 +282,7 @@ static bool zones_allow(const struct auction *a, const struct offer *from, const
     if (loses == gains) {
         return true;
     }
+
     unsigned in_loses = 0, in_gains = 0;
     for (uint32_t k = a->arc_first[from->arc]; k < a->arc_first[from->arc + 1]; k++) {
         const struct offer *offer = &a->offers[k];
@@ -315,8 +319,8 @@ static bool may_exchange(const struct auction *a, const struct offer *from, cons
 static struct offer *best_loser(const struct auction *a, const struct offer *own, bool to_bound) {
     for (uint32_t k = a->arc_first[own->arc]; k < a->arc_first[own->arc + 1]; k++) {
         struct offer *other = &a->offers[k];
-        const struct bounds *b = &a->bounds[other->node];
-        const uint32_t most = to_bound ? b->high : b->fair;
+        const struct bounds *bounds = &a->bounds[other->node];
+        const uint32_t most = to_bound ? bounds->high : bounds->fair;
         if (!other->taken && a->load[other->node] < most && may_exchange(a, own, other)) {
             return other;
         }
@@ -328,8 +332,8 @@ static struct offer *best_loser(const struct auction *a, const struct offer *own
 static struct offer *worst_winner(const struct auction *a, const struct offer *own, bool to_bound) {
     for (uint32_t k = a->arc_first[own->arc + 1]; k > a->arc_first[own->arc]; k--) {
         struct offer *other = &a->offers[k - 1];
-        const struct bounds *b = &a->bounds[other->node];
-        const uint32_t least = to_bound ? b->low : b->fair;
+        const struct bounds *bounds = &a->bounds[other->node];
+        const uint32_t least = to_bound ? bounds->low : bounds->fair;
         if (other->taken && a->load[other->node] > least && may_exchange(a, other, own)) {
             return other;
         }
@@ -350,6 +354,7 @@ static bool adjust(struct auction *a, uint32_t node, bool relieve, bool to_bound
         if (own->taken != relieve) {
             continue;
         }
+
         struct offer *from = own;
         struct offer *to = own;
         if (relieve) {
@@ -360,6 +365,7 @@ static bool adjust(struct auction *a, uint32_t node, bool relieve, bool to_bound
         if (!from || !to) {
             continue;
         }
+
         int64_t cost = (int64_t)to->key - from->key;
         if (cost < best) {
             best = cost;
@@ -367,6 +373,7 @@ static bool adjust(struct auction *a, uint32_t node, bool relieve, bool to_bound
             best_to = to;
         }
     }
+
     if (!best_from) {
         return false;
     }
@@ -384,8 +391,8 @@ static bool is_out_of_bounds(const struct auction *a, uint32_t node, bool above)
 static void keep_bounds(struct auction *a, bool relieve) {
     for (unsigned to_bound = 0; to_bound <= 1; to_bound++) {
         for (uint32_t i = 0; i < a->count; i++) {
-            const struct bounds *b = &a->bounds[i];
-            CHECK(b->low <= b->fair && b->fair <= b->high);
+            const struct bounds *bounds = &a->bounds[i];
+            CHECK(bounds->low <= bounds->fair && bounds->fair <= bounds->high);
             /* Each exchange moves the load by one, so a node needs at most `arcs` of them. */
             while (is_out_of_bounds(a, i, relieve)) {
                 if (!adjust(a, i, relieve, to_bound)) {
@@ -398,15 +405,15 @@ static void keep_bounds(struct auction *a, bool relieve) {
 
 static void report(const struct auction *a, uint32_t *ret_picks) {
     for (uint32_t arc = 0; arc < a->arcs; arc++) {
-        unsigned n = 0;
+        unsigned picked = 0;
         for (uint32_t k = a->arc_first[arc]; k < a->arc_first[arc + 1]; k++) {
             if (!a->offers[k].taken) {
                 continue;
             }
-            CHECK(n < a->replicas);
-            ret_picks[(size_t)arc * a->replicas + n++] = a->offers[k].node;
+            CHECK(picked < a->replicas);
+            ret_picks[(size_t)arc * a->replicas + picked++] = a->offers[k].node;
         }
-        CHECK(n == a->replicas);
+        CHECK(picked == a->replicas);
     }
 }
 

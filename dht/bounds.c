@@ -24,7 +24,7 @@
 #define TIGHT_ARCS (UINT64_C(5) << 30) /* 1.25 */
 
 /* Square root in 32.32 fixed point. It is exact to 16 binary places, which is enough for a slack. */
-static uint64_t root(uint64_t x) {
+static uint64_t square_root(uint64_t x) {
     uint64_t r = 0;
     for (uint64_t bit = UINT64_C(1) << 31; bit > 0; bit >>= 1) {
         if ((r | bit) * (r | bit) <= x) {
@@ -36,7 +36,7 @@ static uint64_t root(uint64_t x) {
 }
 
 static uint64_t slack(uint64_t fair) {
-    uint64_t own = SLACK_ROOT(root(fair));
+    uint64_t own = SLACK_ROOT(square_root(fair));
     return MIN(own, SLACK_ARCS);
 }
 

@@ -44,6 +44,7 @@ void hosts_assign(struct shares *s, unsigned replicas) {
     while (count_slots(s, s->host_limit) < replicas) {
         s->host_limit++;
     }
+
     CHECK(s->host_limit <= replicas);
     s->host_count = 0;
     for (uint32_t first = 0, size; first < s->node_count; first += size) {

@@ -43,19 +43,20 @@ static void sort_list(const uint64_t *seeds, uint32_t arc, unsigned length, uint
     }
 }
 
-static void count_leaders(struct balance *of, uint32_t count, uint32_t arcs, unsigned length, const uint32_t *lists) {
+static void count_leaders(struct balance *balances, uint32_t count, uint32_t arcs, unsigned length,
+                          const uint32_t *lists) {
     for (uint32_t arc = 0; arc < arcs; arc++) {
         const uint32_t *list = lists + (size_t)arc * length;
-        of[list[0]].ahead += length;
+        balances[list[0]].ahead += length;
         for (unsigned k = 0; k < length; k++) {
             CHECK(list[k] < count);
-            of[list[k]].ahead -= 1;
-            of[list[k]].slack += 1;
+            balances[list[k]].ahead -= 1;
+            balances[list[k]].slack += 1;
         }
     }
     for (uint32_t i = 0; i < count; i++) {
-        int64_t part = of[i].slack / SLACK_DIVISOR;
-        of[i].slack = MAX(part, length);
+        int64_t part = balances[i].slack / SLACK_DIVISOR;
+        balances[i].slack = MAX(part, length);
     }
 }
 
@@ -63,16 +64,16 @@ static void count_leaders(struct balance *of, uint32_t count, uint32_t arcs, uns
  * Moves one arc's leadership to the node of its list that is furthest behind, if either node is out of bounds and the
  * move narrows their gap. Each move reduces the sum of the squares of `ahead`, so the passes cannot cycle.
  */
-static bool hand_over(struct balance *of, unsigned length, uint32_t *list) {
+static bool hand_over(struct balance *balances, unsigned length, uint32_t *list) {
     unsigned best = 0;
     for (unsigned k = 1; k < length; k++) {
-        if (of[list[k]].ahead < of[list[best]].ahead) {
+        if (balances[list[k]].ahead < balances[list[best]].ahead) {
             best = k;
         }
     }
 
-    struct balance *from = &of[list[0]];
-    struct balance *to = &of[list[best]];
+    struct balance *from = &balances[list[0]];
+    struct balance *to = &balances[list[best]];
     if (best == 0 || to->ahead + length >= from->ahead) {
         return false;
     }
@@ -91,21 +92,25 @@ static bool hand_over(struct balance *of, unsigned length, uint32_t *list) {
 int leaders_spread(const uint64_t *seeds, uint32_t count, uint32_t arcs, unsigned length, uint32_t *lists) {
     CHECK(length > 0 && length <= count);
     CHECK(arcs > 0);
-    struct balance *of = calloc(count, sizeof(*of));
-    if (!of) {
+    struct balance *balances = calloc(count, sizeof(*balances));
+    if (!balances) {
         return ERR_NOMEM;
     }
+
     for (uint32_t arc = 0; arc < arcs; arc++) {
         sort_list(seeds, arc, length, lists + (size_t)arc * length);
     }
-    count_leaders(of, count, arcs, length, lists);
+
+    count_leaders(balances, count, arcs, length, lists);
     bool changed = true;
     for (unsigned pass = 0; changed && pass < PASSES_MAX; pass++) {
         changed = false;
         for (uint32_t arc = 0; arc < arcs; arc++) {
-            changed |= hand_over(of, length, lists + (size_t)arc * length);
+            if (hand_over(balances, length, lists + (size_t)arc * length)) {
+                changed = true;
+            }
         }
     }
-    free(of);
+    free(balances);
     return 0;
 }

@@ -198,8 +198,11 @@ bool members_share_host(const struct member *a, const struct member *b) {
 }
 
 bool members_in_domain(const struct members *m, struct member_domain domain, uint32_t node) {
-    if (node == domain.node || domain.kind == DOMAIN_NODE || !m) {
-        return node == domain.node;
+    if (node == domain.node) {
+        return true;
+    }
+    if (domain.kind == DOMAIN_NODE || !m) {
+        return false;
     }
     const struct member *a = members_find(m, domain.node);
     const struct member *b = members_find(m, node);
@@ -237,7 +240,11 @@ static bool text_ok(const char *text, size_t size, char first) {
 }
 
 bool member_name_valid(const char name[MEMBER_NAME_SIZE]) {
-    return text_ok(name, MEMBER_NAME_SIZE, '!') && name[strspn(name, "0123456789")] != '\0' && !strchr(name, '=');
+    if (!text_ok(name, MEMBER_NAME_SIZE, '!')) {
+        return false;
+    }
+    const bool is_number = name[strspn(name, "0123456789")] == '\0';
+    return !is_number && !strchr(name, '=');
 }
 
 static bool key_present(const uint8_t key[32]) {
@@ -282,11 +289,12 @@ int member_check(const struct member *row) {
 
 /* Bytes after a text's terminator are ignored. */
 bool member_fields_equal(const struct member *a, const struct member *b) {
-    return a->state == b->state && a->capacity == b->capacity && a->allowed == b->allowed &&
-           a->away_for_ms == b->away_for_ms && a->away_until_ms == b->away_until_ms && strcmp(a->addr, b->addr) == 0 &&
-           strcmp(a->zone, b->zone) == 0 && strcmp(a->name, b->name) == 0 && strcmp(a->host, b->host) == 0 &&
-           a->replicas.count == b->replicas.count && a->replicas.epoch == b->replicas.epoch &&
-           a->tight_bounds == b->tight_bounds;
+    const bool same_maintenance = a->away_for_ms == b->away_for_ms && a->away_until_ms == b->away_until_ms;
+    const bool same_texts = strcmp(a->addr, b->addr) == 0 && strcmp(a->zone, b->zone) == 0 &&
+                            strcmp(a->name, b->name) == 0 && strcmp(a->host, b->host) == 0;
+    const bool same_replicas = a->replicas.count == b->replicas.count && a->replicas.epoch == b->replicas.epoch;
+    return a->state == b->state && a->capacity == b->capacity && a->allowed == b->allowed && same_maintenance &&
+           same_texts && same_replicas && a->tight_bounds == b->tight_bounds;
 }
 
 static bool row_equal(const struct member *a, const struct member *b) {
@@ -325,7 +333,10 @@ static int replace(struct member *old, const struct member *row) {
     if (row->changed < old->changed) {
         return ERR_STALE;
     }
-    if (order_id(old, row) != 0 || order_dh(old, row) != 0 || !state_reachable(old->state, row->state)) {
+    if (order_id(old, row) != 0 || order_dh(old, row) != 0) {
+        return ERR_INVALID;
+    }
+    if (!state_reachable(old->state, row->state)) {
         return ERR_INVALID;
     }
     row_copy(old, row);
@@ -363,6 +374,7 @@ static int add(struct members *m, const struct member *row) {
     if (!own) {
         return ERR_NOMEM;
     }
+
     row_copy(own, row);
     insert(m->by_node, m->count, own, order_node);
     insert(m->by_id, m->count, own, order_id);
@@ -380,6 +392,7 @@ int members_apply(struct members *m, const struct member *row, uint64_t epoch) {
     if (member_check(row) != 0 || row->changed > epoch) {
         return ERR_INVALID;
     }
+
     struct member *old = find(m->by_node, m->count, row, order_node);
     if (old) {
         TRY(replace(old, row));

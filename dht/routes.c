@@ -57,6 +57,7 @@ static bool learn_voters(struct route *own, const struct route *reported) {
     for (unsigned i = 0; i < ROUTE_NODES_MAX; i++) {
         own->nodes[i] = i < reported->count ? reported->nodes[i] : 0;
     }
+
     /*
      * A leader outside the configuration steps down once the configuration commits (Raft §6), so a request to it would
      * waste a round trip. The term is kept, so that the hint cannot return to an older leader.
@@ -86,9 +87,9 @@ bool routes_learn(struct routes *r, uint32_t group, const struct route *reported
         return false;
     }
     /* Voters are ordered by configuration and leaders by term, so a report may update either without the other. */
-    bool changed = learn_voters(own, reported);
-    changed |= learn_leader(own, reported);
-    return changed;
+    const bool voters_changed = learn_voters(own, reported);
+    const bool leader_changed = learn_leader(own, reported);
+    return voters_changed || leader_changed;
 }
 
 void routes_forget_leader(struct routes *r, uint32_t group, uint32_t node) {

@@ -18,6 +18,7 @@
  * from some arcs.
  */
 #define ZONE_LIFT_DIVISOR 3
+#define RATIO_BITS 29 /* finer than one replica of a million arcs */
 #define POOL_COMMON 0 /* a host at its limit has the pool 1 + its index */
 
 static int by_zone_then_number(const void *a, const void *b) {
@@ -98,6 +99,7 @@ static void earn_in_pool(struct shares *s, uint32_t pool, unsigned replicas) {
             count++;
         }
     }
+
     CHECK(replicas > 0 && replicas <= count);
     while (left > 0) {
         if (!earn_round(s, pool, &left)) {
@@ -173,9 +175,8 @@ static uint64_t portion(uint64_t part, uint64_t numerator, uint64_t denominator)
     if (denominator == 0) {
         return 0;
     }
-    /* 29 bits of the ratio are finer than one replica of a million arcs. */
-    uint64_t ratio = (numerator << 29) / denominator;
-    return part * ratio >> 29;
+    uint64_t ratio = (numerator << RATIO_BITS) / denominator;
+    return part * ratio >> RATIO_BITS;
 }
 
 /*
@@ -215,9 +216,12 @@ static void share_out(struct shares *s) {
     }
 }
 
-static void enclose(struct share_zone *zone) {
+static void set_zone_limits(struct share_zone *zone) {
     zone->least = (unsigned)(zone->share / SHARE_ONE);
-    zone->most = zone->least + (zone->share % SHARE_ONE > 0);
+    zone->most = zone->least;
+    if (zone->share % SHARE_ONE > 0) {
+        zone->most++;
+    }
     CHECK(zone->most <= zone->count);
 }
 
@@ -231,6 +235,7 @@ int shares_init(struct shares *s, const struct members *members, uint32_t servin
         shares_release(s);
         return ERR_NOMEM;
     }
+
     collect(s, members);
     hosts_assign(s, replicas);
     earn(s, replicas);
@@ -238,7 +243,7 @@ int shares_init(struct shares *s, const struct members *members, uint32_t servin
     spread(s);
     share_out(s);
     for (uint32_t z = 0; z < s->zone_count; z++) {
-        enclose(&s->zones[z]);
+        set_zone_limits(&s->zones[z]);
     }
     return 0;
 }

@@ -1,3 +1,4 @@
+/* Reference-counted bytes. */
 #include "node/base/blob.h"
 
 #include <stdlib.h>

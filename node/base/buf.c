@@ -1,3 +1,4 @@
+/* A growing byte buffer with a limit and a sticky error. */
 #include "node/base/buf.h"
 
 #include <stdlib.h>
@@ -55,6 +56,7 @@ uint8_t *buf_extend(struct buf *b, size_t size) {
         b->error = ERR_TOO_LARGE;
         return NULL;
     }
+
     if (b->size + size > b->capacity) {
         buf_reserve(b, b->size + size);
     }

@@ -1,3 +1,4 @@
+/* A bounded record of the wall clock's jumps, so that an age counts only the time that was measured. */
 #include "node/base/clock_jumps.h"
 
 #include <string.h>
@@ -14,6 +15,7 @@ uint64_t clock_jump_size_ms(struct clock_jump jump) {
     return jump.from_ms - jump.to_ms;
 }
 
+/* Drops the smallest jump of the older half. */
 static void forget_one(struct clock_jumps *jumps) {
     uint32_t smallest = 0;
     for (uint32_t i = 1; i < jumps->count / 2; i++) {
@@ -25,15 +27,16 @@ static void forget_one(struct clock_jumps *jumps) {
     memmove(&jumps->items[smallest], &jumps->items[smallest + 1], (jumps->count - smallest) * sizeof(jumps->items[0]));
 }
 
-static uint64_t bounded(uint64_t date_ms) {
+static uint64_t clamp_date(uint64_t date_ms) {
     return MIN(date_ms, CLOCK_DATE_MAX_MS);
 }
 
 void clock_jumps_add(struct clock_jumps *jumps, struct clock_jump jump) {
     CHECK(jumps->count <= CLOCK_JUMPS_MAX);
-    jump.from_ms = bounded(jump.from_ms);
-    jump.to_ms = bounded(jump.to_ms);
-    if (jumps->count > 0 && memcmp(&jumps->items[jumps->count - 1], &jump, sizeof(jump)) == 0) {
+    jump.from_ms = clamp_date(jump.from_ms);
+    jump.to_ms = clamp_date(jump.to_ms);
+    const bool is_repeat = jumps->count > 0 && memcmp(&jumps->items[jumps->count - 1], &jump, sizeof(jump)) == 0;
+    if (is_repeat) {
         return;
     }
     if (jumps->count == CLOCK_JUMPS_MAX) {
@@ -48,15 +51,19 @@ static int64_t unmeasured_ms(const struct clock_jumps *jumps, uint64_t since_ms,
     int64_t sum_ms = 0, if_skipped_ms = 0;
     for (uint32_t i = jumps->count; i-- > 0;) {
         const struct clock_jump *jump = &jumps->items[i];
-        if (since_ms + CLOCK_JITTER_MS >= jump->to_ms && since_ms <= period_end_ms + CLOCK_JITTER_MS) {
+        const bool is_in_period =
+            since_ms + CLOCK_JITTER_MS >= jump->to_ms && since_ms <= period_end_ms + CLOCK_JITTER_MS;
+        if (is_in_period) {
             return sum_ms;
         }
-        if (if_skipped_ms == 0 && since_ms > jump->from_ms && since_ms < jump->to_ms) {
+        const bool was_skipped = since_ms > jump->from_ms && since_ms < jump->to_ms;
+        if (if_skipped_ms == 0 && was_skipped) {
             if_skipped_ms = sum_ms + (int64_t)(jump->to_ms - since_ms);
         }
         sum_ms += (int64_t)jump->to_ms - (int64_t)jump->from_ms;
         period_end_ms = jump->from_ms;
     }
+
     if (since_ms <= period_end_ms + CLOCK_JITTER_MS) {
         return sum_ms;
     }
@@ -64,8 +71,8 @@ static int64_t unmeasured_ms(const struct clock_jumps *jumps, uint64_t since_ms,
 }
 
 uint64_t clock_jumps_measured_ms(const struct clock_jumps *jumps, uint64_t since_ms, uint64_t now_ms) {
-    now_ms = bounded(now_ms);
-    const int64_t gap_ms = unmeasured_ms(jumps, bounded(since_ms), now_ms);
+    now_ms = clamp_date(now_ms);
+    const int64_t gap_ms = unmeasured_ms(jumps, clamp_date(since_ms), now_ms);
     if (gap_ms <= 0) {
         return now_ms;
     }

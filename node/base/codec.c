@@ -1,3 +1,4 @@
+/* The subset of CBOR that Shoal writes and accepts: definite lengths and shortest heads (RFC 8949 §4.2.1). */
 #include "node/base/codec.h"
 
 #include <cbor/encoding.h>
@@ -13,6 +14,7 @@
  * libcbor, whose calls cost several times as much. */
 #define MAJOR_SHIFT 5
 #define MAJOR_UINT 0
+#define MAJOR_NEGATIVE 1
 #define MAJOR_ARRAY 4
 #define TINY_ARGUMENTS 24
 
@@ -153,7 +155,7 @@ static const struct cbor_callbacks item_callbacks = {
 
 /* Bytes of the shortest head that carries the argument (RFC 8949 §4.2.1). */
 static size_t shortest_head(const struct cbor_head *item) {
-    if (item->kind == ITEM_BOOL || item->argument < 24) {
+    if (item->kind == ITEM_BOOL || item->argument < TINY_ARGUMENTS) {
         return 1;
     }
     if (item->argument <= UINT8_MAX) {
@@ -176,7 +178,8 @@ static bool decode_item(const struct cbor_reader *r, enum item_kind wanted, stru
     }
     CHECK(result.read <= left);
     *ret_read = result.read;
-    return result.read - (out->bytes ? out->argument : 0) == shortest_head(out);
+    const uint64_t content_size = out->bytes ? out->argument : 0;
+    return result.read - content_size == shortest_head(out);
 }
 
 /* The next item, which must be of the wanted kind; zeros after an error. */
@@ -202,10 +205,13 @@ static bool get_tiny(struct cbor_reader *r, unsigned major, uint64_t max, uint64
     if (r->error || r->offset >= r->size) {
         return false;
     }
+    /* Any other major type leaves a high bit set, so one comparison checks the type and the argument. */
     *ret_argument = r->bytes[r->offset] ^ major << MAJOR_SHIFT;
-    const bool is_tiny = *ret_argument < TINY_ARGUMENTS && *ret_argument <= max;
-    r->offset += is_tiny;
-    return is_tiny;
+    if (*ret_argument >= TINY_ARGUMENTS || *ret_argument > max) {
+        return false;
+    }
+    r->offset++;
+    return true;
 }
 
 /* The argument of the next item, which must be of the wanted kind and at most max; 0 after an error. */
@@ -227,8 +233,7 @@ uint64_t cbor_get_uint(struct cbor_reader *r, uint64_t max) {
 }
 
 int64_t cbor_get_int(struct cbor_reader *r) {
-    /* Major type 1 is the only one whose initial byte is 0b001xxxxx. */
-    bool negative = r->offset < r->size && r->bytes[r->offset] >> 5 == 1;
+    bool negative = r->offset < r->size && r->bytes[r->offset] >> MAJOR_SHIFT == MAJOR_NEGATIVE;
     uint64_t argument = get_argument(r, negative ? ITEM_NEGATIVE : ITEM_UINT, INT64_MAX);
     if (r->error) {
         return 0;
@@ -283,6 +288,7 @@ static size_t utf8_sequence(const uint8_t *p, size_t left) {
     if (lead < 0xc2 || lead > 0xf4 || length > left) {
         return 0;
     }
+
     const bool is_overlong = (lead == 0xe0 && p[1] < 0xa0) || (lead == 0xf0 && p[1] < 0x90);
     const bool is_surrogate = lead == 0xed && p[1] > 0x9f;
     const bool is_too_high = lead == 0xf4 && p[1] > 0x8f;

@@ -1,3 +1,4 @@
+/* Counts and logs the corruption that a node finds and repairs. */
 #include "node/base/corruption.h"
 
 #include <stdbool.h>
@@ -22,8 +23,11 @@ static void __attribute__((format(printf, 4, 0)))
 record(struct corruption_counts *d, enum corruption_kind kind, bool repaired, const char *format, va_list args) {
     CHECK(kind < CORRUPTION_KINDS_COUNT);
     struct corruption_tally *count = &d->counts[kind];
-    count->found += !repaired;
-    count->mended += repaired;
+    if (repaired) {
+        count->mended++;
+    } else {
+        count->found++;
+    }
     log_event_list(d->log, LOG_CORRUPTION, repaired ? LOG_INFO : LOG_WARNING,
                    LOG_FIELDS({"found", count->found}, {"mended", count->mended}), format, args);
 }

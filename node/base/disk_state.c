@@ -1,3 +1,4 @@
+/* The names of the states that a node reports for its disk. */
 #include "node/base/disk_state.h"
 
 #include "crypto/check.h"

@@ -1,3 +1,4 @@
+/* Recognizes the names under which jobs keep copies of their inputs and outputs. */
 #include "node/base/job_copy.h"
 
 #include <string.h>
@@ -9,48 +10,51 @@ struct name_rest {
     const char *at, *end;
 };
 
-static bool skip_text(struct name_rest *r, const char *text) {
+static bool skip_text(struct name_rest *rest, const char *text) {
     const size_t size = strlen(text);
-    if ((size_t)(r->end - r->at) < size || memcmp(r->at, text, size) != 0) {
+    if ((size_t)(rest->end - rest->at) < size || memcmp(rest->at, text, size) != 0) {
         return false;
     }
-    r->at += size;
+    rest->at += size;
     return true;
 }
 
-static bool skip_folders(struct name_rest *r, int count) {
-    while (count > 0 && r->at < r->end) {
-        count -= *r->at++ == '/';
+static bool skip_folders(struct name_rest *rest, int count) {
+    while (count > 0 && rest->at < rest->end) {
+        if (*rest->at == '/') {
+            count--;
+        }
+        rest->at++;
     }
     return count == 0;
 }
 
-static bool skip_hex(struct name_rest *r, int digits) {
-    while (r->at < r->end && *r->at != '\0' && strchr("0123456789abcdef", *r->at)) {
-        r->at++;
+static bool skip_hex(struct name_rest *rest, int digits) {
+    while (rest->at < rest->end && *rest->at != '\0' && strchr("0123456789abcdef", *rest->at)) {
+        rest->at++;
         digits--;
     }
     return digits == 0;
 }
 
 /* Advances to the source of a JOB_COPY_INPUT. */
-static enum job_copy_kind kind_of_key(struct name_rest *r) {
-    if (!skip_folders(r, 3)) { /* POOL/NAME/ID/ */
+static enum job_copy_kind kind_of_key(struct name_rest *rest) {
+    if (!skip_folders(rest, 3)) { /* POOL/NAME/ID/ */
         return JOB_COPY_NONE;
     }
-    if (skip_text(r, "from/")) {
-        if (skip_hex(r, DIGEST_DIGITS) && skip_text(r, "/")) {
+    if (skip_text(rest, "from/")) {
+        if (skip_hex(rest, DIGEST_DIGITS) && skip_text(rest, "/")) {
             return JOB_COPY_INPUT;
         }
         return JOB_COPY_NONE;
     }
-    if (skip_text(r, "in/")) {
-        if (skip_hex(r, DIGEST_DIGITS)) {
+    if (skip_text(rest, "in/")) {
+        if (skip_hex(rest, DIGEST_DIGITS)) {
             return JOB_COPY_INPUT_0_4;
         }
         return JOB_COPY_NONE;
     }
-    if (skip_text(r, "task/") && skip_folders(r, 1) && skip_hex(r, TOKEN_DIGITS) && skip_text(r, "/out/")) {
+    if (skip_text(rest, "task/") && skip_folders(rest, 1) && skip_hex(rest, TOKEN_DIGITS) && skip_text(rest, "/out/")) {
         return JOB_COPY_OUTPUT;
     }
     return JOB_COPY_NONE;
@@ -60,15 +64,18 @@ struct job_copy job_copy_of(const char *name, size_t size) {
     if (size == 0) {
         return (struct job_copy){0};
     }
-    struct name_rest r = {name, name + size};
+    struct name_rest rest = {name, name + size};
     enum job_copy_kind kind = JOB_COPY_NONE;
-    if (skip_text(&r, JOB_COPY_BUCKET "/")) {
-        kind = kind_of_key(&r);
+    if (skip_text(&rest, JOB_COPY_BUCKET "/")) {
+        kind = kind_of_key(&rest);
     }
-    return (struct job_copy){kind, r.at, (size_t)(r.end - r.at)};
+    return (struct job_copy){kind, rest.at, (size_t)(rest.end - rest.at)};
 }
 
 bool job_copy_is_key(const char *bucket, const char *key) {
-    return strcmp(bucket, JOB_COPY_BUCKET) == 0 &&
-           kind_of_key(&(struct name_rest){key, key + strlen(key)}) != JOB_COPY_NONE;
+    if (strcmp(bucket, JOB_COPY_BUCKET) != 0) {
+        return false;
+    }
+    struct name_rest rest = {key, key + strlen(key)};
+    return kind_of_key(&rest) != JOB_COPY_NONE;
 }

@@ -1,3 +1,4 @@
+/* The node's log: limits the lines of each kind in a time window, and keeps the latest entries. */
 #include "node/base/log.h"
 
 #include <inttypes.h>
@@ -32,7 +33,8 @@ void log_init(struct log *l, log_write_cb *write, log_now_cb *now_ms, void *ctx)
 }
 
 static void write_event(struct log *l, const struct log_event *event) {
-    struct log_entry *entry = &l->history[++l->written % LOG_HISTORY];
+    l->written++;
+    struct log_entry *entry = &l->history[l->written % LOG_HISTORY];
     *entry = (struct log_entry){
         .serial = l->written, .at_ms = l->now_ms(l->ctx), .kind = event->kind, .level = event->level};
     (void)snprintf(entry->message, sizeof(entry->message), "%s", event->message);
@@ -79,6 +81,7 @@ void log_event_list(struct log *l, enum log_kind kind, enum log_level level, con
     if (!l) {
         return;
     }
+
     uint64_t now = l->now_ms(l->ctx);
     if (now >= l->windows[kind].until_ms) {
         log_suppressed(l, kind);

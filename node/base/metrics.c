@@ -1,3 +1,4 @@
+/* Writes and adds up a node's metrics, driven by the table in metrics.h. */
 #include "node/base/metrics.h"
 
 #include "crypto/check.h"
@@ -84,12 +85,12 @@ uint64_t durations_count(const struct durations *d) {
     return count;
 }
 
-static void write_durations(struct prometheus *p, const char *const *by, const struct durations *d) {
+static void write_durations(struct prometheus *writer, const char *const *label_pairs, const struct durations *d) {
     uint64_t bounds_us[DURATIONS_BUCKETS - 1];
     for (unsigned i = 0; i < DURATIONS_BUCKETS - 1; i++) {
         bounds_us[i] = UINT64_C(1) << (DURATIONS_FIRST_BITS + i);
     }
-    prometheus_histogram(p, by, bounds_us, DURATIONS_BUCKETS - 1, d->buckets, d->sum_us);
+    prometheus_histogram(writer, label_pairs, bounds_us, DURATIONS_BUCKETS - 1, d->buckets, d->sum_us);
 }
 
 static const char *label_text(const struct metrics *m, const struct label *label, unsigned value) {
@@ -99,31 +100,33 @@ static const char *label_text(const struct metrics *m, const struct label *label
     return label->name(m, value);
 }
 
-static void write_row(struct prometheus *p, const struct metrics *m, const struct metric *row) {
+static void write_row(struct prometheus *writer, const struct metrics *m, const struct metric *row) {
     static const char *const types[] = {"counter", "gauge", "histogram"};
     const struct label *first = &labels[row->first], *second = &labels[row->second];
     const unsigned count = first->values * second->values;
     CHECK(first->key || !second->key);
-    prometheus_family(p, row->name, types[row->type], row->help);
-    for (unsigned i = 0; i < count && !p->out->error; i++) {
+
+    prometheus_family(writer, row->name, types[row->type], row->help);
+    for (unsigned i = 0; i < count && !writer->out->error; i++) {
         const void *value = (const char *)m + row->at + row->size / count * i;
-        const char *const by[] = {first->key, label_text(m, first, i / second->values), second->key,
-                                  label_text(m, second, i % second->values), NULL};
-        if (!by[1] || !by[3]) {
+        const char *first_text = label_text(m, first, i / second->values);
+        const char *second_text = label_text(m, second, i % second->values);
+        if (!first_text || !second_text) {
             continue;
         }
+        const char *const label_pairs[] = {first->key, first_text, second->key, second_text, NULL};
         if (row->type == METRIC_DURATION) {
-            write_durations(p, by, value);
+            write_durations(writer, label_pairs, value);
         } else {
-            prometheus_sample(p, by, *(const uint64_t *)value);
+            prometheus_sample(writer, label_pairs, *(const uint64_t *)value);
         }
     }
 }
 
 void metrics_write(const struct metrics *m, struct buf *out) {
-    struct prometheus p = {.out = out, .lower_case = true};
+    struct prometheus writer = {.out = out, .lower_case = true};
     for (size_t i = 0; i < ROWS; i++) {
-        write_row(&p, m, &rows[i]);
+        write_row(&writer, m, &rows[i]);
     }
 }
 
@@ -139,6 +142,7 @@ void metrics_add(struct metrics *sum, const struct metrics *m) {
             }
         }
     }
+
     for (unsigned i = 0; i < METRIC_OPERATIONS; i++) {
         if (m->operation_names[i]) {
             sum->operation_names[i] = m->operation_names[i];

@@ -1,3 +1,4 @@
+/* Maps any local path to a valid name and back. A control or non-UTF-8 byte B becomes the character U+EF00 + B. */
 #include "node/base/name_escape.h"
 
 #include <stdint.h>
@@ -22,7 +23,8 @@ static uint8_t escaped_byte(const uint8_t *text) {
 /* Returns the size of the first character if it can be stored as it is, or else 0. */
 static size_t plain_size(const uint8_t *text) {
     if (text[0] < 0x80) {
-        return text[0] >= ' ' && text[0] != 0x7f;
+        const bool is_control = text[0] < ' ' || text[0] == 0x7f;
+        return is_control ? 0 : 1;
     }
     size_t size = 2;
     if (text[0] >= 0xf0) {
@@ -33,6 +35,7 @@ static size_t plain_size(const uint8_t *text) {
     if (strnlen((const char *)text, size) < size || !cbor_is_text(text, size)) {
         return 0;
     }
+
     bool is_c1_control = text[0] == 0xc2 && text[1] < 0xa0;
     if (is_c1_control || escaped_byte(text) != 0) {
         return 0;
@@ -59,6 +62,7 @@ bool name_escape(const char *path, char *out, size_t out_size) {
         memcpy(out + used, stored, size);
         used += size;
     }
+
     if (used >= out_size) {
         return false;
     }
@@ -71,10 +75,11 @@ bool name_escape_unless_text(const char *path, char *out, size_t out_size) {
     if (!cbor_is_text((const uint8_t *)path, size)) {
         return name_escape(path, out, out_size);
     }
-    if (size < out_size) {
-        memcpy(out, path, size + 1);
+    if (size >= out_size) {
+        return false;
     }
-    return size < out_size;
+    memcpy(out, path, size + 1);
+    return true;
 }
 
 void name_unescape(char *name) {

@@ -1,3 +1,5 @@
+/* Paces background work by the latency of clients' proposals: the rate halves when it rises, and grows while it is low.
+ */
 #include "node/base/pace.h"
 
 #include "crypto/check.h"
@@ -21,7 +23,7 @@
  * Updates the baseline. Higher latency raises it only if repair is idle or at its minimum rate, because the slowdown
  * then has another cause.
  */
-static void learn(struct pace *p, uint64_t took_us, bool repairs) {
+static void update_baseline(struct pace *p, uint64_t took_us, bool repairs) {
     uint64_t part = repairs && took_us > p->baseline_us ? PACE_LEARN_LOADED : PACE_LEARN;
     if (p->baseline_us == 0) {
         p->baseline_us = took_us + 1;
@@ -32,7 +34,7 @@ static void learn(struct pace *p, uint64_t took_us, bool repairs) {
     }
 }
 
-static void judge(struct pace *p, uint64_t took_us, uint64_t lasted_ms) {
+static void adjust_rate(struct pace *p, uint64_t took_us, uint64_t lasted_ms) {
     bool repairs = p->spent + p->spent_before > 0;
     uint64_t spent_rate = p->spent * 1000 / lasted_ms;
     if (!repairs || p->baseline_us == 0) {
@@ -44,16 +46,23 @@ static void judge(struct pace *p, uint64_t took_us, uint64_t lasted_ms) {
     }
     p->rate = MAX(p->rate, PACE_RATE_MIN);
     p->rate = MIN(p->rate, PACE_RATE_MAX);
-    learn(p, took_us, repairs);
+    update_baseline(p, took_us, repairs);
 }
 
-static void look(struct pace *p, uint64_t now_ms) {
+static void end_window_if_due(struct pace *p, uint64_t now_ms) {
     uint64_t lasted_ms = now_ms - p->window_ms;
-    if (p->rate == 0 || lasted_ms < PACE_WINDOW_MS || (p->count < PACE_PROPOSALS && lasted_ms < PACE_WINDOW_MAX_MS)) {
+    if (p->rate == 0) {
         return;
     }
+    if (lasted_ms < PACE_WINDOW_MS) {
+        return;
+    }
+    if (p->count < PACE_PROPOSALS && lasted_ms < PACE_WINDOW_MAX_MS) {
+        return;
+    }
+
     if (p->count > 0) {
-        judge(p, p->took_us / p->count, lasted_ms);
+        adjust_rate(p, p->took_us / p->count, lasted_ms);
     } else if (now_ms >= p->proposed_ms + PACE_USERS_MS) {
         p->rate = 0;
     }
@@ -75,21 +84,21 @@ void pace_proposed(struct pace *p, uint64_t now_ms, uint64_t took_us) {
     p->proposed_ms = now_ms;
     p->took_us += took_us;
     p->count++;
-    look(p, now_ms);
+    end_window_if_due(p, now_ms);
 }
 
 /* ---- token buckets ----------------------------------------------------------------------------------------------- */
 
-static void earn(struct pace *p, uint64_t now_ms) {
+static void refill_buckets(struct pace *p, uint64_t now_ms) {
     CHECK(now_ms >= p->earned_ms);
     uint64_t ms = now_ms - p->earned_ms;
     int64_t earned = (int64_t)(p->rate * MIN(ms, PACE_WINDOW_MAX_MS) / 1000);
-    int64_t most = (int64_t)(p->rate * PACE_SAVED_MS / 1000);
+    int64_t saved_max = (int64_t)(p->rate * PACE_SAVED_MS / 1000);
     if (earned == 0) {
         return;
     }
     for (int work = 0; work < PACE_WORKS; work++) {
-        p->debts[work] = MAX(p->debts[work] - earned, -most);
+        p->debts[work] = MAX(p->debts[work] - earned, -saved_max);
     }
     p->earned_ms = now_ms;
 }
@@ -99,11 +108,11 @@ uint64_t pace_wait_ms(struct pace *p, uint64_t now_ms, enum pace_work work) {
     if (work != PACE_MOVES) {
         limit_ms = throttle_wait_ms(&p->limit, now_ms);
     }
-    look(p, now_ms);
+    end_window_if_due(p, now_ms);
     if (p->rate == 0 || limit_ms > 0) {
         return limit_ms;
     }
-    earn(p, now_ms);
+    refill_buckets(p, now_ms);
     uint64_t ms = 0;
     if (p->debts[work] > 0) {
         ms = (uint64_t)p->debts[work] * 1000 / p->rate + 1;
@@ -112,8 +121,8 @@ uint64_t pace_wait_ms(struct pace *p, uint64_t now_ms, enum pace_work work) {
 }
 
 void pace_spend(struct pace *p, uint64_t now_ms, enum pace_work work, uint64_t bytes) {
-    look(p, now_ms);
-    earn(p, now_ms);
+    end_window_if_due(p, now_ms);
+    refill_buckets(p, now_ms);
     throttle_charge(&p->limit, now_ms, work == PACE_MOVES ? 0 : bytes);
     p->spent += bytes;
     p->debts[work] += (int64_t)bytes;

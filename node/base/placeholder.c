@@ -1,3 +1,4 @@
+/* Expands placeholders such as {} and {/.} in a pattern with an item, or with a part of its path. */
 #include "node/base/placeholder.h"
 
 #include <string.h>
@@ -27,14 +28,16 @@ static size_t quoted_size_at(const char *text, bool is_template) {
 }
 
 const char *placeholder_find(const char *pattern, bool is_template, size_t *ret_size) {
-    for (const char *at = pattern; (at = strchr(at, '{')) != NULL; at += 1 + quoted_size_at(at, is_template)) {
+    const char *at = strchr(pattern, '{');
+    while (at) {
         const size_t size = size_at(at, is_template);
-        if (size > 0 && ret_size) {
-            *ret_size = size;
-        }
         if (size > 0) {
+            if (ret_size) {
+                *ret_size = size;
+            }
             return at;
         }
+        at = strchr(at + 1 + quoted_size_at(at, is_template), '{');
     }
     return NULL;
 }
@@ -73,8 +76,9 @@ static void append_part(const char *placeholder, size_t size, const char *item, 
 }
 
 void placeholder_expand(const char *pattern, const char *item, bool is_template, struct buf *out) {
-    for (const char *at; item && (at = strchr(pattern, '{')) != NULL;) {
-        const size_t size = size_at(at, is_template), quoted_size = quoted_size_at(at, is_template);
+    for (const char *at = strchr(pattern, '{'); item && at; at = strchr(pattern, '{')) {
+        const size_t size = size_at(at, is_template);
+        const size_t quoted_size = quoted_size_at(at, is_template);
         buf_append(out, pattern, (size_t)(at - pattern));
         if (size > 0) {
             append_part(at, size, item, out);

@@ -1,3 +1,4 @@
+/* Writes the Prometheus text exposition format. */
 #include "node/base/prometheus.h"
 
 #include <ctype.h>
@@ -48,7 +49,8 @@ static void append_series(struct prometheus *p, const char *suffix, const char *
     if (bound) {
         append(p, "%cle=\"%s\"", before, bound);
     }
-    append(p, "%s ", bound || before == ',' ? "}" : "");
+    const bool has_labels = bound || before == ',';
+    append(p, "%s ", has_labels ? "}" : "");
 }
 
 static const char *format_seconds(uint64_t us, bool is_short, char out[SECONDS_SIZE]) {

@@ -1,3 +1,4 @@
+/* Walks the run-length encoded part table of an S3 object, and checks content against the object's ETag. */
 #include "node/base/s3_parts.h"
 
 #include <string.h>
@@ -22,35 +23,38 @@ void s3_part_cursor_start(struct s3_part_cursor *c, struct s3_layout layout, siz
 }
 
 static bool begin_run(struct s3_part_cursor *c) {
-    const struct s3_layout *o = &c->layout;
+    const struct s3_layout *layout = &c->layout;
     struct cbor_reader table;
-    cbor_reader_init(&table, o->part_table + c->table_offset, o->part_table_size - c->table_offset);
+    cbor_reader_init(&table, layout->part_table + c->table_offset, layout->part_table_size - c->table_offset);
     c->part.number += (uint32_t)cbor_get_uint(&table, S3_PARTS_MAX);
     c->run_left = cbor_get_uint(&table, S3_PARTS_MAX);
-    c->part.size = cbor_get_uint(&table, o->size);
+    c->part.size = cbor_get_uint(&table, layout->size);
     c->table_offset += table.offset;
     return !table.error && c->run_left > 0;
 }
 
 bool s3_part_cursor_next(struct s3_part_cursor *c) {
-    const struct s3_layout *o = &c->layout;
-    if (c->index >= (o->part_table ? o->part_count : 1)) {
+    const struct s3_layout *layout = &c->layout;
+    const uint32_t part_count = layout->part_table ? layout->part_count : 1;
+    if (c->index >= part_count) {
         return false;
     }
     c->offset += c->part.size;
-    if (!o->part_table) {
-        c->part.size = o->size;
+    if (!layout->part_table) {
+        c->part.size = layout->size;
         c->index = 1;
         return true;
     }
+
     bool has_run = c->run_left > 0;
     if (!has_run) {
         has_run = begin_run(c);
     }
-    if (!has_run || c->part.size > o->size - c->offset) {
-        c->index = o->part_count;
+    if (!has_run || c->part.size > layout->size - c->offset) {
+        c->index = layout->part_count;
         return false;
     }
+
     c->run_left--;
     c->part.number++;
     if (c->checksums) {
@@ -74,7 +78,9 @@ int s3_etag_check_init(struct s3_etag_check *e, struct s3_layout layout) {
 
 static void end_complete_parts(struct s3_etag_check *e) {
     while (e->has_part && e->position == e->parts.part.size) {
-        e->is_broken |= !sse_md5_finish(e->of_part, e->md5);
+        if (!sse_md5_finish(e->of_part, e->md5)) {
+            e->is_broken = true;
+        }
         sse_md5_add(e->of_parts, e->md5, sizeof(e->md5));
         e->position = 0;
         e->has_part = s3_part_cursor_next(&e->parts);
@@ -91,7 +97,9 @@ void s3_etag_check_add(struct s3_etag_check *e, const uint8_t *bytes, size_t siz
         size -= taken;
         end_complete_parts(e);
     }
-    e->is_broken |= size > 0;
+    if (size > 0) {
+        e->is_broken = true;
+    }
 }
 
 bool s3_etag_check_matches(struct s3_etag_check *e, const uint8_t md5[SSE_MD5_SIZE]) {

@@ -1,3 +1,4 @@
+/* The summary and the details that the S3 gateway stores in a file's system part. */
 #include "node/base/s3_record.h"
 
 #include <string.h>
@@ -14,14 +15,14 @@ static void put_strings(const void *member, struct buf *out) {
     buf_append(out, list->bytes, list->size);
 }
 
-static void get_strings(struct cbor_reader *r, void *member) {
-    const size_t start = r->offset;
+static void get_strings(struct cbor_reader *reader, void *member) {
+    const size_t start = reader->offset;
     size_t size = 0;
-    for (uint64_t left = cbor_get_array(r, r->size); left > 0 && !r->error; left--) {
-        (void)cbor_get_bytes(r, r->size, &size);
+    for (uint64_t left = cbor_get_array(reader, reader->size); left > 0 && !reader->error; left--) {
+        (void)cbor_get_bytes(reader, reader->size, &size);
     }
-    if (!r->error) {
-        *(struct s3_record_bytes *)member = (struct s3_record_bytes){r->bytes + start, r->offset - start};
+    if (!reader->error) {
+        *(struct s3_record_bytes *)member = (struct s3_record_bytes){reader->bytes + start, reader->offset - start};
     }
 }
 
@@ -44,49 +45,51 @@ static const struct field details_fields[] = {F_OWN(struct s3_record_details, he
                                               F_ANY_BYTES(struct s3_record_details, part_table)};
 static const struct schema details_schema = {SCHEMA(struct s3_record_details, details_fields)};
 
-static void encode(const struct schema *s, const void *value, struct buf *out) {
-    cbor_put_array(out, 1 + schema_items(s));
+static void encode(const struct schema *schema, const void *value, struct buf *out) {
+    cbor_put_array(out, 1 + schema_items(schema));
     cbor_put_uint(out, FORMAT);
-    schema_put(s, value, out);
+    schema_put(schema, value, out);
 }
 
-static int decode(const struct schema *s, const uint8_t *bytes, size_t size, void *out) {
-    struct cbor_reader r;
-    cbor_reader_init(&r, bytes, size);
-    const uint64_t items = cbor_get_array(&r, size);
-    if (cbor_get_uint(&r, UINT64_MAX) > FORMAT) {
+static int decode(const struct schema *schema, const uint8_t *bytes, size_t size, void *out) {
+    struct cbor_reader reader;
+    cbor_reader_init(&reader, bytes, size);
+    const uint64_t items = cbor_get_array(&reader, size);
+    if (cbor_get_uint(&reader, UINT64_MAX) > FORMAT) {
         return ERR_VERSION;
     }
-    schema_get(s, &r, out);
-    if (r.error || items < 1 + schema_items(s)) {
+    schema_get(schema, &reader, out);
+    if (reader.error || items < 1 + schema_items(schema)) {
         return ERR_CORRUPT;
     }
     return 0;
 }
 
 /* Copies a record, and empties the string whose member is at `offset`. `scratch` is a struct of the schema's type. */
-static bool append_without(const struct schema *s, size_t offset, void *scratch, struct s3_record_bytes record,
+static bool append_without(const struct schema *schema, size_t offset, void *scratch, struct s3_record_bytes record,
                            struct buf *out) {
-    struct cbor_reader r;
-    struct schema before = {.fields = s->fields};
-    while (s->fields[before.count].at != offset) {
+    struct cbor_reader reader;
+    struct schema before = {.fields = schema->fields};
+    while (schema->fields[before.count].at != offset) {
         before.count++;
-        CHECK(before.count < s->count);
+        CHECK(before.count < schema->count);
     }
-    const struct schema emptied = {.fields = &s->fields[before.count], .count = 1};
-    cbor_reader_init(&r, record.bytes, record.size);
-    (void)cbor_get_array(&r, record.size);
-    cbor_require(&r, cbor_get_uint(&r, UINT64_MAX) == FORMAT);
-    schema_get(&before, &r, scratch);
-    const size_t start = r.offset;
-    schema_get(&emptied, &r, scratch);
-    if (r.error) {
+
+    const struct schema emptied = {.fields = &schema->fields[before.count], .count = 1};
+    cbor_reader_init(&reader, record.bytes, record.size);
+    (void)cbor_get_array(&reader, record.size);
+    cbor_require(&reader, cbor_get_uint(&reader, UINT64_MAX) == FORMAT);
+    schema_get(&before, &reader, scratch);
+    const size_t start = reader.offset;
+    schema_get(&emptied, &reader, scratch);
+    if (reader.error) {
         return false;
     }
-    memset(scratch, 0, s->size);
+
+    memset(scratch, 0, schema->size);
     buf_append(out, record.bytes, start);
     schema_put(&emptied, scratch, out);
-    buf_append(out, record.bytes + r.offset, record.size - r.offset);
+    buf_append(out, record.bytes + reader.offset, record.size - reader.offset);
     return true;
 }
 
@@ -113,31 +116,43 @@ void s3_record_renew(struct s3_record_summary *summary, struct s3_record_details
 }
 
 bool s3_record_is_encrypted(const uint8_t *summary, size_t size) {
-    struct s3_record_summary s;
-    return size > 0 && s3_record_summary_decode(summary, size, &s) == 0 && s.encrypted;
+    struct s3_record_summary decoded;
+    if (size == 0) {
+        return false;
+    }
+    if (s3_record_summary_decode(summary, size, &decoded) != 0) {
+        return false;
+    }
+    return decoded.encrypted;
 }
 
 bool sse_object_decode(struct s3_record_bytes summary, struct s3_record_bytes details, struct sse_object *out) {
-    struct s3_record_summary s;
-    struct s3_record_details d;
+    struct s3_record_summary head;
+    struct s3_record_details rest;
     if (summary.size == 0 || details.size == 0) {
         return false;
     }
-    if (s3_record_summary_decode(summary.bytes, summary.size, &s) != 0) {
+    if (s3_record_summary_decode(summary.bytes, summary.size, &head) != 0) {
         return false;
     }
-    if (s3_record_details_decode(details.bytes, details.size, &d) != 0) {
+    if (s3_record_details_decode(details.bytes, details.size, &rest) != 0) {
         return false;
     }
-    if (!s.encrypted || s.md5.size != sizeof(out->md5) || s.part_count > S3_PARTS_MAX || d.encryption.size == 0 ||
-        d.encryption.size >= sizeof(out->encryption)) {
+    if (!head.encrypted) {
         return false;
     }
-    const uint8_t *table = d.part_table.size > 0 ? d.part_table.bytes : NULL;
-    *out = (struct sse_object){.layout = {s.size, (uint32_t)s.part_count, table, d.part_table.size}};
-    memcpy(out->md5, s.md5.bytes, s.md5.size);
-    memcpy(&out->encryption, d.encryption.bytes, d.encryption.size);
-    return d.encryption.size == sse_record_size(&out->encryption);
+    if (head.md5.size != sizeof(out->md5) || head.part_count > S3_PARTS_MAX) {
+        return false;
+    }
+    if (rest.encryption.size == 0 || rest.encryption.size >= sizeof(out->encryption)) {
+        return false;
+    }
+
+    const uint8_t *table = rest.part_table.size > 0 ? rest.part_table.bytes : NULL;
+    *out = (struct sse_object){.layout = {head.size, (uint32_t)head.part_count, table, rest.part_table.size}};
+    memcpy(out->md5, head.md5.bytes, head.md5.size);
+    memcpy(&out->encryption, rest.encryption.bytes, rest.encryption.size);
+    return rest.encryption.size == sse_record_size(&out->encryption);
 }
 
 bool s3_record_append_without_owner(const uint8_t *summary, size_t size, struct buf *out) {

@@ -1,3 +1,4 @@
+/* Encodes and decodes structs as CBOR arrays, driven by tables of their fields. */
 #include "node/base/schema.h"
 
 #include <string.h>
@@ -24,20 +25,20 @@ static uint64_t load(const void *member, size_t size) {
     }
 }
 
-static void store(void *member, size_t size, uint64_t v) {
+static void store(void *member, size_t size, uint64_t number) {
     switch (size) {
     case sizeof(uint8_t):
-        *(uint8_t *)member = (uint8_t)v;
+        *(uint8_t *)member = (uint8_t)number;
         return;
     case sizeof(uint16_t):
-        *(uint16_t *)member = (uint16_t)v;
+        *(uint16_t *)member = (uint16_t)number;
         return;
     case sizeof(uint32_t):
-        *(uint32_t *)member = (uint32_t)v;
+        *(uint32_t *)member = (uint32_t)number;
         return;
     default:
         CHECK(size == sizeof(uint64_t));
-        *(uint64_t *)member = v;
+        *(uint64_t *)member = number;
     }
 }
 
@@ -51,7 +52,7 @@ static void put_numbers(const struct field *field, const uint32_t *numbers, uint
     }
 }
 
-static void put_lent(const struct field *field, const void *bytes, uint64_t count, struct buf *out) {
+static void put_borrowed(const struct field *field, const void *bytes, uint64_t count, struct buf *out) {
     CHECK(bytes || count == 0);
     if (count > field->max) {
         if (!out->error) {
@@ -68,9 +69,9 @@ static void put_field(const struct field *field, const void *value, struct buf *
     const void *member = (const uint8_t *)value + field->at, *count = (const uint8_t *)value + field->count_at;
     switch (field->type) {
     case FIELD_UINT: {
-        uint64_t v = load(member, field->size);
-        CHECK(v >= field->min && v <= field->max);
-        cbor_put_uint(out, v);
+        uint64_t number = load(member, field->size);
+        CHECK(number >= field->min && number <= field->max);
+        cbor_put_uint(out, number);
         return;
     }
     case FIELD_INT:
@@ -84,7 +85,7 @@ static void put_field(const struct field *field, const void *value, struct buf *
         return;
     case FIELD_BYTES:
     case FIELD_TEXT:
-        put_lent(field, *(const void *const *)member, load(count, field->count_size), out);
+        put_borrowed(field, *(const void *const *)member, load(count, field->count_size), out);
         return;
     case FIELD_STRING:
         cbor_put_text(out, member, strlen(member));
@@ -117,16 +118,18 @@ static bool field_is_blank(const struct field *field, const void *value) {
         return schema_is_blank(field->schema, member);
     default:
         CHECK(field->type != FIELD_OWN);
+        /* All bytes are zero if the first is, and each equals the next. */
         return *member == 0 && memcmp(member, member + 1, field->size - 1u) == 0;
     }
 }
 
 bool schema_is_blank(const struct schema *s, const void *value) {
-    unsigned i = 0;
-    while (i < s->count && field_is_blank(&s->fields[i], value)) {
-        i++;
+    for (unsigned i = 0; i < s->count; i++) {
+        if (!field_is_blank(&s->fields[i], value)) {
+            return false;
+        }
     }
-    return i == s->count;
+    return true;
 }
 
 unsigned schema_omitted(const struct schema *s, const void *value) {
@@ -191,9 +194,9 @@ static void get_field(const struct field *field, struct cbor_reader *r, void *va
     size_t size = 0;
     switch (field->type) {
     case FIELD_UINT: {
-        uint64_t v = cbor_get_uint(r, field->max);
-        cbor_require(r, v >= field->min);
-        store(member, field->size, v);
+        uint64_t number = cbor_get_uint(r, field->max);
+        cbor_require(r, number >= field->min);
+        store(member, field->size, number);
         return;
     }
     case FIELD_INT:
@@ -217,7 +220,8 @@ static void get_field(const struct field *field, struct cbor_reader *r, void *va
         get_string(field, r, member);
         return;
     case FIELD_NUMBERS:
-        store(count, field->count_size, get_numbers(field, r, member));
+        size = get_numbers(field, r, member);
+        store(count, field->count_size, size);
         return;
     case FIELD_PART:
         schema_get(field->schema, r, member);
@@ -253,7 +257,8 @@ void schema_get_without(const struct schema *s, struct cbor_reader *r, unsigned 
 }
 
 void schema_get_array(const struct schema *s, struct cbor_reader *r, void *out) {
-    unsigned most = schema_items(s), items = (unsigned)cbor_get_array(r, most);
+    unsigned most = schema_items(s);
+    unsigned items = (unsigned)cbor_get_array(r, most);
     schema_get_without(s, r, most - items, out);
 }
 
@@ -281,6 +286,7 @@ int rows_next(struct rows_reader *rows, void *out) {
         }
         return ERR_PROTOCOL;
     }
+
     memset(row, 0, rows->row->size);
     cbor_reader_init(&r, rows->bytes + rows->offset, rows->size - rows->offset);
     schema_get_array(rows->row, &r, row);
@@ -312,6 +318,7 @@ int schema_decode_list(const struct schema *s, const uint8_t *bytes, size_t size
     if (r.error) {
         return ERR_PROTOCOL;
     }
+
     for (uint32_t i = 0; i < count; i++) {
         if (rows_next(&rows, (uint8_t *)out + (size_t)i * s->size) != 0) {
             return ERR_PROTOCOL;
@@ -326,13 +333,13 @@ int schema_decode_list(const struct schema *s, const uint8_t *bytes, size_t size
 /* ---- item count -------------------------------------------------------------------------------------------------- */
 
 unsigned schema_items(const struct schema *s) {
-    unsigned items = s->rows != NULL;
+    unsigned items = s->rows ? 1 : 0;
     for (unsigned i = 0; i < s->count; i++) {
-        const struct field *f = &s->fields[i];
-        if (f->type == FIELD_PART) {
-            items += schema_items(f->schema);
-        } else if (f->type == FIELD_OWN) {
-            items += f->codec->items;
+        const struct field *field = &s->fields[i];
+        if (field->type == FIELD_PART) {
+            items += schema_items(field->schema);
+        } else if (field->type == FIELD_OWN) {
+            items += field->codec->items;
         } else {
             items += 1;
         }

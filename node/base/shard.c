@@ -1,3 +1,4 @@
+/* Erasure coding: cuts a chunk into shards of a systematic Reed-Solomon code, and rebuilds it from any k of them. */
 #include "node/base/shard.h"
 
 #include <string.h>
@@ -11,6 +12,10 @@
 
 #define SHARD_MAGIC "SHS1"
 #define SHARD_MAGIC_SIZE 4
+#define K_OFFSET 4
+#define INDEX_OFFSET 5
+#define RESERVED_OFFSET 6
+#define CHUNK_SIZE_OFFSET 8
 #define CHECKSUM_OFFSET 16
 #define TABLE_SIZE 32   /* bytes that ISA-L expands one coefficient into */
 #define DECODES_MAX 128 /* in one shard_rebuild; seven shards have 35 subsets of four */
@@ -42,10 +47,16 @@ int shard_parse(const uint8_t *bytes, size_t size, struct shard_info *out) {
     if (size < SHARD_HEADER_SIZE || !shard_is(bytes, size)) {
         return ERR_CORRUPT;
     }
-    uint8_t k = bytes[4], index = bytes[5];
-    uint64_t chunk_size = get_u64(bytes + 8);
-    if (k < SHARD_K_MIN || k > SHARD_K_MAX || get_u16(bytes + 6) != 0 || chunk_size < CHUNK_HEADER_SIZE ||
-        chunk_size > CHUNK_STORED_MAX || size != shard_size(k, chunk_size)) {
+
+    uint8_t k = bytes[K_OFFSET], index = bytes[INDEX_OFFSET];
+    uint64_t chunk_size = get_u64(bytes + CHUNK_SIZE_OFFSET);
+    if (k < SHARD_K_MIN || k > SHARD_K_MAX || get_u16(bytes + RESERVED_OFFSET) != 0) {
+        return ERR_CORRUPT;
+    }
+    if (chunk_size < CHUNK_HEADER_SIZE || chunk_size > CHUNK_STORED_MAX) {
+        return ERR_CORRUPT;
+    }
+    if (size != shard_size(k, chunk_size)) {
         return ERR_CORRUPT;
     }
     *out = (struct shard_info){.k = k, .index = index, .chunk_size = (uint32_t)chunk_size};
@@ -109,12 +120,15 @@ static void cut_parity(const uint8_t *chunk, size_t chunk_size, unsigned k, unsi
     const uint8_t padding[SHARD_K_MAX] = {0};
     const uint8_t *parts[SHARD_K_MAX];
     uint8_t row[SHARD_K_MAX];
-    size_t payload = payload_size(k, chunk_size), unpadded = part_size(k, chunk_size, k - 1);
+    size_t payload = payload_size(k, chunk_size);
+    size_t unpadded = part_size(k, chunk_size, k - 1);
     generator_row(k, index, row);
     for (unsigned j = 0; j < k; j++) {
         parts[j] = chunk + j * payload;
     }
     combine(k, row, parts, unpadded, out);
+
+    /* The last part ends early, so the remaining bytes take zeros in its place. */
     if (unpadded < payload) {
         for (unsigned j = 0; j < k; j++) {
             if (j + 1 < k) {
@@ -139,8 +153,8 @@ size_t shard_cut(const struct digest *digest, const uint8_t *chunk, size_t chunk
         cut_parity(chunk, chunk_size, k, index, out + SHARD_HEADER_SIZE);
     }
     memcpy(out, SHARD_MAGIC, SHARD_MAGIC_SIZE);
-    put_u32(out + 4, k << 24 | index << 16);
-    put_u64(out + 8, chunk_size);
+    put_u32(out + K_OFFSET, k << 24 | index << 16);
+    put_u64(out + CHUNK_SIZE_OFFSET, chunk_size);
     put_u64(out + CHECKSUM_OFFSET, checksum(digest, out, SHARD_HEADER_SIZE + payload));
     return SHARD_HEADER_SIZE + payload;
 }
@@ -151,9 +165,15 @@ static bool decodable(const struct shard *shards, unsigned count, struct shard_i
     if (count == 0 || count > SHARD_K_MAX) {
         return false;
     }
+
     for (unsigned i = 0; i < count; i++) {
-        if (shard_parse(shards[i].bytes, shards[i].size, &out[i]) != 0 || out[i].k != count ||
-            out[i].chunk_size != out[0].chunk_size || seen[out[i].index]) {
+        if (shard_parse(shards[i].bytes, shards[i].size, &out[i]) != 0) {
+            return false;
+        }
+        if (out[i].k != count || out[i].chunk_size != out[0].chunk_size) {
+            return false;
+        }
+        if (seen[out[i].index]) {
             return false;
         }
         seen[out[i].index] = true;
@@ -166,8 +186,10 @@ int shard_join(const struct shard *shards, unsigned count, uint8_t *out, size_t 
     if (!decodable(shards, count, infos)) {
         return ERR_INVALID;
     }
+
     const unsigned k = count;
-    const size_t chunk_size = infos[0].chunk_size, payload = payload_size(k, chunk_size);
+    const size_t chunk_size = infos[0].chunk_size;
+    const size_t payload = payload_size(k, chunk_size);
     const uint8_t *payloads[SHARD_K_MAX], *parts[SHARD_K_MAX] = {NULL};
     uint8_t rows[SHARD_K_MAX * SHARD_K_MAX], inverse[SHARD_K_MAX * SHARD_K_MAX];
     for (size_t i = 0; i < k; i++) {
@@ -177,6 +199,7 @@ int shard_join(const struct shard *shards, unsigned count, uint8_t *out, size_t 
             parts[infos[i].index] = payloads[i];
         }
     }
+
     /* Every square submatrix of a Cauchy matrix is invertible. */
     CHECK(gf_invert_matrix(rows, inverse, (int)k) == 0);
     for (unsigned j = 0; j < k; j++) {
@@ -215,6 +238,7 @@ int shard_rebuild(const struct digest *digest, const struct shard *shards, unsig
             return 0;
         }
     }
+
     if (decodes > 0) {
         return ERR_CORRUPT;
     }
@@ -224,7 +248,10 @@ int shard_rebuild(const struct digest *digest, const struct shard *shards, unsig
 bool shard_matches(const struct digest *digest, const uint8_t *chunk, size_t chunk_size, struct shard shard,
                    uint8_t *scratch) {
     struct shard_info info;
-    if (shard_parse(shard.bytes, shard.size, &info) != 0 || info.chunk_size != chunk_size) {
+    if (shard_parse(shard.bytes, shard.size, &info) != 0) {
+        return false;
+    }
+    if (info.chunk_size != chunk_size) {
         return false;
     }
     CHECK(shard_cut(digest, chunk, chunk_size, info.k, info.index, scratch) == shard.size);

@@ -1,3 +1,4 @@
+/* The shards of one chunk that were collected so far, each with its source. */
 #include "node/base/shard_set.h"
 
 #include <stdlib.h>
@@ -21,10 +22,15 @@ int shard_set_add(struct shard_set *set, uint32_t from, struct blob *shard) {
         blob_unref(shard);
         return ERR_TOO_LARGE;
     }
+
     int rc = shard_parse(shard->bytes, shard->size, &set->at[set->count].info);
-    if (rc != 0 || contains(set, shard->bytes, shard->size)) {
+    if (rc != 0) {
         blob_unref(shard);
         return rc;
+    }
+    if (contains(set, shard->bytes, shard->size)) {
+        blob_unref(shard);
+        return 0;
     }
     set->at[set->count].from = from;
     set->at[set->count++].blob = shard;
@@ -48,6 +54,7 @@ unsigned shard_set_missing(const struct shard_set *set) {
     if (set->count == 0) {
         return 1;
     }
+
     unsigned fewest = SHARD_K_MAX;
     for (uint32_t i = 0; i < set->count; i++) {
         const struct shard_info *kind = &set->at[i].info;
@@ -55,7 +62,8 @@ unsigned shard_set_missing(const struct shard_set *set) {
         unsigned distinct = 0;
         for (uint32_t j = i; j < set->count; j++) {
             const struct shard_info *other = &set->at[j].info;
-            if (other->k == kind->k && other->chunk_size == kind->chunk_size && !seen[other->index]) {
+            const bool is_same_kind = other->k == kind->k && other->chunk_size == kind->chunk_size;
+            if (is_same_kind && !seen[other->index]) {
                 seen[other->index] = true;
                 distinct++;
             }

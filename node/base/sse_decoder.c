@@ -1,3 +1,4 @@
+/* Decrypts a range of an object with S3 server-side encryption, one authenticated segment at a time. */
 #include "node/base/sse_decoder.h"
 
 #include <string.h>
@@ -51,6 +52,7 @@ const char *sse_decoder_next(struct sse_decoder *d, const uint8_t **ret_bytes, s
         }
         d->position = 0;
     }
+
     const size_t skipped = d->position % S3_SEGMENT_SIZE;
     const uint64_t rest = part->size - (d->position - skipped);
     const struct s3_segment segment = {.part = part->number,
@@ -63,6 +65,7 @@ const char *sse_decoder_next(struct sse_decoder *d, const uint8_t **ret_bytes, s
     if (!sse_open(d->cipher, &segment, d->segment)) {
         return "its encrypted content fails authentication";
     }
+
     *ret_bytes = d->segment + S3_SEGMENT_NONCE_SIZE + skipped;
     *ret_size = MIN(segment.size - skipped, d->left);
     d->filled = 0;

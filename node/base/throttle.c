@@ -1,3 +1,4 @@
+/* Limits a rate of bytes, by tracking the time up to which the bytes so far have used the budget. */
 #include "node/base/throttle.h"
 
 #include "crypto/minmax.h"

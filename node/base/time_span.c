@@ -1,3 +1,4 @@
+/* Formats a duration for people, in the largest unit of which it has at least two. */
 #include "node/base/time_span.h"
 
 #include <inttypes.h>
@@ -15,6 +16,10 @@ void time_span_format(int64_t ms, char out[TIME_SPAN_SIZE]) {
     while (i + 1 < sizeof(units) / sizeof(units[0]) && ms < 2 * units[i].ms) {
         i++;
     }
-    int64_t rounded = ms / units[i].ms + (ms % units[i].ms >= units[i].ms / 2);
+
+    int64_t rounded = ms / units[i].ms;
+    if (ms % units[i].ms >= units[i].ms / 2) {
+        rounded++;
+    }
     (void)snprintf(out, TIME_SPAN_SIZE, "%" PRId64 " %s", rounded, units[i].name);
 }

@@ -1,3 +1,4 @@
+/* Timers in a binary min-heap, ordered by deadline and then by start. Slots count from 1, and 0 means stopped. */
 #include "node/base/timers.h"
 
 #include <stdbool.h>
@@ -60,6 +61,7 @@ int timers_reserve(struct timers *ts, size_t count) {
     if (count > TIMERS_MAX) {
         return ERR_NOMEM;
     }
+
     while (capacity < count) {
         capacity *= 2;
     }
@@ -90,6 +92,7 @@ void timer_start(struct timers *ts, struct timer *t, uint64_t at_ms) {
     if (t->slot == 0) {
         heap_append(ts, t);
     }
+
     heap_up(ts, t);
     heap_down(ts, t);
     if (t->slot == 1 && ts->arm) {

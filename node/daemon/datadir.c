@@ -1,3 +1,4 @@
+/* A node's data directory: opens, protects and locks it, and manages its key file. */
 #include "node/daemon/datadir.h"
 
 #include <dirent.h>
@@ -60,7 +61,10 @@ static DIR *open_listing(int parent, const char *name, int flags) {
 
 static bool is_own_lock(const struct datadir *d) {
     struct stat st;
-    return fstatat(d->fd, LOCK_NAME, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode) && st.st_size < PID_TEXT_MAX;
+    if (fstatat(d->fd, LOCK_NAME, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return false;
+    }
+    return S_ISREG(st.st_mode) && st.st_size < PID_TEXT_MAX;
 }
 
 static bool datadir_has(const struct datadir *d, const char *name) {
@@ -75,6 +79,7 @@ void datadir_find_parts(const struct datadir *d, struct parts *out) {
             out->key = (enum parts_key)key;
         }
     }
+
     for (int env = 0; env < DISK_ENVS; env++) {
         char file[ENTRY_MAX];
         snprintf(file, sizeof(file), "%s/" STORE_DATA_NAME, parts_env_name((enum disk_env)env));
@@ -141,6 +146,7 @@ static int datadir_refuse_foreign(struct datadir *d) {
     if (!list) {
         return datadir_fail(d, ERR_IO, "%s: %s", d->path, strerror(errno));
     }
+
     const struct dirent *entry = readdir(list);
     while (entry && !counts_as_content(entry->d_name)) {
         entry = readdir(list);
@@ -158,7 +164,10 @@ static int datadir_refuse_foreign(struct datadir *d) {
 
 /* Root can write anywhere, but would leave files that the directory's owner cannot use. */
 static int datadir_check_owner(struct datadir *d, const struct stat *st) {
-    if (st->st_uid == geteuid() || (geteuid() != 0 && faccessat(d->fd, ".", W_OK, AT_EACCESS) == 0)) {
+    if (st->st_uid == geteuid()) {
+        return 0;
+    }
+    if (geteuid() != 0 && faccessat(d->fd, ".", W_OK, AT_EACCESS) == 0) {
         return 0;
     }
     return datadir_fail(d, ERR_REFUSED,
@@ -194,12 +203,16 @@ static mode_t key_mode(const struct datadir *d) {
 
 /* Some file systems ignore modes. identity_file_check() then refuses the key. */
 static void make_private(int parent, const char *name, const struct stat *st) {
-    if (st->st_uid == geteuid() && (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) && (st->st_mode & OTHERS_ACCESS)) {
-        int fd = openat(parent, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        if (fd >= 0) {
-            (void)fchmod(fd, st->st_mode & S_IRWXU);
-            close(fd);
-        }
+    if (st->st_uid != geteuid() || !(st->st_mode & OTHERS_ACCESS)) {
+        return;
+    }
+    if (!S_ISREG(st->st_mode) && !S_ISDIR(st->st_mode)) {
+        return;
+    }
+    int fd = openat(parent, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)fchmod(fd, st->st_mode & S_IRWXU);
+        close(fd);
     }
 }
 
@@ -213,28 +226,35 @@ static int protect_entries(struct datadir *d, const char *path, int depth, bool 
     if (!list) {
         return 0; /* opening the store reports the cause */
     }
+
     const bool has_key = key_mode(d) != 0;
     const int fd = dirfd(list);
     int rc = 0;
-    for (const struct dirent *e = readdir(list); e; e = readdir(list)) {
+    for (const struct dirent *entry = readdir(list); entry; entry = readdir(list)) {
         char below[(STORE_DEPTH + 1) * (NAME_MAX + 1) + 1];
         struct stat st;
-        if (!counts_as_content(e->d_name) || fstatat(fd, e->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        if (!counts_as_content(entry->d_name)) {
+            continue;
+        }
+        if (fstatat(fd, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
             continue;
         }
         if (has_key) {
-            make_private(fd, e->d_name, &st);
+            make_private(fd, entry->d_name, &st);
         }
-        if (depth == 0 && !is_part(e->d_name)) {
+        if (depth == 0 && !is_part(entry->d_name)) {
             continue;
         }
-        if (is_shared && st.st_uid != geteuid() && (st.st_uid != 0 || S_ISREG(st.st_mode))) {
+
+        const bool is_foreign = st.st_uid != geteuid() && (st.st_uid != 0 || S_ISREG(st.st_mode));
+        const bool has_entries = S_ISDIR(st.st_mode) || (depth == 0 && S_ISLNK(st.st_mode));
+        if (is_shared && is_foreign) {
             rc = datadir_fail(d, ERR_REFUSED,
                               "%s/%s%s belongs to another user (uid %u): run shoal as that user, or, if you trust the "
                               "files, run 'chown -R %u %s'",
-                              d->path, path, e->d_name, st.st_uid, geteuid(), d->path);
-        } else if (depth < STORE_DEPTH && (S_ISDIR(st.st_mode) || (depth == 0 && S_ISLNK(st.st_mode)))) {
-            (void)snprintf(below, sizeof(below), "%s%s/", path, e->d_name);
+                              d->path, path, entry->d_name, st.st_uid, geteuid(), d->path);
+        } else if (depth < STORE_DEPTH && has_entries) {
+            (void)snprintf(below, sizeof(below), "%s%s/", path, entry->d_name);
             rc = protect_entries(d, below, depth + 1, is_shared);
         }
         if (rc != 0) {
@@ -261,6 +281,7 @@ static int datadir_protect(struct datadir *d, const struct stat *dir) {
     if (!(dir->st_mode & OTHERS_WRITE) || (dir->st_mode & S_ISVTX)) {
         return 0;
     }
+
     bool closed = false;
     if (dir->st_uid == geteuid()) {
         closed = fchmod(d->fd, dir->st_mode & ALLPERMS & ~OTHERS_WRITE) == 0;
@@ -299,6 +320,7 @@ static int datadir_lock(struct datadir *d) {
                             "another directory with -d",
                             d->path, text[0] != '\0' ? text : "unknown");
     }
+
     int size = snprintf(text, sizeof(text), "%ld\n", (long)getpid());
     if (ftruncate(d->lock_fd, 0) != 0) {
         return datadir_fail_io(d, LOCK_NAME);
@@ -322,6 +344,7 @@ static bool make_durably(const char *path) {
     if (!realpath(path, above)) {
         return false;
     }
+
     for (char *slash = strrchr(above, '/'); slash; slash = strrchr(above, '/')) {
         const bool synced = sys_sync_parent(AT_FDCWD, above);
         if (!synced && errno != EACCES && errno != EPERM && errno != EINVAL && errno != EROFS) {
@@ -341,6 +364,7 @@ int datadir_open(struct datadir *d, const char *path, bool make) {
         return datadir_fail(d, ERR_INVALID,
                             "the path of the data directory is empty or too long: give another one with -d");
     }
+
     memcpy(d->path, path, size + 1);
     TRY(compatibility_check_library(d->error, sizeof(d->error)));
     if (compatibility_of_directory(path, d->error, sizeof(d->error)) != COMPATIBILITY_CURRENT) {
@@ -349,6 +373,7 @@ int datadir_open(struct datadir *d, const char *path, bool make) {
     if (make && !make_durably(path)) {
         return datadir_fail(d, ERR_IO, "%s: %s", path, strerror(errno));
     }
+
     d->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     struct stat st;
     if (d->fd < 0 || fstat(d->fd, &st) != 0) {
@@ -404,6 +429,7 @@ int datadir_load_identity(struct datadir *d, enum parts_key key, struct identity
     if (fd < 0) {
         return datadir_fail(d, open_error(), "%s/%s: %s", d->path, name, strerror(errno));
     }
+
     int rc = identity_file_check(d, name, fd);
     if (rc != 0) {
         goto done;
@@ -475,7 +501,8 @@ static bool rename_durably(int dir, const char *from, const char *to) {
 }
 
 int datadir_finish(struct datadir *d, enum parts_key key) {
-    const char *name = parts_key_name(key), *final = parts_key_name(PARTS_KEY_WHOLE);
+    const char *name = parts_key_name(key);
+    const char *final = parts_key_name(PARTS_KEY_WHOLE);
     CHECK(d->fd >= 0 && name && key != PARTS_KEY_WHOLE);
     if (!rename_durably(d->fd, name, final)) {
         return datadir_fail(d, ERR_IO, "cannot rename %s/%s to %s: %s", d->path, name, final, strerror(errno));
@@ -492,6 +519,7 @@ static int remove_directory(int parent, const char *name, int depth) {
     if (!list) {
         return errno == ENOENT ? 0 : -1;
     }
+
     int failed = 0;
     for (const struct dirent *entry = readdir(list); entry; entry = readdir(list)) {
         bool self = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
@@ -509,6 +537,7 @@ static int remove_directory(int parent, const char *name, int depth) {
             failed = -1;
         }
     }
+
     closedir(list);
     if (failed != 0) {
         return failed;

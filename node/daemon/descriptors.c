@@ -1,3 +1,4 @@
+/* Divides the process's limit of open files among the node's own files and its kinds of connections. */
 #include "node/daemon/descriptors.h"
 
 #include <dirent.h>
@@ -16,7 +17,7 @@
 #include "node/peers/peers.h"
 #include "node/port/net.h"
 
-#define WANTED 65536 /* or the hard limit, if that is lower */
+#define LIMIT_WANTED 65536 /* or the hard limit, if that is lower */
 /* Descriptors that a node needs apart from connections. */
 #define OF_LOOP 10     /* epoll, wake-ups, signals, and libuv's internal ones */
 #define OF_DIRECTORY 2 /* the directory and its lock */
@@ -27,15 +28,15 @@
 #define OF_OTHERS 4    /* systemd's socket, a certificate file of a library, and the like */
 #define OWN (OF_LOOP + OF_DIRECTORY + OF_STORES + OF_JOURNAL + OF_LISTENERS + OF_RESOLVER + OF_OTHERS)
 /* Two lanes to each of three peers, doubled while sessions are replaced. */
-#define MEMBERS_LEAST 12
-#define CLIENTS_LEAST 8
-#define CLIENTS_SHARE 2 /* local clients get 1/N of the connections beyond CONNS_LEAST */
-#define UNAUTHENTICATED_LEAST 4
+#define MEMBERS_MIN 12
+#define CLIENTS_MIN 8
+#define CLIENTS_SHARE 2 /* local clients get 1/N of the connections beyond CONNS_MIN */
+#define UNAUTHENTICATED_MIN 4
 #define REMOTE_SHARE 4
 #define UNAUTHENTICATED_SHARE 16
-#define CONNS_LEAST (MEMBERS_LEAST + CLIENTS_LEAST + 2 * UNAUTHENTICATED_LEAST)
+#define CONNS_MIN (MEMBERS_MIN + CLIENTS_MIN + 2 * UNAUTHENTICATED_MIN)
 
-static uint32_t between(uint32_t value, uint32_t least, uint32_t most) {
+static uint32_t clamp(uint32_t value, uint32_t least, uint32_t most) {
     CHECK(least <= most);
     if (value < least) {
         return least;
@@ -47,7 +48,7 @@ static uint32_t between(uint32_t value, uint32_t least, uint32_t most) {
 }
 
 static uint32_t needed(const struct descriptors *d) {
-    return d->inherited + OWN + CONNS_LEAST;
+    return d->inherited + OWN + CONNS_MIN;
 }
 
 int descriptors_share(uint64_t limit, uint32_t inherited, struct descriptors *out) {
@@ -57,10 +58,10 @@ int descriptors_share(uint64_t limit, uint32_t inherited, struct descriptors *ou
     }
     uint64_t left = limit - inherited - OWN;
     out->conns = (uint32_t)MIN(left, NET_CONNS_MAX);
-    out->clients = between(CLIENTS_LEAST + (out->conns - CONNS_LEAST) / CLIENTS_SHARE, CLIENTS_LEAST, LOCAL_CONNS_MAX);
-    out->remote = between((out->conns - CONNS_LEAST) / REMOTE_SHARE, 1, REMOTE_CONNS_MAX);
-    out->strangers = between(out->conns / UNAUTHENTICATED_SHARE, UNAUTHENTICATED_LEAST, PEERS_UNAUTHENTICATED_MAX);
-    CHECK(out->clients + 2 * out->strangers + MEMBERS_LEAST <= out->conns);
+    out->clients = clamp(CLIENTS_MIN + (out->conns - CONNS_MIN) / CLIENTS_SHARE, CLIENTS_MIN, LOCAL_CONNS_MAX);
+    out->remote = clamp((out->conns - CONNS_MIN) / REMOTE_SHARE, 1, REMOTE_CONNS_MAX);
+    out->strangers = clamp(out->conns / UNAUTHENTICATED_SHARE, UNAUTHENTICATED_MIN, PEERS_UNAUTHENTICATED_MAX);
+    CHECK(out->clients + 2 * out->strangers + MEMBERS_MIN <= out->conns);
     return 0;
 }
 
@@ -71,8 +72,10 @@ static uint32_t count_open(void) {
     if (!dir) {
         return 3;
     }
-    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
-        count += e->d_name[0] != '.';
+    for (const struct dirent *entry = readdir(dir); entry; entry = readdir(dir)) {
+        if (entry->d_name[0] != '.') {
+            count++;
+        }
     }
     (void)closedir(dir);
     return count > 0 ? count - 1 : 0; /* excluding `dir` itself */
@@ -83,8 +86,8 @@ int descriptors_take(struct descriptors *out) {
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
         return descriptors_share(0, 0, out);
     }
-    if (limit.rlim_cur < WANTED) {
-        limit.rlim_cur = MIN(limit.rlim_max, WANTED);
+    if (limit.rlim_cur < LIMIT_WANTED) {
+        limit.rlim_cur = MIN(limit.rlim_max, LIMIT_WANTED);
         (void)setrlimit(RLIMIT_NOFILE, &limit);
         (void)getrlimit(RLIMIT_NOFILE, &limit);
     }
@@ -97,7 +100,7 @@ void descriptors_text(const struct descriptors *d, char out[DESCRIPTORS_TEXT_MAX
                        "the limit of %" PRIu64 " open files is too low: a node needs %" PRIu32 " (%" PRIu32
                        " already open, %d for its files, %d for connections); raise ulimit -n, or LimitNOFILE= in "
                        "its systemd unit",
-                       d->limit, needed(d), d->inherited, OWN, CONNS_LEAST);
+                       d->limit, needed(d), d->inherited, OWN, CONNS_MIN);
     } else {
         (void)snprintf(out, DESCRIPTORS_TEXT_MAX,
                        "the limit of %" PRIu64 " open files allows %" PRIu32 " connections, at most %" PRIu32

@@ -1,3 +1,4 @@
+/* Checks the format numbers of a data directory before anything in it is changed. */
 #include "node/daemon/format_check.h"
 
 #include <fcntl.h>
@@ -54,21 +55,23 @@ static void find_formats(const char *dir, struct format_findings *out) {
     *out = (struct format_findings){0};
     for (int env = 0; env < DISK_ENVS; env++) {
         const char *name = parts_env_name((enum disk_env)env);
-        struct store_formats f = {0};
+        struct store_formats formats = {0};
         if (join_path(dir, name, path)) {
-            store_formats_read(path, &f);
+            store_formats_read(path, &formats);
         }
         unsigned newest = env == DISK_CHUNKS ? STORE_FORMAT_FORMS : STORE_FORMAT;
         unsigned current = STORE_FORMAT;
-        if (f.store >= STORE_FORMAT) {
-            current = MIN(f.store, newest);
+        if (formats.store >= STORE_FORMAT) {
+            current = MIN(formats.store, newest);
         }
-        add_finding(out, (struct format_finding){name, "store", f.store, current, IMPORT_STORE_FORMAT});
-        add_finding(out, (struct format_finding){name, "journal", f.journal, JOURNAL_FORMAT, IMPORT_JOURNAL_FORMAT});
-        if (f.foreign_lmdb) {
+        add_finding(out, (struct format_finding){name, "store", formats.store, current, IMPORT_STORE_FORMAT});
+        add_finding(out,
+                    (struct format_finding){name, "journal", formats.journal, JOURNAL_FORMAT, IMPORT_JOURNAL_FORMAT});
+        if (formats.foreign_lmdb) {
             out->foreign_lmdb = name;
         }
     }
+
     for (int key = PARTS_KEY_NONE + 1; key < PARTS_KEYS; key++) {
         const char *name = parts_key_name((enum parts_key)key);
         unsigned found = 0;
@@ -84,19 +87,22 @@ enum compatibility compatibility_of_directory(const char *dir, char *message, si
     const struct format_finding *older = NULL;
     bool importable = true;
     find_formats(dir, &all);
-    for (const struct format_finding *f = all.items; f < all.items + all.count; f++) {
-        if (f->found > f->current) {
+    for (const struct format_finding *finding = all.items; finding < all.items + all.count; finding++) {
+        if (finding->found > finding->current) {
             snprintf(message, size,
                      "%s was written by a newer release of shoal: %s has %s format %u, and shoal " SHOAL_VERSION
                      " supports format %u. Nothing was changed; install the newer release",
-                     dir, f->part, f->kind, f->found, f->current);
+                     dir, finding->part, finding->kind, finding->found, finding->current);
             return COMPATIBILITY_UNSUPPORTED;
         }
-        if (!older && f->found < f->current) {
-            older = f;
+        if (!older && finding->found < finding->current) {
+            older = finding;
         }
-        importable = importable && f->found == f->importable;
+        if (finding->found != finding->importable) {
+            importable = false;
+        }
     }
+
     if (all.foreign_lmdb) {
         snprintf(message, size,
                  "%s/%s was written with an LMDB release other than 0.9, whose page format shoal " SHOAL_VERSION
@@ -115,6 +121,7 @@ enum compatibility compatibility_of_directory(const char *dir, char *message, si
                  dir, dir);
         return COMPATIBILITY_IMPORTABLE;
     }
+
     snprintf(message, size,
              "%s does not match any release of shoal: %s has %s format %u instead of %u. Nothing was changed; if parts "
              "of different directories were mixed, restore the original parts",
@@ -123,13 +130,13 @@ enum compatibility compatibility_of_directory(const char *dir, char *message, si
 }
 
 int compatibility_check_library(char *message, size_t size) {
-    struct store_library v;
-    if (store_library_supported(&v)) {
+    struct store_library library;
+    if (store_library_supported(&library)) {
         return 0;
     }
     snprintf(message, size,
              "the LMDB library has version %d.%d.%d, whose page format shoal does not support. Nothing was changed; "
              "install LMDB 0.9, or use the shoal tarball, which includes it",
-             v.major, v.minor, v.patch);
+             library.major, library.minor, library.patch);
     return ERR_VERSION;
 }

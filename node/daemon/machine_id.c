@@ -1,3 +1,4 @@
+/* Derives the host id by which nodes recognize that they share a machine. */
 #include "node/daemon/machine_id.h"
 
 #include <stdio.h>
@@ -17,13 +18,17 @@ static bool read_id(const char *path, uint8_t id[MACHINE_ID_SIZE]) {
     if (!file) {
         return false;
     }
+
     bool has_line = fgets(line, sizeof(line), file) != NULL;
     (void)fclose(file);
     if (!has_line) {
         return false;
     }
     line[strcspn(line, " \r\n")] = '\0';
-    return hex_decode(line, MACHINE_ID_SIZE, id) == 0 && memcmp(id, zeros, sizeof(zeros)) != 0;
+    if (hex_decode(line, MACHINE_ID_SIZE, id) != 0) {
+        return false;
+    }
+    return memcmp(id, zeros, sizeof(zeros)) != 0;
 }
 
 /* machine-id(5) calls the id confidential, and recommends a keyed hash with a fixed key for each application. The key

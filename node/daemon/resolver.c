@@ -1,3 +1,4 @@
+/* Makes the C library's resolver retry sooner, unless the environment sets a timeout. */
 #include "node/daemon/resolver.h"
 
 #include <stdio.h>
@@ -13,8 +14,11 @@ void resolver_shorten_timeout(void) {
     if (!given) {
         given = "";
     }
+    if (strstr(given, "timeout:")) {
+        return;
+    }
     int size = snprintf(options, sizeof(options), "timeout:1 attempts:5 %s", given);
-    if (!strstr(given, "timeout:") && size > 0 && (size_t)size < sizeof(options)) {
+    if (size > 0 && (size_t)size < sizeof(options)) {
         (void)setenv("RES_OPTIONS", options, 1);
     }
 }

@@ -76,6 +76,7 @@ static void store(struct fs_call *call, struct space_bytes patches, uint64_t rev
     put_u64(call->stored.chunk.nonce, random_u64(fs->params.random));
     put_u64(call->stored.chunk.nonce + sizeof(uint64_t), random_u64(fs->params.random));
     fs_reference_id(&call->name, &call->stored.chunk, params.chunk_version.bytes);
+
     struct files_put *put = files_put_begin(fs->files, &params);
     uint32_t at = 0;
     struct fs_patch patch;
@@ -109,8 +110,8 @@ static void content_read(struct fs_call *call, const uint8_t *chunk) {
     buf_release(&content);
 }
 
-static void retry_due(struct timer *t) {
-    read_row(CONTAINER(t, struct fs_call, timer));
+static void retry_due(struct timer *timer) {
+    read_row(CONTAINER(timer, struct fs_call, timer));
 }
 
 static void chunk_missed(struct fs_call *call, bool is_lost) {
@@ -193,6 +194,7 @@ static void row_read(void *ctx, int status, const struct raft_config *config, co
         finish(call, rc, &response);
         return;
     }
+
     call->inode = response.inode;
     buf_clear(&call->patches);
     buf_append(&call->patches, call->block.patches.bytes, call->block.patches.size);
@@ -219,7 +221,11 @@ static void read_row(struct fs_call *call) {
 
 void fs_blocks_begin(struct fs_call *call, struct space_bytes patches) {
     const struct fs_request *request = &call->request;
-    if (request->offset >= FS_SIZE_MAX / FS_BLOCK || (request->op == FS_STORE && request->snapshot != 0)) {
+    if (request->offset >= FS_SIZE_MAX / FS_BLOCK) {
+        fs_call_fail_soon(call, ERR_INVALID);
+        return;
+    }
+    if (request->op == FS_STORE && request->snapshot != 0) {
         fs_call_fail_soon(call, ERR_INVALID);
         return;
     }
@@ -227,6 +233,7 @@ void fs_blocks_begin(struct fs_call *call, struct space_bytes patches) {
         store(call, patches, FS_ANY_REVISION);
         return;
     }
+
     buf_init(&call->patches, FS_ROW_BYTES_MAX);
     buf_init(&call->given, FS_PATCHES_SIZE_MAX);
     buf_append(&call->given, patches.bytes, patches.size);

@@ -27,8 +27,8 @@ void fs_call_end(struct fs_call *call, int status, const struct fs_response *res
     fs_call_free(call);
 }
 
-static void failure_due(struct timer *t) {
-    struct fs_call *call = CONTAINER(t, struct fs_call, timer);
+static void failure_due(struct timer *timer) {
+    struct fs_call *call = CONTAINER(timer, struct fs_call, timer);
     fs_call_end(call, call->status, NULL);
 }
 

@@ -84,6 +84,7 @@ struct fs_call *fs_call(struct fs *fs, const struct fs_call_params *params) {
     if (!call) {
         return NULL;
     }
+
     *call = (struct fs_call){.fs = fs, .params = *params, .name = *params->name, .request = *request};
     call->params.name = &call->name;
     call->params.request = &call->request;

@@ -37,6 +37,7 @@ static int read_row(void *ctx, struct leader_task_page *page) {
     if (!due) {
         return 0;
     }
+
     struct reaped_tree *tree = calloc(1, sizeof(*tree));
     if (!tree) {
         return ERR_NOMEM;
@@ -56,7 +57,7 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
     return !tree->is_done && item->waiting == 0;
 }
 
-static void on_result(void *ctx, struct leader_task_item *item, const struct command_result *result) {
+static void tree_reaped(void *ctx, struct leader_task_item *item, const struct command_result *result) {
     (void)ctx;
     ((struct reaped_tree *)item)->is_done = !result->live;
 }
@@ -71,7 +72,7 @@ int fs_reaper_new(struct fs *fs) {
                                               .build_query = build_query,
                                               .row = read_row,
                                               .next = next_command,
-                                              .on_result = on_result,
+                                              .on_result = tree_reaped,
                                               .ctx = fs};
     return leader_task_new(&params, &fs->reaper);
 }

@@ -65,6 +65,7 @@ static int open_listeners(struct node *n, const struct member *self) {
                       listen_reason(rc));
         return rc;
     }
+
     if (n->watched) {
         find_address(n, bound, self);
     }
@@ -81,9 +82,11 @@ void boot_check_ready(void *node) {
     if (n->ready || n->state != NODE_RUNNING || !roster_has_us(n->roster)) {
         return;
     }
-    if (members_count(roster_members(n->roster)) == 1 && groups_leading(n->groups) + 1 < groups_count(n->groups)) {
+    const bool is_sole_member = members_count(roster_members(n->roster)) == 1;
+    if (is_sole_member && groups_leading(n->groups) + 1 < groups_count(n->groups)) {
         return;
     }
+
     n->ready = true;
     struct node_ready info = {.node = n->swarm.self,
                               .addr = n->own.addr,
@@ -118,6 +121,7 @@ static int create_servers(struct node *n) {
                                           .started_ms = clock_wall_ms(n->params.clock)};
     TRY(service_new(&params, &n->service));
     TRY(local_server_new(n->service, n->params.clock, n->params.clients_max, &n->local_server));
+
     const struct remote_params remote = {.service = n->service,
                                          .random = n->params.random,
                                          .identity = &n->identity,
@@ -126,7 +130,7 @@ static int create_servers(struct node *n) {
     return remote_server_new(&remote, &n->remote_server);
 }
 
-static void on_started(void *ctx, int status) {
+static void groups_started(void *ctx, int status) {
     struct node *n = ctx;
     if (status != 0) {
         report_failed(&n->report, status, "cannot load the groups: %s", err_text(status));
@@ -138,6 +142,7 @@ static void on_started(void *ctx, int status) {
         report_failed(&n->report, rc, "cannot serve clients: %s", err_text(rc));
         return;
     }
+
     files_watch_storing(n->files, service_stored, n->service);
     service_load_bandwidth(service_node(n->service));
     n->state = NODE_RUNNING;
@@ -182,6 +187,7 @@ void boot_start(void *node) {
     if (!replicas_match(n)) {
         return;
     }
+
     int rc = roster_start(n->roster, &n->swarm, &n->own);
     if (rc != 0) {
         report_failed(&n->report, rc, "cannot place the groups: %s", err_text(rc));
@@ -195,7 +201,7 @@ void boot_start(void *node) {
     }
     n->state = NODE_STARTING;
     rescue_start_begin(n);
-    groups_start(n->groups, n->swarm.settings.bits, n->swarm.self, on_started, n);
+    groups_start(n->groups, n->swarm.settings.bits, n->swarm.self, groups_started, n);
 }
 
 /* ---- loading the disk -------------------------------------------------------------------------------------------- */
@@ -216,7 +222,7 @@ struct boot_load {
  * The directory is now complete. The `joined` callback finalizes the key file before the node votes or acknowledges
  * anything.
  */
-static void boot_whole(struct node *n) {
+static void directory_complete(struct node *n) {
     if (n->params.begin == NODE_JOIN && n->params.joined) {
         int rc = n->params.joined(n->params.ctx);
         if (rc != 0) {
@@ -230,14 +236,14 @@ static void boot_whole(struct node *n) {
 void boot_admitted(void *node, const struct swarm_row *swarm) {
     struct node *n = node;
     n->swarm = *swarm;
-    generation_first(n, boot_whole);
+    generation_first(n, directory_complete);
 }
 
 /*
  * Checks that the parts belong together. Only the member table can show that a key which matches the stores is not that
  * of the member whose number they record.
  */
-static bool boot_fits(struct node *n, const struct boot_load *load) {
+static bool check_parts(struct node *n, const struct boot_load *load) {
     char why[PARTS_WHY_MAX];
     const struct member *self = members_find(roster_members(n->roster), load->row.self);
     enum parts_fit fit = parts_belong(load->parts, n->identity.public_key, why);
@@ -252,6 +258,7 @@ static bool boot_fits(struct node *n, const struct boot_load *load) {
         report_failed(&n->report, ERR_REFUSED, "%s", why);
         return false;
     }
+
     if (fit == PARTS_FIT_CHUNKLESS) {
         const char *cause = "was missing and has been recreated";
         if (load->parts[DISK_CHUNKS].found) {
@@ -292,17 +299,18 @@ static void boot_member(struct node *n, const struct boot_load *load, const stru
                       "with an empty directory");
         return;
     }
-    if (!boot_fits(n, load)) {
+    if (!check_parts(n, load)) {
         return;
     }
     if (open_listeners(n, self) != 0) {
         return;
     }
+
     n->swarm = load->row;
     if (n->params.join) {
         roster_offer_ticket(n->roster, &n->ticket);
     }
-    generation_advance(n, &load->parts[DISK_LOG], boot_whole);
+    generation_advance(n, &load->parts[DISK_LOG], directory_complete);
 }
 
 /*
@@ -310,9 +318,10 @@ static void boot_member(struct node *n, const struct boot_load *load, const stru
  * as foreign. The remaining rows are this node's, and the missing ones are fetched (node/swarm/incarnations.c).
  */
 static void vouch_for_corrupt(struct boot_load *load, enum disk_env env, enum disk_env reference) {
-    const struct store_report *r = disk_report(load->node->params.disk, env);
+    const struct store_report *report = disk_report(load->node->params.disk, env);
     const struct part_row *other = &load->parts[reference];
-    bool lossy = r->copied || r->emptied || r->range_count > 0 || r->more || r->last_record > 0;
+    bool lossy =
+        report->copied || report->emptied || report->range_count > 0 || report->more || report->last_record > 0;
     if (!load->parts[env].found && other->found && lossy) {
         load->parts[env] = *other;
         load->parts[env].turn = 0;
@@ -324,10 +333,14 @@ static bool state_irreplaceable(const struct boot_load *load) {
     const struct members *table = roster_members(load->node->roster);
     size_t remaining = 0;
     for (size_t i = 0; i < members_count(table); i++) {
-        remaining += members_at(table, i)->state != MEMBER_GONE;
+        if (members_at(table, i)->state != MEMBER_GONE) {
+            remaining++;
+        }
     }
-    return load->state_empty && load->found &&
-           (remaining == 1 || members_replicas(table, load->row.settings.replicas).count == 1);
+    if (!load->state_empty || !load->found) {
+        return false;
+    }
+    return remaining == 1 || members_replicas(table, load->row.settings.replicas).count == 1;
 }
 
 static void load_finish(struct boot_load *load) {
@@ -340,6 +353,7 @@ static void load_finish(struct boot_load *load) {
     if (log->last_record > 0) {
         parts_without_log(load->parts);
     }
+
     roster_loaded(n->roster);
     const struct member *self = NULL;
     if (load->found) {
@@ -369,7 +383,7 @@ static int load_state(struct txn *txn, struct boot_load *load) {
     return roster_load_spare(txn, load->node->roster);
 }
 
-/* An absent or corrupt row is no error, and leaves l->found false. */
+/* An absent or corrupt row is no error, and leaves load->found false. */
 static int load_swarm_row(struct txn *txn, struct boot_load *load) {
     int rc = swarm_row_get(txn, &load->row);
     if (rc == ERR_DAMAGED) {
@@ -404,52 +418,62 @@ static int load_log(struct txn *txn, struct boot_load *load) {
 }
 
 static int load_run(struct txn *txn, struct disk_op *op) {
-    struct boot_load *l = (struct boot_load *)op;
-    TRY(part_row_get(txn, &l->parts[l->env]));
-    if (!l->found && (l->env == DISK_LOG || l->lost)) {
-        TRY(load_swarm_row(txn, l));
+    struct boot_load *load = (struct boot_load *)op;
+    TRY(part_row_get(txn, &load->parts[load->env]));
+    if (!load->found && (load->env == DISK_LOG || load->lost)) {
+        TRY(load_swarm_row(txn, load));
     }
-    if (l->env == DISK_LOG) {
-        return load_log(txn, l);
+    if (load->env == DISK_LOG) {
+        return load_log(txn, load);
     }
-    if (l->env == DISK_META) {
-        return load_state(txn, l);
+    if (load->env == DISK_META) {
+        return load_state(txn, load);
     }
     return 0;
 }
 
-static void load_done(struct disk_op *op, int status) {
-    struct boot_load *l = (struct boot_load *)op;
-    struct node *n = l->node;
-    if (n->state == NODE_STOPPED || status != 0) {
-        if (status == ERR_VERSION && l->row.settings.protocol != 0) {
-            report_failed(&n->report, status,
-                          "this directory is intact, but its swarm was upgraded to protocol version %" PRIu32
-                          " and this program supports only up to %" PRIu32 "; install the swarm's release",
-                          l->row.settings.protocol, n->params.tuning.members.protocol_newest);
-        } else if (status != 0) {
-            report_failed(&n->report, status, "cannot read %s/: %s", parts_env_name(l->env), err_text(status));
-        }
-        free(l);
+static void report_load_failure(const struct boot_load *load, int status) {
+    struct node *n = load->node;
+    if (status == ERR_VERSION && load->row.settings.protocol != 0) {
+        report_failed(&n->report, status,
+                      "this directory is intact, but its swarm was upgraded to protocol version %" PRIu32
+                      " and this program supports only up to %" PRIu32 "; install the swarm's release",
+                      load->row.settings.protocol, n->params.tuning.members.protocol_newest);
         return;
     }
-    l->env++;
-    if (l->env < DISK_ENVS) {
-        l->op = (struct disk_op){.run = load_run, .done = load_done};
-        disk_read(n->params.disk, l->env, &l->op);
+    report_failed(&n->report, status, "cannot read %s/: %s", parts_env_name(load->env), err_text(status));
+}
+
+static void load_done(struct disk_op *op, int status) {
+    struct boot_load *load = (struct boot_load *)op;
+    struct node *n = load->node;
+    if (status != 0) {
+        report_load_failure(load, status);
+        free(load);
+        return;
+    }
+    if (n->state == NODE_STOPPED) {
+        free(load);
+        return;
+    }
+
+    load->env++;
+    if (load->env < DISK_ENVS) {
+        load->op = (struct disk_op){.run = load_run, .done = load_done};
+        disk_read(n->params.disk, load->env, &load->op);
     } else {
-        load_finish(l);
+        load_finish(load);
     }
 }
 
 void boot_load(struct node *n) {
-    struct boot_load *l = calloc(1, sizeof(*l));
-    CHECK(l);
+    struct boot_load *load = calloc(1, sizeof(*load));
+    CHECK(load);
     _Static_assert(DISK_LOG == 0, "the log is read first");
-    l->op.run = load_run;
-    l->op.done = load_done;
-    l->node = n;
-    l->lost = disk_report(n->params.disk, DISK_LOG)->last_record > 0;
+    load->op.run = load_run;
+    load->op.done = load_done;
+    load->node = n;
+    load->lost = disk_report(n->params.disk, DISK_LOG)->last_record > 0;
     n->state = NODE_LOADING;
-    disk_read(n->params.disk, DISK_LOG, &l->op);
+    disk_read(n->params.disk, DISK_LOG, &load->op);
 }

@@ -10,7 +10,7 @@
 #include "node/runtime/internal.h"
 
 /* The steps run in this order, with one disk operation each. The swarm exists once LOGS has written the swarm row. */
-enum founding_step { LOOKING, STATE, CHUNKS, LOGS, FOUNDED };
+enum founding_step { CHECK_EMPTY, STATE, CHUNKS, LOGS, FOUNDED };
 
 struct founding {
     struct disk_op op;
@@ -18,7 +18,7 @@ struct founding {
     enum founding_step step;
     struct swarm_row row;
     struct part_row part;
-    bool holds_something, stopped;
+    bool holds_swarm, stopped;
 };
 
 static void founding_end(struct founding *f, int status) {
@@ -36,10 +36,11 @@ static void on_disk_failed(void *ctx, int status) {
 static int step_run(struct txn *txn, struct disk_op *op) {
     struct founding *f = CONTAINER(op, struct founding, op);
     struct swarm_row row;
-    if (f->step == LOOKING) {
-        f->holds_something = swarm_row_get(txn, &row) != ERR_NOT_FOUND;
+    if (f->step == CHECK_EMPTY) {
+        f->holds_swarm = swarm_row_get(txn, &row) != ERR_NOT_FOUND;
         return 0;
     }
+
     TRY(part_row_put(txn, &f->part));
     if (f->step == CHUNKS) {
         return 0;
@@ -55,14 +56,15 @@ static int step_run(struct txn *txn, struct disk_op *op) {
 static void step_done(struct disk_op *op, int status) {
     static const enum disk_env envs[] = {[STATE] = DISK_META, [CHUNKS] = DISK_CHUNKS, [LOGS] = DISK_LOG};
     struct founding *f = CONTAINER(op, struct founding, op);
-    CHECK(status == 0 || f->step == LOOKING);
-    if (status == 0 && f->holds_something) {
+    CHECK(status == 0 || f->step == CHECK_EMPTY);
+    if (status == 0 && f->holds_swarm) {
         status = ERR_EXISTS;
     }
     if (status != 0) {
         founding_end(f, status);
         return;
     }
+
     f->step++;
     if (f->step == FOUNDED) {
         founding_end(f, 0);
@@ -87,6 +89,7 @@ int bootstrap_new(const struct bootstrap_params *params, struct founding **ret_f
     if (!f) {
         return ERR_NOMEM;
     }
+
     f->params = *params;
     f->row.settings.bits = params->bits;
     f->row.settings.replicas = params->replicas;

@@ -7,7 +7,7 @@
 #include "node/groups/storage/full_stores.h"
 #include "node/runtime/internal.h"
 
-#define DISKS_HUNG_LOOKS 2 /* after the process was suspended, the first check precedes any completion */
+#define DISKS_HUNG_CHECKS 2 /* after the process was suspended, the first check precedes any completion */
 
 static void note_full(struct node *n) {
     bool full = disk_full(n->params.disk);
@@ -36,7 +36,8 @@ static void note_full(struct node *n) {
 static void note_space(struct node *n) {
     const struct disk_space space = disk_space(n->params.disk);
     const struct member *own = members_find(roster_members(n->roster), n->swarm.self);
-    const bool low = own && space.usable_bytes < own->capacity / DISK_WARNING_PARTS * (n->disks.low ? 2 : 1);
+    const uint64_t margin = n->disks.low ? 2 : 1;
+    const bool low = own && space.usable_bytes < own->capacity / DISK_WARNING_PARTS * margin;
     if (low && !n->disks.low && !n->disks.full) {
         log_event_as(n->params.log, LOG_DISK, LOG_WARNING, LOG_FIELDS({"usable_bytes", space.usable_bytes}),
                      "only %" PRIu64 " MiB more fit on this node; free some space, enlarge the disk or add a node",
@@ -61,18 +62,19 @@ void disks_note_wait(struct node *n) {
 }
 
 static void note_hung(struct node *n, enum disk_env env) {
-    uint64_t waits_ms = disk_stalled_ms(n->params.disk, env);
-    uint32_t *looks = &n->disks.hung[env];
-    if (waits_ms < DISK_HUNG_MS) {
-        if (*looks >= DISKS_HUNG_LOOKS) {
+    uint64_t stalled_ms = disk_stalled_ms(n->params.disk, env);
+    uint32_t *checks = &n->disks.hung[env];
+    if (stalled_ms < DISK_HUNG_MS) {
+        if (*checks >= DISKS_HUNG_CHECKS) {
             log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL, "the disk under %s/ works again",
                          parts_env_name(env));
         }
-        *looks = 0;
+        *checks = 0;
         return;
     }
-    (*looks)++;
-    if (*looks == DISKS_HUNG_LOOKS) {
+
+    (*checks)++;
+    if (*checks == DISKS_HUNG_CHECKS) {
         const char *effect = "this node acknowledges nothing, and the other nodes continue without it";
         if (env == DISK_CHUNKS) {
             effect = "this node reads chunks from other nodes and accepts none";
@@ -80,7 +82,7 @@ static void note_hung(struct node *n, enum disk_env env) {
         log_event(n->params.log, LOG_DISK, NULL,
                   "the disk under %s/ hangs: no I/O has completed for %" PRIu64
                   " s; until it recovers, %s. Check the system log, and replace the disk if it is failing",
-                  parts_env_name(env), waits_ms / 1000, effect);
+                  parts_env_name(env), stalled_ms / 1000, effect);
     }
 }
 
@@ -89,6 +91,7 @@ static void note_lost(struct node *n, enum disk_env env) {
     if (!disk_lost(n->params.disk, env) || n->disks.lost[env]) {
         return;
     }
+
     n->disks.lost[env] = true;
     if (env == DISK_CHUNKS) {
         log_event(n->params.log, LOG_DISK, NULL,
@@ -106,19 +109,20 @@ static void note_lost(struct node *n, enum disk_env env) {
 
 /* A slow disk delays other nodes, which wait for this node's acknowledgements. */
 static void note_slow(struct node *n) {
-    uint32_t *looks = &n->disks.slow;
+    uint32_t *checks = &n->disks.slow;
     bool lost = n->disks.lost[DISK_LOG] || n->disks.lost[DISK_META];
     bool explained = lost || n->disks.waits;
     if (explained || !groups_disk_stuck(n->groups)) {
-        if (*looks >= DISKS_HUNG_LOOKS && !explained) {
+        if (*checks >= DISKS_HUNG_CHECKS && !explained) {
             log_event_as(n->params.log, LOG_SLOW, LOG_INFO, NULL,
                          "the disk is completing writes again, and this node has resumed replication");
         }
-        *looks = 0;
+        *checks = 0;
         return;
     }
-    (*looks)++;
-    if (*looks == DISKS_HUNG_LOOKS) {
+
+    (*checks)++;
+    if (*checks == DISKS_HUNG_CHECKS) {
         log_event(n->params.log, LOG_SLOW, NULL,
                   "the disk is slow: a write has been pending for over a second; this node stays passive until it "
                   "completes, and other nodes take over leadership");

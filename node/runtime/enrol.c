@@ -122,23 +122,23 @@ static const char *objection(const struct enrol *e, const struct enrol_request *
     return NULL;
 }
 
-void enrol_serve(struct enrol_link *l) {
-    struct enrol *e = CONTAINER(l->links, struct enrol, links);
-    const char *why = objection(e, &l->request);
-    if (l->request.step == ENROL_IDENTIFY) {
-        enrol_respond(l, ENROL_WAIT, "");
+void enrol_serve(struct enrol_link *link) {
+    struct enrol *e = CONTAINER(link->links, struct enrol, links);
+    const char *why = objection(e, &link->request);
+    if (link->request.step == ENROL_IDENTIFY) {
+        enrol_respond(link, ENROL_WAIT, "");
     } else if (e->node->state == NODE_RUNNING && e->config.expect == 1 && e->config.peer_count == 1) {
         /* If it lost its volume, it would found a second swarm without asking any other member (I11). */
-        enrol_respond(l, ENROL_WAIT, "its --peers lists only itself; restart it with the list of all nodes");
+        enrol_respond(link, ENROL_WAIT, "its --peers lists only itself; restart it with the list of all nodes");
     } else if (e->node->state == NODE_RUNNING) {
-        enrol_admit(l);
+        enrol_admit(link);
     } else if (why) {
-        enrol_respond(l, ENROL_WAIT, why);
-    } else if (l->request.step == ENROL_COMMIT) {
-        e->agreement.requester = l;
-        agreement_record(e, l->request.id, confirm_agreement);
+        enrol_respond(link, ENROL_WAIT, why);
+    } else if (link->request.step == ENROL_COMMIT) {
+        e->agreement.requester = link;
+        agreement_record(e, link->request.id, confirm_agreement);
     } else {
-        enrol_respond(l, ENROL_AGREED, "");
+        enrol_respond(link, ENROL_AGREED, "");
     }
 }
 
@@ -189,7 +189,9 @@ static void peer_failed(struct enrol *e, const char *why) {
 
 static void join_failed(void *ctx, int status, const char *message) {
     struct enrol *e = ctx;
-    if (status == ERR_REFUSED || status == ERR_EXISTS || status == ERR_VERSION || status == ERR_FULL) {
+    const bool is_permanent =
+        status == ERR_REFUSED || status == ERR_EXISTS || status == ERR_VERSION || status == ERR_FULL;
+    if (is_permanent) {
         report_failed(&e->node->report, status, "%s", message); /* another ticket would not help */
     } else {
         e->node->state = NODE_ENROLLING;
@@ -197,7 +199,7 @@ static void join_failed(void *ctx, int status, const char *message) {
     }
 }
 
-static void join(struct enrol *e) {
+static void join_swarm(struct enrol *e) {
     e->join_report = (struct report){.failed = join_failed, .ctx = e};
     join_begin(e->node, &e->join_report);
 }
@@ -209,11 +211,17 @@ static void take_ticket(struct enrol *e, const char *text) {
                       "this directory holds an interrupted founding, but %s belongs to a swarm; empty the directory to "
                       "join that swarm",
                       e->config.peers[e->round.peer]);
-    } else if (e->agreement.recorded || ticket_decode(text, strlen(text), &n->ticket) != 0) {
-        peer_failed(e, "its ticket cannot be used");
-    } else {
-        agreement_record(e, n->ticket.swarm, join);
+        return;
     }
+    if (e->agreement.recorded) {
+        peer_failed(e, "its ticket cannot be used");
+        return;
+    }
+    if (ticket_decode(text, strlen(text), &n->ticket) != 0) {
+        peer_failed(e, "its ticket cannot be used");
+        return;
+    }
+    agreement_record(e, n->ticket.swarm, join_swarm);
 }
 
 /* ---- founding ---------------------------------------------------------------------------------------------------- */
@@ -229,7 +237,7 @@ static void swarm_founded(void *ctx, int status, const uint8_t swarm[FOUND_SWARM
     boot_load(e->node);
 }
 
-static void found(struct enrol *e) {
+static void found_swarm(struct enrol *e) {
     struct node *n = e->node;
     unsigned bits = RING_BITS_DEFAULT;
     if (n->params.arcs != 0) {
@@ -282,6 +290,7 @@ static void send_request(struct enrol *e) {
     }
 }
 
+/* Contacts the next peer of the round. After the last one, decides the next round, or founds the swarm. */
 static void round_fire(struct timer *timer) {
     struct enrol *e = CONTAINER(timer, struct enrol, round.next);
     if (e->round.peer < e->config.peer_count && is_own(e, e->round.peer)) {
@@ -295,7 +304,7 @@ static void round_fire(struct timer *timer) {
     } else if (e->round.step != ENROL_COMMIT) {
         round_begin(e, ENROL_COMMIT, 0);
     } else {
-        agreement_record(e, e->node->identity.public_key, found);
+        agreement_record(e, e->node->identity.public_key, found_swarm);
     }
 }
 
@@ -366,6 +375,7 @@ int enrol_new(struct node *n, const struct enrol_config *config, struct enrol **
     if (!e) {
         return ERR_NOMEM;
     }
+
     e->node = n;
     e->round.next.fire = round_fire;
     e->config = *config;

@@ -23,42 +23,42 @@ static void ticket_created(void *ctx, int status, const char *ticket) {
 }
 
 static void address_vacated(void *ctx, int status, const char *message) {
-    struct enrol_link *l = ctx;
-    const struct node *n = l->links->node;
+    struct enrol_link *link = ctx;
+    const struct node *n = link->links->node;
     const uint8_t no_client[ACCESS_KEY_SIZE] = {0};
     const struct invitation invitation = {.lasts_ms = ENROL_TICKET_MS, .uses = 1, .creator = no_client};
     if (status != 0 || n->state != NODE_RUNNING) {
-        enrol_respond(l, ENROL_WAIT, message);
+        enrol_respond(link, ENROL_WAIT, message);
     } else {
-        roster_invite(n->roster, &invitation, ticket_created, l);
+        roster_invite(n->roster, &invitation, ticket_created, link);
     }
 }
 
 /* The claim alone must remove no member (I10): a node with a copied configuration would evict one that restarts. */
 static void address_identified(void *ctx, int status, const struct enrol_response *response) {
-    struct enrol_link *l = ctx;
+    struct enrol_link *link = ctx;
     char why[CLIENT_MESSAGE_MAX];
-    if (status == 0 && memcmp(response->id, l->request.id, sizeof(response->id)) == 0) {
-        roster_vacate(l->links->node->roster, l->request.from, l->request.id, address_vacated, l);
+    if (status == 0 && memcmp(response->id, link->request.id, sizeof(response->id)) == 0) {
+        roster_vacate(link->links->node->roster, link->request.from, link->request.id, address_vacated, link);
         return;
     }
     if (status == 0 || status == ERR_AUTH) {
-        (void)snprintf(why, sizeof(why), "it finds another node at this node's address %s", l->request.from);
+        (void)snprintf(why, sizeof(why), "it finds another node at this node's address %s", link->request.from);
     } else {
-        (void)snprintf(why, sizeof(why), "it cannot connect to this node's address %s", l->request.from);
+        (void)snprintf(why, sizeof(why), "it cannot connect to this node's address %s", link->request.from);
     }
-    enrol_respond(l, ENROL_WAIT, why);
+    enrol_respond(link, ENROL_WAIT, why);
 }
 
-void enrol_admit(struct enrol_link *l) {
+void enrol_admit(struct enrol_link *link) {
     struct enrol_request identify = {.step = ENROL_IDENTIFY};
-    if (l->request.from[0] == '\0') {
-        address_vacated(l, 0, "");
+    if (link->request.from[0] == '\0') {
+        address_vacated(link, 0, "");
         return;
     }
-    memcpy(identify.to, l->request.from, sizeof(identify.to));
-    int rc = enrol_call(l->links, &identify, address_identified, l);
+    memcpy(identify.to, link->request.from, sizeof(identify.to));
+    int rc = enrol_call(link->links, &identify, address_identified, link);
     if (rc != 0) {
-        address_identified(l, rc, NULL);
+        address_identified(link, rc, NULL);
     }
 }

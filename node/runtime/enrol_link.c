@@ -35,7 +35,9 @@ static void link_set_timeout(struct enrol_link *l, uint64_t timeout_ms) {
 
 static void link_free(struct enrol_link *l) {
     timer_stop(&l->links->node->timers, &l->timeout);
-    l->links->accepted -= l->done == NULL;
+    if (!l->done) {
+        l->links->accepted--;
+    }
     LIST_REMOVE(l, link);
     session_free(l->session);
     explicit_bzero(l, sizeof(*l));
@@ -74,14 +76,14 @@ static int session_begin(struct enrol_link *l) {
 }
 
 static int link_send(struct enrol_link *l, const struct schema *schema, const void *message) {
-    struct buf b;
-    buf_init(&b, ENROL_MESSAGE_MAX);
-    schema_encode(schema, message, &b);
-    int rc = b.error;
+    struct buf encoded;
+    buf_init(&encoded, ENROL_MESSAGE_MAX);
+    schema_encode(schema, message, &encoded);
+    int rc = encoded.error;
     if (rc == 0) {
-        rc = session_send(l->session, b.bytes, b.size, link_reserve, l);
+        rc = session_send(l->session, encoded.bytes, encoded.size, link_reserve, l);
     }
-    buf_release(&b);
+    buf_release(&encoded);
     return rc;
 }
 
@@ -105,7 +107,8 @@ static int link_message(void *ctx, const uint8_t *bytes, size_t size) {
         return ERR_PROTOCOL;
     }
     if (l->done) {
-        link_close(l, schema_decode(&enrol_response_schema, bytes, size, &l->response));
+        int rc = schema_decode(&enrol_response_schema, bytes, size, &l->response);
+        link_close(l, rc);
         return 0;
     }
     TRY(schema_decode(&enrol_request_schema, bytes, size, &l->request));
@@ -137,6 +140,7 @@ static int take_bytes(struct enrol_link *l, const uint8_t *bytes, size_t size) {
     if (size > sizeof(l->first) - l->first_size) {
         return ERR_PROTOCOL;
     }
+
     memcpy(l->first + l->first_size, bytes, size);
     l->first_size += size;
     if (l->first_size < sizeof(l->first)) {
@@ -171,18 +175,23 @@ static void link_received(void *owner, struct net_conn *conn, const uint8_t *byt
     }
 }
 
+/* A peer with another secret closes the connection during the handshake. */
+static int unexpected_close_status(const struct enrol_link *l, int status) {
+    if (l->session && !l->opened) {
+        return ERR_AUTH;
+    }
+    if (status != 0) {
+        return status;
+    }
+    return ERR_CLOSED;
+}
+
 static void link_closed(void *owner, struct net_conn *conn, int status) {
     struct enrol_link *l = owner;
     (void)conn;
     l->conn = NULL;
     if (!l->closing) {
-        if (l->session && !l->opened) {
-            l->status = ERR_AUTH;
-        } else if (status != 0) {
-            l->status = status;
-        } else {
-            l->status = ERR_CLOSED;
-        }
+        l->status = unexpected_close_status(l, status);
     }
     if (l->done && !is_stopped(l)) {
         l->done(l->ctx, l->status, l->status ? NULL : &l->response);
@@ -198,7 +207,9 @@ static struct enrol_link *link_new(struct enrol_links *links, struct net_conn *c
     struct enrol_link *l = calloc(1, sizeof(*l));
     CHECK(l); /* each accepted link dials at most one other, so ENROL_ACCEPTED_MAX bounds them all */
     *l = (struct enrol_link){.links = links, .conn = conn, .timeout.fire = link_timed_out, .done = done};
-    links->accepted += done == NULL;
+    if (!done) {
+        links->accepted++;
+    }
     LIST_INSERT_HEAD(&links->all, l, link);
     net_set_owner(conn, &handler, l);
     link_set_timeout(l, PEERS_HANDSHAKE_MS);
@@ -214,17 +225,21 @@ void enrol_links_accept(struct enrol_links *links, struct net_conn *conn) {
 }
 
 bool enrol_links_take(struct enrol_links *links, struct net_conn *conn, const uint8_t first[ENROL_FIRST_SIZE]) {
-    if (links->accepted >= ENROL_ACCEPTED_MAX || !knock_valid(links, first)) {
+    if (links->accepted >= ENROL_ACCEPTED_MAX) {
         return false;
     }
-    link_received(link_new(links, conn, NULL), conn, first, ENROL_FIRST_SIZE);
+    if (!knock_valid(links, first)) {
+        return false;
+    }
+    struct enrol_link *l = link_new(links, conn, NULL);
+    link_received(l, conn, first, ENROL_FIRST_SIZE);
     return true;
 }
 
 int enrol_call(struct enrol_links *links, const struct enrol_request *request, enrol_response_cb *done, void *ctx) {
-    struct net_conn *c;
-    TRY(net_connect(links->node->params.net, request->to, &c));
-    struct enrol_link *l = link_new(links, c, done);
+    struct net_conn *conn;
+    TRY(net_connect(links->node->params.net, request->to, &conn));
+    struct enrol_link *l = link_new(links, conn, done);
     l->request = *request;
     l->ctx = ctx;
     return 0;
@@ -239,7 +254,8 @@ void enrol_respond(struct enrol_link *l, enum enrol_outcome outcome, const char 
         l->response.outcome = outcome;
         memcpy(l->response.id, l->links->node->identity.public_key, sizeof(l->response.id));
         (void)snprintf(l->response.text, sizeof(l->response.text), "%s", text);
-        link_close(l, link_send(l, &enrol_response_schema, &l->response));
+        int rc = link_send(l, &enrol_response_schema, &l->response);
+        link_close(l, rc);
     }
 }
 

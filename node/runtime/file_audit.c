@@ -1,5 +1,6 @@
-/* One disk operation is pending at a time. Writes are collected in a batch, whose chunks become durable before its
- * rows.
+/*
+ * Finds the files that a rescue cannot recover, and gathers the chunks of the others. One disk operation is pending at
+ * a time. Writes are collected in a batch, whose chunks become durable before its rows.
  *
  *   read a file ──▶ for each chunk, depth first: look on the disk, then on each source ──▶ next file
  *   then: read a reference that no file has confirmed ──▶ look for its chunk ──▶ keep or delete it ──▶ next reference
@@ -23,7 +24,8 @@
 
 #define BATCH_CHANGES 256
 #define BATCH_BYTES (16u << 20)
-#define SCAN_ROWS 1024 /* rows examined in one read operation */
+#define SCAN_ROWS 1024     /* rows examined in one read operation */
+#define STEP_CHANGES_MAX 2 /* the end of a file and the next chunk each add one */
 
 enum change_kind { CHANGE_KEEP_CHUNK, CHANGE_PUT_REF, CHANGE_DELETE_REF, CHANGE_UNREADABLE };
 
@@ -147,9 +149,9 @@ static int write_chunk(struct txn *txn, const struct audit_change *change) {
 
 static int write_chunks(struct txn *txn, struct disk_op *op) {
     const struct file_audit *a = audit_of(op);
-    for (const struct audit_change *c = a->batch; c < a->batch + a->batch_count; c++) {
-        if (c->stored) {
-            TRY(write_chunk(txn, c));
+    for (const struct audit_change *change = a->batch; change < a->batch + a->batch_count; change++) {
+        if (change->stored) {
+            TRY(write_chunk(txn, change));
         }
     }
     return 0;
@@ -157,13 +159,13 @@ static int write_chunks(struct txn *txn, struct disk_op *op) {
 
 static int write_rows(struct txn *txn, struct disk_op *op) {
     const struct file_audit *a = audit_of(op);
-    for (const struct audit_change *c = a->batch; c < a->batch + a->batch_count; c++) {
-        if (c->kind == CHANGE_PUT_REF) {
-            TRY(salvage_put_ref(txn, &c->ref, (uint32_t)(c->size - CHUNK_HEADER_SIZE)));
-        } else if (c->kind == CHANGE_DELETE_REF) {
-            TRY(salvage_delete_ref(txn, &c->ref));
-        } else if (c->kind == CHANGE_UNREADABLE) {
-            TRY(unreadable_put(txn, &c->ref.name, &c->ref.version));
+    for (const struct audit_change *change = a->batch; change < a->batch + a->batch_count; change++) {
+        if (change->kind == CHANGE_PUT_REF) {
+            TRY(salvage_put_ref(txn, &change->ref, (uint32_t)(change->size - CHUNK_HEADER_SIZE)));
+        } else if (change->kind == CHANGE_DELETE_REF) {
+            TRY(salvage_delete_ref(txn, &change->ref));
+        } else if (change->kind == CHANGE_UNREADABLE) {
+            TRY(unreadable_put(txn, &change->ref.name, &change->ref.version));
         }
     }
     return 0;
@@ -234,6 +236,7 @@ static int collect_shard(struct file_audit *a) {
     if (!bytes) {
         return ERR_NOMEM;
     }
+
     memcpy(bytes, a->stored, a->size);
     int rc = shard_set_add(&a->shards, a->disks_tried, blob_take(bytes, a->size));
     unsigned missing = shard_set_missing(&a->shards);
@@ -245,24 +248,57 @@ static int collect_shard(struct file_audit *a) {
 }
 
 static void count_shortage(struct file_audit *a) {
-    a->shortage.chunks += a->shards_missing > 0;
+    if (a->shards_missing > 0) {
+        a->shortage.chunks++;
+    }
     a->shortage.missing = MAX(a->shards_missing, a->shortage.missing);
+}
+
+static void descend_into_list(struct file_audit *a, const struct chunk_ref *list) {
+    if (a->depth > CHUNK_LISTS_MAX) {
+        a->is_incomplete = true;
+        return;
+    }
+    struct audit_level *below = &a->levels[a->depth];
+    if (chunk_list_decode(list, a->stored, a->size, below->chunks, &below->count) != 0) {
+        a->is_incomplete = true;
+        return;
+    }
+    below->next = 0;
+    a->depth++;
 }
 
 static void file_chunk_found(struct file_audit *a, bool is_elsewhere) {
     const struct audit_level *level = &a->levels[a->depth - 1];
     const struct chunk_ref *chunk = &level->chunks[level->next - 1];
     if (chunk_ref_is_list(chunk)) {
-        struct audit_level *below = &a->levels[a->depth];
-        if (a->depth <= CHUNK_LISTS_MAX &&
-            chunk_list_decode(chunk, a->stored, a->size, below->chunks, &below->count) == 0) {
-            below->next = 0;
-            a->depth++;
-        } else {
-            a->is_incomplete = true;
-        }
+        descend_into_list(a, chunk);
     }
     add_change(a, CHANGE_PUT_REF, is_elsewhere);
+}
+
+static void file_search_ended(struct file_audit *a, int status) {
+    const bool is_reachable = is_merged(a) || !is_arc_lost(a, ring_position(&a->ref.digest));
+    if (status == 0 && is_reachable) {
+        file_chunk_found(a, a->disks_tried > 1);
+        return;
+    }
+    a->is_incomplete = true;
+    count_shortage(a);
+}
+
+static void ref_search_ended(struct file_audit *a, int status) {
+    if (!is_merged(a)) {
+        if (a->is_shard) {
+            add_change(a, CHANGE_DELETE_REF, false);
+        }
+        return;
+    }
+    if (status == 0) {
+        add_change(a, CHANGE_KEEP_CHUNK, a->disks_tried > 1);
+    } else {
+        add_change(a, CHANGE_DELETE_REF, false);
+    }
 }
 
 static void look_on_next_disk(struct file_audit *a);
@@ -288,19 +324,11 @@ static void chunk_was_read(struct file_audit *a, int status) {
         finish(a, ERR_ABORTED);
         return;
     }
-    if (a->in_refs && !is_merged(a)) {
-        if (a->is_shard) {
-            add_change(a, CHANGE_DELETE_REF, false);
-        }
-    } else if (a->in_refs && status == 0) {
-        add_change(a, CHANGE_KEEP_CHUNK, a->disks_tried > 1);
-    } else if (a->in_refs) {
-        add_change(a, CHANGE_DELETE_REF, false);
-    } else if (status == 0 && (is_merged(a) || !is_arc_lost(a, ring_position(&a->ref.digest)))) {
-        file_chunk_found(a, a->disks_tried > 1);
+
+    if (a->in_refs) {
+        ref_search_ended(a, status);
     } else {
-        a->is_incomplete = true;
-        count_shortage(a);
+        file_search_ended(a, status);
     }
     advance(a);
 }
@@ -338,7 +366,9 @@ static int scan_files(struct txn *txn, struct disk_op *op) {
         TRY(salvage_next_file(txn, &a->cursor, &a->file));
         if (!is_arc_lost(a, name_position(&a->file.name))) {
             a->has_row = a->file.chunk_count > 0;
-            a->readable += !a->has_row && a->file.is_current;
+            if (!a->has_row && a->file.is_current) {
+                a->readable++;
+            }
         }
     }
     return 0;
@@ -366,22 +396,34 @@ static void begin_file(struct file_audit *a) {
     a->ref = (struct salvage_ref){.version = a->file.version, .name = a->file.name};
 }
 
+static bool is_last_broken(const struct file_audit *a, const struct name *name) {
+    return strcmp(name->key, a->last_broken.key) == 0 && strcmp(name->bucket, a->last_broken.bucket) == 0;
+}
+
 static void end_file(struct file_audit *a) {
     const struct salvage_label *label = &a->file.label;
     if (!a->is_incomplete) {
-        a->readable += a->file.is_current && !a->file.is_block;
-    } else if (!a->file.is_current) {
-        a->params.events.lost(a->params.events.ctx, FILE_VERSION_UNREADABLE, &label->name);
-    } else if (!a->file.is_block || strcmp(label->name.key, a->last_broken.key) != 0 ||
-               strcmp(label->name.bucket, a->last_broken.bucket) != 0) {
-        if (a->file.is_block) {
-            a->broken_inodes++;
-            a->last_broken = label->name;
+        if (a->file.is_current && !a->file.is_block) {
+            a->readable++;
         }
-        a->params.events.lost(a->params.events.ctx, FILE_UNREADABLE, &label->name);
-        a->ref = (struct salvage_ref){.version = label->version, .name = label->name};
-        add_change(a, CHANGE_UNREADABLE, false);
+        return;
     }
+    if (!a->file.is_current) {
+        a->params.events.lost(a->params.events.ctx, FILE_VERSION_UNREADABLE, &label->name);
+        return;
+    }
+
+    /* An inode is reported once, however many of its blocks are incomplete. */
+    if (a->file.is_block && is_last_broken(a, &label->name)) {
+        return;
+    }
+    if (a->file.is_block) {
+        a->broken_inodes++;
+        a->last_broken = label->name;
+    }
+    a->params.events.lost(a->params.events.ctx, FILE_UNREADABLE, &label->name);
+    a->ref = (struct salvage_ref){.version = label->version, .name = label->name};
+    add_change(a, CHANGE_UNREADABLE, false);
 }
 
 static void audit_ref(struct file_audit *a) {
@@ -443,10 +485,11 @@ static void row_read(struct file_audit *a, int status) {
 }
 
 static void advance(struct file_audit *a) {
-    if (a->batch_count + 2 > BATCH_CHANGES || a->batch_bytes >= BATCH_BYTES) {
+    if (a->batch_count + STEP_CHANGES_MAX > BATCH_CHANGES || a->batch_bytes >= BATCH_BYTES) {
         flush(a);
         return;
     }
+
     while (a->depth > 0) {
         struct audit_level *level = &a->levels[a->depth - 1];
         if (level->next < level->count) {

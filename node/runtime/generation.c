@@ -32,7 +32,7 @@ struct parts_turn {
     void (*then)(struct node *n);
     uint64_t from, to; /* generations */
     bool interrupted;  /* this completes the turn of the previous start */
-    unsigned under_way;
+    unsigned writes_pending;
     struct part_op ops[DISK_ENVS];
 };
 
@@ -42,20 +42,20 @@ uint64_t generation_draw(struct random *random) {
 }
 
 static int part_run(struct txn *txn, struct disk_op *op) {
-    const struct part_op *p = (struct part_op *)op;
-    TRY(part_row_put(txn, &p->row));
-    return swarm_row_put(txn, &p->swarm);
+    const struct part_op *part = (struct part_op *)op;
+    TRY(part_row_put(txn, &part->row));
+    return swarm_row_put(txn, &part->swarm);
 }
 
 static void part_write(struct parts_turn *turn, enum disk_env env, uint64_t generation, uint64_t other,
                        void (*done)(struct disk_op *op, int status)) {
-    struct part_op *p = &turn->ops[env];
+    struct part_op *part = &turn->ops[env];
     struct node *n = turn->node;
-    *p = (struct part_op){
+    *part = (struct part_op){
         .op = {.run = part_run, .done = done}, .turn = turn, .row = {.generation = generation, .turn = other}};
-    memcpy(p->row.id, n->identity.public_key, sizeof(p->row.id));
-    p->swarm = n->swarm;
-    disk_write(n->params.disk, env, &p->op);
+    memcpy(part->row.id, n->identity.public_key, sizeof(part->row.id));
+    part->swarm = n->swarm;
+    disk_write(n->params.disk, env, &part->op);
 }
 
 static struct parts_turn *turn_of(struct disk_op *op) {
@@ -64,7 +64,7 @@ static struct parts_turn *turn_of(struct disk_op *op) {
 
 static void turn_begin(struct parts_turn *turn, uint64_t from);
 
-static void turned(struct disk_op *op, int status) {
+static void turn_durable(struct disk_op *op, int status) {
     struct parts_turn *turn = turn_of(op);
     struct node *n = turn->node;
     void (*then)(struct node * n) = turn->then;
@@ -81,19 +81,19 @@ static void turned(struct disk_op *op, int status) {
 
 static void part_stamped(struct disk_op *op, int status) {
     struct parts_turn *turn = turn_of(op);
-    CHECK(status == 0 && turn->under_way > 0);
-    if (--turn->under_way > 0) {
+    CHECK(status == 0 && turn->writes_pending > 0);
+    if (--turn->writes_pending > 0) {
         return;
     }
     if (turn->node->state == NODE_STOPPED) {
         free(turn);
     } else {
-        part_write(turn, DISK_LOG, turn->to, 0, turned);
+        part_write(turn, DISK_LOG, turn->to, 0, turn_durable);
     }
 }
 
 static void stamp_others(struct parts_turn *turn) {
-    turn->under_way = turn->node->chunks_unverified ? 1 : 2;
+    turn->writes_pending = turn->node->chunks_unverified ? 1 : 2;
     part_write(turn, DISK_META, turn->to, turn->from, part_stamped);
     if (!turn->node->chunks_unverified) {
         part_write(turn, DISK_CHUNKS, turn->to, turn->from, part_stamped);
@@ -114,7 +114,7 @@ void generation_first(struct node *n, void (*then)(struct node *n)) {
     stamp_others(turn);
 }
 
-static void log_warned(struct disk_op *op, int status) {
+static void turn_announced(struct disk_op *op, int status) {
     struct parts_turn *turn = turn_of(op);
     struct node *n = turn->node;
     void (*then)(struct node * n) = turn->then;
@@ -133,7 +133,7 @@ static void turn_begin(struct parts_turn *turn, uint64_t from) {
     turn->interrupted = false;
     turn->from = from;
     turn->to = n->generation = generation_draw(n->params.random);
-    part_write(turn, DISK_LOG, turn->from, turn->to, log_warned);
+    part_write(turn, DISK_LOG, turn->from, turn->to, turn_announced);
 }
 
 void generation_advance(struct node *n, const struct part_row *log, void (*then)(struct node *n)) {
@@ -151,7 +151,7 @@ void generation_advance(struct node *n, const struct part_row *log, void (*then)
 void generation_stamp_chunks(struct node *n) {
     CHECK(n->chunks_unverified && n->generation != 0);
     n->chunks_unverified = false;
-    part_write(turn_new(n, NULL), DISK_CHUNKS, n->generation, 0, turned);
+    part_write(turn_new(n, NULL), DISK_CHUNKS, n->generation, 0, turn_durable);
     log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL,
                  "chunks/ is restored: all chunks that other nodes had for it are fetched");
 }

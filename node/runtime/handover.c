@@ -4,9 +4,9 @@
 #include "node/runtime/internal.h"
 
 #define HANDOVER_MS 200 /* short, because the operator is waiting */
-#define HANDOVER_LOOK_MS 5
+#define HANDOVER_POLL_MS 5
 
-static void leaving_fire(struct timer *timer) {
+static void handover_fire(struct timer *timer) {
     struct node *n = CONTAINER(timer, struct node, handover.timer);
     uint64_t now = clock_now_ms(n->params.clock);
     bool is_waiting = false;
@@ -14,7 +14,7 @@ static void leaving_fire(struct timer *timer) {
         is_waiting = groups_hand_over(n->groups) > 0;
     }
     if (is_waiting) {
-        timer_start(&n->timers, &n->handover.timer, now + HANDOVER_LOOK_MS);
+        timer_start(&n->timers, &n->handover.timer, now + HANDOVER_POLL_MS);
     } else {
         n->handover.may_end(n->handover.ctx);
     }
@@ -30,5 +30,5 @@ void node_hand_over(struct node *n, void (*may_end)(void *ctx), void *ctx) {
 }
 
 void handover_init(struct node *n) {
-    n->handover.timer.fire = leaving_fire;
+    n->handover.timer.fire = handover_fire;
 }

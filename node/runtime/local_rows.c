@@ -2,26 +2,40 @@
 #include "node/runtime/internal.h"
 
 #define LOCAL_ROW_MAX 256
+#define LOCAL_ROW_FORMAT 1
+#define PART_ROW_FIELDS 4 /* with the format */
+#define RESCUE_ROW_FIELDS 5
 
 static const struct slice PART_KEY = {.bytes = (const uint8_t *)"part", .size = 4};
 static const struct slice RESCUE_KEY = {.bytes = (const uint8_t *)"rescue", .size = 6};
 
+static int read_row_head(struct cbor_reader *reader, uint32_t fields) {
+    cbor_expect_array(reader, fields);
+    if (cbor_get_uint(reader, UINT64_MAX) == LOCAL_ROW_FORMAT) {
+        return 0;
+    }
+    if (reader->error) {
+        return ERR_CORRUPT;
+    }
+    return ERR_VERSION;
+}
+
 int part_row_put(struct txn *txn, const struct part_row *row) {
-    struct buf b;
-    buf_init(&b, LOCAL_ROW_MAX);
-    cbor_put_array(&b, 4);
-    cbor_put_uint(&b, 1); /* format */
-    cbor_put_bytes(&b, row->id, sizeof(row->id));
-    cbor_put_uint(&b, row->generation);
-    cbor_put_uint(&b, row->turn);
-    int rc = local_row_put(txn, PART_KEY, &b);
-    buf_release(&b);
+    struct buf encoded;
+    buf_init(&encoded, LOCAL_ROW_MAX);
+    cbor_put_array(&encoded, PART_ROW_FIELDS);
+    cbor_put_uint(&encoded, LOCAL_ROW_FORMAT);
+    cbor_put_bytes(&encoded, row->id, sizeof(row->id));
+    cbor_put_uint(&encoded, row->generation);
+    cbor_put_uint(&encoded, row->turn);
+    int rc = local_row_put(txn, PART_KEY, &encoded);
+    buf_release(&encoded);
     return rc;
 }
 
 int part_row_get(struct txn *txn, struct part_row *out) {
     struct slice value;
-    struct cbor_reader r;
+    struct cbor_reader reader;
     struct part_row row = {.found = true};
     int rc = txn_get(txn, TABLE_LOCAL, PART_KEY, &value);
     if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED) {
@@ -31,18 +45,13 @@ int part_row_get(struct txn *txn, struct part_row *out) {
     if (rc != 0) {
         return rc;
     }
-    cbor_reader_init(&r, value.bytes, value.size);
-    cbor_expect_array(&r, 4);
-    if (cbor_get_uint(&r, UINT64_MAX) != 1) {
-        if (r.error) {
-            return ERR_CORRUPT;
-        }
-        return ERR_VERSION;
-    }
-    cbor_get_fixed(&r, row.id, sizeof(row.id));
-    row.generation = cbor_get_uint(&r, UINT64_MAX);
-    row.turn = cbor_get_uint(&r, UINT64_MAX);
-    if (cbor_finish(&r) || row.generation == 0) {
+
+    cbor_reader_init(&reader, value.bytes, value.size);
+    TRY(read_row_head(&reader, PART_ROW_FIELDS));
+    cbor_get_fixed(&reader, row.id, sizeof(row.id));
+    row.generation = cbor_get_uint(&reader, UINT64_MAX);
+    row.turn = cbor_get_uint(&reader, UINT64_MAX);
+    if (cbor_finish(&reader) || row.generation == 0) {
         return ERR_CORRUPT;
     }
     *out = row;
@@ -50,22 +59,22 @@ int part_row_get(struct txn *txn, struct part_row *out) {
 }
 
 int rescue_row_put(struct txn *txn, const struct rescue_row *row) {
-    struct buf b;
-    buf_init(&b, LOCAL_ROW_MAX);
-    cbor_put_array(&b, 5);
-    cbor_put_uint(&b, 1); /* format */
-    cbor_put_bytes(&b, row->swarm, sizeof(row->swarm));
-    cbor_put_uint(&b, row->others);
-    cbor_put_uint(&b, row->arcs);
-    cbor_put_uint(&b, row->next_node);
-    int rc = local_row_put(txn, RESCUE_KEY, &b);
-    buf_release(&b);
+    struct buf encoded;
+    buf_init(&encoded, LOCAL_ROW_MAX);
+    cbor_put_array(&encoded, RESCUE_ROW_FIELDS);
+    cbor_put_uint(&encoded, LOCAL_ROW_FORMAT);
+    cbor_put_bytes(&encoded, row->swarm, sizeof(row->swarm));
+    cbor_put_uint(&encoded, row->others);
+    cbor_put_uint(&encoded, row->arcs);
+    cbor_put_uint(&encoded, row->next_node);
+    int rc = local_row_put(txn, RESCUE_KEY, &encoded);
+    buf_release(&encoded);
     return rc;
 }
 
 int rescue_row_get(struct txn *txn, struct rescue_row *out) {
     struct slice value;
-    struct cbor_reader r;
+    struct cbor_reader reader;
     struct rescue_row row = {.found = true};
     int rc = txn_get(txn, TABLE_LOCAL, RESCUE_KEY, &value);
     if (rc != 0) {
@@ -75,19 +84,14 @@ int rescue_row_get(struct txn *txn, struct rescue_row *out) {
         }
         return rc;
     }
-    cbor_reader_init(&r, value.bytes, value.size);
-    cbor_expect_array(&r, 5);
-    if (cbor_get_uint(&r, UINT64_MAX) != 1) {
-        if (r.error) {
-            return ERR_CORRUPT;
-        }
-        return ERR_VERSION;
-    }
-    cbor_get_fixed(&r, row.swarm, sizeof(row.swarm));
-    row.others = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
-    row.arcs = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
-    row.next_node = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
-    if (cbor_finish(&r)) {
+
+    cbor_reader_init(&reader, value.bytes, value.size);
+    TRY(read_row_head(&reader, RESCUE_ROW_FIELDS));
+    cbor_get_fixed(&reader, row.swarm, sizeof(row.swarm));
+    row.others = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
+    row.arcs = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
+    row.next_node = (uint32_t)cbor_get_uint(&reader, UINT32_MAX);
+    if (cbor_finish(&reader)) {
         return ERR_CORRUPT;
     }
     *out = row;

@@ -1,3 +1,5 @@
+/* Builds one node from the disks of several: chooses each group's newest copy, copies it, gathers the chunks and
+ * commits. */
 #include "node/runtime/merge.h"
 
 #include <stdlib.h>
@@ -44,12 +46,13 @@ static struct merge *merge_of(struct disk_op *op) {
 
 static void finish_step(void *ctx, int status) {
     struct merge *m = ctx;
-    if (!m->is_stopped) {
-        if (status != 0) {
-            merge_stop(m);
-        }
-        m->params.events.done(m->params.events.ctx, status);
+    if (m->is_stopped) {
+        return;
     }
+    if (status != 0) {
+        merge_stop(m);
+    }
+    m->params.events.done(m->params.events.ctx, status);
 }
 
 static void op_done(struct disk_op *op, int status) {
@@ -77,7 +80,8 @@ static bool has_copy(const struct merge *m, uint32_t source, uint32_t group) {
 
 /* Raft §5.4.1. Positive: a's log is more up-to-date than b's. */
 static int compare_logs(const struct merge *m, uint32_t a, uint32_t b, uint32_t group) {
-    const struct groups_row *x = rescue_group(m->nodes[a], group), *y = rescue_group(m->nodes[b], group);
+    const struct groups_row *x = rescue_group(m->nodes[a], group);
+    const struct groups_row *y = rescue_group(m->nodes[b], group);
     if (x->last_term != y->last_term) {
         return x->last_term > y->last_term ? 1 : -1;
     }
@@ -120,7 +124,7 @@ static uint32_t next_equal_source(const struct merge *m, uint32_t group) {
     return NO_SOURCE;
 }
 
-static int plan(struct merge *m) {
+static int choose_sources(struct merge *m) {
     struct merge_report *report = &m->report;
     report->failed_source = m->params.source_count;
     report->arcs = 1u << m->swarm.settings.bits;
@@ -130,14 +134,22 @@ static int plan(struct merge *m) {
     if (!report->lost_arcs || !report->corrupt_arcs || !m->chosen) {
         return ERR_NOMEM;
     }
+
     m->chosen[GROUPS_ROOT] = choose_source(m, GROUPS_ROOT);
     for (uint32_t arc = 0; arc < report->arcs; arc++) {
-        uint32_t source = m->chosen[arc + 1] = choose_source(m, arc + 1);
+        const uint32_t source = choose_source(m, arc + 1);
+        m->chosen[arc + 1] = source;
         report->lost_arcs[arc] = source == NO_SOURCE;
-        report->lost_count += source == NO_SOURCE;
+        if (source == NO_SOURCE) {
+            report->lost_count++;
+        }
         for (uint32_t i = 0; i < m->params.source_count; i++) {
-            report->sources[i].arcs += has_copy(m, i, arc + 1);
-            report->sources[i].arcs_used += i == source;
+            if (has_copy(m, i, arc + 1)) {
+                report->sources[i].arcs++;
+            }
+            if (i == source) {
+                report->sources[i].arcs_used++;
+            }
         }
     }
     return 0;
@@ -154,6 +166,7 @@ static int take_source(struct merge *m, uint32_t source) {
         settings->bits != m->swarm.settings.bits) {
         return ERR_EXISTS;
     }
+
     if (settings->protocol > m->swarm.settings.protocol) {
         m->swarm.settings.protocol = settings->protocol;
     }
@@ -178,9 +191,11 @@ static void source_read(void *ctx, int status) {
         finish_step(m, status);
         return;
     }
+
     m->nodes_read++;
     if (m->nodes_read >= m->params.source_count) {
-        finish_step(m, plan(m));
+        status = choose_sources(m);
+        finish_step(m, status);
         return;
     }
     int rc = read_next_source(m);
@@ -252,16 +267,21 @@ static void read_piece(struct merge *m);
 static void piece_stored(struct merge *m) {
     if (!m->params.events.progress(m->params.events.ctx, m->piece.size)) {
         finish_step(m, ERR_ABORTED);
-    } else if (!m->cursor.done) {
-        read_piece(m);
-    } else {
-        if (m->group != GROUPS_ROOT && (m->has_skipped || is_suspect(m, m->chosen[m->group], m->group))) {
-            m->report.corrupt_arcs[m->group - 1] = true;
-            m->report.corrupt_count++;
-        }
-        m->group++;
-        begin_group(m);
+        return;
     }
+    if (!m->cursor.done) {
+        read_piece(m);
+        return;
+    }
+
+    const bool is_corrupt_arc =
+        m->group != GROUPS_ROOT && (m->has_skipped || is_suspect(m, m->chosen[m->group], m->group));
+    if (is_corrupt_arc) {
+        m->report.corrupt_arcs[m->group - 1] = true;
+        m->report.corrupt_count++;
+    }
+    m->group++;
+    begin_group(m);
 }
 
 static void piece_read(struct merge *m) {
@@ -274,6 +294,8 @@ static void piece_read(struct merge *m) {
         disk_write(m->target, DISK_META, prepare(m, import_piece, piece_stored));
         return;
     }
+
+    /* This copy has a corrupt row, so begin the group again from an equally new one. */
     if (m->group != GROUPS_ROOT) {
         m->report.sources[m->chosen[m->group]].arcs_used--;
         m->report.sources[other].arcs_used++;
@@ -393,6 +415,7 @@ static void describe_self(struct merge *m, const struct identity *identity) {
             table = other;
         }
     }
+
     m->self = (struct member){.node = m->next_node,
                               .state = MEMBER_UP,
                               .capacity = 1,
@@ -403,7 +426,9 @@ static void describe_self(struct merge *m, const struct identity *identity) {
     memcpy(m->self.dh, identity->dh_public, sizeof(m->self.dh));
     m->rescued = (struct rescue_row){.arcs = m->report.lost_count, .next_node = m->self.node + 1};
     for (size_t i = 0; i < members_count(table); i++) {
-        m->rescued.others += members_at(table, i)->state != MEMBER_GONE;
+        if (members_at(table, i)->state != MEMBER_GONE) {
+            m->rescued.others++;
+        }
     }
 }
 

@@ -153,52 +153,52 @@ static void on_request(void *ctx, struct peers_call *call, enum peer_op op, cons
     groups_request(n->groups, call, op, body, size);
 }
 
-static void on_opened(void *ctx, uint32_t node) {
+static void on_peer_opened(void *ctx, uint32_t node) {
     struct node *n = ctx;
     groups_peer_opened(n->groups, node);
 }
 
-static void on_lost(void *ctx, uint32_t node) {
+static void on_peer_lost(void *ctx, uint32_t node) {
     struct node *n = ctx;
     groups_peer_lost(n->groups, node);
 }
 
-static void on_alive(void *ctx, uint32_t node) {
+static void on_peer_alive(void *ctx, uint32_t node) {
     struct node *n = ctx;
     monitor_reachable(&n->monitor, node, clock_now_ms(n->params.clock));
     groups_peer_alive(n->groups, node);
 }
 
-static void on_suspected(void *ctx, uint32_t node, uint64_t contact_ms) {
+static void on_peer_suspected(void *ctx, uint32_t node, uint64_t contact_ms) {
     struct node *n = ctx;
     periodic_check_unreachable(n, node, contact_ms, !peers_only_timed_out(n->peers, node));
     groups_peer_suspected(n->groups, node, contact_ms);
 }
 
-static void on_noted(void *ctx, uint32_t node) {
+static void on_incarnation_confirmed(void *ctx, uint32_t node) {
     struct node *n = ctx;
     roster_confirmed(n->roster, node);
 }
 
-static void on_doubted(void *ctx, uint32_t node, const struct peer_incarnation *why) {
+static void on_incarnation_refused(void *ctx, uint32_t node, const struct peer_incarnation *why) {
     struct node *n = ctx;
     roster_refused(n->roster, node, why);
 }
 
-static void on_restarted(void *ctx, uint32_t node, const struct incarnation *incarnation) {
+static void on_peer_restarted(void *ctx, uint32_t node, const struct incarnation *incarnation) {
     struct node *n = ctx;
     (void)node;
     (void)incarnation;
     roster_peer_restarted(n->roster);
 }
 
-static void on_located(void *ctx, uint32_t node) {
+static void on_peer_located(void *ctx, uint32_t node) {
     struct node *n = ctx;
     (void)node;
     roster_addresses_changed(n->roster);
 }
 
-static void on_retired(void *ctx, uint32_t group, uint64_t replica) {
+static void on_replica_retired(void *ctx, uint32_t group, uint64_t replica) {
     const struct node *n = ctx;
     log_event(n->params.log, LOG_REPLICA, LOG_FIELDS({"group", group}),
               "group %u: replica %llu voted here, but its state is lost; its id is retired, and a new replica will be "
@@ -213,6 +213,8 @@ static void on_removal_notice(void *ctx, uint32_t from, uint64_t epoch, const st
 
 static bool on_other_knock(void *ctx, struct net_conn *conn, const uint8_t *first) {
     struct node *n = ctx;
+
+    /* The knock is not a member's, so it may be a remote client's or an enrolling node's. */
     if (n->remote_server && remote_server_take(n->remote_server, conn, first)) {
         return true;
     }
@@ -234,9 +236,12 @@ static void on_table_proof(void *ctx, const struct table_proof *proof) {
 
 static bool on_make_ping(void *ctx, struct peer_ping *out) {
     struct node *n = ctx;
-    uint64_t now = clock_now_ms(n->params.clock), looked_epoch = n->ping.epoch;
+    uint64_t now = clock_now_ms(n->params.clock);
+    uint64_t previous_epoch = n->ping.epoch;
     roster_describe(n->roster, &n->ping);
-    if (n->looked_ms == 0 || now - n->looked_ms >= NODE_HEALTH_MS || n->ping.epoch != looked_epoch) {
+    const bool is_health_stale =
+        n->looked_ms == 0 || now - n->looked_ms >= NODE_HEALTH_MS || n->ping.epoch != previous_epoch;
+    if (is_health_stale) {
         groups_health(n->groups, &n->ping.led, &n->ping.healthy, &n->ping.under);
         groups_update_required_peers(n->groups);
         if (n->chunks_unverified && n->state == NODE_RUNNING && !chunks_are_missing(n->chunks, GROUPS_ROOT)) {
@@ -247,6 +252,8 @@ static bool on_make_ping(void *ctx, struct peer_ping *out) {
     *out = n->ping;
     return !groups_disk_stuck(n->groups);
 }
+
+/* ---- events of the groups, the chunks and the roster ------------------------------------------------------------- */
 
 static void on_applied(void *ctx, uint32_t group, const struct machine_effect *effects, size_t count) {
     struct node *n = ctx;
@@ -312,7 +319,7 @@ static void on_root_changed(void *ctx) {
     roster_root_changed(n->roster);
 }
 
-static void on_table(void *ctx) {
+static void on_table_changed(void *ctx) {
     struct node *n = ctx;
     boot_check_ready(n);
     periodic_check_members(n);
@@ -321,7 +328,7 @@ static void on_table(void *ctx) {
     }
 }
 
-static void on_requires(void *ctx, uint32_t protocol) {
+static void on_protocol_required(void *ctx, uint32_t protocol) {
     struct node *n = ctx;
     n->swarm.settings.protocol = protocol_to_field(protocol);
 }
@@ -373,6 +380,7 @@ static int copy_params(struct node *n, const struct node_params *params) {
     } else if (params->begin == NODE_JOIN && !params->enrol) {
         return ERR_INVALID;
     }
+
     TRY(copy_text(n->listen, sizeof(n->listen), params->listen));
     TRY(copy_text(n->own.addr, sizeof(n->own.addr), params->advertise));
     TRY(copy_text(n->own.zone, sizeof(n->own.zone), params->zone));
@@ -396,128 +404,140 @@ static void fit_logs(struct groups_tuning *tuning, uint64_t capacity) {
 }
 
 static int make_peers(struct node *n) {
-    const struct node_params *np = &n->params;
-    struct peers_params pp = {.net = np->net,
-                              .clock = np->clock,
-                              .random = np->random,
-                              .timers = &n->timers,
-                              .metrics = &n->metrics,
-                              .log = np->log,
-                              .identity = &n->identity,
-                              .aesgcm = np->aesgcm,
-                              .unauthenticated_max = np->unauthenticated_max,
-                              .unused_ms = np->tuning.unused_ms,
-                              .detour_ms = np->tuning.detour_ms,
-                              .protocol_newest = np->tuning.members.protocol_newest,
-                              .events = {.ping = on_ping,
-                                         .raft = on_raft,
-                                         .routes = on_routes,
-                                         .led = on_led,
-                                         .on_missing_chunks = on_peer_missing_chunks,
-                                         .request = on_request,
-                                         .opened = on_opened,
-                                         .lost = on_lost,
-                                         .alive = on_alive,
-                                         .suspected = on_suspected,
-                                         .noted = on_noted,
-                                         .doubted = on_doubted,
-                                         .restarted = on_restarted,
-                                         .located = on_located,
-                                         .removal_notice = on_removal_notice,
-                                         .other_knock = on_other_knock,
-                                         .prove_table = on_prove_table,
-                                         .table_proof = on_table_proof,
-                                         .make_ping = on_make_ping,
-                                         .ctx = n}};
-    return peers_new(&pp, &n->peers);
+    const struct node_params *params = &n->params;
+    struct peers_params peers = {.net = params->net,
+                                 .clock = params->clock,
+                                 .random = params->random,
+                                 .timers = &n->timers,
+                                 .metrics = &n->metrics,
+                                 .log = params->log,
+                                 .identity = &n->identity,
+                                 .aesgcm = params->aesgcm,
+                                 .unauthenticated_max = params->unauthenticated_max,
+                                 .unused_ms = params->tuning.unused_ms,
+                                 .detour_ms = params->tuning.detour_ms,
+                                 .protocol_newest = params->tuning.members.protocol_newest,
+                                 .events = {.ping = on_ping,
+                                            .raft = on_raft,
+                                            .routes = on_routes,
+                                            .led = on_led,
+                                            .on_missing_chunks = on_peer_missing_chunks,
+                                            .request = on_request,
+                                            .opened = on_peer_opened,
+                                            .lost = on_peer_lost,
+                                            .alive = on_peer_alive,
+                                            .suspected = on_peer_suspected,
+                                            .noted = on_incarnation_confirmed,
+                                            .doubted = on_incarnation_refused,
+                                            .restarted = on_peer_restarted,
+                                            .located = on_peer_located,
+                                            .removal_notice = on_removal_notice,
+                                            .other_knock = on_other_knock,
+                                            .prove_table = on_prove_table,
+                                            .table_proof = on_table_proof,
+                                            .make_ping = on_make_ping,
+                                            .ctx = n}};
+    return peers_new(&peers, &n->peers);
 }
 
 static int make_roster(struct node *n) {
-    const struct node_params *np = &n->params;
-    struct roster_params rp = {.clock = np->clock,
-                               .random = np->random,
-                               .timers = &n->timers,
-                               .disk = np->disk,
-                               .identity = &n->identity,
-                               .peers = n->peers,
-                               .groups = n->groups,
-                               .chunks = n->chunks,
-                               .log = np->log,
-                               .corruption = &n->corruption,
-                               .report = &n->report,
-                               .tuning = np->tuning.members,
-                               .host = n->host,
-                               .seeds = (const char(*)[MEMBER_ADDR_SIZE])n->seeds,
-                               .admitted = boot_admitted,
-                               .requires = on_requires,
-                               .begun = boot_start,
-                               .changed = on_table,
-                               .settled = on_settled,
-                               .change = np->change,
-                               .change_committed = on_change_committed,
-                               .ctx = n};
-    return roster_new(&rp, &n->roster);
+    const struct node_params *params = &n->params;
+    struct roster_params roster = {.clock = params->clock,
+                                   .random = params->random,
+                                   .timers = &n->timers,
+                                   .disk = params->disk,
+                                   .identity = &n->identity,
+                                   .peers = n->peers,
+                                   .groups = n->groups,
+                                   .chunks = n->chunks,
+                                   .log = params->log,
+                                   .corruption = &n->corruption,
+                                   .report = &n->report,
+                                   .tuning = params->tuning.members,
+                                   .host = n->host,
+                                   .seeds = (const char(*)[MEMBER_ADDR_SIZE])n->seeds,
+                                   .admitted = boot_admitted,
+                                   .requires = on_protocol_required,
+                                   .begun = boot_start,
+                                   .changed = on_table_changed,
+                                   .settled = on_settled,
+                                   .change = params->change,
+                                   .change_committed = on_change_committed,
+                                   .ctx = n};
+    return roster_new(&roster, &n->roster);
 }
 
 static int make_parts(struct node *n) {
-    const struct node_params *np = &n->params;
+    const struct node_params *params = &n->params;
     TRY(make_peers(n));
-    struct groups_params gp = {.clock = np->clock,
-                               .random = np->random,
-                               .timers = &n->timers,
-                               .disk = np->disk,
-                               .peers = n->peers,
-                               .log = np->log,
-                               .corruption = &n->corruption,
-                               .metrics = &n->metrics,
-                               .tuning = np->tuning.groups,
-                               .hooks = {.applied = on_applied,
-                                         .installed = on_installed,
-                                         .removed = on_removed,
-                                         .leader = on_leader,
-                                         .must_decode = on_must_decode,
-                                         .complete = on_complete,
-                                         .missing_chunks = on_missing_chunks,
-                                         .has_lost = on_has_lost,
-                                         .renewed = on_renewed,
-                                         .root_changed = on_root_changed,
-                                         .failed = on_failed,
-                                         .retired = on_retired,
-                                         .ctx = n}};
-    fit_logs(&gp.tuning, np->capacity);
-    TRY(groups_new(&gp, &n->groups));
-    struct chunks_params cp = {.clock = np->clock,
-                               .random = np->random,
-                               .timers = &n->timers,
-                               .disk = np->disk,
-                               .peers = n->peers,
-                               .groups = n->groups,
-                               .log = np->log,
-                               .corruption = &n->corruption,
-                               .metrics = &n->metrics,
-                               .tuning = np->tuning.chunks,
-                               .hooks = {.busy = on_busy, .judge = files_verify_row, .ctx = n}};
-    TRY(chunks_new(&cp, &n->chunks));
-    const struct txns_params tp = {
-        .clock = np->clock, .random = np->random, .timers = &n->timers, .groups = n->groups, .metrics = &n->metrics};
-    TRY(txns_new(&tp, &n->txns));
-    struct files_params fp = {.clock = np->clock,
-                              .random = np->random,
-                              .timers = &n->timers,
-                              .peers = n->peers,
-                              .groups = n->groups,
-                              .chunks = n->chunks,
-                              .txns = n->txns,
-                              .metrics = &n->metrics,
-                              .tuning = np->tuning.files};
-    TRY(files_new(&fp, &n->files));
-    struct spaces_params sp = {
-        .tuning = np->tuning.spaces, .clock = np->clock, .timers = &n->timers, .groups = n->groups, .txns = n->txns};
-    TRY(spaces_new(&sp, &n->spaces));
-    TRY(fs_new(&fp, n->files, n->spaces, &n->fs));
+
+    struct groups_params groups = {.clock = params->clock,
+                                   .random = params->random,
+                                   .timers = &n->timers,
+                                   .disk = params->disk,
+                                   .peers = n->peers,
+                                   .log = params->log,
+                                   .corruption = &n->corruption,
+                                   .metrics = &n->metrics,
+                                   .tuning = params->tuning.groups,
+                                   .hooks = {.applied = on_applied,
+                                             .installed = on_installed,
+                                             .removed = on_removed,
+                                             .leader = on_leader,
+                                             .must_decode = on_must_decode,
+                                             .complete = on_complete,
+                                             .missing_chunks = on_missing_chunks,
+                                             .has_lost = on_has_lost,
+                                             .renewed = on_renewed,
+                                             .root_changed = on_root_changed,
+                                             .failed = on_failed,
+                                             .retired = on_replica_retired,
+                                             .ctx = n}};
+    fit_logs(&groups.tuning, params->capacity);
+    TRY(groups_new(&groups, &n->groups));
+
+    struct chunks_params chunks = {.clock = params->clock,
+                                   .random = params->random,
+                                   .timers = &n->timers,
+                                   .disk = params->disk,
+                                   .peers = n->peers,
+                                   .groups = n->groups,
+                                   .log = params->log,
+                                   .corruption = &n->corruption,
+                                   .metrics = &n->metrics,
+                                   .tuning = params->tuning.chunks,
+                                   .hooks = {.busy = on_busy, .judge = files_verify_row, .ctx = n}};
+    TRY(chunks_new(&chunks, &n->chunks));
+
+    const struct txns_params txns = {.clock = params->clock,
+                                     .random = params->random,
+                                     .timers = &n->timers,
+                                     .groups = n->groups,
+                                     .metrics = &n->metrics};
+    TRY(txns_new(&txns, &n->txns));
+
+    struct files_params files = {.clock = params->clock,
+                                 .random = params->random,
+                                 .timers = &n->timers,
+                                 .peers = n->peers,
+                                 .groups = n->groups,
+                                 .chunks = n->chunks,
+                                 .txns = n->txns,
+                                 .metrics = &n->metrics,
+                                 .tuning = params->tuning.files};
+    TRY(files_new(&files, &n->files));
+
+    struct spaces_params spaces = {.tuning = params->tuning.spaces,
+                                   .clock = params->clock,
+                                   .timers = &n->timers,
+                                   .groups = n->groups,
+                                   .txns = n->txns};
+    TRY(spaces_new(&spaces, &n->spaces));
+
+    TRY(fs_new(&files, n->files, n->spaces, &n->fs));
     TRY(make_roster(n));
-    if (np->enrol) {
-        TRY(enrol_new(n, np->enrol, &n->enrol));
+    if (params->enrol) {
+        TRY(enrol_new(n, params->enrol, &n->enrol));
     }
     return 0;
 }
@@ -532,6 +552,7 @@ int node_new(const struct node_params *params, struct node **ret_node) {
     if (!n) {
         return ERR_NOMEM;
     }
+
     timers_init(&n->timers, on_arm, n);
     corruption_init(&n->corruption, params->log);
     int rc = copy_params(n, params);
@@ -544,6 +565,7 @@ int node_new(const struct node_params *params, struct node **ret_node) {
         node_free(n);
         return rc;
     }
+
     n->ping.incarnation = random_u64(params->random);
     listen_to_ports(n);
     periodic_check_while_booting(n);
@@ -576,10 +598,12 @@ void node_free(struct node *n) {
     if (!n) {
         return;
     }
+
     /* Stop all timers first. Modules stop timers while they are freed, and the heap must not refer to freed ones. */
     while (n->timers.count > 0) {
         timer_stop(&n->timers, n->timers.heap[0]);
     }
+
     local_server_free(n->local_server);
     remote_server_free(n->remote_server);
     service_free(n->service);

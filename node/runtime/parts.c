@@ -1,3 +1,5 @@
+/* Decides whether the parts of a data directory, its key file and its environments, are complete and belong together.
+ */
 #include "node/runtime/parts.h"
 
 #include <stdarg.h>
@@ -100,10 +102,12 @@ static enum parts_fit judge_owner(const struct part_row rows[DISK_ENVS], const u
                                   char why[PARTS_WHY_MAX]) {
     const struct part_row *log = &rows[DISK_LOG], *meta = &rows[DISK_META];
     char ours[HEX_SIZE(ID_SHOWN)], theirs[HEX_SIZE(ID_SHOWN)];
-    bool log_ours = same_id(log->id, id), meta_ours = same_id(meta->id, id);
+    bool log_ours = same_id(log->id, id);
+    bool meta_ours = same_id(meta->id, id);
     if (log_ours && meta_ours) {
         return PARTS_FIT;
     }
+
     hex_encode(id, ID_SHOWN, ours);
     hex_encode(log_ours ? meta->id : log->id, ID_SHOWN, theirs);
     if (!log_ours && !meta_ours) {
@@ -122,12 +126,17 @@ static bool goes_with_log(const struct part_row *log, uint64_t generation) {
     return generation == log->generation || (log->turn != 0 && generation == log->turn);
 }
 
+static bool chunks_go_with_log(const struct part_row rows[DISK_ENVS]) {
+    return rows[DISK_CHUNKS].found && goes_with_log(&rows[DISK_LOG], rows[DISK_CHUNKS].generation);
+}
+
 static enum parts_fit judge_generation(const struct part_row rows[DISK_ENVS], char why[PARTS_WHY_MAX]) {
     const struct part_row *log = &rows[DISK_LOG], *meta = &rows[DISK_META], *chunks = &rows[DISK_CHUNKS];
     if (goes_with_log(log, meta->generation)) {
         return PARTS_FIT;
     }
-    bool log_known = chunks->found && goes_with_log(log, chunks->generation);
+    /* The log and the state disagree, so the chunk store decides which of them is foreign. */
+    bool log_known = chunks_go_with_log(rows);
     bool meta_known = chunks->found && chunks->generation == meta->generation;
     if (log_known || meta_known) {
         const char *foreign = log_known ? "meta/" : "log/";
@@ -157,7 +166,7 @@ void parts_without_log(struct part_row rows[DISK_ENVS]) {
     } else if (agree(meta, chunks)) {
         log->generation = meta->generation;
         log->turn = chunks->generation;
-    } else if (!goes_with_log(log, meta->generation) && !(chunks->found && goes_with_log(log, chunks->generation))) {
+    } else if (!goes_with_log(log, meta->generation) && !chunks_go_with_log(rows)) {
         log->generation = meta->generation;
         log->turn = 0;
     }
@@ -176,11 +185,12 @@ enum parts_fit parts_belong(const struct part_row rows[DISK_ENVS], const uint8_t
     if (judge_generation(rows, why) == PARTS_MISFIT) {
         return PARTS_MISFIT;
     }
+
     if (chunks->found && !same_id(chunks->id, id)) {
         return misfit(why, "chunks/ belongs to another node; restore the original, or remove it so that this node "
                            "fetches its chunks from other nodes");
     }
-    if (chunks->found && goes_with_log(log, chunks->generation)) {
+    if (chunks_go_with_log(rows)) {
         return PARTS_FIT;
     }
     return PARTS_FIT_CHUNKLESS;

@@ -5,7 +5,7 @@
 #include "node/base/container.h"
 #include "node/runtime/internal.h"
 
-#define LOOK_MS 1000
+#define CHECK_INTERVAL_MS 1000
 
 static void count_copies(void *ctx, struct monitor_copies *out) {
     const struct node *n = ctx;
@@ -13,19 +13,25 @@ static void count_copies(void *ctx, struct monitor_copies *out) {
         const struct route *route = groups_route(n->groups, group);
         unsigned reachable = 0;
         for (unsigned i = 0; i < route->count; i++) {
-            reachable += !peers_suspected(n->peers, route->nodes[i]);
+            if (!peers_suspected(n->peers, route->nodes[i])) {
+                reachable++;
+            }
         }
-        bool unled = route->count > 0 && 2 * reachable <= route->count;
+        bool lacks_quorum = route->count > 0 && 2 * reachable <= route->count;
         if (group == GROUPS_ROOT) {
-            out->root_unled = unled;
+            out->root_unled = lacks_quorum;
         } else {
-            out->arcs[reachable][route->count] += reachable < route->count;
-            out->unled += unled;
+            if (reachable < route->count) {
+                out->arcs[reachable][route->count]++;
+            }
+            if (lacks_quorum) {
+                out->unled++;
+            }
         }
     }
 }
 
-static void look_for_address(struct node *n) {
+static void check_address(struct node *n) {
     char addr[MEMBER_ADDR_SIZE] = {0};
     if (!n->watched) {
         return;
@@ -39,15 +45,21 @@ static void look_for_address(struct node *n) {
     roster_readdress(n->roster, addr);
 }
 
+static bool should_be_running(const struct member *row) {
+    return row->state == MEMBER_UP || row->state == MEMBER_DRAINING;
+}
+
 static void count_others(const struct node *n, struct monitor_view *out) {
     const struct members *table = roster_members(n->roster);
     const struct member *self = members_find(table, n->swarm.self);
     out->leaves = self && (self->state == MEMBER_DRAINING || self->state == MEMBER_GONE);
     for (size_t i = 0; i < members_count(table); i++) {
         const struct member *row = members_at(table, i);
-        if (row->node != n->swarm.self && (row->state == MEMBER_UP || row->state == MEMBER_DRAINING)) {
+        if (row->node != n->swarm.self && should_be_running(row)) {
             out->others++;
-            out->heard += !peers_suspected(n->peers, row->node);
+            if (!peers_suspected(n->peers, row->node)) {
+                out->heard++;
+            }
         }
     }
 }
@@ -57,14 +69,13 @@ static void count_failures(const struct node *n, uint64_t out[METRIC_RESULTS]) {
                                  ERR_NOMEM,       ERR_IO,      ERR_CORRUPT, ERR_DAMAGED,     ERR_NO_FILES};
     for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++) {
         unsigned result = metric_result(causes[i]);
-        for (size_t requested = 0; requested < sizeof(n->metrics.operations) / sizeof(n->metrics.operations[0]);
-             requested++) {
-            out[result] += n->metrics.operations[requested][result];
+        for (size_t kind = 0; kind < sizeof(n->metrics.operations) / sizeof(n->metrics.operations[0]); kind++) {
+            out[result] += n->metrics.operations[kind][result];
         }
     }
 }
 
-static void look_fire(struct timer *timer) {
+static void check_fire(struct timer *timer) {
     struct node *n = CONTAINER(timer, struct node, look);
     struct monitor_view view = {.now_ms = clock_now_ms(n->params.clock),
                                 .missing = chunks_are_missing(n->chunks, GROUPS_ROOT),
@@ -76,9 +87,9 @@ static void look_fire(struct timer *timer) {
     count_failures(n, view.failed);
     log_flush_suppressed(n->params.log);
     disks_check(n);
-    look_for_address(n);
+    check_address(n);
     monitor_check(&n->monitor, &view);
-    timer_start(&n->timers, &n->look, view.now_ms + LOOK_MS);
+    timer_start(&n->timers, &n->look, view.now_ms + CHECK_INTERVAL_MS);
 }
 
 void periodic_check_unreachable(struct node *n, uint32_t node, uint64_t since_ms, bool closed) {
@@ -96,10 +107,9 @@ void periodic_check_members(struct node *n) {
     }
     for (size_t i = 0; i < members_count(table); i++) {
         const struct member *row = members_at(table, i);
-        bool awaited = row->state == MEMBER_UP || row->state == MEMBER_DRAINING;
         if (row->state == MEMBER_GONE) {
             monitor_forget(&n->monitor, row->node);
-        } else if (awaited && peers_suspected(n->peers, row->node)) {
+        } else if (should_be_running(row) && peers_suspected(n->peers, row->node)) {
             periodic_check_unreachable(n, row->node, now, false);
         }
     }
@@ -119,11 +129,11 @@ static void booting_fire(struct timer *timer) {
 
 void periodic_check_while_booting(struct node *n) {
     n->look.fire = booting_fire;
-    timer_start(&n->timers, &n->look, clock_now_ms(n->params.clock) + LOOK_MS);
+    timer_start(&n->timers, &n->look, clock_now_ms(n->params.clock) + CHECK_INTERVAL_MS);
 }
 
 void periodic_check_start(struct node *n) {
-    n->look.fire = look_fire;
+    n->look.fire = check_fire;
     periodic_check_members(n);
-    look_fire(&n->look);
+    check_fire(&n->look);
 }

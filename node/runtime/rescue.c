@@ -1,3 +1,4 @@
+/* Reads the disk of a stopped node, and changes its stored addresses or makes it the only member of a new swarm. */
 #include "node/runtime/rescue.h"
 
 #include <stdlib.h>
@@ -76,7 +77,7 @@ static int keep_groups(struct rescue *r, const struct groups_row *rows, uint32_t
     return 0;
 }
 
-static void groups_known(void *ctx, int status, const struct groups_row *rows, uint32_t count) {
+static void groups_surveyed(void *ctx, int status, const struct groups_row *rows, uint32_t count) {
     struct rescue *r = ctx;
     if (status == 0) {
         status = keep_groups(r, rows, count);
@@ -93,7 +94,7 @@ static int read_run(struct txn *txn, struct disk_op *op) {
 static void read_done(struct disk_op *op, int status) {
     struct rescue *r = CONTAINER(op, struct rescue, op);
     if (status == 0 && !r->stopped) {
-        status = groups_survey(r->params.disk, r->row.settings.bits, groups_known, r);
+        status = groups_survey(r->params.disk, r->row.settings.bits, groups_surveyed, r);
     }
     if (status != 0) {
         report(r, status);
@@ -165,7 +166,10 @@ bool rescue_votes(const struct rescue *r, uint32_t node) {
 
 int rescue_set_address(struct rescue *r, uint32_t node, const char *addr) {
     const struct member *row = members_find(rescue_members(r), node);
-    if ((row && row->state == MEMBER_GONE) || node == r->row.self) {
+    if (row && row->state == MEMBER_GONE) {
+        return ERR_NOT_FOUND;
+    }
+    if (node == r->row.self) {
         return ERR_NOT_FOUND;
     }
     stored_set_place(r->stored, row ? node : r->row.self, addr); /* this node's own row holds the seeds */
@@ -200,9 +204,9 @@ uint32_t rescue_last_node(const struct rescue *r) {
         last = members_at(members, count - 1)->node;
     }
     for (uint32_t group = 0; group <= 1u << r->row.settings.bits; group++) {
-        const struct raft_config *c = &r->groups[group].config;
-        for (uint32_t i = 0; i < c->count; i++) {
-            last = MAX(c->replicas[i].node, last);
+        const struct raft_config *config = &r->groups[group].config;
+        for (uint32_t i = 0; i < config->count; i++) {
+            last = MAX(config->replicas[i].node, last);
         }
     }
     return last;
@@ -213,24 +217,31 @@ void rescue_loss(const struct rescue *r, struct rescue_loss *out) {
     *out = (struct rescue_loss){0};
     for (size_t i = 0; i < members_count(members); i++) {
         const struct member *row = members_at(members, i);
-        out->others += row->state != MEMBER_GONE && row->node != r->row.self;
+        if (row->state != MEMBER_GONE && row->node != r->row.self) {
+            out->others++;
+        }
     }
+
     out->stateless = r->groups[GROUPS_ROOT].stateless;
     out->installing = r->groups[GROUPS_ROOT].installing;
     out->root_last = r->groups[GROUPS_ROOT].last;
     for (uint32_t arc = 0; arc < 1u << r->row.settings.bits; arc++) {
-        const struct groups_row *g = &r->groups[arc + 1];
+        const struct groups_row *group = &r->groups[arc + 1];
         if (!rescue_has_arc(r, arc)) {
             out->arcs++;
             continue;
         }
-        out->stateless += g->stateless;
-        out->installing += g->installing;
-        out->newest_ms = MAX(g->wall_ms, out->newest_ms);
-        if (out->arc_lasts[0] == 0 || g->last < out->arc_lasts[0]) {
-            out->arc_lasts[0] = g->last;
+        if (group->stateless) {
+            out->stateless++;
         }
-        out->arc_lasts[1] = MAX(g->last, out->arc_lasts[1]);
+        if (group->installing) {
+            out->installing++;
+        }
+        out->newest_ms = MAX(group->wall_ms, out->newest_ms);
+        if (out->arc_lasts[0] == 0 || group->last < out->arc_lasts[0]) {
+            out->arc_lasts[0] = group->last;
+        }
+        out->arc_lasts[1] = MAX(group->last, out->arc_lasts[1]);
     }
 }
 
@@ -255,6 +266,7 @@ static int pass_eras(struct txn *txn, struct rescue *r) {
             break;
         }
     }
+
     if (era >= r->alone.next_node && era <= MEMBERS_MAX) {
         r->alone.next_node = era + 1;
     }
@@ -264,7 +276,7 @@ static int pass_eras(struct txn *txn, struct rescue *r) {
     return rc;
 }
 
-static int empty_run(struct txn *txn, struct disk_op *op) {
+static int replace_state_run(struct txn *txn, struct disk_op *op) {
     struct rescue *r = CONTAINER(op, struct rescue, op);
     TRY(groups_replace_state(txn, r->row.settings.bits, r->row.self, r->groups));
     return pass_eras(txn, r);
@@ -274,7 +286,7 @@ static int empty_run(struct txn *txn, struct disk_op *op) {
  * The state is written before the log. After a crash in between, a state without a log counts as that of a removed
  * replica, and the next start deletes it.
  */
-static void emptied(struct disk_op *op, int status) {
+static void state_replaced(struct disk_op *op, int status) {
     struct rescue *r = CONTAINER(op, struct rescue, op);
     if (status != 0 || r->stopped) {
         report(r, status);
@@ -295,10 +307,11 @@ int rescue_alone(struct rescue *r) {
     if (loss.stateless > 0) {
         return ERR_DAMAGED; /* no node would be left to restore the state */
     }
+
     r->alone = (struct rescue_row){.others = loss.others, .arcs = loss.arcs, .next_node = rescue_last_node(r) + 1};
     memcpy(r->alone.swarm, r->row.settings.swarm, sizeof(r->alone.swarm));
     random_fill(r->params.random, r->row.settings.swarm, sizeof(r->row.settings.swarm));
-    r->op = (struct disk_op){.run = empty_run, .done = emptied};
+    r->op = (struct disk_op){.run = replace_state_run, .done = state_replaced};
     disk_write(r->params.disk, DISK_META, &r->op);
     return 0;
 }

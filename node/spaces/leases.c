@@ -28,13 +28,13 @@ struct lease {
     struct lease_name name;
     UT_hash_handle hh;
     struct lease_group *group;
-    TAILQ_ENTRY(lease) link; /* In the group's `holders` list, unless `need` is LEASE_NOTHING. */
+    TAILQ_ENTRY(lease) link; /* In the group's `awaiting_verdict` list, unless `need` is LEASE_NOTHING. */
     struct timer timer;
     uint64_t lasts_ms, until_ms;
-    uint64_t late_ms; /* An expiry that is proposed after this time counts as late. */
-    uint32_t due;     /* Number of grace periods since the deadline. */
-    bool doubted;     /* It is doubted in the state, or a command that doubts it may still commit. */
-    bool proposing;   /* Its verdict is in the current command. */
+    uint64_t late_ms;       /* An expiry that is proposed after this time counts as late. */
+    uint32_t grace_periods; /* Number of grace periods since the deadline. */
+    bool doubted;           /* It is doubted in the state, or a command that doubts it may still commit. */
+    bool proposing;         /* Its verdict is in the current command. */
     enum lease_need need;
 };
 
@@ -52,7 +52,7 @@ struct lease_group {
     TAILQ_ENTRY(lease_group) link; /* In the `gone` list, once `over` is set. */
     struct leases *all;
     struct lease *leases;
-    TAILQ_HEAD(, lease) holders;
+    TAILQ_HEAD(, lease) awaiting_verdict;
     struct timer timer; /* Starts the next read of the leases, or retries a command. */
     uint64_t term;
     /* The age of the last command was unknown at the election, so doubted leases get their full duration. */
@@ -82,7 +82,7 @@ static uint64_t now_of(const struct lease_group *g) {
 static void lease_free(struct lease *l) {
     struct lease_group *g = l->group;
     if (l->need != LEASE_NOTHING) {
-        TAILQ_REMOVE(&g->holders, l, link);
+        TAILQ_REMOVE(&g->awaiting_verdict, l, link);
     }
     timer_stop(timers_of(g), &l->timer);
     HASH_DEL(g->leases, l);
@@ -94,18 +94,18 @@ static void propose_verdicts(struct lease_group *g);
 static void lease_needs(struct lease *l, enum lease_need need) {
     struct lease_group *g = l->group;
     if (l->need != LEASE_NOTHING) {
-        TAILQ_REMOVE(&g->holders, l, link);
+        TAILQ_REMOVE(&g->awaiting_verdict, l, link);
     }
     l->need = need;
     if (need != LEASE_NOTHING) {
-        TAILQ_INSERT_TAIL(&g->holders, l, link);
+        TAILQ_INSERT_TAIL(&g->awaiting_verdict, l, link);
         propose_verdicts(g);
     }
 }
 
 /* Sets the deadline, with a margin because the holder's clock may be slower than this one. */
-static void lease_until(struct lease *l, uint64_t until_ms) {
-    l->due = 0;
+static void lease_set_deadline(struct lease *l, uint64_t until_ms) {
+    l->grace_periods = 0;
     l->until_ms = until_ms + l->lasts_ms / LEASES_DRIFT;
     l->late_ms = l->until_ms + LEASE_LATE_MS;
     timer_start(timers_of(l->group), &l->timer, l->until_ms);
@@ -113,14 +113,15 @@ static void lease_until(struct lease *l, uint64_t until_ms) {
 
 /* Expires the lease only after a grace period whose timer fired on time. Any renewals that queued up while this node
  * was paused have been processed by then. */
-static void lease_fire(struct timer *t) {
-    struct lease *l = CONTAINER(t, struct lease, timer);
+static void lease_fire(struct timer *timer) {
+    struct lease *l = CONTAINER(timer, struct lease, timer);
     uint64_t now = now_of(l->group);
-    if (l->due > 0 && (now < l->until_ms + LEASES_GRACE_MS || l->due == LEASES_TRIES)) {
+    const bool fired_on_time = now < l->until_ms + LEASES_GRACE_MS;
+    if (l->grace_periods > 0 && (fired_on_time || l->grace_periods == LEASES_TRIES)) {
         lease_needs(l, LEASE_END);
         return;
     }
-    l->due++;
+    l->grace_periods++;
     l->until_ms = now + LEASES_GRACE_MS;
     timer_start(timers_of(l->group), &l->timer, l->until_ms);
 }
@@ -139,13 +140,13 @@ static struct lease *lease_add(struct lease_group *g, const struct lease_name *n
     l->lasts_ms = lasts_ms;
     l->timer.fire = lease_fire;
     HASH_ADD(hh, g->leases, name, sizeof(l->name), l);
-    lease_until(l, now_of(g) + lasts_ms);
+    lease_set_deadline(l, now_of(g) + lasts_ms);
     return l;
 }
 
 /* ---- a group ----------------------------------------------------------------------------------------------------- */
 
-static void group_fire(struct timer *t);
+static void group_fire(struct timer *timer);
 
 static struct lease_group *group_find(const struct leases *all, uint32_t group) {
     struct lease_group *g;
@@ -163,7 +164,7 @@ static struct lease_group *group_add(struct leases *all, uint32_t group) {
     g->term = info.term;
     g->guesses = !groups_is_timed(all->spaces->params.groups, group);
     g->timer.fire = group_fire;
-    TAILQ_INIT(&g->holders);
+    TAILQ_INIT(&g->awaiting_verdict);
     HASH_ADD(hh, all->groups, group, sizeof(g->group), g);
     return g;
 }
@@ -181,7 +182,7 @@ static void group_free(struct lease_group *g) {
 }
 
 /* Stops tracking the group. Freeing it waits for outstanding responses. */
-static void group_over(struct lease_group *g) {
+static void group_untrack(struct lease_group *g) {
     HASH_DEL(g->all->groups, g);
     TAILQ_INSERT_TAIL(&g->all->gone, g, link);
     g->over = true;
@@ -198,7 +199,7 @@ static void group_responded(struct lease_group *g) {
         return;
     }
     if (g->load == LOAD_DONE && !g->leases && !g->proposing) {
-        group_over(g); /* No leases are left. */
+        group_untrack(g); /* No leases are left. */
         return;
     }
     propose_verdicts(g);
@@ -218,15 +219,16 @@ static void verdicts_committed(void *ctx, int status, const struct raft_config *
         group_responded(g);
         return;
     }
-    for (l = TAILQ_FIRST(&g->holders); l; l = next) {
+
+    for (l = TAILQ_FIRST(&g->awaiting_verdict); l; l = next) {
         next = TAILQ_NEXT(l, link);
         if (!l->proposing) {
             continue;
         }
         l->proposing = false;
         if (status) { /* Move it to the back, so that it cannot block the others. */
-            TAILQ_REMOVE(&g->holders, l, link);
-            TAILQ_INSERT_TAIL(&g->holders, l, link);
+            TAILQ_REMOVE(&g->awaiting_verdict, l, link);
+            TAILQ_INSERT_TAIL(&g->awaiting_verdict, l, link);
         } else if (l->need != LEASE_END) { /* An ended lease is freed when the command is applied. */
             l->doubted = l->need == LEASE_DOUBT;
             lease_needs(l, LEASE_NOTHING);
@@ -250,10 +252,15 @@ static enum leases_verdict verdict_of(const struct lease *l) {
 static void propose_verdicts(struct lease_group *g) {
     struct lease_name names[LEASES_MAX];
     uint32_t count = 0;
-    struct lease *l = TAILQ_FIRST(&g->holders);
-    if (g->proposing || g->over || !l || g->timer.slot != 0 || g->all->spaces->stopped) {
+    struct lease *l = TAILQ_FIRST(&g->awaiting_verdict);
+    if (g->over || g->all->spaces->stopped) {
         return;
     }
+    const bool is_busy = g->proposing || g->timer.slot != 0;
+    if (is_busy || !l) {
+        return;
+    }
+
     enum leases_verdict verdict = verdict_of(l);
     for (; l && count < LEASES_MAX; l = TAILQ_NEXT(l, link)) {
         if (verdict_of(l) == verdict) {
@@ -264,19 +271,21 @@ static void propose_verdicts(struct lease_group *g) {
             names[count++] = l->name;
         }
     }
-    struct buf b;
-    buf_init(&b, SPACE_TXN_MAX);
-    leases_encode(names, count, &b);
-    const struct command c = {.kind = COMMAND_LEASES,
-                              .u.leases = {.verdict = verdict, .term = g->term, .leases = {b.bytes, b.size}}};
+
+    struct buf encoded;
+    buf_init(&encoded, SPACE_TXN_MAX);
+    leases_encode(names, count, &encoded);
+    const struct command command = {
+        .kind = COMMAND_LEASES,
+        .u.leases = {.verdict = verdict, .term = g->term, .leases = {encoded.bytes, encoded.size}}};
     g->proposing = true;
-    groups_command(g->all->spaces->params.groups, g->group, &c, SPACES_TIMEOUT_MS, verdicts_committed, g);
-    buf_release(&b);
+    groups_command(g->all->spaces->params.groups, g->group, &command, SPACES_TIMEOUT_MS, verdicts_committed, g);
+    buf_release(&encoded);
 }
 
 /* ---- loading the leases after an election ------------------------------------------------------------------------ */
 
-static void take_up(struct lease_group *g, const struct lease_entry *entry) {
+static void adopt_lease(struct lease_group *g, const struct lease_entry *entry) {
     uint64_t stamp_ms = groups_stamp_ms(g->all->spaces->params.groups, g->group);
     if (lease_find(g, &entry->name)) {
         return; /* It was granted since the election. */
@@ -291,7 +300,7 @@ static void take_up(struct lease_group *g, const struct lease_entry *entry) {
         left_ms -= MIN(stamp_ms - entry->doubted_ms, left_ms);
     }
     l->doubted = true;
-    lease_until(l, now_of(g) + left_ms);
+    lease_set_deadline(l, now_of(g) + left_ms);
 }
 
 /* Handles the local check for leases; most groups have none. If there are some, the leases are read linearizably,
@@ -307,6 +316,7 @@ static void local_leases_read(void *ctx, int status, const struct raft_config *c
     }
     CHECK(g->reading && g->load == LOAD_LOCAL);
     g->reading = false;
+
     const bool may_have_leases = rc != 0 || page.left > 0;
     g->load = may_have_leases ? LOAD_LINEARIZABLE : LOAD_DONE;
     if (may_have_leases && !g->over) {
@@ -322,7 +332,7 @@ static int take_page(struct lease_group *g, const uint8_t *result, size_t size, 
     while (!g->over) {
         struct lease_entry entry;
         TRY(page_lease_next(page, &entry));
-        take_up(g, &entry);
+        adopt_lease(g, &entry);
         g->after = entry.name;
     }
     return 0;
@@ -348,20 +358,24 @@ static void leases_read(void *ctx, int status, const struct raft_config *config,
     }
 }
 
-static void group_fire(struct timer *t) {
-    struct lease_group *g = CONTAINER(t, struct lease_group, timer);
+static void group_fire(struct timer *timer) {
+    struct lease_group *g = CONTAINER(timer, struct lease_group, timer);
     if (g->load == LOAD_DONE) {
         propose_verdicts(g);
-    } else if (!g->reading) {
-        struct groups *groups = g->all->spaces->params.groups;
-        struct query q = {.kind = QUERY_LEASES, .from_start = g->after.lease == 0, .after_lease = g->after};
-        g->reading = true;
-        if (g->load == LOAD_LINEARIZABLE) {
-            groups_query(groups, g->group, &q, SPACES_TIMEOUT_MS, leases_read, g);
-        } else {
-            q.limit = 1;
-            groups_query_local(groups, g->group, &q, local_leases_read, g);
-        }
+        return;
+    }
+    if (g->reading) {
+        return;
+    }
+
+    struct groups *groups = g->all->spaces->params.groups;
+    struct query query = {.kind = QUERY_LEASES, .from_start = g->after.lease == 0, .after_lease = g->after};
+    g->reading = true;
+    if (g->load == LOAD_LINEARIZABLE) {
+        groups_query(groups, g->group, &query, SPACES_TIMEOUT_MS, leases_read, g);
+    } else {
+        query.limit = 1;
+        groups_query_local(groups, g->group, &query, local_leases_read, g);
     }
 }
 
@@ -371,7 +385,7 @@ static void group_fire(struct timer *t) {
 void leases_leader(struct spaces *s, uint32_t group, bool leading) {
     struct lease_group *g = group_find(s->leases, group);
     if (g) {
-        group_over(g);
+        group_untrack(g);
     }
     if (leading) {
         g = group_add(s->leases, group);
@@ -381,8 +395,8 @@ void leases_leader(struct spaces *s, uint32_t group, bool leading) {
 
 void leases_applied(struct spaces *s, uint32_t group, const struct machine_effect *effect) {
     struct lease_name name = {.space = effect->digest, .lease = get_u64(effect->version.bytes)};
-    uint64_t how = get_u64(effect->version.bytes + sizeof(name.lease));
-    uint64_t lasts_ms = how & ~EFFECT_DOUBTED;
+    uint64_t encoded = get_u64(effect->version.bytes + sizeof(name.lease));
+    uint64_t lasts_ms = encoded & ~EFFECT_DOUBTED;
     struct lease_group *g = group_find(s->leases, group);
     struct groups_info info;
     groups_info(s->params.groups, group, &info);
@@ -393,6 +407,7 @@ void leases_applied(struct spaces *s, uint32_t group, const struct machine_effec
     if (!g) {
         return;
     }
+
     struct lease *l = lease_find(g, &name);
     if (lasts_ms == 0) {
         if (l) {
@@ -404,7 +419,7 @@ void leases_applied(struct spaces *s, uint32_t group, const struct machine_effec
     if (!l) {
         l = lease_add(g, &name, lasts_ms);
     }
-    l->doubted = (how & EFFECT_DOUBTED) != 0;
+    l->doubted = (encoded & EFFECT_DOUBTED) != 0;
 }
 
 int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases) {
@@ -420,6 +435,7 @@ int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases) 
     if (g->load != LOAD_DONE) {
         return ERR_BUSY;
     }
+
     int rc = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct lease *l = lease_find(g, &names[i]);
@@ -430,7 +446,7 @@ int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases) 
             rc = ERR_BUSY;
             continue;
         }
-        lease_until(l, now_of(g) + l->lasts_ms);
+        lease_set_deadline(l, now_of(g) + l->lasts_ms);
         if (l->need == LEASE_DOUBT && !l->proposing) {
             lease_needs(l, LEASE_NOTHING);
         }
@@ -462,10 +478,10 @@ void leases_free(struct spaces *s) {
         return;
     }
     HASH_ITER(hh, s->leases->groups, g, next) {
-        group_over(g);
+        group_untrack(g);
     }
-    while ((g = TAILQ_FIRST(&s->leases->gone)) != NULL) {
-        group_free(g);
+    while (!TAILQ_EMPTY(&s->leases->gone)) {
+        group_free(TAILQ_FIRST(&s->leases->gone));
     }
     free(s->leases);
 }

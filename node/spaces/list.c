@@ -40,7 +40,7 @@ static int take_page(struct space_list *l, const uint8_t *result, size_t size, s
     return 0;
 }
 
-static void on_response(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void page_received(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct space_list *l = ctx;
     struct page_reader page = {0};
     (void)config;
@@ -52,14 +52,15 @@ static void on_response(void *ctx, int status, const struct raft_config *config,
         list_end(l, status, is_full);
         return;
     }
+
     const bool is_last_group = l->group + 1 == groups_count(l->spaces->params.groups);
     if (is_last_group && !page.more) {
         list_end(l, 0, false);
         return;
     }
     if (page.more && l->count > 0) {
-        const struct space_entry *e = &l->entries[l->count - 1];
-        space_id_of((struct space_text){e->name, e->name_size}, &l->query.after_digest);
+        const struct space_entry *last = &l->entries[l->count - 1];
+        space_id_of((struct space_text){last->name, last->name_size}, &l->query.after_digest);
         l->query.from_start = false;
     } else {
         l->group++;
@@ -69,11 +70,11 @@ static void on_response(void *ctx, int status, const struct raft_config *config,
 }
 
 static void send_request(struct space_list *l) {
-    struct groups *g = l->spaces->params.groups;
+    struct groups *groups = l->spaces->params.groups;
     if (!l->current && spaces_here(l->spaces, l->group)) {
-        groups_query_local(g, l->group, &l->query, on_response, l);
+        groups_query_local(groups, l->group, &l->query, page_received, l);
     } else {
-        groups_query(g, l->group, &l->query, SPACES_TIMEOUT_MS, on_response, l);
+        groups_query(groups, l->group, &l->query, SPACES_TIMEOUT_MS, page_received, l);
     }
 }
 

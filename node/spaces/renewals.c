@@ -23,7 +23,7 @@ struct renewal_round {
     struct renewal *renewals;
 };
 
-static void round_fire(struct timer *t);
+static void round_fire(struct timer *timer);
 
 static struct renewal_round *round_new(struct spaces *s, uint32_t group) {
     struct renewal_round *r = calloc(1, sizeof(*r));
@@ -61,23 +61,25 @@ static void round_failed(const struct renewal_round *r, int status) {
 }
 
 /* The response lists the leases that exist, in the order of the request. */
-static void have_renewed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void round_responded(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                            size_t size) {
     struct renewal_round *r = ctx;
-    struct lease_name left[LEASES_MAX];
+    struct lease_name existing[LEASES_MAX];
     uint32_t count = 0, next = 0;
     (void)config;
     int rc = status;
     if (rc == 0) {
-        rc = leases_decode((struct space_bytes){result, size}, left, &count);
+        rc = leases_decode((struct space_bytes){result, size}, existing, &count);
     }
     if (rc) {
         round_failed(r, rc);
         round_free(r);
         return;
     }
+
     for (uint32_t i = 0; i < r->count; i++) {
         const struct renewal *renewal = &r->renewals[i];
-        const bool alive = next < count && memcmp(&left[next], &renewal->name, sizeof(renewal->name)) == 0;
+        const bool alive = next < count && memcmp(&existing[next], &renewal->name, sizeof(renewal->name)) == 0;
         if (alive) {
             next++;
         }
@@ -86,27 +88,30 @@ static void have_renewed(void *ctx, int status, const struct raft_config *config
     round_free(r);
 }
 
-static void round_fire(struct timer *t) {
-    struct renewal_round *r = CONTAINER(t, struct renewal_round, timer);
+static void round_fire(struct timer *timer) {
+    struct renewal_round *r = CONTAINER(timer, struct renewal_round, timer);
     struct spaces *s = r->spaces;
     struct lease_name names[LEASES_MAX];
-    struct buf b;
-    timer_stop(s->params.timers, t);
+    struct buf encoded;
+    timer_stop(s->params.timers, timer);
+
+    /* Sent rounds go to the back, so that the ones that still collect come first. */
     TAILQ_REMOVE(&s->rounds, r, link);
     TAILQ_INSERT_TAIL(&s->rounds, r, link);
     if (s->stopped) {
         return;
     }
+
     CHECK(r->count > 0);
     for (uint32_t i = 0; i < r->count; i++) {
         names[i] = r->renewals[i].name;
     }
-    buf_init(&b, SPACE_TXN_MAX);
-    leases_encode(names, r->count, &b);
-    const struct query q = {.kind = QUERY_RENEW, .leases = {b.bytes, b.size}};
-    groups_query(s->params.groups, r->group, &q, r->count > 1 ? RENEWALS_SHARED_MS : SPACES_TIMEOUT_MS, have_renewed,
-                 r);
-    buf_release(&b);
+    buf_init(&encoded, SPACE_TXN_MAX);
+    leases_encode(names, r->count, &encoded);
+    const struct query query = {.kind = QUERY_RENEW, .leases = {encoded.bytes, encoded.size}};
+    const uint64_t timeout_ms = r->count > 1 ? RENEWALS_SHARED_MS : SPACES_TIMEOUT_MS;
+    groups_query(s->params.groups, r->group, &query, timeout_ms, round_responded, r);
+    buf_release(&encoded);
 }
 
 void spaces_renew_lease(struct spaces *s, const struct lease_name *name, spaces_renew_cb *cb, void *ctx) {
@@ -118,7 +123,8 @@ void spaces_renew_lease(struct spaces *s, const struct lease_name *name, spaces_
             return;
         }
     }
-    round_add(round_new(s, group), &renewal);
+    struct renewal_round *round = round_new(s, group);
+    round_add(round, &renewal);
 }
 
 void spaces_renew(struct spaces *s, struct space_text space, uint64_t lease, spaces_renew_cb *cb, void *ctx) {

@@ -115,7 +115,8 @@ static void respond(struct space_call *c, int status, struct space_bytes encoded
     call_free(c);
 }
 
-static void transacted(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+static void transaction_applied(void *ctx, int status, const struct raft_config *config,
+                                const struct command_result *result) {
     struct space_call *c = ctx;
     (void)config;
     respond(c, status, result->response);
@@ -144,13 +145,13 @@ size_t spaces_steps_held(const struct space_call *c) {
  * nodes use odd ones (groups_new). */
 static void number_once(uint64_t once, const struct digest *space, struct command *command) {
     uint8_t requested[sizeof(once)];
-    struct digest d;
+    struct digest digest;
     put_u64(requested, once);
     const struct digest_part parts[] = {{space->bytes, sizeof(space->bytes)},
                                         {requested, sizeof(requested)},
                                         {command->u.space.steps.bytes, command->u.space.steps.size}};
-    digest_of_parts(parts, 3, &d);
-    command->client = (get_u64(d.bytes) | 2) & ~UINT64_C(1);
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
+    command->client = (get_u64(digest.bytes) | 2) & ~UINT64_C(1);
     command->seq = 1;
 }
 
@@ -159,23 +160,25 @@ int spaces_end_steps(struct space_call *call) {
     struct space_step steps[SPACE_STEPS_MAX];
     struct digest id;
     uint32_t count = 0;
-    struct command c = {
+    struct command command = {
         .kind = COMMAND_SPACE_TXN,
         .u.space = {.name = {call->name, call->name_size}, .steps = {call->steps.bytes, call->steps.size}}};
     if (call->steps.error == ERR_NOMEM) {
         call_free(call);
         return ERR_NOMEM;
     }
-    if (call->steps.error || space_steps_decode(c.u.space.steps, steps, &count) != 0) {
+    if (call->steps.error || space_steps_decode(command.u.space.steps, steps, &count) != 0) {
         call_free(call);
         return ERR_INVALID;
     }
-    uint32_t group = spaces_group(s, c.u.space.name, &id);
+
+    uint32_t group = spaces_group(s, command.u.space.name, &id);
     if (call->once) {
-        number_once(call->once, &id, &c);
-        groups_command(s->params.groups, group, &c, SPACES_TIMEOUT_MS, transacted, call);
+        number_once(call->once, &id, &command);
+        groups_command(s->params.groups, group, &command, SPACES_TIMEOUT_MS, transaction_applied, call);
     } else {
-        groups_command_once(s->params.groups, group, &c, &call->key, SPACES_TIMEOUT_MS, transacted, call);
+        groups_command_once(s->params.groups, group, &command, &call->key, SPACES_TIMEOUT_MS, transaction_applied,
+                            call);
     }
     call->proposed = true;
     buf_release(&call->steps);
@@ -189,7 +192,8 @@ void spaces_forget(struct space_call *c) {
     }
 }
 
-static void have_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void read_responded(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                           size_t size) {
     (void)config;
     respond(ctx, status, (struct space_bytes){result, size});
 }
@@ -203,15 +207,15 @@ void spaces_read(struct spaces *s, const struct query *query, enum spaces_age ag
     call->cb = cb;
     if (age == SPACES_STALE && spaces_here(s, group)) {
         call->age_ms = groups_contact_age_ms(s->params.groups, group);
-        groups_query_local(s->params.groups, group, &copy, have_read, call);
+        groups_query_local(s->params.groups, group, &copy, read_responded, call);
     } else {
-        groups_query(s->params.groups, group, &copy, SPACES_TIMEOUT_MS, have_read, call);
+        groups_query(s->params.groups, group, &copy, SPACES_TIMEOUT_MS, read_responded, call);
     }
 }
 
 static void send_set(struct space_call *c);
 
-static void have_set(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+static void set_applied(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
     struct space_call *c = ctx;
     (void)config;
     if (status == 0 && result->live) {
@@ -228,8 +232,8 @@ static void send_set(struct space_call *c) {
         .kind = COMMAND_SPACE_SET,
         .u.space_set = {.name = {c->name, c->name_size}, .bytes_max = c->bytes_max, .removes = c->removes}};
     struct digest id;
-    groups_command(c->spaces->params.groups, spaces_group(c->spaces, set.u.space_set.name, &id), &set,
-                   SPACES_TIMEOUT_MS, have_set, c);
+    const uint32_t group = spaces_group(c->spaces, set.u.space_set.name, &id);
+    groups_command(c->spaces->params.groups, group, &set, SPACES_TIMEOUT_MS, set_applied, c);
 }
 
 void spaces_set(struct spaces *s, struct space_text space, uint64_t bytes_max, bool removes, spaces_set_cb *cb,

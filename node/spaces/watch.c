@@ -40,7 +40,7 @@ struct watched {
 };
 
 struct space_watch {
-    struct watched *of;
+    struct watched *watched;
     TAILQ_ENTRY(space_watch) link;
     struct spaces_watch_params params;
     char name[SPACE_NAME_MAX], key[SPACE_KEY_MAX], last[SPACE_KEY_MAX];
@@ -53,10 +53,10 @@ struct space_watch {
     uint64_t requested_ms; /* Time of its own last query. */
     uint64_t current_ms;   /* All changes before this time were sent; or WATCH_NEVER. */
     uint32_t busy;         /* Counts outstanding queries and running deliveries, which delay freeing it. */
-    bool again, held, ended;
-    bool owes_report; /* It was held at the time of a progress report. */
-    bool elsewhere;   /* Its next query must go to the leader. */
-    bool by_leader;   /* Its last query went to the leader. */
+    bool needs_query, held, ended;
+    bool owes_report;  /* It was held at the time of a progress report. */
+    bool needs_leader; /* Its next query must go to the leader. */
+    bool by_leader;    /* Its last query went to the leader. */
 };
 
 static void watched_free(struct watched *watched) {
@@ -66,21 +66,21 @@ static void watched_free(struct watched *watched) {
 }
 
 /* Frees a space that has no watches left, unless a response is outstanding. */
-static void watched_over(struct watched *watched) {
+static void watched_free_if_idle(struct watched *watched) {
     if (!watched->querying && !watched->feeding) {
         watched_free(watched);
     }
 }
 
 static void watch_free(struct space_watch *w) {
-    struct watched *watched = w->of;
+    struct watched *watched = w->watched;
     CHECK(watched->count > 0 && watched->spaces->watch_count >= watched->count);
     TAILQ_REMOVE(&watched->watches, w, link);
     watched->count--;
     watched->spaces->watch_count--;
     free(w);
     if (TAILQ_EMPTY(&watched->watches)) {
-        watched_over(watched);
+        watched_free_if_idle(watched);
     }
 }
 
@@ -92,7 +92,7 @@ static void end_busy(struct space_watch *w) {
     w->busy--;
     if (w->ended && w->busy == 0) {
         watch_free(w);
-    } else if (w->again) {
+    } else if (w->needs_query) {
         send_request(w);
     }
 }
@@ -113,7 +113,7 @@ static void send_response(struct space_watch *w, struct space_response response,
     if (w->current_ms == WATCH_NEVER) {
         response.age_ms = SPACE_AGE_UNKNOWN;
     } else {
-        response.age_ms = now_of(w->of) - w->current_ms;
+        response.age_ms = now_of(w->watched) - w->current_ms;
     }
     if (!w->ended) {
         w->params.changed(w->params.ctx, response.status, &response, rows ? rows : &none);
@@ -122,24 +122,25 @@ static void send_response(struct space_watch *w, struct space_response response,
 
 /* ---- a watch's own queries --------------------------------------------------------------------------------------- */
 
-static void look_again(struct watched *watched, uint64_t in_ms) {
+static void schedule_check(struct watched *watched, uint64_t in_ms) {
     timer_start(watched->spaces->params.timers, &watched->timer, now_of(watched) + in_ms);
 }
 
-static void begin_again(struct space_watch *w) {
+static void restart_listing(struct space_watch *w) {
     w->state = WATCH_LISTING;
     w->revision = w->after_size = 0;
-    w->again = true;
+    w->needs_query = true;
 }
 
 /* All pages of a listing are read at one revision, so each key is sent once. */
-static void have_keys(struct space_watch *w, const struct space_response *response, struct rows_reader *rows) {
+static void keys_received(struct space_watch *w, const struct space_response *response, struct rows_reader *rows) {
     struct rows_reader walk = *rows;
     struct space_row row;
     if (w->after_size > 0 && (response->status != 0 || response->incarnation != w->incarnation)) {
-        begin_again(w);
+        restart_listing(w);
         return;
     }
+
     if (w->after_size == 0) {
         w->current_ms = w->requested_ms;
         w->reported = 0; /* `since` 0 marks the start of a listing. */
@@ -151,7 +152,7 @@ static void have_keys(struct space_watch *w, const struct space_response *respon
     w->state = response->more ? WATCH_LISTING : WATCH_FOLLOWING;
     w->revision = response->revision;
     w->incarnation = response->incarnation;
-    w->again = true;
+    w->needs_query = true;
     send_response(w, (struct space_response){.held = true, .more = response->more},
                   rows); /* A missing space is listed as empty. */
 }
@@ -165,27 +166,28 @@ static bool is_other_space(const struct space_watch *w, const struct space_respo
     return w->revision > WATCH_ORIGIN && w->revision + 1 < response->incarnation;
 }
 
-static void have_changes(struct space_watch *w, const struct space_response *response, struct rows_reader *rows) {
+static void changes_received(struct space_watch *w, const struct space_response *response, struct rows_reader *rows) {
     bool ahead = w->revision > WATCH_ORIGIN && w->revision > response->revision;
     if (response->status == ERR_STALE || ahead || is_other_space(w, response)) {
         if (w->by_leader) {
-            begin_again(w);
+            restart_listing(w);
         }
-        w->elsewhere = w->again = true;
+        w->needs_leader = w->needs_query = true;
         return;
     }
+
     w->incarnation = response->incarnation;
     if (response->status == 0) {
         w->revision = response->revision;
     }
     if (response->more) {
-        w->again = true;
+        w->needs_query = true;
     }
     if (w->by_leader && !response->more) {
         w->current_ms = w->requested_ms;
     }
-    if (w->of->revision == 0 && !response->more) {
-        w->of->revision = response->revision;
+    if (w->watched->revision == 0 && !response->more) {
+        w->watched->revision = response->revision;
     }
     if (rows->left > 0) {
         send_response(w, *response, rows);
@@ -202,44 +204,49 @@ static void on_response(void *ctx, int status, const struct raft_config *config,
         rc = space_response_decode((struct space_bytes){result, size}, &response, &rows);
     }
     if (w->held) { /* Held since the query began. The client has no space, so read the page again later. */
-        w->elsewhere = w->by_leader;
-        w->again = true;
+        w->needs_leader = w->by_leader;
+        w->needs_query = true;
     } else if (rc != 0) {
         send_response(w, (struct space_response){.status = ERR_UNAVAILABLE}, NULL);
-        look_again(w->of, WATCH_RETRY_MS); /* That check finds that the watch is behind, and resumes it. */
+        schedule_check(w->watched, WATCH_RETRY_MS); /* That check finds that the watch is behind, and resumes it. */
     } else if (w->state == WATCH_LISTING) {
-        have_keys(w, &response, &rows);
+        keys_received(w, &response, &rows);
     } else {
-        have_changes(w, &response, &rows);
+        changes_received(w, &response, &rows);
     }
     end_busy(w);
 }
 
 static void send_request(struct space_watch *w) {
-    const struct spaces *s = w->of->spaces;
-    struct groups *g = s->params.groups;
-    w->again = true;
-    if (w->busy > 0 || w->held || w->ended || s->stopped) {
+    const struct spaces *s = w->watched->spaces;
+    struct groups *groups = s->params.groups;
+    w->needs_query = true;
+    if (w->busy > 0 || w->held) {
         return;
     }
-    const struct query q = {.kind = w->state == WATCH_LISTING ? QUERY_SPACE : QUERY_CHANGES,
-                            .space = w->params.space,
-                            .keys = w->params.keys,
-                            .after_key = {w->after, w->after_size},
-                            .revision = w->revision,
-                            .limit = s->params.tuning.page_rows};
-    w->again = false;
+    if (w->ended || s->stopped) {
+        return;
+    }
+
+    const struct query query = {.kind = w->state == WATCH_LISTING ? QUERY_SPACE : QUERY_CHANGES,
+                                .space = w->params.space,
+                                .keys = w->params.keys,
+                                .after_key = {w->after, w->after_size},
+                                .revision = w->revision,
+                                .limit = s->params.tuning.page_rows};
+    w->needs_query = false;
     w->busy++;
-    w->requested_ms = now_of(w->of);
+    w->requested_ms = now_of(w->watched);
+
     /* A watch that knows no revision of the space must use the leader: a lagging replica might still have a removed
      * incarnation. */
-    w->by_leader =
-        w->state == WATCH_LISTING || w->elsewhere || w->revision <= WATCH_ORIGIN || !spaces_here(s, w->of->group);
-    w->elsewhere = false;
+    w->by_leader = w->state == WATCH_LISTING || w->needs_leader || w->revision <= WATCH_ORIGIN ||
+                   !spaces_here(s, w->watched->group);
+    w->needs_leader = false;
     if (w->by_leader) {
-        groups_query(g, w->of->group, &q, WATCH_RESPONSE_MS, on_response, w);
+        groups_query(groups, w->watched->group, &query, WATCH_RESPONSE_MS, on_response, w);
     } else {
-        groups_query_local(g, w->of->group, &q, on_response, w);
+        groups_query_local(groups, w->watched->group, &query, on_response, w);
     }
 }
 
@@ -247,7 +254,7 @@ static void send_request(struct space_watch *w) {
 
 /* Sends the rows of a shared page that match the watch's keys and are newer than its revision. Returns false if
  * memory runs out. */
-static bool pick(struct space_watch *w, const struct space_response *page, struct rows_reader rows) {
+static bool send_matching_rows(struct space_watch *w, const struct space_response *page, struct rows_reader rows) {
     struct space_row row;
     struct buf picked;
     uint32_t count = 0;
@@ -262,6 +269,7 @@ static bool pick(struct space_watch *w, const struct space_response *page, struc
         buf_release(&picked);
         return false;
     }
+
     w->revision = page->revision;
     if (count > 0) {
         struct rows_reader left = {&space_row_schema, picked.bytes, picked.size, 0, count};
@@ -273,18 +281,21 @@ static bool pick(struct space_watch *w, const struct space_response *page, struc
 
 /* Offers a shared page to a watch, which the caller has marked busy. Returns false if the watch cannot use it, and must
  * run its own query. */
-static bool share(struct space_watch *w, const struct space_response *page, const struct rows_reader *rows) {
+static bool offer_page(struct space_watch *w, const struct space_response *page, const struct rows_reader *rows) {
     bool must_wait = w->held && page->revision > w->revision;
     bool idle = w->busy == 1 && !must_wait && !w->ended && w->state == WATCH_FOLLOWING;
-    bool same = page->incarnation == w->incarnation && (page->status == 0 || w->revision <= WATCH_ORIGIN);
+    bool same_space = page->incarnation == w->incarnation && (page->status == 0 || w->revision <= WATCH_ORIGIN);
     bool behind = w->revision < page->since && w->revision < page->revision;
-    if (!idle || !same || behind || page->status == ERR_STALE) {
+    if (!idle) {
+        return false;
+    }
+    if (!same_space || behind || page->status == ERR_STALE) {
         return false;
     }
     if (page->revision <= w->revision) {
         return true;
     }
-    return pick(w, page, *rows);
+    return send_matching_rows(w, page, *rows);
 }
 
 /* Builds the query for all unread changes. While the starting revision is unknown, it only fetches the current one. */
@@ -296,9 +307,10 @@ static struct query next_page(const struct watched *watched) {
                           .limit = watched->spaces->params.tuning.page_rows};
 }
 
-static void feed(struct watched *watched);
+static void read_local_changes(struct watched *watched);
 
-static void have_page(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void local_page_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                            size_t size) {
     struct watched *watched = ctx;
     struct space_response response = {0};
     struct rows_reader rows;
@@ -314,57 +326,59 @@ static void have_page(void *ctx, int status, const struct raft_config *config, c
         w->busy++;
         bool is_served = false;
         if (rc == 0) {
-            is_served = share(w, &response, &rows);
+            is_served = offer_page(w, &response, &rows);
         }
         if (!is_served) {
-            w->again = true;
+            w->needs_query = true;
         }
         end_busy(w);
     }
+
     watched->feeding = false;
     watched->revision = MAX(response.revision, watched->revision);
     if (TAILQ_EMPTY(&watched->watches)) {
-        watched_over(watched);
+        watched_free_if_idle(watched);
     } else if (watched->has_more_changes || response.more) {
-        feed(watched);
+        read_local_changes(watched);
     }
 }
 
 /* Reads the local changes once for all watches of the space that are up to date. */
-static void feed(struct watched *watched) {
+static void read_local_changes(struct watched *watched) {
     struct spaces *s = watched->spaces;
     watched->has_more_changes = true;
     if (watched->feeding || s->stopped) {
         return;
     }
-    const struct query q = next_page(watched);
+    const struct query query = next_page(watched);
     watched->has_more_changes = false;
     watched->feeding = true;
-    groups_query_local(s->params.groups, watched->group, &q, have_page, watched);
+    groups_query_local(s->params.groups, watched->group, &query, local_page_read, watched);
 }
 
 void space_changed(struct spaces *s, const struct digest *space) {
     struct watched *watched;
     HASH_FIND(hh, s->watched, space, sizeof(*space), watched);
     if (watched && !TAILQ_EMPTY(&watched->watches)) {
-        feed(watched);
+        read_local_changes(watched);
     }
 }
 
-static void confirm(struct space_watch *w, const struct space_response *page, const struct rows_reader *rows) {
+static void offer_leader_page(struct space_watch *w, const struct space_response *page,
+                              const struct rows_reader *rows) {
     if (w->current_ms == WATCH_NEVER && w->revision > page->revision) {
-        w->elsewhere = w->again = true;
+        w->needs_leader = w->needs_query = true;
         return;
     }
-    if (!share(w, page, rows)) {
-        w->elsewhere = w->again = true;
+    if (!offer_page(w, page, rows)) {
+        w->needs_leader = w->needs_query = true;
     } else if (!page->more) {
-        w->current_ms = w->of->requested_ms;
+        w->current_ms = w->watched->requested_ms;
     }
 }
 
-static void have_leaders_page(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
-                              size_t size) {
+static void leader_page_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                             size_t size) {
     struct watched *watched = ctx;
     struct space_response response = {0};
     struct rows_reader rows;
@@ -381,11 +395,12 @@ static void have_leaders_page(void *ctx, int status, const struct raft_config *c
     } else if (reports) {
         watched->report_ms = now_of(watched) + WATCH_FRESH_MS;
     }
+
     for (w = TAILQ_FIRST(&watched->watches); w; w = next) {
         next = TAILQ_NEXT(w, link);
         w->busy++;
         if (rc == 0) {
-            confirm(w, &response, &rows);
+            offer_leader_page(w, &response, &rows);
         }
         if (reports) {
             w->owes_report = w->held && rc == 0;
@@ -395,18 +410,19 @@ static void have_leaders_page(void *ctx, int status, const struct raft_config *c
         }
         end_busy(w);
     }
+
     watched->querying = false;
     watched->revision = MAX(response.revision, watched->revision);
     if (TAILQ_EMPTY(&watched->watches)) {
-        watched_over(watched);
+        watched_free_if_idle(watched);
     } else if (rc) {
-        look_again(watched, WATCH_RETRY_MS);
+        schedule_check(watched, WATCH_RETRY_MS);
     } else if (response.more) {
-        look_again(watched, 0);
+        schedule_check(watched, 0);
     } else if (spaces_here(watched->spaces, watched->group)) {
-        look_again(watched, WATCH_FRESH_MS);
+        schedule_check(watched, WATCH_FRESH_MS);
     } else {
-        look_again(watched, WATCH_ELSEWHERE_MS);
+        schedule_check(watched, WATCH_ELSEWHERE_MS);
     }
 }
 
@@ -415,10 +431,10 @@ static void watched_fire(struct timer *t) {
     if (TAILQ_EMPTY(&watched->watches) || watched->querying || watched->spaces->stopped) {
         return;
     }
-    const struct query q = next_page(watched);
+    const struct query query = next_page(watched);
     watched->querying = true;
     watched->requested_ms = now_of(watched);
-    groups_query(watched->spaces->params.groups, watched->group, &q, WATCH_RESPONSE_MS, have_leaders_page, watched);
+    groups_query(watched->spaces->params.groups, watched->group, &query, WATCH_RESPONSE_MS, leader_page_read, watched);
 }
 
 /* ---- public functions -------------------------------------------------------------------------------------------- */
@@ -436,12 +452,12 @@ static struct watched *watched_of(struct spaces *s, struct space_text space) {
         HASH_ADD(hh, s->watched, id, sizeof(watched->id), watched);
     }
     if (watched->count == 0) { /* Restart the timer, which may have stopped while the space had no watches. */
-        look_again(watched, WATCH_ELSEWHERE_MS);
+        schedule_check(watched, WATCH_ELSEWHERE_MS);
     }
     return watched;
 }
 
-static struct space_text keep(char *out, struct space_text text) {
+static struct space_text copy_text(char *out, struct space_text text) {
     if (text.size > 0) {
         memcpy(out, text.bytes, text.size);
     }
@@ -452,16 +468,16 @@ struct space_watch *spaces_watch(struct spaces *s, const struct spaces_watch_par
     struct space_watch *w = calloc(1, sizeof(*w));
     CHECK(w);
     w->params = *params;
-    w->params.space = keep(w->name, params->space);
-    w->params.keys.key = keep(w->key, params->keys.key);
-    w->params.keys.last = keep(w->last, params->keys.last);
+    w->params.space = copy_text(w->name, params->space);
+    w->params.keys.key = copy_text(w->key, params->keys.key);
+    w->params.keys.last = copy_text(w->last, params->keys.last);
     w->state = params->revision > 0 ? WATCH_FOLLOWING : WATCH_LISTING;
     w->revision = w->reported = params->revision;
     w->current_ms = WATCH_NEVER;
     w->incarnation = params->incarnation;
-    w->of = watched_of(s, w->params.space);
-    TAILQ_INSERT_TAIL(&w->of->watches, w, link);
-    w->of->count++;
+    w->watched = watched_of(s, w->params.space);
+    TAILQ_INSERT_TAIL(&w->watched->watches, w, link);
+    w->watched->count++;
     s->watch_count++;
     send_request(w);
     return w;

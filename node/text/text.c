@@ -1,3 +1,4 @@
+/* Reads text files as people save them: in UTF-8, UTF-16 or UTF-32, with byte order marks and any line ends. */
 #include "node/text/text.h"
 
 #include <errno.h>
@@ -39,18 +40,21 @@ int text_convert(const char *encoding, const void *bytes, size_t size, struct te
     if ((intptr_t)converter == -1) {
         return errno == ENOMEM ? ENOMEM : EILSEQ;
     }
+
     union {
         const void *given;
         char *next; /* iconv does not write to its input */
     } from = {.given = bytes};
     size_t capacity = GROWTH_MAX * size, left = capacity;
-    char *to = out->bytes = calloc(1, capacity + 1);
+    out->bytes = calloc(1, capacity + 1);
+    char *to = out->bytes;
     int error = 0;
     if (!to) {
         error = ENOMEM;
     } else if (iconv(converter, &from.next, &size, &to, &left) == (size_t)-1) {
         error = EILSEQ;
     }
+
     out->size = capacity - left;
     iconv_close(converter);
     if (error != 0) {
@@ -99,16 +103,17 @@ static bool is_encoded_as(const struct wide_encoding *encoding, const char *byte
 
 static int to_utf8(const char *bytes, size_t size, struct text *out) {
     for (size_t i = 0; i < sizeof(wide_encodings) / sizeof(wide_encodings[0]); i++) {
-        const struct wide_encoding *e = &wide_encodings[i];
-        if (is_encoded_as(e, bytes, size)) {
+        const struct wide_encoding *encoding = &wide_encodings[i];
+        if (is_encoded_as(encoding, bytes, size)) {
             /* An 8-bit line that "echo >>" has appended would decode as other characters. */
-            bool is_mixed = bytes[size - 1] == '\n' && narrow(e, bytes + size - e->unit_size) != '\n';
+            bool is_mixed = bytes[size - 1] == '\n' && narrow(encoding, bytes + size - encoding->unit_size) != '\n';
             if (is_mixed) {
                 return EILSEQ;
             }
-            return text_convert(e->name, bytes, size, out);
+            return text_convert(encoding->name, bytes, size, out);
         }
     }
+
     out->bytes = calloc(1, size + 1);
     if (!out->bytes) {
         return ENOMEM;
@@ -149,6 +154,7 @@ static void unify_lines(struct text *t) {
             from += size;
         }
     }
+
     if (to > t->bytes && to[-1] == CTRL_Z) {
         to--;
     }
@@ -165,6 +171,7 @@ int text_decode(const void *bytes, size_t size, enum text_form form, struct text
         text_release(out);
         return EILSEQ;
     }
+
     if (form == TEXT_LINES) {
         unify_lines(out);
     } else if (strncmp(out->bytes, BOM, BOM_SIZE) == 0) {
@@ -186,14 +193,15 @@ static size_t blank_size(const char *text) {
 }
 
 char *text_skip_blanks(char *text) {
-    for (size_t size; (size = blank_size(text)) > 0;) {
+    for (size_t size = blank_size(text); size > 0; size = blank_size(text)) {
         text += size;
     }
     return text;
 }
 
 char *text_trim(char *text) {
-    char *start = text_skip_blanks(text), *end = start;
+    char *start = text_skip_blanks(text);
+    char *end = start;
     for (char *at = start; *at != '\0'; at = text_skip_blanks(end)) {
         end = at + 1;
     }
@@ -212,6 +220,7 @@ void text_trim_lines(struct text *t) {
             end = line_end;
         }
     }
+
     if (!start) {
         shorten(t, 0);
         return;
@@ -229,6 +238,7 @@ int text_read(int fd, size_t size_max, enum text_form form, struct text *out) {
     if (!raw.bytes) {
         return ENOMEM;
     }
+
     const ssize_t size = sys_read_all(fd, raw.bytes, size_max + 1);
     raw.size = size >= 0 ? (size_t)size : size_max + 1; /* A failed read may have filled any part. */
     int error;

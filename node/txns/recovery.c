@@ -7,13 +7,13 @@
 
 #include "node/txns/internal.h"
 
-#define LATE_LOOK_MS 1000 /* Delay from a new intent or decision to the first scan. */
-#define LATE_AGAIN_MS 200 /* Interval between scans while rows remain. */
+#define RECOVERY_DELAY_MS 1000 /* Delay from a new intent or decision to the first scan. */
+#define RECOVERY_RETRY_MS 200  /* Interval between scans while rows remain. */
 /* The age at which a row is recovered. With the next scan, two commits and a blocked operation's next retry, the total
  * stays within TXNS_WAIT_MAX_MS. */
-#define LATE_AFTER_MS 1400
-#define LATE_GROUPS_MAX 8
-#define LATE_COMMANDS_MAX 256
+#define RECOVERY_AGE_MS 1400
+#define RECOVERY_GROUPS_MAX 8
+#define RECOVERY_COMMANDS_MAX 256
 
 enum recovery_step { RECOVERY_PUSH, RECOVERY_PUSHING, RECOVERY_RESOLVE, RECOVERY_DONE };
 
@@ -23,7 +23,7 @@ struct txn_recovery {
     bool decided; /* The row is a decision, not an intent. */
     bool commits;
     enum recovery_step step;
-    uint32_t reported, count;
+    uint32_t resolves_sent, count;
     struct txn_part parts[TXN_PARTS_MAX];
 };
 
@@ -45,7 +45,7 @@ static int recovery_row(void *ctx, struct leader_task_page *page) {
     recovery->intent = row.intent;
     recovery->decided = recovery->commits = row.decided;
     recovery->step = row.decided ? RECOVERY_RESOLVE : RECOVERY_PUSH;
-    recovery->item.failed = groups_stamp_ms(txns->params.groups, page->group) < row.stamp_ms + LATE_AFTER_MS;
+    recovery->item.failed = groups_stamp_ms(txns->params.groups, page->group) < row.stamp_ms + RECOVERY_AGE_MS;
     if (!row.decided) {
         recovery->count = 1;
         recovery->parts[0] = row.intent.part;
@@ -70,16 +70,19 @@ static bool recovery_next(void *ctx, struct leader_task_item *item, struct comma
         recovery->step = RECOVERY_PUSHING;
         return true;
     }
-    if (recovery->step == RECOVERY_RESOLVE && recovery->reported < recovery->count) {
+    if (recovery->step == RECOVERY_RESOLVE && recovery->resolves_sent < recovery->count) {
         out->kind = COMMAND_TXN_RESOLVE;
-        out->u.txn =
-            (struct command_txn){.intent = {.id = recovery->intent.id, .part = recovery->parts[recovery->reported]},
-                                 .commits = recovery->commits};
-        *group = groups_of(txns->params.groups, recovery->parts[recovery->reported].position);
-        recovery->reported++;
+        out->u.txn = (struct command_txn){
+            .intent = {.id = recovery->intent.id, .part = recovery->parts[recovery->resolves_sent]},
+            .commits = recovery->commits};
+        *group = groups_of(txns->params.groups, recovery->parts[recovery->resolves_sent].position);
+        recovery->resolves_sent++;
         return true;
     }
-    if (recovery->step != RECOVERY_RESOLVE || !recovery->decided || item->waiting > 0) {
+
+    /* Only a decision is deleted, and only after all its parts are resolved. */
+    const bool all_resolved = recovery->step == RECOVERY_RESOLVE && item->waiting == 0;
+    if (!recovery->decided || !all_resolved) {
         return false;
     }
 
@@ -101,10 +104,10 @@ static void recovery_command_done(void *ctx, struct leader_task_item *item, cons
 
 int recovery_new(struct txns *txns) {
     const struct leader_task_params params = {.groups = txns->params.groups,
-                                              .pages_max = LATE_GROUPS_MAX,
-                                              .commands_max = LATE_COMMANDS_MAX,
-                                              .retry_ms = LATE_AGAIN_MS,
-                                              .delay_ms = LATE_LOOK_MS,
+                                              .pages_max = RECOVERY_GROUPS_MAX,
+                                              .commands_max = RECOVERY_COMMANDS_MAX,
+                                              .retry_ms = RECOVERY_RETRY_MS,
+                                              .delay_ms = RECOVERY_DELAY_MS,
                                               .build_query = recovery_query,
                                               .row = recovery_row,
                                               .next = recovery_next,

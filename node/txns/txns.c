@@ -15,8 +15,8 @@
 
 #define COMMAND_BYTES_MAX (256 * 1024)
 #define HELD_MAX (16 * 1024 * 1024) /* Limit on the total size of the commands of running transactions. */
-#define LOOK_AGAIN_MS 4             /* First pause before retrying a blocked part. It doubles with each retry. */
-#define LOOK_AGAIN_MAX_MS 64
+#define RETRY_PAUSE_MS 4            /* First pause before retrying a blocked part. It doubles with each retry. */
+#define RETRY_PAUSE_MAX_MS 64
 
 enum transaction_state { TRANSACTION_PREPARING, TRANSACTION_DECIDING, TRANSACTION_ENDING };
 enum part_state { PART_NEW, PART_SENT, PART_BLOCKED, PART_PUSHES, PART_READY, PART_REFUSED, PART_UNKNOWN };
@@ -57,7 +57,7 @@ struct transaction {
 };
 
 static void advance(struct transaction *tx);
-static void begin(struct transaction *tx);
+static void begin_attempt(struct transaction *tx);
 
 static uint64_t now_of(const struct transaction *tx) {
     return clock_now_ms(tx->txns->params.clock);
@@ -108,9 +108,9 @@ static void keep_result(struct transaction_part *part, const struct command_resu
 
 static void request_group(struct transaction *tx, uint64_t position, const struct command *command,
                           groups_command_cb *cb, void *ctx) {
-    struct groups *g = tx->txns->params.groups;
+    struct groups *groups = tx->txns->params.groups;
     tx->waiting++;
-    groups_command(g, groups_of(g, position), command, TXNS_TIMEOUT_MS, cb, ctx);
+    groups_command(groups, groups_of(groups, position), command, TXNS_TIMEOUT_MS, cb, ctx);
 }
 
 static void request_ended(struct transaction *tx) {
@@ -162,14 +162,14 @@ static void holder_pushed(void *ctx, int status, const struct raft_config *confi
 static void push(struct transaction_part *part) {
     const struct command command = {.kind = COMMAND_TXN_PUSH, .u.txn.intent = part->holder};
     part->transaction->txns->params.metrics->txns_pushed++;
-    part->state = PART_PUSHES; /* This keeps p->holder unchanged until the push and the resolve have completed. */
+    part->state = PART_PUSHES; /* This keeps part->holder unchanged until the push and the resolve have completed. */
     request_group(part->transaction, part->holder.home, &command, holder_pushed, part);
 }
 
 static void retry_later(struct transaction *tx) {
     uint64_t jitter = random_u64(tx->txns->params.random) % tx->pause_ms;
     timer_start(tx->txns->params.timers, &tx->timer, now_of(tx) + tx->pause_ms + jitter);
-    tx->pause_ms = MIN(2 * tx->pause_ms, LOOK_AGAIN_MAX_MS);
+    tx->pause_ms = MIN(2 * tx->pause_ms, RETRY_PAUSE_MAX_MS);
 }
 
 static void transaction_fire(struct timer *timer) {
@@ -178,7 +178,7 @@ static void transaction_fire(struct timer *timer) {
         return;
     }
     if (tx->again) {
-        begin(tx);
+        begin_attempt(tx);
         return;
     }
     for (uint32_t i = 0; i < tx->count; i++) {
@@ -196,6 +196,7 @@ static void part_blocked(struct transaction_part *part, const struct command_res
     if (tx->blocked_ms == 0) {
         tx->blocked_ms = now;
     }
+
     part->state = PART_BLOCKED;
     if (txn_intent_decode(result->response, &part->holder) != 0) {
         refuse(tx, which, ERR_PROTOCOL);
@@ -212,7 +213,8 @@ static void part_blocked(struct transaction_part *part, const struct command_res
 
 /* ---- preparing and deciding -------------------------------------------------------------------------------------- */
 
-static void on_response(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+static void part_responded(void *ctx, int status, const struct raft_config *config,
+                           const struct command_result *result) {
     struct transaction_part *part = ctx;
     struct transaction *tx = part->transaction;
     uint32_t which = (uint32_t)(part - tx->parts);
@@ -252,7 +254,7 @@ static void take_number(struct transaction_part *part) {
     }
 }
 
-static void send_request(struct transaction_part *part) {
+static void send_prepare(struct transaction_part *part) {
     struct transaction *tx = part->transaction;
     CHECK(tx->state == TRANSACTION_PREPARING);
     take_number(part);
@@ -264,7 +266,7 @@ static void send_request(struct transaction_part *part) {
         .u.txn = {.intent = {.id = tx->id, .part = part->at, .home = tx->parts[0].at.position, .age_ms = tx->age_ms},
                   .command = {part->command.bytes, part->command.size}}};
     part->state = PART_SENT;
-    request_group(tx, part->at.position, &command, on_response, part);
+    request_group(tx, part->at.position, &command, part_responded, part);
 }
 
 /* Only the parts that write are listed as waiting for the decision. For a read-only part, commit and abort are the
@@ -294,21 +296,22 @@ static void decide(struct transaction *tx) {
                                     .u.txn = {.intent = {.id = tx->id, .home = part->at.position, .age_ms = tx->age_ms},
                                               .command = {part->command.bytes, part->command.size},
                                               .waiting = {list.bytes, list.size}}};
-    request_group(tx, part->at.position, &command, on_response, part);
+    request_group(tx, part->at.position, &command, part_responded, part);
     buf_release(&list);
 }
 
 /* ---- resolving --------------------------------------------------------------------------------------------------- */
 
 static void finish_attempt(struct transaction *tx) {
-    struct groups *g = tx->txns->params.groups;
+    struct groups *groups = tx->txns->params.groups;
     CHECK(tx->waiting == 0);
     for (uint32_t i = 0; i < tx->count; i++) {
         if (tx->parts[i].client != 0) {
-            groups_sequence_done(g, tx->parts[i].seq);
+            groups_sequence_done(groups, tx->parts[i].seq);
             tx->parts[i].client = 0;
         }
     }
+
     if (tx->again && now_of(tx) < tx->deadline_ms) {
         retry_later(tx);
         return;
@@ -331,13 +334,14 @@ static void decision_forgotten(void *ctx, int status, const struct raft_config *
 }
 
 static void parts_resolved(struct transaction *tx) {
-    bool waited = false;
+    bool has_waiting_parts = false;
     for (uint32_t i = 1; i < tx->count; i++) {
         if (tx->parts[i].changes) {
-            waited = true;
+            has_waiting_parts = true;
         }
     }
-    if (!tx->commits || !waited || tx->unsure) {
+    /* The decision is deleted here only if it lists parts, and all of them are known to be resolved. */
+    if (!tx->commits || !has_waiting_parts || tx->unsure) {
         finish_attempt(tx);
         return;
     }
@@ -365,13 +369,14 @@ static void part_resolved(void *ctx, int status, const struct raft_config *confi
     }
 }
 
-static void end(struct transaction *tx) {
+static void resolve_parts(struct transaction *tx) {
     CHECK(tx->state != TRANSACTION_ENDING && tx->waiting == 0);
     tx->state = TRANSACTION_ENDING;
     timer_stop(tx->txns->params.timers, &tx->timer);
     if (!tx->commits && !tx->again) {
         report(tx);
     }
+
     for (uint32_t i = 1; i < tx->count; i++) {
         const struct transaction_part *part = &tx->parts[i];
         const struct command command = {.kind = COMMAND_TXN_RESOLVE,
@@ -410,7 +415,7 @@ static void decision_withdrawn(void *ctx, int status, const struct raft_config *
     if (tx->commits) {
         tx->status = ERR_UNAVAILABLE;
     }
-    end(tx);
+    resolve_parts(tx);
 }
 
 /* Abandons a deciding command that was blocked. A duplicate of it could still be applied, so the coordinator pushes its
@@ -427,7 +432,7 @@ static void fail(struct transaction *tx) {
     } else if (tx->state == TRANSACTION_DECIDING && tx->parts[0].state != PART_REFUSED) {
         withdraw(tx);
     } else {
-        end(tx);
+        resolve_parts(tx);
     }
 }
 
@@ -440,7 +445,7 @@ static void advance(struct transaction *tx) {
 
     for (uint32_t i = 1; i < tx->count && !tx->status; i++) {
         if (tx->parts[i].state == PART_NEW) {
-            send_request(&tx->parts[i]);
+            send_prepare(&tx->parts[i]);
         }
         if (tx->parts[i].state == PART_READY) {
             ready++;
@@ -449,18 +454,19 @@ static void advance(struct transaction *tx) {
     if (tx->status || ready + 1 < tx->count) {
         return;
     }
+
     if (tx->parts[0].state == PART_NEW) {
         decide(tx);
     } else if (tx->parts[0].state == PART_READY) {
         tx->commits = true;
         tx->txns->params.metrics->txns_decided++;
-        end(tx);
+        resolve_parts(tx);
     }
 }
 
 /* ---- starting, and public functions ------------------------------------------------------------------------------ */
 
-static void begin(struct transaction *tx) {
+static void begin_attempt(struct transaction *tx) {
     CHECK(tx->waiting == 0 && tx->parts[0].client == 0); /* Each attempt has a new id. */
     tx->state = TRANSACTION_PREPARING;
     tx->again = tx->commits = tx->unsure = false;
@@ -484,7 +490,10 @@ static bool take_part(struct transaction *tx, uint32_t number, const struct comm
     buf_init(&part->response, COMMAND_BYTES_MAX);
     command_encode(command, &part->command);
     tx->txns->held += part->command.size;
-    return txn_part_of(command, &part->at.position, &part->changes) && part->command.error == 0;
+    if (!txn_part_of(command, &part->at.position, &part->changes)) {
+        return false;
+    }
+    return part->command.error == 0;
 }
 
 static void refusal_fire(struct timer *timer) {
@@ -510,7 +519,7 @@ int txns_commit(struct txns *txns, const struct command *commands, uint32_t coun
     tx->ctx = ctx;
     tx->age_ms = clock_wall_ms(txns->params.clock);
     tx->deadline_ms = now_of(tx) + TXNS_TIMEOUT_MS;
-    tx->pause_ms = LOOK_AGAIN_MS;
+    tx->pause_ms = RETRY_PAUSE_MS;
     tx->timer.fire = transaction_fire;
     TAILQ_INSERT_TAIL(&txns->transactions, tx, link);
     for (uint32_t i = 0; i < count; i++) {
@@ -518,6 +527,7 @@ int txns_commit(struct txns *txns, const struct command *commands, uint32_t coun
             refuse(tx, i, tx->parts[i].command.error == ERR_NOMEM ? ERR_NOMEM : ERR_TOO_LARGE);
         }
     }
+
     if (txns->held > HELD_MAX) {
         refuse(tx, 0, ERR_BUSY);
     }
@@ -525,7 +535,7 @@ int txns_commit(struct txns *txns, const struct command *commands, uint32_t coun
         tx->timer.fire = refusal_fire;
         timer_start(txns->params.timers, &tx->timer, now_of(tx));
     } else {
-        begin(tx);
+        begin_attempt(tx);
     }
     return 0;
 }

@@ -1,3 +1,4 @@
+/* The rights of remote clients: their schemas, and the rules by which prefixes cover names. */
 #include "node/wire/access.h"
 
 #include <stdio.h>
@@ -42,10 +43,10 @@ static const struct field node_fields[] = {F_FIXED(struct access_node, id), F_ST
 const struct schema access_node_schema = {SCHEMA(struct access_node, node_fields)};
 
 struct access_prologue access_prologue_of(const uint8_t swarm[SWARM_ID_SIZE]) {
-    struct access_prologue p;
-    memcpy(p.bytes, ACCESS_PROTOCOL, sizeof(ACCESS_PROTOCOL) - 1);
-    memcpy(p.bytes + sizeof(ACCESS_PROTOCOL) - 1, swarm, SWARM_ID_SIZE);
-    return p;
+    struct access_prologue prologue;
+    memcpy(prologue.bytes, ACCESS_PROTOCOL, sizeof(ACCESS_PROTOCOL) - 1);
+    memcpy(prologue.bytes + sizeof(ACCESS_PROTOCOL) - 1, swarm, SWARM_ID_SIZE);
+    return prologue;
 }
 
 int access_read_hello(const struct session *session, struct access_hello *out) {
@@ -172,12 +173,23 @@ bool access_covers_all(const struct access_rights *rights, const char *start, si
     return !access_prefix_is_name(prefix) || (size > prefix.size && start[prefix.size] == '/');
 }
 
-bool access_covers(const struct access_rights *rights, const char *name, size_t size) {
-    for (struct access_prefix at = {0}; is_pool_or_recipe(name, size) && access_next_prefix(rights, &at);) {
-        if (begins_with(at.bytes, at.size, name, size) &&
-            (at.size == size || (at.size == size + 1 && at.bytes[size] == ACCESS_NAME_END))) {
+/* Whether a prefix is this very name, with or without the mark that ends a name. */
+static bool lists_exact_name(const struct access_rights *rights, const char *name, size_t size) {
+    for (struct access_prefix at = {0}; access_next_prefix(rights, &at);) {
+        if (!begins_with(at.bytes, at.size, name, size)) {
+            continue;
+        }
+        const bool ends_with_mark = at.size == size + 1 && at.bytes[size] == ACCESS_NAME_END;
+        if (at.size == size || ends_with_mark) {
             return true;
         }
+    }
+    return false;
+}
+
+bool access_covers(const struct access_rights *rights, const char *name, size_t size) {
+    if (is_pool_or_recipe(name, size) && lists_exact_name(rights, name, size)) {
+        return true;
     }
     return access_covers_all(rights, name, size);
 }
@@ -194,12 +206,15 @@ static bool prefix_valid(const char *prefix, size_t size) {
     size_t bucket_size = strspn(prefix, LOWER_AND_DIGITS ".-");
     for (size_t i = 0; i < size; i++) {
         uint8_t byte = (uint8_t)prefix[i];
-        if (byte < ' ' || byte == 0x7f || (byte == 0xc2 && (uint8_t)prefix[i + 1] < 0xa0)) {
+        const bool is_ascii_control = byte < ' ' || byte == 0x7f;
+        const bool is_c1_control = byte == 0xc2 && (uint8_t)prefix[i + 1] < 0xa0;
+        if (is_ascii_control || is_c1_control) {
             return false;
         }
     }
-    return bucket_size > 0 && bucket_size <= BUCKET_MAX && prefix[bucket_size] == '/' && !strchr(".-", prefix[0]) &&
-           cbor_is_text((const uint8_t *)prefix, size);
+    const bool is_bucket_valid =
+        bucket_size > 0 && bucket_size <= BUCKET_MAX && prefix[bucket_size] == '/' && !strchr(".-", prefix[0]);
+    return is_bucket_valid && cbor_is_text((const uint8_t *)prefix, size);
 }
 
 static int append_line(struct access_rights *rights, struct access_prefix line) {
@@ -232,6 +247,7 @@ int access_add_prefix(struct access_rights *rights, const char *prefix, size_t s
     if (start + size > ACCESS_PREFIX_MAX) {
         return ERR_TOO_LARGE;
     }
+
     memcpy(text, DEFAULT_BUCKET, start);
     memcpy(text + start, prefix, size);
     text[start + size] = '\0';
@@ -242,6 +258,8 @@ int access_add_prefix(struct access_rights *rights, const char *prefix, size_t s
     if (find_prefix(rights, added.bytes, added.size, &(struct access_prefix){0})) {
         return 0;
     }
+
+    /* Insert the prefix in order, and drop the longer ones that it covers. */
     struct access_rights merged = {.access = rights->access};
     bool placed = false;
     for (struct access_prefix at = {0}; access_next_prefix(rights, &at);) {
@@ -253,6 +271,7 @@ int access_add_prefix(struct access_rights *rights, const char *prefix, size_t s
             TRY(append_line(&merged, at));
         }
     }
+
     if (!placed) {
         TRY(append_line(&merged, added));
     }
@@ -314,11 +333,13 @@ static bool rebuild(const struct access_rights *from, const struct access_rights
     return true;
 }
 
+/* Rights are valid if adding their prefixes one by one gives the same text. */
 bool access_rights_valid(const struct access_rights *rights) {
     struct access_rights rebuilt = {0}, writer, rebuilt_writer = {0};
     if (!rebuild(rights, rights, &rebuilt)) {
         return false;
     }
+
     if (access_has_write_prefixes(rights)) {
         access_for_changes(rights, &writer);
         if (rights->access != ACCESS_READ || writer.access != ACCESS_WRITE) {
@@ -339,12 +360,12 @@ bool access_rights_valid(const struct access_rights *rights) {
 
 void access_txn_ids_prefix(const struct access_rights *rights, char out[ACCESS_TXN_IDS_SIZE]) {
     char hex[HEX_SIZE(TXN_IDS_DIGEST_SIZE)];
-    struct digest d;
+    struct digest digest;
     if (rights->prefixes[0] == '\0') {
         (void)snprintf(out, ACCESS_TXN_IDS_SIZE, ACCESS_TXN_IDS);
         return;
     }
-    digest_of(rights->prefixes, strlen(rights->prefixes), &d);
-    hex_encode(d.bytes, TXN_IDS_DIGEST_SIZE, hex);
+    digest_of(rights->prefixes, strlen(rights->prefixes), &digest);
+    hex_encode(digest.bytes, TXN_IDS_DIGEST_SIZE, hex);
     (void)snprintf(out, ACCESS_TXN_IDS_SIZE, ACCESS_TXN_IDS "%s/", hex);
 }

@@ -1,3 +1,4 @@
+/* A file's attributes: their schemas, and the rules of object lock. */
 #include "node/wire/attributes.h"
 
 static const struct field fields[] = {F_UINT(struct attributes, mode), F_UINT(struct attributes, changed_ns),

@@ -1,7 +1,8 @@
+/* The schemas of a bucket's settings, storage policy and record. */
 #include "node/wire/bucket.h"
 
 #define DAY_MS ((uint64_t)24 * 3600 * 1000)
-#define YEAR_MS (DAY_MS * 1461 / 4)
+#define YEAR_MS (DAY_MS * 1461 / 4) /* 365.25 days */
 
 static const struct field fields[] = {
     F_UINT(struct bucket_settings, changed_ms), F_RANGE(struct bucket_settings, versions, 0, BUCKET_VERSIONS_MAX),
@@ -16,11 +17,12 @@ static const struct field storage_fields[] = {F_UINT(struct storage_policy, chan
 const struct schema storage_policy_schema = {SCHEMA(struct storage_policy, storage_fields)};
 
 bool bucket_record_valid(const struct bucket_record *r) {
-    int periods = (r->default_days > 0) + (r->default_years > 0);
+    const bool has_days = r->default_days > 0;
+    const bool has_years = r->default_years > 0;
     if (r->default_retention == RETENTION_NONE) {
-        return periods == 0;
+        return !has_days && !has_years;
     }
-    return periods == 1 && r->object_lock;
+    return has_days != has_years && r->object_lock;
 }
 
 uint64_t bucket_retention_ms(const struct bucket_record *r) {

@@ -1,3 +1,4 @@
+/* The one table of the operations that each kind of bucket allows. */
 #include "node/wire/bucket_kind.h"
 
 #include <string.h>

@@ -1,3 +1,5 @@
+/* Splits a client connection into messages. The content of a DATA frame is delivered as it arrives, without buffering.
+ */
 #include "node/wire/client_reader.h"
 
 #include <string.h>
@@ -7,6 +9,8 @@
 
 #define PREFIX_SIZE 4
 #define DATA_HEAD_MAX 7
+#define DATA_HEAD_FIXED 3 /* the array's head, the kind, and the first byte of the string's head */
+#define CBOR_ARRAY_OF_TWO 0x82
 
 struct delivery {
     client_sink *sink;
@@ -23,24 +27,24 @@ void client_reader_release(struct client_reader *r) {
 }
 
 static int deliver_frame(void *ctx, const uint8_t *frame, size_t size) {
-    const struct delivery *d = ctx;
-    struct client_message m;
-    int rc = client_decode(frame, size, &m, NULL);
+    const struct delivery *delivery = ctx;
+    struct client_message message;
+    int rc = client_decode(frame, size, &message, NULL);
     if (rc != 0 && client_frame_is_newer(frame, size)) {
-        return d->sink(d->ctx, &(const struct client_message){.kind = CLIENT_NOTHING});
+        return delivery->sink(delivery->ctx, &(const struct client_message){.kind = CLIENT_NOTHING});
     }
     if (rc != 0) {
         return rc;
     }
-    return d->sink(d->ctx, &m);
+    return delivery->sink(delivery->ctx, &message);
 }
 
 static int deliver_data(const struct delivery *delivery, const uint8_t *bytes, size_t size) {
-    const struct client_message m = {.kind = CLIENT_DATA, .u.data = {.bytes = bytes, .size = size}};
+    const struct client_message message = {.kind = CLIENT_DATA, .u.data = {.bytes = bytes, .size = size}};
     if (size == 0) {
         return 0;
     }
-    return delivery->sink(delivery->ctx, &m);
+    return delivery->sink(delivery->ctx, &message);
 }
 
 /*
@@ -53,14 +57,14 @@ static size_t data_head(size_t frame_size, uint8_t out[DATA_HEAD_MAX]) {
         size_t width, least, most;
     } forms[] = {{0x58, 1, 24, UINT8_MAX}, {0x59, 2, UINT8_MAX + 1, UINT16_MAX}, {0x5a, 4, UINT16_MAX + 1, UINT32_MAX}};
     for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
-        size_t head_size = 3 + forms[i].width;
+        size_t head_size = DATA_HEAD_FIXED + forms[i].width;
         if (frame_size >= head_size + forms[i].least && frame_size <= head_size + forms[i].most) {
             uint8_t size[4];
             put_u32(size, (uint32_t)(frame_size - head_size));
-            out[0] = 0x82;
+            out[0] = CBOR_ARRAY_OF_TWO;
             out[1] = CLIENT_DATA;
             out[2] = forms[i].first;
-            memcpy(out + 3, size + sizeof(size) - forms[i].width, forms[i].width);
+            memcpy(out + DATA_HEAD_FIXED, size + sizeof(size) - forms[i].width, forms[i].width);
             return head_size;
         }
     }
@@ -74,6 +78,7 @@ static int begin_data(struct client_reader *r, const struct delivery *delivery) 
     if (partial->size < PREFIX_SIZE + DATA_HEAD_MAX) {
         return 0;
     }
+
     size_t frame_size = get_u32(partial->bytes);
     size_t head_size = data_head(frame_size, head);
     if (head_size == 0 || memcmp(partial->bytes + PREFIX_SIZE, head, head_size) != 0) {
@@ -85,18 +90,19 @@ static int begin_data(struct client_reader *r, const struct delivery *delivery) 
     if (frame_size - head_size > CLIENT_DATA_MAX) {
         return ERR_PROTOCOL;
     }
-    size_t here = partial->size - PREFIX_SIZE - head_size;
-    r->left = frame_size - head_size - here;
-    int rc = deliver_data(delivery, partial->bytes + PREFIX_SIZE + head_size, here);
+
+    size_t buffered = partial->size - PREFIX_SIZE - head_size;
+    r->left = frame_size - head_size - buffered;
+    int rc = deliver_data(delivery, partial->bytes + PREFIX_SIZE + head_size, buffered);
     frame_reader_release(&r->frames);
     return rc;
 }
 
 int client_reader_add(struct client_reader *r, const uint8_t *bytes, size_t size, client_sink *sink, void *ctx) {
-    struct delivery d = {sink, ctx};
-    size_t more = MIN(size, r->left);
-    r->left -= more;
-    TRY(deliver_data(&d, bytes, more));
-    TRY(frame_read(&r->frames, bytes + more, size - more, deliver_frame, &d));
-    return begin_data(r, &d);
+    struct delivery delivery = {sink, ctx};
+    size_t streamed = MIN(size, r->left);
+    r->left -= streamed;
+    TRY(deliver_data(&delivery, bytes, streamed));
+    TRY(frame_read(&r->frames, bytes + streamed, size - streamed, deliver_frame, &delivery));
+    return begin_data(r, &delivery);
 }

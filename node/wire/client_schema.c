@@ -484,7 +484,7 @@ bool client_request_is_keyed(const struct client_message *m) {
     return client_kind_is_keyed(m->kind) || (m->kind == CLIENT_COPY && !m->u.copy.moves);
 }
 
-static size_t begin(const struct client_message *m, bool plain, struct buf *out) {
+static size_t begin_message(const struct client_message *m, bool plain, struct buf *out) {
     const struct schema *s = client_schema(m->kind);
     size_t mark = frame_begin(out);
     unsigned omitted = s->later;
@@ -499,7 +499,8 @@ static size_t begin(const struct client_message *m, bool plain, struct buf *out)
 
 void client_encode(const struct client_message *m, struct buf *out) {
     CHECK(!client_schema(m->kind)->rows);
-    frame_end(out, begin(m, false, out));
+    size_t mark = begin_message(m, false, out);
+    frame_end(out, mark);
 }
 
 void client_encode_data_head(size_t size, struct buf *out) {
@@ -514,7 +515,7 @@ void client_encode_data_head(size_t size, struct buf *out) {
 }
 
 void client_encode_rows(const struct client_message *m, const void *rows, uint32_t count, struct buf *out) {
-    size_t mark = begin(m, false, out);
+    size_t mark = begin_message(m, false, out);
     schema_put_rows(client_schema(m->kind), rows, count, out);
     frame_end(out, mark);
 }
@@ -525,7 +526,7 @@ void client_encode_plain(const struct client_message *m, const void *rows, uint3
     if (m->kind == CLIENT_RESULT && m->u.result.status < ERR_DENIED) {
         older.u.result.status = ERR_REFUSED;
     }
-    size_t mark = begin(&older, true, out);
+    size_t mark = begin_message(&older, true, out);
     if (row) {
         cbor_put_array(out, count);
     }
@@ -540,6 +541,7 @@ int client_decode(const uint8_t *frame, size_t size, struct client_message *out,
     struct cbor_reader r;
     struct client_message m = {0};
     struct rows_reader rows;
+
     cbor_reader_init(&r, frame, size);
     uint64_t items = cbor_get_array(&r, CLIENT_FIELDS_MAX);
     m.kind = (enum client_kind)cbor_get_uint(&r, CLIENT_KINDS - 1);

@@ -1,3 +1,4 @@
+/* Parses cron schedules, and computes their ticks in a time zone. */
 #include "node/wire/cron.h"
 
 #include <stdio.h>
@@ -13,10 +14,13 @@
 #define OFFSET_MAX_S (26 * HOUR_S)  /* RFC 8536 §3.2 */
 #define EVERY_MAX_S (366 * DAY_S)
 #define BLANKS " \t\r\n"
-#define FIELD_COUNT 5
+#define SUNDAY_LAST 7 /* Sunday is both 0 and 7 */
+#define NAME_LETTERS_MIN 3
 #define BIT(n) (UINT64_C(1) << (n))
 
 /* ---- parsing ----------------------------------------------------------------------------------------------------- */
+
+enum { MINUTES, HOURS, DAYS, MONTHS, WEEKDAYS, FIELD_COUNT };
 
 struct cron_field {
     const char *name;
@@ -39,9 +43,11 @@ static const struct {
                  {"@annually", "0 0 1 1 *"}};
 
 static bool skip(const char **at, char c) {
-    const bool found = **at == c;
-    *at += found;
-    return found;
+    if (**at != c) {
+        return false;
+    }
+    (*at)++;
+    return true;
 }
 
 static bool read_number(const char **at, int64_t most, int64_t *ret_number) {
@@ -59,7 +65,7 @@ static bool read_value(const char **at, const struct cron_field *field, int64_t 
         return read_number(at, field->most, ret_value) && *ret_value >= field->least;
     }
     *ret_value = field->least;
-    for (const char *word = field->words; size >= 3 && *word != '\0'; word += strcspn(word, " ") + 1) {
+    for (const char *word = field->words; size >= NAME_LETTERS_MIN && *word != '\0'; word += strcspn(word, " ") + 1) {
         if (strncmp(word, *at, size) == 0) {
             *at += size;
             return true;
@@ -76,20 +82,21 @@ static bool read_range(const char **at, const struct cron_field *field, uint64_t
         if (!read_value(at, field, &first)) {
             return false;
         }
-        if (!skip(at, '-')) {
-            if (**at != '/') {
-                last = first;
+        if (skip(at, '-')) {
+            if (!read_value(at, field, &last)) {
+                return false;
             }
-        } else if (!read_value(at, field, &last)) {
-            return false;
+        } else if (**at != '/') {
+            last = first;
         }
     }
-    if (field == &FIELDS[4] && last == 0 && first > 0) {
-        last = 7; /* "fri-sun" */
+    if (field == &FIELDS[WEEKDAYS] && last == 0 && first > 0) {
+        last = SUNDAY_LAST; /* "fri-sun" */
     }
     if (first < 0 || first > last) {
         return false;
     }
+
     if (skip(at, '/')) {
         if (!read_number(at, field->most + 1, &step) || step == 0) {
             return false;
@@ -113,11 +120,16 @@ static bool read_field(const char *text, size_t size, const struct cron_field *f
 
 static bool has_a_day(const struct cron *c) {
     static const int longest[] = {0, 31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    bool found = c->either_day;
-    for (int month = 1; month <= 12; month++) {
-        found |= (c->months & BIT(month)) && (c->days & (BIT(longest[month] + 1) - 1));
+    if (c->either_day) {
+        return true;
     }
-    return found;
+    for (int month = 1; month <= 12; month++) {
+        const uint64_t its_days = BIT(longest[month] + 1) - 1;
+        if ((c->months & BIT(month)) && (c->days & its_days)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool parse_fields(const char *text, struct cron *c, char error[CRON_ERROR_MAX]) {
@@ -129,6 +141,7 @@ static bool parse_fields(const char *text, struct cron *c, char error[CRON_ERROR
         at += strcspn(at, BLANKS);
         at += strspn(at, BLANKS);
     }
+
     if (count != FIELD_COUNT) {
         (void)snprintf(error, CRON_ERROR_MAX,
                        "a schedule has 5 fields (minute, hour, day of month, month, day of week), not %zu; "
@@ -136,6 +149,7 @@ static bool parse_fields(const char *text, struct cron *c, char error[CRON_ERROR
                        count);
         return false;
     }
+
     for (size_t i = 0; i < FIELD_COUNT; i++) {
         const size_t size = strcspn(starts[i], BLANKS);
         if (!read_field(starts[i], size, &FIELDS[i], bits[i])) {
@@ -146,9 +160,10 @@ static bool parse_fields(const char *text, struct cron *c, char error[CRON_ERROR
             return false;
         }
     }
-    c->weekdays = (c->weekdays | c->weekdays >> 7) & (BIT(7) - 1);
-    c->follows_clock = *starts[0] == '*' || *starts[1] == '*';
-    c->either_day = *starts[2] != '*' && *starts[4] != '*';
+
+    c->weekdays = (c->weekdays | c->weekdays >> SUNDAY_LAST) & (BIT(SUNDAY_LAST) - 1);
+    c->follows_clock = *starts[MINUTES] == '*' || *starts[HOURS] == '*';
+    c->either_day = *starts[DAYS] != '*' && *starts[WEEKDAYS] != '*';
     if (!has_a_day(c)) {
         (void)snprintf(error, CRON_ERROR_MAX, "the schedule never fires, because its months have no such day");
         return false;
@@ -213,12 +228,26 @@ static bool parse_zone(const char *at, struct cron *c) {
         return false;
     }
     while (c->period_count <= CRON_CHANGES_MAX && skip(&at, ' ')) {
-        struct cron_period *p = &c->periods[c->period_count++];
-        if (!read_period(&at, p[-1].start_s, p)) {
+        struct cron_period *period = &c->periods[c->period_count++];
+        if (!read_period(&at, period[-1].start_s, period)) {
             return false;
         }
     }
     return *at == '\0';
+}
+
+static void trim_and_lower(const char *text, char out[CRON_TEXT_MAX + 1]) {
+    size_t size = 0;
+    for (text += strspn(text, BLANKS); text[size] != '\0'; size++) {
+        out[size] = text[size];
+        if (text[size] >= 'A' && text[size] <= 'Z') {
+            out[size] = (char)(text[size] - 'A' + 'a');
+        }
+    }
+    while (size > 0 && strchr(BLANKS, out[size - 1])) {
+        size--;
+    }
+    out[size] = '\0';
 }
 
 bool cron_parse(const char *text, const char *zone_rules, struct cron *out, char error[CRON_ERROR_MAX]) {
@@ -233,23 +262,15 @@ bool cron_parse(const char *text, const char *zone_rules, struct cron *out, char
         (void)snprintf(error, CRON_ERROR_MAX, "a schedule has at most %d bytes", CRON_TEXT_MAX);
         return false;
     }
-    size_t size = 0;
-    for (text += strspn(text, BLANKS); text[size] != '\0'; size++) {
-        lower[size] = text[size];
-        if (text[size] >= 'A' && text[size] <= 'Z') {
-            lower[size] = (char)(text[size] - 'A' + 'a');
-        }
-    }
-    while (size > 0 && strchr(BLANKS, lower[size - 1])) {
-        size--;
-    }
-    lower[size] = '\0';
+
+    trim_and_lower(text, lower);
     if (lower[0] != '@') {
         return parse_fields(lower, out, error);
     }
     if (strncmp(lower, "@every", strlen("@every")) == 0) {
         return parse_every(lower + strlen("@every"), out, error);
     }
+
     for (size_t i = 0; i < sizeof(NICKNAMES) / sizeof(NICKNAMES[0]); i++) {
         if (strcmp(lower, NICKNAMES[i].name) == 0) {
             return parse_fields(NICKNAMES[i].fields, out, error);
@@ -309,20 +330,21 @@ uint64_t cron_next(const struct cron *c, uint64_t after_ms) {
     if (c->every_ms != 0) {
         return after_ms - after_ms % c->every_ms + c->every_ms;
     }
+
     const int64_t from_s = (int64_t)(after_ms / 1000) + 1;
     for (size_t i = 0; i < c->period_count; i++) {
-        const struct cron_period *p = &c->periods[i];
-        const int64_t end_s = (i + 1 < c->period_count ? p[1].start_s : END_S) + p->offset_s;
+        const struct cron_period *period = &c->periods[i];
+        const int64_t end_s = (i + 1 < c->period_count ? period[1].start_s : END_S) + period->offset_s;
         /* A fixed time continues at the local time where the previous period ended. That includes a skipped hour and
          * excludes a repeated one. */
-        const struct cron_period *continued = c->follows_clock || i == 0 ? p : p - 1;
-        int64_t local_s = p->start_s + continued->offset_s;
-        if (from_s > p->start_s) {
-            local_s = MAX(local_s, from_s + p->offset_s);
+        const struct cron_period *continued = c->follows_clock || i == 0 ? period : period - 1;
+        int64_t local_s = period->start_s + continued->offset_s;
+        if (from_s > period->start_s) {
+            local_s = MAX(local_s, from_s + period->offset_s);
         }
         local_s = first_match(c, local_s, end_s);
         if (local_s < end_s) {
-            const uint64_t tick_ms = (uint64_t)MAX(local_s - p->offset_s, p->start_s) * 1000;
+            const uint64_t tick_ms = (uint64_t)MAX(local_s - period->offset_s, period->start_s) * 1000;
             CHECK(tick_ms > after_ms);
             return tick_ms;
         }
@@ -332,12 +354,14 @@ uint64_t cron_next(const struct cron *c, uint64_t after_ms) {
 
 /* Bisects, so that the cost does not depend on the number of missed ticks. */
 uint64_t cron_due(const struct cron *c, uint64_t last_ms, uint64_t now_ms) {
-    uint64_t tick_ms = cron_next(c, last_ms), bound_ms = now_ms;
+    uint64_t tick_ms = cron_next(c, last_ms);
+    uint64_t bound_ms = now_ms;
     if (tick_ms > now_ms || tick_ms == CRON_NEVER) {
         return 0;
     }
     while (tick_ms < bound_ms) { /* the latest tick is from tick_ms to bound_ms */
-        const uint64_t middle_ms = tick_ms + (bound_ms - tick_ms) / 2, next_ms = cron_next(c, middle_ms);
+        const uint64_t middle_ms = tick_ms + (bound_ms - tick_ms) / 2;
+        const uint64_t next_ms = cron_next(c, middle_ms);
         if (next_ms <= bound_ms && next_ms != CRON_NEVER) {
             tick_ms = next_ms;
         } else {

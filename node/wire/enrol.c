@@ -1,3 +1,4 @@
+/* The schemas of the messages between nodes that share a swarm secret. */
 #include "node/wire/enrol.h"
 
 static const struct field request_fields[] = {F_RANGE(struct enrol_request, step, 0, ENROL_COMMIT),

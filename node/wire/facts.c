@@ -1,3 +1,4 @@
+/* Facts: the bounded list of findings that a status response carries. */
 #include "node/wire/facts.h"
 
 #include <stdlib.h>
@@ -31,7 +32,9 @@ void facts_note_omissions(struct facts *list, uint32_t rows) {
     if (list->dropped == 0 && rows == 0) {
         return;
     }
-    if (list->count > 0 && (list->dropped > 0 || list->count == FACTS_MAX)) {
+    /* A full list gives up its last fact for the note. */
+    const bool is_full = list->dropped > 0 || list->count == FACTS_MAX;
+    if (list->count > 0 && is_full) {
         list->count--;
         list->dropped++;
     }
@@ -65,10 +68,10 @@ const struct fact *facts_find(const struct facts *list, enum fact_kind kind, uin
 struct fact facts_sum(const struct facts *list, enum fact_kind kind) {
     struct fact sum = {.kind = kind};
     for (uint32_t i = 0; i < list->count; i++) {
-        const struct fact *f = &list->items[i];
-        if (f->kind == kind) {
-            sum.value += f->value;
-            sum.other += f->other;
+        const struct fact *fact = &list->items[i];
+        if (fact->kind == kind) {
+            sum.value += fact->value;
+            sum.other += fact->other;
         }
     }
     return sum;
@@ -80,6 +83,7 @@ void fact_set_text(struct fact *fact, const char *text) {
     memset(fact->text, 0, sizeof(fact->text));
     if (size >= sizeof(fact->text)) {
         size = sizeof(fact->text) - sizeof(ellipsis);
+        /* Do not cut within a UTF-8 character. */
         while (size > 0 && ((uint8_t)text[size] & 0xc0) == 0x80) {
             size--;
         }

@@ -1,3 +1,4 @@
+/* The schemas of a bucket's change feed. */
 #include "node/wire/feed.h"
 
 #include <string.h>

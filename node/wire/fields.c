@@ -1,3 +1,4 @@
+/* Codecs for the fields that several messages share, and CBOR heads that are written after their content. */
 #include "node/wire/fields.h"
 
 #include <limits.h>
@@ -9,6 +10,7 @@
 
 #define CONFIG_BYTES_MAX 1024 /* RAFT_REPLICAS_MAX rows of at most 17 bytes, plus a margin */
 #define HEAD_MAX 9
+#define MAJOR_MASK 0xe0
 
 /* RFC 8949 §3.1: the top three bits of the initial byte. */
 enum major { MAJOR_BYTES = 0x40, MAJOR_ARRAY = 0x80 };
@@ -57,12 +59,12 @@ bool field_are_nodes(const uint32_t *nodes, uint32_t count) {
 }
 
 static void put_config(const void *member, struct buf *b) {
-    const struct raft_config *c = member;
-    CHECK(c->count > 0);
-    CHECK(c->count <= RAFT_REPLICAS_MAX);
-    cbor_put_uint(b, c->index);
+    const struct raft_config *config = member;
+    CHECK(config->count > 0);
+    CHECK(config->count <= RAFT_REPLICAS_MAX);
+    cbor_put_uint(b, config->index);
     size_t at = b->size;
-    raft_config_encode(c, b);
+    raft_config_encode(config, b);
     CHECK(b->size - at <= CONFIG_BYTES_MAX);
     field_wrap_bytes(b, at);
 }
@@ -75,7 +77,8 @@ static void get_config(struct cbor_reader *r, void *member) {
     if (r->error) {
         return;
     }
-    cbor_require(r, raft_config_decode(bytes, size, index, out) == 0 && out->count > 0);
+    int rc = raft_config_decode(bytes, size, index, out);
+    cbor_require(r, rc == 0 && out->count > 0);
 }
 
 const struct field_codec field_config = {"u64 and bytes", 2, put_config, get_config};
@@ -90,7 +93,7 @@ static void put_head(struct buf *b, enum major major, uint64_t argument) {
     size_t at = b->size;
     cbor_put_uint(b, argument);
     if (!b->error) {
-        CHECK((b->bytes[at] & 0xe0) == 0);
+        CHECK((b->bytes[at] & MAJOR_MASK) == 0);
         b->bytes[at] |= (uint8_t)major;
     }
 }
@@ -99,6 +102,7 @@ void field_put_bytes_head(struct buf *b, size_t size) {
     put_head(b, MAJOR_BYTES, size);
 }
 
+/* Appends the head, and then moves it in front of the content that begins at `at`. */
 static void wrap(struct buf *b, size_t at, enum major major, uint64_t argument) {
     size_t end = b->size;
     CHECK(at <= end);

@@ -1,3 +1,4 @@
+/* The digest of a whole file: writers compute it from the chunks' digests, and readers from the content. */
 #include "node/wire/file_digest.h"
 
 #include <stdlib.h>
@@ -7,7 +8,7 @@
 #include "crypto/minmax.h"
 #include "node/base/buf.h"
 
-#define REFS_LEAST 16 /* a power of two */
+#define REFS_MIN 16 /* a power of two */
 #define TAG_INLINE "shoal file"
 #define TAG_CHUNKS "shoal chunks"
 #define TAG_SECTIONS "shoal sections"
@@ -23,7 +24,7 @@ static void add_length(struct digest_state *s, uint64_t length) {
 }
 
 /* Starts the hash that digest_of_parts() computes for two parts: the tag, and `size` bytes that follow. */
-static void begin(struct digest_state *s, const char *tag, size_t tag_size, uint64_t size) {
+static void begin_tagged(struct digest_state *s, const char *tag, size_t tag_size, uint64_t size) {
     digest_begin(s);
     add_length(s, tag_size);
     digest_add(s, tag, tag_size);
@@ -31,11 +32,11 @@ static void begin(struct digest_state *s, const char *tag, size_t tag_size, uint
 }
 
 static void begin_inline(struct digest_state *s, uint64_t size) {
-    begin(s, TAG_INLINE, sizeof(TAG_INLINE) - 1, size);
+    begin_tagged(s, TAG_INLINE, sizeof(TAG_INLINE) - 1, size);
 }
 
 static void begin_chunks(struct digest_state *s, uint64_t count) {
-    begin(s, TAG_CHUNKS, sizeof(TAG_CHUNKS) - 1, count * ENTRY_SIZE);
+    begin_tagged(s, TAG_CHUNKS, sizeof(TAG_CHUNKS) - 1, count * ENTRY_SIZE);
 }
 
 static void add_entry(struct digest_state *s, const struct digest *digest, uint32_t size) {
@@ -66,7 +67,7 @@ void file_digest_chunks(const struct chunk_ref *chunks, uint32_t count, struct d
 void file_digest_composed(const struct chunk_ref *chunks, uint32_t count, struct digest *out) {
     struct digest_state s;
     CHECK(chunks && count > 0);
-    begin(&s, TAG_PARTS, sizeof(TAG_PARTS) - 1, count * (uint64_t)(DIGEST_SIZE + 8));
+    begin_tagged(&s, TAG_PARTS, sizeof(TAG_PARTS) - 1, count * (uint64_t)(DIGEST_SIZE + 8));
     for (uint32_t i = 0; i < count; i++) {
         digest_add(&s, chunks[i].digest.bytes, sizeof(chunks[i].digest.bytes));
         add_length(&s, chunks[i].size);
@@ -82,7 +83,7 @@ static void add_section(struct digest *before, bool more, const struct digest *s
         *before = *section;
         return;
     }
-    begin(&s, TAG_SECTIONS, sizeof(TAG_SECTIONS) - 1, sizeof(both));
+    begin_tagged(&s, TAG_SECTIONS, sizeof(TAG_SECTIONS) - 1, sizeof(both));
     digest_add(&s, both, sizeof(both));
     digest_end(&s, before);
 }
@@ -90,11 +91,11 @@ static void add_section(struct digest *before, bool more, const struct digest *s
 /* ---- for writers ---- */
 
 int chunk_refs_grow(struct chunk_ref **refs, uint32_t count) {
-    bool full = count == 0 || (count >= REFS_LEAST && (count & (count - 1)) == 0); /* the capacity doubles */
+    bool full = count == 0 || (count >= REFS_MIN && (count & (count - 1)) == 0); /* the capacity doubles */
     if (!full) {
         return 0;
     }
-    const size_t capacity = MAX(2 * (size_t)count, REFS_LEAST);
+    const size_t capacity = MAX(2 * (size_t)count, REFS_MIN);
     struct chunk_ref *grown = realloc(*refs, capacity * sizeof(**refs));
     if (!grown) {
         return ERR_NOMEM;
@@ -131,7 +132,7 @@ void file_sections_release(struct file_sections *s) {
 
 /* ---- for readers ---- */
 
-static bool chunked(const struct file_digester *d) {
+static bool is_chunked(const struct file_digester *d) {
     return d->size > INLINE_MAX;
 }
 
@@ -144,7 +145,7 @@ static uint64_t part_size(const struct file_digester *d, uint64_t most) {
 void file_digester_init(struct file_digester *d, uint64_t size) {
     d->size = size;
     d->at = 0;
-    if (!chunked(d)) {
+    if (!is_chunked(d)) {
         begin_inline(&d->section, size);
     }
 }
@@ -167,7 +168,8 @@ static void end_chunk(struct file_digester *d, const struct digest *chunk, uint6
 
 /* The bytes must not cross a chunk boundary. */
 static void add_of_chunk(struct file_digester *d, const uint8_t *bytes, size_t size) {
-    const uint64_t whole = part_size(d, CHUNK_PLAIN_MAX), within = d->at % CHUNK_PLAIN_MAX;
+    const uint64_t whole = part_size(d, CHUNK_PLAIN_MAX);
+    const uint64_t within = d->at % CHUNK_PLAIN_MAX;
     struct digest digest;
     if (within == 0) {
         uint8_t header[CHUNK_HEADER_SIZE];
@@ -185,7 +187,7 @@ static void add_of_chunk(struct file_digester *d, const uint8_t *bytes, size_t s
 
 void file_digester_add(struct file_digester *d, const uint8_t *bytes, size_t size) {
     CHECK(size <= d->size - d->at);
-    if (!chunked(d)) {
+    if (!is_chunked(d)) {
         digest_add(&d->section, bytes, size);
         d->at += size;
         return;
@@ -201,7 +203,7 @@ void file_digester_add(struct file_digester *d, const uint8_t *bytes, size_t siz
 
 void file_digester_add_chunk(struct file_digester *d, const struct chunk_ref *chunk, const uint8_t *content) {
     CHECK(chunk->size > 0 && chunk->size <= d->size - d->at);
-    if (chunked(d) && d->at % CHUNK_PLAIN_MAX == 0 && chunk->size == part_size(d, CHUNK_PLAIN_MAX)) {
+    if (is_chunked(d) && d->at % CHUNK_PLAIN_MAX == 0 && chunk->size == part_size(d, CHUNK_PLAIN_MAX)) {
         d->at += chunk->size;
         end_chunk(d, &chunk->digest, chunk->size);
     } else {
@@ -210,7 +212,7 @@ void file_digester_add_chunk(struct file_digester *d, const struct chunk_ref *ch
 }
 
 bool file_digester_matches(struct file_digester *d, const struct digest *expected) {
-    if (!chunked(d)) {
+    if (!is_chunked(d)) {
         digest_end(&d->section, &d->before);
     }
     return d->at == d->size && digest_equal(&d->before, expected);

@@ -1,3 +1,4 @@
+/* Verifies a file that was composed of parts. Its chunk lists prove the boundaries at which the content is hashed. */
 #include "node/wire/file_layout.h"
 
 #include <stdlib.h>
@@ -36,7 +37,7 @@ void file_layout_free(struct file_layout *l) {
 
 /* Returns whether the list is the one that `parent` refers to. */
 static bool read_list(struct cbor_reader *path, const struct chunk_ref *parent, bool is_row, struct layout_list *out) {
-    struct cbor_reader r;
+    struct cbor_reader reader;
     struct digest digest;
     uint64_t left = parent->size;
     size_t size = 0;
@@ -44,17 +45,22 @@ static bool read_list(struct cbor_reader *path, const struct chunk_ref *parent, 
     if (path->error || size < CHUNK_HEADER_SIZE) {
         return false;
     }
-    cbor_reader_init(&r, stored + CHUNK_HEADER_SIZE, size - CHUNK_HEADER_SIZE);
-    out->count = (uint32_t)cbor_get_array(&r, LIST_ENTRIES_MAX);
-    for (uint32_t i = 0; i < out->count && !r.error; i++) {
-        cbor_expect_array(&r, 2);
-        cbor_get_fixed(&r, out->refs[i].digest.bytes, DIGEST_SIZE);
-        out->refs[i].size = cbor_get_uint(&r, left);
+
+    cbor_reader_init(&reader, stored + CHUNK_HEADER_SIZE, size - CHUNK_HEADER_SIZE);
+    out->count = (uint32_t)cbor_get_array(&reader, LIST_ENTRIES_MAX);
+    for (uint32_t i = 0; i < out->count && !reader.error; i++) {
+        cbor_expect_array(&reader, 2);
+        cbor_get_fixed(&reader, out->refs[i].digest.bytes, DIGEST_SIZE);
+        out->refs[i].size = cbor_get_uint(&reader, left);
         left -= out->refs[i].size;
     }
-    if (cbor_finish(&r) != 0 || out->count == 0 || left != 0) {
+    if (cbor_finish(&reader) != 0) {
         return false;
     }
+    if (out->count == 0 || left != 0) {
+        return false;
+    }
+
     if (is_row) {
         file_digest_composed(out->refs, out->count, &digest);
     } else {
@@ -81,12 +87,12 @@ static int take_chunks(struct file_layout *l, const struct layout_list *list, ui
 /* Descends along the path to the first chunk that is not known yet. `list` is scratch space. */
 static int follow_path(struct file_layout *l, const uint8_t *path, size_t size, struct layout_list *list) {
     struct chunk_ref parent = {.digest = l->digest, .size = l->size};
-    struct cbor_reader r;
+    struct cbor_reader reader;
     uint64_t start = 0;
-    cbor_reader_init(&r, path, size);
-    const uint64_t count = cbor_get_array(&r, PATH_LISTS_MAX);
+    cbor_reader_init(&reader, path, size);
+    const uint64_t count = cbor_get_array(&reader, PATH_LISTS_MAX);
     for (uint64_t level = 0; level < count; level++) {
-        if (!read_list(&r, &parent, level == 0, list)) {
+        if (!read_list(&reader, &parent, level == 0, list)) {
             return ERR_CORRUPT;
         }
         uint32_t i = 0;
@@ -95,7 +101,10 @@ static int follow_path(struct file_layout *l, const uint8_t *path, size_t size, 
         }
         parent = list->refs[i];
         if (parent.size <= CHUNK_PLAIN_MAX) {
-            if (start != l->known || level + 1 != count || cbor_finish(&r) != 0) {
+            if (start != l->known || level + 1 != count) {
+                return ERR_CORRUPT;
+            }
+            if (cbor_finish(&reader) != 0) {
                 return ERR_CORRUPT;
             }
             return take_chunks(l, list, i);

@@ -1,3 +1,4 @@
+/* Length-prefixed frames. A frame that arrives whole is delivered in place, and any other is gathered in a buffer. */
 #include "node/wire/frame.h"
 
 #include <stdlib.h>
@@ -70,17 +71,22 @@ uint8_t *frame_reader_place(const struct frame_reader *r, size_t size) {
 struct blob *frame_reader_keep(struct frame_reader *r, const uint8_t *bytes, size_t size) {
     uint8_t *memory;
     CHECK(size > 0);
-    if (r && r->partial.size > 0 && size >= r->partial.capacity - r->partial.capacity / 8) {
-        size_t at = (size_t)(bytes - r->partial.bytes), gathered;
+    /* Take over the reader's buffer instead of copying, if that wastes at most an eighth of it. */
+    const bool fills_buffer = r && r->partial.size > 0 && size >= r->partial.capacity - r->partial.capacity / 8;
+    if (fills_buffer) {
+        size_t at = (size_t)(bytes - r->partial.bytes);
+        size_t gathered;
         buf_detach(&r->partial, &memory, &gathered);
         CHECK(at < gathered && size <= gathered - at);
         return blob_take_part(memory, memory + at, size);
     }
+
     memory = malloc(size);
     if (!memory) {
         return NULL;
     }
-    return blob_take(memcpy(memory, bytes, size), size);
+    memcpy(memory, bytes, size);
+    return blob_take(memory, size);
 }
 
 /* Appends input up to the end of the partial frame, and delivers the frame if it is complete. */
@@ -98,6 +104,7 @@ static int partial_feed(struct frame_reader *r, const uint8_t *bytes, size_t siz
     if (r->partial.error) {
         return r->partial.error;
     }
+
     *ret_used = take;
     TRY(partial_missing(r, &missing));
     if (missing > 0) {

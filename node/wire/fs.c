@@ -1,3 +1,4 @@
+/* The schemas of file system requests and rows, and the names and ids that are derived from a tree's bucket. */
 #include "node/wire/fs.h"
 
 #include <string.h>
@@ -7,6 +8,8 @@
 
 #define BLOCKS_KEY "(blocks)" /* It determines the partition of every tree, so it cannot change. */
 #define F_DATA(owner, member, most) F_BYTES(owner, member.bytes, member.size, most)
+#define REFERENCE_TAG "shoal fs reference"
+#define LEASES_TAG "shoal fs leases"
 
 static const struct field inode_fields[] = {F_UINT(struct fs_inode, number),
                                             F_UINT(struct fs_inode, mode),
@@ -82,8 +85,9 @@ static const struct field chunk_fields[] = {F_RANGE(struct fs_chunk, size, 0, FS
 static const struct schema chunk_schema = {SCHEMA(struct fs_chunk, chunk_fields), .later = 2};
 
 static bool block_valid(const void *value) {
-    const struct fs_block *b = value;
-    return b->valid <= b->chunk.size && (b->valid > 0) == (b->chunk.size > 0) && fs_patches_valid(b->patches);
+    const struct fs_block *block = value;
+    return block->valid <= block->chunk.size && (block->valid > 0) == (block->chunk.size > 0) &&
+           fs_patches_valid(block->patches);
 }
 
 static const struct field block_fields[] = {
@@ -92,8 +96,8 @@ static const struct field block_fields[] = {
 const struct schema fs_block_schema = {SCHEMA(struct fs_block, block_fields), .valid = block_valid};
 
 static bool extent_valid(const void *value) {
-    const struct fs_extent *e = value;
-    return (e->patches.size > 0) != (e->chunk.size > 0) && fs_patches_valid(e->patches);
+    const struct fs_extent *extent = value;
+    return (extent->patches.size > 0) != (extent->chunk.size > 0) && fs_patches_valid(extent->patches);
 }
 
 static const struct field extent_fields[] = {F_RANGE(struct fs_extent, index, 0, FS_SIZE_MAX / FS_BLOCK - 1),
@@ -131,8 +135,14 @@ void fs_set_apply(const struct fs_set *set, struct fs_inode *inode) {
 }
 
 bool fs_name_valid(struct space_bytes name) {
-    return name.size > 0 && name.size <= FS_NAME_MAX && !memchr(name.bytes, 0, name.size) &&
-           !memchr(name.bytes, '/', name.size) && (name.size > 2 || memcmp(name.bytes, "..", name.size) != 0);
+    if (name.size == 0 || name.size > FS_NAME_MAX) {
+        return false;
+    }
+    if (memchr(name.bytes, 0, name.size) || memchr(name.bytes, '/', name.size)) {
+        return false;
+    }
+    const bool is_dot_or_dot_dot = name.size <= 2 && memcmp(name.bytes, "..", name.size) == 0;
+    return !is_dot_or_dot_dot;
 }
 
 int fs_name_of(const char *bucket, size_t size, struct name *out) {
@@ -147,14 +157,14 @@ bool fs_is_name_of_blocks(const struct name *n) {
 
 void fs_reference_id(const struct name *n, const struct fs_chunk *chunk, uint8_t out[16]) {
     const struct digest_part parts[] = {
-        {"shoal fs reference", 18}, {chunk->nonce, sizeof(chunk->nonce)}, {n->bucket, n->bucket_size}};
-    struct digest d;
-    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &d);
-    memcpy(out, d.bytes, 16);
+        {REFERENCE_TAG, sizeof(REFERENCE_TAG) - 1}, {chunk->nonce, sizeof(chunk->nonce)}, {n->bucket, n->bucket_size}};
+    struct digest digest;
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
+    memcpy(out, digest.bytes, 16);
 }
 
 void fs_lease_space(const struct name *n, struct digest *out) {
-    const struct digest_part parts[] = {{"shoal fs leases", 15}, {n->bucket, n->bucket_size}};
+    const struct digest_part parts[] = {{LEASES_TAG, sizeof(LEASES_TAG) - 1}, {n->bucket, n->bucket_size}};
     digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), out);
     put_u64(out->bytes, name_position(n));
 }

@@ -1,3 +1,4 @@
+/* The patches of a block: ascending byte ranges that do not touch, each stored as its offset, size and bytes. */
 #include "node/wire/fs_patches.h"
 
 #include <string.h>
@@ -9,18 +10,25 @@
 #define VALID_PATCHES_MAX (2 * FS_PATCHES_MAX)
 
 bool fs_patches_valid(struct space_bytes patches) {
-    uint64_t least = 0;
+    uint64_t offset_min = 0;
     for (size_t at = 0, count = 0; at < patches.size; count++) {
-        if (patches.size - at <= FS_PATCH_HEAD || count == VALID_PATCHES_MAX) {
+        if (patches.size - at <= FS_PATCH_HEAD) {
             return false;
         }
-        const uint64_t offset = get_u32(patches.bytes + at), size = get_u32(patches.bytes + at + 4);
+        if (count == VALID_PATCHES_MAX) {
+            return false;
+        }
+        const uint64_t offset = get_u32(patches.bytes + at);
+        const uint64_t size = get_u32(patches.bytes + at + 4);
         at += FS_PATCH_HEAD;
-        if (offset < least || size == 0 || offset + size > FS_BLOCK || size > patches.size - at) {
+        if (offset < offset_min || size == 0 || offset + size > FS_BLOCK) {
+            return false;
+        }
+        if (size > patches.size - at) {
             return false;
         }
         at += size;
-        least = offset + size + 1;
+        offset_min = offset + size + 1;
     }
     return true;
 }
@@ -37,7 +45,7 @@ bool fs_patches_next(struct space_bytes *rest, struct fs_patch *out) {
 
 uint32_t fs_patches_count(struct space_bytes patches) {
     uint32_t count = 0;
-    for (struct fs_patch p; fs_patches_next(&patches, &p);) {
+    for (struct fs_patch patch; fs_patches_next(&patches, &patch);) {
         count++;
     }
     return count;
@@ -45,18 +53,18 @@ uint32_t fs_patches_count(struct space_bytes patches) {
 
 uint32_t fs_patches_end(struct space_bytes patches) {
     uint32_t end = 0;
-    for (struct fs_patch p; fs_patches_next(&patches, &p);) {
-        end = p.offset + p.size;
+    for (struct fs_patch patch; fs_patches_next(&patches, &patch);) {
+        end = patch.offset + patch.size;
     }
     return end;
 }
 
 void fs_patches_read(struct space_bytes patches, uint32_t offset, uint32_t size, uint8_t *out) {
-    for (struct fs_patch p; fs_patches_next(&patches, &p) && p.offset < offset + size;) {
-        const uint32_t from = MAX(p.offset, offset);
-        const uint32_t to = MIN(p.offset + p.size, offset + size);
+    for (struct fs_patch patch; fs_patches_next(&patches, &patch) && patch.offset < offset + size;) {
+        const uint32_t from = MAX(patch.offset, offset);
+        const uint32_t to = MIN(patch.offset + patch.size, offset + size);
         if (from < to) {
-            memcpy(out + (from - offset), p.bytes + (from - p.offset), to - from);
+            memcpy(out + (from - offset), patch.bytes + (from - patch.offset), to - from);
         }
     }
 }
@@ -73,17 +81,19 @@ void fs_patches_write(struct buf *b, uint32_t offset, const uint8_t *bytes, uint
     uint32_t first = offset, end = offset + size;
     size_t head = 0, tail = 0; /* where the merged patch begins, and where the bytes begin that follow the new ones */
     CHECK(size > 0 && offset < FS_BLOCK && size <= FS_BLOCK - offset);
-    for (struct fs_patch p; fs_patches_next(&rest, &p) && p.offset <= offset + size;) {
+    for (struct fs_patch patch; fs_patches_next(&rest, &patch) && patch.offset <= offset + size;) {
         tail = b->size - rest.size;
-        if (p.offset + p.size < offset) {
+        if (patch.offset + patch.size < offset) {
             head = tail;
             continue;
         }
-        first = MIN(p.offset, first);
-        end = MAX(p.offset + p.size, end);
+        first = MIN(patch.offset, first);
+        end = MAX(patch.offset + patch.size, end);
         tail -= end - (offset + size);
     }
-    const size_t at = head + FS_PATCH_HEAD + (offset - first), tail_size = b->size - tail;
+
+    const size_t at = head + FS_PATCH_HEAD + (offset - first);
+    const size_t tail_size = b->size - tail;
     if (at + size > tail) {
         (void)buf_extend(b, at + size - tail);
     }
@@ -99,17 +109,17 @@ void fs_patches_write(struct buf *b, uint32_t offset, const uint8_t *bytes, uint
 }
 
 void fs_patches_merge(struct buf *b, struct space_bytes later) {
-    for (struct fs_patch p; fs_patches_next(&later, &p);) {
-        fs_patches_write(b, p.offset, p.bytes, p.size);
+    for (struct fs_patch patch; fs_patches_next(&later, &patch);) {
+        fs_patches_write(b, patch.offset, patch.bytes, patch.size);
     }
 }
 
 void fs_patches_cut(struct buf *b, uint32_t end) {
     struct space_bytes rest = fs_bytes_of(b);
     size_t size = 0;
-    for (struct fs_patch p; fs_patches_next(&rest, &p) && p.offset < end;) {
-        const uint32_t kept = MIN(p.size, end - p.offset);
-        put_head(b->bytes + size, p.offset, kept);
+    for (struct fs_patch patch; fs_patches_next(&rest, &patch) && patch.offset < end;) {
+        const uint32_t kept = MIN(patch.size, end - patch.offset);
+        put_head(b->bytes + size, patch.offset, kept);
         size += FS_PATCH_HEAD + kept;
     }
     b->size = size;

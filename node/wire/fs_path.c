@@ -1,3 +1,4 @@
+/* The schemas of the requests that reach a file system tree by key, and of the objects that they return. */
 #include "node/wire/fs_path.h"
 
 #define F_DATA(owner, member, most) F_BYTES(owner, member.bytes, member.size, most)

@@ -1,3 +1,4 @@
+/* The records of jobs, tasks and agents: their keys, schemas, validation and signatures. */
 #include "node/wire/job_record.h"
 
 #include <inttypes.h>
@@ -47,14 +48,14 @@ const char *jobs_string_at(struct space_bytes list, uint64_t index) {
 
 uint32_t jobs_string_count(struct space_bytes list) {
     uint32_t count = 0;
-    for (const char *s = NULL; (s = jobs_string_next(list, s)) != NULL;) {
+    for (const char *s = jobs_string_next(list, NULL); s; s = jobs_string_next(list, s)) {
         count++;
     }
     return count;
 }
 
 bool jobs_strings_contain(struct space_bytes list, const char *text) {
-    for (const char *s = NULL; (s = jobs_string_next(list, s)) != NULL;) {
+    for (const char *s = jobs_string_next(list, NULL); s; s = jobs_string_next(list, s)) {
         if (strcmp(s, text) == 0) {
             return true;
         }
@@ -170,9 +171,9 @@ static bool is_name_or_empty(const char *name) {
 }
 
 static bool task_is_valid(const void *record) {
-    const struct jobs_task_record *r = record;
-    return is_name_or_empty(r->agent) && is_name_or_empty(r->previous) && is_name_or_empty(r->preferred) &&
-           r->exit_status >= -1 && r->exit_status <= UINT8_MAX;
+    const struct jobs_task_record *task = record;
+    return is_name_or_empty(task->agent) && is_name_or_empty(task->previous) && is_name_or_empty(task->preferred) &&
+           task->exit_status >= -1 && task->exit_status <= UINT8_MAX;
 }
 
 #define T struct jobs_task_record
@@ -210,8 +211,8 @@ const struct schema jobs_refusal_schema = {SCHEMA(T, refusal_fields)};
 #undef T
 
 static bool agent_is_valid(const void *record) {
-    const struct jobs_agent_record *r = record;
-    return is_list(r->labels) && is_list(r->features) && r->keys.size % IDENTITY_PUBLIC_SIZE == 0;
+    const struct jobs_agent_record *agent = record;
+    return is_list(agent->labels) && is_list(agent->features) && agent->keys.size % IDENTITY_PUBLIC_SIZE == 0;
 }
 
 #define T struct jobs_agent_record
@@ -246,31 +247,35 @@ int jobs_record_decode(const struct schema *schema, struct space_bytes bytes, vo
 
 /* ---- specifications --------------------------------------------------------------------------------------------- */
 
-static const char *kind_refusal(const struct jobs_spec *s) {
-    if (s->kind != JOBS_BATCH && (s->has_items || s->targets.size > 0 || s->attached || s->expires_ms != 0)) {
+static const char *kind_refusal(const struct jobs_spec *spec) {
+    const bool has_batch_options = spec->has_items || spec->targets.size > 0 || spec->attached || spec->expires_ms != 0;
+    if (spec->kind != JOBS_BATCH && has_batch_options) {
         return "only a batch can have items or a lifetime, be attached, or run on all agents";
     }
-    if (s->kind != JOBS_SERVICE && s->exclusive) {
+    if (spec->kind != JOBS_SERVICE && spec->exclusive) {
         return "only a service can be exclusive";
     }
-    if (jobs_string_count(s->schedule) != (s->kind == JOBS_PERIODIC ? SCHEDULE_STRINGS : 0)) {
+
+    const uint32_t schedule_strings = spec->kind == JOBS_PERIODIC ? SCHEDULE_STRINGS : 0;
+    if (jobs_string_count(spec->schedule) != schedule_strings) {
         return "a periodic job needs a schedule, and no other job can have one";
     }
-    if (s->kind == JOBS_SERVICE && (s->count > JOBS_INSTANCES_MAX || s->outputs.size > 0)) {
+    if (spec->kind == JOBS_SERVICE && (spec->count > JOBS_INSTANCES_MAX || spec->outputs.size > 0)) {
         return "a service has at most 1000 instances, and no outputs";
     }
-    if (s->kind == JOBS_BATCH && (s->count > JOBS_TASKS_MAX || s->expires_ms == 0)) {
+    if (spec->kind == JOBS_BATCH && (spec->count > JOBS_TASKS_MAX || spec->expires_ms == 0)) {
         return "a batch has at most 1000000 tasks, and needs an expiry";
     }
-    if (s->targets.size > 0 && (s->has_items || s->movable || jobs_string_count(s->targets) != s->count)) {
+    if (spec->targets.size > 0 &&
+        (spec->has_items || spec->movable || jobs_string_count(spec->targets) != spec->count)) {
         return "a job that runs on all agents has no items, and is not movable";
     }
     return NULL;
 }
 
-const char *jobs_spec_refusal(const struct jobs_spec *s) {
-    const struct space_bytes lists[] = {s->command, s->environment, s->settings, s->needs,   s->selector,
-                                        s->inputs,  s->outputs,     s->targets,  s->schedule};
+const char *jobs_spec_refusal(const struct jobs_spec *spec) {
+    const struct space_bytes lists[] = {spec->command, spec->environment, spec->settings, spec->needs,   spec->selector,
+                                        spec->inputs,  spec->outputs,     spec->targets,  spec->schedule};
     size_t size = 0;
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         if (!is_list(lists[i])) {
@@ -278,25 +283,28 @@ const char *jobs_spec_refusal(const struct jobs_spec *s) {
         }
         size += lists[i].size;
     }
-    if (!jobs_name_is_valid(s->pool) || !jobs_name_is_valid(s->name)) {
+
+    if (!jobs_name_is_valid(spec->pool) || !jobs_name_is_valid(spec->name)) {
         return JOBS_NAME_RULE;
     }
-    if (s->kind >= JOBS_KINDS || s->command.size <= 1) {
+    if (spec->kind >= JOBS_KINDS || spec->command.size <= 1) {
         return "the kind is unknown, or the command is empty";
     }
+
     if (size > JOBS_SPEC_MAX) {
         return "the command, the environment and the other lists have more than 24 KiB; use an input file";
     }
-    if (jobs_string_count(s->inputs) > JOBS_FILES_MAX || jobs_string_count(s->outputs) > JOBS_FILES_MAX) {
+    if (jobs_string_count(spec->inputs) > JOBS_FILES_MAX || jobs_string_count(spec->outputs) > JOBS_FILES_MAX) {
         return "a task has at most 64 inputs and 64 outputs";
     }
-    if (s->reserves.memory_bytes > JOBS_MEMORY_MAX || s->grace_ms > JOBS_DURATION_MAX_MS) {
+    if (spec->reserves.memory_bytes > JOBS_MEMORY_MAX || spec->grace_ms > JOBS_DURATION_MAX_MS) {
         return "the reserved memory is above 4 PiB, or the grace period is above a year";
     }
-    if (s->list_size > JOBS_LIST_MAX || s->list.size != (s->list_size > JOBS_INLINE_LIST_MAX ? 0 : s->list_size)) {
+    const uint64_t inline_size = spec->list_size > JOBS_INLINE_LIST_MAX ? 0 : spec->list_size;
+    if (spec->list_size > JOBS_LIST_MAX || spec->list.size != inline_size) {
         return "the task list has more than 256 MiB; split the batch";
     }
-    return kind_refusal(s);
+    return kind_refusal(spec);
 }
 
 static bool are_equal(struct space_bytes a, struct space_bytes b) {
@@ -305,19 +313,22 @@ static bool are_equal(struct space_bytes a, struct space_bytes b) {
 
 bool jobs_is_same_job(const struct jobs_signed *a, const struct jobs_signed *b) {
     const struct jobs_spec *x = &a->spec, *y = &b->spec;
-    return memcmp(a->key, b->key, sizeof(a->key)) == 0 && x->id == y->id && x->kind == y->kind &&
-           are_equal(x->command, y->command) && are_equal(x->environment, y->environment) &&
-           are_equal(x->settings, y->settings) && are_equal(x->needs, y->needs) &&
-           are_equal(x->selector, y->selector) && are_equal(x->inputs, y->inputs) &&
-           are_equal(x->outputs, y->outputs) && are_equal(x->schedule, y->schedule) &&
-           x->reserves.cpu_milli == y->reserves.cpu_milli && x->reserves.memory_bytes == y->reserves.memory_bytes &&
-           x->grace_ms == y->grace_ms && x->tries == y->tries && x->count == y->count && x->movable == y->movable &&
-           x->exclusive == y->exclusive && digest_equal(&x->list_digest, &y->list_digest);
+    const bool same_identity = memcmp(a->key, b->key, sizeof(a->key)) == 0 && x->id == y->id && x->kind == y->kind;
+    const bool same_lists = are_equal(x->command, y->command) && are_equal(x->environment, y->environment) &&
+                            are_equal(x->settings, y->settings) && are_equal(x->needs, y->needs) &&
+                            are_equal(x->selector, y->selector) && are_equal(x->inputs, y->inputs) &&
+                            are_equal(x->outputs, y->outputs) && are_equal(x->schedule, y->schedule);
+    const bool same_reserves =
+        x->reserves.cpu_milli == y->reserves.cpu_milli && x->reserves.memory_bytes == y->reserves.memory_bytes;
+    const bool same_options = x->grace_ms == y->grace_ms && x->tries == y->tries && x->count == y->count &&
+                              x->movable == y->movable && x->exclusive == y->exclusive;
+    return same_identity && same_lists && same_reserves && same_options &&
+           digest_equal(&x->list_digest, &y->list_digest);
 }
 
 const char *jobs_setting(const struct jobs_spec *spec, const char *name, const char *previous) {
     const size_t size = strlen(name);
-    for (const char *s = previous; (s = jobs_string_next(spec->settings, s)) != NULL;) {
+    for (const char *s = jobs_string_next(spec->settings, previous); s; s = jobs_string_next(spec->settings, s)) {
         if (strncmp(s, name, size) == 0 && s[size] == '=') {
             return s + size + 1;
         }
@@ -331,23 +342,23 @@ bool jobs_parse_schedule(const struct jobs_spec *periodic, struct cron *out, cha
 
 static void spec_message(struct space_bytes body, uint8_t out[JOBS_SIGNED_SIZE]) {
     static const char purpose[PURPOSE_SIZE] = "shoal job 1";
-    struct digest d;
-    digest_of(body.bytes, body.size, &d);
+    struct digest digest;
+    digest_of(body.bytes, body.size, &digest);
     memcpy(out, purpose, PURPOSE_SIZE);
-    memcpy(out + PURPOSE_SIZE, d.bytes, DIGEST_SIZE);
+    memcpy(out + PURPOSE_SIZE, digest.bytes, DIGEST_SIZE);
 }
 
 void jobs_input_message(const char *files, uint64_t sequence, struct space_bytes segment,
                         uint8_t out[JOBS_SIGNED_SIZE]) {
     static const char purpose[PURPOSE_SIZE] = "shoal stdin 1";
     uint8_t number[8];
-    struct digest d;
+    struct digest digest;
     put_u64(number, sequence);
     const struct digest_part parts[] = {
         {files, strlen(files)}, {number, sizeof(number)}, {segment.bytes, segment.size}};
-    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &d);
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
     memcpy(out, purpose, PURPOSE_SIZE);
-    memcpy(out + PURPOSE_SIZE, d.bytes, DIGEST_SIZE);
+    memcpy(out + PURPOSE_SIZE, digest.bytes, DIGEST_SIZE);
 }
 
 void jobs_spec_sign(const struct jobs_spec *spec, const struct identity *signer, struct buf *out) {

@@ -1,3 +1,4 @@
+/* Signed requests that concern an existing job. The signature covers the job's own signature and a revision. */
 #include "node/wire/job_request.h"
 
 #include <string.h>
@@ -15,10 +16,10 @@ struct jobs_request_message {
 
 /* The kind of the job determines `restarts`. */
 static struct jobs_request_message message_of(const struct jobs_request_record *r) {
-    struct jobs_request_message m = {.purpose = "shoal request 1"};
-    memcpy(m.job, r->job, sizeof(m.job));
-    put_u64(m.revision, r->revision);
-    return m;
+    struct jobs_request_message message = {.purpose = "shoal request 1"};
+    memcpy(message.job, r->job, sizeof(message.job));
+    put_u64(message.revision, r->revision);
+    return message;
 }
 
 void jobs_request_sign(struct jobs_request_record *r, const struct jobs_signed *job, uint64_t revision,
@@ -26,11 +27,11 @@ void jobs_request_sign(struct jobs_request_record *r, const struct jobs_signed *
     memcpy(r->job, job->signature, sizeof(r->job));
     r->revision = revision;
     memcpy(r->key, signer->public_key, sizeof(r->key));
-    const struct jobs_request_message m = message_of(r);
-    identity_sign(signer, (const uint8_t *)&m, sizeof(m), r->signature);
+    const struct jobs_request_message message = message_of(r);
+    identity_sign(signer, (const uint8_t *)&message, sizeof(message), r->signature);
 }
 
 bool jobs_request_is_signed(const struct jobs_request_record *r) {
-    const struct jobs_request_message m = message_of(r);
-    return r->revision != 0 && identity_verify(r->key, (const uint8_t *)&m, sizeof(m), r->signature);
+    const struct jobs_request_message message = message_of(r);
+    return r->revision != 0 && identity_verify(r->key, (const uint8_t *)&message, sizeof(message), r->signature);
 }

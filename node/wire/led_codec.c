@@ -11,7 +11,8 @@
 #define LED_FIELDS 4
 
 static void list_begin(struct led_batch *b, struct buf *out, enum peer_kind kind, uint32_t first) {
-    *b = (struct led_batch){.out = out, .mark = frame_begin(out), .next = first};
+    const size_t mark = frame_begin(out);
+    *b = (struct led_batch){.out = out, .mark = mark, .next = first};
     cbor_put_array(out, LED_FIELDS);
     cbor_put_uint(out, kind);
     cbor_put_uint(out, first);
@@ -65,6 +66,7 @@ static int list_open(const uint8_t *frame, size_t size, enum peer_kind kind, str
     cbor_require(&r, count % 2 == 0);
     rows.offset = r.offset;
     rows.left = (uint32_t)(count / 2);
+
     uint32_t next = rows.first;
     for (uint32_t i = 0; i < rows.left && !r.error; i++) {
         uint32_t group = 0;
@@ -72,6 +74,7 @@ static int list_open(const uint8_t *frame, size_t size, enum peer_kind kind, str
         get_row(&r, next, &group, &term);
         next = group + 1;
     }
+
     rows.last = field_get_u32(&r);
     cbor_require(&r, rows.last >= rows.first && (rows.left == 0 || rows.last >= next - 1));
     TRY(cbor_finish(&r));

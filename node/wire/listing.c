@@ -1,3 +1,4 @@
+/* The prefix and delimiter of a listing, and the bounds from which it continues. */
 #include "node/wire/listing.h"
 
 #include <string.h>
@@ -47,6 +48,7 @@ void key_bound_after(const struct key_filter *f, struct key_bytes key, struct ke
         out->size = folder;
         out->bytes[folder - 1] = (char)((uint8_t)key.bytes[folder - 1] + 1);
     } else if (key.size > 0) {
+        /* Keys have no NUL, so this is the least key that follows. */
         out->bytes[out->size++] = 1;
     }
 }

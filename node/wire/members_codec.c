@@ -16,18 +16,18 @@ struct span {
 
 /* The rows that changed after `since` and not after `until`. */
 static struct span measure(const struct members *table, uint64_t since, uint64_t until) {
-    struct span s = {.oldest = until};
+    struct span span = {.oldest = until};
     size_t count = members_count(table);
     CHECK(count <= MEMBERS_MAX);
     for (size_t i = 0; i < count; i++) {
         const struct member *row = members_at(table, i);
         if (row->changed > since && row->changed <= until) {
-            s.oldest = MIN(row->changed, s.oldest);
-            s.rows++;
-            s.bytes += ROW_BYTES_MAX + strlen(row->addr) + strlen(row->zone) + strlen(row->name) + strlen(row->host);
+            span.oldest = MIN(row->changed, span.oldest);
+            span.rows++;
+            span.bytes += ROW_BYTES_MAX + strlen(row->addr) + strlen(row->zone) + strlen(row->name) + strlen(row->host);
         }
     }
-    return s;
+    return span;
 }
 
 /*
@@ -36,32 +36,32 @@ static struct span measure(const struct members *table, uint64_t since, uint64_t
  */
 static struct span choose_span(const struct members *table, uint64_t since, uint64_t *ret_until) {
     uint64_t until = members_epoch(table);
-    struct span s = measure(table, since, until);
-    while (s.bytes > DELTA_BYTES_MAX && s.oldest < until) {
-        until = s.oldest + (until - s.oldest) / 2;
-        s = measure(table, since, until);
+    struct span span = measure(table, since, until);
+    while (span.bytes > DELTA_BYTES_MAX && span.oldest < until) {
+        until = span.oldest + (until - span.oldest) / 2;
+        span = measure(table, since, until);
     }
     CHECK(until <= members_epoch(table));
     *ret_until = until;
-    return s;
+    return span;
 }
 
 void members_delta_encode(const struct members *m, uint32_t bits, uint32_t replicas, uint64_t since, struct buf *out) {
     struct members_delta delta = {.bits = bits, .replicas = replicas};
-    struct span s = choose_span(m, since, &delta.epoch);
+    struct span span = choose_span(m, since, &delta.epoch);
     uint64_t until = delta.epoch;
     cbor_put_array(out, schema_items(&members_delta_schema));
     schema_put(&members_delta_schema, &delta, out);
-    cbor_put_array(out, s.rows);
-    size_t put = 0;
+    cbor_put_array(out, span.rows);
+    size_t encoded = 0;
     for (size_t i = 0; i < members_count(m); i++) {
         const struct member *row = members_at(m, i);
         if (row->changed > since && row->changed <= until) {
             member_row_encode(row, out);
-            put++;
+            encoded++;
         }
     }
-    CHECK(put == s.rows);
+    CHECK(encoded == span.rows);
 }
 
 int members_delta_open(const uint8_t *bytes, size_t size, struct members_delta *out, struct rows_reader *ret_rows) {
@@ -72,9 +72,10 @@ int members_delta_open(const uint8_t *bytes, size_t size, struct members_delta *
     cbor_expect_array(&r, schema_items(&members_delta_schema));
     schema_get(&members_delta_schema, &r, &delta);
     schema_get_rows(&members_delta_schema, &r, &rows);
-    if (!r.error) {
-        *out = delta;
-        *ret_rows = rows;
+    if (r.error) {
+        return r.error;
     }
-    return r.error;
+    *out = delta;
+    *ret_rows = rows;
+    return 0;
 }

@@ -1,3 +1,4 @@
+/* Names of files: parsing, validation, display, order, and their position on the ring. */
 #include "node/wire/name.h"
 
 #include <stdbool.h>
@@ -30,22 +31,24 @@ static size_t utf8_length(uint8_t lead) {
  * Decodes the code point at p and returns its length, or 0 for invalid UTF-8 (RFC 3629 §3: no overlong forms,
  * surrogates, or values above U+10FFFF).
  */
-static size_t utf8_point(const uint8_t *p, size_t left, uint32_t *ret_point) {
+static size_t utf8_point(const uint8_t *bytes, size_t left, uint32_t *ret_point) {
     static const uint32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000};
-    size_t length = utf8_length(p[0]);
+    size_t length = utf8_length(bytes[0]);
     if (length == 0 || length > left) {
         return 0;
     }
-    uint32_t point = p[0];
+
+    uint32_t point = bytes[0];
     if (length > 1) {
         point &= 0x7fu >> length;
     }
     for (size_t i = 1; i < length; i++) {
-        if ((p[i] & 0xc0) != 0x80) {
+        if ((bytes[i] & 0xc0) != 0x80) {
             return 0;
         }
-        point = point << 6 | (p[i] & 0x3fu);
+        point = point << 6 | (bytes[i] & 0x3fu);
     }
+
     bool surrogate = point >= 0xd800 && point <= 0xdfff;
     if (point < smallest[length] || point > 0x10ffff || surrogate) {
         return 0;
@@ -55,11 +58,11 @@ static size_t utf8_point(const uint8_t *p, size_t left, uint32_t *ret_point) {
 }
 
 static bool key_valid(const char *key, size_t size) {
-    const uint8_t *p = (const uint8_t *)key;
+    const uint8_t *bytes = (const uint8_t *)key;
     size_t at = 0;
     while (at < size) {
         uint32_t point = 0;
-        size_t length = utf8_point(p + at, size - at, &point);
+        size_t length = utf8_point(bytes + at, size - at, &point);
         if (length == 0 || point == 0) {
             return false;
         }
@@ -105,9 +108,9 @@ int name_set_bucket(struct name *n, const char *bucket, size_t size) {
 }
 
 static void locate(struct name *n) {
-    struct digest d;
-    digest_of(n->key, n->key_size, &d);
-    n->partition = (unsigned)(ring_position(&d) % NAME_PARTITIONS);
+    struct digest digest;
+    digest_of(n->key, n->key_size, &digest);
+    n->partition = (unsigned)(ring_position(&digest) % NAME_PARTITIONS);
     n->position = name_partition_position(n->bucket, n->bucket_size, n->partition);
 }
 
@@ -128,6 +131,7 @@ int name_parse_prefix(const char *text, size_t size, struct name *out) {
     if (size > 0) {
         slash = memchr(text, '/', size);
     }
+
     const char *key = text;
     size_t key_size = size;
     if (slash) {
@@ -138,6 +142,7 @@ int name_parse_prefix(const char *text, size_t size, struct name *out) {
     if (key_size > 0 && memchr(key, '\0', key_size)) {
         return ERR_INVALID;
     }
+
     TRY(part_set(n.key, NAME_KEY_MAX, &n.key_size, key, key_size));
     *out = n;
     return 0;
@@ -157,7 +162,10 @@ int name_parse(const char *text, size_t size, struct name *out) {
 static const uint8_t no_upload[UPLOAD_ID_SIZE];
 
 int name_set_upload(struct name *n, const uint8_t id[UPLOAD_ID_SIZE], uint32_t part) {
-    if (memcmp(id, no_upload, sizeof(no_upload)) == 0 || (part > UPLOAD_PARTS_MAX && part != UPLOAD_STATE_PART)) {
+    if (memcmp(id, no_upload, sizeof(no_upload)) == 0) {
+        return ERR_INVALID;
+    }
+    if (part > UPLOAD_PARTS_MAX && part != UPLOAD_STATE_PART) {
         return ERR_INVALID;
     }
     memcpy(n->upload, id, sizeof(n->upload));
@@ -182,10 +190,8 @@ size_t name_control_size(const char *text, size_t size) {
         return 0;
     }
     size_t length = utf8_point((const uint8_t *)text, size, &point);
-    if (point >= 0x20 && (point < 0x7f || point >= 0xa0)) {
-        return 0;
-    }
-    return length;
+    const bool is_control = point < 0x20 || (point >= 0x7f && point < 0xa0); /* C0, DEL or C1 */
+    return is_control ? length : 0;
 }
 
 bool name_has_controls(const struct name *n) {
@@ -272,9 +278,9 @@ uint64_t name_partition_position(const char *bucket, size_t bucket_size, unsigne
     CHECK(partition < NAME_PARTITIONS);
     uint8_t number = (uint8_t)partition;
     const struct digest_part parts[] = {{bucket, bucket_size}, {&number, sizeof(number)}};
-    struct digest d;
-    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &d);
-    return ring_position(&d);
+    struct digest digest;
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
+    return ring_position(&digest);
 }
 
 uint64_t name_position(const struct name *n) {

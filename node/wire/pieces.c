@@ -1,3 +1,4 @@
+/* The schemas of references to uploads, and of the pieces from which a file is composed. */
 #include "node/wire/pieces.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* The name and the first protocol version of each feature. */
 #include "node/wire/protocol.h"
 
 #include "crypto/check.h"

@@ -22,7 +22,8 @@ _Static_assert(MESSAGE_BYTES_MAX + RAFT_APPEND_ENTRIES_MAX * ENTRY_BYTES_MAX + R
 /* ---- writing ---- */
 
 void peer_raft_begin(struct raft_batch *b, struct buf *out) {
-    *b = (struct raft_batch){.out = out, .mark = frame_begin(out)};
+    const size_t mark = frame_begin(out);
+    *b = (struct raft_batch){.out = out, .mark = mark};
     cbor_put_array(out, BATCH_FIELDS);
     cbor_put_uint(out, PEER_RAFT);
     b->count_at = out->size;
@@ -48,7 +49,7 @@ static void put_entry(struct buf *out, const struct raft_entry *entry) {
 static void put_message(struct buf *out, uint32_t group, const struct raft_message *m) {
     CHECK(m->kind < RAFT_MESSAGE_KINDS);
     CHECK(m->entry_count <= RAFT_APPEND_ENTRIES_MAX);
-    cbor_put_array(out, MESSAGE_FIELDS + (m->floor != 0));
+    cbor_put_array(out, m->floor != 0 ? MESSAGE_FIELDS + 1 : MESSAGE_FIELDS);
     cbor_put_uint(out, group);
     cbor_put_uint(out, m->kind);
     cbor_put_bool(out, m->reject);
@@ -66,6 +67,7 @@ static void put_message(struct buf *out, uint32_t group, const struct raft_messa
         CHECK(m->entries[i]->index == m->index + 1 + i);
         put_entry(out, m->entries[i]);
     }
+
     if (m->floor != 0) {
         cbor_put_uint(out, m->floor);
     }
@@ -78,7 +80,10 @@ bool peer_raft_add(struct raft_batch *b, uint32_t group, const struct raft_messa
     }
     CHECK(b->out->size >= b->count_at);
     size_t used = b->out->size - b->count_at;
-    if (b->count == PEER_RAFT_MAX || (b->count > 0 && used + message_bound(m) > BATCH_BYTES_MAX)) {
+    if (b->count == PEER_RAFT_MAX) {
+        return false;
+    }
+    if (b->count > 0 && used + message_bound(m) > BATCH_BYTES_MAX) {
         return false;
     }
     put_message(b->out, group, m);
@@ -119,6 +124,7 @@ int raft_batch_open(const uint8_t *frame, size_t size, struct raft_batch_reader 
     if (in.error) {
         return in.error;
     }
+
     struct raft_batch_reader *r = malloc(sizeof(*r));
     if (!r) {
         return ERR_NOMEM;
@@ -144,6 +150,7 @@ static int get_entry(struct raft_batch_reader *r, uint64_t index, uint64_t term_
     if (r->in.error) {
         return r->in.error;
     }
+
     CHECK(size <= r->in.size);
     *ret_entry = raft_entry_new(index, term, (enum raft_entry_kind)kind, data, size);
     if (!*ret_entry) {
@@ -161,13 +168,14 @@ static int get_entries(struct raft_batch_reader *r) {
     if (r->in.error) {
         return r->in.error;
     }
+
     m->entries = r->entries;
     CHECK(m->entry_count == 0);
     while (m->entry_count < count) {
-        struct raft_entry *e = NULL;
-        TRY(get_entry(r, m->index + 1 + m->entry_count, term_min, &e));
-        r->entries[m->entry_count++] = e;
-        term_min = e->term;
+        struct raft_entry *entry = NULL;
+        TRY(get_entry(r, m->index + 1 + m->entry_count, term_min, &entry));
+        r->entries[m->entry_count++] = entry;
+        term_min = entry->term;
     }
     return 0;
 }
@@ -196,6 +204,7 @@ static int get_message(struct raft_batch_reader *r, uint32_t *ret_group) {
     m->log_term = cbor_get_uint(&r->in, UINT64_MAX);
     m->commit = cbor_get_uint(&r->in, UINT64_MAX);
     m->context = cbor_get_uint(&r->in, UINT64_MAX);
+
     cbor_require(&r->in, m->from != 0);
     cbor_require(&r->in, m->to != 0);
     cbor_require(&r->in, !m->reject || kind_is_reply(m->kind));
@@ -222,6 +231,7 @@ int raft_batch_next(struct raft_batch_reader *r, uint32_t *ret_group, struct raf
         }
         return ERR_NOT_FOUND;
     }
+
     uint32_t group = 0;
     r->error = get_message(r, &group);
     if (r->error) {

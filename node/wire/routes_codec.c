@@ -8,7 +8,8 @@
 static const struct schema routes_schema = {.rows = &group_route_schema, .rows_max = PEER_ROUTES_MAX};
 
 void peer_routes_begin(struct raft_batch *b, struct buf *out) {
-    *b = (struct raft_batch){.out = out, .mark = frame_begin(out)};
+    const size_t mark = frame_begin(out);
+    *b = (struct raft_batch){.out = out, .mark = mark};
     cbor_put_array(out, BATCH_FIELDS);
     cbor_put_uint(out, PEER_ROUTES);
     b->count_at = out->size;
@@ -54,8 +55,9 @@ int peer_routes_open(const uint8_t *frame, size_t size, struct rows_reader *out)
     cbor_expect_array(&r, BATCH_FIELDS);
     cbor_require(&r, cbor_get_uint(&r, PEER_KINDS - 1) == PEER_ROUTES);
     schema_get_rows(&routes_schema, &r, &rows);
-    if (!r.error) {
-        *out = rows;
+    if (r.error) {
+        return r.error;
     }
-    return r.error;
+    *out = rows;
+    return 0;
 }

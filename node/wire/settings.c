@@ -1,14 +1,16 @@
+/* The schema of a change to a member's settings. */
 #include "node/wire/settings.h"
 
 #include <string.h>
 
 /* Validates the settings by applying them to a dummy member. */
 static bool settings_valid(const void *value) {
-    const struct member_settings *s = value;
+    const struct member_settings *settings = value;
     struct member row = {.node = 1, .id = {1}, .dh = {1}};
-    memcpy(row.name, s->name, sizeof(row.name));
-    memcpy(row.zone, s->zone, sizeof(row.zone));
-    return member_check(&row) == 0 && (s->name[0] != '\0' || !(s->which & SETTING_NAME));
+    memcpy(row.name, settings->name, sizeof(row.name));
+    memcpy(row.zone, settings->zone, sizeof(row.zone));
+    const bool sets_empty_name = (settings->which & SETTING_NAME) && settings->name[0] == '\0';
+    return member_check(&row) == 0 && !sets_empty_name;
 }
 
 static const struct field settings_fields[] = {

@@ -1,3 +1,4 @@
+/* The keys, transaction steps, responses and leases of spaces: their schemas, limits and validation. */
 #include "node/wire/space.h"
 
 #include <inttypes.h>
@@ -8,6 +9,8 @@
 #include "crypto/errors.h"
 #include "crypto/minmax.h"
 #include "node/wire/fields.h"
+
+#define SPACE_TAG "shoal space"
 
 /* ---- keys ---- */
 
@@ -75,9 +78,10 @@ static const struct field excess_fields[] = {F_RANGE(struct space_excess, limit,
                                              F_UINT(struct space_excess, asked), F_UINT(struct space_excess, most)};
 static const struct schema excess_schema = {SCHEMA(struct space_excess, excess_fields)};
 
-static const char *excess_text(const struct space_excess *e, char out[SPACE_REASON_SIZE]) {
+static const char *excess_text(const struct space_excess *excess, char out[SPACE_REASON_SIZE]) {
     (void)snprintf(out, SPACE_REASON_SIZE, "%s %" PRIu64 " %s, and the limit is %" PRIu64 "%s",
-                   limits[e->limit].subject, e->asked, limits[e->limit].unit, e->most, limits[e->limit].advice);
+                   limits[excess->limit].subject, excess->asked, limits[excess->limit].unit, excess->most,
+                   limits[excess->limit].advice);
     return out;
 }
 
@@ -94,17 +98,17 @@ void space_excess_encode(const struct space_excess *e, struct buf *out) {
 
 const char *space_excess_reason(struct rows_reader rows, char out[SPACE_REASON_SIZE]) {
     struct space_row row;
-    struct space_excess e;
+    struct space_excess excess;
     if (rows.left != 1) {
         return NULL;
     }
     if (rows_next(&rows, &row) != 0) {
         return NULL;
     }
-    if (schema_decode(&excess_schema, row.value.bytes, row.value.size, &e) != 0) {
+    if (schema_decode(&excess_schema, row.value.bytes, row.value.size, &excess) != 0) {
         return NULL;
     }
-    return excess_text(&e, out);
+    return excess_text(&excess, out);
 }
 
 /* ---- steps ---- */
@@ -172,7 +176,8 @@ static bool steps_conflict(const struct space_step *a, const struct space_step *
     if (is_one_of(a, idle) || is_one_of(b, idle)) {
         return (a->kind == SPACE_GRANT && b->kind == SPACE_GRANT) || outlives(a, b) || outlives(b, a);
     }
-    const struct space_keys x = space_step_keys(a), y = space_step_keys(b);
+    const struct space_keys x = space_step_keys(a);
+    const struct space_keys y = space_step_keys(b);
     return space_keys_overlap(&x, &y);
 }
 
@@ -190,27 +195,34 @@ static bool has_no_grant(const struct space_step *steps, uint32_t count, const s
 }
 
 static bool steps_exceed(const struct space_step *steps, uint32_t count, struct space_excess *out) {
+    if (count > SPACE_STEPS_MAX) {
+        *out = (struct space_excess){SPACE_LIMIT_STEPS, count, SPACE_STEPS_MAX};
+        return true;
+    }
+
     size_t bytes = 0;
-    *out = (struct space_excess){SPACE_LIMIT_STEPS, count, SPACE_STEPS_MAX};
-    for (uint32_t i = 0; i < count && out->asked <= out->most; i++) {
-        bytes += SPACE_ENTRY_BYTES + steps[i].keys.key.size + steps[i].value.size;
+    for (uint32_t i = 0; i < count; i++) {
         if (steps[i].keys.key.size > SPACE_KEY_MAX) {
             *out = (struct space_excess){SPACE_LIMIT_KEY, steps[i].keys.key.size, SPACE_KEY_MAX};
-        } else {
-            *out = (struct space_excess){SPACE_LIMIT_VALUE, steps[i].value.size, SPACE_VALUE_MAX};
+            return true;
         }
+        if (steps[i].value.size > SPACE_VALUE_MAX) {
+            *out = (struct space_excess){SPACE_LIMIT_VALUE, steps[i].value.size, SPACE_VALUE_MAX};
+            return true;
+        }
+        bytes += SPACE_ENTRY_BYTES + steps[i].keys.key.size + steps[i].value.size;
     }
-    if (out->asked <= out->most) {
-        *out = (struct space_excess){SPACE_LIMIT_TXN_BYTES, bytes, SPACE_TXN_MAX};
-    }
-    return out->asked > out->most;
+
+    *out = (struct space_excess){SPACE_LIMIT_TXN_BYTES, bytes, SPACE_TXN_MAX};
+    return bytes > SPACE_TXN_MAX;
 }
 
 const char *space_steps_refusal(const struct space_step *steps, uint32_t count) {
-    struct space_excess e;
-    if (steps_exceed(steps, count, &e)) {
+    struct space_excess excess;
+    if (steps_exceed(steps, count, &excess)) {
         return "it exceeds a size limit";
     }
+
     for (uint32_t i = 0; i < count; i++) {
         if (!step_valid(&steps[i])) {
             return "an operation is invalid";
@@ -228,9 +240,9 @@ const char *space_steps_refusal(const struct space_step *steps, uint32_t count) 
 }
 
 const char *space_steps_reason(const struct space_step *steps, uint32_t count, char out[SPACE_REASON_SIZE]) {
-    struct space_excess e;
-    if (steps_exceed(steps, count, &e)) {
-        return excess_text(&e, out);
+    struct space_excess excess;
+    if (steps_exceed(steps, count, &excess)) {
+        return excess_text(&excess, out);
     }
     return space_steps_refusal(steps, count);
 }
@@ -259,14 +271,14 @@ static const struct field row_fields[] = {F_RANGE(struct space_row, step, 0, SPA
                                           F_UINT(struct space_row, lease)};
 const struct schema space_row_schema = {SCHEMA(struct space_row, row_fields)};
 
-static const struct field answer_fields[] = {F_OWN(struct space_response, status, field_status),
-                                             F_UINT(struct space_response, incarnation),
-                                             F_UINT(struct space_response, since),
-                                             F_UINT(struct space_response, revision),
-                                             F_BOOL(struct space_response, held),
-                                             F_UINT(struct space_response, changes),
-                                             F_BOOL(struct space_response, more)};
-const struct schema space_response_schema = {SCHEMA(struct space_response, answer_fields)};
+static const struct field response_fields[] = {F_OWN(struct space_response, status, field_status),
+                                               F_UINT(struct space_response, incarnation),
+                                               F_UINT(struct space_response, since),
+                                               F_UINT(struct space_response, revision),
+                                               F_BOOL(struct space_response, held),
+                                               F_UINT(struct space_response, changes),
+                                               F_BOOL(struct space_response, more)};
+const struct schema space_response_schema = {SCHEMA(struct space_response, response_fields)};
 /* The response followed by its rows. */
 static const struct field encoded_fields[] = {F_PART(struct space_response, status, space_response_schema)};
 static const struct schema encoded_schema = {SCHEMA(struct space_response, encoded_fields), .rows = &space_row_schema,
@@ -286,13 +298,13 @@ void space_response_encode(const struct space_response *a, struct space_bytes ro
 
 int space_response_decode(struct space_bytes response, struct space_response *out, struct rows_reader *ret_rows) {
     struct cbor_reader r;
-    struct space_response a = {0};
+    struct space_response decoded = {0};
     cbor_reader_init(&r, response.bytes, response.size);
     cbor_expect_array(&r, schema_items(&encoded_schema));
-    schema_get(&encoded_schema, &r, &a);
+    schema_get(&encoded_schema, &r, &decoded);
     schema_get_rows(&encoded_schema, &r, ret_rows);
     if (r.error == 0) {
-        *out = a;
+        *out = decoded;
     }
     return r.error;
 }
@@ -306,8 +318,8 @@ static const struct field state_fields[] = {
 const struct schema space_state_schema = {SCHEMA(struct space_state, state_fields)};
 
 void space_id_of(struct space_text name, struct digest *out) {
-    const struct digest_part parts[] = {{"shoal space", 11}, {name.bytes, name.size}};
-    digest_of_parts(parts, 2, out);
+    const struct digest_part parts[] = {{SPACE_TAG, sizeof(SPACE_TAG) - 1}, {name.bytes, name.size}};
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), out);
 }
 
 /* ---- fences ---- */

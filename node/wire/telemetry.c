@@ -1,3 +1,4 @@
+/* The schemas of a node's activity, its recent events, its view of the arcs and its lost data. */
 #include "node/wire/telemetry.h"
 
 #include <string.h>

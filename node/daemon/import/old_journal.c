@@ -33,6 +33,13 @@
 #define ENTRY_HEADER 13
 #define LOAD_MAX ((size_t)256 << 20) /* of a record or a batch */
 
+/* The offsets of the fields in each kind of header. */
+enum { SEGMENT_NUMBER = 16, SEGMENT_FIRST_RECORD = 24, SEGMENT_SALT = 32, SEGMENT_CHECKSUM = 40 };
+enum { RECORD_SEGMENT = 8, RECORD_NUMBER = 16, RECORD_BODY_SIZE = 24 };
+enum { OPERATION_KIND = 0, OPERATION_TABLE = 1, OPERATION_KEY_SIZE = 2, OPERATION_VALUE_SIZE = 4 };
+enum { RUN_REPLICA = 4, RUN_CUT = 12, RUN_FIRST = 20, RUN_COUNT = 28 };
+enum { ENTRY_KIND = 8, ENTRY_DATA_SIZE = 9 };
+
 struct old_segment {
     char file[FILE_NAME_SIZE];
     uint64_t number, first_record, salt, size;
@@ -90,15 +97,18 @@ static bool read_segment_header(const struct old_journal *j, struct old_segment 
     if (fd < 0) {
         return false;
     }
+
     bool got = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && read_at(fd, header, sizeof(header), 0);
     close(fd);
-    if (!got || memcmp(header, MAGIC, sizeof(MAGIC)) != 0 ||
-        get_u64(header + 40) != crc64_ecma_refl(0, header, SEGMENT_HEADER - CHECKSUM_SIZE)) {
+    if (!got || memcmp(header, MAGIC, sizeof(MAGIC)) != 0) {
         return false;
     }
-    segment->number = get_u64(header + 16);
-    segment->first_record = get_u64(header + 24);
-    segment->salt = get_u64(header + 32);
+    if (get_u64(header + SEGMENT_CHECKSUM) != crc64_ecma_refl(0, header, SEGMENT_HEADER - CHECKSUM_SIZE)) {
+        return false;
+    }
+    segment->number = get_u64(header + SEGMENT_NUMBER);
+    segment->first_record = get_u64(header + SEGMENT_FIRST_RECORD);
+    segment->salt = get_u64(header + SEGMENT_SALT);
     segment->size = (uint64_t)st.st_size;
     return true;
 }
@@ -110,19 +120,29 @@ static int compare_segments(const void *a, const void *b) {
 
 static void find_segments(struct old_journal *j, DIR *dir) {
     for (const struct dirent *entry = readdir(dir); entry; entry = readdir(dir)) {
-        struct old_segment s = {0};
+        struct old_segment segment = {0};
         size_t length = strlen(entry->d_name);
-        if (strncmp(entry->d_name, FILE_PREFIX, strlen(FILE_PREFIX)) != 0 || length >= sizeof(s.file) ||
-            strspn(entry->d_name + strlen(FILE_PREFIX), "0123456789") != length - strlen(FILE_PREFIX)) {
+        if (strncmp(entry->d_name, FILE_PREFIX, strlen(FILE_PREFIX)) != 0 || length >= sizeof(segment.file)) {
             continue;
         }
-        memcpy(s.file, entry->d_name, length);
-        if (j->segment_count < SEGMENTS_MAX && read_segment_header(j, &s) && s.number >= j->checkpoint->oldest) {
-            j->segments = reallocarray(j->segments, j->segment_count + 1, sizeof(s));
+        if (strspn(entry->d_name + strlen(FILE_PREFIX), "0123456789") != length - strlen(FILE_PREFIX)) {
+            continue;
+        }
+
+        memcpy(segment.file, entry->d_name, length);
+        if (j->segment_count >= SEGMENTS_MAX) {
+            continue;
+        }
+        if (!read_segment_header(j, &segment)) {
+            continue;
+        }
+        if (segment.number >= j->checkpoint->oldest) {
+            j->segments = reallocarray(j->segments, j->segment_count + 1, sizeof(segment));
             CHECK(j->segments);
-            j->segments[j->segment_count++] = s;
+            j->segments[j->segment_count++] = segment;
         }
     }
+
     if (j->segment_count > 0) {
         qsort(j->segments, j->segment_count, sizeof(j->segments[0]), compare_segments);
     }
@@ -151,26 +171,29 @@ static void update_part(struct old_journal *j, const uint8_t *key, const struct 
 static bool read_operations(struct old_journal *j, const struct old_segment *segment, uint64_t number,
                             uint64_t offset) {
     for (size_t at = 0; at < j->buffer.size;) {
-        const uint8_t *p = j->buffer.bytes + at;
+        const uint8_t *header = j->buffer.bytes + at;
         size_t left = j->buffer.size - at;
         if (left < OPERATION_HEADER) {
             return false;
         }
-        size_t key_size = get_u16(p + 2), value_size = get_u32(p + 4);
-        bool put = p[0] == OPERATION_PUT;
-        const bool is_known = (put || p[0] == OPERATION_DELETE) && p[1] <= OLD_TABLE_LOG;
-        const bool key_fits_table = p[1] != OLD_TABLE_LOG || key_size == PART_KEY_SIZE;
+        size_t key_size = get_u16(header + OPERATION_KEY_SIZE);
+        size_t value_size = get_u32(header + OPERATION_VALUE_SIZE);
+        bool put = header[OPERATION_KIND] == OPERATION_PUT;
+        const bool is_known =
+            (put || header[OPERATION_KIND] == OPERATION_DELETE) && header[OPERATION_TABLE] <= OLD_TABLE_LOG;
+        const bool key_fits_table = header[OPERATION_TABLE] != OLD_TABLE_LOG || key_size == PART_KEY_SIZE;
         if (!is_known || !key_fits_table || key_size + value_size > left - OPERATION_HEADER) {
             return false;
         }
-        const struct slice key = {p + OPERATION_HEADER, key_size}, value = {key.bytes + key_size, value_size};
+
+        const struct slice key = {header + OPERATION_HEADER, key_size}, value = {key.bytes + key_size, value_size};
         at += OPERATION_HEADER + key_size;
-        if (p[1] == OLD_TABLE_LOG) {
+        if (header[OPERATION_TABLE] == OLD_TABLE_LOG) {
             const struct old_batch_part place = {
                 .segment = segment, .offset = offset + at, .size = (uint32_t)value_size};
             update_part(j, key.bytes, put ? &place : NULL);
         } else if (put && number > j->checkpoint->record) {
-            j->visitor->row(j->visitor->ctx, (enum old_log_table)p[1], key, value);
+            j->visitor->row(j->visitor->ctx, (enum old_log_table)header[OPERATION_TABLE], key, value);
         }
         at += value_size;
     }
@@ -185,11 +208,14 @@ static uint64_t load_record(struct old_journal *j, int fd, const struct old_segm
         j->corrupt = true;
         return 0;
     }
-    size_t size = get_u32(header + 24);
-    if (get_u64(header) != segment->salt || get_u64(header + 8) != segment->number) {
+    size_t size = get_u32(header + RECORD_BODY_SIZE);
+    if (get_u64(header) != segment->salt || get_u64(header + RECORD_SEGMENT) != segment->number) {
         return 0;
     }
-    j->at_file_end |= offset + RECORD_HEADER + size + BLOCK > segment->size;
+
+    if (offset + RECORD_HEADER + size + BLOCK > segment->size) {
+        j->at_file_end = true;
+    }
     if (size > segment->size - offset - RECORD_HEADER) {
         return 0;
     }
@@ -197,6 +223,7 @@ static uint64_t load_record(struct old_journal *j, int fd, const struct old_segm
         j->corrupt = true;
         return 0;
     }
+
     uint64_t sum = crc64_ecma_refl(0, header, RECORD_HEADER - CHECKSUM_SIZE);
     if (size > 0) {
         sum = crc64_ecma_refl(sum, j->buffer.bytes, size);
@@ -204,21 +231,27 @@ static uint64_t load_record(struct old_journal *j, int fd, const struct old_segm
     if (sum != get_u64(header + RECORD_HEADER - CHECKSUM_SIZE)) {
         return 0;
     }
-    return get_u64(header + 16);
+    return get_u64(header + RECORD_NUMBER);
 }
 
 /* Every block is examined: a valid record after an invalid one shows that the invalid one had been durable. */
 static void read_records(struct old_journal *j, const struct old_segment *segment) {
     int fd = open_segment(j, segment);
-    j->corrupt |= fd < 0 || segment->size % BLOCK != 0;
+    if (fd < 0 || segment->size % BLOCK != 0) {
+        j->corrupt = true;
+    }
     j->at_file_end = segment->size <= BLOCK;
     for (uint64_t offset = BLOCK; fd >= 0 && offset + RECORD_HEADER <= segment->size; offset += BLOCK) {
         uint64_t number = load_record(j, fd, segment, offset);
         if (number == 0 || number < j->next_record) {
             continue;
         }
-        j->corrupt |= number != j->next_record;
-        j->corrupt |= !read_operations(j, segment, number, offset + RECORD_HEADER);
+        if (number != j->next_record) {
+            j->corrupt = true;
+        }
+        if (!read_operations(j, segment, number, offset + RECORD_HEADER)) {
+            j->corrupt = true;
+        }
         j->next_record = number + 1;
         offset += (RECORD_HEADER + j->buffer.size - 1) / BLOCK * BLOCK;
     }
@@ -228,40 +261,52 @@ static void read_records(struct old_journal *j, const struct old_segment *segmen
 static void read_segments(struct old_journal *j) {
     uint64_t expected = MAX(j->checkpoint->oldest, 1);
     for (size_t i = 0; i < j->segment_count; i++) {
-        const struct old_segment *s = &j->segments[i];
-        j->corrupt |= s->number != expected || (i > 0 && s->first_record != j->next_record);
-        j->next_record = MAX(s->first_record, j->next_record);
-        read_records(j, s);
-        expected = s->number + 1;
+        const struct old_segment *segment = &j->segments[i];
+        if (segment->number != expected || (i > 0 && segment->first_record != j->next_record)) {
+            j->corrupt = true;
+        }
+        j->next_record = MAX(segment->first_record, j->next_record);
+        read_records(j, segment);
+        expected = segment->number + 1;
     }
-    j->corrupt |=
-        j->segment_count == 0 || expected <= j->checkpoint->segment || j->next_record <= j->checkpoint->record;
+    const bool ends_before_checkpoint = expected <= j->checkpoint->segment || j->next_record <= j->checkpoint->record;
+    if (j->segment_count == 0 || ends_before_checkpoint) {
+        j->corrupt = true;
+    }
 }
 
 /* ---- batches ----------------------------------------------------------------------------------------------------- */
 
 /* Reads the run at *at of the batch in the buffer, and advances *at. */
 static bool read_run(const struct old_journal *j, size_t *at) {
-    const struct old_journal_visitor *v = j->visitor;
-    const uint8_t *p = j->buffer.bytes + *at;
+    const struct old_journal_visitor *visitor = j->visitor;
+    const uint8_t *header = j->buffer.bytes + *at;
     if (j->buffer.size - *at < RUN_HEADER) {
         return false;
     }
-    uint32_t group = get_u32(p), count = get_u32(p + 28);
-    uint64_t replica = get_u64(p + 4), cut = get_u64(p + 12), first = get_u64(p + 20);
+
+    uint32_t group = get_u32(header);
+    uint32_t count = get_u32(header + RUN_COUNT);
+    uint64_t replica = get_u64(header + RUN_REPLICA);
+    uint64_t cut = get_u64(header + RUN_CUT);
+    uint64_t first = get_u64(header + RUN_FIRST);
     *at += RUN_HEADER;
     if (cut > 0) {
-        v->truncate(v->ctx, group, replica, cut);
+        visitor->truncate(visitor->ctx, group, replica, cut);
     }
+
     for (uint32_t i = 0; i < count; i++) {
         size_t left = j->buffer.size - *at;
-        p = j->buffer.bytes + *at;
-        if (left < ENTRY_HEADER || p[8] > OLD_ENTRY_CONFIG || get_u32(p + 9) > left - ENTRY_HEADER) {
+        header = j->buffer.bytes + *at;
+        if (left < ENTRY_HEADER || header[ENTRY_KIND] > OLD_ENTRY_CONFIG ||
+            get_u32(header + ENTRY_DATA_SIZE) > left - ENTRY_HEADER) {
             return false;
         }
-        const struct old_entry entry = {
-            first + i, get_u64(p), (enum old_entry_kind)p[8], {p + ENTRY_HEADER, get_u32(p + 9)}};
-        v->entry(v->ctx, group, replica, &entry);
+        const struct old_entry entry = {first + i,
+                                        get_u64(header),
+                                        (enum old_entry_kind)header[ENTRY_KIND],
+                                        {header + ENTRY_HEADER, get_u32(header + ENTRY_DATA_SIZE)}};
+        visitor->entry(visitor->ctx, group, replica, &entry);
         *at += ENTRY_HEADER + entry.data.size;
     }
     return true;
@@ -299,7 +344,9 @@ static void read_batches(struct old_journal *j) {
         for (size_t at = 0; valid && at < j->buffer.size;) {
             valid = read_run(j, &at);
         }
-        j->corrupt |= !valid;
+        if (!valid) {
+            j->corrupt = true;
+        }
     }
 }
 
@@ -310,6 +357,7 @@ bool old_journal_read(const char *dir, const struct old_checkpoint *checkpoint,
     if (!list) {
         return false;
     }
+
     struct old_journal j = {.checkpoint = checkpoint, .visitor = visitor, .dir_fd = dirfd(list)};
     buf_init(&j.buffer, LOAD_MAX);
     find_segments(&j, list);
@@ -318,6 +366,7 @@ bool old_journal_read(const char *dir, const struct old_checkpoint *checkpoint,
     if (j.at_file_end) {
         *ret_filled_bytes = j.segments[j.segment_count - 1].size;
     }
+
     struct old_batch_part *part = j.parts;
     HASH_CLEAR(hh, j.parts);
     while (part) {

@@ -1,3 +1,4 @@
+/* Reads one data directory of the old format: its swarm, its members, and the state and log of each replica. */
 #include "node/daemon/import/old_node_internal.h"
 
 #include <errno.h>
@@ -25,6 +26,9 @@
 #define SEGMENT_SHARE 64 /* a journal segment is this fraction of the node's capacity, within the following limits */
 #define SEGMENT_BYTES_MIN ((uint64_t)256 << 10)
 #define SEGMENT_BYTES_MAX ((uint64_t)8 << 20)
+#define APPLIED_FIELDS 6
+#define HARD_FIELDS 8
+#define SWARM_FIELDS 5
 
 static struct old_replica *find_replica(const struct old_node *node, uint32_t group) {
     struct old_replica *replica;
@@ -54,57 +58,60 @@ static bool key_is(struct slice key, const char *text) {
 /* ---- rows -------------------------------------------------------------------------------------------------------- */
 
 /* The last two fields of a row: the configuration's index, and the configuration, which may be empty. */
-static void get_config(struct cbor_reader *r, struct old_config *out) {
+static void get_config(struct cbor_reader *reader, struct old_config *out) {
     struct slice bytes = {0};
-    (void)cbor_get_uint(r, UINT64_MAX);
-    bytes.bytes = cbor_get_bytes(r, CONFIG_BYTES_MAX, &bytes.size);
+    (void)cbor_get_uint(reader, UINT64_MAX);
+    bytes.bytes = cbor_get_bytes(reader, CONFIG_BYTES_MAX, &bytes.size);
     out->count = 0;
-    cbor_require(r, r->error || bytes.size == 0 || old_config_decode(bytes, out) == 0);
+    if (!reader->error && bytes.size > 0) {
+        cbor_require(reader, old_config_decode(bytes, out) == 0);
+    }
 }
 
 static int applied_row_found(void *ctx, const struct pages_row *row) {
     struct old_node *node = ctx;
     struct old_replica *replica = replica_of_key(node, row->key);
-    struct cbor_reader r;
+    struct cbor_reader reader;
     if (!replica) {
         node->state_corrupt = true;
         return 0;
     }
-    cbor_reader_init(&r, row->stored.bytes, row->stored.size);
-    cbor_expect_array(&r, 6);
-    replica->state_id = cbor_get_uint(&r, UINT64_MAX);
-    replica->applied_index = cbor_get_uint(&r, INT64_MAX);
-    replica->applied_term = cbor_get_uint(&r, UINT64_MAX);
-    replica->stamp_ms = cbor_get_uint(&r, UINT64_MAX);
-    get_config(&r, &replica->config);
-    if (cbor_finish(&r) != 0) {
+
+    cbor_reader_init(&reader, row->stored.bytes, row->stored.size);
+    cbor_expect_array(&reader, APPLIED_FIELDS);
+    replica->state_id = cbor_get_uint(&reader, UINT64_MAX);
+    replica->applied_index = cbor_get_uint(&reader, INT64_MAX);
+    replica->applied_term = cbor_get_uint(&reader, UINT64_MAX);
+    replica->stamp_ms = cbor_get_uint(&reader, UINT64_MAX);
+    get_config(&reader, &replica->config);
+    if (cbor_finish(&reader) != 0) {
         replica->state_id = replica->applied_index = replica->applied_term = 0;
         node->state_corrupt = true;
     }
     return 0;
 }
 
-static bool read_hard_row(struct old_replica *replica, struct cbor_reader *r) {
+static bool read_hard_row(struct old_replica *replica, struct cbor_reader *reader) {
     struct old_config config;
-    cbor_expect_array(r, 8);
-    replica->id = cbor_get_uint(r, UINT64_MAX);
+    cbor_expect_array(reader, HARD_FIELDS);
+    replica->id = cbor_get_uint(reader, UINT64_MAX);
     for (int skipped = 0; skipped < 3; skipped++) {
-        (void)cbor_get_uint(r, UINT64_MAX); /* tombstone, term and vote */
+        (void)cbor_get_uint(reader, UINT64_MAX); /* tombstone, term and vote */
     }
-    replica->base_index = cbor_get_uint(r, UINT64_MAX);
-    replica->base_term = cbor_get_uint(r, UINT64_MAX);
-    get_config(r, &config);
-    return cbor_finish(r) == 0;
+    replica->base_index = cbor_get_uint(reader, UINT64_MAX);
+    replica->base_term = cbor_get_uint(reader, UINT64_MAX);
+    get_config(reader, &config);
+    return cbor_finish(reader) == 0;
 }
 
-static bool read_swarm_row(struct old_node *node, struct cbor_reader *r) {
-    cbor_expect_array(r, 5);
-    cbor_require(r, cbor_get_uint(r, UINT64_MAX) == 1); /* the format of this row */
-    cbor_get_fixed(r, node->swarm, sizeof(node->swarm));
-    node->bits = (unsigned)cbor_get_uint(r, BITS_MAX);
-    (void)cbor_get_uint(r, UINT64_MAX); /* the number of replicas */
-    uint32_t number = (uint32_t)cbor_get_uint(r, UINT32_MAX);
-    if (cbor_finish(r) != 0) {
+static bool read_swarm_row(struct old_node *node, struct cbor_reader *reader) {
+    cbor_expect_array(reader, SWARM_FIELDS);
+    cbor_require(reader, cbor_get_uint(reader, UINT64_MAX) == 1); /* the format of this row */
+    cbor_get_fixed(reader, node->swarm, sizeof(node->swarm));
+    node->bits = (unsigned)cbor_get_uint(reader, BITS_MAX);
+    (void)cbor_get_uint(reader, UINT64_MAX); /* the number of replicas */
+    uint32_t number = (uint32_t)cbor_get_uint(reader, UINT32_MAX);
+    if (cbor_finish(reader) != 0) {
         number = 0;
     }
     node->number = number;
@@ -112,21 +119,22 @@ static bool read_swarm_row(struct old_node *node, struct cbor_reader *r) {
 }
 
 /* No file depends on a member, so an invalid row is ignored. A later row of a member follows its earlier ones. */
-static void read_member_row(struct old_node *node, struct cbor_reader *r) {
+static void read_member_row(struct old_node *node, struct cbor_reader *reader) {
     struct old_member member = {0};
     uint8_t key[MEMBER_KEY_BYTES];
     size_t size = 0;
-    cbor_expect_array(r, MEMBER_FIELDS);
-    member.node = (uint32_t)cbor_get_uint(r, UINT32_MAX);
-    cbor_get_fixed(r, key, sizeof(key)); /* the signing key */
-    cbor_get_fixed(r, key, sizeof(key)); /* the encryption key */
-    member.removed = cbor_get_uint(r, UINT64_MAX) == MEMBER_STATE_GONE;
-    member.capacity = cbor_get_uint(r, UINT64_MAX);
-    member.epoch = cbor_get_uint(r, UINT64_MAX);
-    const char *address = cbor_get_text(r, sizeof(member.address) - 1, &size);
-    if (r->error || node->member_count == MEMBER_COUNT_MAX) {
+    cbor_expect_array(reader, MEMBER_FIELDS);
+    member.node = (uint32_t)cbor_get_uint(reader, UINT32_MAX);
+    cbor_get_fixed(reader, key, sizeof(key)); /* the signing key */
+    cbor_get_fixed(reader, key, sizeof(key)); /* the encryption key */
+    member.removed = cbor_get_uint(reader, UINT64_MAX) == MEMBER_STATE_GONE;
+    member.capacity = cbor_get_uint(reader, UINT64_MAX);
+    member.epoch = cbor_get_uint(reader, UINT64_MAX);
+    const char *address = cbor_get_text(reader, sizeof(member.address) - 1, &size);
+    if (reader->error || node->member_count == MEMBER_COUNT_MAX) {
         return;
     }
+
     snprintf(member.address, sizeof(member.address), "%.*s", (int)size, address);
     node->members = reallocarray(node->members, node->member_count + 1, sizeof(member));
     CHECK(node->members);
@@ -135,19 +143,23 @@ static void read_member_row(struct old_node *node, struct cbor_reader *r) {
 
 static void log_row_found(void *ctx, enum old_log_table table, struct slice key, struct slice value) {
     struct old_node *node = ctx;
-    struct cbor_reader r;
-    cbor_reader_init(&r, value.bytes, value.size);
+    struct cbor_reader reader;
+    cbor_reader_init(&reader, value.bytes, value.size);
     if (table == OLD_TABLE_HARD) {
         struct old_replica *replica = replica_of_key(node, key);
         if (!replica) {
             node->log_corrupt = true;
             return;
         }
-        node->log_corrupt |= !read_hard_row(replica, &r);
+        if (!read_hard_row(replica, &reader)) {
+            node->log_corrupt = true;
+        }
     } else if (key_is(key, "swarm")) {
-        node->log_corrupt |= !read_swarm_row(node, &r);
+        if (!read_swarm_row(node, &reader)) {
+            node->log_corrupt = true;
+        }
     } else if (key.size == MEMBER_KEY_SIZE && key.bytes[0] == 'm') {
-        read_member_row(node, &r);
+        read_member_row(node, &reader);
     }
 }
 
@@ -179,16 +191,16 @@ const struct old_entry *old_replica_entry(const struct old_replica *replica, uin
 }
 
 static void drop_entries(struct old_replica *replica, uint64_t from_index) {
-    struct old_log_entry *e = replica->entries;
+    struct old_log_entry *logged = replica->entries;
     HASH_CLEAR(hh, replica->entries);
-    while (e) {
-        struct old_log_entry *next = e->hh.next;
-        if (e->entry.index < from_index) {
-            HASH_ADD(hh, replica->entries, entry.index, sizeof(e->entry.index), e);
+    while (logged) {
+        struct old_log_entry *next = logged->hh.next;
+        if (logged->entry.index < from_index) {
+            HASH_ADD(hh, replica->entries, entry.index, sizeof(logged->entry.index), logged);
         } else {
-            free(e);
+            free(logged);
         }
-        e = next;
+        logged = next;
     }
 }
 
@@ -202,14 +214,19 @@ static void log_truncated(void *ctx, uint32_t group, uint64_t id, uint64_t index
 /* The journal rewrites old entries at its end, so they arrive in any order and may arrive twice. */
 static void entry_found(void *ctx, uint32_t group, uint64_t id, const struct old_entry *entry) {
     struct old_replica *replica = find_replica(ctx, group);
-    if (!replica || replica->id != id || entry->index <= replica->base_index || entry->index < replica->applied_index) {
+    if (!replica || replica->id != id) {
         return;
     }
-    struct old_log_entry *e = malloc(sizeof(*e) + entry->data.size), *replaced;
-    CHECK(e);
-    e->entry = *entry;
-    e->entry.data.bytes = memcpy(e->bytes, entry->data.bytes, entry->data.size);
-    HASH_REPLACE(hh, replica->entries, entry.index, sizeof(e->entry.index), e, replaced);
+    if (entry->index <= replica->base_index || entry->index < replica->applied_index) {
+        return;
+    }
+    struct old_log_entry *logged = malloc(sizeof(*logged) + entry->data.size);
+    struct old_log_entry *replaced;
+    CHECK(logged);
+    logged->entry = *entry;
+    memcpy(logged->bytes, entry->data.bytes, entry->data.size);
+    logged->entry.data.bytes = logged->bytes;
+    HASH_REPLACE(hh, replica->entries, entry.index, sizeof(logged->entry.index), logged, replaced);
     free(replaced);
 }
 
@@ -233,8 +250,10 @@ static void find_log_end(struct old_replica *replica) {
         replica->last_index = entry->index;
         replica->last_term = entry->term;
     }
-    for (const struct old_log_entry *e = replica->entries; e; e = e->hh.next) {
-        replica->log_intact &= e->entry.index <= replica->last_index;
+    for (const struct old_log_entry *logged = replica->entries; logged; logged = logged->hh.next) {
+        if (logged->entry.index > replica->last_index) {
+            replica->log_intact = false; /* The log has a gap. */
+        }
     }
 }
 
@@ -295,14 +314,19 @@ static uint64_t segment_bytes(const struct old_node *node) {
 static void read_log(struct old_node *node, const char *dir, const char *file) {
     const struct old_journal_visitor visitor = {log_row_found, log_truncated, entry_found, node};
     struct old_checkpoint checkpoint = {0};
-    bool intact = scan_table(file, "log", checkpoint_found, &checkpoint);
-    intact &= scan_table(file, "local", stored_log_row_found, node);
-    intact &= scan_table(file, "hard", stored_log_row_found, node);
     uint64_t filled_bytes;
-    intact &= old_journal_read(dir, &checkpoint, &visitor, &filled_bytes);
+    const bool has_checkpoint = scan_table(file, "log", checkpoint_found, &checkpoint);
+    const bool has_local = scan_table(file, "local", stored_log_row_found, node);
+    const bool has_hard = scan_table(file, "hard", stored_log_row_found, node);
+    const bool has_journal = old_journal_read(dir, &checkpoint, &visitor, &filled_bytes);
+    if (!has_checkpoint || !has_local || !has_hard || !has_journal) {
+        node->log_corrupt = true;
+    }
+
     /* A file that is full but smaller than it was allocated has been truncated, and may have lost records. */
-    intact &= filled_bytes == 0 || filled_bytes >= segment_bytes(node);
-    node->log_corrupt |= !intact;
+    if (filled_bytes > 0 && filled_bytes < segment_bytes(node)) {
+        node->log_corrupt = true;
+    }
 }
 
 /* A shared lock needs no write access, and works on a read-only mount. A copy may lack the lock file. */
@@ -325,9 +349,12 @@ int old_node_open(struct old_node *node, const char *path) {
         !join_path(path, "lock", lock_file)) {
         return ERR_TOO_LARGE;
     }
+
     TRY(lock_directory(node, lock_file));
     bool intact = scan_table(node->meta_file, "applied", applied_row_found, node);
-    node->state_corrupt |= !intact;
+    if (!intact) {
+        node->state_corrupt = true;
+    }
     read_log(node, log_dir, log_file);
     for (struct old_replica *replica = node->replicas; replica; replica = replica->hh.next) {
         resolve_replica(node, replica);

@@ -38,6 +38,7 @@ static bool load_chunk(struct old_reader *reader, const struct old_node *node, c
     struct buf *chunk = &reader->chunk;
     struct digest actual;
     char name[HEX_SIZE(DIGEST_SHOWN)];
+
     buf_clear(chunk);
     int rc = pages_scan(node->chunks_file, &(const struct pages_range){"chunks", prefix, prefix}, piece_found, chunk);
     if (chunk->size == LENGTH_SIZE + CHUNK_HEADER + size) {

@@ -48,33 +48,34 @@ struct old_change {
 static const char *const table_names[] = {"names", "outbox", "aborted", "clients"};
 
 static bool decode_command(struct slice bytes, struct old_command *out) {
-    struct cbor_reader r;
+    struct cbor_reader reader;
     *out = (struct old_command){0};
-    cbor_reader_init(&r, bytes.bytes, bytes.size);
-    (void)cbor_get_array(&r, COMMAND_FIELDS_MAX);
-    out->kind = (enum old_command_kind)cbor_get_uint(&r, OLD_VERSION_SETTLE);
-    out->client = cbor_get_uint(&r, UINT64_MAX);
-    out->sequence = cbor_get_uint(&r, UINT64_MAX);
-    out->acknowledged_below = cbor_get_uint(&r, UINT64_MAX);
-    cbor_require(&r, out->client == 0 || out->acknowledged_below <= out->sequence);
+    cbor_reader_init(&reader, bytes.bytes, bytes.size);
+    (void)cbor_get_array(&reader, COMMAND_FIELDS_MAX);
+    out->kind = (enum old_command_kind)cbor_get_uint(&reader, OLD_VERSION_SETTLE);
+    out->client = cbor_get_uint(&reader, UINT64_MAX);
+    out->sequence = cbor_get_uint(&reader, UINT64_MAX);
+    out->acknowledged_below = cbor_get_uint(&reader, UINT64_MAX);
+    cbor_require(&reader, out->client == 0 || out->acknowledged_below <= out->sequence);
     if (out->kind >= OLD_REFERENCE_ADD && out->kind <= OLD_REFERENCE_CONFIRM) {
-        return r.error == 0; /* references do not affect names */
+        return reader.error == 0; /* references do not affect names */
     }
-    old_get_name(&r, &out->file.name);
+
+    old_get_name(&reader, &out->file.name);
     if (out->kind != OLD_NAME_REMOVE) {
-        cbor_get_fixed(&r, out->file.version, sizeof(out->file.version));
+        cbor_get_fixed(&reader, out->file.version, sizeof(out->file.version));
     }
     if (out->kind == OLD_NAME_PUT) {
-        out->file.size = cbor_get_uint(&r, UINT64_MAX);
+        out->file.size = cbor_get_uint(&reader, UINT64_MAX);
     }
     if (out->kind == OLD_NAME_PUT || out->kind == OLD_NAME_REMOVE) {
-        out->condition = (enum old_condition)cbor_get_uint(&r, OLD_IF_MATCH);
-        cbor_get_fixed(&r, out->match, sizeof(out->match));
+        out->condition = (enum old_condition)cbor_get_uint(&reader, OLD_IF_MATCH);
+        cbor_get_fixed(&reader, out->match, sizeof(out->match));
     }
     if (out->kind == OLD_NAME_PUT) {
-        old_get_content(&r, &out->file);
+        old_get_content(&reader, &out->file);
     }
-    return cbor_finish(&r) == 0;
+    return cbor_finish(&reader) == 0;
 }
 
 /* ---- rows, as changed so far ------------------------------------------------------------------------------------- */
@@ -111,7 +112,9 @@ static void file_of_change(const struct old_change *change, struct old_file *out
 }
 
 static bool was_found(struct old_replay *replay, int rc) {
-    replay->corrupt |= rc != 0 && rc != ERR_NOT_FOUND;
+    if (rc != 0 && rc != ERR_NOT_FOUND) {
+        replay->corrupt = true;
+    }
     return rc == 0;
 }
 
@@ -121,14 +124,16 @@ static bool row_exists(struct old_replay *replay, enum old_table table, const st
     if (change) {
         return change->exists;
     }
-    return was_found(replay, old_table_get(file, table_names[table], old_key_slice(key), buffer));
+    const int rc = old_table_get(file, table_names[table], old_key_slice(key), buffer);
+    return was_found(replay, rc);
 }
 
 static bool current_file(struct old_replay *replay, const struct old_key *key, struct buf *buffer,
                          struct old_file *out) {
     const struct old_change *change = find_change(replay, OLD_NAMES, old_key_slice(key));
     if (!change) {
-        return was_found(replay, old_file_get(replay->replica->node->meta_file, old_key_slice(key), buffer, out));
+        const int rc = old_file_get(replay->replica->node->meta_file, old_key_slice(key), buffer, out);
+        return was_found(replay, rc);
     }
     if (change->exists) {
         file_of_change(change, out);
@@ -140,17 +145,19 @@ static bool current_file(struct old_replay *replay, const struct old_key *key, s
 
 static uint64_t acknowledged_below(struct old_replay *replay, const struct old_key *client, struct buf *buffer) {
     const struct old_change *change = find_change(replay, OLD_CLIENTS, old_key_slice(client));
-    struct cbor_reader r;
+    struct cbor_reader reader;
     if (change) {
         return change->number;
     }
     if (!row_exists(replay, OLD_CLIENTS, client, buffer)) {
         return 0;
     }
-    cbor_reader_init(&r, buffer->bytes, buffer->size);
-    cbor_expect_array(&r, 2);
-    uint64_t below = cbor_get_uint(&r, UINT64_MAX);
-    replay->corrupt |= r.error != 0;
+    cbor_reader_init(&reader, buffer->bytes, buffer->size);
+    cbor_expect_array(&reader, 2);
+    uint64_t below = cbor_get_uint(&reader, UINT64_MAX);
+    if (reader.error != 0) {
+        replay->corrupt = true;
+    }
     return below;
 }
 
@@ -162,9 +169,13 @@ static bool record_sequence(struct old_replay *replay, const struct old_command 
     struct old_key response = client;
     old_key_append_u64(&response, command->sequence);
     uint64_t below = acknowledged_below(replay, &client, buffer);
-    if (command->sequence < below || row_exists(replay, OLD_CLIENTS, &response, buffer)) {
+    if (command->sequence < below) {
         return false;
     }
+    if (row_exists(replay, OLD_CLIENTS, &response, buffer)) {
+        return false;
+    }
+
     change_row(replay, OLD_CLIENTS, &response, true);
     struct old_change *change = change_row(replay, OLD_CLIENTS, &client, true);
     change->number = MAX(command->acknowledged_below, below);
@@ -191,9 +202,14 @@ static bool takes_effect(struct old_replay *replay, const struct old_command *co
     if (command->kind == OLD_NAME_PUT && has_version(current, command->file.version)) {
         return false;
     }
-    if (command->kind == OLD_NAME_PUT && !command->file.is_inline &&
-        (row_exists(replay, OLD_ABORTED, version, buffer) || row_exists(replay, OLD_OUTBOX, version, buffer))) {
-        return false;
+
+    if (command->kind == OLD_NAME_PUT && !command->file.is_inline) {
+        if (row_exists(replay, OLD_ABORTED, version, buffer)) {
+            return false;
+        }
+        if (row_exists(replay, OLD_OUTBOX, version, buffer)) {
+            return false;
+        }
     }
     if (command->condition == OLD_IF_ABSENT) {
         return !current;
@@ -202,44 +218,46 @@ static bool takes_effect(struct old_replay *replay, const struct old_command *co
 }
 
 static void apply_command(struct old_replay *replay, struct slice bytes, uint64_t stamp_ms, struct buf *buffer) {
-    struct old_command c;
+    struct old_command command;
     struct old_key name, version;
     struct old_file file;
-    if (!decode_command(bytes, &c)) {
+    if (!decode_command(bytes, &command)) {
         return; /* every replica refused it */
     }
-    old_name_key(&c.file.name, &name);
-    bool has_name = c.file.name.key[0] != '\0';
+    old_name_key(&command.file.name, &name);
+    bool has_name = command.file.name.key[0] != '\0';
     bool in_arc = get_u64(name.bytes) >= replay->first && get_u64(name.bytes) <= replay->last;
     if (has_name && !in_arc) {
         return;
     }
+
     bool is_retry = false;
-    if (c.client != 0) {
-        is_retry = !record_sequence(replay, &c, buffer);
+    if (command.client != 0) {
+        is_retry = !record_sequence(replay, &command, buffer);
     }
     if (is_retry || !has_name) {
         return;
     }
-    version_key(&name, c.file.version, &version);
-    if (c.kind == OLD_OUTBOX_DONE) {
+    version_key(&name, command.file.version, &version);
+    if (command.kind == OLD_OUTBOX_DONE) {
         change_row(replay, OLD_OUTBOX, &version, false);
         return;
     }
+
     const struct old_file *current = NULL;
     if (current_file(replay, &name, buffer, &file)) {
         current = &file;
     }
-    if (c.kind == OLD_VERSION_SETTLE) {
-        if (!has_version(current, c.file.version)) {
+    if (command.kind == OLD_VERSION_SETTLE) {
+        if (!has_version(current, command.file.version)) {
             change_row(replay, OLD_ABORTED, &version, true);
         }
-    } else if (takes_effect(replay, &c, &version, current, buffer)) {
+    } else if (takes_effect(replay, &command, &version, current, buffer)) {
         if (current && !current->is_inline) {
             version_key(&name, current->version, &version);
             change_row(replay, OLD_OUTBOX, &version, true);
         }
-        struct old_change *change = change_row(replay, OLD_NAMES, &name, c.kind == OLD_NAME_PUT);
+        struct old_change *change = change_row(replay, OLD_NAMES, &name, command.kind == OLD_NAME_PUT);
         change->put = bytes;
         change->number = stamp_ms;
     }
@@ -249,18 +267,19 @@ void old_replay_init(struct old_replay *replay, const struct old_replica *replic
     uint64_t stamp_ms = replica->stamp_ms;
     struct buf buffer;
     CHECK(replica->group > 0);
+
     *replay = (struct old_replay){.replica = replica};
     ring_arc_range(replica->group - 1, replica->node->bits, &replay->first, &replay->last);
     buf_init(&buffer, TXN_VALUE_MAX);
     for (uint64_t index = replica->applied_index + 1; index <= replica->last_index; index++) {
-        const struct old_entry *e = old_replica_entry(replica, index);
-        CHECK(e);
-        if (e->kind == OLD_ENTRY_COMMAND && e->data.size >= STAMP_SIZE) {
-            if (get_u64(e->data.bytes) > stamp_ms) {
-                stamp_ms = get_u64(e->data.bytes);
+        const struct old_entry *entry = old_replica_entry(replica, index);
+        CHECK(entry);
+        if (entry->kind == OLD_ENTRY_COMMAND && entry->data.size >= STAMP_SIZE) {
+            if (get_u64(entry->data.bytes) > stamp_ms) {
+                stamp_ms = get_u64(entry->data.bytes);
             }
-            apply_command(replay, (struct slice){e->data.bytes + STAMP_SIZE, e->data.size - STAMP_SIZE}, stamp_ms,
-                          &buffer);
+            apply_command(replay, (struct slice){entry->data.bytes + STAMP_SIZE, entry->data.size - STAMP_SIZE},
+                          stamp_ms, &buffer);
         }
     }
     buf_release(&buffer);
@@ -318,6 +337,7 @@ int old_replay_each_file(const struct old_replay *replay, old_replay_file_cb *fo
             scan.stopped = found(ctx, &file, false);
         }
     }
+
     if (scan.stopped) {
         return scan.stopped;
     }

@@ -1,3 +1,4 @@
+/* The keys and encodings of the old format's rows, and their lookup in a store file. */
 #include "node/daemon/import/old_rows_internal.h"
 
 #include <string.h>
@@ -15,6 +16,8 @@
 #define HEAP_POINTER_SIZE 17
 #define HEAP_RECORD_HEADER 7
 #define SCAN_STOP 1
+#define HEAP_POINTER_OFFSET_AT 9 /* after the kind and the segment */
+#define HEAP_POINTER_LENGTH_AT 13
 
 void old_key_append(struct old_key *key, const void *bytes, size_t size) {
     CHECK(size <= sizeof(key->bytes) - key->size);
@@ -39,24 +42,24 @@ bool old_slices_equal(struct slice a, struct slice b) {
 uint64_t old_partition_position(const char *bucket, unsigned partition) {
     const uint8_t number = (uint8_t)partition;
     const struct digest_part parts[] = {{bucket, strlen(bucket)}, {&number, sizeof(number)}};
-    struct digest d;
+    struct digest digest;
     CHECK(partition < OLD_PARTITIONS);
-    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &d);
-    return ring_position(&d);
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
+    return ring_position(&digest);
 }
 
 void old_name_key(const struct old_name *name, struct old_key *out) {
     const uint8_t bucket_size = (uint8_t)strlen(name->bucket);
     size_t key_size = strlen(name->key);
-    struct digest d;
-    digest_of(name->key, key_size, &d);
+    struct digest digest;
+    digest_of(name->key, key_size, &digest);
     out->size = 0;
-    old_key_append_u64(out, old_partition_position(name->bucket, (unsigned)(ring_position(&d) % OLD_PARTITIONS)));
+    old_key_append_u64(out, old_partition_position(name->bucket, (unsigned)(ring_position(&digest) % OLD_PARTITIONS)));
     old_key_append(out, &bucket_size, sizeof(bucket_size));
     old_key_append(out, name->bucket, bucket_size);
     old_key_append(out, name->key, MIN(key_size, KEY_PREFIX_MAX));
     if (key_size > KEY_PREFIX_MAX) {
-        old_key_append(out, d.bytes, sizeof(d.bytes));
+        old_key_append(out, digest.bytes, sizeof(digest.bytes));
     }
 }
 
@@ -112,10 +115,12 @@ int old_file_decode(struct slice key, struct slice value, struct old_file *out) 
     if (key.size <= OLD_POSITION_SIZE) {
         return ERR_CORRUPT;
     }
+
     size_t bucket_size = key.bytes[OLD_POSITION_SIZE];
     if (bucket_size == 0 || bucket_size > OLD_BUCKET_MAX || key.size < OLD_POSITION_SIZE + 1 + bucket_size) {
         return ERR_CORRUPT;
     }
+
     *out = (struct old_file){0};
     memcpy(out->name.bucket, key.bytes + OLD_POSITION_SIZE + 1, bucket_size);
     cbor_reader_init(&r, value.bytes, value.size);
@@ -128,6 +133,7 @@ int old_file_decode(struct slice key, struct slice value, struct old_file *out) 
     if (cbor_finish(&r) != 0 || !bucket_is_valid(out->name.bucket)) {
         return ERR_CORRUPT;
     }
+
     old_name_key(&out->name, &expected);
     if (!old_slices_equal(key, old_key_slice(&expected))) {
         return ERR_CORRUPT;
@@ -195,9 +201,10 @@ int old_file_load(const char *file, struct slice key, struct slice stored, struc
     if (stored.size != HEAP_POINTER_SIZE || stored.bytes[0] != HEAP_POINTER) {
         return ERR_CORRUPT;
     }
+
     memcpy(segment, stored.bytes + 1, sizeof(segment));
-    uint64_t start = (uint64_t)get_u32(stored.bytes + 9) + HEAP_RECORD_HEADER + key.size;
-    uint32_t size = get_u32(stored.bytes + 13);
+    uint64_t start = (uint64_t)get_u32(stored.bytes + HEAP_POINTER_OFFSET_AT) + HEAP_RECORD_HEADER + key.size;
+    uint32_t size = get_u32(stored.bytes + HEAP_POINTER_LENGTH_AT);
     int rc = old_table_get(file, "heap", (struct slice){segment, sizeof(segment)}, buffer);
     if (rc == ERR_NOMEM) {
         return rc;

@@ -1,3 +1,4 @@
+/* Combines the directories of an old swarm: selects the best replica of each arc, and iterates over its files. */
 #include "node/daemon/import/old_swarm_internal.h"
 
 #include <inttypes.h>
@@ -55,6 +56,7 @@ static int add_node(struct old_swarm *s, const char *dir, char error[OLD_MESSAGE
         snprintf(error, OLD_MESSAGE_MAX, "%s: the path is too long: use a shorter one", dir);
         return rc;
     }
+
     for (const struct old_node *other = s->nodes; other < node; other++) {
         TRY(check_pair(other, node, error));
     }
@@ -110,6 +112,7 @@ static void find_absent_members(struct old_swarm *s) {
             all[count++] = node->members[i];
         }
     }
+
     qsort(all, count, sizeof(*all), compare_members);
     uint32_t previous = 0;
     for (size_t i = 0; i < count; i++) {
@@ -151,9 +154,11 @@ static bool covers_voters(const struct replica_list *given, const struct old_rep
         }
         voters++;
         for (size_t k = 0; k < given->count; k++) {
-            const struct old_replica *r = given->items[k];
-            covered += r->node->number == row->node && r->id == row->replica && r->log_intact &&
-                       compare_logs(r, candidate) <= 0;
+            const struct old_replica *replica = given->items[k];
+            const bool is_this_voter = replica->node->number == row->node && replica->id == row->replica;
+            if (is_this_voter && replica->log_intact && compare_logs(replica, candidate) <= 0) {
+                covered++;
+            }
         }
     }
     return 2 * covered >= voters;
@@ -187,14 +192,18 @@ static void select_replica(const struct old_swarm *s, const struct replica_list 
         if (has_all_committed(given, replica)) {
             state = OLD_ARC_COMPLETE;
         }
-        if (old_replay_each_file(&names, file_counted, &files) != 0 || names.corrupt || replica->applied_index == 0) {
+
+        const int rc = old_replay_each_file(&names, file_counted, &files);
+        if (rc != 0 || names.corrupt || replica->applied_index == 0) {
             state = OLD_ARC_CORRUPT;
         }
         if (state == OLD_ARC_CORRUPT && !replica->node->state_corrupt) {
             old_swarm_warn(s, "%s: the names of arc %" PRIu32 " are corrupt", replica->node->meta_file,
                            replica->group - 1);
         }
-        if (state < arc->state || (state == arc->state && state == OLD_ARC_CORRUPT && files > selected_files)) {
+
+        const bool salvages_more = state == arc->state && state == OLD_ARC_CORRUPT && files > selected_files;
+        if (state < arc->state || salvages_more) {
             old_replay_release(&arc->names);
             *arc = (struct old_arc){state, names};
             selected_files = files;
@@ -246,6 +255,7 @@ int old_swarm_open(const struct old_swarm_params *params, char error[OLD_MESSAGE
         old_swarm_close(s);
         return rc;
     }
+
     for (size_t i = 0; i < s->node_count; i++) {
         report_corruption(s, &s->nodes[i]);
     }
@@ -282,8 +292,9 @@ enum old_arc_state old_swarm_arc_state(const struct old_swarm *swarm, uint32_t a
 unsigned old_swarm_incomplete_partitions(const struct old_swarm *swarm, const char *bucket) {
     unsigned count = 0;
     for (unsigned partition = 0; partition < OLD_PARTITIONS; partition++) {
-        count +=
-            swarm->arcs[ring_arc(old_partition_position(bucket, partition), swarm->bits)].state != OLD_ARC_COMPLETE;
+        if (swarm->arcs[ring_arc(old_partition_position(bucket, partition), swarm->bits)].state != OLD_ARC_COMPLETE) {
+            count++;
+        }
     }
     return count;
 }
@@ -322,9 +333,16 @@ static size_t load_copies(const struct file_iteration *it, const struct old_file
         if (node == selected->node) {
             copy->file = *file;
             count++;
-        } else if (old_node_replica(node, selected->group) &&
-                   old_file_get(node->meta_file, old_key_slice(&key), &copy->buffer, &copy->file) == 0) {
-            count += memcmp(copy->file.version, file->version, sizeof(file->version)) == 0;
+            continue;
+        }
+        if (!old_node_replica(node, selected->group)) {
+            continue;
+        }
+        if (old_file_get(node->meta_file, old_key_slice(&key), &copy->buffer, &copy->file) != 0) {
+            continue;
+        }
+        if (memcmp(copy->file.version, file->version, sizeof(file->version)) == 0) {
+            count++;
         }
     }
     return count;
@@ -337,16 +355,20 @@ static void verify_row(const struct file_iteration *it, struct old_file *file) {
     for (size_t i = 0; i < count && !majority; i++) {
         size_t votes = 0;
         for (size_t k = 0; k < count; k++) {
-            votes += old_slices_equal(it->copies[i].file.content, it->copies[k].file.content);
+            if (old_slices_equal(it->copies[i].file.content, it->copies[k].file.content)) {
+                votes++;
+            }
         }
         if (2 * votes > count) {
             majority = &it->copies[i];
         }
     }
+
     if (!majority) {
         file->disputed = true;
         return;
     }
+
     *file = majority->file;
     for (size_t i = 0; i < count; i++) {
         if (!old_slices_equal(it->copies[i].file.content, file->content)) {
@@ -369,11 +391,13 @@ static int file_found(void *ctx, struct old_file *file, bool stored) {
 }
 
 void old_swarm_each_file(struct old_swarm *swarm, old_file_cb *found, void *ctx) {
-    struct file_iteration it = {swarm, NULL, found, ctx, calloc(swarm->node_count, sizeof(struct row_copy))};
+    struct file_iteration it = {.swarm = swarm, .found = found, .ctx = ctx};
+    it.copies = calloc(swarm->node_count, sizeof(struct row_copy));
     CHECK(it.copies);
     for (size_t i = 0; i < swarm->node_count; i++) {
         buf_init(&it.copies[i].buffer, TXN_VALUE_MAX);
     }
+
     for (struct old_arc *arc = swarm->arcs; arc < swarm->arcs + swarm->info.arcs; arc++) {
         if (arc->state == OLD_ARC_MISSING) {
             continue;
@@ -387,6 +411,7 @@ void old_swarm_each_file(struct old_swarm *swarm, old_file_cb *found, void *ctx)
             arc->state = OLD_ARC_CORRUPT; /* a failing disk may return an error only now */
         }
     }
+
     for (size_t i = 0; i < swarm->node_count; i++) {
         buf_release(&it.copies[i].buffer);
     }

@@ -23,6 +23,7 @@ static int hold_add(struct fs_tree *tree, const struct fs_chunk *chunk, uint64_t
     struct version id;
     struct row_key key;
     struct fs_hold hold;
+
     hold_key(tree, chunk, &id, &key);
     int rc = fs_plain_get(tree, &key, &fs_hold_schema, &hold);
     if (rc == ERR_NOT_FOUND) {
@@ -96,6 +97,7 @@ int fs_chunk_admit(struct fs_tree *tree, const struct fs_extent *extent, bool *r
     if (rc != ERR_NOT_FOUND) {
         return rc;
     }
+
     *ret_gone = machine_version_is_late(tree->context, extent->since_ms);
     if (*ret_gone) {
         return 0;
@@ -161,6 +163,7 @@ int fs_find_user(struct fs_tree *tree) {
     if (hex_decode(text, VERSION_SIZE, id.bytes) != 0) {
         return ERR_FS_INVALID;
     }
+
     fs_key(tree, FS_TAG_HOLD, &key);
     fs_key_add(&key, id.bytes, sizeof(id.bytes));
     const int rc = fs_plain_get(tree, &key, &fs_hold_schema, &hold);
@@ -202,6 +205,7 @@ int fs_block_set(struct fs_tree *tree, struct fs_inode *inode, uint64_t index, c
         TRY(apply_ignore_corruption(tree->context, rc));
         old = (struct fs_block){0};
     }
+
     const uint32_t end = fs_block_end(block);
     fs_count_stored(tree, inode, saturating_sub(inode->stored, fs_block_end(&old)) + end);
     if (rc == ERR_DAMAGED) {

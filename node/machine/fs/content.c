@@ -35,6 +35,7 @@ int fs_getattr(struct fs_tree *tree) {
     if (!(tree->request->flags & FS_WITH_DATA)) {
         return 0;
     }
+
     TRY(find_encryption(tree, inode, &encrypted));
     tree->response.number = encrypted;
     if (inode->size <= FS_PATCH_BYTES) {
@@ -87,6 +88,7 @@ int fs_seek(struct fs_tree *tree) {
     if (start >= inode->size) {
         return ERR_FS_NO_DATA;
     }
+
     tree->response.number = start;
     if (tree->request->flags & FS_TO_HOLE) {
         TRY(seek_hole(tree, inode, &index));
@@ -243,7 +245,8 @@ int fs_setattr(struct fs_tree *tree) {
         }
     } else {
         TRY(fs_inode_get(tree, tree->request->inode, inode));
-        if (fs_is_directory(inode) && (set->parts & (FS_SET_MODE | FS_SET_UID | FS_SET_GID))) {
+        const bool sets_access = set->parts & (FS_SET_MODE | FS_SET_UID | FS_SET_GID);
+        if (fs_is_directory(inode) && sets_access) {
             TRY(fs_description_adopt(tree, inode));
         }
     }
@@ -306,7 +309,7 @@ static int block_after(struct fs_tree *tree, const struct fs_extent *extent, str
 /* Lists the blocks that need folding in the response. A chunk that is gone does not end the list. */
 static int check_extents(struct fs_tree *tree) {
     struct rows_reader rows = fs_rows(&fs_extent_schema, tree->request->data, FS_PAGE_MAX);
-    uint64_t least = 0, growth = 0;
+    uint64_t index_min = 0, growth = 0;
     bool any_gone = false;
     CHECK(tree->data.size == 0);
     while (rows.offset < rows.size) {
@@ -314,10 +317,11 @@ static int check_extents(struct fs_tree *tree) {
         struct fs_block block;
         uint32_t old_end = 0;
         bool fits = false;
-        if (rows_next(&rows, &extent) != 0 || extent.index < least) {
+        if (rows_next(&rows, &extent) != 0 || extent.index < index_min) {
             return any_gone ? ERR_FS_CHUNK_GONE : ERR_FS_INVALID;
         }
-        least = extent.index + 1;
+
+        index_min = extent.index + 1;
         const int rc = block_after(tree, &extent, &block, &old_end, &fits);
         if (!fits) {
             cbor_put_uint(&tree->data, extent.index);
@@ -325,11 +329,14 @@ static int check_extents(struct fs_tree *tree) {
         if (rc != 0) {
             return rc;
         }
+
         growth += saturating_sub(fs_block_end(&block), old_end);
         if (extent.chunk.size > 0) {
             bool is_gone;
             TRY(fs_chunk_admit(tree, &extent, &is_gone));
-            any_gone |= is_gone;
+            if (is_gone) {
+                any_gone = true;
+            }
         }
     }
 
@@ -390,6 +397,7 @@ static int check_clone(struct fs_tree *tree, const struct fs_inode *source, uint
         patch_bytes += block.patches.size;
         count++;
     }
+
     TRY(fs_check_growth(tree, &tree->response.inode, growth));
     if (count == 0 && rest > 0) {
         return ERR_FS_FOLD;
@@ -403,9 +411,13 @@ int fs_clone(struct fs_tree *tree) {
     struct fs_inode *inode = &tree->response.inode;
     struct fs_inode source;
     uint64_t length;
-    if (request->offset % FS_BLOCK != 0 || request->to_offset % FS_BLOCK != 0 || request->inode == request->to_inode) {
+    if (request->offset % FS_BLOCK != 0 || request->to_offset % FS_BLOCK != 0) {
         return ERR_FS_FOLD;
     }
+    if (request->inode == request->to_inode) {
+        return ERR_FS_FOLD;
+    }
+
     TRY(plain_file_get(tree, request->inode, inode));
     TRY(plain_file_get(tree, request->to_inode, &source));
     TRY(check_clone(tree, &source, &length));

@@ -18,12 +18,16 @@ static int renew_record(const struct fs_inode *inode, struct buf *space, struct 
     if (old.summary_size == 0 || old.details_size == 0) {
         return 0;
     }
-    if (s3_record_summary_decode(old.summary, old.summary_size, &summary) != 0 || summary.encrypted) {
+    if (s3_record_summary_decode(old.summary, old.summary_size, &summary) != 0) {
+        return 0;
+    }
+    if (summary.encrypted) {
         return 0;
     }
     if (s3_record_details_decode(old.details, old.details_size, &details) != 0) {
         return 0;
     }
+
     s3_record_renew(&summary, &details, (struct s3_record_bytes){version.bytes, sizeof(version.bytes)}, inode->size);
     s3_record_summary_encode(&summary, space);
     const size_t summary_size = space->size;

@@ -18,7 +18,10 @@ int fs_inode_find(const struct fs_tree *tree, uint64_t number, struct fs_inode *
     if (rc != 0) {
         return rc;
     }
-    if (schema_decode(&fs_inode_schema, value.bytes, value.size, out) != 0 || out->number != number) {
+    if (schema_decode(&fs_inode_schema, value.bytes, value.size, out) != 0) {
+        return ERR_CORRUPT;
+    }
+    if (out->number != number) {
         return ERR_CORRUPT;
     }
     return 0;

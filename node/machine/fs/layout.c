@@ -14,8 +14,10 @@ int fs_holds_reference(struct txn *txn, const struct name *name, const struct ve
 /* Returns false if another partition holds the tree. */
 static bool tree_name(const struct command *command, struct name *out) {
     const struct name *bucket = &command->u.bucket.bucket;
-    return fs_name_of(bucket->bucket, bucket->bucket_size, out) == 0 &&
-           name_partition(out) == command->u.bucket.partition;
+    if (fs_name_of(bucket->bucket, bucket->bucket_size, out) != 0) {
+        return false;
+    }
+    return name_partition(out) == command->u.bucket.partition;
 }
 
 /* The partition's counts do not decide this alone, because they are lost with a corrupt row. */
@@ -36,7 +38,10 @@ int fs_layout_check(struct apply_context *context, const struct command *command
     struct name name;
     bool is_marked = false;
     TRY(row_exists(context->txn, TABLE_FS_IN_HARD, &partition->key, &is_marked));
-    if (!is_marked || command->u.bucket.change.action != BUCKET_DELETE || !tree_name(command, &name)) {
+    if (!is_marked || command->u.bucket.change.action != BUCKET_DELETE) {
+        return 0;
+    }
+    if (!tree_name(command, &name)) {
         return 0;
     }
     return check_deletion(context->txn, &name, &result->status);
@@ -77,14 +82,16 @@ int fs_layout_apply(struct apply_context *context, const struct command *command
         cbor_put_uint(&context->row, change->kind.layout);
         return apply_put_row(context, TABLE_FS_IN_HARD, &partition->key);
     }
-    if (change->action == BUCKET_DELETE) {
-        TRY(row_exists(context->txn, TABLE_FS_IN_HARD, &partition->key, &is_marked));
+    if (change->action != BUCKET_DELETE) {
+        return 0;
     }
-    if (is_marked && tree_name(command, &name)) {
-        TRY(reset_tree(context, &name, partition));
-    }
+
+    TRY(row_exists(context->txn, TABLE_FS_IN_HARD, &partition->key, &is_marked));
     if (!is_marked) {
         return 0;
+    }
+    if (tree_name(command, &name)) {
+        TRY(reset_tree(context, &name, partition));
     }
     return apply_del_row(context, TABLE_FS_IN_HARD, &partition->key);
 }

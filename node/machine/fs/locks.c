@@ -106,6 +106,7 @@ static int place_lock(struct fs_tree *tree, struct row_key *ret_key, uint32_t *r
             place_beside(tree, &held, &wanted, ret_count);
         }
     }
+
     if (wanted.mode != FS_UNLOCKED) {
         add_lock(tree, wanted, wanted.first, wanted.last, ret_count);
     }

@@ -9,6 +9,12 @@
 #define DEPTH_MAX 16384       /* of a directory into which another is moved */
 #define READDIR_ROWS_MAX 4096 /* a snapshot's page skips the entries that were added later */
 
+/* The special file types of stat(2). */
+#define TYPE_FIFO 0010000u
+#define TYPE_CHARACTER 0020000u
+#define TYPE_BLOCK 0060000u
+#define TYPE_SOCKET 0140000u
+
 /* A name in a directory, and its inode if it has one. */
 struct fs_link {
     struct fs_inode directory;
@@ -20,7 +26,9 @@ static void entry_key(const struct fs_tree *tree, uint64_t directory, struct spa
                       struct row_key *out) {
     fs_key_of(tree, FS_TAG_ENTRY, directory, out);
     fs_key_add(out, name.bytes, name.size);
-    fs_key_add(out, "/", of_directory);
+    if (of_directory) {
+        fs_key_add(out, "/", 1);
+    }
 }
 
 /* Reads the inode of an entry. Without an intact copy of its row, a command gets a stand-in, so that the entry can be
@@ -32,6 +40,7 @@ int fs_entry_get(const struct fs_tree *tree, const struct row_key *key, struct f
     if (value.size != sizeof(out->number)) {
         return ERR_CORRUPT;
     }
+
     const uint64_t number = get_u64(value.bytes);
     int rc = fs_inode_find(tree, number, out);
     if (rc == ERR_NOT_FOUND) {
@@ -143,7 +152,8 @@ static int directory_changed(struct fs_tree *tree, struct fs_inode *directory) {
 
 int fs_lookup(struct fs_tree *tree) {
     struct fs_link link;
-    if (tree->request->inode == 0 && tree->request->name.size == (size_t)2 * VERSION_SIZE) {
+    const bool is_reference_id = tree->request->inode == 0 && tree->request->name.size == (size_t)2 * VERSION_SIZE;
+    if (is_reference_id) {
         return fs_find_user(tree);
     }
     TRY(link_expect_present(tree, &link));
@@ -169,6 +179,7 @@ int fs_readdir(struct fs_tree *tree) {
         if (entry.name.size > sizeof(tree->cursor)) {
             return ERR_CORRUPT;
         }
+
         if (at.bytes[at.size - 1] == '/') {
             entry.name.size--;
         }
@@ -198,7 +209,7 @@ bool fs_is_link_target(struct space_bytes target) {
 
 static bool is_valid_inode(const struct fs_request *request) {
     const uint32_t type = request->set.mode & FS_TYPE;
-    const bool is_special = type == 0010000u || type == 0020000u || type == 0060000u || type == 0140000u;
+    const bool is_special = type == TYPE_FIFO || type == TYPE_CHARACTER || type == TYPE_BLOCK || type == TYPE_SOCKET;
     if (type == FS_SYMLINK) {
         return fs_is_link_target(request->data);
     }
@@ -325,6 +336,7 @@ static int remove_corrupt_entry(struct fs_tree *tree) {
     static const uint32_t types[] = {FS_FILE, FS_DIRECTORY};
     struct fs_inode *directory = &tree->response.directory;
     CHECK(tree->context->effects->alone);
+
     TRY(directory_get(tree, tree->request->inode, directory));
     for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
         struct fs_inode unknown = {.mode = types[i]};
@@ -365,6 +377,7 @@ static int check_move(struct fs_tree *tree, const struct fs_link *moved, const s
     if (!fs_is_directory(&moved->inode)) {
         return 0;
     }
+
     for (uint32_t depth = 0; at.number != FS_ROOT && at.number != moved->directory.number; depth++) {
         if (depth == DEPTH_MAX) {
             return ERR_FS_TOO_DEEP;
@@ -390,6 +403,7 @@ static int check_rename(struct fs_tree *tree, const struct fs_link *from, const 
     if (!is_taken && (flags & FS_EXCHANGE)) {
         return ERR_FS_NO_ENTRY;
     }
+
     TRY(check_move(tree, from, &to->directory));
     if (!is_taken || to->inode.number == from->inode.number) {
         return 0;
@@ -426,6 +440,7 @@ int fs_rename(struct fs_tree *tree) {
     } else if (to.inode.number != 0) {
         TRY(unlink_inode(tree, target, to.name, &to.inode));
     }
+
     TRY(entry_add(tree, target, to.name, &from.inode));
     TRY(fs_inode_changed(tree, &from.inode));
     TRY(directory_changed(tree, &from.directory));

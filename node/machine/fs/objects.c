@@ -11,6 +11,7 @@
 #define DESCRIPTION_NAME "shoal.object"
 #define NS_PER_MS 1000000
 #define SET_IDS 06000u
+#define VERSION_TAG "shoal fs version"
 
 /* How clients record an owner in attributes (cli/tree/metadata.h). */
 #define MODE_BITS 0xffffu
@@ -84,6 +85,7 @@ int fs_description_set(struct fs_tree *tree, struct fs_inode *inode, const struc
     if (rc != 0) {
         goto done;
     }
+
     rc = fs_description_clear(tree, inode);
     if (rc != 0) {
         goto done;
@@ -148,9 +150,16 @@ static bool owner_read(const struct attributes *attributes, struct owner_record 
     struct cbor_reader reader;
     size_t size = 0;
     *out = (struct owner_record){.pairs = {attributes->user, attributes->user_size}, .items = RECORD_ITEMS};
-    if (!(attributes->mode & MODE_HAS_OWNER) || !(attributes->mode & MODE_HAS_RECORD) || attributes->user_size == 0) {
-        return (attributes->mode & (MODE_HAS_OWNER | MODE_HAS_RECORD)) == MODE_HAS_OWNER;
+    if (!(attributes->mode & MODE_HAS_OWNER)) {
+        return false;
     }
+    if (!(attributes->mode & MODE_HAS_RECORD)) {
+        return true; /* Without a record, the owner is root. */
+    }
+    if (attributes->user_size == 0) {
+        return false;
+    }
+
     cbor_reader_init(&reader, attributes->user, attributes->user_size);
     for (uint64_t texts = cbor_get_array(&reader, ATTRIBUTES_USER_MAX); texts > 0; texts--) {
         (void)cbor_get_text(&reader, ATTRIBUTES_USER_MAX, &size);
@@ -177,6 +186,7 @@ static void owner_write(const struct owner_record *owner, const struct fs_inode 
         buf_append(out, owner->rest.bytes, owner->rest.size);
         return;
     }
+
     cbor_put_uint(out, 0);
     cbor_put_bytes(out, no_link, sizeof(no_link));
     cbor_put_bytes(out, no_link, 0);
@@ -233,16 +243,22 @@ void fs_attributes_of(struct fs_tree *tree, const struct fs_inode *inode, const 
         *out = (struct attributes){.mode = MODE_HAS_OWNER | MODE_NO_XATTRS};
     }
     const bool had_mode = out->mode & MODE_BITS;
-    if (description->exists && !had_mode && (inode->mode == FS_DEFAULT_FILE || inode->mode == FS_DEFAULT_DIRECTORY)) {
+    const bool has_default_mode = inode->mode == FS_DEFAULT_FILE || inode->mode == FS_DEFAULT_DIRECTORY;
+    if (description->exists && !had_mode && has_default_mode) {
         return;
     }
+
     out->mode = (out->mode & ~MODE_BITS) | inode->mode;
     if (!had_mode || !fs_is_directory(inode)) {
         out->changed_ns = (uint64_t)inode->modified_ns;
     }
-    if (!owner_read(out, &owner) || (owner.uid == inode->uid && owner.gid == inode->gid)) {
+    if (!owner_read(out, &owner)) {
         return;
     }
+    if (owner.uid == inode->uid && owner.gid == inode->gid) {
+        return;
+    }
+
     buf_clear(&tree->patches);
     owner_write(&owner, inode, &tree->patches);
     if (tree->patches.error || tree->patches.size > ATTRIBUTES_USER_MAX) {
@@ -280,7 +296,7 @@ bool fs_version_is_blank(const struct fs_version *version) {
 
 /* `sync` compares symbolic links by their digests. */
 static int find_digest(struct fs_tree *tree, const struct fs_inode *inode, struct fs_object *object) {
-    const struct digest_part parts[] = {{"shoal fs version", 16},
+    const struct digest_part parts[] = {{VERSION_TAG, sizeof(VERSION_TAG) - 1},
                                         {&object->version, sizeof(object->version)},
                                         {tree->name->bucket, tree->name->bucket_size}};
     struct fs_block block = {0};
@@ -289,6 +305,7 @@ static int find_digest(struct fs_tree *tree, const struct fs_inode *inode, struc
     if ((inode->mode & FS_TYPE) == FS_SYMLINK) {
         rc = fs_block_get(tree, inode->number, 0, &block);
     }
+
     (void)fs_patches_next(&block.patches, &target);
     object->is_composed = target.size != object->size;
     if (object->is_composed) {

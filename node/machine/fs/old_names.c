@@ -27,12 +27,13 @@ struct reversed_path {
 
 /* ERR_NOT_FOUND if the path becomes too long. */
 static int prepend(struct reversed_path *path, const uint8_t *name, size_t size, bool of_directory) {
-    if (size + of_directory > path->start) {
+    const size_t slash_size = of_directory ? 1 : 0;
+    if (size + slash_size > path->start) {
         return ERR_NOT_FOUND;
     }
-    path->start -= size + of_directory;
+    path->start -= size + slash_size;
     memcpy(path->bytes + path->start, name, size);
-    memset(path->bytes + path->start + size, '/', of_directory);
+    memset(path->bytes + path->start + size, '/', slash_size);
     return 0;
 }
 
@@ -51,6 +52,7 @@ static int path_of(const struct fs_tree *tree, uint64_t directory, struct space_
         TRY(fs_inode_find(tree, directory, &inode));
         directory = inode.parent;
     }
+
     if (!cbor_is_text(out->bytes + out->start, PATH_BYTES_MAX - out->start)) {
         return ERR_NOT_FOUND;
     }
@@ -194,6 +196,7 @@ int fs_old_list(struct fs_tree *tree, const struct fs_path_request *request) {
     if (!slice_starts(row_key_slice(&at), row_key_slice(&first))) {
         return 0;
     }
+
     for (;;) {
         struct fs_inode inode;
         struct fs_object object;

@@ -37,12 +37,15 @@ static int accept_absence(int rc, struct fs_inode *found) {
 static int restore_parent(struct fs_tree *tree, struct fs_place *at, const struct fs_inode *old) {
     const struct space_bytes path = {at->key.bytes, at->rest};
     struct fs_inode holder, removed;
-    TRY(accept_absence(fs_orphan_ancestor(tree, old, at->missing + 1, &holder), &holder));
-    TRY(accept_absence(fs_old_find(tree, path, &(const struct fs_version){0}, &removed), &removed));
+    int rc = fs_orphan_ancestor(tree, old, at->missing + 1, &holder);
+    TRY(accept_absence(rc, &holder));
+    rc = fs_old_find(tree, path, &(const struct fs_version){0}, &removed);
+    TRY(accept_absence(rc, &removed));
     const struct fs_inode *model = holder.number != 0 ? &holder : &removed;
     if (model->number == 0) {
         return 0;
     }
+
     TRY(copy_directory(tree, model, &at->directory));
     if (removed.number == model->number) {
         TRY(fs_orphan_discard(tree, &removed));

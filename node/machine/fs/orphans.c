@@ -19,6 +19,7 @@ int fs_orphan_add(struct fs_tree *tree, struct fs_inode *inode, uint64_t directo
     struct bucket_count *count = &tree->partition.value.count;
     struct fs_orphan orphan = {.directory = directory, .name = name};
     struct row_key key, old;
+
     machine_count_subtract(&count->names, 1);
     machine_count_subtract(&count->bytes, inode->stored);
     count->old_versions++;
@@ -68,7 +69,8 @@ int fs_orphan_discard(struct fs_tree *tree, struct fs_inode *inode) {
 
 int fs_orphan_create(struct fs_tree *tree, uint32_t mode, struct fs_inode *out) {
     *out = (struct fs_inode){
-        .number = tree->head.next_inode++, .mode = mode, .content = 1, .orphaned_ms = tree->context->stamp_ms};
+        .number = tree->head.next_inode, .mode = mode, .content = 1, .orphaned_ms = tree->context->stamp_ms};
+    tree->head.next_inode++;
     tree->partition.value.count.old_versions++;
     return fs_orphan_discard(tree, out);
 }

@@ -85,6 +85,7 @@ static int add_key(struct fs_tree *tree, const struct key_filter *filter, struct
         buf_append(&tree->data, object.key.bytes, object.key.size);
         return ERR_FS_INVALID;
     }
+
     if (folder) {
         schema_encode(&fs_object_schema, &object, &tree->data);
         tree->response.number++;
@@ -104,6 +105,7 @@ int fs_path_list(struct fs_tree *tree, const struct fs_path_request *request) {
     if (name_key_order((const char *)at.bytes, at.size, prefix.bytes, prefix.size) < 0) {
         path_set(&at, prefix.bytes, prefix.size);
     }
+
     for (;;) {
         const int rc = next_key(tree, &at, &inode);
         if (rc != 0) {

@@ -49,6 +49,7 @@ int fs_place_find(struct fs_tree *tree, struct space_bytes key, struct fs_place 
         out->obstacle = ERR_FS_INVALID;
         return 0;
     }
+
     for (size_t at = 0; at < key.size; at += out->name.size + 1) {
         if (out->inode.number != 0) {
             out->directory = out->inode;
@@ -62,6 +63,7 @@ int fs_place_find(struct fs_tree *tree, struct space_bytes key, struct fs_place 
             out->obstacle = ERR_FS_INVALID;
             return 0;
         }
+
         if (out->missing == 0) {
             TRY(child_get(tree, &out->directory, out->name, &out->inode));
         }
@@ -71,6 +73,7 @@ int fs_place_find(struct fs_tree *tree, struct space_bytes key, struct fs_place 
             return 0;
         }
     }
+
     if (out->inode.number == 0) {
         return 0;
     }

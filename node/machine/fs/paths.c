@@ -50,6 +50,7 @@ int fs_path_read(struct fs_tree *tree) {
     if (tree->request->snapshot != 0) {
         return ERR_FS_INVALID;
     }
+
     TRY(request_decode(tree, &request));
     if (request.action == FS_PATH_LIST) {
         return fs_path_list(tree, &request);
@@ -91,6 +92,7 @@ static int check_target(const struct fs_tree *tree, const struct fs_path_request
     if (bucket->count.names + names > FS_INODES_MAX) {
         return ERR_FS_NO_SPACE;
     }
+
     struct bucket_count held = bucket->count;
     held.names += saturating_sub(names, 1); /* The check of the quota adds the last name. */
     if (!bucket_within_quota(&bucket->settings, &held, names > 0, bytes)) {
@@ -179,6 +181,7 @@ static int check_file_put(const struct fs_tree *tree, const struct fs_path_reque
     if (puts_symlink(request) && !fs_is_link_target(request->content)) {
         return ERR_FS_TOO_LARGE;
     }
+
     TRY(check_target(tree, request, at, true, inode->stored));
     if (!may_replace) {
         return ERR_FS_PLAIN_TEXT;
@@ -262,6 +265,7 @@ static int put_directory(struct fs_tree *tree, const struct fs_path_request *req
     if (at->inode.number == 0) {
         at->missing++; /* The directory itself is created like one more parent. */
     }
+
     TRY(fs_place_make(tree, at, &description->attributes));
     struct fs_inode inode = *nearest_inode(at);
     CHECK(fs_is_directory(&inode));
@@ -310,6 +314,7 @@ static int check_move(const struct fs_tree *tree, const struct fs_path_request *
     if (is_at_or_below(to, from)) {
         return ERR_FS_INVALID;
     }
+
     TRY(to->obstacle);
     if (to->of_directory != from->of_directory) {
         return ERR_FS_INVALID;
@@ -449,6 +454,7 @@ static int path_remove(struct fs_tree *tree, const struct fs_path_request *reque
         TRY(fs_orphan_discard(tree, &inode));
         return respond_with(tree, inode);
     }
+
     if (request->is_final) {
         TRY(purge(tree, request->key, &inode));
         if (tree->response.more) {
@@ -491,6 +497,7 @@ static int path_restore(struct fs_tree *tree, const struct fs_path_request *requ
     if (at->exists && fs_version_is(&request->version, &at->inode)) {
         return respond_with(tree, at->inode);
     }
+
     const int rc = fs_old_find(tree, request->key, &request->version, &old);
     TRY(ignore_not_found(rc));
     TRY(check_condition(request, at));
@@ -521,6 +528,7 @@ int fs_path_change(struct fs_tree *tree) {
     if (request.action < FS_PATH_BEGIN || request.action > FS_PATH_UPDATE) {
         return ERR_FS_INVALID;
     }
+
     TRY(fs_place_find(tree, request.key, &at));
     TRY(actions[request.action](tree, &request, &at));
     const bool minds_history =

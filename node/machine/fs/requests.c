@@ -115,7 +115,8 @@ static int serve_query(struct fs_tree *tree, struct buf *out) {
     if (status != 0) {
         return status;
     }
-    TRY(record_refusal(tree, run_query(tree)));
+    const int rc = run_query(tree);
+    TRY(record_refusal(tree, rc));
     return respond(tree, out);
 }
 
@@ -137,9 +138,13 @@ static int add_due(struct txn *txn, const struct query *query, struct slice key,
     CHECK(key.size > sizeof(uint64_t));
     const size_t size = key.bytes[sizeof(uint64_t)];
     const size_t base = sizeof(uint64_t) + 1 + size;
-    if (key.size < base || fs_name_of((const char *)key.bytes + sizeof(uint64_t) + 1, size, &name) != 0) {
+    if (key.size < base) {
         return ERR_CORRUPT;
     }
+    if (fs_name_of((const char *)key.bytes + sizeof(uint64_t) + 1, size, &name) != 0) {
+        return ERR_CORRUPT;
+    }
+
     row_key_set(at, (struct slice){key.bytes, base});
     at->bytes[at->size++] = FS_TAG_END;
     if (get_u64(at->bytes) != name_position(&name)) {
@@ -185,7 +190,8 @@ static void update_history(struct fs_tree *tree, const struct fs_head *before) {
         return;
     }
     const bool writes_hidden_file = tree->request->op == FS_WRITE && fs_orphan_is_discarded(&tree->response.inode);
-    if (is_partial || !(operations[tree->request->op].minds_history || writes_hidden_file)) {
+    const bool keeps_history = operations[tree->request->op].minds_history || writes_hidden_file;
+    if (is_partial || !keeps_history) {
         fs_history_restart(tree);
     }
 }
@@ -274,11 +280,18 @@ static bool belongs(const struct machine_arc *arc, const struct command *command
     return machine_arc_holds(arc, name_position(&command->u.fs.name));
 }
 
+/* Returns false if the request is not a valid change by path. */
+static bool decode_path_change(const struct fs_request *request, struct fs_path_request *out) {
+    if (request->op != FS_PATH_CHANGE) {
+        return false;
+    }
+    return schema_decode(&fs_path_request_schema, request->data.bytes, request->data.size, out) == 0;
+}
+
 static bool adds_bytes(const struct command *command) {
     const struct fs_request *request = &command->u.fs.request;
     struct fs_path_request by_path;
-    if (request->op == FS_PATH_CHANGE &&
-        schema_decode(&fs_path_request_schema, request->data.bytes, request->data.size, &by_path) == 0) {
+    if (decode_path_change(request, &by_path)) {
         return by_path.action == FS_PATH_BEGIN || by_path.action == FS_PATH_PUT;
     }
     return operations[request->op].adds_bytes;
@@ -287,8 +300,7 @@ static bool adds_bytes(const struct command *command) {
 static bool keeps_bytes(const struct command *command) {
     const struct fs_request *request = &command->u.fs.request;
     struct fs_path_request by_path;
-    if (request->op == FS_PATH_CHANGE &&
-        schema_decode(&fs_path_request_schema, request->data.bytes, request->data.size, &by_path) == 0) {
+    if (decode_path_change(request, &by_path)) {
         const bool has_version = memcmp(&by_path.version, &(const struct fs_version){0}, sizeof(by_path.version)) != 0;
         return by_path.action != FS_PATH_REMOVE || !(by_path.is_final || has_version);
     }

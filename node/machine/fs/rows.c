@@ -131,6 +131,7 @@ int fs_row_seek(const struct fs_tree *tree, size_t prefix_size, struct row_key *
     if (tree->request->snapshot == 0) {
         return fs_plain_seek(tree, prefix_size, at, NULL);
     }
+
     past_key(tree, at, &past);
     const int current_rc = fs_plain_seek(tree, prefix_size, at, NULL);
     const int past_rc = fs_plain_seek(tree, prefix_size + 1, &past, NULL);
@@ -192,6 +193,7 @@ int fs_row_retire(struct fs_tree *tree, const struct row_key *key, bool *ret_kep
     if (tree->head.newest_snapshot == 0) {
         return 0;
     }
+
     const int rc = txn_get(tree->txn, TABLE_FS_IN_HARD, row_key_slice(key), &value);
     if (rc != 0) {
         return apply_ignore_corruption(tree->context, ignore_not_found(rc));

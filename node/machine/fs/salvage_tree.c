@@ -21,7 +21,8 @@ static bool make_label(const struct name *tree, uint64_t inode, uint64_t index, 
     out->name = *tree;
     const int size = snprintf(key, sizeof(key), LABEL_START "%" PRIu64 ")", inode);
     const bool is_valid = name_set_key(&out->name, key, (size_t)size) == 0;
-    digest_of(text, name_text(&out->name, text), &check);
+    const size_t text_size = name_text(&out->name, text);
+    digest_of(text, text_size, &check);
     put_u64(out->version.bytes, index);
     memcpy(out->version.bytes, check.bytes, INDEX_AT);
     memcpy(out->version.bytes + NONCE_AT, chunk->nonce, VERSION_SIZE - NONCE_AT);
@@ -56,24 +57,29 @@ static void take_block(struct txn *txn, const uint8_t *rest, bool is_past, struc
 }
 
 bool salvage_tree_row(struct txn *txn, struct slice key, struct slice value, struct salvage_file *out) {
-    const size_t number = sizeof(uint64_t);
+    const size_t number_size = sizeof(uint64_t);
     struct fs_inode inode;
-    if (key.size <= number) {
+    if (key.size <= number_size) {
         return false;
     }
-    const size_t base = number + 1 + key.bytes[number];
-    if (key.size <= base || fs_name_of((const char *)key.bytes + number + 1, key.bytes[number], &out->name) != 0) {
+    const size_t base = number_size + 1 + key.bytes[number_size];
+    if (key.size <= base) {
         return false;
     }
+    if (fs_name_of((const char *)key.bytes + number_size + 1, key.bytes[number_size], &out->name) != 0) {
+        return false;
+    }
+
     const bool is_past = key.bytes[base] == FS_TAG_PAST;
-    const size_t tag_at = base + is_past;
+    const size_t tag_at = is_past ? base + 1 : base;
     out->is_current = false;
     out->chunk_count = 0;
     if (value.size < FS_EPOCH_SIZE) {
         return true;
     }
+
     value = (struct slice){value.bytes + FS_EPOCH_SIZE, value.size - FS_EPOCH_SIZE};
-    if (key.size > tag_at + 2 * number && key.bytes[tag_at] == FS_TAG_BLOCK) {
+    if (key.size > tag_at + 2 * number_size && key.bytes[tag_at] == FS_TAG_BLOCK) {
         take_block(txn, key.bytes + tag_at + 1, is_past, value, out);
     } else if (key.bytes[base] == FS_TAG_INODE &&
                schema_decode(&fs_inode_schema, value.bytes, value.size, &inode) == 0) {
@@ -103,8 +109,11 @@ bool salvage_label_query(const struct salvage_label *label, struct query *out) {
 bool salvage_label_is_gone(const struct salvage_label *label, int status, const uint8_t *result, size_t size) {
     struct fs_response response;
     struct fs_block block;
-    if (status != 0 || schema_decode(&fs_response_schema, result, size, &response) != 0) {
+    if (status != 0) {
         return status == ERR_NO_BUCKET || status == ERR_LAYOUT;
+    }
+    if (schema_decode(&fs_response_schema, result, size, &response) != 0) {
+        return false;
     }
     if (response.refusal != FS_OK) {
         return response.refusal == FS_NO_INODE;

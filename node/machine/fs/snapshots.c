@@ -69,6 +69,7 @@ int fs_snapshot(struct fs_tree *tree) {
     if (!fs_name_valid(name) || name.size > FS_SNAPSHOT_NAME_MAX || !cbor_is_text(name.bytes, name.size)) {
         return ERR_FS_INVALID;
     }
+
     TRY(survey(tree, &all));
     if (all.named != 0) {
         return ERR_FS_EXISTS;
@@ -153,6 +154,7 @@ int fs_sweep(struct fs_tree *tree) {
     if (rc == ERR_NOT_FOUND) {
         return 0;
     }
+
     TRY(apply_ignore_corruption(tree->context, rc));
     const bool has_cursor =
         rc == 0 && cursor.size > 0 && cursor.bytes[0] == FS_TAG_PAST && cursor.size < sizeof(at.bytes) - at.size;

@@ -17,6 +17,7 @@ static int check_value(const struct schema *schema, bool key_fits, struct slice 
     if (!key_fits) {
         return ERR_PROTOCOL;
     }
+
     TRY(schema_decode(schema, value.bytes, value.size, &any));
     if (schema == &fs_head_schema && (any.head.next_inode > COUNTER_MAX || any.head.epoch > COUNTER_MAX)) {
         return ERR_PROTOCOL;
@@ -29,22 +30,23 @@ static int check_value(const struct schema *schema, bool key_fits, struct slice 
 
 /* `rest` is the key after its tag. */
 static int check_kept_row(uint8_t tag, struct slice rest, struct slice value) {
-    const size_t number = sizeof(uint64_t);
-    if (value.size < FS_EPOCH_SIZE || rest.size < number) {
+    const size_t number_size = sizeof(uint64_t);
+    if (value.size < FS_EPOCH_SIZE || rest.size < number_size) {
         return ERR_PROTOCOL;
     }
+
     value = (struct slice){value.bytes + FS_EPOCH_SIZE, value.size - FS_EPOCH_SIZE};
-    struct space_bytes name = {rest.bytes + number, rest.size - number};
+    struct space_bytes name = {rest.bytes + number_size, rest.size - number_size};
     switch (tag) {
     case FS_TAG_INODE:
         return check_value(&fs_inode_schema, name.size == 0, value);
     case FS_TAG_BLOCK:
-        return check_value(&fs_block_schema, name.size == number, value);
+        return check_value(&fs_block_schema, name.size == number_size, value);
     case FS_TAG_ENTRY:
         if (name.size > 0 && name.bytes[name.size - 1] == '/') {
             name.size--;
         }
-        if (!fs_name_valid(name) || value.size != number) {
+        if (!fs_name_valid(name) || value.size != number_size) {
             return ERR_PROTOCOL;
         }
         return 0;
@@ -59,18 +61,23 @@ static int check_kept_row(uint8_t tag, struct slice rest, struct slice value) {
 }
 
 int fs_row_check(struct slice key, struct slice value) {
-    const size_t number = sizeof(uint64_t);
+    const size_t number_size = sizeof(uint64_t);
     struct name name;
-    if (key.size <= number) {
+    if (key.size <= number_size) {
         return ERR_PROTOCOL;
     }
-    const size_t base = number + 1 + key.bytes[number];
-    if (key.size < base || name_set_bucket(&name, (const char *)key.bytes + number + 1, key.bytes[number]) != 0) {
+
+    const size_t base = number_size + 1 + key.bytes[number_size];
+    if (key.size < base) {
+        return ERR_PROTOCOL;
+    }
+    if (name_set_bucket(&name, (const char *)key.bytes + number_size + 1, key.bytes[number_size]) != 0) {
         return ERR_PROTOCOL;
     }
     if (key.size == base) {
         return 0;
     }
+
     const struct slice rest = {key.bytes + base + 1, key.size - base - 1};
     switch (key.bytes[base]) {
     case FS_TAG_HEAD:
@@ -78,16 +85,16 @@ int fs_row_check(struct slice key, struct slice value) {
     case FS_TAG_HOLD:
         return check_value(&fs_hold_schema, rest.size == VERSION_SIZE, value);
     case FS_TAG_ORPHAN:
-        return check_value(&fs_orphan_schema, rest.size == 2 * number, value);
+        return check_value(&fs_orphan_schema, rest.size == 2 * number_size, value);
     case FS_TAG_SNAPSHOT:
-        return check_value(&fs_snapshot_schema, rest.size == number, value);
+        return check_value(&fs_snapshot_schema, rest.size == number_size, value);
     case FS_TAG_LOCKS:
-        if (rest.size != number) {
+        if (rest.size != number_size) {
             return ERR_PROTOCOL;
         }
         return fs_locks_check(value);
     case FS_TAG_NAME:
-        if (rest.size != number || !fs_name_valid((struct space_bytes){value.bytes, value.size})) {
+        if (rest.size != number_size || !fs_name_valid((struct space_bytes){value.bytes, value.size})) {
             return ERR_PROTOCOL;
         }
         return 0;

@@ -9,7 +9,10 @@ void machine_client_key(const uint8_t key[ACCESS_KEY_SIZE], struct row_key *out)
 }
 
 int access_row_decode(struct slice key, struct slice value, struct access_record *out) {
-    if (key.size != 1 + ACCESS_KEY_SIZE || schema_decode(&access_record_schema, value.bytes, value.size, out) != 0) {
+    if (key.size != 1 + ACCESS_KEY_SIZE) {
+        return ERR_PROTOCOL;
+    }
+    if (schema_decode(&access_record_schema, value.bytes, value.size, out) != 0) {
         return ERR_PROTOCOL;
     }
     if (memcmp(out->key, key.bytes + 1, ACCESS_KEY_SIZE) != 0) {

@@ -128,6 +128,7 @@ static int root_init(struct apply_context *context, const struct command *comman
         result->status = ERR_INVALID;
         return 0;
     }
+
     root = (struct root_value){.settings = command->u.init.settings, .next_node = FOUNDER + 1};
     TRY(machine_member_put(context, &root, &founder));
     result->node = founder.node;

@@ -31,6 +31,7 @@ static int choose_name(struct apply_context *context, const char *requested, str
         *ret_status = ERR_INVALID;
         return 0;
     }
+
     hex_encode(record->key, SUFFIX_SIZE, suffix);
     for (int digits = 0; digits <= 2 * SUFFIX_SIZE; digits += SUFFIX_SIZE) {
         (void)snprintf(record->grant.name, sizeof(record->grant.name), "%.*s%s%.*s", ACCESS_NAME_MAX, wanted,
@@ -73,13 +74,12 @@ static int client_login(struct apply_context *context, const struct command *com
     struct record_search known = {.key = hello->key};
     struct ticket_value ticket;
     int rc = machine_ticket_get(context, hello->ticket, &ticket);
-    if (rc == ERR_NOT_FOUND || (rc == 0 && !ticket_admits_client(&ticket, hello))) {
+    TRY(ignore_not_found(rc));
+    if (rc == ERR_NOT_FOUND || !ticket_admits_client(&ticket, hello)) {
         result->status = ERR_AUTH;
         return 0;
     }
-    if (rc != 0) {
-        return rc;
-    }
+
     TRY(machine_client_search(context, &known));
     if (known.found) {
         if (memcmp(known.record.ticket, hello->ticket, TICKET_ID_SIZE) != 0) {
@@ -87,6 +87,7 @@ static int client_login(struct apply_context *context, const struct command *com
         }
         return 0;
     }
+
     if (ticket.expires_ms <= context->stamp_ms) {
         result->status = ERR_EXPIRED;
     } else if (ticket.uses == 0) {
@@ -113,6 +114,7 @@ static int client_revoke(struct apply_context *context, const struct command *co
         result->status = ERR_NOT_FOUND;
         return 0;
     }
+
     machine_client_key(search.record.key, &key);
     TRY(apply_del_row(context, TABLE_ROOT, &key));
     TRY(machine_note_revocation(context));
@@ -139,6 +141,7 @@ static int client_set(struct apply_context *context, const struct command *comma
         result->status = ERR_INVALID;
         return 0;
     }
+
     search.record.grant.rights = command->u.revoke.rights;
     row_key_root(ROOT_TICKET, search.record.ticket, TICKET_ID_SIZE, &ticket);
     TRY(put_record(context, &search.record));
@@ -151,6 +154,7 @@ static int client_seen(struct apply_context *context, const struct command *comm
     struct access_record record;
     struct row_key key;
     struct slice value;
+
     machine_client_key(command->u.revoke.key, &key);
     const int rc = apply_get_row(context, TABLE_ROOT, &key, &value);
     if (rc == ERR_NOT_FOUND || apply_tolerates_corruption(context, rc)) {
@@ -195,6 +199,7 @@ int machine_client_records(struct txn *txn, const struct query *query, struct pa
     } else {
         TRY(txn_next(txn, TABLE_ROOT, row_key_slice(query->from_start ? &tag : &at), &key, &value));
     }
+
     while (slice_starts(key, row_key_slice(&tag)) && page_has_space(page)) {
         if (access_row_decode(key, value, &record) != 0) {
             return ERR_CORRUPT;

@@ -7,19 +7,19 @@
 #include "node/wire/peer.h"
 
 /* The result of searching the member table for a joining node. */
-struct known {
+struct joiner_search {
     const struct member *joiner;
     bool found; /* A member has the same id or the same key. */
     bool same;  /* It has both. */
     struct member row;
 };
 
-static bool is_unknown(void *ctx, const struct member *row) {
-    struct known *known = ctx;
-    bool id = memcmp(row->id, known->joiner->id, sizeof(row->id)) == 0;
-    bool dh = memcmp(row->dh, known->joiner->dh, sizeof(row->dh)) == 0;
-    known->found = id || dh;
-    known->same = id && dh;
+static bool search_joiner(void *ctx, const struct member *row) {
+    struct joiner_search *known = ctx;
+    bool same_id = memcmp(row->id, known->joiner->id, sizeof(row->id)) == 0;
+    bool same_key = memcmp(row->dh, known->joiner->dh, sizeof(row->dh)) == 0;
+    known->found = same_id || same_key;
+    known->same = same_id && same_key;
     known->row = *row;
     return !known->found;
 }
@@ -28,7 +28,7 @@ static bool join_proved(const struct command *command, const struct ticket_value
     return !ticket->for_client && ticket_proves(ticket->key, command->u.join.handshake, command->u.join.proof);
 }
 
-static int join_usable(struct apply_context *context, const struct ticket_value *ticket) {
+static int ticket_refusal(struct apply_context *context, const struct ticket_value *ticket) {
     if (ticket->expires_ms <= context->stamp_ms) {
         return ERR_EXPIRED;
     }
@@ -53,6 +53,7 @@ static int admit(struct apply_context *context, const struct command *command, s
         result->status = ERR_INVALID;
         return 0;
     }
+
     ticket->uses--;
     root->next_node++;
     TRY(machine_ticket_put(context, command->u.join.ticket, ticket));
@@ -68,7 +69,7 @@ static int admit(struct apply_context *context, const struct command *command, s
 static int join_decide(struct apply_context *context, const struct command *command, struct root_value *root,
                        struct command_result *result) {
     struct ticket_value ticket;
-    struct known known = {.joiner = &command->u.join.row};
+    struct joiner_search known = {.joiner = &command->u.join.row};
     int rc = machine_ticket_get(context, command->u.join.ticket, &ticket);
     TRY(ignore_not_found(rc));
     if (rc == ERR_NOT_FOUND || !join_proved(command, &ticket)) {
@@ -79,7 +80,8 @@ static int join_decide(struct apply_context *context, const struct command *comm
         result->status = ERR_VERSION;
         return 0;
     }
-    TRY(machine_members_walk(context, is_unknown, &known));
+
+    TRY(machine_members_walk(context, search_joiner, &known));
     if (known.same && known.row.state != MEMBER_GONE) {
         result->node = known.row.node;
         return 0;
@@ -88,11 +90,12 @@ static int join_decide(struct apply_context *context, const struct command *comm
         result->status = ERR_REFUSED;
         return 0;
     }
+
     bool taken = false;
     if (command->u.join.row.name[0] != '\0') {
         TRY(machine_name_taken(context, command->u.join.row.name, 0, &taken));
     }
-    result->status = join_usable(context, &ticket);
+    result->status = ticket_refusal(context, &ticket);
     if (result->status != 0) {
         return 0;
     }
@@ -120,21 +123,22 @@ static int member_join(struct apply_context *context, const struct command *comm
 
 /* A member can change its own state only by coming up. Any other state that it reports is ignored, because it may not
  * know yet that it is draining. */
-static enum member_state set_state(enum member_state now, enum member_state reported) {
-    bool away = now == MEMBER_JOINING || now == MEMBER_OUT;
-    return away && reported == MEMBER_UP ? MEMBER_UP : now;
+static enum member_state set_state(enum member_state current, enum member_state reported) {
+    bool away = current == MEMBER_JOINING || current == MEMBER_OUT;
+    return away && reported == MEMBER_UP ? MEMBER_UP : current;
 }
 
-static bool may_set(const struct member *now, const struct member *row) {
-    bool identity = memcmp(now->id, row->id, sizeof(row->id)) == 0 && memcmp(now->dh, row->dh, sizeof(row->dh)) == 0;
-    return identity && now->state != MEMBER_GONE;
+static bool may_set(const struct member *current, const struct member *row) {
+    bool identity =
+        memcmp(current->id, row->id, sizeof(row->id)) == 0 && memcmp(current->dh, row->dh, sizeof(row->dh)) == 0;
+    return identity && current->state != MEMBER_GONE;
 }
 
 static int set_known(struct apply_context *context, const struct command *command, struct root_value *root,
                      struct command_result *result) {
-    struct member now;
+    struct member current;
     struct member row = command->u.member;
-    int rc = machine_member_get(context, row.node, &now);
+    int rc = machine_member_get(context, row.node, &current);
     if (rc == ERR_NOT_FOUND) {
         result->status = ERR_NOT_FOUND;
         return 0;
@@ -142,14 +146,15 @@ static int set_known(struct apply_context *context, const struct command *comman
     if (rc != 0) {
         return rc;
     }
-    result->node = now.node;
-    if (!may_set(&now, &row)) {
+
+    result->node = current.node;
+    if (!may_set(&current, &row)) {
         result->status = ERR_REFUSED;
         return 0;
     }
-    row.state = set_state(now.state, row.state);
-    TRY(machine_settings_keep(context, &now, &row));
-    if (member_fields_equal(&now, &row)) {
+    row.state = set_state(current.state, row.state);
+    TRY(machine_settings_keep(context, &current, &row));
+    if (member_fields_equal(&current, &row)) {
         return 0;
     }
     TRY(machine_member_put(context, root, &row));

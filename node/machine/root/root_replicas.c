@@ -20,6 +20,7 @@ static int root_replicas(struct apply_context *context, const struct command *co
     if (rc != 0) {
         return rc;
     }
+
     result->node = row.node;
     if (row.state == MEMBER_GONE) {
         result->status = ERR_REFUSED; /* The row of a gone member is final. */

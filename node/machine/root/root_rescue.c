@@ -17,12 +17,16 @@ static int dismiss(struct apply_context *context, struct root_value *root, const
     if (!value.bytes) {
         return apply_del_row(context, TABLE_ROOT, at);
     }
-    if (member_row_decode(value.bytes, value.size, &row) != 0 || row.node > MEMBERS_MAX) {
+    if (member_row_decode(value.bytes, value.size, &row) != 0) {
+        return ERR_CORRUPT;
+    }
+    if (row.node > MEMBERS_MAX) {
         return ERR_CORRUPT;
     }
     if (row.node == except) {
         return 0;
     }
+
     row.state = MEMBER_GONE;
     root->next_node = MAX(root->next_node, row.node + 1);
     return machine_member_put(context, root, &row);
@@ -53,19 +57,21 @@ static int root_rescue(struct apply_context *context, const struct command *comm
     struct member self = command->u.rescue.self;
     CHECK(command->kind == COMMAND_ROOT_RESCUE);
     int rc = machine_root_get(context, &root);
-    bool done =
+    bool is_repeat =
         rc == 0 && memcmp(root.settings.swarm, command->u.rescue.settings.swarm, sizeof(root.settings.swarm)) == 0;
     result->node = self.node;
     result->epoch = root.epoch;
-    if (done) {
+    if (is_repeat) {
         return 0;
     }
+
     TRY(apply_ignore_corruption(context, ignore_not_found(rc)));
-    if (member_check(&self) != 0 || self.node >= command->u.rescue.next_node ||
-        command->u.rescue.next_node > MEMBERS_MAX + 1) {
+    const bool numbers_fit = self.node < command->u.rescue.next_node && command->u.rescue.next_node <= MEMBERS_MAX + 1;
+    if (member_check(&self) != 0 || !numbers_fit) {
         result->status = ERR_INVALID;
         return 0;
     }
+
     uint32_t protocol = root.settings.protocol;
     root.settings = command->u.rescue.settings;
     root.settings.protocol = MAX(protocol, root.settings.protocol);

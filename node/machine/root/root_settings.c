@@ -31,13 +31,14 @@ int machine_name_taken(struct apply_context *context, const char *name, uint32_t
 
 /* Makes a member's first name unique. Nodes may share a host name, so the member's number is appended if needed. If
  * that is too long or also taken, the member has no name, only its number. */
-static int name_first(struct apply_context *context, struct member *row) {
+static int make_name_unique(struct apply_context *context, struct member *row) {
     char numbered[2 * MEMBER_NAME_SIZE];
     bool taken = false;
     TRY(machine_name_taken(context, row->name, row->node, &taken));
     if (!taken) {
         return 0;
     }
+
     int size = snprintf(numbered, sizeof(numbered), "%s-%" PRIu32, row->name, row->node);
     memset(row->name, 0, sizeof(row->name));
     if (size >= MEMBER_NAME_SIZE) {
@@ -51,7 +52,7 @@ static int name_first(struct apply_context *context, struct member *row) {
 }
 
 /* Sets the allowance, but never so low that the node could not start and learn of a higher one. */
-static void allow(uint64_t allowed, struct member *row) {
+static void set_allowance(uint64_t allowed, struct member *row) {
     if (allowed == 0) {
         row->allowed = 0;
         return;
@@ -61,24 +62,25 @@ static void allow(uint64_t allowed, struct member *row) {
 }
 
 int machine_settings_keep(struct apply_context *context, const struct member *now, struct member *row) {
-    bool first = now->name[0] == '\0';
+    bool is_first_report = now->name[0] == '\0';
     memcpy(row->zone, now->zone, sizeof(row->zone));
-    allow(first && now->allowed == 0 ? row->allowed : now->allowed, row);
+    const bool takes_own_allowance = is_first_report && now->allowed == 0;
+    set_allowance(takes_own_allowance ? row->allowed : now->allowed, row);
     row->away_for_ms = now->away_for_ms;
     row->away_until_ms = now->away_until_ms;
     row->replicas = now->replicas;
     row->tight_bounds = row->tight_bounds || now->tight_bounds;
-    if (first && row->name[0] != '\0') {
-        return name_first(context, row);
+    if (is_first_report && row->name[0] != '\0') {
+        return make_name_unique(context, row);
     }
     memcpy(row->name, now->name, sizeof(row->name));
     return 0;
 }
 
-static void change(const struct member_settings *settings, uint64_t stamp_ms, struct member *row) {
+static void apply_change(const struct member_settings *settings, uint64_t stamp_ms, struct member *row) {
     if ((settings->which & SETTING_NAME) && row->name[0] == '\0' && row->allowed == 0) {
         /* Once named, the member can no longer report its startup allowance, so keep its current capacity. */
-        allow(row->capacity, row);
+        set_allowance(row->capacity, row);
     }
     if (settings->which & SETTING_NAME) {
         memcpy(row->name, settings->name, sizeof(row->name));
@@ -87,7 +89,7 @@ static void change(const struct member_settings *settings, uint64_t stamp_ms, st
         memcpy(row->zone, settings->zone, sizeof(row->zone));
     }
     if (settings->which & SETTING_ALLOWED) {
-        allow(settings->allowed, row);
+        set_allowance(settings->allowed, row);
     }
     if (settings->which & SETTING_AWAY) {
         row->away_for_ms = settings->away_for_ms;
@@ -96,13 +98,16 @@ static void change(const struct member_settings *settings, uint64_t stamp_ms, st
 }
 
 /* Returns the command's status. Only a member that is up can enter maintenance. */
-static int judge(const struct member *now, const struct command *command, bool taken) {
+static int change_refusal(const struct member *current, const struct command *command, bool taken) {
     const struct member_settings *settings = &command->u.settings.change;
-    bool leaves = (settings->which & SETTING_AWAY) && settings->away_for_ms > 0;
-    if (now->state == MEMBER_GONE || (leaves && now->state != MEMBER_UP)) {
+    bool enters_maintenance = (settings->which & SETTING_AWAY) && settings->away_for_ms > 0;
+    if (current->state == MEMBER_GONE) {
         return ERR_REFUSED;
     }
-    if (command->u.settings.seen > 0 && command->u.settings.seen != now->changed) {
+    if (enters_maintenance && current->state != MEMBER_UP) {
+        return ERR_REFUSED;
+    }
+    if (command->u.settings.seen > 0 && command->u.settings.seen != current->changed) {
         return ERR_STALE;
     }
     if (taken) {
@@ -114,21 +119,21 @@ static int judge(const struct member *now, const struct command *command, bool t
 static int settings_apply(struct apply_context *context, const struct command *command, struct root_value *root,
                           struct command_result *result) {
     const struct member_settings *settings = &command->u.settings.change;
-    struct member now;
+    struct member current;
     bool taken = false;
-    TRY(machine_member_get(context, command->u.settings.node, &now));
+    TRY(machine_member_get(context, command->u.settings.node, &current));
     if (settings->which & SETTING_NAME) {
-        TRY(machine_name_taken(context, settings->name, now.node, &taken));
+        TRY(machine_name_taken(context, settings->name, current.node, &taken));
     }
-    result->node = now.node;
-    result->status = judge(&now, command, taken);
+    result->node = current.node;
+    result->status = change_refusal(&current, command, taken);
     if (result->status != 0) {
         return 0;
     }
 
-    struct member row = now;
-    change(settings, context->stamp_ms, &row);
-    if (!member_fields_equal(&now, &row)) {
+    struct member row = current;
+    apply_change(settings, context->stamp_ms, &row);
+    if (!member_fields_equal(&current, &row)) {
         TRY(machine_member_put(context, root, &row));
     }
     result->epoch = root->epoch;

@@ -15,35 +15,46 @@ struct others {
 
 static bool count_other(void *ctx, const struct member *row) {
     struct others *others = ctx;
-    if (row->node != others->except) {
-        others->up += row->state == MEMBER_UP;
-        others->in += row->state == MEMBER_UP || row->state == MEMBER_DRAINING;
-        others->out += row->state == MEMBER_OUT;
+    if (row->node == others->except) {
+        return true;
+    }
+    if (row->state == MEMBER_UP) {
+        others->up++;
+    }
+    if (row->state == MEMBER_UP || row->state == MEMBER_DRAINING) {
+        others->in++;
+    }
+    if (row->state == MEMBER_OUT) {
+        others->out++;
     }
     return true;
 }
 
 /* A member may leave only if another one stays up. A majority must also remain after marking a member out: if most
  * members seem unreachable, the fault may be on this side of a network partition. */
-static int step_decide(const struct member *now, const struct command *command, const struct others *others) {
+static int transition_refusal(const struct member *current, const struct command *command,
+                              const struct others *others) {
     enum member_state to = command->u.state.to;
-    if (now->changed != command->u.state.seen) {
+    if (current->changed != command->u.state.seen) {
         return ERR_STALE;
     }
-    if (!member_transition_allowed(now->state, to)) {
+    if (!member_transition_allowed(current->state, to)) {
         return ERR_REFUSED;
     }
     if (to == MEMBER_UP) {
         return 0;
     }
-    if (others->up == 0 || (to == MEMBER_OUT && others->in <= others->out + 1)) {
+    if (others->up == 0) {
+        return ERR_PRECONDITION;
+    }
+    if (to == MEMBER_OUT && others->in <= others->out + 1) {
         return ERR_PRECONDITION;
     }
     return 0;
 }
 
-static int step(struct apply_context *context, const struct command *command, struct root_value *root,
-                struct command_result *result) {
+static int apply_transition(struct apply_context *context, const struct command *command, struct root_value *root,
+                            struct command_result *result) {
     struct member row;
     struct others others = {.except = command->u.state.node};
     int rc = machine_member_get(context, command->u.state.node, &row);
@@ -54,12 +65,14 @@ static int step(struct apply_context *context, const struct command *command, st
     if (rc != 0) {
         return rc;
     }
+
     TRY(machine_members_walk(context, count_other, &others));
     result->node = row.node;
     if (row.state == command->u.state.to) {
         return 0; /* A retry, or another node made the same change first. */
     }
-    result->status = step_decide(&row, command, &others);
+
+    result->status = transition_refusal(&row, command, &others);
     if (result->status != 0) {
         return 0;
     }
@@ -95,9 +108,11 @@ static int join_expire(struct apply_context *context, const struct command *comm
     if (rc != 0) {
         return rc;
     }
+
     result->epoch = root.epoch;
     result->node = row.node;
-    if (row.state != MEMBER_JOINING || context->stamp_ms - joined_ms < command->u.expire.lasts_ms) {
+    const bool is_early = context->stamp_ms - joined_ms < command->u.expire.lasts_ms;
+    if (row.state != MEMBER_JOINING || is_early) {
         result->status = ERR_PRECONDITION;
         return 0;
     }
@@ -114,7 +129,7 @@ static int member_state(struct apply_context *context, const struct command *com
     if (result->status != 0) {
         return 0;
     }
-    return step(context, command, &root, result);
+    return apply_transition(context, command, &root, result);
 }
 
 /* ---- encodings and command rows ---- */

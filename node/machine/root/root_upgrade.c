@@ -18,6 +18,7 @@ static int root_upgrade(struct apply_context *context, const struct command *com
         result->status = ERR_STALE;
         return 0;
     }
+
     root.settings.protocol = command->u.upgrade.protocol;
     TRY(machine_root_put(context, &root));
     return apply_add_effect(context, EFFECT_ROOT, NULL, NULL);

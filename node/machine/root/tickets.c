@@ -35,7 +35,7 @@ int machine_ticket_put(struct apply_context *context, const uint8_t id[TICKET_ID
     return apply_put_row(context, TABLE_ROOT, &key);
 }
 
-typedef bool unwanted(const struct apply_context *context, const struct ticket_value *ticket, const void *by);
+typedef bool ticket_filter(const struct apply_context *context, const struct ticket_value *ticket, const void *by);
 
 static bool is_expired(const struct apply_context *context, const struct ticket_value *ticket, const void *by) {
     (void)by;
@@ -54,17 +54,21 @@ static bool is_made_by_client(const struct apply_context *context, const struct 
 
 /* Deletes the tickets that match `drop`, and counts the others; there are at most TICKETS_MAX. A corrupt ticket without
  * another copy is deleted too. It admits nobody, and would otherwise block the creation of new tickets. */
-static int tickets_drop(struct apply_context *context, unwanted *drop, const void *by, size_t *ret_count) {
+static int tickets_drop(struct apply_context *context, ticket_filter *drop, const void *by, size_t *ret_count) {
     struct row_key at, tag;
     struct slice key = {0}, value;
     row_key_root(ROOT_TICKET, NULL, 0, &tag);
     *ret_count = 0;
+
     int rc = txn_seek(context->txn, TABLE_ROOT, row_key_slice(&tag), &key, &value);
     while (seek_has_row(rc) && slice_starts(key, row_key_slice(&tag))) {
         struct ticket_value ticket;
         TRY(apply_ignore_corruption(context, rc));
         const bool corrupt = rc != 0;
-        if (key.size != 1 + TICKET_ID_SIZE || (!corrupt && ticket_value_decode(value, &ticket) != 0)) {
+        if (key.size != 1 + TICKET_ID_SIZE) {
+            return ERR_CORRUPT;
+        }
+        if (!corrupt && ticket_value_decode(value, &ticket) != 0) {
             return ERR_CORRUPT;
         }
         row_key_set(&at, key);
@@ -101,7 +105,8 @@ int machine_tickets_clear(struct apply_context *context) {
 }
 
 static int grant_decide(struct apply_context *context, const struct access_grant *grant, int *ret_status) {
-    bool named = grant->name[0] != '\0', taken = false;
+    bool named = grant->name[0] != '\0';
+    bool taken = false;
     if (!access_rights_valid(&grant->rights) || (named && !access_name_valid(grant->name))) {
         *ret_status = ERR_INVALID;
         return 0;
@@ -124,8 +129,9 @@ static int ticket_decide(struct apply_context *context, const struct command *co
     if (rc != ERR_NOT_FOUND) {
         return rc;
     }
-    if (command->u.ticket.uses == 0 || command->u.ticket.lasts_ms == 0 ||
-        command->u.ticket.lasts_ms > TICKET_LASTS_MAX_MS) {
+
+    const bool is_lifetime_valid = command->u.ticket.lasts_ms > 0 && command->u.ticket.lasts_ms <= TICKET_LASTS_MAX_MS;
+    if (command->u.ticket.uses == 0 || !is_lifetime_valid) {
         *ret_status = ERR_INVALID;
         return 0;
     }
@@ -135,6 +141,7 @@ static int ticket_decide(struct apply_context *context, const struct command *co
     if (*ret_status != 0) {
         return 0;
     }
+
     TRY(tickets_drop(context, is_expired, NULL, &count));
     if (count >= TICKETS_MAX) {
         *ret_status = ERR_REFUSED;
@@ -153,6 +160,7 @@ static int ticket_add(struct apply_context *context, const struct command *comma
     if (result->status != 0) {
         return 0;
     }
+
     struct ticket_value ticket = {.by = command->u.ticket.by,
                                   .made_ms = context->wall_ms,
                                   .lasts_ms = command->u.ticket.lasts_ms,

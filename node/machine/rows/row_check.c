@@ -50,16 +50,23 @@ static int check_name(enum txn_table table, struct slice key, struct slice value
         }
         return upload_name_of(key, value, &name);
     }
+
     TRY(bucket_of(key, &name));
     if (name_set_key(&name, row.key, row.key_size) != 0) {
         return ERR_PROTOCOL;
     }
+
     bool retained = table == TABLE_OLD_VERSIONS && old_version_key_is_retained(key);
-    if ((row.attributes.system.flags & SYSTEM_MARKER) && (!retained || !row.is_inline || row.size > 0)) {
+    const bool may_be_marker = retained && row.is_inline && row.size == 0;
+    if ((row.attributes.system.flags & SYSTEM_MARKER) && !may_be_marker) {
         return ERR_PROTOCOL;
     }
+
     if (table == TABLE_OLD_VERSIONS) {
-        if (key.size <= OLD_VERSIONS_TAIL || (retained && old_version_key_ended(key) > OLD_VERSIONS_ENDED_MAX / 2)) {
+        if (key.size <= OLD_VERSIONS_TAIL) {
+            return ERR_PROTOCOL;
+        }
+        if (retained && old_version_key_ended(key) > OLD_VERSIONS_ENDED_MAX / 2) {
             return ERR_PROTOCOL;
         }
         row_key_old_version(&name, old_version_key_ended(key) | (retained ? OLD_VERSIONS_RETAINED : 0), &row.version,
@@ -77,7 +84,10 @@ static int check_bucket(struct slice key, struct slice value) {
     struct bucket_value bucket;
     struct name name = {0};
     struct row_key expected;
-    if (bucket_value_decode(value, &bucket) != 0 || bucket_of(key, &name) != 0) {
+    if (bucket_value_decode(value, &bucket) != 0) {
+        return ERR_PROTOCOL;
+    }
+    if (bucket_of(key, &name) != 0) {
         return ERR_PROTOCOL;
     }
     row_key_bucket(name.bucket, name.bucket_size, bucket.partition, &expected);
@@ -144,6 +154,7 @@ static int check_root(struct slice key, struct slice value) {
     struct access_record record;
     uint64_t stamp_ms = 0;
     CHECK(key.size > 0);
+
     switch (key.bytes[0]) {
     case ROOT_CLIENT:
         return check_client(key, 1, value);
@@ -184,6 +195,7 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
     if (key.size < POSITION_SIZE || !machine_arc_holds(arc, get_u64(key.bytes))) {
         return ERR_PROTOCOL;
     }
+
     switch (table) {
     case TABLE_NAMES:
     case TABLE_OLD_VERSIONS:

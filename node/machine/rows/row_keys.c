@@ -8,10 +8,12 @@
 #include "crypto/minmax.h"
 
 #define POSITION_SIZE 8
+#define STAGE_PREFIX_SIZE 5 /* the group and the table */
 
-_Static_assert(POSITION_SIZE + 1 + NAME_BUCKET_MAX + NAME_INDEX_KEY + DIGEST_SIZE + 5 <= TXN_KEY_MAX,
+_Static_assert(POSITION_SIZE + 1 + NAME_BUCKET_MAX + NAME_INDEX_KEY + DIGEST_SIZE + STAGE_PREFIX_SIZE <= TXN_KEY_MAX,
                "the longest key fits, also behind group and table in STAGE");
-_Static_assert(POSITION_SIZE + 1 + NAME_BUCKET_MAX + NAME_OLD_VERSION_KEY + DIGEST_SIZE + 1 + OLD_VERSIONS_TAIL + 5 <=
+_Static_assert(POSITION_SIZE + 1 + NAME_BUCKET_MAX + NAME_OLD_VERSION_KEY + DIGEST_SIZE + 1 + OLD_VERSIONS_TAIL +
+                       STAGE_PREFIX_SIZE <=
                    TXN_KEY_MAX,
                "likewise");
 
@@ -55,13 +57,13 @@ static void add_bytes(struct row_key *key, const void *bytes, size_t size) {
     key->size += size;
 }
 
-static void add_u8(struct row_key *key, uint8_t v) {
-    add_bytes(key, &v, sizeof(v));
+static void add_u8(struct row_key *key, uint8_t number) {
+    add_bytes(key, &number, sizeof(number));
 }
 
-static void add_u64(struct row_key *key, uint64_t v) {
+static void add_u64(struct row_key *key, uint64_t number) {
     uint8_t bytes[8];
-    put_u64(bytes, v);
+    put_u64(bytes, number);
     add_bytes(key, bytes, sizeof(bytes));
 }
 

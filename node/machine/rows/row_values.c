@@ -7,6 +7,8 @@
 #include "node/wire/peer.h"
 
 #define NAME_ROW_FIELDS (5 + FIELDS_CONTENT) /* Optionally followed by the attributes, and then the system part. */
+#define NAME_ATTRIBUTES_FIELDS (NAME_ROW_FIELDS + 1)
+#define NAME_SYSTEM_FIELDS (NAME_ROW_FIELDS + 2)
 #define OUTBOX_FIELDS (FIELDS_NAME + 1)
 #define BUCKET_FIELDS 6
 #define BUCKET_RECORD_FIELDS 9 /* Later fields are omitted while they are blank. */
@@ -14,6 +16,8 @@
 #define BUCKET_KEY_FIELDS 11
 #define BUCKET_SSE_FIELDS 12
 #define TICKET_FIELDS 6
+#define TICKET_CREATOR_FIELDS 7
+#define TICKET_GRANT_FIELDS 8
 
 static struct cbor_reader reader_of(struct slice value) {
     struct cbor_reader reader;
@@ -27,37 +31,46 @@ static int decode(const struct schema *schema, struct slice value, void *out) {
         struct ref_value ref;
         struct client_value client;
         struct root_value root;
-    } v;
-    CHECK(schema->size <= sizeof(v));
-    memset(&v, 0, schema->size);
-    TRY(schema_decode(schema, value.bytes, value.size, &v));
-    memcpy(out, &v, schema->size);
+    } decoded;
+    CHECK(schema->size <= sizeof(decoded));
+    memset(&decoded, 0, schema->size);
+    TRY(schema_decode(schema, value.bytes, value.size, &decoded));
+    memcpy(out, &decoded, schema->size);
     return 0;
 }
 
 /* ---- NAMES ---- */
 
+static unsigned name_fields(const struct name_head *head) {
+    if (!system_is_blank(&head->attributes.system)) {
+        return NAME_SYSTEM_FIELDS;
+    }
+    if (attributes_are_known(&head->attributes)) {
+        return NAME_ATTRIBUTES_FIELDS;
+    }
+    return NAME_ROW_FIELDS;
+}
+
 static void put_head(const struct name_head *head, struct buf *out) {
-    const bool has_system = !system_is_blank(&head->attributes.system);
-    const bool has_attributes = has_system || attributes_are_known(&head->attributes);
+    const unsigned fields = name_fields(head);
     CHECK(head->key_size > 0 && head->key_size <= NAME_KEY_MAX);
-    cbor_put_array(out, (uint64_t)NAME_ROW_FIELDS + has_attributes + has_system);
+    cbor_put_array(out, fields);
     cbor_put_text(out, head->key, head->key_size);
     fields_put_version(out, &head->version);
     cbor_put_uint(out, head->size);
     cbor_put_uint(out, head->modified_ms);
     fields_put_digest(out, &head->digest);
-    if (has_attributes) {
+    if (fields >= NAME_ATTRIBUTES_FIELDS) {
         fields_put_attributes(out, &head->attributes);
     }
-    if (has_system) {
+    if (fields >= NAME_SYSTEM_FIELDS) {
         schema_encode(&system_schema, &head->attributes.system, out);
     }
 }
 
 /* Reads up to the content. */
 static void get_head(struct cbor_reader *reader, struct name_head *out) {
-    uint64_t fields = cbor_get_array(reader, NAME_ROW_FIELDS + 2);
+    uint64_t fields = cbor_get_array(reader, NAME_SYSTEM_FIELDS);
     cbor_require(reader, fields >= NAME_ROW_FIELDS);
     *out = (struct name_head){0};
     out->key = cbor_get_text(reader, NAME_KEY_MAX, &out->key_size);
@@ -69,10 +82,10 @@ static void get_head(struct cbor_reader *reader, struct name_head *out) {
     if (fields > NAME_ROW_FIELDS) {
         fields_get_attributes(reader, &out->attributes);
     }
-    if (fields > NAME_ROW_FIELDS + 1) {
+    if (fields > NAME_ATTRIBUTES_FIELDS) {
         fields_get_system(reader, &out->attributes.system);
     }
-    cbor_require(reader, fields != NAME_ROW_FIELDS + 1 || attributes_are_known(&out->attributes));
+    cbor_require(reader, fields != NAME_ATTRIBUTES_FIELDS || attributes_are_known(&out->attributes));
 }
 
 void name_row_encode(const struct name_row *row, struct buf *out) {
@@ -98,6 +111,7 @@ int name_row_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, 
     struct content content;
     struct cbor_reader reader;
     CHECK(space);
+
     cbor_reader_init(&reader, bytes, size);
     get_head(&reader, &head);
     fields_get_content(&reader, head.size, space, &content);
@@ -330,16 +344,26 @@ static bool ticket_has_creator(const uint8_t creator[ACCESS_KEY_SIZE]) {
     return memcmp(creator, none, sizeof(none)) != 0;
 }
 
+static unsigned ticket_fields(const struct ticket_value *ticket) {
+    if (ticket->for_client) {
+        return TICKET_GRANT_FIELDS;
+    }
+    if (ticket_has_creator(ticket->creator)) {
+        return TICKET_CREATOR_FIELDS;
+    }
+    return TICKET_FIELDS;
+}
+
 void ticket_value_encode(const struct ticket_value *ticket, struct buf *out) {
-    bool extended = ticket->for_client || ticket_has_creator(ticket->creator);
-    cbor_put_array(out, TICKET_FIELDS + extended + ticket->for_client);
+    const unsigned fields = ticket_fields(ticket);
+    cbor_put_array(out, fields);
     cbor_put_bytes(out, ticket->key, sizeof(ticket->key));
     cbor_put_uint(out, ticket->by);
     cbor_put_uint(out, ticket->made_ms);
     cbor_put_uint(out, ticket->lasts_ms);
     cbor_put_uint(out, ticket->expires_ms);
     cbor_put_uint(out, ticket->uses);
-    if (extended) {
+    if (fields >= TICKET_CREATOR_FIELDS) {
         cbor_put_bytes(out, ticket->creator, sizeof(ticket->creator));
     }
     if (ticket->for_client) {
@@ -348,9 +372,9 @@ void ticket_value_encode(const struct ticket_value *ticket, struct buf *out) {
 }
 
 void ticket_value_read(struct cbor_reader *reader, struct ticket_value *out) {
-    uint64_t fields = cbor_get_array(reader, TICKET_FIELDS + 2);
+    uint64_t fields = cbor_get_array(reader, TICKET_GRANT_FIELDS);
     cbor_require(reader, fields >= TICKET_FIELDS);
-    *out = (struct ticket_value){.for_client = fields == TICKET_FIELDS + 2};
+    *out = (struct ticket_value){.for_client = fields == TICKET_GRANT_FIELDS};
     cbor_get_fixed(reader, out->key, sizeof(out->key));
     out->by = field_get_u32(reader);
     out->made_ms = cbor_get_uint(reader, UINT64_MAX);

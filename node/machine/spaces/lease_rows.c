@@ -62,6 +62,7 @@ int lease_hold(struct apply_context *context, const struct digest *space, uint64
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc; /* A lease is deleted only after its keys. */
     }
+
     lease_key_item(space, lease, key, &at);
     if (!held) {
         value.keys = (uint32_t)saturating_sub(value.keys, 1);

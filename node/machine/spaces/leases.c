@@ -30,6 +30,7 @@ int machine_leases(struct txn *txn, const struct machine_arc *arc, const struct 
     if (!query->from_start) {
         behind_keys(&query->after_lease, &at);
     }
+
     int rc = txn_seek(txn, TABLE_LEASES, row_key_slice(&at), &row, &value);
     while (rc == 0 && machine_arc_holds(arc, get_u64(row.bytes)) && page_has_space(page)) {
         struct lease_name name;
@@ -74,13 +75,16 @@ static int restamp(struct txn *txn, struct slice row, struct slice value, uint64
     struct lease_value lease;
     struct row_key key;
     struct buf out;
-    if (row.size != sizeof(struct digest) + sizeof(uint64_t) ||
-        schema_decode(&lease_value_schema, value.bytes, value.size, &lease) != 0) {
+    if (row.size != sizeof(struct digest) + sizeof(uint64_t)) {
+        return ERR_CORRUPT;
+    }
+    if (schema_decode(&lease_value_schema, value.bytes, value.size, &lease) != 0) {
         return ERR_CORRUPT;
     }
     if (lease.doubted_ms == 0) {
         return 0;
     }
+
     lease.doubted_ms = stamp_ms;
     row_key_set(&key, row);
     buf_init(&out, MACHINE_ROW_MAX);
@@ -96,6 +100,7 @@ int machine_restamp(struct txn *txn, const struct machine_arc *arc, uint64_t sta
     if (arc->root) {
         return 0;
     }
+
     machine_range(arc, &at, &last);
     int rc = txn_seek(txn, TABLE_LEASES, row_key_slice(&at), &row, &value);
     while (seek_has_row(rc) && machine_arc_holds(arc, get_u64(row.bytes))) {
@@ -135,7 +140,7 @@ static int expire(struct apply_context *context, const struct lease_name *name, 
     return machine_lease_expire(context, &name->space, name->lease, late);
 }
 
-static int leases(struct apply_context *context, const struct command *command, struct command_result *result) {
+static int leases_apply(struct apply_context *context, const struct command *command, struct command_result *result) {
     struct lease_name all[LEASES_MAX];
     uint32_t count = 0;
     uint64_t removed_bytes = 0;
@@ -145,6 +150,7 @@ static int leases(struct apply_context *context, const struct command *command, 
         result->status = ERR_STALE;
         return 0;
     }
+
     const bool late = command->u.leases.verdict == LEASES_ENDED_LATE;
     const bool ends = late || command->u.leases.verdict == LEASES_ENDED;
     for (uint32_t i = 0; i < count; i++) {
@@ -152,11 +158,14 @@ static int leases(struct apply_context *context, const struct command *command, 
         struct lease_value value = {0};
         rc = lease_get(context, &name->space, name->lease, &value);
         removed_bytes += value.bytes;
+
         /* Stop before deleting too many keys at once. The next command ends the remaining leases. */
-        if (context->changes > 0 &&
-            (context->changes + value.keys > SPACE_REMOVE_MAX || removed_bytes > SPACE_REMOVE_BYTES)) {
+        const bool is_too_large =
+            context->changes + value.keys > SPACE_REMOVE_MAX || removed_bytes > SPACE_REMOVE_BYTES;
+        if (context->changes > 0 && is_too_large) {
             return rc;
         }
+
         TRY(ignore_not_found(rc));
         const bool exists = rc == 0;
         if (ends && exists) {
@@ -196,5 +205,5 @@ static bool leases_belong(const struct machine_arc *arc, const struct command *c
 }
 
 const struct command_row command_leases = {COMMAND_FIELDS(leases_fields), .valid = leases_valid,
-                                           .belongs = leases_belong, .apply = leases,
+                                           .belongs = leases_belong, .apply = leases_apply,
                                            .traits = COMMAND_KEEPS_PRECEDENTS | COMMAND_OF_TXN};

@@ -62,6 +62,7 @@ static int space_era(struct apply_context *context, const struct command *comman
     cbor_put_uint(&context->row, command->u.era);
     TRY(apply_put_row(context, TABLE_SPACES, &at));
     TRY(space_revision_load(context));
+
     int rc = txn_next(context->txn, TABLE_SPACES, row_key_slice(&at), &row, NULL);
     while (rc == 0 && row.size > sizeof(id.bytes) && machine_arc_holds(context->arc, get_u64(row.bytes))) {
         memcpy(id.bytes, row.bytes, sizeof(id.bytes));
@@ -74,7 +75,8 @@ static int space_era(struct apply_context *context, const struct command *comman
 
 static int era_raise(struct apply_context *context, const struct command *command, struct command_result *result) {
     TRY(space_revision_load(context));
-    if (command->u.era <= (context->revision - context->index) >> ERA_SHIFT) {
+    const uint64_t current_era = (context->revision - context->index) >> ERA_SHIFT;
+    if (command->u.era <= current_era) {
         return 0;
     }
     return space_era(context, command, result);

@@ -42,8 +42,10 @@ static int old_version_next(struct space_reading *reading, struct row_key *at, s
     space_key_of(&reading->id, SPACE_TAG_OLD_VERSION, &all);
     for (;;) {
         TRY(txn_next(reading->txn, TABLE_SPACES, row_key_slice(at), &row, &value));
-        if (!slice_starts(row, row_key_slice(&all)) ||
-            !space_keys_contain(&reading->query->keys, space_key_text(SPACE_TAG_OLD_VERSION, row))) {
+        if (!slice_starts(row, row_key_slice(&all))) {
+            return ERR_NOT_FOUND;
+        }
+        if (!space_keys_contain(&reading->query->keys, space_key_text(SPACE_TAG_OLD_VERSION, row))) {
             return ERR_NOT_FOUND;
         }
         row_key_set(at, row);
@@ -56,15 +58,15 @@ static int old_version_next(struct space_reading *reading, struct row_key *at, s
     }
 }
 
-static int now_next(const struct space_reading *reading, struct space_walk *walk, struct space_text *ret_key,
-                    struct space_item *out) {
+static int current_next(const struct space_reading *reading, struct space_walk *walk, struct space_text *ret_key,
+                        struct space_item *out) {
     do {
         TRY(space_walk_next(walk, ret_key, out));
     } while (out->changed > reading->response.revision);
     return 0;
 }
 
-static int order(struct space_text a, struct space_text b) {
+static int key_order(struct space_text a, struct space_text b) {
     return slice_compare((struct slice){(const uint8_t *)a.bytes, a.size},
                          (struct slice){(const uint8_t *)b.bytes, b.size});
 }
@@ -84,7 +86,7 @@ static int read_keys(struct space_reading *reading) {
         space_key_old_version(&reading->id, query->keys.key, 0, &as_of);
     }
 
-    int rc = now_next(reading, &walk, &key, &item);
+    int rc = current_next(reading, &walk, &key, &item);
     int old_rc = ERR_NOT_FOUND;
     if (reading->as_of) {
         old_rc = old_version_next(reading, &as_of, &old);
@@ -99,9 +101,9 @@ static int read_keys(struct space_reading *reading) {
         if (old_rc == 0) {
             old_key = space_key_text(SPACE_TAG_OLD_VERSION, row_key_slice(&as_of));
         }
-        if (rc == 0 && (old_rc != 0 || order(key, old_key) < 0)) {
+        if (rc == 0 && (old_rc != 0 || key_order(key, old_key) < 0)) {
             add_row(reading, key, &item);
-            rc = now_next(reading, &walk, &key, &item);
+            rc = current_next(reading, &walk, &key, &item);
         } else {
             add_row(reading, old_key, &old);
             old_rc = old_version_next(reading, &as_of, &old);
@@ -133,7 +135,7 @@ static int changed_item(const struct space_reading *reading, const struct space_
 }
 
 /* The place in the response at which a revision begins. */
-struct begun {
+struct revision_start {
     uint64_t before; /* The preceding revision. */
     uint32_t count;
     size_t size;
@@ -141,14 +143,14 @@ struct begun {
 
 /* Ends the page before the revision that begins at `start`, so that no revision is split. The response names the last
  * revision that it covers completely. */
-static void end_page(struct space_reading *reading, const struct begun *start) {
+static void end_page(struct space_reading *reading, const struct revision_start *start) {
     reading->response.more = true;
     reading->response.revision = start->before;
     reading->count = start->count;
     reading->rows.size = start->size;
 }
 
-static bool is_overfull(const struct space_reading *reading, const struct begun *start) {
+static bool is_overfull(const struct space_reading *reading, const struct revision_start *start) {
     return start->count > 0 &&
            (reading->count > SPACE_ROWS_MAX - SPACE_REMOVE_MAX || reading->rows.size > RESPONSE_BYTES_MAX / 2);
 }
@@ -171,14 +173,14 @@ static int read_changes(struct space_reading *reading) {
     struct row_key all, at;
     struct slice row, value;
     uint64_t revision = reading->query->revision;
-    struct begun start = {.before = revision};
+    struct revision_start start = {.before = revision};
     space_key_of(&reading->id, SPACE_TAG_HISTORY, &all);
     space_key_change(&reading->id, revision, UINT32_MAX, &at);
     int rc = txn_next(reading->txn, TABLE_SPACES, row_key_slice(&at), &row, &value);
     while (rc == 0 && slice_starts(row, row_key_slice(&all))) {
         uint64_t next = get_u64(row.bytes + all.size);
         if (next != revision) {
-            start = (struct begun){.before = revision, .count = reading->count, .size = reading->rows.size};
+            start = (struct revision_start){.before = revision, .count = reading->count, .size = reading->rows.size};
             revision = next;
             if (is_full(reading)) {
                 end_page(reading, &start);
@@ -227,6 +229,7 @@ static int read_space(struct space_reading *reading) {
     if (rc != 0) {
         return rc;
     }
+
     reading->as_of = query->revision > 0 && query->revision < head.state.revision;
     reading->response.incarnation = head.state.incarnation;
     reading->response.revision = head.state.revision;
@@ -275,6 +278,7 @@ int machine_spaces(struct txn *txn, const struct machine_arc *arc, const struct 
     if (!query->from_start) {
         space_key_of(&query->after_digest, SPACE_TAG_END, &at);
     }
+
     int rc = txn_next(txn, TABLE_SPACES, row_key_slice(&at), &row, &value); /* Skips the arc's era row (space_era.c). */
     while (rc == 0 && machine_arc_holds(arc, get_u64(row.bytes)) && page_has_space(page)) {
         struct digest id;

@@ -135,11 +135,13 @@ int space_walk_next(struct space_walk *walk, struct space_text *ret_key, struct 
     if (!seek_has_row(rc)) {
         return rc;
     }
+
     space_key_of(walk->id, SPACE_TAG_KEY, &all);
     const bool is_key = row.size > KEY_AT && slice_starts(row, row_key_slice(&all));
     if (!is_key || !space_keys_contain(walk->keys, space_key_text(SPACE_TAG_KEY, row))) {
         return ERR_NOT_FOUND;
     }
+
     walk->begun = true;
     row_key_set(&walk->at, row);
     *ret_key = space_key_text(SPACE_TAG_KEY, row_key_slice(&walk->at));
@@ -156,7 +158,10 @@ int space_walk_next(struct space_walk *walk, struct space_text *ret_key, struct 
 
 static int check_change(struct slice key, struct slice value) {
     struct space_change change;
-    if (key.size != KEY_AT + REVISION_SIZE + NUMBER_SIZE || decode(&space_change_schema, value, &change) != 0) {
+    if (key.size != KEY_AT + REVISION_SIZE + NUMBER_SIZE) {
+        return ERR_PROTOCOL;
+    }
+    if (decode(&space_change_schema, value, &change) != 0) {
         return ERR_PROTOCOL;
     }
     return 0;
@@ -165,7 +170,10 @@ static int check_change(struct slice key, struct slice value) {
 static int check_head(struct slice key, struct slice value) {
     struct space_head head;
     struct digest id;
-    if (key.size != KEY_AT || decode(&space_head_schema, value, &head) != 0) {
+    if (key.size != KEY_AT) {
+        return ERR_PROTOCOL;
+    }
+    if (decode(&space_head_schema, value, &head) != 0) {
         return ERR_PROTOCOL;
     }
     space_id_of(head.name, &id);
@@ -181,7 +189,11 @@ static int check_item(struct slice key, struct slice value, size_t tail) {
     if (!fits || !cbor_is_text(key.bytes + KEY_AT, key.size - KEY_AT - tail)) {
         return ERR_PROTOCOL;
     }
-    if (decode(&space_item_schema, value, &item) != 0 || (item.until != 0) != (tail > 0)) {
+    if (decode(&space_item_schema, value, &item) != 0) {
+        return ERR_PROTOCOL;
+    }
+    const bool is_old_version = tail > 0;
+    if ((item.until != 0) != is_old_version) {
         return ERR_PROTOCOL;
     }
     return 0;

@@ -31,6 +31,7 @@ static int remove_space(struct apply_context *context, const struct digest *id, 
         result->status = ERR_PRECONDITION;
         return 0;
     }
+
     /* Delete the old items before the changes that refer to them. */
     TRY(delete_batch(context, id, SPACE_TAG_OLD_VERSION, &result->live));
     if (!result->live) {
@@ -42,6 +43,7 @@ static int remove_space(struct apply_context *context, const struct digest *id, 
         TRY(apply_del_row(context, TABLE_SPACES, &key));
         return apply_add_effect(context, EFFECT_SPACE, id, NULL);
     }
+
     struct space_head left = *head; /* The space must stay usable until the removal finishes. */
     left.name = name;
     left.state.trimmed = left.state.revision;

@@ -11,9 +11,9 @@
 #include "node/machine/command_row_internal.h"
 #include "node/machine/spaces/space_internal.h"
 
-#define NUMBER_TEXT 21 /* of an int64_t, with its sign and terminator */
-#define TRIM_LEAST 8   /* Number of old changes that any writing command may trim. */
-#define TRIM_TIMES 2   /* Additional changes that it may trim for each change that it makes. */
+#define NUMBER_TEXT 21    /* of an int64_t, with its sign and terminator */
+#define TRIM_MIN 8        /* Number of old changes that any writing command may trim. */
+#define TRIM_PER_CHANGE 2 /* Additional changes that it may trim for each change that it makes. */
 #define ROWS_BYTES_MAX (2 * SPACE_TXN_MAX)
 
 struct transacting {
@@ -27,7 +27,7 @@ struct transacting {
     uint64_t removals, removed_bytes; /* Number and total length of the keys to remove. */
     int64_t growth;                   /* Change in the space's size, in bytes. */
     uint64_t granted;                 /* The lease that it grants, or 0. */
-    bool leases;                      /* A lease was granted or released. */
+    bool changes_leases;              /* A lease was granted or released. */
     struct space_excess excess;       /* The limit that refused it, if any. */
     struct {
         uint64_t lease;
@@ -68,14 +68,15 @@ static bool holds(const struct space_step *step, const struct space_item *item) 
                                               [SPACE_IF_VERSION] = item->version,
                                               [SPACE_IF_LEASE] = item->lease};
     if (step->kind != SPACE_IF_VALUE) {
-        uint64_t there = numbers[step->kind];
-        return relates(step->relation, (there > step->number) - (there < step->number));
+        uint64_t stored = numbers[step->kind];
+        return relates(step->relation, (stored > step->number) - (stored < step->number));
     }
     if (item->version == 0) {
         return step->relation == SPACE_UNEQUAL;
     }
-    const struct slice there = {item->value.bytes, item->value.size}, requested = {step->value.bytes, step->value.size};
-    return relates(step->relation, slice_compare(there, requested));
+    const struct slice stored = {item->value.bytes, item->value.size},
+                       requested = {step->value.bytes, step->value.size};
+    return relates(step->relation, slice_compare(stored, requested));
 }
 
 static int compare(struct transacting *transaction, const struct space_step *steps, uint32_t count) {
@@ -96,8 +97,8 @@ static int compare(struct transacting *transaction, const struct space_step *ste
 /* The first exceeded limit refuses the transaction. */
 static void check_limit(struct transacting *transaction, enum space_limit limit, uint64_t requested, uint64_t most) {
     if (transaction->response.status == 0 && requested > most) {
-        transaction->response.status =
-            limit == SPACE_LIMIT_BYTES || limit == SPACE_LIMIT_LEASES ? ERR_FULL : ERR_TOO_LARGE;
+        const bool is_capacity = limit == SPACE_LIMIT_BYTES || limit == SPACE_LIMIT_LEASES;
+        transaction->response.status = is_capacity ? ERR_FULL : ERR_TOO_LARGE;
         transaction->excess = (struct space_excess){(uint8_t)limit, requested, most};
     }
 }
@@ -120,6 +121,7 @@ static int plan_get(struct transacting *transaction, uint32_t index, const struc
     struct space_walk walk = {.txn = transaction->context->txn, .id = transaction->id, .keys = &step->keys};
     struct space_text key;
     struct space_item item;
+
     for (uint64_t count = 0;; count++) {
         const int rc = space_walk_next(&walk, &key, &item);
         if (rc != 0) {
@@ -154,14 +156,14 @@ static int plan_remove(struct transacting *transaction, const struct space_step 
 
 /* Parses a decimal number, which must be in canonical form. */
 static bool number_of(struct space_bytes text, int64_t *out) {
-    char digits[NUMBER_TEXT] = "", again[NUMBER_TEXT];
+    char digits[NUMBER_TEXT] = "", canonical[NUMBER_TEXT];
     if (text.size == 0 || text.size >= sizeof(digits)) {
         return false;
     }
     memcpy(digits, text.bytes, text.size);
     *out = strtoll(digits, NULL, 10);
-    (void)snprintf(again, sizeof(again), "%" PRId64, *out);
-    return strcmp(digits, again) == 0;
+    (void)snprintf(canonical, sizeof(canonical), "%" PRId64, *out);
+    return strcmp(digits, canonical) == 0;
 }
 
 static bool sum_of(const struct space_step *step, const struct space_item *item, int64_t *out) {
@@ -179,7 +181,7 @@ static bool sum_of(const struct space_step *step, const struct space_item *item,
 struct writing {
     struct space_text key;
     struct space_item now, next;
-    char line_key[SPACE_KEY_MAX + 1], number[NUMBER_TEXT];
+    char sequential_key[SPACE_KEY_MAX + 1], number[NUMBER_TEXT];
 };
 
 /* Computes a step's write. Returns ERR_PRECONDITION if SPACE_ADD finds no number, or its sum is out of range. */
@@ -187,10 +189,11 @@ static int write_of(const struct transacting *transaction, const struct space_st
     int64_t sum = 0;
     writing->key = step->keys.key;
     if (step->kind == SPACE_PUT_SEQUENTIAL) {
-        int size = snprintf(writing->line_key, sizeof(writing->line_key), "%.*s%016" PRIx64, (int)writing->key.size,
-                            writing->key.bytes, transaction->context->revision);
-        writing->key = (struct space_text){writing->line_key, (size_t)size};
+        int size = snprintf(writing->sequential_key, sizeof(writing->sequential_key), "%.*s%016" PRIx64,
+                            (int)writing->key.size, writing->key.bytes, transaction->context->revision);
+        writing->key = (struct space_text){writing->sequential_key, (size_t)size};
     }
+
     TRY(get_item(transaction, writing->key, &writing->now));
     writing->next =
         (struct space_item){.value = step->value,
@@ -215,6 +218,7 @@ static int check_lease(struct transacting *transaction, const struct writing *wr
     if (lease == 0 || lease == transaction->granted) {
         return 0;
     }
+
     int rc = lease_get(transaction->context, transaction->id, lease, &value);
     if (rc == ERR_NOT_FOUND) {
         transaction->response.status = ERR_EXPIRED;
@@ -226,6 +230,7 @@ static int check_lease(struct transacting *transaction, const struct writing *wr
     if (lease == writing->now.lease) {
         return 0;
     }
+
     CHECK(transaction->attached_count < SPACE_STEPS_MAX);
     transaction->attached[transaction->attached_count].lease = lease;
     transaction->attached[transaction->attached_count++].key_size = writing->key.size;
@@ -250,6 +255,7 @@ static int plan_put(struct transacting *transaction, uint32_t index, const struc
     if (rc != 0) {
         return rc;
     }
+
     transaction->growth += (int64_t)space_cost(writing.key, writing.next.value.size);
     if (writing.now.version > 0) {
         transaction->growth -= (int64_t)space_cost(writing.key, writing.now.value.size);
@@ -294,21 +300,22 @@ static int plan_step(struct transacting *transaction, uint32_t index, const stru
     }
 }
 
-static bool is_done(const struct transacting *transaction, const struct space_step *step) {
+static bool is_in_branch(const struct transacting *transaction, const struct space_step *step) {
     return step->when == (transaction->response.held ? SPACE_THEN : SPACE_ELSE);
 }
 
 static int plan(struct transacting *transaction, const struct space_step *steps, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
-        if (is_done(transaction, &steps[i]) && steps[i].kind == SPACE_GRANT) {
+        if (is_in_branch(transaction, &steps[i]) && steps[i].kind == SPACE_GRANT) {
             transaction->granted = transaction->context->revision;
         }
     }
     for (uint32_t i = 0; i < count && transaction->response.status == 0; i++) {
-        if (is_done(transaction, &steps[i])) {
+        if (is_in_branch(transaction, &steps[i])) {
             TRY(plan_step(transaction, i, &steps[i]));
         }
     }
+
     check_limit(transaction, SPACE_LIMIT_REMOVED_KEYS, transaction->removals, SPACE_REMOVE_MAX);
     check_limit(transaction, SPACE_LIMIT_REMOVED_BYTES, transaction->removed_bytes, SPACE_REMOVE_BYTES);
     if (transaction->growth > 0 && transaction->context->phase != APPLY_COMMIT) {
@@ -331,6 +338,7 @@ static int change_key(struct transacting *transaction, struct space_text key, co
     struct space_change record = {.key = key, .stamp_ms = transaction->context->stamp_ms, .removed = next == NULL};
     struct space_item now;
     struct row_key at;
+
     TRY(get_item(transaction, key, &now));
     const uint64_t cost = space_cost(key, now.value.size);
     if (now.version > 0) {
@@ -395,6 +403,7 @@ static int release(struct transacting *transaction, uint64_t lease) {
     if (rc != 0) {
         return ignore_not_found(rc);
     }
+
     for (;;) {
         rc = lease_first_key(transaction->context, transaction->id, lease, &at, &key);
         if (rc == ERR_NOT_FOUND) {
@@ -407,7 +416,8 @@ static int release(struct transacting *transaction, uint64_t lease) {
         /* Normally already deleted. This removes a dangling attachment. */
         TRY(apply_del_row(transaction->context, TABLE_LEASES, &at));
     }
-    transaction->leases = true;
+
+    transaction->changes_leases = true;
     machine_count_subtract(&transaction->state.leases, 1);
     return lease_end(transaction->context, transaction->id, lease);
 }
@@ -419,7 +429,7 @@ static int perform_step(struct transacting *transaction, const struct space_step
     case SPACE_REMOVE:
         return perform_remove(transaction, step);
     case SPACE_GRANT:
-        transaction->leases = true;
+        transaction->changes_leases = true;
         transaction->state.leases++;
         return lease_grant(transaction->context, transaction->id, step->number);
     case SPACE_RELEASE:
@@ -448,7 +458,7 @@ static int perform(struct transacting *transaction, const struct space_step *ste
     CHECK(transaction->response.status == 0);
     for (enum step_round round = ROUND_GRANTS; round < ROUNDS; round++) {
         for (uint32_t i = 0; i < count; i++) {
-            if (round_of(&steps[i]) == round && is_done(transaction, &steps[i])) {
+            if (round_of(&steps[i]) == round && is_in_branch(transaction, &steps[i])) {
                 TRY(perform_step(transaction, &steps[i]));
             }
         }
@@ -458,7 +468,7 @@ static int perform(struct transacting *transaction, const struct space_step *ste
 
 /* ---- trimming the history ---- */
 
-static bool is_too_much(const struct transacting *transaction, const struct space_change *oldest) {
+static bool exceeds_history(const struct transacting *transaction, const struct space_change *oldest) {
     const struct space_state *state = &transaction->state;
     return state->changes > SPACE_HISTORY_CHANGES || state->past_bytes > SPACE_HISTORY_BYTES ||
            transaction->context->stamp_ms - oldest->stamp_ms > SPACE_HISTORY_MS;
@@ -466,7 +476,7 @@ static bool is_too_much(const struct transacting *transaction, const struct spac
 
 /* Deletes the oldest change and the item that it replaced. Returns ERR_NOT_FOUND if there is none, or it is still
  * within the history's limits. */
-static int forget_one(struct transacting *transaction) {
+static int trim_one(struct transacting *transaction) {
     struct row_key all, at, old_versions;
     struct slice row, value;
     struct space_change change;
@@ -487,9 +497,10 @@ static int forget_one(struct transacting *transaction) {
     if (rc != 0) {
         return rc;
     }
-    if (!is_too_much(transaction, &change)) {
+    if (!exceeds_history(transaction, &change)) {
         return ERR_NOT_FOUND;
     }
+
     row_key_set(&at, row);
     space_key_old_version(transaction->id, change.key, change.before, &old_versions);
     transaction->state.trimmed = get_u64(row.bytes + all.size);
@@ -501,9 +512,9 @@ static int forget_one(struct transacting *transaction) {
     return apply_del_row(transaction->context, TABLE_SPACES, &at);
 }
 
-static int forget(struct transacting *transaction) {
-    for (uint32_t i = 0; i < TRIM_LEAST + TRIM_TIMES * transaction->response.changes; i++) {
-        const int rc = forget_one(transaction);
+static int trim_history(struct transacting *transaction) {
+    for (uint32_t i = 0; i < TRIM_MIN + TRIM_PER_CHANGE * transaction->response.changes; i++) {
+        const int rc = trim_one(transaction);
         if (rc != 0) {
             return ignore_not_found(rc);
         }
@@ -514,11 +525,11 @@ static int forget(struct transacting *transaction) {
 /* ---- the command ---- */
 
 static int write_state(struct transacting *transaction) {
-    if (transaction->response.changes == 0 && !transaction->leases) {
+    if (transaction->response.changes == 0 && !transaction->changes_leases) {
         return 0;
     }
     transaction->state.revision = transaction->context->revision;
-    TRY(forget(transaction));
+    TRY(trim_history(transaction));
     const struct space_head head = {.name = transaction->name, .state = transaction->state};
     struct row_key at;
     space_key_of(transaction->id, SPACE_TAG_HEAD, &at);
@@ -541,8 +552,8 @@ static int transact(struct transacting *transaction, const struct space_step *st
     TRY(compare(transaction, steps, count));
     TRY(plan(transaction, steps, count));
 
-    const bool refused = transaction->response.status != 0 ||
-                         (transaction->context->phase != APPLY_STANDALONE && !transaction->response.held);
+    const bool fails_as_part = transaction->context->phase != APPLY_STANDALONE && !transaction->response.held;
+    const bool refused = transaction->response.status != 0 || fails_as_part;
     if (!refused && transaction->context->phase != APPLY_PREPARE) {
         TRY(perform(transaction, steps, count));
         TRY(write_state(transaction));
@@ -563,10 +574,13 @@ int machine_lease_expire(struct apply_context *context, const struct digest *spa
     if (rc != 0) {
         return rc;
     }
+
     memcpy(name, head.name.bytes, head.name.size); /* A write may move the row. */
     struct transacting transaction = {
         .context = context, .id = space, .name = {name, head.name.size}, .state = head.state};
-    transaction.state.late_ends += late;
+    if (late) {
+        transaction.state.late_ends++;
+    }
     TRY(release(&transaction, lease));
     return write_state(&transaction);
 }
@@ -586,6 +600,7 @@ static int respond(struct transacting *transaction, struct command_result *resul
     buf_clear(encoded);
     space_response_encode(&transaction->response, (struct space_bytes){transaction->rows.bytes, transaction->rows.size},
                           transaction->row_count, encoded);
+
     /* The caller encodes it before the buffer is reused. */
     result->response = (struct space_bytes){encoded->bytes, encoded->size};
     if (transaction->context->phase != APPLY_STANDALONE) {
@@ -658,6 +673,7 @@ static bool txn_adds(const struct command *command) {
     if (space_steps_decode(command->u.space.steps, steps, &count) != 0) {
         return true;
     }
+
     for (uint32_t i = 0; i < count; i++) {
         const bool reads = steps[i].when == SPACE_IF || steps[i].kind == SPACE_GET;
         const bool deletes = steps[i].kind == SPACE_REMOVE || steps[i].kind == SPACE_RELEASE;

@@ -53,6 +53,7 @@ int machine_find_holder(struct txn *txn, const struct claims *mine, struct txn_i
     struct txn_row row;
     struct row_key all;
     struct slice key, value;
+
     txn_key_of(mine->position, TXN_TAG_INTENT, &all);
     int rc = txn_seek(txn, TABLE_TXNS, row_key_slice(&all), &key, &value);
     while (rc == 0 && slice_starts(key, row_key_slice(&all))) {
@@ -121,6 +122,7 @@ int machine_claim_lease(struct apply_context *context, const struct digest *spac
     if (!has_transactions) {
         return 0;
     }
+
     lease_key_of(space, lease, &all);
     row = row_key_slice(&all);
     while (!*ret_held) {

@@ -30,7 +30,9 @@ bool txn_part_of(const struct command *command, uint64_t *ret_position, bool *re
     *ret_position = claims.position;
     *ret_changes = false;
     for (uint32_t i = 0; i < claims.count; i++) {
-        *ret_changes = *ret_changes || claims.of[i].changes;
+        if (claims.of[i].changes) {
+            *ret_changes = true;
+        }
     }
     return true;
 }
@@ -48,6 +50,7 @@ int txn_row_check(struct slice key, struct slice value) {
     if (row.intent.id.client == 0) {
         return ERR_PROTOCOL;
     }
+
     int rc;
     if (row.decided) {
         rc = txn_parts_decode(row.waiting, parts, &count);
@@ -56,7 +59,10 @@ int txn_row_check(struct slice key, struct slice value) {
         rc = part_decode(row.command, space, &command);
         txn_key_intent(&row.intent, &expected);
     }
-    if (rc != 0 || !slice_equal(key, row_key_slice(&expected))) {
+    if (rc != 0) {
+        return ERR_PROTOCOL;
+    }
+    if (!slice_equal(key, row_key_slice(&expected))) {
         return ERR_PROTOCOL;
     }
     return 0;
@@ -119,6 +125,7 @@ static int txn_prepare(struct apply_context *context, const struct command *comm
     if (result->status != 0) {
         return 0;
     }
+
     buf_init(&claims, MACHINE_ROW_MAX);
     claims_encode(&part.claims, &claims);
     const struct txn_row row = {.intent = txn->intent,
@@ -153,7 +160,7 @@ static int txn_decide(struct apply_context *context, const struct command *comma
 }
 
 /* Applies a prepared command. `encoded` is a copy, because any write may move the stored row. */
-static int carry_out(struct apply_context *context, const struct buf *encoded, struct command_result *result) {
+static int commit_part(struct apply_context *context, const struct buf *encoded, struct command_result *result) {
     struct chunk_ref space[COMMAND_CHUNKS_MAX];
     struct command part;
     TRY(encoded->error);
@@ -177,12 +184,13 @@ static int txn_resolve(struct apply_context *context, const struct command *deco
     if (rc != 0) {
         return rc;
     }
+
     TRY(txn_row_get(value, &row));
     buf_init(&command, MACHINE_ROW_MAX);
     buf_append(&command, row.command.bytes, row.command.size);
     rc = apply_del_row(context, TABLE_TXNS, &key);
     if (rc == 0 && decoded->u.txn.commits) {
-        rc = carry_out(context, &command, result);
+        rc = commit_part(context, &command, result);
         result->live = true;
     }
     buf_release(&command);

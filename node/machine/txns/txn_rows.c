@@ -43,9 +43,11 @@ static void key_row(uint64_t position, enum txn_tag tag, const struct txn_id *id
                     struct row_key *out) {
     txn_key_of(position, tag, out);
     put_u64(out->bytes + out->size, id->client);
-    put_u64(out->bytes + out->size + 8, id->seq);
-    put_u32(out->bytes + out->size + 16, number);
-    out->size += 20;
+    out->size += sizeof(uint64_t);
+    put_u64(out->bytes + out->size, id->seq);
+    out->size += sizeof(uint64_t);
+    put_u32(out->bytes + out->size, number);
+    out->size += sizeof(uint32_t);
 }
 
 void txn_key_intent(const struct txn_intent *intent, struct row_key *out) {

@@ -28,6 +28,7 @@ int machine_txns(struct txn *txn, const struct machine_arc *arc, const struct qu
         }
         TRY(txn_next(txn, TABLE_TXNS, row_key_slice(&at), &key, &value));
     }
+
     while (machine_arc_holds(arc, get_u64(key.bytes)) && page_has_space(page)) {
         struct txn_row row;
         TRY(txn_row_get(value, &row));
@@ -55,16 +56,19 @@ static int txn_push(struct apply_context *context, const struct command *command
         result->live = rc == 0;
         return rc;
     }
+
     buf_init(&response, MACHINE_ROW_MAX);
     rc = machine_client_recall(context, &decides, &response, &known);
     if (rc != 0) {
         goto done;
     }
     if (known) { /* If no other part writes, the stored result is the only record of the decision. */
-        struct command_result was;
-        result->live = command_result_decode(response.bytes, response.size, &was) == 0 && was.status == 0;
+        struct command_result stored;
+        const bool is_decoded = command_result_decode(response.bytes, response.size, &stored) == 0;
+        result->live = is_decoded && stored.status == 0;
         goto done;
     }
+
     command_result_encode(&(const struct command_result){.status = ERR_ABORTED, .live = true}, &response);
     rc = response.error;
     if (rc != 0) {
@@ -99,8 +103,14 @@ static bool decide_valid(const struct command *command) {
     const struct command_txn *txn = &command->u.txn;
     struct txn_part parts[TXN_PARTS_MAX];
     uint32_t count = 0;
-    return txn_valid(command) && txn->intent.id.client == command->client && txn->intent.id.seq == command->seq &&
-           (txn->waiting.size == 0 || txn_parts_decode(txn->waiting, parts, &count) == 0);
+    const bool is_own_id = txn->intent.id.client == command->client && txn->intent.id.seq == command->seq;
+    if (!txn_valid(command) || !is_own_id) {
+        return false;
+    }
+    if (txn->waiting.size == 0) {
+        return true;
+    }
+    return txn_parts_decode(txn->waiting, parts, &count) == 0;
 }
 
 static bool part_belongs(const struct machine_arc *arc, const struct command *command) {
