@@ -1,3 +1,4 @@
+/* The event loop of the benchmark, and its phases: filling, measuring and draining. */
 #include "cli/bench/bench.h"
 
 #include <stdlib.h>
@@ -57,7 +58,7 @@ static void tick(struct bench *b) {
  * Consumes the signal so that the result can be printed; a second signal aborts. While keys are being filled, the
  * signal stays pending and has its usual effect.
  */
-static void interrupted(struct bench *b) {
+static void take_interrupt(struct bench *b) {
     struct signalfd_siginfo info;
     bool again = b->result->interrupted;
     b->result->interrupted = true;
@@ -71,11 +72,12 @@ static void interrupted(struct bench *b) {
 
 static void poll_once(struct bench *b) {
     struct epoll_event events[EVENTS_MAX];
-    int count = epoll_wait(b->epoll, events, EVENTS_MAX, bench_handles_flush(b) ? 0 : TICK_MS);
+    const bool has_run = bench_handles_flush(b);
+    int count = epoll_wait(b->epoll, events, EVENTS_MAX, has_run ? 0 : TICK_MS);
     b->now_ns = bench_clock_ns();
     for (int i = 0; i < count && b->fatal == 0; i++) {
         if (!events[i].data.ptr) {
-            interrupted(b);
+            take_interrupt(b);
         } else {
             (void)shoal_run(events[i].data.ptr, 0);
         }
@@ -96,11 +98,15 @@ static void start_clients(struct bench *b) {
 
 /* ---- phases ------------------------------------------------------------------------------------------------------ */
 
+static bool may_continue(const struct bench *b) {
+    return b->fatal == 0 && !b->result->interrupted;
+}
+
 static int fill(struct bench *b) {
     b->phase = BENCH_FILLING;
     start_clients(b);
     b->progress_ns = b->now_ns;
-    while ((b->filled < b->to_fill || b->now_ns < b->expiry_ns) && b->fatal == 0 && !b->result->interrupted) {
+    while ((b->filled < b->to_fill || b->now_ns < b->expiry_ns) && may_continue(b)) {
         poll_once(b);
         if (b->filled < b->to_fill && b->now_ns - b->progress_ns >= FILL_TIMEOUT_NS) {
             return b->result->status != 0 ? b->result->status : ERR_TIMEOUT;
@@ -117,7 +123,7 @@ static void measure(struct bench *b) {
         b->clients[i].due_ns = b->params->every_ns ? b->began_ns + b->params->every_ns / b->params->clients * i : 0;
     }
     start_clients(b);
-    while (b->now_ns < b->deadline_ns && !b->expired && b->fatal == 0 && !b->result->interrupted) {
+    while (b->now_ns < b->deadline_ns && !b->expired && may_continue(b)) {
         poll_once(b);
     }
     if (b->now_ns < b->deadline_ns) {
@@ -163,12 +169,14 @@ static void init_content(struct bench *b) {
 }
 
 static int bench_init(struct bench *b, const struct bench_params *params, struct bench_result *out) {
-    *b = (struct bench){.params = params, .result = out, .epoll = epoll_create1(EPOLL_CLOEXEC)};
+    *b = (struct bench){.params = params, .result = out};
+    b->epoll = epoll_create1(EPOLL_CLOEXEC);
     b->clients = calloc(params->clients, sizeof(*b->clients));
     b->content = malloc(params->size);
     if (params->mode == BENCH_LEASE) {
         b->leases = calloc(params->keys, sizeof(*b->leases));
     }
+
     b->released_ns = calloc(params->clients, sizeof(*b->released_ns));
     if (!b->clients || !b->released_ns || !b->content || (params->mode == BENCH_LEASE && !b->leases)) {
         return ERR_NOMEM;
@@ -176,14 +184,22 @@ static int bench_init(struct bench *b, const struct bench_params *params, struct
     if (bench_handles_init(b) != 0) {
         return ERR_NOMEM;
     }
-    if (b->epoll < 0 || watch_interrupt(b) != 0 || getrandom(&b->random, sizeof(b->random), 0) != sizeof(b->random)) {
+    if (b->epoll < 0) {
         return ERR_IO;
     }
+    if (watch_interrupt(b) != 0) {
+        return ERR_IO;
+    }
+    if (getrandom(&b->random, sizeof(b->random), 0) != sizeof(b->random)) {
+        return ERR_IO;
+    }
+
     snprintf(out->prefix, sizeof(out->prefix), "bench/%08x/", (unsigned)(bench_random(b) >> 32));
     init_content(b);
     for (uint32_t i = 0; i < params->clients; i++) {
         bench_client_init(&b->clients[i], b, i);
     }
+
     b->terminal = isatty(STDERR_FILENO) == 1;
     b->shown_ns = bench_clock_ns();
     b->expiry_ns = params->mode == BENCH_EXPIRY ? b->shown_ns + params->duration_ns : 0;

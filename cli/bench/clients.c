@@ -9,7 +9,12 @@
 #define AWAY_NS 1000000000ul /* before a client that has left its own node tries it again */
 
 static void set_state(struct bench_client *c, enum bench_client_state state) {
-    c->bench->busy += (state == BENCH_BUSY) - (c->state == BENCH_BUSY);
+    if (c->state == BENCH_BUSY) {
+        c->bench->busy--;
+    }
+    if (state == BENCH_BUSY) {
+        c->bench->busy++;
+    }
     c->state = state;
 }
 
@@ -67,7 +72,9 @@ static void skip_node(struct bench_client *c) {
     free_op(c);
     c->refill = c->bench->phase == BENCH_FILLING;
     use_next_node(c);
-    rest(c, ++c->skipped % c->bench->params->dir_count == 0 ? PAUSE_NS : 0);
+    c->skipped++;
+    const bool has_tried_all = c->skipped % c->bench->params->dir_count == 0;
+    rest(c, has_tried_all ? PAUSE_NS : 0);
 }
 
 static void op_ready(struct shoal_op *op, void *client) {
@@ -105,18 +112,20 @@ void bench_client_start(struct bench_client *c) {
         set_state(c, BENCH_PARKED);
         return;
     }
+
     if (b->now_ns - c->strayed_ns >= AWAY_NS) {
         c->node = c->home;
     }
     c->call_ns = b->now_ns;
-    struct shoal *s = bench_handle(b, c->node, bench_client_index(c));
-    if (s) {
-        c->op = shoal_op_notify(bench_workload(b->params->mode)->start(c, s), op_ready, c);
+    struct shoal *shoal = bench_handle(b, c->node, bench_client_index(c));
+    if (shoal) {
+        struct shoal_op *op = bench_workload(b->params->mode)->start(c, shoal);
+        c->op = shoal_op_notify(op, op_ready, c);
     } else {
         c->op = NULL;
     }
     if (!c->op) {
-        bench_abort(b, SHOAL_ERR_NOMEM, s ? shoal_op_error(NULL) : shoal_error());
+        bench_abort(b, SHOAL_ERR_NOMEM, shoal ? shoal_op_error(NULL) : shoal_error());
     }
     set_state(c, c->op ? BENCH_BUSY : BENCH_PARKED);
 }

@@ -23,12 +23,18 @@ int bench_handles_init(struct bench *b) {
 
 struct shoal *bench_handle(struct bench *b, uint32_t node, uint32_t client) {
     const struct cli_connect_params how = {.no_thread = true, .lazy = true, .quiet = true};
-    struct shoal **s = &b->handles[client / CLIENTS_PER_HANDLE * b->params->dir_count + node];
-    if (*s || bench_connect(b->params, node, &how, s) != CLI_DONE) {
-        return *s;
+    struct shoal **handle = &b->handles[client / CLIENTS_PER_HANDLE * b->params->dir_count + node];
+    if (*handle) {
+        return *handle;
     }
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = *s};
-    return epoll_ctl(b->epoll, EPOLL_CTL_ADD, shoal_fd(*s), &event) == 0 ? *s : NULL;
+    if (bench_connect(b->params, node, &how, handle) != CLI_DONE) {
+        return *handle;
+    }
+    struct epoll_event event = {.events = EPOLLIN, .data.ptr = *handle};
+    if (epoll_ctl(b->epoll, EPOLL_CTL_ADD, shoal_fd(*handle), &event) != 0) {
+        return NULL;
+    }
+    return *handle;
 }
 
 bool bench_handles_flush(struct bench *b) {

@@ -1,3 +1,4 @@
+/* A log-linear histogram of latencies, with a bounded relative error. */
 #include "cli/bench/histogram.h"
 
 #include <string.h>

@@ -15,12 +15,14 @@ static const char *operation_name(const struct bench *b, const struct bench_clie
 }
 
 void bench_history_write(const struct bench *b, const struct bench_client *c, const char *result) {
-    const bool adds = b->params->mode == BENCH_COUNTER, done = strcmp(result, "ok") == 0;
+    const bool adds = b->params->mode == BENCH_COUNTER;
+    const bool done = strcmp(result, "ok") == 0;
     const bool has_value = done || (!adds && c->writes);
     const char *op = operation_name(b, c);
     char key[sizeof(b->result->prefix) + sizeof("4294967295")];
     struct digest content = {0};
     CHECK(b->params->history);
+
     (void)snprintf(key, sizeof(key), "%s%0*" PRIu32, b->result->prefix, BENCH_DIGITS, c->key);
     if (has_value && !adds) {
         memcpy(b->content, c->stamp, BENCH_STAMP_SIZE);

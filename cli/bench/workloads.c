@@ -11,6 +11,8 @@
 #define LEASE_MS 60000
 #define LEASED "leased/"
 #define HOLDER "some-host, process 12345"
+#define STAMP_CLIENT_OFFSET 4 /* after the key */
+#define STAMP_SERIAL_OFFSET 8
 
 struct bench_name {
     char text[BENCH_PREFIX_SIZE + sizeof("4294967295")];
@@ -44,18 +46,19 @@ static int await_end(struct bench_client *c) {
 
 /* ---- files ------------------------------------------------------------------------------------------------------ */
 
-static struct shoal_op *start_file(struct bench_client *c, struct shoal *s) {
+static struct shoal_op *start_file(struct bench_client *c, struct shoal *shoal) {
     struct bench *b = c->bench;
     struct bench_name name;
     c->got = 0;
     if (!c->writes) {
-        return shoal_get(s, name_of(b, c->key, &name), NULL);
+        return shoal_get(shoal, name_of(b, c->key, &name), NULL);
     }
     put_u32(c->stamp, c->key);
-    put_u32(c->stamp + 4, bench_client_index(c));
-    put_u64(c->stamp + 8, c->stamps++);
+    put_u32(c->stamp + STAMP_CLIENT_OFFSET, bench_client_index(c));
+    put_u64(c->stamp + STAMP_SERIAL_OFFSET, c->stamps);
+    c->stamps++;
     memcpy(b->content, c->stamp, BENCH_STAMP_SIZE);
-    return shoal_put_bytes(s, name_of(b, c->key, &name), b->content, b->params->size, NULL);
+    return shoal_put_bytes(shoal, name_of(b, c->key, &name), b->content, b->params->size, NULL);
 }
 
 /* Whether the bytes so far are those of a file that this run wrote under this name. */
@@ -95,10 +98,10 @@ static struct shoal_step add(const struct bench *b, uint32_t key, int64_t by, st
         .kind = SHOAL_STEP_ADD, .space = name_of(b, key, &names[0]), .key = key_of(b, "", key, &names[1]), .add = by};
 }
 
-static struct shoal_op *start_counter(struct bench_client *c, struct shoal *s) {
+static struct shoal_op *start_counter(struct bench_client *c, struct shoal *shoal) {
     struct bench_name names[2];
     const struct shoal_step one = add(c->bench, c->key, 1, names);
-    return shoal_txn(s, one.space, &one, 1, NULL);
+    return shoal_txn(shoal, one.space, &one, 1, NULL);
 }
 
 static int advance_counter(struct bench_client *c) {
@@ -117,27 +120,28 @@ static int advance_counter(struct bench_client *c) {
     return 0;
 }
 
-static struct shoal_op *start_transfer(struct bench_client *c, struct shoal *s) {
+static struct shoal_op *start_transfer(struct bench_client *c, struct shoal *shoal) {
     struct bench *b = c->bench;
     struct bench_name names[4];
     uint32_t other = (c->key + 1 + (uint32_t)(bench_random(b) % (b->params->keys - 1))) % b->params->keys;
     if (b->params->own_keys) {
         other = 2 * bench_client_index(c) + 2;
-        c->key = bench_random(b) % 100 < b->params->conflict_percent ? 0 : other - 1;
+        const bool conflicts = bench_random(b) % 100 < b->params->conflict_percent;
+        c->key = conflicts ? 0 : other - 1;
     }
     const struct shoal_step both[] = {add(b, c->key, -1, names), add(b, other, 1, names + 2)};
-    return shoal_txn(s, NULL, both, 2, NULL);
+    return shoal_txn(shoal, NULL, both, 2, NULL);
 }
 
 /* ---- locks ------------------------------------------------------------------------------------------------------ */
 
-static struct shoal_op *start_lock(struct bench_client *c, struct shoal *s) {
+static struct shoal_op *start_lock(struct bench_client *c, struct shoal *shoal) {
     const struct bench *b = c->bench;
     struct bench_name name;
     c->key = bench_client_index(c) % b->params->keys;
     c->releases = false;
     return shoal_lock(
-        s, name_of(b, c->key, &name), SHOAL_FOREVER,
+        shoal, name_of(b, c->key, &name), SHOAL_FOREVER,
         SHOAL_OPTIONS(shoal_lock_options, .ttl_ms = as_lease_ms(b->params->timeout_ns), .holder = HOLDER));
 }
 
@@ -162,22 +166,22 @@ static int advance_lock(struct bench_client *c) {
 
 /* ---- leases ----------------------------------------------------------------------------------------------------- */
 
-static struct shoal_op *grant(struct bench_client *c, struct shoal *s, uint64_t ttl_ms) {
+static struct shoal_op *grant(struct bench_client *c, struct shoal *shoal, uint64_t ttl_ms) {
     struct bench_name name, key;
-    return shoal_kv_put(s, name_of(c->bench, c->key, &name), key_of(c->bench, LEASED, c->key, &key), "", 0,
+    return shoal_kv_put(shoal, name_of(c->bench, c->key, &name), key_of(c->bench, LEASED, c->key, &key), "", 0,
                         SHOAL_OPTIONS(shoal_write_options, .ttl_ms = ttl_ms));
 }
 
-static struct shoal_op *start_lease(struct bench_client *c, struct shoal *s) {
+static struct shoal_op *start_lease(struct bench_client *c, struct shoal *shoal) {
     const struct bench *b = c->bench;
     struct bench_name name;
     if (b->phase == BENCH_FILLING) {
-        return grant(c, s, b->params->every_ns ? as_lease_ms(BENCH_RENEWALS * b->params->every_ns) : LEASE_MS);
+        return grant(c, shoal, b->params->every_ns ? as_lease_ms(BENCH_RENEWALS * b->params->every_ns) : LEASE_MS);
     }
     if (b->params->every_ns) {
         c->key = bench_client_index(c) % b->params->keys;
     }
-    return shoal_lease_renew(s, name_of(b, c->key, &name), b->leases[c->key]);
+    return shoal_lease_renew(shoal, name_of(b, c->key, &name), b->leases[c->key]);
 }
 
 static int advance_lease(struct bench_client *c) {
@@ -191,27 +195,27 @@ static int advance_lease(struct bench_client *c) {
 }
 
 /* Leases last whole seconds, as those of etcd do, so all of them end within one second. */
-static struct shoal_op *grant_until_expiry(struct bench_client *c, struct shoal *s) {
+static struct shoal_op *grant_until_expiry(struct bench_client *c, struct shoal *shoal) {
     struct bench *b = c->bench;
     uint64_t left_ms = b->expiry_ns > b->now_ns ? (b->expiry_ns - b->now_ns) / BENCH_NS_PER_MS : 0;
     if (left_ms < SHOAL_TTL_MIN_MS) {
         bench_abort(b, SHOAL_ERR_TIMEOUT, "the leases were not granted in time; increase --seconds");
         left_ms = SHOAL_TTL_MIN_MS;
     }
-    return grant(c, s, (left_ms + 999) / 1000 * 1000);
+    return grant(c, shoal, (left_ms + 999) / 1000 * 1000);
 }
 
 /* The first client checks whether a lease is left, and the others write to the same space. */
-static struct shoal_op *start_expiry(struct bench_client *c, struct shoal *s) {
+static struct shoal_op *start_expiry(struct bench_client *c, struct shoal *shoal) {
     struct bench_name name, key;
     if (c->bench->phase == BENCH_FILLING) {
-        return grant_until_expiry(c, s);
+        return grant_until_expiry(c, shoal);
     }
     name_of(c->bench, 0, &name);
     if (bench_client_index(c) > 0) {
-        return shoal_kv_put(s, name.text, key_of(c->bench, "", c->key, &key), "", 0, NULL);
+        return shoal_kv_put(shoal, name.text, key_of(c->bench, "", c->key, &key), "", 0, NULL);
     }
-    return shoal_kv_list(s, name.text, LEASED, NULL);
+    return shoal_kv_list(shoal, name.text, LEASED, NULL);
 }
 
 static int advance_expiry(struct bench_client *c) {
@@ -220,37 +224,42 @@ static int advance_expiry(struct bench_client *c) {
         return shoal_wait(c->op);
     }
     int rc = shoal_key_next(c->op, &key);
-    c->bench->expired |= c->bench->phase == BENCH_MEASURING && rc == SHOAL_DONE;
+    if (c->bench->phase == BENCH_MEASURING && rc == SHOAL_DONE) {
+        c->bench->expired = true;
+    }
     return rc;
 }
 
 /* ---- watches ---------------------------------------------------------------------------------------------------- */
 
 /* The first client writes the time, and the others watch it. */
-static struct shoal_op *start_watch(struct bench_client *c, struct shoal *s) {
+static struct shoal_op *start_watch(struct bench_client *c, struct shoal *shoal) {
     struct bench_name name;
     uint8_t now[sizeof(uint64_t)];
     c->key = c->bench->params->spaces ? bench_client_index(c) : 0;
     c->watches = bench_client_index(c) > 0;
     put_u64(now, bench_clock_ns());
     if (c->watches) {
-        return shoal_watch(s, name_of(c->bench, c->key, &name), "", NULL);
+        return shoal_watch(shoal, name_of(c->bench, c->key, &name), "", NULL);
     }
-    return shoal_kv_put(s, name_of(c->bench, c->key, &name), "n", now, sizeof(now), NULL);
+    return shoal_kv_put(shoal, name_of(c->bench, c->key, &name), "n", now, sizeof(now), NULL);
 }
 
 static int advance_watch(struct bench_client *c) {
     struct bench *b = c->bench;
-    const struct shoal_watch_event *e;
+    const struct shoal_watch_event *event;
     int rc;
     if (!c->watches) {
         return shoal_wait(c->op);
     }
-    while ((rc = shoal_watch_next(c->op, &e)) == 0) {
-        b->filled += b->phase == BENCH_FILLING && e->kind == SHOAL_WATCH_RESET;
-        if (e->kind == SHOAL_WATCH_KEY && !e->listing && b->phase == BENCH_MEASURING &&
-            e->key->value_size == sizeof(uint64_t)) {
-            histogram_add(&b->result->latency, bench_clock_ns() - get_u64((const uint8_t *)e->key->value));
+
+    while ((rc = shoal_watch_next(c->op, &event)) == 0) {
+        if (b->phase == BENCH_FILLING && event->kind == SHOAL_WATCH_RESET) {
+            b->filled++;
+        }
+        const bool is_change = event->kind == SHOAL_WATCH_KEY && !event->listing;
+        if (is_change && b->phase == BENCH_MEASURING && event->key->value_size == sizeof(uint64_t)) {
+            histogram_add(&b->result->latency, bench_clock_ns() - get_u64((const uint8_t *)event->key->value));
             b->result->operations++;
         }
     }

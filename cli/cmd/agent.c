@@ -39,50 +39,55 @@ static bool is_name(const char *text) {
     return size > 0 && size <= SHOAL_JOB_NAME_MAX && text[size] == '\0';
 }
 
-static int read_name(const struct cli_value *v) {
-    if (!is_name(v->text)) {
-        return cli_refuse(v->args, "agent: --%s '%s': use 1 to %d letters, digits, '.', '_' and '-'", v->option->name,
-                          v->text, SHOAL_JOB_NAME_MAX);
+static int read_name(const struct cli_value *value) {
+    if (!is_name(value->text)) {
+        return cli_refuse(value->args, "agent: --%s '%s': use 1 to %d letters, digits, '.', '_' and '-'",
+                          value->option->name, value->text, SHOAL_JOB_NAME_MAX);
     }
-    return cli_read_text(v);
+    return cli_read_text(value);
 }
 
-static int read_label(const struct cli_value *v) {
-    struct agent_command *c = v->state;
-    struct cli_value label = *v;
+static int read_label(const struct cli_value *value) {
+    struct agent_command *c = value->state;
+    struct cli_value label = *value;
     if (c->label_count == AGENT_LABELS_MAX) {
-        return cli_refuse(v->args, "agent: the limit is %d labels", AGENT_LABELS_MAX);
+        return cli_refuse(value->args, "agent: the limit is %d labels", AGENT_LABELS_MAX);
     }
     label.field = &c->options.labels[c->label_count++];
     return read_name(&label);
 }
 
-static int read_duration(const struct cli_value *v) {
-    *(uint64_t *)v->field = 0;
-    if (strcmp(v->text, "0") != 0 && parse_duration(v->text, v->field) != 0) {
-        return cli_refuse(v->args, "agent: --%s '%s': expected a duration, such as 30s", v->option->name, v->text);
+static int read_duration(const struct cli_value *value) {
+    *(uint64_t *)value->field = 0;
+    if (strcmp(value->text, "0") != 0 && parse_duration(value->text, value->field) != 0) {
+        return cli_refuse(value->args, "agent: --%s '%s': expected a duration, such as 30s", value->option->name,
+                          value->text);
     }
     return CLI_END;
 }
 
-static int read_cpus(const struct cli_value *v) {
+static int read_cpus(const struct cli_value *value) {
     char *end;
-    const double cpus = strtod(v->text, &end);
+    const double cpus = strtod(value->text, &end);
     if (*end != '\0' || !(cpus * MILLI >= 1 && cpus <= CPUS_MAX)) {
-        return cli_refuse(v->args, "agent: --cpus '%s': expected a number above 0, such as 4 or 1.5", v->text);
+        return cli_refuse(value->args, "agent: --cpus '%s': expected a number above 0, such as 4 or 1.5", value->text);
     }
-    *(uint32_t *)v->field = (uint32_t)((uint64_t)(cpus * 2 * MILLI + 1) / 2);
+    /* Round to the nearest thousandth. */
+    *(uint32_t *)value->field = (uint32_t)((uint64_t)(cpus * 2 * MILLI + 1) / 2);
     return CLI_END;
 }
 
-static int read_address(const struct cli_value *v) {
-    const char *text = v->text, *colon = strchr(text, ':');
+static int read_address(const struct cli_value *value) {
+    const char *text = value->text;
+    const char *colon = strchr(text, ':');
     const bool has_port = (colon && colon == strrchr(text, ':')) || strstr(text, "]:");
-    if (text[0] == '\0' || strlen(text) > ADDRESS_MAX || text[strspn(text, NAME_CHARACTERS ":[]")] || has_port) {
-        return cli_refuse(v->args, "agent: --address '%s': expected a host name or an IP address, without a port",
+    const bool is_host =
+        text[0] != '\0' && strlen(text) <= ADDRESS_MAX && text[strspn(text, NAME_CHARACTERS ":[]")] == '\0';
+    if (!is_host || has_port) {
+        return cli_refuse(value->args, "agent: --address '%s': expected a host name or an IP address, without a port",
                           text);
     }
-    return cli_read_text(v);
+    return cli_read_text(value);
 }
 
 static uint32_t count_cpus(void) {
@@ -125,8 +130,9 @@ static int serve(struct agent_command *c) {
 }
 
 static int administer(struct agent_command *c, bool drains) {
-    const bool json = cli_given(c->args, "json"), force = cli_given(c->args, "force"),
-               cancel = cli_given(c->args, "cancel");
+    const bool json = cli_given(c->args, "json");
+    const bool force = cli_given(c->args, "force");
+    const bool cancel = cli_given(c->args, "cancel");
     const char *where = "with 'ls'";
     const char *allowed = "pool json";
     if (drains && cancel) {
@@ -136,11 +142,15 @@ static int administer(struct agent_command *c, bool drains) {
         where = "with 'drain'";
         allowed = "pool json " DRAIN_OPTIONS;
     }
-    struct shoal *s;
-    if (cli_expect_operands(c->args, 1, drains ? 2 : 1) == CLI_STOP ||
-        cli_check_options(c->args, where, cli_given_except(c->args, allowed), 0) == CLI_STOP) {
+
+    struct shoal *shoal;
+    if (cli_expect_operands(c->args, 1, drains ? 2 : 1) == CLI_STOP) {
         return c->args->exit;
     }
+    if (cli_check_options(c->args, where, cli_given_except(c->args, allowed), 0) == CLI_STOP) {
+        return c->args->exit;
+    }
+
     const char *name = c->args->operand_count > 1 ? c->args->operands[1] : c->host_name;
     int drain = SHOAL_DRAIN_MOVE;
     if (cancel) {
@@ -148,14 +158,15 @@ static int administer(struct agent_command *c, bool drains) {
     } else if (force) {
         drain = SHOAL_DRAIN_EVICT;
     }
-    TRY(cli_connect(c->args, NULL, -1, &s));
+
+    TRY(cli_connect(c->args, NULL, -1, &shoal));
     int exit_code;
     if (drains) {
-        exit_code = agent_admin_drain(s, c->options.pool, name, drain, c->wait_ms, json);
+        exit_code = agent_admin_drain(shoal, c->options.pool, name, drain, c->wait_ms, json);
     } else {
-        exit_code = agent_admin_list(s, c->options.pool, json);
+        exit_code = agent_admin_list(shoal, c->options.pool, json);
     }
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 

@@ -31,16 +31,17 @@ static int read_era(struct backup_run *b, struct digest *ret_swarm) {
     struct shoal_digest swarm = {0};
     uint32_t era = 0;
     struct shoal_op *op = shoal_era(b->shoal, 0);
-    int rc = cli_report(op, shoal_era_result(op, &era, &swarm));
+    const int status = shoal_era_result(op, &era, &swarm);
+    int rc = cli_report(op, status);
     shoal_op_free(op);
     b->snapshot.era = era;
     memcpy(ret_swarm->bytes, swarm.bytes, sizeof(swarm.bytes));
     return rc;
 }
 
-static int check_not_restoring(struct shoal *s) {
+static int check_not_restoring(struct shoal *shoal) {
     const struct shoal_key *key;
-    struct shoal_op *op = shoal_kv_get(s, LOAD_SPACE, LOAD_KEY, NULL);
+    struct shoal_op *op = shoal_kv_get(shoal, LOAD_SPACE, LOAD_KEY, NULL);
     int status = shoal_key_next(op, &key);
     int rc = CLI_DONE;
     if (status != SHOAL_ERR_NOT_FOUND) {
@@ -56,19 +57,19 @@ static int check_not_restoring(struct shoal *s) {
 
 /* Builds on the newest snapshot that is readable, and inherits its retention. */
 static void load_previous(struct backup_run *b) {
-    struct saved_snapshot *s = &b->snapshot, previous;
+    struct saved_snapshot *snapshot = &b->snapshot, previous;
     for (size_t i = b->archive.count; i-- > 0;) {
         if (snapshot_read(&b->archive, b->archive.numbers[i], &previous) == CLI_DONE) {
-            if (s->keep == 0) {
-                s->keep = previous.keep;
+            if (snapshot->keep == 0) {
+                snapshot->keep = previous.keep;
             }
             (void)catalog_load(&b->archive, &previous, &b->previous);
             json_decref(previous.catalog);
             break;
         }
     }
-    if (s->keep == 0) {
-        s->keep = ARCHIVE_KEEP_DEFAULT;
+    if (snapshot->keep == 0) {
+        snapshot->keep = ARCHIVE_KEEP_DEFAULT;
     }
 }
 
@@ -117,11 +118,11 @@ static int print_result(const struct backup_run *b) {
     char read_size[FORMAT_SIZE_MAX], written_size[FORMAT_SIZE_MAX];
     const uint64_t written_bytes = b->archive.written_bytes;
     if (b->json) {
-        struct json_writer w = json_begin_object(stdout);
-        maintain_put_snapshot(&w, &b->snapshot, &b->totals);
-        JSON_PUT(&w, json_uint("leased_keys", b->leased_keys), json_big_uint("read_bytes", b->read_bytes),
+        struct json_writer writer = json_begin_object(stdout);
+        maintain_put_snapshot(&writer, &b->snapshot, &b->totals);
+        JSON_PUT(&writer, json_uint("leased_keys", b->leased_keys), json_big_uint("read_bytes", b->read_bytes),
                  json_big_uint("written_bytes", written_bytes));
-        json_end(&w);
+        json_end(&writer);
     } else {
         maintain_print_snapshot(&b->snapshot, &b->totals);
         format_size(b->read_bytes, read_size);
@@ -165,18 +166,24 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
         cli_error("backup: %s belongs to the data directory of a node; choose a directory on another disk", path);
         return CLI_FAILED;
     }
+
     int rc = cli_connect(args, NULL, -1, &b->shoal);
     if (rc != CLI_DONE) {
         return rc;
     }
+
     catalog_init(&b->previous, &b->archive);
     catalog_init(&b->catalog, &b->archive);
     rc = write_archive(b, args, path);
-    const bool is_incomplete = rc == CLI_DONE && maintain_report_lost(&b->snapshot, &b->catalog) > 0;
+    bool is_incomplete = false;
+    if (rc == CLI_DONE) {
+        is_incomplete = maintain_report_lost(&b->snapshot, &b->catalog) > 0;
+    }
     if (is_incomplete) {
         cli_error("the snapshot has all other files; 'shoal restore --list --snapshot all BACKUP NAME' finds earlier "
                   "copies of a lost one");
     }
+
     shoal_close(b->shoal);
     catalog_clear(&b->previous);
     catalog_clear(&b->catalog);
@@ -193,7 +200,10 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
 
 static int backup_run(struct cli_args *args) {
     struct backup_run b = {0};
-    if (cli_parse(args, &b) == CLI_STOP || cli_expect_operands(args, 1, 1) == CLI_STOP) {
+    if (cli_parse(args, &b) == CLI_STOP) {
+        return args->exit;
+    }
+    if (cli_expect_operands(args, 1, 1) == CLI_STOP) {
         return args->exit;
     }
     const bool verify = cli_given(args, "verify");

@@ -8,13 +8,16 @@
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
 
-static int read_limit(const struct cli_value *v) {
-    uint64_t *rate = v->field;
+static int read_limit(const struct cli_value *value) {
+    uint64_t *rate = value->field;
     *rate = 0;
-    if (strcmp(v->text, "none") != 0 &&
-        (parse_rate(v->text, rate) != 0 || *rate == 0 || *rate == SHOAL_BANDWIDTH_SAME)) {
-        return cli_refuse(v->args, "bandwidth: --%s %s: expected bytes per second, such as 2MiB, or none",
-                          v->option->name, v->text);
+    if (strcmp(value->text, "none") == 0) {
+        return CLI_END;
+    }
+    const int rc = parse_rate(value->text, rate);
+    if (rc != 0 || *rate == 0 || *rate == SHOAL_BANDWIDTH_SAME) {
+        return cli_refuse(value->args, "bandwidth: --%s %s: expected bytes per second, such as 2MiB, or none",
+                          value->option->name, value->text);
     }
     return CLI_END;
 }
@@ -42,17 +45,21 @@ static int print_limits(struct shoal_op *op, bool json) {
 
 static int bandwidth_run(struct cli_args *args) {
     struct shoal_bandwidth_limits wanted = {SHOAL_BANDWIDTH_SAME, SHOAL_BANDWIDTH_SAME};
-    struct shoal *s;
-    if (cli_parse(args, &wanted) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
+    struct shoal *shoal;
+    if (cli_parse(args, &wanted) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
+    if (cli_expect_operands(args, 0, 0) == CLI_STOP) {
+        return args->exit;
+    }
+
+    int exit_code = cli_connect(args, NULL, -1, &shoal);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    struct shoal_op *op = shoal_bandwidth(s, wanted.upload, wanted.background);
+    struct shoal_op *op = shoal_bandwidth(shoal, wanted.upload, wanted.background);
     exit_code = print_limits(op, cli_given(args, "json"));
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 

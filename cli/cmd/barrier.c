@@ -4,7 +4,10 @@
 
 static int barrier_run(struct cli_args *args) {
     struct lock_command c;
-    if (lock_command_parse(&c, args) == CLI_STOP || lock_command_take_name(&c, 1, 1, 0) == CLI_STOP) {
+    if (lock_command_parse(&c, args) == CLI_STOP) {
+        return args->exit;
+    }
+    if (lock_command_take_name(&c, 1, 1, 0) == CLI_STOP) {
         return args->exit;
     }
     if (c.limit != 0) {

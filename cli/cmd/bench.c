@@ -27,12 +27,12 @@ struct bench_options {
     bool json;
 };
 
-static int bench_read_node(const struct cli_value *v) {
-    struct bench_options *o = v->state;
-    if (v->text[0] == '\0' || o->node_count == BENCH_NODES_MAX - 1) {
-        return cli_refuse_value(v);
+static int bench_read_node(const struct cli_value *value) {
+    struct bench_options *o = value->state;
+    if (value->text[0] == '\0' || o->node_count == BENCH_NODES_MAX - 1) {
+        return cli_refuse_value(value);
     }
-    o->nodes[o->node_count++] = v->text;
+    o->nodes[o->node_count++] = value->text;
     return CLI_END;
 }
 
@@ -54,60 +54,67 @@ static int bench_read_mode(struct cli_args *args, struct bench_params *params) {
 
 /* Returns the reason why the options conflict, or NULL if they do not. */
 static const char *bench_refusal(const struct bench_options *o) {
-    const struct bench_params *p = &o->params;
-    if (p->mode == BENCH_TXN && p->keys < 2) {
+    const struct bench_params *params = &o->params;
+    if (params->mode == BENCH_TXN && params->keys < 2) {
         return "txn needs --keys 2 or more";
     }
-    if (p->mode > BENCH_COUNTER && o->history) {
+    if (params->mode > BENCH_COUNTER && o->history) {
         return "--history applies only to write, read, mixed and counter";
     }
-    if (p->mode != BENCH_TXN && p->own_keys) {
+    if (params->mode != BENCH_TXN && params->own_keys) {
         return "--conflicts applies only to txn";
     }
-    if (p->spaces && p->mode != BENCH_TXN && p->mode != BENCH_LEASE && p->mode != BENCH_WATCH) {
+
+    const bool uses_spaces = params->mode == BENCH_TXN || params->mode == BENCH_LEASE || params->mode == BENCH_WATCH;
+    if (params->spaces && !uses_spaces) {
         return "--spaces applies only to txn, lease and watch";
     }
-    if (p->mode == BENCH_HANDOVER && p->clients <= p->keys) {
+    if (params->mode == BENCH_HANDOVER && params->clients <= params->keys) {
         return "handover needs more --clients than --keys, so that clients wait";
     }
-    if (p->mode == BENCH_LEASE && p->keys > LEASE_KEYS) {
+    if (params->mode == BENCH_LEASE && params->keys > LEASE_KEYS) {
         return "lease takes at most 100000 --keys, because each lease lasts a minute";
     }
-    if (p->mode == BENCH_EXPIRY && p->keys > SHOAL_LEASES_MAX) {
+    if (params->mode == BENCH_EXPIRY && params->keys > SHOAL_LEASES_MAX) {
         return "expiry takes at most 10000 --keys, the limit of leases in a space";
     }
-    if ((p->mode == BENCH_WATCH || p->mode == BENCH_EXPIRY) && p->clients < 2) {
+    if ((params->mode == BENCH_WATCH || params->mode == BENCH_EXPIRY) && params->clients < 2) {
         return "this workload needs at least two --clients: one writes, and one watches";
     }
     return NULL;
 }
 
 static int bench_read_options(struct cli_args *args, struct bench_options *o) {
-    struct bench_params *p = &o->params;
-    if (cli_parse(args, o) == CLI_STOP || bench_read_mode(args, p) == CLI_STOP) {
+    struct bench_params *params = &o->params;
+    if (cli_parse(args, o) == CLI_STOP) {
         return CLI_STOP;
     }
-    p->own_keys = cli_given(args, "conflicts");
-    p->duration_ns = o->seconds * NS_PER_SECOND;
-    p->every_ns = o->every_ms * NS_PER_MS;
-    p->timeout_ns = o->timeout_ms * NS_PER_MS;
+    if (bench_read_mode(args, params) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    params->own_keys = cli_given(args, "conflicts");
+    params->duration_ns = o->seconds * NS_PER_SECOND;
+    params->every_ns = o->every_ms * NS_PER_MS;
+    params->timeout_ns = o->timeout_ms * NS_PER_MS;
     if (args->swarm && o->node_count > 0) {
         return cli_refuse(args, "bench: -s and --node exclude each other");
     }
+
     const char *refusal = bench_refusal(o);
     if (refusal) {
         return cli_refuse(args, "bench: %s", refusal);
     }
-    if (p->mode == BENCH_EXPIRY) {
-        p->spaces = 1;
+    if (params->mode == BENCH_EXPIRY) {
+        params->spaces = 1;
     }
-    p->args = args;
+    params->args = args;
+
     /* The default swarm is used only if no node is named. */
     if (args->dir_given || o->node_count == 0) {
-        p->dirs[p->dir_count++] = NULL;
+        params->dirs[params->dir_count++] = NULL;
     }
     for (uint32_t i = 0; i < o->node_count; i++) {
-        p->dirs[p->dir_count++] = o->nodes[i];
+        params->dirs[params->dir_count++] = o->nodes[i];
     }
     return CLI_END;
 }
@@ -125,17 +132,17 @@ static double ms_of(uint64_t ns) {
 }
 
 static struct bench_figures bench_figures_of(const struct bench_params *params, const struct bench_result *result) {
-    struct bench_figures f = {.seconds = (double)result->elapsed_ns / 1e9};
+    struct bench_figures figures = {.seconds = (double)result->elapsed_ns / 1e9};
     if (result->elapsed_ns > 0) {
-        f.operations = (double)result->operations / f.seconds;
+        figures.operations = (double)result->operations / figures.seconds;
     }
-    f.mib = f.operations * params->size / (1 << 20);
-    f.p50 = ms_of(histogram_quantile(&result->latency, 500));
-    f.p95 = ms_of(histogram_quantile(&result->latency, 950));
-    f.p99 = ms_of(histogram_quantile(&result->latency, 990));
-    f.p999 = ms_of(histogram_quantile(&result->latency, 999));
-    f.max = ms_of(result->latency.max);
-    return f;
+    figures.mib = figures.operations * params->size / (1 << 20);
+    figures.p50 = ms_of(histogram_quantile(&result->latency, 500));
+    figures.p95 = ms_of(histogram_quantile(&result->latency, 950));
+    figures.p99 = ms_of(histogram_quantile(&result->latency, 990));
+    figures.p999 = ms_of(histogram_quantile(&result->latency, 999));
+    figures.max = ms_of(result->latency.max);
+    return figures;
 }
 
 static void bench_print_prefix(FILE *out, const struct bench_result *result) {
@@ -143,13 +150,14 @@ static void bench_print_prefix(FILE *out, const struct bench_result *result) {
 }
 
 static void bench_print_json(const struct bench_figures *figures, uint64_t errors) {
-    struct json_writer w = json_begin_object(stdout);
-    JSON_PUT(&w, json_fixed("ops_per_second", figures->operations, 1), json_fixed("mib_per_second", figures->mib, 3));
-    JSON_PUT_OBJECT(&w, "latency_ms", json_fixed("p50", figures->p50, 3), json_fixed("p95", figures->p95, 3),
+    struct json_writer writer = json_begin_object(stdout);
+    JSON_PUT(&writer, json_fixed("ops_per_second", figures->operations, 1),
+             json_fixed("mib_per_second", figures->mib, 3));
+    JSON_PUT_OBJECT(&writer, "latency_ms", json_fixed("p50", figures->p50, 3), json_fixed("p95", figures->p95, 3),
                     json_fixed("p99", figures->p99, 3), json_fixed("p999", figures->p999, 3),
                     json_fixed("max", figures->max, 3));
-    JSON_PUT(&w, json_uint("errors", errors), json_fixed("seconds", figures->seconds, 3));
-    json_end(&w);
+    JSON_PUT(&writer, json_uint("errors", errors), json_fixed("seconds", figures->seconds, 3));
+    json_end(&writer);
 }
 
 static void bench_print_text(const struct bench_params *params, const struct bench_result *result,
@@ -186,18 +194,22 @@ static void bench_print_text(const struct bench_params *params, const struct ben
 }
 
 static int bench_report(const struct bench_options *o, const struct bench_result *result) {
-    struct bench_figures f = bench_figures_of(&o->params, result);
+    struct bench_figures figures = bench_figures_of(&o->params, result);
     if (o->json) {
-        bench_print_json(&f, result->errors);
+        bench_print_json(&figures, result->errors);
     } else {
-        bench_print_text(&o->params, result, &f);
+        bench_print_text(&o->params, result, &figures);
     }
+
     int exit_code = cli_finish_output();
     if (o->json) {
         bench_print_prefix(stderr, result);
     }
-    if (exit_code != CLI_DONE || result->latency.total > 0 || result->errors == 0) {
+    if (exit_code != CLI_DONE) {
         return exit_code;
+    }
+    if (result->latency.total > 0 || result->errors == 0) {
+        return CLI_DONE;
     }
     cli_error("bench: no operation succeeded; the last error: %s", result->error);
     return cli_exit_of(result->status);
@@ -207,9 +219,9 @@ static int bench_report(const struct bench_options *o, const struct bench_result
 
 static int bench_find_nodes(const struct bench_params *params) {
     for (uint32_t i = 0; i < params->dir_count; i++) {
-        struct shoal *s;
-        const int exit_code = bench_connect(params, i, NULL, &s);
-        shoal_close(s);
+        struct shoal *shoal;
+        const int exit_code = bench_connect(params, i, NULL, &shoal);
+        shoal_close(shoal);
         if (exit_code != CLI_DONE) {
             return exit_code;
         }
@@ -233,12 +245,14 @@ static int bench_open_history(struct bench_options *o) {
 }
 
 static int bench_close_history(struct bench_options *o) {
-    FILE *f = o->params.history;
-    if (!f) {
+    FILE *history = o->params.history;
+    if (!history) {
         return CLI_DONE;
     }
-    bool failed = ferror(f) != 0;
-    failed = fclose(f) != 0 || failed;
+    bool failed = ferror(history) != 0;
+    if (fclose(history) != 0) {
+        failed = true;
+    }
     free(o->history_buffer);
     if (!failed) {
         return CLI_DONE;
@@ -251,9 +265,9 @@ static int bench_close_history(struct bench_options *o) {
 static int bench_check_nodes_left(const struct bench_params *params) {
     int exit_code = CLI_UNAVAILABLE;
     for (uint32_t i = 0; i < params->dir_count && exit_code != CLI_DONE; i++) {
-        struct shoal *s;
-        exit_code = bench_connect(params, i, &(const struct cli_connect_params){.quiet = true}, &s);
-        shoal_close(s);
+        struct shoal *shoal;
+        exit_code = bench_connect(params, i, &(const struct cli_connect_params){.quiet = true}, &shoal);
+        shoal_close(shoal);
     }
     if (exit_code != CLI_DONE) {
         cli_error("bench: all nodes became unreachable during the run, so the figures are too low; check their logs");
@@ -262,9 +276,9 @@ static int bench_check_nodes_left(const struct bench_params *params) {
 }
 
 static int bench_measure(struct bench_options *o, struct bench_result *result) {
-    struct interrupt in;
-    interrupt_open(&in);
-    o->params.interrupt_fd = in.fd;
+    struct interrupt interrupt;
+    interrupt_open(&interrupt);
+    o->params.interrupt_fd = interrupt.fd;
     int rc = bench_run(&o->params, result);
     int exit_code = cli_exit_of(rc);
     if (rc == 0) {
@@ -275,8 +289,9 @@ static int bench_measure(struct bench_options *o, struct bench_result *result) {
     } else if (rc != ERR_ABORTED) {
         cli_error("bench: %s", result->error);
     }
+
     int closed = bench_close_history(o);
-    interrupt_close(&in);
+    interrupt_close(&interrupt);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -289,17 +304,12 @@ static int bench_command_run(struct cli_args *args) {
     if (bench_read_options(args, &o) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = bench_find_nodes(&o.params);
-    if (exit_code == CLI_DONE) {
-        exit_code = bench_open_history(&o);
-    }
-    if (exit_code != CLI_DONE) {
-        return exit_code;
-    }
-    struct bench_result *r = calloc(1, sizeof(*r));
-    CHECK(r);
-    exit_code = bench_measure(&o, r);
-    free(r);
+    TRY(bench_find_nodes(&o.params));
+    TRY(bench_open_history(&o));
+    struct bench_result *result = calloc(1, sizeof(*result));
+    CHECK(result);
+    const int exit_code = bench_measure(&o, result);
+    free(result);
     return exit_code;
 }
 

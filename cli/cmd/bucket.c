@@ -18,6 +18,7 @@
 
 #define OPERANDS_MAX 13
 #define CODED_REPLICAS_MIN 3
+#define FIRST_SETTING 2 /* the operand after the verb and the bucket */
 
 struct bucket_command {
     struct cli_args *args;
@@ -44,11 +45,15 @@ static const struct bucket_setting *setting_of(const char *text, const char **re
  * For a bucket that had neither setting: versions= alone means no time limit, and keep= alone means the maximum number
  * of versions.
  */
-static void complete(const struct bucket_command *c, struct shoal_bucket_settings *settings) {
+static void complete_retention(const struct bucket_command *c, struct shoal_bucket_settings *settings) {
     bool versions = false, keep = false;
-    for (int i = 2; i < c->args->operand_count; i++) {
-        versions |= strncmp(c->args->operands[i], "versions=", 9) == 0;
-        keep |= strncmp(c->args->operands[i], "keep=", 5) == 0;
+    for (int i = FIRST_SETTING; i < c->args->operand_count; i++) {
+        if (strncmp(c->args->operands[i], "versions=", strlen("versions=")) == 0) {
+            versions = true;
+        }
+        if (strncmp(c->args->operands[i], "keep=", strlen("keep=")) == 0) {
+            keep = true;
+        }
     }
     if (keep && !versions) {
         settings->versions = SHOAL_VERSIONS_MAX;
@@ -60,7 +65,8 @@ static void complete(const struct bucket_command *c, struct shoal_bucket_setting
 
 static int take_sse(struct bucket_command *c, const char *text) {
     const uint64_t sse = (uint64_t)bucket_sse_named(text + strlen("sse="));
-    if (sse == SHOAL_SSE_UNCHANGED || (c->record.sse != SHOAL_SSE_UNCHANGED && c->record.sse != sse)) {
+    const bool contradicts = c->record.sse != SHOAL_SSE_UNCHANGED && c->record.sse != sse;
+    if (sse == SHOAL_SSE_UNCHANGED || contradicts) {
         return cli_refuse(c->args, "bucket: '%s': give one of sse=off, sse=default and sse=required", text);
     }
     if (c->encrypt && sse != SHOAL_SSE_OFF) {
@@ -73,8 +79,8 @@ static int take_sse(struct bucket_command *c, const char *text) {
 
 /* Takes layout= and sse= out of the operands. They belong to the bucket's kind, which struct shoal_bucket lacks. */
 static int take_kind(struct bucket_command *c, bool creates) {
-    int kept = 2;
-    for (int i = 2; i < c->args->operand_count; i++) {
+    int kept = FIRST_SETTING;
+    for (int i = FIRST_SETTING; i < c->args->operand_count; i++) {
         char *text = c->args->operands[i];
         const bool is_fs = strcasecmp(text, "layout=fs") == 0;
         if (strncmp(text, "sse=", strlen("sse=")) == 0) {
@@ -94,9 +100,9 @@ static int take_kind(struct bucket_command *c, bool creates) {
 }
 
 static int check_settings(struct bucket_command *c) {
-    struct shoal_bucket_settings s = SHOAL_BUCKET_DEFAULTS;
+    struct shoal_bucket_settings settings = SHOAL_BUCKET_DEFAULTS;
     struct shoal_storage_policy policy = {0};
-    for (int i = 2; i < c->args->operand_count; i++) {
+    for (int i = FIRST_SETTING; i < c->args->operand_count; i++) {
         const char *value = NULL, *text = c->args->operands[i];
         const struct bucket_setting *setting = setting_of(text, &value);
         if (!setting) {
@@ -105,16 +111,17 @@ static int check_settings(struct bucket_command *c) {
                               "object-lock=, class=, after=, compress= or sse=",
                               text);
         }
-        for (int k = 2; k < i; k++) {
+        for (int k = FIRST_SETTING; k < i; k++) {
             const char *other = c->args->operands[k];
             if (strncmp(other, text, (size_t)(value - text)) == 0 && strcmp(other, text) != 0) {
                 return cli_refuse(c->args, "bucket: '%s' contradicts '%s': give each setting once", text, other);
             }
         }
+
         int rc;
         if (setting->take) {
             c->sets_limits = true;
-            rc = setting->take(value, &s);
+            rc = setting->take(value, &settings);
         } else if (setting->take_record) {
             rc = setting->take_record(value, &c->record);
         } else {
@@ -125,6 +132,7 @@ static int check_settings(struct bucket_command *c) {
             return cli_refuse(c->args, "bucket: '%s': %s", text, setting->remedy);
         }
     }
+
     if (!bucket_record_complete(&c->record)) {
         return cli_refuse(c->args, "bucket: object-lock= needs versioning=enabled");
     }
@@ -133,33 +141,36 @@ static int check_settings(struct bucket_command *c) {
 
 static void take_settings(const struct bucket_command *c, struct shoal_bucket_settings *settings) {
     const struct shoal_bucket_settings usual = SHOAL_BUCKET_DEFAULTS;
-    bool unsaid = settings->versions == usual.versions && settings->keep_ms == usual.keep_ms;
-    for (int i = 2; i < c->args->operand_count; i++) {
+    bool has_defaults = settings->versions == usual.versions && settings->keep_ms == usual.keep_ms;
+    for (int i = FIRST_SETTING; i < c->args->operand_count; i++) {
         const char *value = NULL;
         const struct bucket_setting *setting = setting_of(c->args->operands[i], &value);
         if (setting->take) {
             (void)setting->take(value, settings);
         }
     }
-    if (unsaid) {
-        complete(c, settings);
+    if (has_defaults) {
+        complete_retention(c, settings);
     }
 }
 
 /* Returns false if a delay other than 0 is given for a bucket that is not coded. */
 static bool take_storage(const struct bucket_command *c, struct shoal_storage_policy *policy) {
     bool has_delay = false;
-    for (int i = 2; i < c->args->operand_count; i++) {
+    for (int i = FIRST_SETTING; i < c->args->operand_count; i++) {
         const char *value = NULL;
         const struct bucket_setting *setting = setting_of(c->args->operands[i], &value);
         if (setting->take_storage) {
             (void)setting->take_storage(value, policy);
         }
-        has_delay |= strcmp(setting->key, "after") == 0;
+        if (strcmp(setting->key, "after") == 0) {
+            has_delay = true;
+        }
     }
     if (policy->storage_class == SHOAL_CLASS_CODED) {
         return true;
     }
+
     const bool valid = !has_delay || policy->after_ms == 0;
     policy->after_ms = 0;
     return valid;
@@ -173,6 +184,7 @@ static void print_record(const struct shoal_bucket_record *record) {
     if (record->created_ms == 0) {
         return;
     }
+
     format_time(record->created_ms, created);
     printf("created   %s%s", created, record->owner[0] ? " by " : "");
     format_name(stdout, record->owner, strlen(record->owner));
@@ -195,26 +207,27 @@ struct bucket_details {
 };
 
 static void print_json(const struct bucket_command *c, const struct shoal_bucket *bucket,
-                       const struct shoal_storage_policy *policy, const struct bucket_details *d) {
-    struct json_writer w = json_begin_object(stdout);
-    bucket_print_members(&w, bucket, policy);
-    if (d->layout) {
-        JSON_PUT(&w, json_text("layout", d->layout));
+                       const struct shoal_storage_policy *policy, const struct bucket_details *details) {
+    struct json_writer writer = json_begin_object(stdout);
+    bucket_print_members(&writer, bucket, policy);
+    if (details->layout) {
+        JSON_PUT(&writer, json_text("layout", details->layout));
     }
-    JSON_PUT(&w, json_if(d->encrypted, json_bool("encrypted", true)),
-             json_if(c->stored, json_uint("stored_size", d->stored_bytes)), json_text("sse", bucket_sse_name(d->sse)));
-    json_end(&w);
+    JSON_PUT(&writer, json_if(details->encrypted, json_bool("encrypted", true)),
+             json_if(c->stored, json_uint("stored_size", details->stored_bytes)),
+             json_text("sse", bucket_sse_name(details->sse)));
+    json_end(&writer);
 }
 
 /* Returns an exit code. A missing bucket has the default policy, and so has every bucket of an earlier release. */
 static int find_storage(struct bucket_command *c, const char *name, struct shoal_storage_policy *out) {
     struct shoal_op *op = shoal_bucket_storage(c->shoal, name);
-    const struct shoal_storage_policy *p;
-    int rc = shoal_bucket_storage_result(op, &p);
+    const struct shoal_storage_policy *policy;
+    int rc = shoal_bucket_storage_result(op, &policy);
     int exit_code = CLI_DONE;
     *out = (struct shoal_storage_policy){.size = sizeof(*out)};
     if (rc == 0) {
-        *out = *p;
+        *out = *policy;
     } else if (rc != SHOAL_ERR_NOT_FOUND && rc != SHOAL_ERR_VERSION) {
         exit_code = cli_report(op, rc);
     }
@@ -242,11 +255,11 @@ static int print_line(struct bucket_command *c, struct json_writer *list, const 
 
 static int bucket_ls(struct bucket_command *c) {
     struct shoal_op *op = shoal_bucket_list(c->shoal, NULL);
-    const struct shoal_bucket *b;
+    const struct shoal_bucket *bucket;
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc;
-    while ((rc = shoal_bucket_next(op, &b)) == 0) {
-        int exit_code = print_line(c, &list, b);
+    while ((rc = shoal_bucket_next(op, &bucket)) == 0) {
+        int exit_code = print_line(c, &list, bucket);
         if (exit_code != CLI_DONE) {
             return exit_code;
         }
@@ -258,12 +271,12 @@ static int bucket_ls(struct bucket_command *c) {
 }
 
 /* Returns an exit code. If `ret_exists` is NULL, a missing bucket is an error. The name lasts as long as the handle. */
-static int find(struct bucket_command *c, bool *ret_exists, struct shoal_bucket *out) {
+static int find_bucket(struct bucket_command *c, bool *ret_exists, struct shoal_bucket *out) {
     struct shoal_op *op = shoal_bucket_list(c->shoal, c->bucket);
-    const struct shoal_bucket *b;
-    int rc = shoal_bucket_next(op, &b);
+    const struct shoal_bucket *bucket;
+    int rc = shoal_bucket_next(op, &bucket);
     if (rc == 0) {
-        *out = *b;
+        *out = *bucket;
     } else {
         *out = (struct shoal_bucket){.name = c->bucket, .settings = SHOAL_BUCKET_DEFAULTS};
     }
@@ -311,56 +324,58 @@ static int find_details(struct bucket_command *c, struct bucket_details *out) {
     return stored_sum_of_bucket(c->shoal, c->bucket, &out->stored_bytes);
 }
 
-static void print_kind(const struct bucket_details *d) {
-    if (d->layout) {
-        printf("layout    %s\n", d->layout);
+static void print_kind(const struct bucket_details *details) {
+    if (details->layout) {
+        printf("layout    %s\n", details->layout);
     }
-    if (d->encrypted) {
+    if (details->encrypted) {
         puts("encrypted by its clients");
-    } else if (d->sse == SHOAL_SSE_DEFAULT) {
+    } else if (details->sse == SHOAL_SSE_DEFAULT) {
         puts("encrypted with SSE-S3 by default (sse=default)");
-    } else if (d->sse == SHOAL_SSE_REQUIRED) {
+    } else if (details->sse == SHOAL_SSE_REQUIRED) {
         puts("encrypted with SSE-S3, and plain text is refused (sse=required)");
     }
 }
 
 static int bucket_stat(struct bucket_command *c) {
     struct shoal_storage_policy policy;
-    struct shoal_bucket b;
-    struct bucket_details d = {0};
+    struct shoal_bucket bucket;
+    struct bucket_details details = {0};
     char size[FORMAT_SIZE_MAX], kept[FORMAT_SIZE_MAX], most[FORMAT_SIZE_MAX];
-    TRY(find(c, NULL, &b));
+    TRY(find_bucket(c, NULL, &bucket));
     TRY(find_storage(c, c->bucket, &policy));
-    TRY(find_details(c, &d));
+    TRY(find_details(c, &details));
     if (c->json) {
-        print_json(c, &b, &policy, &d);
+        print_json(c, &bucket, &policy, &details);
         return 0;
     }
-    format_size(b.bytes, size);
-    format_size(b.old_bytes, kept);
-    format_size(b.settings.bytes_max, most);
+
+    format_size(bucket.bytes, size);
+    format_size(bucket.old_bytes, kept);
+    format_size(bucket.settings.bytes_max, most);
     printf("name      %s\nholds     %" PRIu64 " file%s, %s\nkept      %" PRIu64
            " version%s that %s replaced or removed, %s\n",
-           b.name, b.files, b.files == 1 ? "" : "s", size, b.old_versions, b.old_versions == 1 ? "" : "s",
-           b.old_versions == 1 ? "was" : "were", kept);
-    if (b.record.versioning == SHOAL_VERSIONING_OFF) {
-        print_kept(&b.settings);
-    } else if (b.record.versioning == SHOAL_VERSIONING_ENABLED) {
+           bucket.name, bucket.files, bucket.files == 1 ? "" : "s", size, bucket.old_versions,
+           bucket.old_versions == 1 ? "" : "s", bucket.old_versions == 1 ? "was" : "were", kept);
+    if (bucket.record.versioning == SHOAL_VERSIONING_OFF) {
+        print_kept(&bucket.settings);
+    } else if (bucket.record.versioning == SHOAL_VERSIONING_ENABLED) {
         puts("keeps     all versions: versioning is enabled");
     } else {
         puts("keeps     the versions from before versioning was suspended");
     }
-    print_kind(&d);
-    print_record(&b.record);
+
+    print_kind(&details);
+    print_record(&bucket.record);
     print_storage(&policy);
     if (c->stored) {
-        format_size(d.stored_bytes, size);
+        format_size(details.stored_bytes, size);
         printf("stored    %s on all nodes together, without kept versions\n", size);
     }
-    if (b.settings.files_max > 0) {
-        printf("at most   %" PRIu64 " files\n", b.settings.files_max);
+    if (bucket.settings.files_max > 0) {
+        printf("at most   %" PRIu64 " files\n", bucket.settings.files_max);
     }
-    if (b.settings.bytes_max > 0) {
+    if (bucket.settings.bytes_max > 0) {
         printf("at most   %s\n", most);
     }
     return 0;
@@ -384,8 +399,8 @@ static bool sets_record(const struct bucket_command *c) {
 /* A partition that has lost the record, in a rescue for example, gets it back with the same date and owner. A swarm
  * that is not upgraded yet has no records, which matters only if one of their settings was given. */
 static int send_record(struct bucket_command *c, const struct shoal_bucket_record *has) {
-    const struct shoal_bucket_options o = bucket_record_change(&c->record, has);
-    int rc = shoal_finish(shoal_bucket_update(c->shoal, c->bucket, &o));
+    const struct shoal_bucket_options change = bucket_record_change(&c->record, has);
+    int rc = shoal_finish(shoal_bucket_update(c->shoal, c->bucket, &change));
     if (rc == SHOAL_ERR_VERSION && !sets_record(c)) {
         return CLI_DONE;
     }
@@ -396,7 +411,9 @@ static int send_record(struct bucket_command *c, const struct shoal_bucket_recor
 static uint32_t replicas_placed(const struct shoal_swarm *swarm) {
     uint32_t nodes = 0;
     for (size_t i = 0; i < swarm->node_count; i++) {
-        nodes += swarm->nodes[i]->state == SHOAL_NODE_UP;
+        if (swarm->nodes[i]->state == SHOAL_NODE_UP) {
+            nodes++;
+        }
     }
     return MIN(nodes, swarm->replicas);
 }
@@ -438,7 +455,7 @@ static void warn_of_settings(struct bucket_command *c, const struct shoal_bucket
     if (traits.compresses) {
         (void)bucket_encrypts_result(shoal_bucket_key_id(c->shoal, c->bucket), &traits.encrypts);
     }
-    for (int i = 2; i < c->args->operand_count; i++) {
+    for (int i = FIRST_SETTING; i < c->args->operand_count; i++) {
         const char *value, *text = c->args->operands[i];
         const char *warning = bucket_setting_warning(&traits, setting_of(text, &value)->key);
         if (warning) {
@@ -462,6 +479,7 @@ static int apply_settings(struct bucket_command *c, struct shoal_bucket *bucket,
     if (c->encrypt) {
         TRY(bucket_keys_create(c->shoal, c->bucket));
     }
+
     /* The record comes first, because the bucket's kind may refuse it. */
     if (creates_fs) {
         TRY(cli_finish(shoal_bucket_create(c->shoal, c->bucket, &c->record)));
@@ -482,9 +500,9 @@ static int apply_settings(struct bucket_command *c, struct shoal_bucket *bucket,
 }
 
 static int change_settings(struct bucket_command *c, bool creates) {
-    struct shoal_bucket b;
+    struct shoal_bucket bucket;
     bool exists;
-    TRY(find(c, &exists, &b));
+    TRY(find_bucket(c, &exists, &bucket));
     if (exists && c->encrypt) {
         const bool has_key = bucket_keys_print_if_used(c->shoal, c->bucket);
         if (has_key) {
@@ -495,13 +513,13 @@ static int change_settings(struct bucket_command *c, bool creates) {
         return refuse(c, ERR_EXISTS,
                       "the bucket already exists, and only a new one can be encrypted: choose another name");
     }
-    if (exists == creates) {
-        if (creates) {
-            return refuse(c, ERR_EXISTS, "the bucket already exists: change it with 'shoal bucket set'");
-        }
+    if (exists && creates) {
+        return refuse(c, ERR_EXISTS, "the bucket already exists: change it with 'shoal bucket set'");
+    }
+    if (!exists && !creates) {
         return refuse(c, ERR_NOT_FOUND, "no such bucket: use 'shoal bucket create' with the same settings");
     }
-    return apply_settings(c, &b, creates);
+    return apply_settings(c, &bucket, creates);
 }
 
 static int bucket_create(struct bucket_command *c) {
@@ -533,17 +551,18 @@ static int abort_uploads(struct bucket_command *c) {
 
 static int bucket_rm(struct bucket_command *c) {
     bool is_fs = false;
-    struct shoal_bucket b;
-    TRY(find(c, NULL, &b));
+    struct shoal_bucket bucket;
+    TRY(find_bucket(c, NULL, &bucket));
     TRY(fs_check_layout(c->shoal, c->bucket, &is_fs));
-    if (b.files > 0) {
+    if (bucket.files > 0) {
         return refuse(c, ERR_PRECONDITION, "there are files in it: remove them permanently with 'shoal rm -r --now'");
     }
-    if (b.old_versions > 0 && !is_fs) {
+    if (bucket.old_versions > 0 && !is_fs) {
         return refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'");
     }
+
     int rc = 0;
-    if (b.record.created_ms != 0) {
+    if (bucket.record.created_ms != 0) {
         rc = shoal_finish(shoal_bucket_delete(c->shoal, c->bucket, NULL));
     }
     if (rc == SHOAL_ERR_IN_USE && is_fs) {
@@ -603,6 +622,8 @@ static int check_name(struct bucket_command *c, char name[SHOAL_BUCKET_MAX + 3])
     if (size > 0 && c->args->operands[1][size - 1] == '/') {
         size--;
     }
+
+    /* The library checks only whole names, so append a key. */
     int length = snprintf(name, SHOAL_BUCKET_MAX + 3, "%.*s/x", (int)size, c->args->operands[1]);
     if (length > SHOAL_BUCKET_MAX + 2 || shoal_check_name(name, (size_t)length, NULL) != 0 ||
         strcspn(name, "/") != size) {
@@ -617,19 +638,25 @@ static int check_name(struct bucket_command *c, char name[SHOAL_BUCKET_MAX + 3])
 static int bucket_run(struct cli_args *args) {
     struct bucket_command c = {.args = args};
     char name[SHOAL_BUCKET_MAX + 3];
-    if (cli_parse(args, &c) == CLI_STOP || cli_expect_operands(args, 1, OPERANDS_MAX) == CLI_STOP) {
+    if (cli_parse(args, &c) == CLI_STOP) {
         return args->exit;
     }
+    if (cli_expect_operands(args, 1, OPERANDS_MAX) == CLI_STOP) {
+        return args->exit;
+    }
+
     const bool on_key = strcmp(args->operands[0], "key") == 0;
     if (on_key && args->operand_count > 1) {
         args->operands++;
         args->operand_count--;
     }
+
     const struct bucket_verb *verb = verb_of(args->operands[0], on_key);
     if (on_key && (!verb || args->operand_count != 2)) { /* a further operand may be a key, so it is not printed */
         return cli_refuse(
             args, "bucket key: give export, import or forget, and a bucket; import reads the key from standard input");
     }
+
     if (!verb) {
         return cli_refuse(args, "bucket: unknown action '%s': use ls, stat, create, set, rm or key", args->operands[0]);
     }
@@ -645,13 +672,17 @@ static int bucket_run(struct cli_args *args) {
     if (verb->most > 1 && check_name(&c, name) == CLI_STOP) {
         return args->exit;
     }
-    if (take_kind(&c, verb->run == bucket_create) == CLI_STOP || check_settings(&c) == CLI_STOP) {
+    if (take_kind(&c, verb->run == bucket_create) == CLI_STOP) {
+        return args->exit;
+    }
+    if (check_settings(&c) == CLI_STOP) {
         return args->exit;
     }
     if (c.encrypt && c.record.layout == SHOAL_LAYOUT_FS) {
         return cli_refuse(args, "bucket: layout=fs cannot have --encrypt, because nodes must read its blocks: run "
                                 "gocryptfs over the mount");
     }
+
     if (!verb->offline) {
         TRY(cli_connect(args, NULL, -1, &c.shoal));
     }

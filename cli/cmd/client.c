@@ -20,34 +20,35 @@ static void print_row(const struct shoal_client *client) {
     putchar('\n');
 }
 
-static int list_clients(struct shoal *s, bool json) {
-    const struct shoal_client *c;
-    struct shoal_op *op = shoal_client_list(s);
-    int rc = shoal_client_next(op, &c);
+static int list_clients(struct shoal *shoal, bool json) {
+    const struct shoal_client *client;
+    struct shoal_op *op = shoal_client_list(shoal);
+    int rc = shoal_client_next(op, &client);
     struct json_writer list = json_begin_array(stdout, NULL);
     if (rc >= 0 && !json) {
         puts("name                      access  created               expires               prefixes");
     }
-    for (; rc == 0; rc = shoal_client_next(op, &c)) {
+    for (; rc == 0; rc = shoal_client_next(op, &client)) {
         if (json) {
-            client_print_json(&list, c);
+            client_print_json(&list, client);
         } else {
-            print_row(c);
+            print_row(client);
         }
     }
+
     if (json && rc >= 0) {
         json_end(&list);
     }
     return cli_report(op, rc);
 }
 
-static int show_client(struct shoal *s, const char *name, bool json) {
-    const struct shoal_client *c;
-    struct shoal_op *op = shoal_client_list(s);
+static int show_client(struct shoal *shoal, const char *name, bool json) {
+    const struct shoal_client *client;
+    struct shoal_op *op = shoal_client_list(shoal);
     int rc;
     do {
-        rc = shoal_client_next(op, &c);
-    } while (rc == 0 && strcmp(c->name, name) != 0);
+        rc = shoal_client_next(op, &client);
+    } while (rc == 0 && strcmp(client->name, name) != 0);
     if (rc == SHOAL_DONE) {
         cli_error("client show: there is no client named %s; see 'shoal client ls'", name);
         return CLI_NOT_FOUND;
@@ -55,16 +56,17 @@ static int show_client(struct shoal *s, const char *name, bool json) {
     if (rc != 0) {
         return cli_report(op, rc);
     }
+
     if (json) {
-        client_print_json(JSON_TO(stdout), c);
+        client_print_json(JSON_TO(stdout), client);
     } else {
-        client_print_fields(c);
+        client_print_fields(client);
     }
     return CLI_DONE;
 }
 
-static int revoke_client(struct shoal *s, const char *name, bool json) {
-    TRY(cli_finish(shoal_client_revoke(s, name)));
+static int revoke_client(struct shoal *shoal, const char *name, bool json) {
+    TRY(cli_finish(shoal_client_revoke(shoal, name)));
     if (json) {
         JSON_LINE(stdout, json_text("name", name), json_bool("revoked", true));
     } else {
@@ -73,8 +75,8 @@ static int revoke_client(struct shoal *s, const char *name, bool json) {
     return CLI_DONE;
 }
 
-static int set_client(struct shoal *s, const char *name, const struct rights_args *rights, bool json) {
-    struct shoal_op *op = shoal_client_set(s, name, &rights->options);
+static int set_client(struct shoal *shoal, const char *name, const struct rights_args *rights, bool json) {
+    struct shoal_op *op = shoal_client_set(shoal, name, &rights->options);
     const int rc = shoal_wait(op);
     if (rc != 0) {
         const int exit_code = cli_report(op, rc);
@@ -91,13 +93,16 @@ static int set_client(struct shoal *s, const char *name, const struct rights_arg
 
 static int client_run(struct cli_args *args) {
     struct rights_args rights = {.options.size = sizeof(rights.options)};
-    struct shoal *s;
+    struct shoal *shoal;
     if (cli_parse(args, &rights) == CLI_STOP) {
         return args->exit;
     }
+
     const bool json = cli_given(args, "json");
     const char *verb = args->operand_count > 0 ? args->operands[0] : "";
-    const bool lists = strcmp(verb, "ls") == 0, shows = strcmp(verb, "show") == 0, sets = strcmp(verb, "set") == 0;
+    const bool lists = strcmp(verb, "ls") == 0;
+    const bool shows = strcmp(verb, "show") == 0;
+    const bool sets = strcmp(verb, "set") == 0;
     if (!lists && !shows && !sets && strcmp(verb, "revoke") != 0) {
         return cli_refuse(args, "client: expected ls, show, set or revoke");
     }
@@ -107,22 +112,25 @@ static int client_run(struct cli_args *args) {
     if (!sets && cli_given(args, "allow prefix write-prefix")) {
         return cli_refuse(args, "--allow, --prefix and --write-prefix need 'client set'");
     }
+
     const int operands = lists ? 1 : 2;
     if (cli_expect_operands(args, operands, operands) == CLI_STOP) {
         return args->exit;
     }
-    TRY(cli_connect(args, NULL, -1, &s));
+
+    TRY(cli_connect(args, NULL, -1, &shoal));
     int exit_code;
     if (lists) {
-        exit_code = list_clients(s, json);
+        exit_code = list_clients(shoal, json);
     } else if (sets) {
-        exit_code = set_client(s, args->operands[1], &rights, json);
+        exit_code = set_client(shoal, args->operands[1], &rights, json);
     } else if (shows) {
-        exit_code = show_client(s, args->operands[1], json);
+        exit_code = show_client(shoal, args->operands[1], json);
     } else {
-        exit_code = revoke_client(s, args->operands[1], json);
+        exit_code = revoke_client(shoal, args->operands[1], json);
     }
-    shoal_close(s);
+
+    shoal_close(shoal);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }

@@ -15,14 +15,22 @@ struct compose {
 
 static int compose_read(struct cli_args *args, struct compose *c, const char **ret_name) {
     const char *part;
-    if (cli_parse(args, c) == CLI_STOP || cli_expect_operands(args, 2, args->argc) == CLI_STOP ||
-        names_check_file(args, args->operands[0], "give the whole name of the new file", ret_name) == CLI_STOP) {
+    if (cli_parse(args, c) == CLI_STOP) {
         return CLI_STOP;
     }
+    if (cli_expect_operands(args, 2, args->argc) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (names_check_file(args, args->operands[0], "give the whole name of the new file", ret_name) == CLI_STOP) {
+        return CLI_STOP;
+    }
+
     for (int i = 1; i < args->operand_count; i++) {
         char stored[NAMES_TEXT_SIZE];
-        if (names_read(args, args->operands[i], stored) == CLI_STOP ||
-            names_check_file(args, stored, "name each part", &part) == CLI_STOP) {
+        if (names_read(args, args->operands[i], stored) == CLI_STOP) {
+            return CLI_STOP;
+        }
+        if (names_check_file(args, stored, "name each part", &part) == CLI_STOP) {
             return CLI_STOP;
         }
     }
@@ -34,23 +42,24 @@ static int compose_parts(struct cli_args *args, const char *name, const struct s
     size_t count = (size_t)args->operand_count - 1;
     char(*stored)[NAMES_TEXT_SIZE] = calloc(count, sizeof(*stored));
     const char **parts = (const char **)calloc(count, sizeof(*parts));
-    struct shoal *s;
+    struct shoal *shoal;
     CHECK(stored && parts);
     for (size_t i = 0; i < count; i++) {
         CHECK(names_read_stored(args, args->operands[i + 1], stored[i], &parts[i]) == CLI_END);
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
+    int exit_code = cli_connect(args, NULL, -1, &shoal);
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    exit_code = cli_finish(shoal_compose(s, name, parts, count, options));
+
+    exit_code = cli_finish(shoal_compose(shoal, name, parts, count, options));
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    names_warn_of_bucket(s, name);
-    bucket_sse_warn_if_plain(s, name);
+    names_warn_of_bucket(shoal, name);
+    bucket_sse_warn_if_plain(shoal, name);
 done:
-    shoal_close(s);
+    shoal_close(shoal);
     free((void *)parts);
     free(stored);
     return exit_code;

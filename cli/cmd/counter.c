@@ -22,22 +22,24 @@ struct counter_command {
     bool json;
 };
 
-static int execute(const struct counter_command *c, struct shoal *s) {
+static int execute(const struct counter_command *c, struct shoal *shoal) {
     const char *name = c->args->operands[1];
     struct shoal_op *op;
     if (c->verb == COUNTER_GET) {
-        op = shoal_counter_get(s, name);
+        op = shoal_counter_get(shoal, name);
     } else if (c->verb == COUNTER_SET) {
-        op = shoal_counter_set(s, name, c->number, &c->options);
+        op = shoal_counter_set(shoal, name, c->number, &c->options);
     } else {
-        op = shoal_counter_add(s, name, c->number, &c->options);
+        op = shoal_counter_add(shoal, name, c->number, &c->options);
     }
+
     int64_t value;
     uint64_t revision;
     int rc = shoal_counter_value(op, &value, &revision);
     if (rc != 0) {
         return cli_report(op, rc);
     }
+
     if (c->json) {
         JSON_LINE(stdout, json_big_int("value", value), json_big_uint("revision", revision));
     } else if (c->verb != COUNTER_SET) {
@@ -56,8 +58,8 @@ static int take_number(struct counter_command *c, const char *text, int64_t *out
     return CLI_END;
 }
 
-static int read_bound(const struct cli_value *v) {
-    return take_number(v->state, v->text, v->field);
+static int read_bound(const struct cli_value *value) {
+    return take_number(value->state, value->text, value->field);
 }
 
 static int take_operands(struct counter_command *c) {
@@ -65,7 +67,9 @@ static int take_operands(struct counter_command *c) {
     if (cli_expect_operands(args, 2, args->negative ? 2 : 3) == CLI_STOP) {
         return CLI_STOP;
     }
-    const char *verb = args->operands[0], *number = args->operand_count > 2 ? args->operands[2] : args->negative;
+
+    const char *verb = args->operands[0];
+    const char *number = args->operand_count > 2 ? args->operands[2] : args->negative;
     if (number && take_number(c, number, &c->number) == CLI_STOP) {
         return CLI_STOP;
     }
@@ -91,14 +95,20 @@ static int counter_run(struct cli_args *args) {
         .args = args,
         .number = 1,
         .options = {.size = sizeof(c.options), .bounded = true, .least = INT64_MIN, .most = INT64_MAX}};
-    struct shoal *s;
-    if (cli_parse(args, &c) == CLI_STOP || take_operands(&c) == CLI_STOP ||
-        space_args_check_object(args, "counter", args->operands[1]) == CLI_STOP) {
+    struct shoal *shoal;
+    if (cli_parse(args, &c) == CLI_STOP) {
         return args->exit;
     }
-    TRY(cli_connect(args, NULL, -1, &s));
-    const int exit_code = execute(&c, s);
-    shoal_close(s);
+    if (take_operands(&c) == CLI_STOP) {
+        return args->exit;
+    }
+    if (space_args_check_object(args, "counter", args->operands[1]) == CLI_STOP) {
+        return args->exit;
+    }
+
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    const int exit_code = execute(&c, shoal);
+    shoal_close(shoal);
     return exit_code;
 }
 

@@ -23,15 +23,20 @@ static int copy_tree(struct cli_args *args, struct tree_options *options, const 
     if (copy->fence.token > 0) {
         return cli_refuse(args, "%s: --fence cannot be used with -r", options->command);
     }
+
     int rc;
     if (copy->moves) {
         rc = names_read_folder(args, args->operands[0], from);
     } else {
         rc = names_find_folder(args, args->operands[0], from);
     }
-    if (rc == CLI_STOP || names_read_folder(args, args->operands[1], to) == CLI_STOP) {
+    if (rc == CLI_STOP) {
         return args->exit;
     }
+    if (names_read_folder(args, args->operands[1], to) == CLI_STOP) {
+        return args->exit;
+    }
+
     /* Otherwise a new name could replace a file that has not been copied yet. */
     if (begins_with(from, to) || begins_with(to, from)) {
         return cli_refuse(args,
@@ -42,29 +47,32 @@ static int copy_tree(struct cli_args *args, struct tree_options *options, const 
     return tree_copy(options, from, to, copy->if_absent);
 }
 
-static int send_copy(struct shoal *s, const struct copy_request *copy, const char *old_name, const char *new_name) {
+static int send_copy(struct shoal *shoal, const struct copy_request *copy, const char *old_name, const char *new_name) {
     const struct shoal_change_options options = {.size = sizeof(options),
                                                  .if_absent = copy->if_absent,
                                                  .fence_lock = copy->fence.token ? copy->fence.lock : NULL,
                                                  .fence_token = copy->fence.token};
     if (!copy->moves) {
-        return cli_finish(shoal_copy(s, old_name, new_name, &options));
+        return cli_finish(shoal_copy(shoal, old_name, new_name, &options));
     }
     /* A writer with a stale token for one of the names must not change the other. */
     if (options.fence_token > 0) {
-        TRY(cli_finish(shoal_guard(s, old_name, options.fence_lock, options.fence_token)));
+        TRY(cli_finish(shoal_guard(shoal, old_name, options.fence_lock, options.fence_token)));
     }
-    return cli_finish(shoal_move(s, old_name, new_name, &options));
+    return cli_finish(shoal_move(shoal, old_name, new_name, &options));
 }
 
 static int copy_file(struct cli_args *args, const struct copy_request *copy) {
     char from[NAMES_TEXT_SIZE], to[2 * NAMES_TEXT_SIZE], folder[NAMES_TEXT_SIZE];
     const char *given = args->operands[1], *base = "", *old_name, *new_name;
-    struct shoal *s;
-    if (names_read(args, args->operands[0], from) == CLI_STOP ||
-        names_check_file(args, from, "give -r to include everything in it", &old_name) == CLI_STOP) {
+    struct shoal *shoal;
+    if (names_read(args, args->operands[0], from) == CLI_STOP) {
         return args->exit;
     }
+    if (names_check_file(args, from, "give -r to include everything in it", &old_name) == CLI_STOP) {
+        return args->exit;
+    }
+
     if (names_is_folder(given)) {
         if (names_read_folder(args, given, folder) == CLI_STOP) {
             return args->exit;
@@ -76,14 +84,15 @@ static int copy_file(struct cli_args *args, const struct copy_request *copy) {
     if (names_check_file(args, to, "give the whole new name", &new_name) == CLI_STOP) {
         return args->exit;
     }
+
     names_warn_of_dots(to);
-    TRY(cli_connect(args, NULL, -1, &s));
-    const int exit_code = send_copy(s, copy, old_name, new_name);
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    const int exit_code = send_copy(shoal, copy, old_name, new_name);
     if (exit_code == CLI_DONE) {
-        names_warn_of_bucket(s, new_name);
-        bucket_sse_warn_if_plain(s, new_name);
+        names_warn_of_bucket(shoal, new_name);
+        bucket_sse_warn_if_plain(shoal, new_name);
     }
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 
@@ -97,10 +106,14 @@ static int read_options(struct cli_args *args, struct copy_command *c) {
     if (cli_parse(args, c) == CLI_STOP) {
         return CLI_STOP;
     }
+
     if (c->tree.json) {
         c->tree.tree_option = "json";
     }
-    if (tree_options_finish(args, &c->tree, c->recursive) == CLI_STOP || cli_expect_operands(args, 2, 2) == CLI_STOP) {
+    if (tree_options_finish(args, &c->tree, c->recursive) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (cli_expect_operands(args, 2, 2) == CLI_STOP) {
         return CLI_STOP;
     }
     if (c->recursive) {

@@ -19,6 +19,7 @@ static int print_digest(const char *path) {
     if (strcmp(path, "-") != 0) {
         fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
     }
+
     int rc;
     if (fd < 0 || fstat(fd, &st) != 0) {
         rc = errno;
@@ -37,6 +38,7 @@ static int print_digest(const char *path) {
         cli_error("%s: %s", path, strerror(rc));
         return CLI_FAILED;
     }
+
     hex_encode(digest.bytes, sizeof(digest.bytes), text);
     printf("%s  ", text);
     format_name(stdout, path, strlen(path));
@@ -47,20 +49,24 @@ static int print_digest(const char *path) {
 static int digest_run(struct cli_args *args) {
     int exit_code = CLI_DONE;
     args->dir[0] = '.'; /* none is needed */
-    if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+    if (cli_parse(args, NULL) == CLI_STOP) {
         return args->exit;
     }
+    if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+        return args->exit;
+    }
+
     for (int i = 0; i < args->operand_count; i++) {
-        int failed = print_digest(args->operands[i]);
+        int file_exit = print_digest(args->operands[i]);
         if (exit_code == CLI_DONE) {
-            exit_code = failed;
+            exit_code = file_exit;
         }
     }
-    int finished = cli_finish_output();
+    int output_exit = cli_finish_output();
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    return finished;
+    return output_exit;
 }
 
 const struct cli_command command_digest = {

@@ -66,11 +66,14 @@ static int drain_poll(struct drain *d) {
 static void drain_check_finished(struct drain *d, const struct shoal_node *row, bool *ret_over, int *ret_exit) {
     d->used = MAX(row->used, d->used);
     *ret_over = row->state == SHOAL_NODE_GONE || (d->seen && row->state != SHOAL_NODE_DRAINING);
-    d->seen |= row->state == SHOAL_NODE_DRAINING;
+    if (row->state == SHOAL_NODE_DRAINING) {
+        d->seen = true;
+    }
     if (!*ret_over) {
         drain_show(d, row->replicas);
         return;
     }
+
     drain_clear(d);
     if (row->state == SHOAL_NODE_GONE) {
         printf("node %u has left the swarm\n", d->node);
@@ -117,7 +120,7 @@ static int drain_print_state(const struct shoal_node *node) {
     return cli_finish_output();
 }
 
-static int drain_do(struct drain *d) {
+static int drain_execute(struct drain *d) {
     TRY(cli_connect(d->args, NULL, d->interrupt.fd, &d->shoal));
     TRY(member_change(d->args, d->shoal, &d->member, d->action, NULL, &d->node));
     if (d->wait) {
@@ -135,12 +138,15 @@ static int drain_do(struct drain *d) {
 
 static int drain_run(struct cli_args *args) {
     struct drain d = {.args = args, .action = SHOAL_NODE_DRAIN};
-    if (cli_parse(args, &d) == CLI_STOP || cli_expect_member(args, 0, 1, &d.member) == CLI_STOP) {
+    if (cli_parse(args, &d) == CLI_STOP) {
+        return args->exit;
+    }
+    if (cli_expect_member(args, 0, 1, &d.member) == CLI_STOP) {
         return args->exit;
     }
     d.wait = !cli_given(args, "no-wait cancel dry-run");
     interrupt_open(&d.interrupt);
-    int exit_code = drain_do(&d);
+    int exit_code = drain_execute(&d);
     shoal_close(d.shoal);
     interrupt_close(&d.interrupt);
     return exit_code;

@@ -25,20 +25,20 @@ struct du {
     int exit_code;
     char folder[SHOAL_NAME_MAX]; /* the folder that is being summed */
     size_t folder_size;          /* 0: none */
-    struct sum now, all;
+    struct sum current, all;
 };
 
-static void print(struct du *du, const char *name, size_t size, const struct sum *s) {
+static void print_sum(struct du *du, const char *name, size_t size, const struct sum *sum) {
     char bytes[FORMAT_SIZE_MAX];
     if (du->json) {
-        JSON_PUT_OBJECT(&du->list, NULL, json_sized_text("name", name, size), json_uint("files", s->files),
-                        json_uint("size", s->bytes),
-                        json_if(du->stored.shoal != NULL, json_uint("stored_size", s->stored_bytes)));
+        JSON_PUT_OBJECT(&du->list, NULL, json_sized_text("name", name, size), json_uint("files", sum->files),
+                        json_uint("size", sum->bytes),
+                        json_if(du->stored.shoal != NULL, json_uint("stored_size", sum->stored_bytes)));
     } else {
-        format_size(s->bytes, bytes);
-        printf("%10s  %10llu  ", bytes, (unsigned long long)s->files);
+        format_size(sum->bytes, bytes);
+        printf("%10s  %10llu  ", bytes, (unsigned long long)sum->files);
         if (du->stored.shoal) {
-            format_size(s->stored_bytes, bytes);
+            format_size(sum->stored_bytes, bytes);
             printf("%10s  ", bytes);
         }
         format_name(stdout, name, size);
@@ -55,17 +55,17 @@ static int finish(struct du *du) {
 
 static void end_folder(struct du *du) {
     if (du->exit_code == CLI_DONE) {
-        du->exit_code = stored_sum_take(&du->stored, &du->now.stored_bytes);
+        du->exit_code = stored_sum_take(&du->stored, &du->current.stored_bytes);
     }
-    du->all.stored_bytes += du->now.stored_bytes;
+    du->all.stored_bytes += du->current.stored_bytes;
     if (du->folder_size > 0 && du->exit_code == CLI_DONE) {
-        print(du, du->folder, du->folder_size, &du->now);
+        print_sum(du, du->folder, du->folder_size, &du->current);
     }
     du->folder_size = 0;
-    du->now = (struct sum){0};
+    du->current = (struct sum){0};
 }
 
-static bool add(void *ctx, const struct shoal_file *file) {
+static bool add_file(void *ctx, const struct shoal_file *file) {
     struct du *du = ctx;
     size_t size = names_folder_size(du->prefix, file->name);
     bool is_directory = file->name[strlen(file->name) - 1] == '/';
@@ -74,10 +74,13 @@ static bool add(void *ctx, const struct shoal_file *file) {
         memcpy(du->folder, file->name, size);
         du->folder_size = size;
     }
+
     du->found = true;
-    du->now.files += !is_directory;
-    du->now.bytes += file->size;
-    du->all.files += !is_directory;
+    if (!is_directory) {
+        du->current.files++;
+        du->all.files++;
+    }
+    du->current.bytes += file->size;
     du->all.bytes += file->size;
     if (du->stored.shoal && du->exit_code == CLI_DONE) {
         du->exit_code = stored_sum_add(&du->stored, file);
@@ -86,7 +89,7 @@ static bool add(void *ctx, const struct shoal_file *file) {
 }
 
 static int list_folders(const struct cli_args *args, struct du *du) {
-    const struct listing_params listing = {.prefix = du->prefix, .each = add, .ctx = du};
+    const struct listing_params listing = {.prefix = du->prefix, .each = add_file, .ctx = du};
     du->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int exit_code = snapshot_list(args, &listing, SNAPSHOT_NOW, NULL);
     if (exit_code != CLI_DONE) {
@@ -96,6 +99,7 @@ static int list_folders(const struct cli_args *args, struct du *du) {
     if (du->exit_code != CLI_DONE) {
         return du->exit_code;
     }
+
     /* Without --stored, released scripts expect zeros and status 0. */
     if (du->stored.shoal && !du->found && du->prefix[0] != '\0') {
         return names_report_empty_folder("du", du->prefix);
@@ -103,49 +107,56 @@ static int list_folders(const struct cli_args *args, struct du *du) {
     if (!du->found) {
         names_explain_empty(args, du->prefix);
     }
-    print(du, du->prefix, strlen(du->prefix), &du->all);
+    print_sum(du, du->prefix, strlen(du->prefix), &du->all);
     return finish(du);
 }
 
 /* A bucket counts its names and bytes, but not by folder. */
 static int show_total(struct cli_args *args, struct du *du) {
     char bucket[NAMES_TEXT_SIZE];
-    const struct shoal_bucket *b;
-    struct shoal *s = NULL;
+    const struct shoal_bucket *totals;
+    struct shoal *shoal = NULL;
     if (names_read(args, args->operand_count == 1 ? args->operands[0] : "default", bucket) == CLI_STOP) {
         return args->exit;
     }
     const size_t size = strcspn(bucket, "/");
-    if (size == 0 || size > SHOAL_BUCKET_MAX || strlen(bucket) > size + 1 || cli_given(args, "stored")) {
+    const bool is_whole_bucket = size > 0 && size <= SHOAL_BUCKET_MAX && strlen(bucket) <= size + 1;
+    if (!is_whole_bucket || cli_given(args, "stored")) {
         return cli_refuse(args, "du: --total takes a whole bucket, and no --stored");
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
+
+    int exit_code = cli_connect(args, NULL, -1, &shoal);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+
     bucket[size] = '\0';
-    struct shoal_op *op = shoal_bucket_list(s, bucket);
-    const int rc = shoal_bucket_next(op, &b);
+    struct shoal_op *op = shoal_bucket_list(shoal, bucket);
+    const int rc = shoal_bucket_next(op, &totals);
     exit_code = cli_report(op, rc);
     if (rc == 0) {
         bucket[size] = '/';
         du->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
-        print(du, bucket, size + 1, &(const struct sum){.files = b->files, .bytes = b->bytes});
+        print_sum(du, bucket, size + 1, &(const struct sum){.files = totals->files, .bytes = totals->bytes});
         exit_code = finish(du);
     }
     shoal_op_free(op);
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 
 static int du_run(struct cli_args *args) {
     struct du du = {.prefix = ""};
-    if (cli_parse(args, &du) == CLI_STOP || cli_expect_operands(args, 0, 1) == CLI_STOP) {
+    if (cli_parse(args, &du) == CLI_STOP) {
+        return args->exit;
+    }
+    if (cli_expect_operands(args, 0, 1) == CLI_STOP) {
         return args->exit;
     }
     if (cli_given(args, "total")) {
         return show_total(args, &du);
     }
+
     char prefix[NAMES_TEXT_SIZE];
     if (names_find_prefix(args, args->operand_count == 1 ? args->operands[0] : "", prefix) == CLI_STOP) {
         return args->exit;

@@ -26,17 +26,22 @@ static void report_state(void *ctx, enum lock_run_state state, uint64_t renewed_
     }
 }
 
-static int read_holder(const struct cli_value *v) {
-    if (strlen(v->text) > SHOAL_HOLDER_MAX || !cbor_is_text((const uint8_t *)v->text, strlen(v->text))) {
-        return cli_refuse(v->args, "elect: --as takes at most %d bytes of UTF-8", SHOAL_HOLDER_MAX);
+static int read_holder(const struct cli_value *value) {
+    if (strlen(value->text) > SHOAL_HOLDER_MAX || !cbor_is_text((const uint8_t *)value->text, strlen(value->text))) {
+        return cli_refuse(value->args, "elect: --as takes at most %d bytes of UTF-8", SHOAL_HOLDER_MAX);
     }
-    return cli_read_text(v);
+    return cli_read_text(value);
 }
 
 static int elect_run(struct cli_args *args) {
     struct lock_command c;
-    if (lock_command_parse(&c, args) == CLI_STOP || lock_command_take_name(&c, 1, args->argc, 0) == CLI_STOP ||
-        lock_command_check_options(&c, args->operand_count > 1) == CLI_STOP) {
+    if (lock_command_parse(&c, args) == CLI_STOP) {
+        return args->exit;
+    }
+    if (lock_command_take_name(&c, 1, args->argc, 0) == CLI_STOP) {
+        return args->exit;
+    }
+    if (lock_command_check_options(&c, args->operand_count > 1) == CLI_STOP) {
         return args->exit;
     }
     if (args->operand_count > 1) {

@@ -18,14 +18,15 @@
 #include "cli/tree/transfer.h"
 #include "crypto/check.h"
 
-#define PART_SIZE 4 /* bytes of the version that identify its partial file */
+#define PART_SIZE 4           /* bytes of the version that identify its partial file */
+#define RANGE_OPEN UINT64_MAX /* the last byte of a range that has no end */
 
 struct get {
     const char *name;
     const char *base; /* the last part of the name */
     const char *path;
     bool recursive, partial, resumes;
-    uint64_t had; /* bytes that an earlier command downloaded */
+    uint64_t resumed_bytes; /* bytes that an earlier command downloaded */
     struct tree_options options;
     char stored[NAMES_TEXT_SIZE]; /* the name or folder in its stored form */
     char into[NAMES_TEXT_SIZE];   /* its last part, as a local name */
@@ -37,28 +38,39 @@ struct get {
     struct progress progress;
 };
 
-/* Reads "100-199" or "100-". Both ends are inclusive. */
-static int get_read_range(const struct cli_value *v) {
-    struct get *g = v->state;
-    if (g->partial) {
-        return cli_refuse(v->args, "get: give --range only once");
-    }
-    const char *minus = strchr(v->text, '-');
+/* Leaves *ret_to unchanged if the range has no end. */
+static bool parse_byte_range(const char *text, uint64_t *ret_from, uint64_t *ret_to) {
+    const char *minus = strchr(text, '-');
     char first[32];
-    uint64_t from = 0, to = UINT64_MAX - 1;
-    bool good = minus && minus > v->text && (size_t)(minus - v->text) < sizeof(first);
-    if (good) {
-        (void)snprintf(first, sizeof(first), "%.*s", (int)(minus - v->text), v->text);
-        good = parse_count(first, 0, INT64_MAX, &from) == 0 &&
-               (minus[1] == '\0' || parse_count(minus + 1, from, INT64_MAX, &to) == 0);
+    if (!minus || minus == text || (size_t)(minus - text) >= sizeof(first)) {
+        return false;
     }
-    if (!good) {
-        return cli_refuse(v->args, "get: --range %s: give the first and last byte, such as 0-99, or 100- for the rest",
-                          v->text);
+
+    (void)snprintf(first, sizeof(first), "%.*s", (int)(minus - text), text);
+    if (parse_count(first, 0, INT64_MAX, ret_from) != 0) {
+        return false;
+    }
+    if (minus[1] == '\0') {
+        return true;
+    }
+    return parse_count(minus + 1, *ret_from, INT64_MAX, ret_to) == 0;
+}
+
+/* Reads "100-199" or "100-". Both ends are inclusive. */
+static int get_read_range(const struct cli_value *value) {
+    struct get *g = value->state;
+    if (g->partial) {
+        return cli_refuse(value->args, "get: give --range only once");
+    }
+    uint64_t from = 0, to = RANGE_OPEN;
+    if (!parse_byte_range(value->text, &from, &to)) {
+        return cli_refuse(value->args,
+                          "get: --range %s: give the first and last byte, such as 0-99, or 100- for the rest",
+                          value->text);
     }
     g->partial = true;
     g->request.offset = from;
-    g->request.length = to == UINT64_MAX - 1 ? 0 : to - from + 1;
+    g->request.length = to == RANGE_OPEN ? 0 : to - from + 1;
     return CLI_END;
 }
 
@@ -67,6 +79,7 @@ static int get_read_tree(struct cli_args *args, struct get *g) {
     if (names_find_folder(args, args->operands[0], g->stored) == CLI_STOP) {
         return CLI_STOP;
     }
+
     size_t size = strlen(g->stored);
     while (size > 1 && g->stored[size - 2] == '/') {
         g->stored[--size] = '\0';
@@ -93,7 +106,8 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     if (cli_parse(args, g) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (g->recursive + g->partial + g->resumes > 1) {
+    const bool fetches_part = g->partial || g->resumes;
+    if ((g->recursive && fetches_part) || (g->partial && g->resumes)) {
         return cli_refuse(args, "get: -r, --range and --resume cannot be combined");
     }
     if (g->recursive && cli_given(args, "version")) {
@@ -102,11 +116,14 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     if (g->recursive && g->request.raw) {
         return cli_refuse(args, "get: --raw cannot be used with -r");
     }
+
     if (g->options.json) {
         g->options.tree_option = "json";
     }
-    if (tree_options_finish(args, &g->options, g->recursive) == CLI_STOP ||
-        cli_expect_operands(args, 1, 2) == CLI_STOP) {
+    if (tree_options_finish(args, &g->options, g->recursive) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (cli_expect_operands(args, 1, 2) == CLI_STOP) {
         return CLI_STOP;
     }
     if (args->operand_count == 2 && args->operands[1][0] == '\0') {
@@ -118,6 +135,7 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     if (get_read_name(args, g, args->operands[0], "give -r to fetch everything in it") == CLI_STOP) {
         return CLI_STOP;
     }
+
     bool has_base = parse_base_name(g->name, &g->base) == 0;
     if (!has_base && args->operand_count == 1) {
         return cli_refuse(args, "get: cannot name a local file after '%s': give FILE", g->name);
@@ -134,7 +152,7 @@ static int get_report(struct get *g, const struct shoal_op *op, int rc) {
     if (rc == SHOAL_ERR_CORRUPT && op == g->op) {
         g->output.kept = false;
     }
-    if (rc == SHOAL_ERR_CORRUPT && g->had > 0) {
+    if (rc == SHOAL_ERR_CORRUPT && g->resumed_bytes > 0) {
         cli_error("get %s: the digest differs, probably because %s was changed; that file is removed, so retry",
                   g->name, g->output.part);
         return CLI_FAILED;
@@ -145,7 +163,7 @@ static int get_report(struct get *g, const struct shoal_op *op, int rc) {
     return cli_report(op, rc);
 }
 
-static int get_take(struct get *g) {
+static int get_download(struct get *g) {
     const uint8_t *bytes;
     size_t size;
     int rc;
@@ -168,7 +186,7 @@ static int get_add_part(struct get *g) {
     uint8_t *bytes = malloc(UPLOAD_BLOCK);
     int rc = 0;
     CHECK(bytes);
-    uint64_t left = g->had;
+    uint64_t left = g->resumed_bytes;
     ssize_t got = 1;
     while (left > 0) {
         got = read(g->output.fd, bytes, (size_t)MIN(left, UPLOAD_BLOCK));
@@ -185,6 +203,7 @@ static int get_add_part(struct get *g) {
         }
         left -= (uint64_t)got;
     }
+
     free(bytes);
     if (got > 0) {
         return get_report(g, g->op, rc);
@@ -206,16 +225,18 @@ static int get_into_output(struct get *g, const struct shoal_file *stored, struc
         size = MIN(size, g->request.length);
     }
     g->output.sparse = stored->attributes.mode & METADATA_SPARSE;
-    progress_init(&g->progress, g->name, g->had + size);
-    g->progress.moved = g->progress.before = g->had;
+    progress_init(&g->progress, g->name, g->resumed_bytes + size);
+    g->progress.moved = g->progress.before = g->resumed_bytes;
+
     int exit_code = get_add_part(g);
     if (exit_code == CLI_DONE) {
-        exit_code = get_take(g);
+        exit_code = get_download(g);
     }
     if (exit_code != CLI_DONE) {
         get_give_up(g);
         return exit_code;
     }
+
     struct metadata_failure failure = {0};
     if (!g->partial) {
         failure = output_restore(&g->output, metadata);
@@ -250,22 +271,23 @@ static int get_find_part(struct get *g, const struct node_guard *guard, struct s
     *ret_version = stored->version;
     hex_encode(stored->version.bytes, PART_SIZE, part);
     const char *path = get_local_path(g, &stored->attributes);
-    if (output_resume(&g->output, path, g->base, guard, part, &g->had) != 0) {
+    if (output_resume(&g->output, path, g->base, guard, part, &g->resumed_bytes) != 0) {
         cli_error("%s", g->output.error);
         return CLI_FAILED;
     }
+
     /* The digest of a composed file cannot verify the partial file. */
-    const bool unsure = stored->composed && (g->request.raw || !stored->has_sse);
+    const bool is_unverifiable = stored->composed && (g->request.raw || !stored->has_sse);
     const uint64_t size = g->request.raw ? stored->raw_size : stored->size;
-    if (g->had > size || unsure) {
+    if (g->resumed_bytes > size || is_unverifiable) {
         if (ftruncate(g->output.fd, 0) != 0) {
             cli_error("%s: %s", g->output.part, strerror(errno));
             return CLI_FAILED;
         }
-        g->had = 0;
-        g->output.kept = !unsure;
+        g->resumed_bytes = 0;
+        g->output.kept = !is_unverifiable;
     }
-    g->request.offset = g->had;
+    g->request.offset = g->resumed_bytes;
     g->request.resume = true;
     return CLI_DONE;
 }
@@ -279,7 +301,7 @@ static int get_open(struct get *g, const struct node_guard *guard, const struct 
     g->op = shoal_get(g->shoal, g->name, &g->request);
     int rc = shoal_file_info(g->op, ret_stored);
     if (rc != 0) {
-        if (g->had == 0) {
+        if (g->resumed_bytes == 0) {
             g->output.kept = false;
         }
         return get_report(g, g->op, rc);
@@ -292,6 +314,7 @@ static int get_open(struct get *g, const struct node_guard *guard, const struct 
     if (g->resumes) {
         return CLI_DONE;
     }
+
     const char *path = get_local_path(g, &(*ret_stored)->attributes);
     if (path && output_open(&g->output, path, g->base, guard) != 0) {
         cli_error("%s", g->output.error);
@@ -314,6 +337,7 @@ static int get_transfer(struct get *g, const struct cli_args *args) {
         output_abandon(&g->output);
         goto done;
     }
+
     metadata_decode(&stored->attributes, &metadata);
     (void)metadata_restrict(&metadata, false, &g->options.policy);
     exit_code = get_into_output(g, stored, &metadata);
@@ -345,17 +369,21 @@ static int get_run(struct cli_args *args) {
 /* Like cat(1), it continues after a file that fails. */
 static int cat_run(struct cli_args *args) {
     int exit_code = CLI_DONE;
-    if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+    if (cli_parse(args, NULL) == CLI_STOP) {
         return args->exit;
     }
+    if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+        return args->exit;
+    }
+
     for (int i = 0; i < args->operand_count; i++) {
         struct get g = {.base = "", .path = "-", .interrupt_fd = -1};
         if (get_read_name(args, &g, args->operands[i], "'shoal ls' lists its files") == CLI_STOP) {
             return args->exit;
         }
-        int failed = get_transfer(&g, args);
+        int file_exit = get_transfer(&g, args);
         if (exit_code == CLI_DONE) {
-            exit_code = failed;
+            exit_code = file_exit;
         }
     }
     return exit_code;

@@ -29,12 +29,14 @@ static size_t edit_distance(const char *typed, const char *name) {
         edits[i][0] = i;
         edits[0][i] = i;
     }
+
     for (size_t i = 1; i <= typed_size; i++) {
         for (size_t j = 1; j <= name_size; j++) {
             size_t replaced = tolower((unsigned char)typed[i - 1]) == name[j - 1] ? 0 : 1;
             size_t fewest = MIN(edits[i - 1][j], edits[i][j - 1]) + 1;
             fewest = MIN(fewest, edits[i - 1][j - 1] + replaced);
-            if (i > 1 && j > 1 && typed[i - 1] == name[j - 2] && typed[i - 2] == name[j - 1]) {
+            const bool is_swap = i > 1 && j > 1 && typed[i - 1] == name[j - 2] && typed[i - 2] == name[j - 1];
+            if (is_swap) {
                 fewest = MIN(fewest, edits[i - 2][j - 2] + 1);
             }
             edits[i][j] = fewest;

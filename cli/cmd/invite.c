@@ -28,11 +28,11 @@ static bool is_id(const char *text) {
     return size >= ID_DIGITS_MIN && size <= ID_DIGITS && strspn(text, "0123456789abcdef") == size;
 }
 
-static int read_id(const struct cli_value *v) {
-    if (!is_id(v->text)) {
-        return cli_refuse_value(v);
+static int read_id(const struct cli_value *value) {
+    if (!is_id(value->text)) {
+        return cli_refuse_value(value);
     }
-    return cli_read_text(v);
+    return cli_read_text(value);
 }
 
 static void print_ticket(const struct shoal_ticket *ticket) {
@@ -45,20 +45,21 @@ static void print_ticket(const struct shoal_ticket *ticket) {
            ticket->client ? client_access_name(ticket->client) : "");
 }
 
-static int list_tickets(struct shoal *s, bool json) {
-    const struct shoal_ticket *t;
-    struct shoal_op *op = shoal_ticket_list(s);
-    int rc = shoal_ticket_next(op, &t);
+static int list_tickets(struct shoal *shoal, bool json) {
+    const struct shoal_ticket *ticket;
+    struct shoal_op *op = shoal_ticket_list(shoal);
+    int rc = shoal_ticket_next(op, &ticket);
     struct json_writer list = json_begin_array(stdout, NULL);
     if (rc >= 0 && !json) {
         puts("id                                made by  name          made                  expires               "
              "uses left");
     }
-    for (; rc == 0; rc = shoal_ticket_next(op, &t)) {
+
+    for (; rc == 0; rc = shoal_ticket_next(op, &ticket)) {
         if (json) {
-            ticket_print_json(&list, t);
+            ticket_print_json(&list, ticket);
         } else {
-            print_ticket(t);
+            print_ticket(ticket);
         }
     }
     if (json && rc >= 0) {
@@ -67,15 +68,16 @@ static int list_tickets(struct shoal *s, bool json) {
     return cli_report(op, rc);
 }
 
-static int revoke_ticket(struct shoal *s, const char *start) {
-    const struct shoal_ticket *t;
-    struct shoal_op *op = shoal_ticket_list(s);
+static int revoke_ticket(struct shoal *shoal, const char *start) {
+    const struct shoal_ticket *ticket;
+    struct shoal_op *op = shoal_ticket_list(shoal);
     char id[ID_DIGITS + 1];
     unsigned matches = 0;
     int rc;
-    while ((rc = shoal_ticket_next(op, &t)) == 0) {
-        if (strncmp(t->id, start, strlen(start)) == 0) {
-            (void)snprintf(id, sizeof(id), "%s", t->id);
+
+    while ((rc = shoal_ticket_next(op, &ticket)) == 0) {
+        if (strncmp(ticket->id, start, strlen(start)) == 0) {
+            (void)snprintf(id, sizeof(id), "%s", ticket->id);
             matches++;
         }
     }
@@ -90,34 +92,41 @@ static int revoke_ticket(struct shoal *s, const char *start) {
         cli_error("invite: more than one ticket id starts with %s; give more digits", start);
         return CLI_FAILED;
     }
-    TRY(cli_finish(shoal_ticket_revoke(s, id)));
+
+    TRY(cli_finish(shoal_ticket_revoke(shoal, id)));
     printf("ticket %s is revoked\n", id);
     return CLI_DONE;
 }
 
-static int create_ticket(struct shoal *s, const struct invite *i) {
+static int create_ticket(struct shoal *shoal, const struct invite *invite) {
     const char *ticket;
-    struct shoal_op *op = shoal_invite(s, &i->rights.options);
+    struct shoal_op *op = shoal_invite(shoal, &invite->rights.options);
     int rc = shoal_invite_result(op, &ticket);
     if (rc != 0) {
         int exit_code = cli_report(op, rc);
         return rc == SHOAL_ERR_INVALID ? CLI_USAGE : exit_code;
     }
-    rights_note_default_bucket(&i->rights);
+    rights_note_default_bucket(&invite->rights);
     puts(ticket);
     return CLI_DONE;
 }
 
-static int invite_read(struct cli_args *args, struct invite *i) {
-    if (cli_parse(args, i) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
+static int invite_read(struct cli_args *args, struct invite *invite) {
+    if (cli_parse(args, invite) == CLI_STOP) {
         return CLI_STOP;
     }
+    if (cli_expect_operands(args, 0, 0) == CLI_STOP) {
+        return CLI_STOP;
+    }
+
     const bool creates = cli_given_except(args, "list revoke json");
-    if (i->list + (i->revoke != NULL) + creates > 1 || (i->json && !i->list)) {
+    const bool manages = invite->list || invite->revoke;
+    const bool has_two_actions = (creates && manages) || (invite->list && invite->revoke);
+    if (has_two_actions || (invite->json && !invite->list)) {
         return cli_refuse(
             args, "--list, --revoke and the options for a new ticket exclude each other, and --json needs --list");
     }
-    if (cli_given(args, "name allow prefix write-prefix valid-for") && !i->rights.options.client) {
+    if (cli_given(args, "name allow prefix write-prefix valid-for") && !invite->rights.options.client) {
         return cli_refuse(
             args,
             "--name, --allow, --prefix, --write-prefix and --valid-for need --client, because a node has all rights");
@@ -126,21 +135,22 @@ static int invite_read(struct cli_args *args, struct invite *i) {
 }
 
 static int invite_run(struct cli_args *args) {
-    struct invite i = {.rights.options.size = sizeof(i.rights.options)};
-    struct shoal *s;
-    if (invite_read(args, &i) == CLI_STOP) {
+    struct invite invite = {.rights.options.size = sizeof(invite.rights.options)};
+    struct shoal *shoal;
+    if (invite_read(args, &invite) == CLI_STOP) {
         return args->exit;
     }
-    TRY(cli_connect(args, NULL, -1, &s));
+
+    TRY(cli_connect(args, NULL, -1, &shoal));
     int exit_code;
-    if (i.list) {
-        exit_code = list_tickets(s, i.json);
-    } else if (i.revoke) {
-        exit_code = revoke_ticket(s, i.revoke);
+    if (invite.list) {
+        exit_code = list_tickets(shoal, invite.json);
+    } else if (invite.revoke) {
+        exit_code = revoke_ticket(shoal, invite.revoke);
     } else {
-        exit_code = create_ticket(s, &i);
+        exit_code = create_ticket(shoal, &invite);
     }
-    shoal_close(s);
+    shoal_close(shoal);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }

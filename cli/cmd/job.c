@@ -78,7 +78,9 @@ static void explain_wait(struct job_command *j, bool gives_up) {
         return;
     }
     const bool is_service = job->spec->kind == SHOAL_SERVICE;
-    if (!j->explained && ((job->pending > 0 && (job->running == 0 || is_service)) || (is_service && job->obstacle))) {
+    const bool lacks_agents = job->pending > 0 && (job->running == 0 || is_service);
+    const bool is_blocked = lacks_agents || (is_service && job->obstacle);
+    if (!j->explained && is_blocked) {
         j->explained = job_print_obstacles(j->view, j->name);
     }
     const struct job_history history = job_history(j->view, job);
@@ -90,7 +92,8 @@ static void explain_wait(struct job_command *j, bool gives_up) {
 /* `goal` completes the message "job NAME has not ...". */
 static int await(struct job_command *j, bool (*reached)(struct job_command *j), const char *goal) {
     for (int rc = 0; rc >= 0; rc = shoal_pool_next(j->view, &j->revision)) {
-        const uint64_t now_ms = shoal_now_ms(), left_ms = j->deadline_ms > now_ms ? j->deadline_ms - now_ms : 0;
+        const uint64_t now_ms = shoal_now_ms();
+        const uint64_t left_ms = j->deadline_ms > now_ms ? j->deadline_ms - now_ms : 0;
         if (rc == 0) {
             TRY(find_job(j));
             if (reached(j)) {
@@ -138,14 +141,19 @@ static int job_key(struct job_command *j) {
     struct shoal_job_key key;
     char path[PATH_MAX], host[HOST_NAME_MAX + 1] = "", comment[256];
     bool created;
-    if (!submit_key_create(j->args.key_path, path, &created) || !submit_key_load(path, &secret)) {
+    if (!submit_key_create(j->args.key_path, path, &created)) {
         return CLI_FAILED;
     }
+    if (!submit_key_load(path, &secret)) {
+        return CLI_FAILED;
+    }
+
     const int rc = shoal_job_key_of(&secret, &key);
     explicit_bzero(&secret, sizeof(secret));
     if (rc != 0) {
         return cli_report_last(rc);
     }
+
     const struct passwd *user = getpwuid(getuid());
     (void)gethostname(host, sizeof(host) - 1);
     (void)snprintf(comment, sizeof(comment), "%.100s@%s", user ? user->pw_name : "", host);
@@ -156,6 +164,7 @@ static int job_key(struct job_command *j) {
                   json_bool("created", created), json_text("file", path));
         return cli_finish_output();
     }
+
     if (created) {
         cli_error("created the secret key %s; add its public line to the --trust file of each agent", path);
     }
@@ -213,8 +222,11 @@ static bool has_finished(struct job_command *j) {
 }
 
 static bool is_ready(struct job_command *j) {
-    return has_finished(j) || (j->job->ready >= j->job->spec->count && j->job->running <= j->job->spec->count &&
-                               j->job->outdated == 0 && j->job->pending == 0);
+    if (has_finished(j)) {
+        return true;
+    }
+    const bool has_its_count = j->job->ready >= j->job->spec->count && j->job->running <= j->job->spec->count;
+    return has_its_count && j->job->outdated == 0 && j->job->pending == 0;
 }
 
 /* After a rollback it waits for the old version, if an agent can start that. */
@@ -246,6 +258,7 @@ static int job_wait(struct job_command *j) {
             j->awaited = task->task + 1;
         }
     }
+
     int exit_code;
     if (kind == SHOAL_SERVICE) {
         exit_code = await(j, has_settled, "become ready");
@@ -254,7 +267,8 @@ static int job_wait(struct job_command *j) {
     } else {
         exit_code = await(j, has_finished, "finished");
     }
-    if ((exit_code == CLI_DONE || exit_code == JOB_EXIT_TIMEOUT) && find_job(j) == CLI_DONE && j->job->update_failure) {
+    const bool has_view = exit_code == CLI_DONE || exit_code == JOB_EXIT_TIMEOUT;
+    if (has_view && find_job(j) == CLI_DONE && j->job->update_failure) {
         cli_error("job %s: the update has failed%s: %s; see 'shoal job logs %s'", j->name,
                   j->job->rolled_back ? ", and was rolled back" : "", j->job->update_failure, j->name);
         return print_result(j, CLI_FAILED);
@@ -262,10 +276,13 @@ static int job_wait(struct job_command *j) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+
     int state = j->job->state;
     if (has_finished(j)) {
         exit_code = job_exit_code(j->job);
     }
+
+    /* A periodic run, or the only task of a batch, gives its own result. */
     if (kind == SHOAL_PERIODIC) {
         task = find_task(j, j->task);
     } else if (kind == SHOAL_BATCH && j->job->tasks == 1) {
@@ -292,7 +309,10 @@ typedef struct shoal_op *job_request(struct shoal *s, const char *pool, const ch
 static int send_request(struct job_command *j, job_request *request) {
     struct shoal_job_secret secret;
     const char *path = j->args.key_path;
-    const bool has_key = (path || submit_key_has_default()) && submit_key_load(path, &secret);
+    bool has_key = false;
+    if (path || submit_key_has_default()) {
+        has_key = submit_key_load(path, &secret);
+    }
     if (path && !has_key) {
         return CLI_FAILED;
     }
@@ -315,7 +335,9 @@ static bool has_restarted(struct job_command *j) {
     const struct shoal_task_info *task;
     bool are_new = true;
     for (size_t i = 0; shoal_pool_task(j->view, j->name, i, &task) == 0; i++) {
-        are_new &= task->token > j->awaited || task->task >= j->job->spec->count;
+        if (task->token <= j->awaited && task->task < j->job->spec->count) {
+            are_new = false;
+        }
     }
     return has_finished(j) || (are_new && is_ready(j));
 }
@@ -340,8 +362,10 @@ static int job_stop(struct job_command *j) {
 static bool has_moved(struct job_command *j) {
     const bool is_service = j->job->spec->kind == SHOAL_SERVICE;
     const struct shoal_task_info *task = find_task(j, j->task);
-    return !task || job_state_is_final(task->state) ||
-           (task->token > j->awaited && task->state == SHOAL_STATE_RUNNING && (task->ready || !is_service));
+    if (!task || job_state_is_final(task->state)) {
+        return true;
+    }
+    return task->token > j->awaited && task->state == SHOAL_STATE_RUNNING && (task->ready || !is_service);
 }
 
 /* Without --task, the job must have one running task. */
@@ -356,9 +380,10 @@ static int choose_task(struct job_command *j) {
             count++;
         }
     }
+
     if (count > 1) {
-        return cli_refuse(j->args.cli, "job %s has %zu running tasks; choose one with --task", j->name, count),
-               CLI_USAGE;
+        (void)cli_refuse(j->args.cli, "job %s has %zu running tasks; choose one with --task", j->name, count);
+        return CLI_USAGE;
     }
     if (count == 0) {
         cli_error("job %s has no %srunning task; see 'shoal job show %s'", j->name,
@@ -384,10 +409,11 @@ static int job_move(struct job_command *j) {
                   task->agent, task->message);
         return CLI_FAILED;
     }
+
     if (j->args.json) {
-        struct json_writer w = json_begin_object(stdout);
-        job_print_task_members(&w, task);
-        json_end(&w);
+        struct json_writer writer = json_begin_object(stdout);
+        job_print_task_members(&writer, task);
+        json_end(&writer);
     } else {
         printf("task %" PRIu64 " of %s has moved to ", j->task, j->name);
         format_name(stdout, task->agent, strlen(task->agent));
@@ -415,6 +441,7 @@ static int check_kind(struct job_command *j, char zone_rules[TIME_ZONE_RULES_MAX
     if (cli_check_options(j->args.cli, where, cli_given(j->args.cli, refused), 0) == CLI_STOP) {
         return CLI_STOP;
     }
+
     if (spec->zone && !time_zone_rules(spec->zone, time(NULL), zone_rules)) {
         return cli_refuse(j->args.cli, "job: unknown time zone '%s'; use a name from tzdata, such as Europe/Berlin",
                           spec->zone);
@@ -439,6 +466,7 @@ static int report_added(struct job_command *j, const struct shoal_submission *su
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+
     const uint64_t next_ms = j->job->obstacle ? 0 : job_next_ms(j->job);
     format_time(next_ms, next);
     if (!j->args.json) {
@@ -459,55 +487,62 @@ static int report_added(struct job_command *j, const struct shoal_submission *su
 }
 
 /* By default, the healthy times of all instances take at most half of the time of --wait. */
-static uint64_t healthy_time_ms(const struct submit_args *a) {
-    if (a->parsed.healthy_ms != 0) {
-        return a->parsed.healthy_ms;
+static uint64_t healthy_time_ms(const struct submit_args *args) {
+    if (args->parsed.healthy_ms != 0) {
+        return args->parsed.healthy_ms;
     }
-    const uint64_t share_ms = 1 + a->wait_ms / 2 / MAX(a->spec.count, 1);
+    const uint64_t share_ms = 1 + args->wait_ms / 2 / MAX(args->spec.count, 1);
     return MIN(share_ms, HEALTHY_DEFAULT_MS);
 }
 
 static int submit(struct job_command *j, const struct shoal_job_secret *secret, struct shoal_job_pin *pins) {
-    struct submit_args *a = &j->args;
+    struct submit_args *args = &j->args;
     const struct shoal_submission *submission;
     struct kept_inputs kept;
-    kept_inputs_init(&kept, j->view, j->name, pins, a->inputs.count);
-    a->spec.pins = pins;
-    a->spec.healthy_ms = a->spec.kind == SHOAL_SERVICE ? healthy_time_ms(a) : 0;
-    struct shoal_op *op = shoal_job_submit(j->shoal, a->pool, &a->spec, secret);
+    kept_inputs_init(&kept, j->view, j->name, pins, args->inputs.count);
+    args->spec.pins = pins;
+    args->spec.healthy_ms = args->spec.kind == SHOAL_SERVICE ? healthy_time_ms(args) : 0;
+    struct shoal_op *op = shoal_job_submit(j->shoal, args->pool, &args->spec, secret);
     const int rc = shoal_job_submission(op, &submission);
     if (rc != 0) {
         const int exit_code = cli_report(op, rc);
         return rc == SHOAL_ERR_INVALID ? CLI_USAGE : exit_code;
     }
-    kept_inputs_store(&kept, j->shoal, &a->spec, submission);
+    kept_inputs_store(&kept, j->shoal, &args->spec, submission);
     return report_added(j, submission);
 }
 
 static int job_add(struct job_command *j) {
-    struct submit_args *a = &j->args;
+    struct submit_args *args = &j->args;
     char zone_rules[TIME_ZONE_RULES_MAX];
     struct shoal_job_secret secret;
     struct shoal_job_pin *pins = NULL;
-    a->spec.name = j->name;
-    if (check_kind(j, zone_rules) == CLI_STOP || submit_args_finish(a, 2) == CLI_STOP ||
-        submit_files_check(a, NULL) == CLI_STOP) {
-        return a->cli->exit;
+    args->spec.name = j->name;
+    if (check_kind(j, zone_rules) == CLI_STOP) {
+        return args->cli->exit;
     }
+    if (submit_args_finish(args, 2) == CLI_STOP) {
+        return args->cli->exit;
+    }
+    if (submit_files_check(args, NULL) == CLI_STOP) {
+        return args->cli->exit;
+    }
+
     int exit_code = CLI_FAILED;
-    if (!submit_key_load(a->key_path, &secret)) {
+    if (!submit_key_load(args->key_path, &secret)) {
         goto done;
     }
-    exit_code = cli_connect_lasting(a->cli, &j->shoal);
+    exit_code = cli_connect_lasting(args->cli, &j->shoal);
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    exit_code = submit_files_pin(a, NULL, j->shoal, &pins);
+    exit_code = submit_files_pin(args, NULL, j->shoal, &pins);
     if (exit_code != CLI_DONE) {
         goto done;
     }
+
     /* Only the inputs need the present job. The submission reports an invalid pool. */
-    j->view = shoal_pool_watch(j->shoal, a->pool);
+    j->view = shoal_pool_watch(j->shoal, args->pool);
     (void)shoal_pool_next(j->view, NULL);
     exit_code = submit(j, &secret, pins);
 done:
@@ -524,6 +559,7 @@ static int job_apply(struct job_command *j) {
     if (!job_file_read(j->name, &words)) {
         goto done;
     }
+
     cli->argc = (int)words.count;
     cli->argv = words.items;
     cli->rows.count = 0;
@@ -571,6 +607,7 @@ static const struct job_verb *read_arguments(struct job_command *j) {
     if (cli_parse(cli, j) == CLI_STOP) {
         return NULL;
     }
+
     for (size_t i = 0; cli->operand_count > 0 && i < sizeof(VERBS) / sizeof(VERBS[0]); i++) {
         if (strcmp(cli->operands[0], VERBS[i].name) == 0) {
             verb = &VERBS[i];
@@ -581,6 +618,7 @@ static const struct job_verb *read_arguments(struct job_command *j) {
                               "stop, move or rm");
         return NULL;
     }
+
     const int command_words = verb->run == job_add ? MAX(cli->after_dashes, 0) : 0;
     if (verb->has_name && cli->operand_count - command_words < 2) {
         (void)cli_refuse(cli, "job %s: the name of the %s is missing", verb->name,
@@ -595,9 +633,15 @@ static const struct job_verb *read_arguments(struct job_command *j) {
     } else {
         refused = cli_given(cli, "all metrics follow task to");
     }
-    const int operands_max = verb->run == job_add ? cli->argc : 1 + verb->has_name;
-    if (cli_expect_operands(cli, 1, operands_max) == CLI_STOP ||
-        cli_check_options(cli, where, refused, 0) == CLI_STOP) {
+
+    int operands_max = verb->has_name ? 2 : 1;
+    if (verb->run == job_add) {
+        operands_max = cli->argc;
+    }
+    if (cli_expect_operands(cli, 1, operands_max) == CLI_STOP) {
+        return NULL;
+    }
+    if (cli_check_options(cli, where, refused, 0) == CLI_STOP) {
         return NULL;
     }
     return verb;

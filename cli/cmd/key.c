@@ -17,7 +17,7 @@
 #define CREATOR_SIZE 128
 
 struct key_command {
-    struct shoal *s;
+    struct shoal *shoal;
     const char *verb, *name;
     const char *access_key;
     struct text secret_key;
@@ -30,15 +30,16 @@ struct key_command {
 /* ---- output ----------------------------------------------------------------------------------------------------- */
 
 static void print_rule(const char *label, const struct s3_key_rule *rule, unsigned rights) {
-    if (rights != 0) {
-        printf("%-16s", label);
-        s3_print_rights(stdout, rights);
-        fputs(" on ", stdout);
-        format_name(stdout, rule->bucket, strlen(rule->bucket));
-        fputs(rule->prefix[0] ? "/" : "", stdout);
-        format_name(stdout, rule->prefix, strlen(rule->prefix));
-        putchar('\n');
+    if (rights == 0) {
+        return;
     }
+    printf("%-16s", label);
+    s3_print_rights(stdout, rights);
+    fputs(" on ", stdout);
+    format_name(stdout, rule->bucket, strlen(rule->bucket));
+    fputs(rule->prefix[0] ? "/" : "", stdout);
+    format_name(stdout, rule->prefix, strlen(rule->prefix));
+    putchar('\n');
 }
 
 static void print_key(const struct key_command *c, const struct s3_key *key, const char *creator, bool with_secret) {
@@ -47,6 +48,7 @@ static void print_key(const struct key_command *c, const struct s3_key *key, con
         s3_key_print_json(JSON_TO(stdout), key, creator, with_secret);
         return;
     }
+
     format_time(key->created_ms, created);
     printf("name            %s\naccess key      %s\n", key->name, key->access_key);
     if (with_secret) {
@@ -58,6 +60,7 @@ static void print_key(const struct key_command *c, const struct s3_key *key, con
         format_name(stdout, creator, strlen(creator));
         putchar('\n');
     }
+
     for (size_t i = 0; i < key->rule_count; i++) {
         print_rule("allow", &key->rules[i], key->rules[i].allowed);
         print_rule("deny", &key->rules[i], key->rules[i].denied);
@@ -84,7 +87,7 @@ static int load_creator(const struct key_command *c) {
     const struct shoal_key *row;
     char name[sizeof(S3_KEY_CREATOR_ROW) + S3_USER_MAX];
     (void)snprintf(name, sizeof(name), S3_KEY_CREATOR_ROW "%s", c->name);
-    struct shoal_op *op = shoal_kv_get(c->s, S3_CONFIG_SPACE, name, NULL);
+    struct shoal_op *op = shoal_kv_get(c->shoal, S3_CONFIG_SPACE, name, NULL);
     int rc = shoal_key_next(op, &row);
     if (rc == 0) {
         (void)s3_key_note_creator(c->creators, row);
@@ -98,7 +101,7 @@ static int load(const struct key_command *c, struct s3_key *out, uint64_t *ret_r
     const struct shoal_key *row;
     char name[sizeof(S3_KEY_ROW) + S3_USER_MAX];
     (void)snprintf(name, sizeof(name), S3_KEY_ROW "%s", c->name);
-    struct shoal_op *op = shoal_kv_get(c->s, S3_CONFIG_SPACE, name, NULL);
+    struct shoal_op *op = shoal_kv_get(c->shoal, S3_CONFIG_SPACE, name, NULL);
     int rc = shoal_key_next(op, &row);
     int exit_code;
     if (rc == 0) {
@@ -108,6 +111,7 @@ static int load(const struct key_command *c, struct s3_key *out, uint64_t *ret_r
     } else {
         exit_code = cli_report(op, rc);
     }
+
     *ret_revision = rc == 0 ? row->revision : 0;
     shoal_op_free(op);
     if (exit_code != CLI_DONE) {
@@ -127,11 +131,12 @@ static int store(const struct key_command *c, struct s3_key *key, const struct s
         free(json);
         return CLI_FAILED;
     }
+
     struct shoal_op *op;
     if (revision == 0) {
-        op = s3_key_create(c->s, key, json, change, creator);
+        op = s3_key_create(c->shoal, key, json, change, creator);
     } else {
-        op = s3_key_update(c->s, key, json, change, revision);
+        op = s3_key_update(c->shoal, key, json, change, revision);
     }
     int rc = shoal_finish(op);
     free(json);
@@ -146,9 +151,10 @@ static int name_creator(const struct key_command *c, char out[CREATOR_SIZE]) {
     const struct shoal_client *client = NULL;
     struct shoal_op *op = NULL;
     int exit_code = CLI_DONE;
-    if (shoal_is_remote(c->s)) {
-        op = shoal_whoami(c->s);
-        exit_code = cli_report(op, shoal_whoami_result(op, &client));
+    if (shoal_is_remote(c->shoal)) {
+        op = shoal_whoami(c->shoal);
+        const int rc = shoal_whoami_result(op, &client);
+        exit_code = cli_report(op, rc);
     }
     if (client) {
         (void)snprintf(out, CREATOR_SIZE, "client %s", client->name);
@@ -169,6 +175,7 @@ static int new_key(const struct key_command *c) {
         cli_error("key new: cannot get random bytes: %s", strerror(errno));
         return CLI_FAILED;
     }
+
     int exit_code = name_creator(c, creator);
     if (exit_code == CLI_DONE) {
         exit_code = store(c, &key, &change, 0, creator);
@@ -179,6 +186,7 @@ static int new_key(const struct key_command *c) {
     if (exit_code != CLI_DONE) {
         goto done;
     }
+
     if (c->json) {
         JSON_LINE(stdout, json_text("access_key", key.access_key), json_text("secret_key", key.secret_key));
     } else {
@@ -200,7 +208,7 @@ static int list_keys(const struct key_command *c) {
     const char *heading =
         "name                      access key            created               create buckets  rules\n";
     const struct shoal_key *row;
-    struct shoal_op *op = shoal_kv_list(c->s, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL);
+    struct shoal_op *op = shoal_kv_list(c->shoal, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL);
     const bool json = c->json;
     struct json_writer list = json_begin_array(stdout, NULL);
     int exit_code = CLI_DONE;
@@ -211,6 +219,7 @@ static int list_keys(const struct key_command *c) {
     if (rc >= 0 && !json) {
         fputs(heading, stdout);
     }
+
     for (; rc == 0; rc = shoal_key_next(op, &row)) {
         struct s3_key key;
         if (s3_key_note_creator(c->creators, row)) {
@@ -225,6 +234,7 @@ static int list_keys(const struct key_command *c) {
         }
         s3_key_release(&key);
     }
+
     if (json && rc >= 0) {
         json_end(&list);
     }
@@ -259,7 +269,8 @@ static int import_key(const struct key_command *c) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    int rc = s3_key_import(c->s, &import, &result);
+
+    int rc = s3_key_import(c->shoal, &import, &result);
     if (rc != 0) {
         cli_error("key import: %s", result.why);
         return cli_exit_of(rc);
@@ -320,7 +331,7 @@ static int change_rights(const struct key_command *c) {
 }
 
 static int remove_key(const struct key_command *c) {
-    struct shoal_op *op = s3_key_remove(c->s, c->name);
+    struct shoal_op *op = s3_key_remove(c->shoal, c->name);
     int rc = shoal_wait(op);
     bool missing = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION;
     int exit_code = CLI_DONE;
@@ -380,6 +391,7 @@ static int read_secret_key(struct cli_args *args, struct key_command *c) {
     if (error != 0) {
         return cli_refuse(args, "key import: cannot read the secret key from standard input: %s", text_strerror(error));
     }
+
     text_trim_lines(&c->secret_key);
     const char *problem = s3_key_import_problem(c->access_key, c->secret_key.bytes);
     if (problem) {
@@ -397,14 +409,21 @@ static int read_operands(struct cli_args *args, const struct key_verb *verb, str
     if (verb->run == import_key && args->operand_count != 2) { /* an extra operand may be the secret: do not print it */
         return cli_refuse(args, "key import: expected only the access key; the secret key comes from standard input");
     }
-    if (cli_expect_operands(args, verb->operands_min, verb->operands_max) == CLI_STOP ||
-        cli_check_options(args, where, cli_given_except(args, verb->options), 0) == CLI_STOP) {
+    if (cli_expect_operands(args, verb->operands_min, verb->operands_max) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (cli_check_options(args, where, cli_given_except(args, verb->options), 0) == CLI_STOP) {
         return CLI_STOP;
     }
     if (args->operand_count == 1) {
         return CLI_END;
     }
-    *(verb->run == import_key ? &c->access_key : &c->name) = args->operands[1];
+
+    if (verb->run == import_key) {
+        c->access_key = args->operands[1];
+    } else {
+        c->name = args->operands[1];
+    }
     if (c->name && (!s3_user_is_valid(c->name) || strcmp(c->name, S3_SWARM_USER) == 0)) {
         return cli_refuse(args,
                           "key %s: '%s' is not a key name; use up to %d letters, digits and . _ @ -, other than '%s'",
@@ -416,7 +435,9 @@ static int read_operands(struct cli_args *args, const struct key_verb *verb, str
     if (args->operand_count == 3) {
         return read_target(args, args->operands[2], c);
     }
-    if (verb->run == change_rights && (!c->create_buckets || c->read || c->write || c->owner)) {
+
+    const bool needs_target = !c->create_buckets || c->read || c->write || c->owner;
+    if (verb->run == change_rights && needs_target) {
         return cli_refuse(args, "key %s: expected BUCKET, BUCKET/PREFIX or '*' after the key's name", c->verb);
     }
     return CLI_END;
@@ -437,19 +458,21 @@ static int key_run(struct cli_args *args) {
     if (!verb) {
         return cli_refuse(args, "key: expected new, import, ls, show, allow, deny or rm");
     }
+
     int exit_code;
     if (read_operands(args, verb, &c) == CLI_STOP) {
         exit_code = args->exit;
     } else {
-        exit_code = cli_connect(args, NULL, -1, &c.s);
+        exit_code = cli_connect(args, NULL, -1, &c.shoal);
     }
     c.creators = json_object();
     if (exit_code == CLI_DONE) {
         exit_code = verb->run(&c);
     }
+
     json_decref(c.creators);
     text_release(&c.secret_key);
-    shoal_close(c.s);
+    shoal_close(c.shoal);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }

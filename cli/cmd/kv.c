@@ -28,7 +28,10 @@ struct kv {
 /* On standard error, so that the output is the same with --stale and without. */
 static void print_age(const struct kv *kv, struct shoal_op *op) {
     uint64_t revision, age_ms;
-    if (!kv->stale || shoal_kv_revision(op, &revision, &age_ms) != 0) {
+    if (!kv->stale) {
+        return;
+    }
+    if (shoal_kv_revision(op, &revision, &age_ms) != 0) {
         return;
     }
     if (kv->json) {
@@ -66,6 +69,7 @@ static int kv_ls(struct kv *kv) {
     struct shoal_op *op = shoal_kv_list(kv->shoal, kv->space, kv->key, &options);
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc;
+
     while ((rc = shoal_key_next(op, &key)) == 0) {
         if (kv->json) {
             key_format_json(&list, key);
@@ -103,15 +107,16 @@ static int kv_put(struct kv *kv) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+
     struct shoal_op *op = shoal_kv_put(kv->shoal, kv->space, kv->key, value.bytes, value.size, &options);
     int rc = wait_for_result(op, &result);
     if (rc != 0) {
         return cli_report(op, rc);
     }
     if (kv->json) {
-        JSON_LINE(
-            stdout, json_big_uint("revision", result->revision),
-            json_if(kv->lease_ms || kv->lease, json_big_uint("lease", kv->lease_ms ? result->revision : kv->lease)));
+        const uint64_t lease = kv->lease_ms ? result->revision : kv->lease;
+        JSON_LINE(stdout, json_big_uint("revision", result->revision),
+                  json_if(kv->lease_ms || kv->lease, json_big_uint("lease", lease)));
     } else if (kv->lease_ms) {
         printf("%" PRIu64 "\n", result->revision);
     }
@@ -162,6 +167,7 @@ static void print_event(const struct shoal_watch_event *event) {
         key_format_json(JSON_TO(stdout), event->key);
         return;
     }
+
     if (event->kind == SHOAL_WATCH_CUT_OFF) {
         JSON_LINE(stdout, json_bool("cut_off", true), time_of("cut_off_since_ms", event->age_ms));
     } else {
@@ -176,10 +182,10 @@ static int kv_watch(struct kv *kv) {
     const struct shoal_read_options options = read_options(kv);
     const struct shoal_watch_event *event;
     struct shoal_op *op = shoal_watch(kv->shoal, kv->space, kv->key, &options);
-    struct interrupt in;
+    struct interrupt interrupt;
     int rc = 0;
-    interrupt_open(&in);
-    (void)shoal_set_interrupt(kv->shoal, in.fd);
+    interrupt_open(&interrupt);
+    (void)shoal_set_interrupt(kv->shoal, interrupt.fd);
     while (!ferror(stdout)) {
         rc = shoal_watch_next(op, &event);
         if (rc != 0) {
@@ -187,8 +193,9 @@ static int kv_watch(struct kv *kv) {
         }
         print_event(event);
     }
+
     (void)shoal_set_interrupt(kv->shoal, -1);
-    interrupt_close(&in);
+    interrupt_close(&interrupt);
     return cli_report(op, rc);
 }
 
@@ -216,27 +223,29 @@ static const struct kv_verb *verb_of(const char *name) {
 }
 
 /* Takes the number of an existing lease, or the TTL of a new one. */
-static int read_lease(const struct cli_value *v) {
-    struct kv *kv = v->state;
+static int read_lease(const struct cli_value *value) {
+    struct kv *kv = value->state;
     kv->lease = kv->lease_ms = 0;
-    if (parse_count(v->text, 1, INT64_MAX, &kv->lease) != 0 && !space_args_parse_ttl(v->text, &kv->lease_ms)) {
-        return cli_refuse(v->args, "kv: --lease %s: expected a time from 2s to 24h, or a lease number", v->text);
+    if (parse_count(value->text, 1, INT64_MAX, &kv->lease) != 0 && !space_args_parse_ttl(value->text, &kv->lease_ms)) {
+        return cli_refuse(value->args, "kv: --lease %s: expected a time from 2s to 24h, or a lease number",
+                          value->text);
     }
     return CLI_END;
 }
 
-static int read_key(const struct cli_value *v) {
-    if (space_args_check_key(v->args, v->text) == CLI_STOP) {
+static int read_key(const struct cli_value *value) {
+    if (space_args_check_key(value->args, value->text) == CLI_STOP) {
         return CLI_STOP;
     }
-    return cli_read_text(v);
+    return cli_read_text(value);
 }
 
 /* NULL: the command is over. */
-static const struct kv_verb *check(struct kv *kv) {
+static const struct kv_verb *check_arguments(struct kv *kv) {
     if (cli_expect_operands(kv->args, 1, 4) == CLI_STOP) {
         return NULL;
     }
+
     const struct kv_verb *verb = verb_of(kv->args->operands[0]);
     if (!verb) {
         (void)cli_refuse(kv->args, "kv: unknown subcommand '%s': expected get, put, rm, ls, watch or renew",
@@ -258,10 +267,13 @@ static const struct kv_verb *check(struct kv *kv) {
                           cli_given(kv->args, verb->ignored)) == CLI_STOP) {
         return NULL;
     }
-    if (kv->before && (kv->prefix || (verb->run != kv_ls && verb->run != kv_watch))) {
+
+    const bool takes_range = verb->run == kv_ls || verb->run == kv_watch;
+    if (kv->before && (kv->prefix || !takes_range)) {
         (void)cli_refuse(kv->args, "kv: --before applies only to 'ls' and 'watch', and not with --prefix");
         return NULL;
     }
+
     kv->space = kv->args->operands[1];
     kv->key = kv->args->operand_count > 2 ? kv->args->operands[2] : "";
     bool needs_key = kv->key[0] != '\0' || verb->least == 3;
@@ -279,7 +291,7 @@ static int kv_run(struct cli_args *args) {
     if (cli_parse(args, &kv) == CLI_STOP) {
         return args->exit;
     }
-    const struct kv_verb *verb = check(&kv);
+    const struct kv_verb *verb = check_arguments(&kv);
     if (!verb) {
         return args->exit;
     }

@@ -11,8 +11,13 @@ static bool has_verb(const struct lock_command *c, const char *verb) {
 }
 
 static int acquire(struct lock_command *c) {
-    if (lock_command_take_name(c, 2, 2, 1) == CLI_STOP || lock_command_check_options(c, true) == CLI_STOP ||
-        cli_check_options(c->args, "with 'acquire'", 0, cli_given(c->args, "grace background")) == CLI_STOP) {
+    if (lock_command_take_name(c, 2, 2, 1) == CLI_STOP) {
+        return c->args->exit;
+    }
+    if (lock_command_check_options(c, true) == CLI_STOP) {
+        return c->args->exit;
+    }
+    if (cli_check_options(c->args, "with 'acquire'", 0, cli_given(c->args, "grace background")) == CLI_STOP) {
         return c->args->exit;
     }
     return lock_script_acquire(c);
@@ -34,9 +39,12 @@ static int renew_or_release(struct lock_command *c) {
 }
 
 static int run_or_list(struct lock_command *c) {
-    const bool all = has_verb(c, "ls"), runs = c->args->operand_count > 1;
-    if (lock_command_take_name(c, 1, all ? 1 : c->args->argc, 0) == CLI_STOP ||
-        lock_command_check_options(c, runs) == CLI_STOP) {
+    const bool all = has_verb(c, "ls");
+    const bool runs = c->args->operand_count > 1;
+    if (lock_command_take_name(c, 1, all ? 1 : c->args->argc, 0) == CLI_STOP) {
+        return c->args->exit;
+    }
+    if (lock_command_check_options(c, runs) == CLI_STOP) {
         return c->args->exit;
     }
     if (runs) {
@@ -45,14 +53,14 @@ static int run_or_list(struct lock_command *c) {
     return lock_command_list(c, SHOAL_KIND_LOCK, all ? NULL : c->name);
 }
 
-static int read_guard(const struct cli_value *v) {
-    struct lock_command *c = v->state;
+static int read_guard(const struct cli_value *value) {
+    struct lock_command *c = value->state;
     const char *checked;
     if (c->options.guard_count == SHOAL_GUARDS_MAX) {
-        return cli_refuse(v->args, "lock: --guard can be given at most %d times", SHOAL_GUARDS_MAX);
+        return cli_refuse(value->args, "lock: --guard can be given at most %d times", SHOAL_GUARDS_MAX);
     }
-    c->guards[c->options.guard_count++] = v->text;
-    return names_check(v->args, v->text, &checked);
+    c->guards[c->options.guard_count++] = value->text;
+    return names_check(value->args, value->text, &checked);
 }
 
 static int lock_run(struct cli_args *args) {

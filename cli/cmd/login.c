@@ -26,10 +26,12 @@ static int report_failure(int status) {
 /* Without an operand, the ticket comes from standard input, where other users cannot see it. */
 static int read_ticket(struct cli_args *args, char out[TICKET_TEXT_MAX]) {
     struct ticket ticket;
-    char *text = args->operand_count > 0 && strcmp(args->operands[0], "-") != 0 ? args->operands[0] : NULL;
+    const bool has_operand = args->operand_count > 0 && strcmp(args->operands[0], "-") != 0;
+    char *text = has_operand ? args->operands[0] : NULL;
     if (!text && isatty(STDIN_FILENO)) {
         fputs("Paste the ticket from 'shoal invite --client': ", stderr);
     }
+
     enum pasted_ticket_result result;
     if (text) {
         result = pasted_ticket_parse(text, &ticket);
@@ -48,9 +50,9 @@ static int read_ticket(struct cli_args *args, char out[TICKET_TEXT_MAX]) {
     return cli_refuse(args, "login: %s", pasted_ticket_problem(result));
 }
 
-static int print_credentials(struct shoal *s) {
+static int print_credentials(struct shoal *shoal) {
     char text[SHOAL_CREDENTIALS_SIZE];
-    int rc = shoal_export_credentials(s, text, sizeof(text));
+    int rc = shoal_export_credentials(shoal, text, sizeof(text));
     if (rc == 0) {
         puts(text);
     }
@@ -61,35 +63,36 @@ static int print_credentials(struct shoal *s) {
     return CLI_DONE;
 }
 
-static int print_identity(struct shoal *s, const struct login_request *r) {
-    const struct shoal_client *c;
-    struct shoal_op *op = shoal_whoami(s);
-    int rc = shoal_whoami_result(op, &c);
+static int print_identity(struct shoal *shoal, const struct login_request *request) {
+    const struct shoal_client *client;
+    struct shoal_op *op = shoal_whoami(shoal);
+    int rc = shoal_whoami_result(op, &client);
     if (rc != 0) {
         return cli_report(op, rc);
     }
-    if (r->json) {
-        client_print_json(JSON_TO(stdout), c);
-    } else if (r->shows_status) {
-        const char *login = shoal_login_name(s);
+
+    if (request->json) {
+        client_print_json(JSON_TO(stdout), client);
+    } else if (request->shows_status) {
+        const char *login = shoal_login_name(shoal);
         printf("login:       %s\n", login ? login : "from the environment");
-        client_print_fields(c);
+        client_print_fields(client);
     } else {
-        printf("logged in as client %s with %s access to ", c->name, client_access_name(c));
-        client_print_prefixes(c);
-        printf("; select this swarm with -s %s\n", shoal_login_name(s));
+        printf("logged in as client %s with %s access to ", client->name, client_access_name(client));
+        client_print_prefixes(client);
+        printf("; select this swarm with -s %s\n", shoal_login_name(shoal));
     }
     return CLI_DONE;
 }
 
-static int log_in(struct cli_args *args, const struct login_request *r, struct shoal **ret_handle) {
+static int log_in(struct cli_args *args, const struct login_request *request, struct shoal **ret_handle) {
     char ticket[TICKET_TEXT_MAX];
     if (read_ticket(args, ticket) == CLI_STOP) {
         return args->exit;
     }
     int rc = shoal_login(ticket,
-                         SHOAL_OPTIONS(shoal_login_options, .name = r->name, .client_name = r->name,
-                                       .no_store = r->prints, .peer = r->peer),
+                         SHOAL_OPTIONS(shoal_login_options, .name = request->name, .client_name = request->name,
+                                       .no_store = request->prints, .peer = request->peer),
                          ret_handle);
     explicit_bzero(ticket, sizeof(ticket));
     if (rc != 0) {
@@ -126,40 +129,45 @@ static int open_login(struct cli_args *args, const char *peer, struct shoal **re
 }
 
 static int login_run(struct cli_args *args) {
-    struct login_request r = {0};
-    struct shoal *s = NULL;
+    struct login_request request = {0};
+    struct shoal *shoal = NULL;
     char names[NAMES_SIZE];
-    if (cli_parse(args, &r) == CLI_STOP) {
+    if (cli_parse(args, &request) == CLI_STOP) {
         return args->exit;
     }
-    r.shows_status = r.shows_status || (r.peer && args->swarm);
-    const bool has_login_arguments = r.name || r.prints || args->operand_count > 0;
+
+    if (request.peer && args->swarm) {
+        request.shows_status = true;
+    }
+
+    const bool has_login_arguments = request.name || request.prints || args->operand_count > 0;
     if (args->operand_count > 1) {
         (void)cli_refuse(args, "login: too many arguments; put the ticket in quotes if it spans several lines");
-    } else if ((r.shows_status && has_login_arguments) || (r.prints && r.json)) {
+    } else if ((request.shows_status && has_login_arguments) || (request.prints && request.json)) {
         (void)cli_refuse(args, "login: --status takes no ticket, --as or --print, and --print takes no --json");
-    } else if (!r.shows_status && args->swarm) {
+    } else if (!request.shows_status && args->swarm) {
         (void)cli_refuse(args, "login: -s selects an existing login; name a new one with --as");
-    } else if (r.shows_status) {
+    } else if (request.shows_status) {
         (void)select_login(args, names);
     }
     if (args->exit != CLI_DONE) {
         return args->exit;
     }
+
     int exit_code;
-    if (r.shows_status) {
-        exit_code = open_login(args, r.peer, &s);
+    if (request.shows_status) {
+        exit_code = open_login(args, request.peer, &shoal);
     } else {
-        exit_code = log_in(args, &r, &s);
+        exit_code = log_in(args, &request, &shoal);
     }
     if (exit_code == CLI_DONE) {
-        if (r.prints) {
-            exit_code = print_credentials(s);
+        if (request.prints) {
+            exit_code = print_credentials(shoal);
         } else {
-            exit_code = print_identity(s, &r);
+            exit_code = print_identity(shoal, &request);
         }
     }
-    shoal_close(s);
+    shoal_close(shoal);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -200,15 +208,15 @@ const struct cli_command command_login = {
 };
 
 static int log_out(struct cli_args *args) {
-    struct shoal *s;
-    TRY(open_login(args, NULL, &s));
-    int rc = shoal_logout(s);
+    struct shoal *shoal;
+    TRY(open_login(args, NULL, &shoal));
+    int rc = shoal_logout(shoal);
     if (rc != 0) {
         cli_error("logout: %s; --forget removes the login without revoking its key", shoal_error());
     } else {
         puts("logged out; the key is revoked");
     }
-    shoal_close(s);
+    shoal_close(shoal);
     return cli_exit_of(rc);
 }
 
@@ -227,7 +235,10 @@ static int forget_login(struct cli_args *args) {
 
 static int logout_run(struct cli_args *args) {
     char names[NAMES_SIZE];
-    if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 0, args->swarm ? 0 : 1) == CLI_STOP) {
+    if (cli_parse(args, NULL) == CLI_STOP) {
+        return args->exit;
+    }
+    if (cli_expect_operands(args, 0, args->swarm ? 0 : 1) == CLI_STOP) {
         return args->exit;
     }
     if (args->operand_count > 0) {
@@ -236,6 +247,7 @@ static int logout_run(struct cli_args *args) {
     if (select_login(args, names) == CLI_STOP) {
         return args->exit;
     }
+
     int exit_code;
     if (cli_given(args, "forget")) {
         exit_code = forget_login(args);

@@ -16,6 +16,7 @@
 #include "node/base/codec.h"
 
 #define BLOCKS_KEY "(blocks)" /* all chunks of a bucket with the layout fs are listed under this name */
+#define ROWS_MIN 64
 
 struct lost_entry {
     struct shoal_lost lost;
@@ -32,7 +33,7 @@ struct lost_rows {
 
 static bool rows_add(struct lost_rows *rows, const struct shoal_lost *lost) {
     if (rows->count == rows->capacity) {
-        const size_t capacity = 2 * rows->capacity + 64;
+        const size_t capacity = 2 * rows->capacity + ROWS_MIN;
         struct lost_entry *items = reallocarray(rows->items, capacity, sizeof(*items));
         if (!items) {
             return false;
@@ -40,7 +41,9 @@ static bool rows_add(struct lost_rows *rows, const struct shoal_lost *lost) {
         rows->items = items;
         rows->capacity = capacity;
     }
-    struct lost_entry entry = {.lost = *lost, .name = strdup(lost->name)};
+
+    struct lost_entry entry = {.lost = *lost};
+    entry.name = strdup(lost->name);
     if (!entry.name) {
         return false;
     }
@@ -57,8 +60,8 @@ static void rows_release(struct lost_rows *rows) {
 }
 
 /* Returns SHOAL_DONE if the member's listing is complete. */
-static int read_member(struct shoal *s, uint32_t node, struct lost_rows *rows) {
-    struct shoal_op *op = shoal_lost_list(s, node);
+static int read_member(struct shoal *shoal, uint32_t node, struct lost_rows *rows) {
+    struct shoal_op *op = shoal_lost_list(shoal, node);
     const struct shoal_lost *lost;
     int rc = shoal_lost_next(op, &lost);
     while (rc == 0 && rows_add(rows, lost)) {
@@ -75,20 +78,21 @@ static int read_member(struct shoal *s, uint32_t node, struct lost_rows *rows) {
     return rc;
 }
 
-static int read_swarm(struct shoal *s, struct lost_rows *rows) {
-    struct shoal_op *op = shoal_status_get(s, false);
+static int read_swarm(struct shoal *shoal, struct lost_rows *rows) {
+    struct shoal_op *op = shoal_status_get(shoal, false);
     const struct shoal_swarm *swarm;
     const int rc = shoal_status_result(op, &swarm);
     int exit_code = cli_report(op, rc);
     if (rc != 0) {
         goto done;
     }
+
     for (size_t i = 0; i < swarm->node_count; i++) {
         const struct shoal_node *node = swarm->nodes[i];
         if (node->state == SHOAL_NODE_GONE) {
             continue;
         }
-        const int listed = read_member(s, node->number, rows);
+        const int listed = read_member(shoal, node->number, rows);
         if (listed == SHOAL_ERR_DENIED) {
             exit_code = CLI_FAILED;
             goto done;
@@ -111,8 +115,8 @@ static int compare_versions(const struct shoal_lost *a, const struct shoal_lost 
 }
 
 static int compare_rows(const void *left, const void *right) {
-    const struct shoal_lost *a = &((const struct lost_entry *)left)->lost,
-                            *b = &((const struct lost_entry *)right)->lost;
+    const struct shoal_lost *a = &((const struct lost_entry *)left)->lost;
+    const struct shoal_lost *b = &((const struct lost_entry *)right)->lost;
     const int order = compare_versions(a, b);
     if (order != 0) {
         return order;
@@ -122,34 +126,36 @@ static int compare_rows(const void *left, const void *right) {
 
 /* ---- buckets with the layout fs ---------------------------------------------------------------------------------- */
 
-static void rename_entry(struct lost_entry *e, const char *name) {
-    free(e->name);
-    e->lost.name = e->name = strdup(name);
-    CHECK(e->name);
+static void rename_entry(struct lost_entry *entry, const char *name) {
+    free(entry->name);
+    entry->name = strdup(name);
+    CHECK(entry->name);
+    entry->lost.name = entry->name;
 }
 
 /* The version becomes the inode and its content counter, as in a backup, so that the chunks of a file share a line. */
-static void find_inode(struct fs_access *a, struct lost_entry *e) {
-    char id[HEX_SIZE(sizeof(e->lost.version.bytes))], name[SHOAL_NAME_MAX];
+static void find_inode(struct fs_access *tree, struct lost_entry *entry) {
+    char id[HEX_SIZE(sizeof(entry->lost.version.bytes))], name[SHOAL_NAME_MAX];
     struct fs_reply reply = {0};
-    hex_encode(e->lost.version.bytes, sizeof(e->lost.version.bytes), id);
-    const int error = access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_LOOKUP, .name = id}, &reply);
+    hex_encode(entry->lost.version.bytes, sizeof(entry->lost.version.bytes), id);
+    const int error = access_call(tree, (struct shoal_fs_call){.kind = SHOAL_FS_LOOKUP, .name = id}, &reply);
     const struct shoal_fs_stat *stat = &reply.r.stat;
     if (error == 0) {
-        (void)snprintf(name, sizeof(name), "%s/(inode %" PRIu64 ")", a->bucket, stat->inode);
-        rename_entry(e, name);
-        put_u64(e->lost.version.bytes, stat->inode);
-        put_u64(e->lost.version.bytes + sizeof(stat->inode), stat->content);
-        e->inode = stat->links > 0 ? stat->inode : 0;
-        e->state = stat->links > 0 ? "current" : "old";
+        (void)snprintf(name, sizeof(name), "%s/(inode %" PRIu64 ")", tree->bucket, stat->inode);
+        rename_entry(entry, name);
+        put_u64(entry->lost.version.bytes, stat->inode);
+        put_u64(entry->lost.version.bytes + sizeof(stat->inode), stat->content);
+        entry->inode = stat->links > 0 ? stat->inode : 0;
+        entry->state = stat->links > 0 ? "current" : "old";
     } else if (reply.r.status == 0) {
-        e->state = error == ENOENT ? "old" : "unknown";
+        entry->state = error == ENOENT ? "old" : "unknown";
     }
     shoal_op_free(reply.op);
 }
 
 static int compare_inodes(const void *left, const void *right) {
-    const uint64_t a = ((const struct lost_entry *)left)->inode, b = ((const struct lost_entry *)right)->inode;
+    const uint64_t a = ((const struct lost_entry *)left)->inode;
+    const uint64_t b = ((const struct lost_entry *)right)->inode;
     return (a > b) - (a < b);
 }
 
@@ -157,40 +163,44 @@ static int compare_inodes(const void *left, const void *right) {
 static void note_path(void *ctx, const char *name, const struct shoal_fs_stat *stat) {
     const struct lost_rows *rows = ctx;
     const struct lost_entry wanted = {.inode = stat->inode};
-    struct lost_entry *e = bsearch(&wanted, rows->items, rows->count, sizeof(wanted), compare_inodes);
-    while (e && e > rows->items && e[-1].inode == stat->inode) {
-        e--;
+    struct lost_entry *entry = bsearch(&wanted, rows->items, rows->count, sizeof(wanted), compare_inodes);
+    if (!entry) {
+        return;
     }
-    for (; e && e < rows->items + rows->count && e->inode == stat->inode; e++) {
-        rename_entry(e, name);
+    while (entry > rows->items && entry[-1].inode == stat->inode) {
+        entry--;
+    }
+    for (; entry < rows->items + rows->count && entry->inode == stat->inode; entry++) {
+        rename_entry(entry, name);
     }
 }
 
 /* `rows` have one name. An inode does not know its names, so this walks the tree. */
-static void find_paths(struct shoal *s, struct lost_rows *rows) {
+static void find_paths(struct shoal *shoal, struct lost_rows *rows) {
     char bucket[SHOAL_BUCKET_MAX + 1];
-    struct fs_access a;
+    struct fs_access tree;
     (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(rows->items->name, "/"), rows->items->name);
-    access_open(&a, s, strchr(rows->items->name, '/') ? bucket : "default", 0);
+    access_open(&tree, shoal, strchr(rows->items->name, '/') ? bucket : "default", 0);
     for (size_t i = 0; i < rows->count; i++) {
-        find_inode(&a, &rows->items[i]);
+        find_inode(&tree, &rows->items[i]);
     }
     qsort(rows->items, rows->count, sizeof(rows->items[0]), compare_inodes);
     if (rows->items[rows->count - 1].inode != 0) {
-        (void)access_walk(&a, note_path, rows);
+        (void)access_walk(&tree, note_path, rows);
     }
-    access_close(&a);
+    access_close(&tree);
 }
 
-static void sort_rows(struct shoal *s, struct lost_rows *rows) {
+static void sort_rows(struct shoal *shoal, struct lost_rows *rows) {
     qsort(rows->items, rows->count, sizeof(rows->items[0]), compare_rows);
     for (size_t first = 0, end = 0; first < rows->count; first = end) {
-        const char *name = rows->items[first].name, *slash = strchr(name, '/');
+        const char *name = rows->items[first].name;
+        const char *slash = strchr(name, '/');
         while (end < rows->count && strcmp(rows->items[end].name, name) == 0) {
             end++;
         }
         if (strcmp(slash ? slash + 1 : name, BLOCKS_KEY) == 0) {
-            find_paths(s, &(struct lost_rows){.items = rows->items + first, .count = end - first});
+            find_paths(shoal, &(struct lost_rows){.items = rows->items + first, .count = end - first});
         }
     }
     qsort(rows->items, rows->count, sizeof(rows->items[0]), compare_rows);
@@ -198,11 +208,11 @@ static void sort_rows(struct shoal *s, struct lost_rows *rows) {
 
 /* ---- output ------------------------------------------------------------------------------------------------------ */
 
-static const char *state_of(struct shoal *s, const struct shoal_lost *lost) {
+static const char *state_of(struct shoal *shoal, const struct shoal_lost *lost) {
     if (lost->part != 0) {
         return "upload";
     }
-    struct shoal_op *op = shoal_stat(s, lost->name, NULL);
+    struct shoal_op *op = shoal_stat(shoal, lost->name, NULL);
     const struct shoal_file *file;
     const int rc = shoal_file_info(op, &file);
     const bool current = rc == 0 && memcmp(&file->version, &lost->version, sizeof(lost->version)) == 0;
@@ -228,10 +238,11 @@ static void print_version(const struct shoal_lost *lost, const char *state, uint
 }
 
 /* Several members list the same chunk. */
-static void print_rows(struct shoal *s, struct lost_rows *rows, bool json) {
+static void print_rows(struct shoal *shoal, struct lost_rows *rows, bool json) {
     if (rows->count > 0) {
-        sort_rows(s, rows);
+        sort_rows(shoal, rows);
     }
+
     struct json_writer list = json_begin_array(stdout, NULL);
     for (size_t first = 0, end = 0; first < rows->count; first = end) {
         const struct shoal_lost *lost = &rows->items[first].lost;
@@ -243,20 +254,21 @@ static void print_rows(struct shoal *s, struct lost_rows *rows, bool json) {
         }
         const char *state = rows->items[first].state;
         if (!state) {
-            state = state_of(s, lost);
+            state = state_of(shoal, lost);
         }
         print_version(lost, state, bytes, json ? &list : NULL);
     }
+
     if (json) {
         json_end(&list);
     }
 }
 
-static int list_lost(struct cli_args *args, struct shoal *s) {
+static int list_lost(struct cli_args *args, struct shoal *shoal) {
     struct lost_rows rows = {0};
-    int exit_code = read_swarm(s, &rows);
+    int exit_code = read_swarm(shoal, &rows);
     if (exit_code == CLI_DONE || rows.count > 0) {
-        print_rows(s, &rows, cli_given(args, "json"));
+        print_rows(shoal, &rows, cli_given(args, "json"));
         exit_code = cli_finish_output();
     }
     if (exit_code == CLI_DONE && rows.count > 0) {

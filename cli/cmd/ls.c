@@ -44,6 +44,7 @@ static void ls_print_text(const struct ls *ls, const struct shoal_file *file) {
     if (!is_folder(ls, file) && ls->human) {
         format_size(file->size, size);
     }
+
     hex_encode(file->digest.bytes, sizeof(file->digest.bytes), digest);
     if (ls->details) {
         printf("%14s  %-20s  ", size, modified);
@@ -73,19 +74,17 @@ static bool ls_each(void *ctx, const struct shoal_file *file) {
 
 static int ls_buckets(struct ls *ls, const struct cli_args *args) {
     char name[SHOAL_BUCKET_MAX + 2];
-    const struct shoal_bucket *b;
-    struct shoal *s;
-    int rc, exit_code = cli_connect(args, NULL, -1, &s);
-    if (exit_code != CLI_DONE) {
-        return exit_code;
-    }
-    struct shoal_op *op = shoal_bucket_list(s, NULL);
-    while ((rc = shoal_bucket_next(op, &b)) == 0) {
-        (void)snprintf(name, sizeof(name), "%s/", b->name);
+    const struct shoal_bucket *bucket;
+    struct shoal *shoal;
+    int rc;
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    struct shoal_op *op = shoal_bucket_list(shoal, NULL);
+    while ((rc = shoal_bucket_next(op, &bucket)) == 0) {
+        (void)snprintf(name, sizeof(name), "%s/", bucket->name);
         (void)ls_each(ls, &(const struct shoal_file){.name = name});
     }
-    exit_code = cli_report(op, rc);
-    shoal_close(s);
+    const int exit_code = cli_report(op, rc);
+    shoal_close(shoal);
     return exit_code;
 }
 
@@ -116,7 +115,9 @@ static void ls_rename_h(int argc, char **argv, char cluster[CLUSTER_MAX]) {
     int with_h = 0;
     bool has_l = false;
     for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
-        has_l |= is_cluster(argv[i], 'l');
+        if (is_cluster(argv[i], 'l')) {
+            has_l = true;
+        }
         if (is_cluster(argv[i], 'h')) {
             with_h = i;
         }
@@ -132,13 +133,23 @@ static int ls_run(struct cli_args *args) {
     char cluster[CLUSTER_MAX], prefix[NAMES_TEXT_SIZE];
     struct ls ls = {.at_ms = SNAPSHOT_NOW, .listing = {.prefix = "", .each = ls_each, .ctx = &ls}};
     ls_rename_h(args->argc, args->argv, cluster);
-    if (cli_parse(args, &ls) == CLI_STOP || cli_expect_operands(args, 0, 1) == CLI_STOP ||
-        names_find_prefix(args, args->operand_count == 1 ? args->operands[0] : "", prefix) == CLI_STOP) {
+    if (cli_parse(args, &ls) == CLI_STOP) {
         return args->exit;
     }
+    if (cli_expect_operands(args, 0, 1) == CLI_STOP) {
+        return args->exit;
+    }
+    if (names_find_prefix(args, args->operand_count == 1 ? args->operands[0] : "", prefix) == CLI_STOP) {
+        return args->exit;
+    }
+
     ls.listing.prefix = prefix;
-    bool buckets = strcmp(prefix, "/") == 0, has_time = ls.at_ms != SNAPSHOT_NOW;
-    ls.details |= ls.human;
+    bool buckets = strcmp(prefix, "/") == 0;
+    bool has_time = ls.at_ms != SNAPSHOT_NOW;
+    if (ls.human) {
+        ls.details = true;
+    }
+
     ls.listing.options.folders = buckets || !cli_given(args, "recursive versions");
     if (buckets && (ls.versions || has_time)) {
         return cli_refuse(args, "ls: --versions and --at need a bucket: give BUCKET/");

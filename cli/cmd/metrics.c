@@ -4,9 +4,9 @@
 #include "cli/term/command.h"
 #include "cli/term/connect.h"
 
-static int print_metrics(struct cli_args *args, struct shoal *s) {
+static int print_metrics(struct cli_args *args, struct shoal *shoal) {
     (void)args;
-    struct shoal_op *op = shoal_metrics(s);
+    struct shoal_op *op = shoal_metrics(shoal);
     const char *text;
     int rc = shoal_metrics_result(op, &text);
     if (rc != 0) {

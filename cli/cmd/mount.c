@@ -20,51 +20,56 @@ struct mount_command {
     bool waits;
 };
 
-static int find_snapshot(struct mount_params *p, const char *name) {
-    const struct shoal_fs_result *r = NULL;
-    TRY(fs_call_or_report(p->shoal, p->bucket, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOTS}, &r));
-    for (uint64_t i = 0; i < r->number; i++) {
-        if (strcmp(r->snapshots[i].name, name) == 0) {
-            p->snapshot = r->snapshots[i].number;
+static int find_snapshot(struct mount_params *params, const char *name) {
+    const struct shoal_fs_result *result = NULL;
+    TRY(fs_call_or_report(params->shoal, params->bucket, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOTS}, &result));
+    for (uint64_t i = 0; i < result->number; i++) {
+        if (strcmp(result->snapshots[i].name, name) == 0) {
+            params->snapshot = result->snapshots[i].number;
         }
     }
-    if (p->snapshot == 0) {
-        cli_error("mount: bucket %s has no snapshot '%s'; see 'shoal snapshot ls %s'", p->bucket, name, p->bucket);
+    if (params->snapshot == 0) {
+        cli_error("mount: bucket %s has no snapshot '%s'; see 'shoal snapshot ls %s'", params->bucket, name,
+                  params->bucket);
         return CLI_NOT_FOUND;
     }
-    p->read_only = true;
+    params->read_only = true;
     return CLI_DONE;
 }
 
 /* Any request on a file reports a missing or wrong key, which a mount could only turn into an errno. */
-static int check_key(const struct mount_params *p) {
+static int check_key(const struct mount_params *params) {
     char name[SHOAL_BUCKET_MAX + sizeof("/x")];
     struct shoal_key_id id;
     bool is_encrypted = false;
-    const int exit_code = bucket_keys_find_id(p->shoal, p->bucket, &id, &is_encrypted);
-    (void)snprintf(name, sizeof(name), "%s/x", p->bucket);
-    if (!is_encrypted && !bucket_keys_may_have(p->bucket)) {
+    const int exit_code = bucket_keys_find_id(params->shoal, params->bucket, &id, &is_encrypted);
+    (void)snprintf(name, sizeof(name), "%s/x", params->bucket);
+    if (!is_encrypted && !bucket_keys_may_have(params->bucket)) {
         return exit_code;
     }
-    const int rc = shoal_finish(shoal_stat(p->shoal, name, NULL));
+    const int rc = shoal_finish(shoal_stat(params->shoal, name, NULL));
     if (rc == 0 || rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_CORRUPT) {
         return exit_code;
     }
     return cli_report_last(rc);
 }
 
-static int find_bucket(struct mount_params *p) {
+static int find_bucket(struct mount_params *params) {
     const struct shoal_bucket *unused = NULL;
     bool is_fs = false;
-    int exit_code = fs_check_layout(p->shoal, p->bucket, &is_fs);
-    if (exit_code != CLI_DONE || is_fs) {
+    int exit_code = fs_check_layout(params->shoal, params->bucket, &is_fs);
+    if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    struct shoal_op *op = shoal_bucket_list(p->shoal, p->bucket);
+    if (is_fs) {
+        return CLI_DONE;
+    }
+
+    struct shoal_op *op = shoal_bucket_list(params->shoal, params->bucket);
     int rc = shoal_bucket_next(op, &unused);
     if (rc == SHOAL_ERR_NOT_FOUND) {
-        cli_error("mount: there is no bucket %s; create it with 'shoal bucket create %s layout=fs'", p->bucket,
-                  p->bucket);
+        cli_error("mount: there is no bucket %s; create it with 'shoal bucket create %s layout=fs'", params->bucket,
+                  params->bucket);
         exit_code = CLI_NOT_FOUND;
     } else {
         exit_code = cli_report(op, rc);
@@ -73,13 +78,15 @@ static int find_bucket(struct mount_params *p) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    TRY(check_key(p));
-    if (!p->read_only) {
-        p->notice = "this is an ordinary bucket, so it is mounted read-only; for a writable copy, run 'shoal bucket "
-                    "create NEW layout=fs', mount NEW, and copy the files into it with 'cp -a'";
+
+    TRY(check_key(params));
+    if (!params->read_only) {
+        params->notice =
+            "this is an ordinary bucket, so it is mounted read-only; for a writable copy, run 'shoal bucket "
+            "create NEW layout=fs', mount NEW, and copy the files into it with 'cp -a'";
     }
-    p->is_flat = true;
-    p->read_only = true;
+    params->is_flat = true;
+    params->read_only = true;
     return CLI_DONE;
 }
 
@@ -111,49 +118,54 @@ static void make_absolute(char dir[CLI_DIR_MAX]) {
     free(absolute);
 }
 
-static void warn_of_plain_text(const struct mount_params *p) {
+static void warn_of_plain_text(const struct mount_params *params) {
     char folder[SHOAL_BUCKET_MAX + 2];
-    (void)snprintf(folder, sizeof(folder), "%s/", p->bucket);
-    if (bucket_sse_is_default(p->shoal, folder)) {
+    (void)snprintf(folder, sizeof(folder), "%s/", params->bucket);
+    if (bucket_sse_is_default(params->shoal, folder)) {
         cli_error("warning: bucket %s encrypts by default, but a mount stores plain text, and cannot read its "
                   "encrypted files",
-                  p->bucket);
+                  params->bucket);
     }
 }
 
 static int mount_run(struct cli_args *args) {
     struct mount_command c = {0};
-    struct mount_params *p = &c.session;
-    if (cli_parse(args, &c) == CLI_STOP || cli_expect_operands(args, 2, 2) == CLI_STOP) {
+    struct mount_params *params = &c.session;
+    if (cli_parse(args, &c) == CLI_STOP) {
         return args->exit;
     }
+    if (cli_expect_operands(args, 2, 2) == CLI_STOP) {
+        return args->exit;
+    }
+
     const size_t size = strlen(args->operands[0]);
     if (size > 1 && args->operands[0][size - 1] == '/') {
         args->operands[0][size - 1] = '\0';
     }
-    p->bucket = args->operands[0];
-    p->directory = args->operands[1];
-    if (!p->foreground) {
+    params->bucket = args->operands[0];
+    params->directory = args->operands[1];
+    if (!params->foreground) {
         make_absolute(args->dir);
     }
     if (c.waits) {
-        TRY(cli_await_swarm(args, &p->shoal));
+        TRY(cli_await_swarm(args, &params->shoal));
     } else {
-        TRY(cli_connect(args, &(const struct cli_connect_params){.no_thread = true}, -1, &p->shoal));
+        TRY(cli_connect(args, &(const struct cli_connect_params){.no_thread = true}, -1, &params->shoal));
     }
-    if (!p->shoal) {
+    if (!params->shoal) {
         return CLI_FAILED; /* a signal has ended the wait */
     }
+
     int exit_code = find_source(&c);
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    if (!p->read_only && !c.snapshot) {
-        warn_of_plain_text(p);
+    if (!params->read_only && !c.snapshot) {
+        warn_of_plain_text(params);
     }
-    exit_code = session_run(p);
+    exit_code = session_run(params);
 done:
-    shoal_close(p->shoal);
+    shoal_close(params->shoal);
     return exit_code;
 }
 

@@ -20,8 +20,9 @@ static bool is_selected(const struct stop_options *o, const struct shoal_node *n
     return node->host && strcmp(node->host, o->host) == 0;
 }
 
-static int check_selected(struct shoal *s, const struct stop_options *o, const struct shoal_swarm *swarm) {
-    const char *kind = o->zone ? "zone" : "host", *name = o->zone ? o->zone : o->host;
+static int check_selected(struct shoal *shoal, const struct stop_options *o, const struct shoal_swarm *swarm) {
+    const char *kind = o->zone ? "zone" : "host";
+    const char *name = o->zone ? o->zone : o->host;
     size_t first = 0;
     while (first < swarm->node_count && !is_selected(o, swarm->nodes[first])) {
         first++;
@@ -30,11 +31,13 @@ static int check_selected(struct shoal *s, const struct stop_options *o, const s
         cli_error("ok-to-stop: no node has the %s '%s'; see 'shoal status'", kind, name);
         return CLI_NOT_FOUND;
     }
+
     const int action = o->zone ? SHOAL_NODE_CHECK_STOP_ZONE : SHOAL_NODE_CHECK_STOP_HOST;
-    const int exit_code = cli_finish(shoal_node_change(s, swarm->nodes[first]->number, action, NULL));
+    const int exit_code = cli_finish(shoal_node_change(shoal, swarm->nodes[first]->number, action, NULL));
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+
     printf("%s %s may be stopped: every arc keeps a quorum\n"
            "if it will be down for more than a few minutes, first run 'shoal maintain NODE --for 1h' for its nodes:",
            kind, name);
@@ -49,17 +52,17 @@ static int check_selected(struct shoal *s, const struct stop_options *o, const s
 
 static int check_domain(const struct cli_args *args, const struct stop_options *o) {
     const struct shoal_swarm *swarm;
-    struct shoal *s;
-    TRY(cli_connect(args, NULL, -1, &s));
-    struct shoal_op *op = shoal_status_get(s, true);
+    struct shoal *shoal;
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    struct shoal_op *op = shoal_status_get(shoal, true);
     const int rc = shoal_status_result(op, &swarm);
     int exit_code;
     if (rc == 0) {
-        exit_code = check_selected(s, o, swarm);
+        exit_code = check_selected(shoal, o, swarm);
     } else {
         exit_code = cli_report(op, rc);
     }
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 
@@ -70,24 +73,24 @@ static int ok_to_stop_run(struct cli_args *args) {
     if (cli_parse(args, &o) == CLI_STOP) {
         return args->exit;
     }
-    if ((o.host != NULL) + (o.zone != NULL) + (args->operand_count > 0) > 1) {
+
+    const bool has_domain = o.host || o.zone;
+    if ((o.host && o.zone) || (has_domain && args->operand_count > 0)) {
         (void)cli_refuse(args, "ok-to-stop: give only one of NODE, --host and --zone");
         return args->exit;
     }
-    if (o.host || o.zone) {
+    if (has_domain) {
         return check_domain(args, &o);
     }
     if (cli_expect_member(args, 1, 1, &member) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = member_change_once(args, &member, SHOAL_NODE_CHECK_STOP, NULL, &node);
-    if (exit_code == CLI_DONE) {
-        printf("node %u may be stopped: every arc keeps a quorum\n"
-               "if it will be down for more than a few minutes, first run 'shoal maintain %u --for 1h'\n",
-               node, node);
-        exit_code = cli_finish_output();
-    }
-    return exit_code;
+
+    TRY(member_change_once(args, &member, SHOAL_NODE_CHECK_STOP, NULL, &node));
+    printf("node %u may be stopped: every arc keeps a quorum\n"
+           "if it will be down for more than a few minutes, first run 'shoal maintain %u --for 1h'\n",
+           node, node);
+    return cli_finish_output();
 }
 
 static const struct cli_option options[] = {

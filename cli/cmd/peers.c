@@ -18,6 +18,7 @@ static void print_text(const struct shoal_peer *peer) {
     }
     printf("%5" PRIu32 "  %-12s  %-11s  %-9s  %s", peer->number, peer->name[0] != '\0' ? peer->name : "-", contact,
            peer->state, peer->last_address[0] != '\0' ? peer->last_address : "-");
+
     const char *before = "; also ";
     for (size_t i = 0; i < peer->address_count; i++) {
         if (strcmp(peer->addresses[i], peer->last_address) != 0) {
@@ -25,6 +26,7 @@ static void print_text(const struct shoal_peer *peer) {
             before = ", ";
         }
     }
+
     if (strcmp(peer->listed_address, peer->last_address) != 0) {
         printf("; the member table lists %s", peer->listed_address);
     }
@@ -36,22 +38,24 @@ static void print_text(const struct shoal_peer *peer) {
     printf("\n");
 }
 
-static int list_peers(struct cli_args *args, struct shoal *s) {
+static int list_peers(struct cli_args *args, struct shoal *shoal) {
     const bool json = cli_given(args, "json");
-    struct shoal_op *op = shoal_peer_list(s);
-    const struct shoal_peer *p;
-    int rc = shoal_peer_next(op, &p);
+    struct shoal_op *op = shoal_peer_list(shoal);
+    const struct shoal_peer *peer;
+    int rc = shoal_peer_next(op, &peer);
     struct json_writer list = json_begin_array(stdout, NULL);
     if (rc >= 0 && !json) {
         puts(" node  name          heard        way        address");
     }
-    for (; rc == 0; rc = shoal_peer_next(op, &p)) {
+
+    for (; rc == 0; rc = shoal_peer_next(op, &peer)) {
         if (json) {
-            peer_print_json(&list, p);
+            peer_print_json(&list, peer);
         } else {
-            print_text(p);
+            print_text(peer);
         }
     }
+
     if (json && rc == SHOAL_DONE) {
         json_end(&list);
     }

@@ -38,15 +38,15 @@ struct put {
     bool is_escaped;
 };
 
-static int put_read_condition(const struct cli_value *v) {
-    struct put *p = v->state;
+static int put_read_condition(const struct cli_value *value) {
+    struct put *p = value->state;
     if (p->change.if_absent || p->if_version) {
-        return cli_refuse(v->args, "put: give only one of --if-absent and --if-version");
+        return cli_refuse(value->args, "put: give only one of --if-absent and --if-version");
     }
-    p->if_version = v->text != NULL;
+    p->if_version = value->text != NULL;
     p->change.if_absent = !p->if_version;
     if (p->if_version) {
-        return names_read_version(v);
+        return names_read_version(value);
     }
     return CLI_END;
 }
@@ -55,7 +55,8 @@ static int put_read_condition(const struct cli_value *v) {
 static int put_append_base(struct cli_args *args, struct put *p, const char *path) {
     char trimmed[PATH_MAX];
     const char *base;
-    size_t size = strlen(path), used = strlen(p->name);
+    size_t size = strlen(path);
+    size_t used = strlen(p->name);
     while (size > 1 && path[size - 1] == '/') {
         size--;
     }
@@ -66,8 +67,9 @@ static int put_append_base(struct cli_args *args, struct put *p, const char *pat
     if (parse_base_name(trimmed, &base) != 0 || !name_escape(base, p->name + used, sizeof(p->name) - used)) {
         return cli_refuse(args, "put: cannot derive a name from '%s': give a NAME", path);
     }
-    p->is_escaped = name_has_escapes(p->name + used) ||
-                    (p->destination && !name_has_escapes(p->destination) && name_has_escapes(p->name));
+
+    const bool is_folder_escaped = p->destination && !name_has_escapes(p->destination) && name_has_escapes(p->name);
+    p->is_escaped = name_has_escapes(p->name + used) || is_folder_escaped;
     return CLI_END;
 }
 
@@ -81,6 +83,7 @@ static int put_set_name(struct cli_args *args, struct put *p, const char *path, 
         (void)snprintf(p->name, sizeof(p->name), "%s", rc == CLI_END ? checked : "");
         return rc;
     }
+
     (void)snprintf(p->name, sizeof(p->name), "%s", is_tree ? "default/" : "");
     if (given && names_read_folder(args, given, p->name) == CLI_STOP) {
         return CLI_STOP;
@@ -91,6 +94,7 @@ static int put_set_name(struct cli_args *args, struct put *p, const char *path, 
     if (put_append_base(args, p, path) == CLI_STOP) {
         return CLI_STOP;
     }
+
     if (is_tree) {
         size_t used = strlen(p->name);
         (void)snprintf(p->name + used, sizeof(p->name) - used, "/");
@@ -100,7 +104,13 @@ static int put_set_name(struct cli_args *args, struct put *p, const char *path, 
 
 static bool put_is_tree(const struct put *p, const char *path) {
     struct stat st;
-    return p->recursive && (p->source_count == 1 || (lstat(path, &st) == 0 && S_ISDIR(st.st_mode)));
+    if (!p->recursive) {
+        return false;
+    }
+    if (p->source_count == 1) {
+        return true;
+    }
+    return lstat(path, &st) == 0 && S_ISDIR(st.st_mode);
 }
 
 static int compare_texts(const void *a, const void *b) {
@@ -121,6 +131,7 @@ static int put_check_sources(struct cli_args *args, struct put *p) {
         CHECK(names[count]);
         count++;
     }
+
     qsort((void *)names, (size_t)count, sizeof(char *), compare_texts);
     for (int i = 0; i < count; i++) {
         if (rc == CLI_END && i + 1 < count && strcmp(names[i], names[i + 1]) == 0) {
@@ -145,6 +156,7 @@ static int put_read_operands(struct cli_args *args, struct put *p) {
     if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
         return CLI_STOP;
     }
+
     p->destination = count > 1 ? args->operands[count - 1] : NULL;
     if (p->destination && p->destination[0] == '\0') {
         return cli_refuse(args, "put: NAME is empty: give a name, or omit it");
@@ -166,11 +178,18 @@ static int put_read_options(struct cli_args *args, struct put *p) {
     if (cli_parse(args, p) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (p->recursive && (p->change.if_absent || p->if_version || p->from_command || p->fence.token > 0)) {
+
+    const bool has_file_option = p->change.if_absent || p->if_version || p->from_command || p->fence.token > 0;
+    if (p->recursive && has_file_option) {
         return cli_refuse(args, "put: -r cannot be used with --if-absent, --if-version, --fence or --stdin-from");
     }
-    if (tree_options_finish(args, &p->options, p->recursive) == CLI_STOP || put_read_operands(args, p) == CLI_STOP ||
-        lock_fence_verify(args, cli_given_value(args, "fence")) == CLI_STOP) {
+    if (tree_options_finish(args, &p->options, p->recursive) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (put_read_operands(args, p) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (lock_fence_verify(args, cli_given_value(args, "fence")) == CLI_STOP) {
         return CLI_STOP;
     }
     return meta_attach(args, &p->meta, &p->change.attributes);
@@ -183,56 +202,57 @@ static void print_json(const struct put *p) {
 }
 
 static int print_stored(const struct put *p) {
-    const struct upload *u = &p->upload;
+    const struct upload *upload = &p->upload;
     char size[FORMAT_SIZE_MAX];
     if (p->options.json) {
         print_json(p);
-    } else if (u->before > 0 || u->sent != u->size) {
-        format_size(u->size, size);
+    } else if (upload->before > 0 || upload->sent != upload->size) {
+        format_size(upload->size, size);
         fputs("stored ", stdout);
         format_name(stdout, p->name, strlen(p->name));
         printf(": %s", size);
-        upload_print_savings(u->size, u->before, u->sent);
+        upload_print_savings(upload->size, upload->before, upload->sent);
         putchar('\n');
     }
     return cli_finish_output();
 }
 
 /* The content of a symbolic link is its target. */
-static int put_link(struct upload *u) {
-    ssize_t size = readlink(u->path, (char *)u->block, PATH_MAX);
+static int put_link(struct upload *upload) {
+    ssize_t size = readlink(upload->path, (char *)upload->block, PATH_MAX);
     if (size < 0) {
-        cli_error("%s: %s", u->path, strerror(errno));
+        cli_error("%s: %s", upload->path, strerror(errno));
         return CLI_FAILED;
     }
-    return upload_block(u, (size_t)size);
+    return upload_block(upload, (size_t)size);
 }
 
 /* Connects, and stores the opened file or the link. */
 static int put_send(struct put *p, bool is_link) {
-    struct upload *u = &p->upload;
-    u->block = malloc(UPLOAD_BLOCK);
-    CHECK(u->block);
-    int exit_code = cli_connect(p->options.args, NULL, -1, &u->shoal);
+    struct upload *upload = &p->upload;
+    upload->block = malloc(UPLOAD_BLOCK);
+    CHECK(upload->block);
+    int exit_code = cli_connect(p->options.args, NULL, -1, &upload->shoal);
     if (exit_code != CLI_DONE) {
         goto done;
     }
+
     if (is_link) {
-        exit_code = put_link(u);
+        exit_code = put_link(upload);
     } else {
-        exit_code = upload_run(u);
+        exit_code = upload_run(upload);
     }
-    progress_clear(u->progress);
+    progress_clear(upload->progress);
     if (exit_code != CLI_DONE) {
         goto done;
     }
     if (p->destination) {
-        names_warn_of_bucket(u->shoal, p->name);
+        names_warn_of_bucket(upload->shoal, p->name);
     }
-    bucket_sse_warn_if_plain(u->shoal, u->name);
+    bucket_sse_warn_if_plain(upload->shoal, upload->name);
 done:
-    shoal_close(u->shoal);
-    free(u->block);
+    shoal_close(upload->shoal);
+    free(upload->block);
     return exit_code;
 }
 
@@ -240,22 +260,23 @@ done:
 static int put_file(struct put *p, const char *path, char **command, const struct stat *link) {
     struct file_metadata metadata = {0};
     struct progress progress;
-    struct upload *u = &p->upload;
-    *u = (struct upload){.progress = &progress,
-                         .path = path,
-                         .command.argv = command,
-                         .metadata = &metadata,
-                         .name = p->name,
-                         .options = p->change};
-    u->options.fence_lock = p->fence.token ? p->fence.lock : NULL;
-    u->options.fence_token = p->fence.token;
+    struct upload *upload = &p->upload;
+    *upload = (struct upload){.progress = &progress,
+                              .path = path,
+                              .command.argv = command,
+                              .metadata = &metadata,
+                              .name = p->name,
+                              .options = p->change};
+    upload->options.fence_lock = p->fence.token ? p->fence.lock : NULL;
+    upload->options.fence_token = p->fence.token;
+
     int exit_code = CLI_DONE;
     if (link) {
-        u->fd = -1;
-        u->xattr_error =
+        upload->fd = -1;
+        upload->xattr_error =
             metadata_read((struct metadata_file){.fd = -1, .path = path}, link, &p->options.policy, &metadata);
     } else {
-        exit_code = upload_open(u, &p->options.policy);
+        exit_code = upload_open(upload, &p->options.policy);
         if (exit_code != CLI_DONE) {
             goto done;
         }
@@ -263,15 +284,16 @@ static int put_file(struct put *p, const char *path, char **command, const struc
     if (p->is_escaped) {
         metadata.flags |= METADATA_ESCAPED;
     }
-    progress_init(&progress, p->name, u->expected_size);
-    if (S_ISDIR(u->opened.st_mode)) {
+
+    progress_init(&progress, p->name, upload->expected_size);
+    if (S_ISDIR(upload->opened.st_mode)) {
         cli_error("%s is a directory: store it with 'shoal put -r'", path);
         exit_code = CLI_FAILED;
         goto done;
     }
     exit_code = put_send(p, link != NULL);
 done:
-    upload_close(u);
+    upload_close(upload);
     metadata_release(&metadata);
     if (exit_code != CLI_DONE) {
         return exit_code;
@@ -297,6 +319,7 @@ static int put_beside_trees(struct put *p, const char *path) {
         cli_error("%s: " SECRET_FILE_NOTICE, path);
         return CLI_DONE;
     }
+
     if (!p->options.dry_run) {
         TRY(put_file(p, path, NULL, S_ISLNK(st.st_mode) ? &st : NULL));
     }

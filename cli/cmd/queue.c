@@ -77,6 +77,8 @@ static int queue_pop(struct queue *q) {
     if (fflush(stdout) == 0 && !ferror(stdout)) {
         return CLI_DONE;
     }
+
+    /* The value has left the queue without reaching the caller, so put it back. */
     const int error = errno;
     rc = shoal_finish(shoal_kv_put(q->shoal, job->space, job->key, job->value, job->value_size, NULL));
     cli_error("queue pop: cannot write standard output: %s; %s", strerror(error),
@@ -119,6 +121,7 @@ static int queue_ls(struct queue *q) {
     struct shoal_op *op = shoal_queue_list(q->shoal, q->name, &q->options);
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc;
+
     while ((rc = shoal_key_next(op, &item)) == 0) {
         if (q->json) {
             key_format_json(&list, item);
@@ -136,6 +139,17 @@ static int queue_ls(struct queue *q) {
     return cli_finish_output();
 }
 
+/* Sets errno on failure. */
+static bool make_stdin(int fd, const struct shoal_queue_job *job) {
+    if (!sys_write_all(fd, job->value, job->value_size)) {
+        return false;
+    }
+    if (lseek(fd, 0, SEEK_SET) != 0) {
+        return false;
+    }
+    return dup2(fd, STDIN_FILENO) == STDIN_FILENO;
+}
+
 /* The value becomes standard input, and the number of the try becomes SHOAL_TRY. */
 static bool pass_job(const struct shoal_queue_job *job) {
     char tries[24];
@@ -144,8 +158,10 @@ static bool pass_job(const struct shoal_queue_job *job) {
     if (setenv("SHOAL_TRY", tries, 1) == 0) {
         fd = memfd_create("value", MFD_CLOEXEC);
     }
-    bool passed = fd >= 0 && sys_write_all(fd, job->value, job->value_size) && lseek(fd, 0, SEEK_SET) == 0 &&
-                  dup2(fd, STDIN_FILENO) == STDIN_FILENO;
+    bool passed = false;
+    if (fd >= 0) {
+        passed = make_stdin(fd, job);
+    }
     if (!passed) {
         cli_error("queue pop: %s", strerror(errno));
     }
@@ -170,6 +186,7 @@ static int queue_work(struct queue *q) {
         }
         return LOCK_EXIT_FAILED;
     }
+
     if (lock_events_open(&events, q->shoal, -1) && pass_job(job)) {
         exit_code = lock_run_command(&(const struct lock_run_params){.args = q->args,
                                                                      .events = &events,
@@ -187,7 +204,9 @@ static int queue_work(struct queue *q) {
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */
 
-static int (*verb_of(struct queue *q))(struct queue *) {
+typedef int queue_verb(struct queue *q);
+
+static queue_verb *verb_of(struct queue *q) {
     const char *verb = q->args->operands[0];
     if (strcmp(verb, "ack") == 0 || strcmp(verb, "nack") == 0) {
         bool has_receipt =
@@ -203,13 +222,16 @@ static int (*verb_of(struct queue *q))(struct queue *) {
     if (strcmp(verb, "pop") == 0 && q->args->operand_count == 2) {
         return queue_pop;
     }
+    if (strcmp(verb, "pop") == 0 && q->args->operand_count > 2 && !q->options.failed) {
+        return queue_work;
+    }
     if (strcmp(verb, "ls") == 0 && q->args->operand_count == 2) {
         return queue_ls;
     }
     return NULL;
 }
 
-static int check_options(struct queue *q, int (*run)(struct queue *)) {
+static int check_options(struct queue *q, queue_verb *run) {
     const char *effective;
     if (run == queue_push) {
         effective = "json id";
@@ -227,7 +249,7 @@ static int check_options(struct queue *q, int (*run)(struct queue *)) {
     return cli_check_options(q->args, "with this subcommand", 0, cli_given_except(q->args, effective));
 }
 
-static int execute(struct queue *q, int (*run)(struct queue *)) {
+static int execute(struct queue *q, queue_verb *run) {
     int exit_code = cli_connect(q->args, &(const struct cli_connect_params){.no_thread = true}, -1, &q->shoal);
     if (exit_code != CLI_DONE) {
         return run == queue_work ? (int)LOCK_EXIT_FAILED : exit_code;
@@ -242,12 +264,15 @@ static int queue_run(struct cli_args *args) {
         .args = args,
         .options = {.size = sizeof(q.options), .ttl_ms = SHOAL_TTL_DEFAULT_MS, .retry_delay_ms = RETRY_DELAY_MS},
         .grace_ms = SUPERVISOR_NEVER};
-    if (cli_parse(args, &q) == CLI_STOP || cli_expect_operands(args, 2, args->argc) == CLI_STOP) {
+    if (cli_parse(args, &q) == CLI_STOP) {
         return args->exit;
     }
+    if (cli_expect_operands(args, 2, args->argc) == CLI_STOP) {
+        return args->exit;
+    }
+
     q.options.grace_ms = q.wait_ms > 0 ? GRACE_MS : 0;
-    bool works = strcmp(args->operands[0], "pop") == 0 && args->operand_count > 2 && !q.options.failed;
-    int (*run)(struct queue *) = works ? queue_work : verb_of(&q);
+    queue_verb *run = verb_of(&q);
     q.name = args->operands[1];
     if (!run) {
         return cli_refuse(args, "queue: expected 'push NAME [VALUE]', 'pop NAME [-- COMMAND...]', 'take NAME', "
@@ -256,7 +281,10 @@ static int queue_run(struct cli_args *args) {
     if (args->after_dashes == 0 && run == queue_pop) {
         return cli_refuse(args, "queue: the command after -- is missing");
     }
-    if (check_options(&q, run) == CLI_STOP || space_args_check_object(args, "queue", q.name) == CLI_STOP) {
+    if (check_options(&q, run) == CLI_STOP) {
+        return args->exit;
+    }
+    if (space_args_check_object(args, "queue", q.name) == CLI_STOP) {
         return args->exit;
     }
     return execute(&q, run);

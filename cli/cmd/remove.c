@@ -8,22 +8,22 @@
 #include "crypto/errors.h"
 
 static int forecast_removal(const struct cli_args *args, const struct cli_member *member, bool force) {
-    struct shoal *s;
-    struct member_reading r = {0};
-    TRY(cli_connect(args, NULL, -1, &s));
-    int exit_code = member_read(args, s, member, &r);
+    struct shoal *shoal;
+    struct member_reading reading = {0};
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    int exit_code = member_read(args, shoal, member, &reading);
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    exit_code = cli_finish(shoal_node_check_remove(s, r.node->number, force));
+    exit_code = cli_finish(shoal_node_check_remove(shoal, reading.node->number, force));
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    removal_print_forecast(stdout, r.swarm, r.node, force);
+    removal_print_forecast(stdout, reading.swarm, reading.node, force);
     putchar('\n');
     exit_code = cli_finish_output();
 done:
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 
@@ -31,18 +31,18 @@ static int remove_run(struct cli_args *args) {
     struct shoal_node_options how = {.size = sizeof(how)};
     struct cli_member member;
     uint32_t node;
-    if (cli_parse(args, &how) == CLI_STOP || cli_expect_member(args, 1, 1, &member) == CLI_STOP) {
+    if (cli_parse(args, &how) == CLI_STOP) {
+        return args->exit;
+    }
+    if (cli_expect_member(args, 1, 1, &member) == CLI_STOP) {
         return args->exit;
     }
     if (cli_given(args, "dry-run")) {
         return forecast_removal(args, &member, how.force);
     }
-    int exit_code = member_change_once(args, &member, SHOAL_NODE_REMOVE, &how, &node);
-    if (exit_code == CLI_DONE) {
-        printf("node %u is no longer a member\n", node);
-        exit_code = cli_finish_output();
-    }
-    return exit_code;
+    TRY(member_change_once(args, &member, SHOAL_NODE_REMOVE, &how, &node));
+    printf("node %u is no longer a member\n", node);
+    return cli_finish_output();
 }
 
 static const struct cli_option options[] = {

@@ -36,12 +36,15 @@ static int read_snapshot(const struct archive *archive, uint64_t number, struct 
         number = archive->numbers[archive->count - 1];
     }
     for (size_t i = 0; i < archive->count; i++) {
-        exists |= archive->numbers[i] == number;
+        if (archive->numbers[i] == number) {
+            exists = true;
+        }
     }
     if (!exists) {
         cli_error("%s has no snapshot %" PRIu64 "; 'shoal restore --list' lists the snapshots", archive->path, number);
         return CLI_NOT_FOUND;
     }
+
     int rc = snapshot_read(archive, number, snapshot);
     if (rc == 0) {
         rc = catalog_load(archive, snapshot, catalog);
@@ -54,26 +57,26 @@ static int read_snapshot(const struct archive *archive, uint64_t number, struct 
 
 /* ---- a whole snapshot ------------------------------------------------------------------------------------------- */
 
-static int print_result(const struct load_params *p, const struct catalog_totals *totals,
+static int print_result(const struct load_params *params, const struct catalog_totals *totals,
                         const struct load_result *result, uint64_t skipped, bool json) {
     if (json) {
-        struct json_writer w = json_begin_object(stdout);
-        maintain_put_snapshot(&w, p->snapshot, totals);
-        JSON_PUT(&w, json_bool("resumed", result->resumed), json_big_uint("sent_bytes", result->sent_bytes),
+        struct json_writer writer = json_begin_object(stdout);
+        maintain_put_snapshot(&writer, params->snapshot, totals);
+        JSON_PUT(&writer, json_bool("resumed", result->resumed), json_big_uint("sent_bytes", result->sent_bytes),
                  json_uint("corrupt_versions", skipped));
-        json_end(&w);
+        json_end(&writer);
     } else {
         fputs("restored ", stdout);
-        maintain_print_snapshot(p->snapshot, totals);
+        maintain_print_snapshot(params->snapshot, totals);
         printf(skipped > 0 ? "; skipped corrupt versions %" PRIu64 "\n" : "\n", skipped);
     }
     return cli_finish_output();
 }
 
 /* A job's signature names its swarm, so the agents of this one refuse it. */
-static void note_jobs_of_pool(struct shoal *s, const char *pool) {
+static void note_jobs_of_pool(struct shoal *shoal, const char *pool) {
     const struct shoal_job_info *job;
-    struct shoal_op *view = shoal_op_set_wait(shoal_pool_watch(s, pool), POOL_WAIT_MS);
+    struct shoal_op *view = shoal_op_set_wait(shoal_pool_watch(shoal, pool), POOL_WAIT_MS);
     if (shoal_pool_next(view, NULL) != 0) {
         shoal_op_free(view);
         return;
@@ -88,13 +91,13 @@ static void note_jobs_of_pool(struct shoal *s, const char *pool) {
     shoal_op_free(view);
 }
 
-static void note_jobs(const struct load_params *p) {
-    struct catalog_cursor *cursor = catalog_scan(p->catalog, POOL_KEY_START);
-    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+static void note_jobs(const struct load_params *params) {
+    struct catalog_cursor *cursor = catalog_scan(params->catalog, POOL_KEY_START);
+    for (const struct catalog_entry *entry = catalog_next(cursor); entry; entry = catalog_next(cursor)) {
         struct catalog_item item;
-        catalog_item_init(&item, e);
+        catalog_item_init(&item, entry);
         if (!item.part) {
-            note_jobs_of_pool(p->shoal, strchr(item.name, '/') + 1);
+            note_jobs_of_pool(params->shoal, strchr(item.name, '/') + 1);
         }
         catalog_item_release(&item);
     }
@@ -105,7 +108,7 @@ static int restore_all(const struct cli_args *args, const struct restore_options
     struct archive archive;
     struct saved_snapshot snapshot = {0};
     struct catalog catalog;
-    struct load_params p = {
+    struct load_params params = {
         .args = args, .archive = &archive, .snapshot = &snapshot, .catalog = &catalog, .force = o->force};
     struct load_result result;
     struct catalog_totals totals;
@@ -114,6 +117,7 @@ static int restore_all(const struct cli_args *args, const struct restore_options
     if (rc == 0) {
         rc = read_snapshot(&archive, o->number, &snapshot, &catalog);
     }
+
     kinds_recover(&snapshot, &catalog);
     kinds_drop_old_paths(&catalog);
     const uint64_t lost = maintain_report_lost(&snapshot, &catalog);
@@ -127,24 +131,26 @@ static int restore_all(const struct cli_args *args, const struct restore_options
     if (rc != 0) {
         goto done;
     }
-    rc = cli_connect(args, NULL, -1, &p.shoal);
+
+    rc = cli_connect(args, NULL, -1, &params.shoal);
     if (rc != 0) {
         goto done;
     }
-    rc = load_snapshot(&p, &result);
+    rc = load_snapshot(&params, &result);
     if (rc != 0) {
         goto done;
     }
-    rc = print_result(&p, &totals, &result, skipped, o->json);
+
+    rc = print_result(&params, &totals, &result, skipped, o->json);
     if (rc != 0) {
         goto done;
     }
-    note_jobs(&p);
+    note_jobs(&params);
     if (skipped + lost > 0) {
         rc = CLI_DEGRADED;
     }
 done:
-    shoal_close(p.shoal);
+    shoal_close(params.shoal);
     catalog_clear(&catalog);
     json_decref(snapshot.catalog);
     blocks_close(&archive);
@@ -165,10 +171,10 @@ static void warn_if_encrypted(struct catalog *catalog, const char *bucket) {
     free(key);
 }
 
-static void explain_unmatched(const struct file_selection *s, const bool *matched, struct catalog *whole) {
-    for (size_t i = 0; i < s->count; i++) {
+static void explain_unmatched(const struct file_selection *selection, const bool *matched, struct catalog *whole) {
+    for (size_t i = 0; i < selection->count; i++) {
         char bucket[SHOAL_BUCKET_MAX + 1];
-        (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(s->names[i], "/"), s->names[i]);
+        (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(selection->names[i], "/"), selection->names[i]);
         if (!matched[i] && name_is_plain(bucket)) {
             warn_if_encrypted(whole, bucket);
         }
@@ -177,9 +183,9 @@ static void explain_unmatched(const struct file_selection *s, const bool *matche
 
 static void warn_of_ciphertext(struct catalog *selected) {
     struct catalog_cursor *cursor = catalog_scan(selected, CATALOG_KIND("bucket"));
-    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+    for (const struct catalog_entry *entry = catalog_next(cursor); entry; entry = catalog_next(cursor)) {
         struct catalog_item bucket;
-        catalog_item_init(&bucket, e);
+        catalog_item_init(&bucket, entry);
         warn_if_encrypted(selected, bucket.name);
         catalog_item_release(&bucket);
     }
@@ -196,6 +202,7 @@ static int select_files(const struct archive *archive, const struct restore_opti
     if (o->number != ALL_SNAPSHOTS) {
         kinds_recover(ret_snapshot, &whole);
     }
+
     selection_apply(&o->selection, &whole, matched, out);
     if (o->number != ALL_SNAPSHOTS) {
         explain_unmatched(&o->selection, matched, &whole);
@@ -212,7 +219,8 @@ static int select_files(const struct archive *archive, const struct restore_opti
 static int check_matched(const struct restore_options *o, const bool *matched, uint64_t number) {
     int rc = CLI_DONE;
     for (size_t i = 0; i < o->selection.count; i++) {
-        const char *name = o->selection.names[i], *kind = o->has_version ? "such version of" : "file, folder or bucket";
+        const char *name = o->selection.names[i];
+        const char *kind = o->has_version ? "such version of" : "file, folder or bucket";
         if (matched[i]) {
             continue;
         }
@@ -243,6 +251,7 @@ static int list_files(const struct archive *archive, const struct restore_option
         selection_print(&files, snapshot.number, o->json ? &list : NULL);
         catalog_clear(&files);
     }
+
     if (o->json) {
         json_end(&list);
     }
@@ -278,16 +287,17 @@ static int restore_files(const struct cli_args *args, const struct archive *arch
                          bool *matched) {
     struct saved_snapshot snapshot;
     struct catalog files;
-    const struct partial_params p = {.args = args,
-                                     .archive = archive,
-                                     .catalog = &files,
-                                     .overwrite = o->overwrite,
-                                     .dry_run = o->dry_run,
-                                     .json = o->json};
+    const struct partial_params params = {.args = args,
+                                          .archive = archive,
+                                          .catalog = &files,
+                                          .overwrite = o->overwrite,
+                                          .dry_run = o->dry_run,
+                                          .json = o->json};
     int rc = select_files(archive, o, o->number, matched, &snapshot, &files);
     if (rc != 0) {
         goto done;
     }
+
     rc = check_matched(o, matched, snapshot.number);
     if (rc != 0) {
         goto done;
@@ -296,15 +306,16 @@ static int restore_files(const struct cli_args *args, const struct archive *arch
     if (rc != 0) {
         goto done;
     }
+
     const bool is_incomplete = maintain_report_lost(&snapshot, &files) > 0;
     if (is_incomplete) {
         cli_error("find an earlier copy with --list --snapshot all, and select it with --snapshot");
     }
     maintain_drop_lost(&snapshot, &files);
     if (o->directory) {
-        rc = partial_extract(&p, o->directory);
+        rc = partial_extract(&params, o->directory);
     } else {
-        rc = partial_merge(&p);
+        rc = partial_merge(&params);
     }
     if (rc == CLI_DONE && is_incomplete) {
         rc = CLI_DEGRADED;
@@ -335,11 +346,11 @@ done:
 
 /* ---- options ---------------------------------------------------------------------------------------------------- */
 
-static int read_number(const struct cli_value *v) {
-    if (strcmp(v->text, "all") != 0) {
-        return cli_read_count(v);
+static int read_number(const struct cli_value *value) {
+    if (strcmp(value->text, "all") != 0) {
+        return cli_read_count(value);
     }
-    *(uint64_t *)v->field = ALL_SNAPSHOTS;
+    *(uint64_t *)value->field = ALL_SNAPSHOTS;
     return CLI_END;
 }
 
@@ -358,6 +369,7 @@ static int check_options(struct cli_args *args, const struct restore_options *o)
     if (o->has_version && o->selection.count != 1) {
         return cli_refuse(args, "restore: --version requires exactly one name");
     }
+
     if (o->force && (is_partial || o->verify || o->list)) {
         return cli_refuse(args, "restore: --force applies only to a whole snapshot; to replace files, use --overwrite");
     }
@@ -372,7 +384,10 @@ static int check_options(struct cli_args *args, const struct restore_options *o)
 
 static int restore_run(struct cli_args *args) {
     struct restore_options o = {0};
-    if (cli_parse(args, &o) == CLI_STOP || cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+    if (cli_parse(args, &o) == CLI_STOP) {
+        return args->exit;
+    }
+    if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
         return args->exit;
     }
     o.has_version = cli_given(args, "version");
@@ -381,7 +396,9 @@ static int restore_run(struct cli_args *args) {
     if (check_options(args, &o) == CLI_STOP) {
         return args->exit;
     }
-    if (o.verify || (o.list && o.number == 0 && o.selection.count == 0)) {
+
+    const bool lists_snapshots = o.list && o.number == 0 && o.selection.count == 0;
+    if (o.verify || lists_snapshots) {
         return maintain_report(args->operands[0], o.verify, o.json);
     }
     if (o.list || o.selection.count > 0 || o.directory) {

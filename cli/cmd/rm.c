@@ -16,8 +16,13 @@ struct rm_tree {
 static void rm_warn_of_folders(struct cli_args *args) {
     for (int i = 0; i < args->operand_count; i++) {
         char folder[NAMES_TEXT_SIZE];
-        if (names_is_folder(args->operands[i]) && names_read(args, args->operands[i], folder) == CLI_END &&
-            names_exist(args, folder)) {
+        if (!names_is_folder(args->operands[i])) {
+            continue;
+        }
+        if (names_read(args, args->operands[i], folder) != CLI_END) {
+            continue;
+        }
+        if (names_exist(args, folder)) {
             cli_error("warning: rm %s: the files in this folder were not removed: use 'shoal rm -r'", folder);
         }
     }
@@ -29,45 +34,50 @@ static void rm_warn_of_folders(struct cli_args *args) {
  */
 static bool rm_below(const void *ctx, const struct shoal_file *file, bool first, bool gone,
                      struct shoal_change_options *out) {
-    const struct rm_tree *t = ctx;
-    *(gone || t->by_version ? &out->version : &out->if_version) = file->version;
-    out->purge = t->by_version || (t->now && !gone);
-    out->bypass_governance = t->by_version && t->bypass;
-    return first || gone || t->by_version;
+    const struct rm_tree *tree = ctx;
+    if (gone || tree->by_version) {
+        out->version = file->version;
+    } else {
+        out->if_version = file->version;
+    }
+    out->purge = tree->by_version || (tree->now && !gone);
+    out->bypass_governance = tree->by_version && tree->bypass;
+    return first || gone || tree->by_version;
 }
 
 /* Returns an exit code. */
 static int rm_find_versioning(struct cli_args *args, bool *ret_versioned) {
     char bucket[NAMES_TEXT_SIZE];
-    const struct shoal_bucket *b;
-    struct shoal *s;
+    const struct shoal_bucket *found;
+    struct shoal *shoal;
     if (names_read_folder(args, args->operands[0], bucket) == CLI_STOP) {
         return args->exit;
     }
+
     bucket[strcspn(bucket, "/")] = '\0';
-    TRY(cli_connect(args, NULL, -1, &s));
-    struct shoal_op *op = shoal_bucket_list(s, bucket);
-    int rc = shoal_bucket_next(op, &b);
-    *ret_versioned = rc == 0 && b->record.versioning != SHOAL_VERSIONING_OFF;
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    struct shoal_op *op = shoal_bucket_list(shoal, bucket);
+    int rc = shoal_bucket_next(op, &found);
+    *ret_versioned = rc == 0 && found->record.versioning != SHOAL_VERSIONING_OFF;
     int exit_code = CLI_DONE;
     if (rc != SHOAL_ERR_NOT_FOUND) {
         exit_code = cli_report(op, rc);
     }
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 
-static int rm_recursive(struct cli_args *args, struct rm_tree t, bool dry_run) {
-    if (t.now) {
-        TRY(rm_find_versioning(args, &t.by_version));
+static int rm_recursive(struct cli_args *args, struct rm_tree tree, bool dry_run) {
+    if (tree.now) {
+        TRY(rm_find_versioning(args, &tree.by_version));
     }
     return batch_run(args, &(const struct batch_params){.verb = "remove",
                                                         .done = "removed",
                                                         .dry_run = dry_run,
-                                                        .versions = t.now,
+                                                        .versions = tree.now,
                                                         .change = shoal_remove,
                                                         .request = rm_below,
-                                                        .ctx = &t});
+                                                        .ctx = &tree});
 }
 
 struct rm_command {
@@ -80,6 +90,7 @@ static int rm_read_options(struct cli_args *args, struct rm_command *c) {
     if (cli_parse(args, c) == CLI_STOP) {
         return CLI_STOP;
     }
+
     const bool versioned = cli_given(args, "version");
     if (c->guard.token > 0 && (c->recursive || versioned)) {
         return cli_refuse(args, "rm: --fence cannot be used with -r or --version");
@@ -117,8 +128,8 @@ static int rm_run(struct cli_args *args) {
     return exit_code;
 }
 
-static int rm_read_ciphertext(const struct cli_value *v) {
-    v->args->ciphertext = true;
+static int rm_read_ciphertext(const struct cli_value *value) {
+    value->args->ciphertext = true;
     return CLI_END;
 }
 

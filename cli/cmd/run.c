@@ -47,7 +47,7 @@ static const char *find_placeholder(const struct shoal_job_spec *spec) {
     const char *found = NULL;
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         for (shoal_strings word = lists[i]; word && *word; word++) {
-            for (const char *at = *word; (at = placeholder_find(at, true, NULL)) != NULL; at++) {
+            for (const char *at = placeholder_find(*word, true, NULL); at; at = placeholder_find(at + 1, true, NULL)) {
                 if (!found || found[1] == '}') {
                     found = at;
                 }
@@ -65,20 +65,21 @@ static bool any_contains(shoal_strings list, const char *text) {
 }
 
 /* Without --template, {.} and the like are ordinary text, as they were in release 0.3.0. */
-static int check_placeholders(struct submit_args *a) {
-    const struct shoal_job_spec *spec = &a->spec;
+static int check_placeholders(struct submit_args *args) {
+    const struct shoal_job_spec *spec = &args->spec;
     const char *found = find_placeholder(spec);
     const bool has_item =
         any_contains(spec->command, "{}") || any_contains(spec->inputs, "{}") || any_contains(spec->outputs, "{}");
-    if (task_reaches_shell(spec->command, (size_t)a->cli->after_dashes, a->parsed.is_template)) {
-        return cli_refuse(a->cli, "run: {} is inside a shell script, where an item would run as code; " AS_ARGUMENT);
+    if (task_reaches_shell(spec->command, (size_t)args->cli->after_dashes, args->parsed.is_template)) {
+        return cli_refuse(args->cli, "run: {} is inside a shell script, where an item would run as code; " AS_ARGUMENT);
     }
-    if (found && found[1] != '}' && !a->parsed.is_template) {
+    if (found && found[1] != '}' && !args->parsed.is_template) {
         cli_error("run: %s%.*s} is replaced only with --template", has_item ? "warning: " : "",
                   (int)strcspn(found, "}"), found);
-        a->cli->exit = has_item ? CLI_DONE : CLI_USAGE;
+        args->cli->exit = has_item ? CLI_DONE : CLI_USAGE;
         return has_item ? CLI_END : CLI_STOP;
     }
+
     if (!found && !has_item && !any_contains(spec->command, "SHOAL_ITEM")) {
         cli_error("run: warning: the command has no {}, so it gets each item only in $SHOAL_ITEM");
     }
@@ -93,15 +94,15 @@ static bool is_listed(shoal_strings list, const char *text) {
 }
 
 /* An argument that names an input or an output is a path. */
-static int check_items(struct submit_args *a, const struct task_list *list) {
-    shoal_strings command = a->spec.command;
+static int check_items(struct submit_args *args, const struct task_list *list) {
+    shoal_strings command = args->spec.command;
     bool has_warned = false;
     for (size_t i = 0; command[i]; i++) {
-        const bool is_path = is_listed(a->spec.inputs, command[i]) || is_listed(a->spec.outputs, command[i]);
+        const bool is_path = is_listed(args->spec.inputs, command[i]) || is_listed(args->spec.outputs, command[i]);
         for (const struct task_item *item = list->items; !is_path && item < list->items + list->count; item++) {
-            const enum task_risk risk = task_risk_of(command, i, a->parsed.is_template, item->text);
+            const enum task_risk risk = task_risk_of(command, i, args->parsed.is_template, item->text);
             if (risk == TASK_IS_CODE) {
-                return cli_refuse(a->cli, "run: line %zu of the list would run as code in '%.60s'; " AS_ARGUMENT,
+                return cli_refuse(args->cli, "run: line %zu of the list would run as code in '%.60s'; " AS_ARGUMENT,
                                   item->line, command[i]);
             }
             if (risk == TASK_MAY_BE_CODE && !has_warned) {
@@ -123,7 +124,11 @@ static int read_list(struct run_command *r) {
     if (!is_stdin) {
         fd = open(r->list_path, O_RDONLY | O_CLOEXEC);
     }
-    const bool valid = fd >= 0 && task_list_read(&r->list, fd, r->nul_separated, error);
+
+    bool valid = false;
+    if (fd >= 0) {
+        valid = task_list_read(&r->list, fd, r->nul_separated, error);
+    }
     if (!valid) {
         cli_error("run: cannot read the list %s: %s", r->list_path, fd < 0 ? strerror(errno) : error);
         r->args.cli->exit = CLI_USAGE;
@@ -137,16 +142,17 @@ static int read_list(struct run_command *r) {
 static void choose_name(struct run_command *r) {
     uint8_t bytes[NAME_RANDOM_BYTES];
     CHECK(getrandom(bytes, sizeof(bytes), 0) == sizeof(bytes));
-    hex_encode(bytes, sizeof(bytes), stpcpy(r->name, JOB_UNNAMED_PREFIX));
+    char *suffix = stpcpy(r->name, JOB_UNNAMED_PREFIX);
+    hex_encode(bytes, sizeof(bytes), suffix);
     r->args.spec.name = r->name;
 }
 
-static void request_stdin(struct submit_args *a) {
+static void request_stdin(struct submit_args *args) {
     uint8_t bytes[STDIN_NONCE_LENGTH / 2];
     char nonce[STDIN_NONCE_LENGTH + 1];
     CHECK(getrandom(bytes, sizeof(bytes), 0) == sizeof(bytes));
     hex_encode(bytes, sizeof(bytes), nonce);
-    submit_args_add_setting(a, "stdin", nonce);
+    submit_args_add_setting(args, "stdin", nonce);
 }
 
 /* Refuses options that contradict each other. */
@@ -175,28 +181,39 @@ static int check_combinations(const struct run_command *r) {
 }
 
 static int read_arguments(struct run_command *r) {
-    struct submit_args *a = &r->args;
-    if (cli_parse(a->cli, r) == CLI_STOP || check_combinations(r) == CLI_STOP) {
+    struct submit_args *args = &r->args;
+    if (cli_parse(args->cli, r) == CLI_STOP) {
         return CLI_STOP;
     }
-    /* A list may take days, and must outlast an outage between this command and the swarm. */
-    a->spec.attached = !r->detach && !r->list_path;
-    if (r->passes_stdin || (a->spec.attached && !r->no_stdin && run_stdin_is_present())) {
-        request_stdin(a);
+    if (check_combinations(r) == CLI_STOP) {
+        return CLI_STOP;
     }
-    if (!a->spec.name) {
+
+    /* A list may take days, and must outlast an outage between this command and the swarm. */
+    args->spec.attached = !r->detach && !r->list_path;
+    if (r->passes_stdin || (args->spec.attached && !r->no_stdin && run_stdin_is_present())) {
+        request_stdin(args);
+    }
+    if (!args->spec.name) {
         choose_name(r);
     }
-    if (submit_args_finish(a, 0) == CLI_STOP) {
+
+    if (submit_args_finish(args, 0) == CLI_STOP) {
         return CLI_STOP;
     }
     if (!r->list_path) {
-        return submit_files_check(a, NULL);
+        return submit_files_check(args, NULL);
     }
-    if (check_placeholders(a) == CLI_STOP || read_list(r) == CLI_STOP || check_items(a, &r->list) == CLI_STOP) {
+    if (check_placeholders(args) == CLI_STOP) {
         return CLI_STOP;
     }
-    return submit_files_check(a, &r->list);
+    if (read_list(r) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (check_items(args, &r->list) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return submit_files_check(args, &r->list);
 }
 
 /* ---- running ----------------------------------------------------------------------------------------------------- */
@@ -233,6 +250,7 @@ static int submit_and_follow(struct run_command *r, int signal_fd) {
         view = shoal_pool_watch(r->shoal, r->args.pool);
     }
     struct shoal_op *submit = shoal_job_submit(r->shoal, r->args.pool, &r->args.spec, &r->secret);
+
     /* A signal waits until the submission has an outcome, so that it can stop the job. */
     int rc = shoal_job_submission(submit, &submission);
     if (rc != 0) {
@@ -244,15 +262,18 @@ static int submit_and_follow(struct run_command *r, int signal_fd) {
     if (r->detach) {
         return detach(r, submission, signal_fd);
     }
+
     if (r->list_path) { /* a closed terminal ends this command, and leaves the list running */
         sigset_t hangup;
-        CHECK(sigemptyset(&hangup) == 0 && sigaddset(&hangup, SIGHUP) == 0);
+        CHECK(sigemptyset(&hangup) == 0);
+        CHECK(sigaddset(&hangup, SIGHUP) == 0);
         CHECK(pthread_sigmask(SIG_UNBLOCK, &hangup, NULL) == 0);
     }
     CHECK(shoal_set_interrupt(r->shoal, signal_fd) == 0);
     if (r->args.parsed.stdin_nonce) {
         run_stdin_start(&input, r->shoal, &r->secret, submission->files, r->args.parsed.stdin_nonce);
     }
+
     const struct run_outcome outcome = run_monitor(&(struct run_monitor_params){.args = &r->args,
                                                                                 .list = r->list_path ? &r->list : NULL,
                                                                                 .log = r->log_path ? &r->log : NULL,
@@ -272,8 +293,9 @@ static int submit_and_follow(struct run_command *r, int signal_fd) {
 
 static void set_items(struct run_command *r) {
     struct shoal_job_spec *spec = &r->args.spec;
-    spec->items = r->items = calloc(r->list.count + 1, sizeof(*r->items));
+    r->items = calloc(r->list.count + 1, sizeof(*r->items));
     CHECK(r->items);
+    spec->items = r->items;
     for (; spec->item_count < r->list.count; spec->item_count++) {
         r->items[spec->item_count] = r->list.items[spec->item_count].text;
     }
@@ -295,6 +317,7 @@ static int execute(struct run_command *r) {
         cli_error("run: every item has succeeded before, so nothing was run");
         return CLI_DONE;
     }
+
     if (r->list_path) {
         set_items(r);
     }
@@ -304,6 +327,7 @@ static int execute(struct run_command *r) {
         shoal_close(r->shoal);
         return exit_code;
     }
+
     r->args.spec.pins = r->pins;
     const sighandler_t on_closed_pipe = signal(SIGPIPE, SIG_IGN);
     interrupt_open(&interrupt);
@@ -328,6 +352,7 @@ static int run_main(struct cli_args *args) {
     } else {
         exit_code = execute(&r);
     }
+
     const bool is_logged = item_log_close(&r.log);
     if (!is_logged && exit_code == CLI_DONE) {
         exit_code = CLI_FAILED;

@@ -25,20 +25,20 @@ static bool is_name(const char *text) {
     return text[0] && !text[strspn(text, NAME_CHARACTERS)];
 }
 
-static int read_domain(const struct cli_value *v) {
-    struct s3_domains *domains = v->field;
-    if (!is_name(v->text) || domains->count == S3_DOMAINS_MAX) {
-        return cli_refuse(v->args, "--%s needs a host name such as s3.example.com, at most %d times", v->option->name,
-                          S3_DOMAINS_MAX - 1);
+static int read_domain(const struct cli_value *value) {
+    struct s3_domains *domains = value->field;
+    if (!is_name(value->text) || domains->count == S3_DOMAINS_MAX) {
+        return cli_refuse(value->args, "--%s needs a host name such as s3.example.com, at most %d times",
+                          value->option->name, S3_DOMAINS_MAX - 1);
     }
-    domains->names[domains->count++] = v->text + (v->text[0] == '.');
+    domains->names[domains->count++] = value->text[0] == '.' ? value->text + 1 : value->text;
     return CLI_END;
 }
 
-static int read_proxy(const struct cli_value *v) {
-    struct s3_proxies *proxies = &((struct s3_command *)v->state)->gateway.proxies;
-    if (proxies->count == S3_PROXIES_MAX || !http_parse_network(v->text, &proxies->trusted[proxies->count])) {
-        return cli_refuse(v->args,
+static int read_proxy(const struct cli_value *value) {
+    struct s3_proxies *proxies = &((struct s3_command *)value->state)->gateway.proxies;
+    if (proxies->count == S3_PROXIES_MAX || !http_parse_network(value->text, &proxies->trusted[proxies->count])) {
+        return cli_refuse(value->args,
                           "--trusted-proxy needs an IP address or a network such as 10.0.0.0/8, at most %d times",
                           S3_PROXIES_MAX);
     }
@@ -46,16 +46,17 @@ static int read_proxy(const struct cli_value *v) {
     return CLI_END;
 }
 
-static int read_region(const struct cli_value *v) {
-    if (!is_name(v->text)) {
-        return cli_refuse(v->args, "--region needs a name such as us-east-1");
+static int read_region(const struct cli_value *value) {
+    if (!is_name(value->text)) {
+        return cli_refuse(value->args, "--region needs a name such as us-east-1");
     }
-    return cli_read_text(v);
+    return cli_read_text(value);
 }
 
 /* The error omits the path, which may be a key, given by mistake. */
 static int read_master_keys(struct cli_args *args, struct s3_command *c) {
-    const char *path = c->gateway.master_keys_path, *text = getenv(S3_KEYS_VARIABLE);
+    const char *path = c->gateway.master_keys_path;
+    const char *text = getenv(S3_KEYS_VARIABLE);
     const bool has_text = text && text[0];
     char cause[S3_KEYS_ERROR_SIZE];
     c->gateway.master_keys = &c->master_keys;
@@ -72,12 +73,16 @@ static int read_master_keys(struct cli_args *args, struct s3_command *c) {
 }
 
 static int read_options(struct cli_args *args, struct s3_command *c) {
-    if (cli_parse(args, c) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
+    if (cli_parse(args, c) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (cli_expect_operands(args, 0, 0) == CLI_STOP) {
         return CLI_STOP;
     }
     if (!c->gateway.http.cert_path != !c->gateway.http.key_path) {
         return cli_refuse(args, "HTTPS needs both --cert and --key");
     }
+
     const struct s3_hosts *hosts = &c->gateway.hosts;
     for (size_t i = 0; i < hosts->websites.count; i++) {
         for (size_t k = 0; k < hosts->api.count; k++) {
@@ -111,12 +116,12 @@ static void fit_descriptors(struct http_options *http, unsigned servers) {
 }
 
 /* A client's rights never change, so a gateway without admin access could never read the access keys. */
-static bool lacks_admin_access(struct shoal *s) {
-    if (!shoal_is_remote(s)) {
+static bool lacks_admin_access(struct shoal *shoal) {
+    if (!shoal_is_remote(shoal)) {
         return false;
     }
     const struct shoal_client *client;
-    struct shoal_op *op = shoal_whoami(s);
+    struct shoal_op *op = shoal_whoami(shoal);
     bool lacks = shoal_whoami_result(op, &client) == 0 && client->access != SHOAL_ACCESS_ADMIN;
     if (lacks) {
         cli_error("s3: a gateway needs admin access to read the access keys, and client %s has %s access; log in with "
@@ -129,7 +134,7 @@ static bool lacks_admin_access(struct shoal *s) {
 
 static int serve(const struct cli_args *args, struct s3_command *c) {
     FILE *log = NULL;
-    struct shoal *s;
+    struct shoal *shoal;
     if (c->access_log && strcmp(c->access_log, "-") == 0) {
         log = stdout;
     } else if (c->access_log) {
@@ -139,15 +144,16 @@ static int serve(const struct cli_args *args, struct s3_command *c) {
         cli_error("cannot open the access log %s: %s", c->access_log, strerror(errno));
         return CLI_FAILED;
     }
+
     c->gateway.http.access_log = log;
     c->gateway.http.log = cli_error;
     fit_descriptors(&c->gateway.http, c->gateway.website_listen ? 2 : 1);
-    int exit_code = cli_await_swarm(args, &s);
-    if (s && lacks_admin_access(s)) {
-        shoal_close(s);
+    int exit_code = cli_await_swarm(args, &shoal);
+    if (shoal && lacks_admin_access(shoal)) {
+        shoal_close(shoal);
         exit_code = CLI_FAILED;
-    } else if (s) {
-        exit_code = s3_gateway_run(s, &c->gateway);
+    } else if (shoal) {
+        exit_code = s3_gateway_run(shoal, &c->gateway);
     }
     if (log && log != stdout && fclose(log) != 0) {
         cli_error("cannot write the access log %s: %s", c->access_log, strerror(errno));

@@ -9,39 +9,47 @@
 #include "cli/status/scrub_text.h"
 #include "crypto/errors.h"
 
-static int read_rate(const struct cli_value *v) {
-    uint64_t *rate = v->state;
+static int read_rate(const struct cli_value *value) {
+    uint64_t *rate = value->state;
     *rate = 0;
-    if (strcmp(v->text, "auto") != 0 &&
-        (parse_rate(v->text, rate) != 0 || *rate == 0 || *rate == SHOAL_SCRUB_SAME_RATE)) {
-        return cli_refuse(v->args, "scrub: --rate %s: expected bytes per second, such as 10MiB, or auto", v->text);
+    if (strcmp(value->text, "auto") == 0) {
+        return CLI_END;
+    }
+    const int rc = parse_rate(value->text, rate);
+    if (rc != 0 || *rate == 0 || *rate == SHOAL_SCRUB_SAME_RATE) {
+        return cli_refuse(value->args, "scrub: --rate %s: expected bytes per second, such as 10MiB, or auto",
+                          value->text);
     }
     return CLI_END;
 }
 
 static int scrub_run(struct cli_args *args) {
-    struct member_reading r = {0};
-    struct shoal *s;
+    struct member_reading reading = {0};
+    struct shoal *shoal;
     uint64_t rate = SHOAL_SCRUB_SAME_RATE;
-    if (cli_parse(args, &rate) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
+    if (cli_parse(args, &rate) == CLI_STOP) {
         return args->exit;
     }
-    TRY(cli_connect(args, NULL, -1, &s));
+    if (cli_expect_operands(args, 0, 0) == CLI_STOP) {
+        return args->exit;
+    }
+
+    TRY(cli_connect(args, NULL, -1, &shoal));
     int exit_code;
     if (cli_given(args, "now rate")) {
-        exit_code = cli_finish(shoal_scrub(s, cli_given(args, "now"), rate));
+        exit_code = cli_finish(shoal_scrub(shoal, cli_given(args, "now"), rate));
         if (exit_code != CLI_DONE) {
             goto done;
         }
     }
-    exit_code = member_read(args, s, &(const struct cli_member){0}, &r);
+    exit_code = member_read(args, shoal, &(const struct cli_member){0}, &reading);
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    scrubbed_print_text(stdout, r.node);
+    scrubbed_print_text(stdout, reading.node);
     exit_code = cli_finish_output();
 done:
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 

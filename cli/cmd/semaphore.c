@@ -4,9 +4,13 @@
 
 static int semaphore_run(struct cli_args *args) {
     struct lock_command c;
-    if (lock_command_parse(&c, args) == CLI_STOP || lock_command_take_name(&c, 1, args->argc, 0) == CLI_STOP) {
+    if (lock_command_parse(&c, args) == CLI_STOP) {
         return args->exit;
     }
+    if (lock_command_take_name(&c, 1, args->argc, 0) == CLI_STOP) {
+        return args->exit;
+    }
+
     const bool runs = args->operand_count > 1;
     if (runs && c.limit == 0) {
         return cli_refuse(args, "semaphore: --limit N is required to run a command");

@@ -24,7 +24,9 @@ static int run_command(void *ctx) {
 
 static int run_s3(void *ctx) {
     struct serve_settings *s = ctx;
-    CHECK(!s->sse_keys || setenv(S3_KEYS_VARIABLE, s->sse_keys, 1) == 0);
+    if (s->sse_keys) {
+        CHECK(setenv(S3_KEYS_VARIABLE, s->sse_keys, 1) == 0);
+    }
     return run_command(&s->s3);
 }
 
@@ -45,8 +47,11 @@ static bool is_on(const char *address) {
 static int supervise(const struct cli_args *args, struct serve_settings *s, struct serve_declared *declared) {
     struct serve_status *status = serve_status_new();
     struct serve_probes probes = {.listen = s->probe_listen, .dir = args->dir, .status = status};
-    const bool founds = !s->joins && !datadir_is_node(args->dir), declares = s->access_key || s->buckets;
-    const bool web = is_on(s->web_listen), s3 = is_on(s->s3_listen), probed = is_on(s->probe_listen);
+    const bool founds = !s->joins && !datadir_is_node(args->dir);
+    const bool declares = s->access_key || s->buckets;
+    const bool web = is_on(s->web_listen);
+    const bool s3 = is_on(s->s3_listen);
+    const bool probed = is_on(s->probe_listen);
     const struct serve_child children[] = {
         {"shoal-probes", "the probe server", "probe", SERVE_HELPER, 0, probed ? run_probes : NULL, &probes},
         {"shoal-init", "the founding of the swarm", NULL, SERVE_TASK, 1, founds ? run_command : NULL, &s->init},
@@ -72,8 +77,12 @@ static int serve(struct cli_args *args, struct serve_settings *s) {
     if (args->operand_count > 0) {
         return cli_refuse(args, "serve: expected check or only options");
     }
+
     struct serve_declared declared = {.args = args, .settings = s};
-    if (serve_settings_load_key(args, s) == CLI_STOP || serve_declared_check(&declared) == CLI_STOP) {
+    if (serve_settings_load_key(args, s) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (serve_declared_check(&declared) == CLI_STOP) {
         return CLI_STOP;
     }
     return supervise(args, s, &declared);

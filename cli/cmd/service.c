@@ -23,6 +23,7 @@
 #define RENEWALS 3 /* within --ttl */
 #define CRITICAL_MS 3600000
 #define INSTANCES_MAX 4096
+#define PICK_HASH "hash="
 
 struct service_command {
     struct cli_args *args;
@@ -61,6 +62,7 @@ static int read_instances(struct service_command *s) {
     if (rc != 0) {
         return cli_report(op, rc);
     }
+
     while ((rc = shoal_service_next(op, &listed)) == 0) {
         if (s->count < INSTANCES_MAX && service_instance_read(listed, s->given.tags, &s->instances[s->count])) {
             s->count++;
@@ -88,8 +90,10 @@ static void print_instance(struct service_command *s, const struct service_insta
 }
 
 static void print_service(struct service_command *s, const struct shoal_space *space) {
-    if (strlen(space->name) <= strlen(SPACES) || strncmp(space->name, SPACES, strlen(SPACES)) != 0 ||
-        space->keys == 0) {
+    if (strlen(space->name) <= strlen(SPACES) || strncmp(space->name, SPACES, strlen(SPACES)) != 0) {
+        return;
+    }
+    if (space->keys == 0) {
         return;
     }
     const char *name = space->name + strlen(SPACES);
@@ -134,9 +138,9 @@ static int service_ls(struct service_command *s) {
 /* ---- resolve ----------------------------------------------------------------------------------------------------- */
 
 static uint64_t draw(uint64_t below) {
-    uint64_t r = 0;
-    CHECK(getrandom(&r, sizeof(r), 0) == sizeof(r));
-    return r % below;
+    uint64_t number = 0;
+    CHECK(getrandom(&number, sizeof(number), 0) == sizeof(number));
+    return number % below;
 }
 
 static const struct service_instance *pick_weighted(const struct service_command *s) {
@@ -160,7 +164,8 @@ static const struct service_instance *pick_fast(const struct service_command *s)
     if (s->count == 1) {
         return s->instances;
     }
-    uint32_t a = (uint32_t)draw(s->count), b = (a + 1 + (uint32_t)draw(s->count - 1)) % s->count;
+    uint32_t a = (uint32_t)draw(s->count);
+    uint32_t b = (a + 1 + (uint32_t)draw(s->count - 1)) % s->count;
     uint64_t ms_a = 0, ms_b = 0;
     bool takes_a = health_connect(s->instances[a].address, REGISTRATION_PROBE_MS, &ms_a) == 0;
     bool takes_b = health_connect(s->instances[b].address, REGISTRATION_PROBE_MS, &ms_b) == 0;
@@ -173,13 +178,13 @@ static const struct service_instance *pick_fast(const struct service_command *s)
  */
 static const struct service_instance *pick_by_key(const struct service_command *s, const char *key) {
     uint32_t best = 0;
-    struct digest highest = {{0}}, d;
+    struct digest highest = {{0}}, digest;
     for (uint32_t i = 0; i < s->count; i++) {
         const struct digest_part parts[] = {{s->instances[i].address, strlen(s->instances[i].address) + 1},
                                             {key, strlen(key)}};
-        digest_of_parts(parts, 2, &d);
-        if (memcmp(&d, &highest, sizeof(d)) > 0) {
-            highest = d;
+        digest_of_parts(parts, 2, &digest);
+        if (memcmp(&digest, &highest, sizeof(digest)) > 0) {
+            highest = digest;
             best = i;
         }
     }
@@ -199,21 +204,29 @@ static int next_sequence(struct service_command *s, uint64_t *ret_sequence) {
 }
 
 /* Keeps the passing instances. If there is none and most are lost, it keeps those that passed before they were lost. */
-static void choose(struct service_command *s) {
+static void keep_candidates(struct service_command *s) {
     uint32_t count = 0, lost = 0, tagged = 0, passing = 0;
     for (uint32_t i = 0; i < s->count; i++) {
-        tagged += s->instances[i].tagged;
-        passing += s->instances[i].tagged && s->instances[i].passing && !s->instances[i].lost;
-        lost += s->instances[i].tagged && s->instances[i].lost;
-    }
-    bool all = passing == 0 && 2 * lost > tagged;
-    for (uint32_t i = 0; i < s->count; i++) {
-        const struct service_instance *x = &s->instances[i];
-        if (x->passing && x->tagged && (all || !x->lost)) {
-            s->instances[count++] = *x;
+        const struct service_instance *instance = &s->instances[i];
+        if (!instance->tagged) {
+            continue;
+        }
+        tagged++;
+        if (instance->lost) {
+            lost++;
+        } else if (instance->passing) {
+            passing++;
         }
     }
-    if (all && count > 0) {
+
+    bool uses_lost = passing == 0 && 2 * lost > tagged;
+    for (uint32_t i = 0; i < s->count; i++) {
+        const struct service_instance *instance = &s->instances[i];
+        if (instance->passing && instance->tagged && (uses_lost || !instance->lost)) {
+            s->instances[count++] = *instance;
+        }
+    }
+    if (uses_lost && count > 0) {
         cli_error("service %s: %" PRIu32 " of %" PRIu32 " instances are lost; using the last known list", s->given.name,
                   lost, tagged);
     }
@@ -231,8 +244,8 @@ static const struct service_instance *pick_instance(struct service_command *s, u
     if (strcmp(s->pick, "least-time") == 0) {
         return pick_fast(s);
     }
-    if (strncmp(s->pick, "hash=", 5) == 0) {
-        return pick_by_key(s, s->pick + 5);
+    if (strncmp(s->pick, PICK_HASH, strlen(PICK_HASH)) == 0) {
+        return pick_by_key(s, s->pick + strlen(PICK_HASH));
     }
     return pick_weighted(s);
 }
@@ -240,19 +253,20 @@ static const struct service_instance *pick_instance(struct service_command *s, u
 static int service_resolve(struct service_command *s) {
     uint64_t sequence = 0;
     TRY(read_instances(s));
-    choose(s);
+    keep_candidates(s);
     if (s->count == 0) {
         cli_error("service %s: no instance is passing; see 'shoal service ls'", s->given.name);
         return CLI_NOT_FOUND;
     }
+
     if (!s->stale && strcmp(s->pick, "round-robin") == 0) { /* the shared counter needs a leader */
         TRY(next_sequence(s, &sequence));
     }
-    const struct service_instance *i = pick_instance(s, sequence);
+    const struct service_instance *instance = pick_instance(s, sequence);
     if (s->given.json) {
-        service_instance_print_json(JSON_TO(stdout), i, s->stale);
+        service_instance_print_json(JSON_TO(stdout), instance, s->stale);
     } else {
-        format_name(stdout, i->address, strlen(i->address));
+        format_name(stdout, instance->address, strlen(instance->address));
         putchar('\n');
     }
     return CLI_DONE;
@@ -267,25 +281,25 @@ struct service_watch_state {
 
 static void print_change(const struct shoal_key *key) {
     json_t *about = json_loadb(key->value, key->value_size, 0, NULL);
-    struct json_writer w = json_begin_object(stdout);
-    JSON_PUT(&w, json_sized_text("address", key->key, key->key_size));
+    struct json_writer writer = json_begin_object(stdout);
+    JSON_PUT(&writer, json_sized_text("address", key->key, key->key_size));
     if (key->version > 0 && about) {
-        (void)json_dumpf(about, json_start_value(&w, "is"), JSON_COMPACT);
+        (void)json_dumpf(about, json_start_value(&writer, "is"), JSON_COMPACT);
     } else {
-        JSON_PUT(&w, json_bool("gone", true));
+        JSON_PUT(&writer, json_bool("gone", true));
     }
-    json_end(&w);
+    json_end(&writer);
     json_decref(about);
 }
 
-static void print_event(struct service_watch_state *n, const struct shoal_watch_event *event) {
+static void print_event(struct service_watch_state *state, const struct shoal_watch_event *event) {
     const bool cut_off = event->kind == SHOAL_WATCH_CUT_OFF;
     if (!cut_off) {
-        n->current_ms = sys_wall_ms();
+        state->current_ms = sys_wall_ms();
     }
-    if (n->cut_off != cut_off) {
-        n->cut_off = cut_off;
-        JSON_LINE(stdout, json_bool("cut_off", cut_off), json_time("since", n->current_ms));
+    if (state->cut_off != cut_off) {
+        state->cut_off = cut_off;
+        JSON_LINE(stdout, json_bool("cut_off", cut_off), json_time("since", state->current_ms));
     }
     if (event->kind == SHOAL_WATCH_RESET) {
         JSON_LINE(stdout, json_bool("reset", true));
@@ -303,11 +317,12 @@ static int service_watch(struct service_command *s) {
     char space[SHOAL_SPACE_NAME_MAX + 1];
     const struct shoal_watch_event *event;
     struct service_watch_state state = {.current_ms = sys_wall_ms()};
-    struct interrupt in;
+    struct interrupt interrupt;
     int rc = 0;
     (void)snprintf(space, sizeof(space), SPACES "%s", s->given.name);
-    interrupt_open(&in);
-    (void)shoal_set_interrupt(s->shoal, in.fd);
+    interrupt_open(&interrupt);
+    (void)shoal_set_interrupt(s->shoal, interrupt.fd);
+
     struct shoal_op *op = shoal_watch(s->shoal, space, "", NULL);
     while (!ferror(stdout)) {
         rc = shoal_watch_next(op, &event);
@@ -316,8 +331,9 @@ static int service_watch(struct service_command *s) {
         }
         print_event(&state, event);
     }
+
     (void)shoal_set_interrupt(s->shoal, -1);
-    interrupt_close(&in);
+    interrupt_close(&interrupt);
     return cli_report(op, rc);
 }
 
@@ -333,33 +349,34 @@ static const struct service_verb {
              {"resolve", 2, 2, service_resolve},
              {"watch", 2, 2, service_watch}};
 
-static int read_tag(const struct cli_value *v) {
-    const struct service_command *s = v->state;
-    if (json_array_append_new(s->given.tags, json_string(v->text)) != 0) {
-        return cli_refuse_value(v);
+static int read_tag(const struct cli_value *value) {
+    const struct service_command *s = value->state;
+    if (json_array_append_new(s->given.tags, json_string(value->text)) != 0) {
+        return cli_refuse_value(value);
     }
     return CLI_END;
 }
 
-static int read_check(const struct cli_value *v) {
-    *(const char **)v->field = v->text + strspn(v->text, " \t\n");
+static int read_check(const struct cli_value *value) {
+    *(const char **)value->field = value->text + strspn(value->text, " \t\n");
     return CLI_END;
 }
 
-static int read_pick(const struct cli_value *v) {
-    const char *how = v->text;
+static int read_pick(const struct cli_value *value) {
+    const char *how = value->text;
     const bool known = strcmp(how, "weighted") == 0 || strcmp(how, "random") == 0 || strcmp(how, "least-time") == 0 ||
-                       strcmp(how, "round-robin") == 0 || (strncmp(how, "hash=", 5) == 0 && how[5] != '\0');
+                       strcmp(how, "round-robin") == 0 ||
+                       (strncmp(how, PICK_HASH, strlen(PICK_HASH)) == 0 && how[strlen(PICK_HASH)] != '\0');
     if (!known) {
-        return cli_refuse_value(v);
+        return cli_refuse_value(value);
     }
-    return cli_read_text(v);
+    return cli_read_text(value);
 }
 
 static int check_options(struct service_command *s, const struct service_verb *verb) {
-    struct registration_params *p = &s->given;
+    struct registration_params *given = &s->given;
     char reason[HEALTH_REASON_SIZE];
-    const bool selects = verb->run == service_ls && p->name;
+    const bool selects = verb->run == service_ls && given->name;
     const char *effective;
     if (verb->run == service_resolve) {
         effective = "json tag pick";
@@ -368,18 +385,19 @@ static int check_options(struct service_command *s, const struct service_verb *v
     } else {
         effective = "json";
     }
+
     uint64_t ignored;
     if (verb->run == service_register) {
         ignored = cli_given(s->args, "pick");
     } else {
         ignored = cli_given_except(s->args, effective);
     }
-    if (p->check && !health_check_validate(p->check, reason)) {
-        return cli_refuse(s->args, "service: --check '%s': %s", p->check, reason);
+    if (given->check && !health_check_validate(given->check, reason)) {
+        return cli_refuse(s->args, "service: --check '%s': %s", given->check, reason);
     }
-    if (p->timeout_ms == 0) {
-        const uint64_t renewal_ms = p->ttl_ms / RENEWALS;
-        p->timeout_ms = MIN(renewal_ms, REGISTRATION_PROBE_MS);
+    if (given->timeout_ms == 0) {
+        const uint64_t renewal_ms = given->ttl_ms / RENEWALS;
+        given->timeout_ms = MIN(renewal_ms, REGISTRATION_PROBE_MS);
     }
     return cli_check_options(s->args, "with this subcommand", 0, ignored);
 }
@@ -395,6 +413,7 @@ static const struct service_verb *check_operands(struct service_command *s) {
             verb = &verbs[i];
         }
     }
+
     if (!verb) {
         (void)cli_refuse(s->args,
                          "service: unknown subcommand '%s': expected register, deregister, ls, resolve or watch",
@@ -404,6 +423,7 @@ static const struct service_verb *check_operands(struct service_command *s) {
     if (cli_expect_operands(s->args, verb->least, verb->most) == CLI_STOP) {
         return NULL;
     }
+
     s->given.name = s->args->operand_count > 1 ? s->args->operands[1] : NULL;
     s->given.address = s->args->operand_count > 2 ? s->args->operands[2] : NULL;
     const char *name = s->given.name ? s->given.name : "x";
@@ -413,7 +433,10 @@ static const struct service_verb *check_operands(struct service_command *s) {
         (void)cli_refuse(s->args, "service: invalid address '%s': expected HOST:PORT", s->given.address);
         return NULL;
     }
-    if (space_args_check_object(s->args, "known-service", name) == CLI_STOP || check_options(s, verb) == CLI_STOP) {
+    if (space_args_check_object(s->args, "known-service", name) == CLI_STOP) {
+        return NULL;
+    }
+    if (check_options(s, verb) == CLI_STOP) {
         return NULL;
     }
     return verb;

@@ -7,6 +7,7 @@
 #include "cli/term/member_args.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
+#include "crypto/errors.h"
 
 #define SWARM_OPERAND "swarm"
 #define REPLICAS_PREFIX "replicas="
@@ -20,6 +21,7 @@ static void print_forecast(const struct shoal_replica_forecast *forecast, uint32
         printf("the replica count is already %u\n", count);
         return;
     }
+
     format_size(forecast->bytes_before, before);
     format_size(forecast->bytes_after, after);
     printf("%s the replica count from %u to %u: disk use goes from about %s to %s\n",
@@ -39,7 +41,7 @@ static void print_forecast(const struct shoal_replica_forecast *forecast, uint32
 
 static int set_replicas(struct cli_args *args, bool dry_run) {
     const struct shoal_replica_forecast *forecast;
-    struct shoal *s;
+    struct shoal *shoal;
     uint64_t count = 0;
     if (args->operand_count != 2 || strcmp(args->operands[0], SWARM_OPERAND) != 0) {
         return cli_refuse(args, "set: the replica count belongs to the whole swarm; run 'shoal set swarm replicas=N' "
@@ -48,11 +50,12 @@ static int set_replicas(struct cli_args *args, bool dry_run) {
     if (parse_count(args->operands[1] + strlen(REPLICAS_PREFIX), 1, SHOAL_REPLICAS_MAX, &count) != 0) {
         return cli_refuse(args, "set %s: expected a number from 1 to %d", args->operands[1], SHOAL_REPLICAS_MAX);
     }
-    int exit_code = cli_connect(args, NULL, -1, &s);
+    int exit_code = cli_connect(args, NULL, -1, &shoal);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    struct shoal_op *op = shoal_replicas_set(s, (uint32_t)count, dry_run);
+
+    struct shoal_op *op = shoal_replicas_set(shoal, (uint32_t)count, dry_run);
     int rc = shoal_replicas_set_result(op, &forecast);
     if (rc == 0) {
         print_forecast(forecast, (uint32_t)count, dry_run);
@@ -60,7 +63,7 @@ static int set_replicas(struct cli_args *args, bool dry_run) {
     } else {
         exit_code = cli_report(op, rc);
     }
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 
@@ -79,17 +82,15 @@ static int set_member(struct cli_args *args, const struct cli_member *member) {
                               strcmp(args->operands[0], SWARM_OPERAND) == 0 ? "; the swarm has only replicas=N" : "");
         }
     }
+
     const struct shoal_node_options options = {.size = sizeof(options),
                                                .name = settings.which & SETTING_NAME ? settings.name : NULL,
                                                .zone = settings.which & SETTING_ZONE ? settings.zone : NULL,
                                                .set_capacity = settings.which & SETTING_ALLOWED,
                                                .capacity = settings.allowed};
-    int exit_code = member_change_once(args, member, SHOAL_NODE_SET, &options, &node);
-    if (exit_code == CLI_DONE) {
-        printf("changed the settings of node %u\n", node);
-        exit_code = cli_finish_output();
-    }
-    return exit_code;
+    TRY(member_change_once(args, member, SHOAL_NODE_SET, &options, &node));
+    printf("changed the settings of node %u\n", node);
+    return cli_finish_output();
 }
 
 /* The setting decides what is changed, so a member that is named "swarm" can still be addressed. */
@@ -98,6 +99,7 @@ static int set_run(struct cli_args *args) {
     if (cli_parse(args, NULL) == CLI_STOP) {
         return args->exit;
     }
+
     const bool dry_run = cli_given(args, "dry-run");
     for (int i = 0; i < args->operand_count; i++) {
         if (strncmp(args->operands[i], REPLICAS_PREFIX, strlen(REPLICAS_PREFIX)) == 0) {

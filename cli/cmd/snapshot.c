@@ -14,21 +14,22 @@
 static void print_snapshots(const struct shoal_fs_result *result, bool json) {
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     for (uint64_t i = 0; i < result->number; i++) {
-        const struct shoal_fs_snapshot *s = &result->snapshots[i];
+        const struct shoal_fs_snapshot *snapshot = &result->snapshots[i];
         char created[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
         if (json) {
             json_open_object(&list, NULL);
-            JSON_PUT(&list, json_text("name", s->name), json_time("created", s->created_ms),
-                     json_uint("files", s->inodes), json_uint("size", s->bytes));
+            JSON_PUT(&list, json_text("name", snapshot->name), json_time("created", snapshot->created_ms),
+                     json_uint("files", snapshot->inodes), json_uint("size", snapshot->bytes));
             json_close(&list);
             continue;
         }
-        format_time(s->created_ms, created);
-        format_size(s->bytes, size);
-        printf("%s  %10" PRIu64 "  %10s  ", created, s->inodes, size);
-        format_name(stdout, s->name, strlen(s->name));
+        format_time(snapshot->created_ms, created);
+        format_size(snapshot->bytes, size);
+        printf("%s  %10" PRIu64 "  %10s  ", created, snapshot->inodes, size);
+        format_name(stdout, snapshot->name, strlen(snapshot->name));
         putchar('\n');
     }
+
     if (json) {
         json_end(&list);
     }
@@ -62,13 +63,18 @@ static int refuse(const struct cli_args *args, int error) {
 }
 
 static int snapshot_run(struct cli_args *args) {
-    const struct shoal_fs_result *r = NULL;
-    struct shoal *s = NULL;
-    if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 2, 3) == CLI_STOP) {
+    const struct shoal_fs_result *result = NULL;
+    struct shoal *shoal = NULL;
+    if (cli_parse(args, NULL) == CLI_STOP) {
         return args->exit;
     }
+    if (cli_expect_operands(args, 2, 3) == CLI_STOP) {
+        return args->exit;
+    }
+
     const char *verb = args->operands[0];
-    const bool lists = strcmp(verb, "ls") == 0, creates = strcmp(verb, "create") == 0;
+    const bool lists = strcmp(verb, "ls") == 0;
+    const bool creates = strcmp(verb, "create") == 0;
     if (!lists && !creates && strcmp(verb, "rm") != 0) {
         return cli_refuse(args, "snapshot: unknown action '%s': use create, ls or rm", verb);
     }
@@ -76,24 +82,26 @@ static int snapshot_run(struct cli_args *args) {
     if (cli_expect_operands(args, operands, operands) == CLI_STOP) {
         return args->exit;
     }
+
     struct shoal_fs_call call = {.kind = SHOAL_FS_SNAPSHOTS};
     if (!lists) {
         call.kind = creates ? SHOAL_FS_SNAPSHOT : SHOAL_FS_SNAPSHOT_REMOVE;
         call.name = args->operands[2];
     }
-    TRY(cli_connect(args, NULL, -1, &s));
-    int exit_code = fs_call_or_report(s, args->operands[1], call, &r);
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    int exit_code = fs_call_or_report(shoal, args->operands[1], call, &result);
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    if (r->error != 0) {
-        exit_code = refuse(args, r->error);
+
+    if (result->error != 0) {
+        exit_code = refuse(args, result->error);
     } else if (lists) {
-        print_snapshots(r, cli_given(args, "json"));
+        print_snapshots(result, cli_given(args, "json"));
         exit_code = cli_finish_output();
     }
 done:
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 

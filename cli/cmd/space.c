@@ -12,6 +12,8 @@
 #include "cli/term/parse.h"
 #include "crypto/errors.h"
 
+#define SIZE_SETTING "size="
+
 struct space_command {
     struct cli_args *args;
     struct shoal *shoal;
@@ -74,6 +76,7 @@ static int space_stat(struct space_command *c) {
     if (rc != 0) {
         return cli_report(op, rc);
     }
+
     if (c->json) {
         space_format_json(JSON_TO(stdout), space);
     } else {
@@ -87,7 +90,8 @@ static int space_stat(struct space_command *c) {
 static int space_set(struct space_command *c) {
     const char *text = c->args->operands[2];
     uint64_t quota = 0;
-    if (strncmp(text, "size=", 5) != 0 || parse_size(text + 5, &quota) != 0 || quota == 0) {
+    if (strncmp(text, SIZE_SETTING, strlen(SIZE_SETTING)) != 0 ||
+        parse_size(text + strlen(SIZE_SETTING), &quota) != 0 || quota == 0) {
         cli_error("space set %s: expected a quota above 0, such as size=256MiB", c->space);
         return CLI_FAILED;
     }
@@ -120,14 +124,18 @@ static int space_run(struct cli_args *args) {
     if (!verb) {
         return cli_refuse(args, "space: expected ls, stat, set or rm");
     }
+
     c.space = args->operand_count > 1 ? args->operands[1] : "x";
     if (verb->run != space_rm) {
         (void)cli_check_options(args, "without 'rm'", 0, cli_given(args, "all"));
     }
-    if (cli_expect_operands(args, verb->operands, verb->operands) == CLI_STOP ||
-        space_args_check_name(args, c.space) == CLI_STOP) {
+    if (cli_expect_operands(args, verb->operands, verb->operands) == CLI_STOP) {
         return args->exit;
     }
+    if (space_args_check_name(args, c.space) == CLI_STOP) {
+        return args->exit;
+    }
+
     TRY(cli_connect(args, NULL, -1, &c.shoal));
     const int exit_code = verb->run(&c);
     shoal_close(c.shoal);

@@ -37,7 +37,13 @@ static int sync_directory_of(const char *path) {
     char copy[PATH_MAX];
     (void)snprintf(copy, sizeof(copy), "%s", path);
     const int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const int error = fd < 0 || fsync(fd) != 0 ? errno : 0;
+    if (fd < 0) {
+        return errno;
+    }
+    int error = 0;
+    if (fsync(fd) != 0) {
+        error = errno;
+    }
     sys_close(fd);
     return error;
 }
@@ -45,7 +51,10 @@ static int sync_directory_of(const char *path) {
 static size_t byte_order_mark_size(int fd) {
     static const uint8_t utf8[] = {0xef, 0xbb, 0xbf};
     uint8_t start[sizeof(utf8)];
-    if (pread(fd, start, sizeof(start), 0) != sizeof(start) || memcmp(start, utf8, sizeof(utf8)) != 0) {
+    if (pread(fd, start, sizeof(start), 0) != sizeof(start)) {
+        return 0;
+    }
+    if (memcmp(start, utf8, sizeof(utf8)) != 0) {
         return 0;
     }
     return sizeof(utf8);
@@ -71,10 +80,11 @@ static int append_checked(struct sse_key_command *c, int fd, const struct text *
     const size_t size_max = old->size + 1 + LINE_SIZE;
     const size_t mark_size = byte_order_mark_size(fd);
     const off_t old_size = lseek(fd, 0, SEEK_END);
-    char cause[S3_KEYS_ERROR_SIZE], *all = malloc(size_max);
+    char cause[S3_KEYS_ERROR_SIZE];
+    char *all = malloc(size_max);
     CHECK(all);
-    const size_t size = (size_t)snprintf(all, size_max, "%s%s%s", old->bytes,
-                                         old->size > 0 && old->bytes[old->size - 1] != '\n' ? "\n" : "", line);
+    const bool lacks_newline = old->size > 0 && old->bytes[old->size - 1] != '\n';
+    const size_t size = (size_t)snprintf(all, size_max, "%s%s%s", old->bytes, lacks_newline ? "\n" : "", line);
     int exit_code = CLI_DONE;
     if (old_size != (off_t)(mark_size + old->size) || mark_size + size > S3_KEY_FILE_MAX) {
         exit_code = report(c, "only a UTF-8 file below 64 KiB can be changed");
@@ -101,6 +111,7 @@ static int append_line(struct sse_key_command *c, const char *line, int flags) {
     } else {
         error = text_read(fd, S3_KEY_FILE_MAX, TEXT_EXACT, &old);
     }
+
     int exit_code;
     if (error) {
         exit_code = report(c, text_strerror(error));
@@ -122,8 +133,11 @@ static int add_key(struct sse_key_command *c) {
     (void)snprintf(line, sizeof(line), S3_KEY_WORD "%s:%s\n", c->name, digits);
     if (strcmp(c->path, "-") == 0) {
         fputs(line, stdout);
-    } else if ((exit_code = append_line(c, line, O_CREAT)) == CLI_DONE) {
-        printf("Keep a copy of %s outside the swarm: objects cannot be read without their key.\n", c->path);
+    } else {
+        exit_code = append_line(c, line, O_CREAT);
+        if (exit_code == CLI_DONE) {
+            printf("Keep a copy of %s outside the swarm: objects cannot be read without their key.\n", c->path);
+        }
     }
     explicit_bzero(digits, sizeof(digits));
     explicit_bzero(line, sizeof(line));
@@ -139,23 +153,24 @@ static int use_key(struct sse_key_command *c) {
 /* ---- changing the objects --------------------------------------------------------------------------------------- */
 
 static int rewrap(const struct cli_args *args, struct sse_key_command *c) {
-    struct s3_rewrap w = {.keys = &c->keys};
+    struct s3_rewrap pass = {.keys = &c->keys};
     char cause[S3_KEYS_ERROR_SIZE];
     if (!s3_master_keys_load(c->path, &c->keys, cause)) {
         return report(c, cause);
     }
-    TRY(cli_connect(args, NULL, -1, &w.shoal));
-    const int exit_code = s3_rewrap_all(&w);
-    shoal_close(w.shoal);
+    TRY(cli_connect(args, NULL, -1, &pass.shoal));
+    const int exit_code = s3_rewrap_all(&pass);
+    shoal_close(pass.shoal);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    printf("%" PRIu64 " rewrapped with %s, %" PRIu64 " had that key, %" PRIu64 " keep another\n", w.rewrapped,
-           c->keys.at[c->keys.current].name, w.current, w.left);
-    if (w.exit_code == CLI_DONE && w.left > 0) {
+
+    printf("%" PRIu64 " rewrapped with %s, %" PRIu64 " had that key, %" PRIu64 " keep another\n", pass.rewrapped,
+           c->keys.at[c->keys.current].name, pass.current, pass.left);
+    if (pass.exit_code == CLI_DONE && pass.left > 0) {
         return CLI_FAILED;
     }
-    return w.exit_code;
+    return pass.exit_code;
 }
 
 static int sse_key_run(struct cli_args *args) {
@@ -163,10 +178,12 @@ static int sse_key_run(struct cli_args *args) {
         return args->exit;
     }
     const char *verb = args->operand_count > 0 ? args->operands[0] : "";
-    const bool adds = strcmp(verb, "add") == 0, rewraps = strcmp(verb, "rewrap") == 0;
+    const bool adds = strcmp(verb, "add") == 0;
+    const bool rewraps = strcmp(verb, "rewrap") == 0;
     if (!adds && !rewraps && strcmp(verb, "use") != 0) {
         return cli_refuse(args, "sse-key: expected add, use or rewrap");
     }
+
     const int operands = rewraps ? 2 : 3;
     if (cli_expect_operands(args, operands, operands) == CLI_STOP) {
         return args->exit;
@@ -175,6 +192,7 @@ static int sse_key_run(struct cli_args *args) {
     if (!rewraps && !s3_master_name_is_valid(c.name)) {
         return cli_refuse(args, "sse-key: a name has 1 to %d letters, digits, '.', '-' and '_'", S3_MASTER_NAME_MAX);
     }
+
     int exit_code;
     if (rewraps) {
         exit_code = rewrap(args, &c);

@@ -21,17 +21,18 @@ static void stat_print_replicas(const struct shoal_file *file) {
 }
 
 static void stat_print_attributes(const struct shoal_file *file) {
-    const struct shoal_attributes *a = &file->attributes;
+    const struct shoal_attributes *attributes = &file->attributes;
     char mode[FILE_MODE_SIZE], changed[FORMAT_TIME_MAX], until[FORMAT_TIME_MAX];
-    struct file_metadata m;
-    if (file_source(a, mode, changed)) {
-        printf("source    a %s of mode %s, changed %s\n", file_source_type(a), mode, changed);
+    struct file_metadata metadata;
+    if (file_source(attributes, mode, changed)) {
+        printf("source    a %s of mode %s, changed %s\n", file_source_type(attributes), mode, changed);
     }
-    metadata_decode(a, &m);
-    if (m.flags & METADATA_OWNER) {
-        printf("owner     %u:%u\n", m.uid, m.gid);
+    metadata_decode(attributes, &metadata);
+    if (metadata.flags & METADATA_OWNER) {
+        printf("owner     %u:%u\n", metadata.uid, metadata.gid);
     }
-    metadata_release(&m);
+
+    metadata_release(&metadata);
     if (file->lock.retention != SHOAL_RETENTION_NONE) {
         format_time(file->lock.until_ms, until);
         printf("locked    in %s mode until %s\n", file_retention_name(&file->lock), until);
@@ -39,6 +40,7 @@ static void stat_print_attributes(const struct shoal_file *file) {
     if (file->lock.legal_hold) {
         puts("locked    by a legal hold");
     }
+
     for (size_t i = 0; i < file->meta_count; i++) {
         printf("meta      ");
         format_name(stdout, file->meta[i].key, strlen(file->meta[i].key));
@@ -61,6 +63,7 @@ static void stat_print_text(const struct shoal_file *file, const char *version, 
     } else if (file->is_sealed) {
         puts("encrypted with the key of its bucket");
     }
+
     stat_print_attributes(file);
     if (file->is_inline) {
         printf("chunks    0 (stored with the name)\n");
@@ -79,19 +82,20 @@ static void stat_print_text(const struct shoal_file *file, const char *version, 
 
 static int stat_print(struct shoal_op *op, bool json) {
     char version[HEX_SIZE(VERSION_SIZE)], modified[FORMAT_TIME_MAX];
-    const struct shoal_file *f;
-    int rc = shoal_file_info(op, &f);
+    const struct shoal_file *file;
+    int rc = shoal_file_info(op, &file);
     if (rc != 0) {
         return cli_report(op, rc);
     }
-    hex_encode(f->version.bytes, sizeof(f->version.bytes), version);
-    format_time(f->modified_ms, modified);
+
+    hex_encode(file->version.bytes, sizeof(file->version.bytes), version);
+    format_time(file->modified_ms, modified);
     if (json) {
-        struct json_writer w = json_begin_object(stdout);
-        file_json_details(&w, f);
-        json_end(&w);
+        struct json_writer writer = json_begin_object(stdout);
+        file_json_details(&writer, file);
+        json_end(&writer);
     } else {
-        stat_print_text(f, version, modified);
+        stat_print_text(file, version, modified);
     }
     return cli_finish_output();
 }
@@ -99,15 +103,22 @@ static int stat_print(struct shoal_op *op, bool json) {
 static int stat_run(struct cli_args *args) {
     struct shoal_version version = {0};
     const char *name;
-    struct shoal *s;
+    struct shoal *shoal;
     char stored[NAMES_TEXT_SIZE];
-    if (cli_parse(args, &version) == CLI_STOP || cli_expect_operands(args, 1, 1) == CLI_STOP ||
-        names_read_stored(args, args->operands[0], stored, &name) == CLI_STOP) {
+    if (cli_parse(args, &version) == CLI_STOP) {
         return args->exit;
     }
-    TRY(cli_connect(args, NULL, -1, &s));
-    const int exit_code = stat_print(shoal_stat(s, name, &version), cli_given(args, "json"));
-    shoal_close(s);
+    if (cli_expect_operands(args, 1, 1) == CLI_STOP) {
+        return args->exit;
+    }
+    if (names_read_stored(args, args->operands[0], stored, &name) == CLI_STOP) {
+        return args->exit;
+    }
+
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    struct shoal_op *op = shoal_stat(shoal, name, &version);
+    const int exit_code = stat_print(op, cli_given(args, "json"));
+    shoal_close(shoal);
     return exit_code;
 }
 

@@ -48,17 +48,17 @@ static void status_print(FILE *out, const struct status_run *s, const struct sta
 }
 
 static int status_once(struct status_run *s) {
-    struct status_page a;
-    int rc = status_read(s, &a);
+    struct status_page page;
+    int rc = status_read(s, &page);
     if (rc != 0) {
         return cli_report(s->op, rc);
     }
-    status_print(stdout, s, &a);
+    status_print(stdout, s, &page);
     TRY(cli_finish_output());
-    if (a.swarm->health == SHOAL_HEALTHY) {
+    if (page.swarm->health == SHOAL_HEALTHY) {
         return CLI_DONE;
     }
-    return a.swarm->health == SHOAL_DEGRADED ? CLI_DEGRADED : CLI_UNAVAILABLE;
+    return page.swarm->health == SHOAL_DEGRADED ? CLI_DEGRADED : CLI_UNAVAILABLE;
 }
 
 /* ---- watching ---------------------------------------------------------------------------------------------------- */
@@ -73,6 +73,7 @@ static char *status_summarize(const struct shoal_swarm *swarm) {
     for (size_t i = 0; i < swarm->reason_count; i++) {
         fputs(swarm->reasons[i].name, out);
     }
+
     stable.reason_count = 0;
     stable.clocks_differ_ms = swarm->clocks_differ_ms > 0;
     stable.coded_chunks = stable.coded_bytes = stable.usable = 0;
@@ -93,7 +94,8 @@ static char *status_summarize(const struct shoal_swarm *swarm) {
 
 static int status_append(struct status_run *s, const struct status_page *page) {
     char *summary = status_summarize(page->swarm);
-    bool first = !s->printed, same = !first && strcmp(summary, s->printed) == 0;
+    bool first = !s->printed;
+    bool same = !first && strcmp(summary, s->printed) == 0;
     free(s->printed);
     s->printed = summary;
     if (same) {
@@ -106,13 +108,13 @@ static int status_append(struct status_run *s, const struct status_page *page) {
     return cli_finish_output();
 }
 
-static int status_replace(struct status_run *s, const struct status_page *a) {
+static int status_replace(struct status_run *s, const struct status_page *page) {
     char *text = NULL;
     size_t size = 0;
-    FILE *page = open_memstream(&text, &size);
-    CHECK(page);
-    status_print(page, s, a);
-    CHECK(fclose(page) == 0);
+    FILE *out = open_memstream(&text, &size);
+    CHECK(out);
+    status_print(out, s, page);
+    CHECK(fclose(out) == 0);
     if (!s->screen.open) {
         screen_open(&s->screen);
     }
@@ -127,18 +129,19 @@ static int status_watch(struct status_run *s) {
     bool in_place = !s->json && s->interrupt.fd >= 0 && isatty(STDOUT_FILENO) == 1;
     int rc = 0, exit_code = CLI_DONE;
     do {
-        struct status_page a;
-        rc = status_read(s, &a);
+        struct status_page page;
+        rc = status_read(s, &page);
         if (rc != 0) {
             break;
         }
-        a.repair_ms = eta_update(&s->eta, sys_monotonic_ms(), a.swarm->arcs_under_replicated);
+        page.repair_ms = eta_update(&s->eta, sys_monotonic_ms(), page.swarm->arcs_under_replicated);
         if (in_place) {
-            exit_code = status_replace(s, &a);
+            exit_code = status_replace(s, &page);
         } else {
-            exit_code = status_append(s, &a);
+            exit_code = status_append(s, &page);
         }
     } while (exit_code == CLI_DONE && poll(&signals, 1, STATUS_WATCH_MS) <= 0);
+
     screen_close(&s->screen);
     if (rc && rc != SHOAL_ERR_ABORTED) {
         return cli_report(s->op, rc);
@@ -151,9 +154,13 @@ static int status_watch(struct status_run *s) {
 
 static int status_run(struct cli_args *args) {
     struct status_run s = {.interrupt.fd = -1};
-    if (cli_parse(args, &s) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
+    if (cli_parse(args, &s) == CLI_STOP) {
         return args->exit;
     }
+    if (cli_expect_operands(args, 0, 0) == CLI_STOP) {
+        return args->exit;
+    }
+
     if (s.watch) {
         interrupt_open(&s.interrupt);
     }

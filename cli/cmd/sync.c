@@ -16,9 +16,13 @@ static int sync_read_options(struct cli_args *args, struct tree_options *options
     if (!plan->delete_extra && (plan->allow_empty || plan->max_delete != PLAN_NO_LIMIT)) {
         return cli_refuse(args, "sync: --allow-empty and --max-delete require --delete");
     }
-    if (tree_options_finish(args, options, true) == CLI_STOP || cli_expect_operands(args, 2, 2) == CLI_STOP) {
+    if (tree_options_finish(args, options, true) == CLI_STOP) {
         return CLI_STOP;
     }
+    if (cli_expect_operands(args, 2, 2) == CLI_STOP) {
+        return CLI_STOP;
+    }
+
     if (strncmp(args->operands[0], "s3://", strlen("s3://")) == 0) {
         return cli_refuse(args, "sync: the local directory comes first; to restore, use 'sync --back DIRECTORY %s'",
                           args->operands[0]);

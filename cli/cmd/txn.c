@@ -40,21 +40,21 @@ struct txn_command {
 
 /* ---- input ------------------------------------------------------------------------------------------------------- */
 
-static bool wrong(struct txn_command *t, const char *what) {
+static bool refuse_step(struct txn_command *t, const char *what) {
     (void)snprintf(t->error, sizeof(t->error), "step %" PRIu32 ": %s", t->number, what);
     return false;
 }
 
 /* A number may come as a string, which is how those beyond 2^53 are printed. */
-static bool number_of(const json_t *v, int64_t *out) {
+static bool number_of(const json_t *member, int64_t *out) {
     char canonical[24];
-    if (json_is_string(v)) {
-        *out = strtoll(json_string_value(v), NULL, 10);
+    if (json_is_string(member)) {
+        *out = strtoll(json_string_value(member), NULL, 10);
     } else {
-        *out = json_integer_value(v);
+        *out = json_integer_value(member);
     }
     (void)snprintf(canonical, sizeof(canonical), "%" PRId64, *out);
-    return json_is_integer(v) || (json_is_string(v) && strcmp(json_string_value(v), canonical) == 0);
+    return json_is_integer(member) || (json_is_string(member) && strcmp(json_string_value(member), canonical) == 0);
 }
 
 /* The members that an object may have, by type. In each list, every name is followed by a space. */
@@ -72,31 +72,31 @@ static bool is_among(const char *names, const char *name) {
 }
 
 /* Returns the reason why the member is invalid, or NULL. */
-static const char *fault_of(const struct txn_shape *shape, const char *name, const json_t *v) {
+static const char *fault_of(const struct txn_shape *shape, const char *name, const json_t *member) {
     int64_t number;
     if (is_among(shape->texts, name)) {
-        return json_is_string(v) ? NULL : "must be a string; quote numbers, as in \"100\"";
+        return json_is_string(member) ? NULL : "must be a string; quote numbers, as in \"100\"";
     }
     if (is_among(shape->numbers, name)) {
-        return number_of(v, &number) ? NULL : "must be an integer";
+        return number_of(member, &number) ? NULL : "must be an integer";
     }
     if (is_among(shape->counts, name)) {
-        return number_of(v, &number) && number >= 0 ? NULL : "must be an integer of 0 or more";
+        return number_of(member, &number) && number >= 0 ? NULL : "must be an integer of 0 or more";
     }
     if (is_among(shape->flags, name)) {
-        return json_is_boolean(v) ? NULL : "must be true or false";
+        return json_is_boolean(member) ? NULL : "must be true or false";
     }
     if (is_among(shape->lists, name)) {
-        return json_is_array(v) ? NULL : "must be an array";
+        return json_is_array(member) ? NULL : "must be an array";
     }
     return "is not a valid member here; see 'shoal help txn'";
 }
 
 /* Refuses unknown members, so that none is silently ignored. */
-static bool has_shape(struct txn_command *t, json_t *o, const struct txn_shape *shape) {
+static bool has_shape(struct txn_command *t, json_t *object, const struct txn_shape *shape) {
     const char *name;
     const json_t *value;
-    json_object_foreach(o, name, value) {
+    json_object_foreach(object, name, value) {
         const char *fault = fault_of(shape, name, value);
         if (fault) {
             (void)snprintf(t->error, sizeof(t->error), "step %" PRIu32 ": \"%.40s\" %s", t->number, name, fault);
@@ -107,30 +107,31 @@ static bool has_shape(struct txn_command *t, json_t *o, const struct txn_shape *
 }
 
 /* Returns NULL if the member is missing or no string. */
-static const char *text_of(const json_t *o, const char *name) {
-    return json_string_value(json_object_get(o, name));
+static const char *text_of(const json_t *object, const char *name) {
+    return json_string_value(json_object_get(object, name));
 }
 
-static int64_t take_number(const json_t *o, const char *name, int64_t usual) {
+static int64_t take_number(const json_t *object, const char *name, int64_t fallback) {
     int64_t number;
-    return number_of(json_object_get(o, name), &number) ? number : usual;
+    return number_of(json_object_get(object, name), &number) ? number : fallback;
 }
 
-static bool take_value(const json_t *o, const char *name, struct shoal_step *step) {
-    step->value = text_of(o, name);
+static bool take_value(const json_t *object, const char *name, struct shoal_step *step) {
+    step->value = text_of(object, name);
     step->value_size = step->value ? strlen(step->value) : 0;
     return step->value != NULL;
 }
 
 /* Steps beyond the limit are only counted, so that the error can give their number. */
 static void add_key_step(struct txn_command *t, const struct shoal_step *step) {
-    if (t->key_steps++ < SHOAL_TXN_STEPS_MAX) {
+    if (t->key_steps < SHOAL_TXN_STEPS_MAX) {
         t->steps[t->count++] = *step;
     }
+    t->key_steps++;
 }
 
 /* Each member that compares something is a step of its own. */
-static bool take_comparisons(struct txn_command *t, json_t *o, struct shoal_step of_key) {
+static bool take_comparisons(struct txn_command *t, json_t *object, struct shoal_step of_key) {
     static const struct txn_shape shape = {
         .texts = "space key value ", .counts = "revision created version lease ", .flags = "absent "};
     static const struct {
@@ -139,55 +140,60 @@ static bool take_comparisons(struct txn_command *t, json_t *o, struct shoal_step
     } compared[] = {{"value", SHOAL_IF_VALUE},     {"revision", SHOAL_IF_REVISION}, {"created", SHOAL_IF_CREATED},
                     {"version", SHOAL_IF_VERSION}, {"lease", SHOAL_IF_LEASE},       {"absent", SHOAL_IF_CREATED}};
     const uint32_t before = t->key_steps;
-    if (!has_shape(t, o, &shape)) {
+    if (!has_shape(t, object, &shape)) {
         return false;
     }
-    of_key.key = text_of(o, "key");
+
+    of_key.key = text_of(object, "key");
     if (!of_key.key) {
-        return wrong(t, "a condition needs a \"key\"");
+        return refuse_step(t, "a condition needs a \"key\"");
     }
+
     for (size_t i = 0; i < sizeof(compared) / sizeof(compared[0]); i++) {
-        const json_t *v = json_object_get(o, compared[i].name);
-        struct shoal_step s = of_key;
-        s.kind = (int)compared[i].kind;
-        s.relation = json_is_false(v) ? SHOAL_NOT_EQUAL : SHOAL_EQUAL;
-        if (s.kind == SHOAL_IF_VALUE) {
-            (void)take_value(o, "value", &s);
+        const json_t *member = json_object_get(object, compared[i].name);
+        struct shoal_step step = of_key;
+        step.kind = (int)compared[i].kind;
+        step.relation = json_is_false(member) ? SHOAL_NOT_EQUAL : SHOAL_EQUAL;
+        if (step.kind == SHOAL_IF_VALUE) {
+            (void)take_value(object, "value", &step);
         } else {
-            s.number = (uint64_t)take_number(o, compared[i].name, 0);
+            step.number = (uint64_t)take_number(object, compared[i].name, 0);
         }
-        if (v) {
-            add_key_step(t, &s);
+        if (member) {
+            add_key_step(t, &step);
         }
     }
+
     if (t->key_steps <= before) {
-        return wrong(t, "a condition needs \"value\", \"revision\", \"created\", \"version\", \"lease\" or \"absent\"");
+        return refuse_step(
+            t, "a condition needs \"value\", \"revision\", \"created\", \"version\", \"lease\" or \"absent\"");
     }
     return true;
 }
 
-static bool take_operands(struct txn_command *t, const json_t *o, struct shoal_step *step) {
-    step->prefix = json_is_true(json_object_get(o, "prefix"));
-    step->end = text_of(o, "until");
+static bool take_operands(struct txn_command *t, const json_t *object, struct shoal_step *step) {
+    step->prefix = json_is_true(json_object_get(object, "prefix"));
+    step->end = text_of(object, "until");
     if (step->prefix && step->end) {
-        return wrong(t, "give \"prefix\" or \"until\", not both");
+        return refuse_step(t, "give \"prefix\" or \"until\", not both");
     }
-    if (step->kind == SHOAL_STEP_PUT && !take_value(o, "value", step)) {
-        return wrong(t, "\"put\" needs a \"value\"");
+    if (step->kind == SHOAL_STEP_PUT && !take_value(object, "value", step)) {
+        return refuse_step(t, "\"put\" needs a \"value\"");
     }
-    step->number = (uint64_t)take_number(o, "lease", 0);
+
+    step->number = (uint64_t)take_number(object, "lease", 0);
     step->bounded = true;
-    step->add = take_number(o, "by", 1);
-    step->least = take_number(o, "least", INT64_MIN);
-    step->most = take_number(o, "most", INT64_MAX);
+    step->add = take_number(object, "by", 1);
+    step->least = take_number(object, "least", INT64_MIN);
+    step->most = take_number(object, "most", INT64_MAX);
     if (step->least > step->most) {
-        return wrong(t, "\"least\" is above \"most\"");
+        return refuse_step(t, "\"least\" is above \"most\"");
     }
     add_key_step(t, step);
     return true;
 }
 
-static bool take_operation(struct txn_command *t, json_t *o, struct shoal_step s) {
+static bool take_operation(struct txn_command *t, json_t *object, struct shoal_step step) {
     static const struct {
         const char *name;
         enum shoal_step_kind kind;
@@ -197,90 +203,98 @@ static bool take_operation(struct txn_command *t, json_t *o, struct shoal_step s
                       {"remove", SHOAL_STEP_REMOVE, {.texts = "space remove until ", .flags = "prefix "}},
                       {"get", SHOAL_STEP_GET, {.texts = "space get until ", .flags = "prefix "}}};
     for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
-        s.key = text_of(o, operations[i].name);
-        s.kind = (int)operations[i].kind;
-        if (s.key) {
-            return has_shape(t, o, &operations[i].shape) && take_operands(t, o, &s);
+        step.key = text_of(object, operations[i].name);
+        step.kind = (int)operations[i].kind;
+        if (step.key) {
+            if (!has_shape(t, object, &operations[i].shape)) {
+                return false;
+            }
+            return take_operands(t, object, &step);
         }
     }
-    return wrong(t, "expected \"put\", \"add\", \"remove\" or \"get\" with a key");
+    return refuse_step(t, "expected \"put\", \"add\", \"remove\" or \"get\" with a key");
 }
 
-static bool take_file_condition(struct txn_command *t, const json_t *o, struct shoal_step *step, uint8_t *version) {
-    const char *text = text_of(o, "version");
-    step->kind = json_is_true(json_object_get(o, "absent")) ? SHOAL_IF_FILE_ABSENT : SHOAL_IF_FILE_VERSION;
+static bool take_file_condition(struct txn_command *t, const json_t *object, struct shoal_step *step,
+                                uint8_t *version) {
+    const char *text = text_of(object, "version");
+    step->kind = json_is_true(json_object_get(object, "absent")) ? SHOAL_IF_FILE_ABSENT : SHOAL_IF_FILE_VERSION;
     step->value = version;
     step->value_size = VERSION_SIZE;
     if (step->kind == SHOAL_IF_FILE_ABSENT || (text && parse_version(text, version) == 0)) {
         return true;
     }
-    return wrong(t, "a condition on a file needs \"version\", as 'shoal stat' shows it, or \"absent\": true");
+    return refuse_step(t, "a condition on a file needs \"version\", as 'shoal stat' shows it, or \"absent\": true");
 }
 
-static bool take_file(struct txn_command *t, json_t *o, enum txn_branch branch, const char *file) {
+static bool take_file(struct txn_command *t, json_t *object, enum txn_branch branch, const char *file) {
     static const struct txn_shape compared = {.texts = "file version ", .flags = "absent "};
     static const struct txn_shape changed = {.texts = "file text ", .flags = "remove "};
-    if (file[0] != '\0' && file[strlen(file) - 1] == '/' && json_object_get(o, "text")) {
-        return wrong(t, "a file name cannot end in a slash");
+    if (file[0] != '\0' && file[strlen(file) - 1] == '/' && json_object_get(object, "text")) {
+        return refuse_step(t, "a file name cannot end in a slash");
     }
     if (branch == TXN_ELSE) {
-        return wrong(t, "files are allowed only in \"if\" and \"then\"");
+        return refuse_step(t, "files are allowed only in \"if\" and \"then\"");
     }
     if (t->file_steps == FILE_STEPS_MAX) {
-        return wrong(t, "a transaction has at most 128 files and spaces");
+        return refuse_step(t, "a transaction has at most 128 files and spaces");
     }
-    if (!has_shape(t, o, branch == TXN_IF ? &compared : &changed)) {
+    if (!has_shape(t, object, branch == TXN_IF ? &compared : &changed)) {
         return false;
     }
-    if (json_object_size(o) > 2) {
-        return wrong(t, "a step on a file takes only one condition or change");
+    if (json_object_size(object) > 2) {
+        return refuse_step(t, "a step on a file takes only one condition or change");
     }
+
     uint8_t *version = t->versions[t->file_steps++];
-    struct shoal_step *s = &t->steps[t->count++];
-    s->key = file;
+    struct shoal_step *step = &t->steps[t->count++];
+    step->key = file;
     if (branch == TXN_IF) {
-        return take_file_condition(t, o, s, version);
+        return take_file_condition(t, object, step, version);
     }
-    s->kind = take_value(o, "text", s) ? SHOAL_STEP_PUT_FILE : SHOAL_STEP_REMOVE_FILE;
-    if (!s->value && !json_is_true(json_object_get(o, "remove"))) {
-        return wrong(t, "a step on a file needs \"text\" or \"remove\": true");
+    const bool has_text = take_value(object, "text", step);
+    step->kind = has_text ? SHOAL_STEP_PUT_FILE : SHOAL_STEP_REMOVE_FILE;
+    if (!step->value && !json_is_true(json_object_get(object, "remove"))) {
+        return refuse_step(t, "a step on a file needs \"text\" or \"remove\": true");
     }
     return true;
 }
 
-static bool take_step(struct txn_command *t, json_t *o, enum txn_branch branch) {
-    if (!json_is_object(o)) {
-        return wrong(t, "expected a JSON object");
+static bool take_step(struct txn_command *t, json_t *object, enum txn_branch branch) {
+    if (!json_is_object(object)) {
+        return refuse_step(t, "expected a JSON object");
     }
-    if (text_of(o, "file")) {
-        return take_file(t, o, branch, text_of(o, "file"));
+    if (text_of(object, "file")) {
+        return take_file(t, object, branch, text_of(object, "file"));
     }
-    const char *space = text_of(o, "space");
-    const struct shoal_step s = {.space = space ? space : t->space, .otherwise = branch == TXN_ELSE};
-    if (!s.space) {
-        return wrong(t, "the step has no \"space\", and the transaction has no default \"space\"");
+    const char *space = text_of(object, "space");
+    const struct shoal_step step = {.space = space ? space : t->space, .otherwise = branch == TXN_ELSE};
+    if (!step.space) {
+        return refuse_step(t, "the step has no \"space\", and the transaction has no default \"space\"");
     }
     if (branch == TXN_IF) {
-        return take_comparisons(t, o, s);
+        return take_comparisons(t, object, step);
     }
-    return take_operation(t, o, s);
+    return take_operation(t, object, step);
 }
 
 static bool take_steps(struct txn_command *t, const json_t *all, const char *name, enum txn_branch branch) {
     const json_t *list = json_object_get(all, name);
-    bool good = true;
-    for (size_t i = 0; good && i < json_array_size(list); i++) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
         t->number++;
-        good = take_step(t, json_array_get(list, i), branch);
+        if (!take_step(t, json_array_get(list, i), branch)) {
+            return false;
+        }
     }
-    return good;
+    return true;
 }
 
 static bool take_all(struct txn_command *t, json_t *all) {
     static const struct txn_shape shape = {.texts = "space ", .lists = "if then else "};
     if (!json_is_object(all)) {
-        return wrong(t, "expected a JSON object with \"if\", \"then\" and \"else\"");
+        return refuse_step(t, "expected a JSON object with \"if\", \"then\" and \"else\"");
     }
+
     t->space = text_of(all, "space");
     if (!has_shape(t, all, &shape)) {
         return false;
@@ -301,9 +315,13 @@ static bool take_all(struct txn_command *t, json_t *all) {
     }
     if (shoal_txn_check(NULL, t->steps, t->count, t->id) != 0) {
         const char *error = shoal_error();
-        (void)snprintf(t->error, sizeof(t->error), "%s", strncmp(error, "txn: ", 5) == 0 ? error + 5 : error);
+        if (strncmp(error, "txn: ", strlen("txn: ")) == 0) {
+            error += strlen("txn: ");
+        }
+        (void)snprintf(t->error, sizeof(t->error), "%s", error);
         return false;
     }
+
     for (uint32_t i = 0; i < t->count; i++) {
         if (t->steps[i].space && space_args_check_name(t->args, t->steps[i].space) == CLI_STOP) {
             return false;
@@ -314,31 +332,33 @@ static bool take_all(struct txn_command *t, json_t *all) {
 
 /* ---- output ------------------------------------------------------------------------------------------------------ */
 
-static void put_rows(struct json_writer *w, struct txn_command *t, struct shoal_op *op,
+static void put_rows(struct json_writer *writer, struct txn_command *t, struct shoal_op *op,
                      const struct shoal_txn_result *result) {
     const struct shoal_key *key;
-    t->truncated |= result->truncated;
-    JSON_PUT(w, json_big_uint("revision", result->revision), json_uint("changes", result->changes),
-             json_bool("more", result->truncated));
-    json_open_array(w, "rows");
-    json_set_gap(w, JSON_ONE_PER_LINE);
-    while (shoal_key_next(op, &key) == 0) {
-        key_format_json(w, key);
+    if (result->truncated) {
+        t->truncated = true;
     }
-    json_close(w);
+    JSON_PUT(writer, json_big_uint("revision", result->revision), json_uint("changes", result->changes),
+             json_bool("more", result->truncated));
+    json_open_array(writer, "rows");
+    json_set_gap(writer, JSON_ONE_PER_LINE);
+    while (shoal_key_next(op, &key) == 0) {
+        key_format_json(writer, key);
+    }
+    json_close(writer);
 }
 
 static int report_one_space(struct txn_command *t, struct shoal_op *op) {
-    const struct shoal_txn_result *r;
-    int rc = shoal_txn_result(op, &r);
+    const struct shoal_txn_result *result;
+    int rc = shoal_txn_result(op, &result);
     if (rc != 0) {
         return cli_report(op, rc);
     }
-    const bool held = r->succeeded;
-    struct json_writer w = json_begin_object(stdout);
-    JSON_PUT(&w, json_bool("held", held));
-    put_rows(&w, t, op, r);
-    json_end(&w);
+    const bool held = result->succeeded;
+    struct json_writer writer = json_begin_object(stdout);
+    JSON_PUT(&writer, json_bool("held", held));
+    put_rows(&writer, t, op, result);
+    json_end(&writer);
     TRY(cli_finish_output());
     return held ? CLI_DONE : CLI_PRECONDITION;
 }
@@ -350,19 +370,24 @@ static void print_committed(struct txn_command *t, struct shoal_op *op, const st
     size_t size = 0;
     FILE *out = open_memstream(&text, &size);
     CHECK(out);
-    struct json_writer w = json_begin_object(out);
-    JSON_PUT(&w, json_bool("held", true));
+    struct json_writer writer = json_begin_object(out);
+    JSON_PUT(&writer, json_bool("held", true));
     if (result) {
-        json_open_array(&w, "spaces");
-        json_set_gap(&w, "\n");
+        json_open_array(&writer, "spaces");
+        json_set_gap(&writer, "\n");
     }
-    for (; result; result = shoal_txn_result(op, &result) == 0 ? result : NULL) {
-        json_open_object(&w, NULL);
-        JSON_PUT(&w, json_text("space", result->space));
-        put_rows(&w, t, op, result);
-        json_close(&w);
+
+    while (result) {
+        json_open_object(&writer, NULL);
+        JSON_PUT(&writer, json_text("space", result->space));
+        put_rows(&writer, t, op, result);
+        json_close(&writer);
+        if (shoal_txn_result(op, &result) != 0) {
+            break;
+        }
     }
-    json_end(&w);
+
+    json_end(&writer);
     CHECK(fclose(out) == 0);
     if (t->id) {
         (void)shoal_finish(shoal_txn_save_note(op, text));
@@ -372,41 +397,45 @@ static void print_committed(struct txn_command *t, struct shoal_op *op, const st
 }
 
 static int report_commit(struct txn_command *t, struct shoal_op *op) {
-    const struct shoal_txn_result *r;
-    int rc = shoal_txn_result(op, &r);
+    const struct shoal_txn_result *result;
+    int rc = shoal_txn_result(op, &result);
     if (rc == SHOAL_ERR_PRECONDITION) {
         JSON_LINE(stdout, json_bool("held", false), json_text("why", shoal_op_error(op)));
     } else if (rc < 0) {
         return cli_report(op, rc);
-    } else if (rc == 0 && r->repeated && r->note[0] != '\0') {
-        fputs(r->note, stdout);
-    } else if (rc == 0 && r->repeated) {
+    } else if (rc == 0 && result->repeated && result->note[0] != '\0') {
+        fputs(result->note, stdout);
+    } else if (rc == 0 && result->repeated) {
         JSON_LINE(stdout, json_bool("held", true), json_bool("repeated", true), json_texts("spaces", NULL, 0));
     } else {
-        print_committed(t, op, rc == 0 ? r : NULL);
+        print_committed(t, op, rc == 0 ? result : NULL);
     }
     TRY(cli_finish_output());
     return rc < 0 ? CLI_PRECONDITION : CLI_DONE;
 }
 
 static bool is_in_one_space(const struct txn_command *t) {
-    bool same = t->file_steps == 0;
-    for (uint32_t i = 1; same && i < t->count; i++) {
-        same = strcmp(t->steps[i].space, t->steps[0].space) == 0;
+    if (t->file_steps > 0) {
+        return false;
     }
-    return same;
+    for (uint32_t i = 1; i < t->count; i++) {
+        if (strcmp(t->steps[i].space, t->steps[0].space) != 0) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* In a bucket with a default, the nodes refuse this too. */
-static int check_replaced_files(const struct txn_command *t, struct shoal *s) {
+static int check_replaced_files(const struct txn_command *t, struct shoal *shoal) {
     for (size_t i = 0; i < t->count; i++) {
-        const struct shoal_file *f;
+        const struct shoal_file *file;
         if (t->steps[i].kind != SHOAL_STEP_PUT_FILE) {
             continue;
         }
-        struct shoal_op *op = shoal_stat(s, t->steps[i].key, NULL);
-        const int rc = shoal_file_info(op, &f);
-        const bool has_sse = rc == 0 && f->has_sse;
+        struct shoal_op *op = shoal_stat(shoal, t->steps[i].key, NULL);
+        const int rc = shoal_file_info(op, &file);
+        const bool has_sse = rc == 0 && file->has_sse;
         int exit_code = CLI_DONE;
         if (shoal_status_is_transient(rc)) {
             exit_code = cli_report(op, rc);
@@ -423,13 +452,14 @@ static int check_replaced_files(const struct txn_command *t, struct shoal *s) {
 }
 
 static int run(struct txn_command *t) {
-    struct shoal *s;
-    TRY(cli_connect(t->args, NULL, -1, &s));
-    int exit_code = check_replaced_files(t, s);
+    struct shoal *shoal;
+    TRY(cli_connect(t->args, NULL, -1, &shoal));
+    int exit_code = check_replaced_files(t, shoal);
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    struct shoal_op *op = shoal_txn(s, NULL, t->steps, t->count, t->id);
+
+    struct shoal_op *op = shoal_txn(shoal, NULL, t->steps, t->count, t->id);
     if (is_in_one_space(t)) {
         exit_code = report_one_space(t, op);
     } else {
@@ -440,7 +470,7 @@ static int run(struct txn_command *t) {
     }
     for (size_t i = 0; i < t->count; i++) {
         if (t->steps[i].kind == SHOAL_STEP_PUT_FILE) {
-            bucket_sse_warn_if_plain(s, t->steps[i].key);
+            bucket_sse_warn_if_plain(shoal, t->steps[i].key);
         }
     }
 done:
@@ -448,7 +478,7 @@ done:
         cli_error("txn: committed, but rows beyond %d KiB per space were omitted; read them with 'shoal kv ls'",
                   SHOAL_TXN_READ_MAX / 1024);
     }
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 
@@ -464,6 +494,7 @@ static json_t *load(const char *path) {
     } else {
         error = text_load(path, INPUT_MAX, &text);
     }
+
     json_t *all = NULL;
     if (error == 0) {
         all = json_loadb(text.bytes, text.size, JSON_REJECT_DUPLICATES, &syntax);
@@ -488,6 +519,7 @@ static int txn_run(struct cli_args *args) {
         free(t);
         return args->exit;
     }
+
     const char *path = t->args->operand_count > 0 ? t->args->operands[0] : "-";
     json_t *all = load(path);
     int exit_code = CLI_FAILED;

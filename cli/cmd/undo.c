@@ -17,7 +17,9 @@ static int undo_run(struct cli_args *args) {
     if (cli_parse(args, &how) == CLI_STOP) {
         return args->exit;
     }
-    const bool recursive = cli_given(args, "recursive"), versioned = cli_given(args, "version");
+
+    const bool recursive = cli_given(args, "recursive");
+    const bool versioned = cli_given(args, "version");
     if (recursive && versioned) {
         return cli_refuse(args, "undo: --version cannot be used with -r");
     }

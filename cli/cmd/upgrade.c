@@ -42,52 +42,54 @@ static enum upgrade_state state_of(const struct shoal_upgrade *upgrade) {
     return STATE_WAITING;
 }
 
-static void print_row(const struct shoal_node_release *m) {
+static void print_row(const struct shoal_node_release *node) {
     char name[SHOWN_SIZE], release[SHOWN_SIZE];
     char range[sizeof("4294967295-4294967295")];
-    (void)snprintf(name, sizeof(name), "%s", m->name[0] != '\0' ? m->name : "-");
-    (void)snprintf(release, sizeof(release), "%s", m->release);
+    (void)snprintf(name, sizeof(name), "%s", node->name[0] != '\0' ? node->name : "-");
+    (void)snprintf(release, sizeof(release), "%s", node->release);
     cli_sanitise(name);
     cli_sanitise(release);
-    if (!m->reachable) {
-        printf("%5" PRIu32 "  %-16s  %-11s  %-9s  %s\n", m->number, name, "unreachable", "-", "-");
+    if (!node->reachable) {
+        printf("%5" PRIu32 "  %-16s  %-11s  %-9s  %s\n", node->number, name, "unreachable", "-", "-");
         return;
     }
-    (void)snprintf(range, sizeof(range), "%" PRIu32 "-%" PRIu32, m->oldest, m->newest);
-    if (m->oldest == m->newest) {
+
+    (void)snprintf(range, sizeof(range), "%" PRIu32 "-%" PRIu32, node->oldest, node->newest);
+    if (node->oldest == node->newest) {
         range[strcspn(range, "-")] = '\0';
     }
-    printf("%5" PRIu32 "  %-16s  %-11s  %-9s  %s\n", m->number, name, release, range,
-           m->can_roll_back ? "possible" : "-");
+    printf("%5" PRIu32 "  %-16s  %-11s  %-9s  %s\n", node->number, name, release, range,
+           node->can_roll_back ? "possible" : "-");
 }
 
-static void print_json(const struct shoal_upgrade *own) {
-    struct json_writer w = json_begin_object(stdout);
-    JSON_PUT(&w, json_uint("active", own->active), json_text("state", states[state_of(own)].name),
-             json_bool("held", own->held));
-    json_open_array(&w, "nodes");
-    for (size_t i = 0; i < own->node_count; i++) {
-        const struct shoal_node_release *m = own->nodes[i];
-        JSON_PUT_OBJECT(&w, NULL, json_uint("node", m->number), json_text("name", m->name),
-                        json_bool("reachable", m->reachable), json_text("release", m->reachable ? m->release : NULL),
-                        json_or_null(m->reachable, json_uint("oldest", m->oldest)),
-                        json_or_null(m->reachable, json_uint("newest", m->newest)),
-                        json_or_null(m->reachable, json_bool("rollback", m->can_roll_back)));
+static void print_json(const struct shoal_upgrade *upgrade) {
+    struct json_writer writer = json_begin_object(stdout);
+    JSON_PUT(&writer, json_uint("active", upgrade->active), json_text("state", states[state_of(upgrade)].name),
+             json_bool("held", upgrade->held));
+    json_open_array(&writer, "nodes");
+    for (size_t i = 0; i < upgrade->node_count; i++) {
+        const struct shoal_node_release *node = upgrade->nodes[i];
+        JSON_PUT_OBJECT(&writer, NULL, json_uint("node", node->number), json_text("name", node->name),
+                        json_bool("reachable", node->reachable),
+                        json_text("release", node->reachable ? node->release : NULL),
+                        json_or_null(node->reachable, json_uint("oldest", node->oldest)),
+                        json_or_null(node->reachable, json_uint("newest", node->newest)),
+                        json_or_null(node->reachable, json_bool("rollback", node->can_roll_back)));
     }
-    json_end(&w);
+    json_end(&writer);
 }
 
-static void print_versions(const struct shoal_upgrade *own, bool json) {
-    enum upgrade_state state = state_of(own);
+static void print_versions(const struct shoal_upgrade *upgrade, bool json) {
+    enum upgrade_state state = state_of(upgrade);
     if (json) {
-        print_json(own);
+        print_json(upgrade);
         return;
     }
-    printf("%s: the swarm runs protocol version %" PRIu32 "; %s%s\n\n", states[state].name, own->active,
-           states[state].advice, state == STATE_CURRENT && own->held ? ", and the next one will be held" : "");
+    printf("%s: the swarm runs protocol version %" PRIu32 "; %s%s\n\n", states[state].name, upgrade->active,
+           states[state].advice, state == STATE_CURRENT && upgrade->held ? ", and the next one will be held" : "");
     printf(" node  name              release      protocols  rollback\n");
-    for (size_t i = 0; i < own->node_count; i++) {
-        print_row(own->nodes[i]);
+    for (size_t i = 0; i < upgrade->node_count; i++) {
+        print_row(upgrade->nodes[i]);
     }
 }
 
@@ -118,17 +120,22 @@ static bool parse_action(const char *word, int *ret_action) {
 
 static int upgrade_run(struct cli_args *args) {
     int action = SHOAL_UPGRADE_SHOW;
-    struct shoal *s;
-    if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 0, 1) == CLI_STOP) {
+    struct shoal *shoal;
+    if (cli_parse(args, NULL) == CLI_STOP) {
         return args->exit;
     }
+    if (cli_expect_operands(args, 0, 1) == CLI_STOP) {
+        return args->exit;
+    }
+
     if (args->operand_count == 1 && !parse_action(args->operands[0], &action)) {
         return cli_refuse(args, "upgrade: unknown action '%s'; use status, hold, resume or finalize",
                           args->operands[0]);
     }
-    TRY(cli_connect(args, NULL, -1, &s));
-    const int exit_code = print_result(shoal_upgrade(s, action), cli_given(args, "json"));
-    shoal_close(s);
+    TRY(cli_connect(args, NULL, -1, &shoal));
+    struct shoal_op *op = shoal_upgrade(shoal, action);
+    const int exit_code = print_result(op, cli_given(args, "json"));
+    shoal_close(shoal);
     return exit_code;
 }
 

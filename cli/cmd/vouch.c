@@ -3,15 +3,13 @@
 
 #include "cli/term/connect.h"
 #include "cli/term/command.h"
+#include "crypto/errors.h"
 
-static int vouch(struct cli_args *args, struct shoal *s) {
+static int vouch(struct cli_args *args, struct shoal *shoal) {
     (void)args;
-    int exit_code = cli_finish(shoal_vouch(s));
-    if (exit_code == CLI_DONE) {
-        printf("this data directory is the node's active one; never start another copy of it\n");
-        exit_code = cli_finish_output();
-    }
-    return exit_code;
+    TRY(cli_finish(shoal_vouch(shoal)));
+    printf("this data directory is the node's active one; never start another copy of it\n");
+    return cli_finish_output();
 }
 
 const struct cli_command command_vouch = {

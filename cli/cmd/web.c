@@ -27,7 +27,7 @@ struct web_command {
 
 /* ---- subcommands ------------------------------------------------------------------------------------------------ */
 
-static int serve(struct web_command *c, struct shoal *s) {
+static int serve(struct web_command *c, struct shoal *shoal) {
     const struct cli_args *args = c->args;
     const char *dir = args->dir;
     FILE *log = NULL;
@@ -38,14 +38,15 @@ static int serve(struct web_command *c, struct shoal *s) {
     }
     if (c->access_log && !log) {
         cli_error("cannot open the access log %s: %s", c->access_log, strerror(errno));
-        shoal_close(s);
+        shoal_close(shoal);
         return CLI_FAILED;
     }
     c->server.http.access_log = log;
     c->server.http.log = cli_error;
+
     /* A login that is chosen by default could change while the dashboard runs. */
     char login[SHOAL_NAME_MAX];
-    const char *name = shoal_login_name(s);
+    const char *name = shoal_login_name(shoal);
     (void)snprintf(login, sizeof(login), "%s", name ? name : "");
     const struct shoal_open_options swarm = {.size = sizeof(swarm),
                                              .dirs = &dir,
@@ -55,46 +56,47 @@ static int serve(struct web_command *c, struct shoal *s) {
                                              .remote = args->remote};
     struct web_options options = c->server;
     options.swarm = &swarm;
-    const int exit_code = web_server_run(s, &options);
+    const int exit_code = web_server_run(shoal, &options);
     if (log && log != stdout && fclose(log) != 0) {
         cli_error("cannot write the access log %s: %s", c->access_log, strerror(errno));
     }
     return exit_code;
 }
 
-static int print_attestation(struct shoal *s, const char *before, const char *purpose, uint64_t lifetime_ms) {
-    const struct shoal_attestation *a;
-    struct shoal_op *op = shoal_attest(s, purpose, lifetime_ms);
-    int exit_code = cli_report(op, shoal_attestation_result(op, &a));
+static int print_attestation(struct shoal *shoal, const char *before, const char *purpose, uint64_t lifetime_ms) {
+    const struct shoal_attestation *attestation;
+    struct shoal_op *op = shoal_attest(shoal, purpose, lifetime_ms);
+    const int rc = shoal_attestation_result(op, &attestation);
+    int exit_code = cli_report(op, rc);
     if (exit_code == CLI_DONE) {
-        printf("%s%s\n", before, a->text);
+        printf("%s%s\n", before, attestation->text);
         exit_code = cli_finish_output();
     }
-    shoal_close(s);
+    shoal_close(shoal);
     return exit_code;
 }
 
-static int print_link(struct web_command *c, struct shoal *s) {
+static int print_link(struct web_command *c, struct shoal *shoal) {
     const bool offline = cli_given(c->args, "offline");
     char purpose[sizeof(WEB_PURPOSE_OFFLINE_LOGIN) + WEB_HOST_SIZE], before[WEB_URL_SIZE + 32];
-    if (offline && shoal_is_remote(s)) {
+    if (offline && shoal_is_remote(shoal)) {
         cli_error("web login: --offline needs the socket of the dashboard's node; run it there, with -d");
-        shoal_close(s);
+        shoal_close(shoal);
         return CLI_USAGE;
     }
     (void)snprintf(purpose, sizeof(purpose), "%s%s", offline ? WEB_PURPOSE_OFFLINE_LOGIN : WEB_PURPOSE_LOGIN, c->host);
     (void)snprintf(before, sizeof(before), "%s/login?%scode=", c->url, offline ? "offline=1&" : "");
-    return print_attestation(s, before, purpose, WEB_LINK_MS);
+    return print_attestation(shoal, before, purpose, WEB_LINK_MS);
 }
 
-static int print_token(struct web_command *c, struct shoal *s) {
-    if (!shoal_is_remote(s) && c->token_ms > WEB_LOCAL_TOKEN_MAX_MS) {
+static int print_token(struct web_command *c, struct shoal *shoal) {
+    if (!shoal_is_remote(shoal) && c->token_ms > WEB_LOCAL_TOKEN_MAX_MS) {
         cli_error("web token: a token of the local node cannot be revoked, so it lasts at most 24 hours; for a longer "
                   "one, create a client with 'shoal invite --client', log in, and use -s");
-        shoal_close(s);
+        shoal_close(shoal);
         return CLI_USAGE;
     }
-    return print_attestation(s, "", WEB_PURPOSE_TOKEN, c->token_ms);
+    return print_attestation(shoal, "", WEB_PURPOSE_TOKEN, c->token_ms);
 }
 
 static const struct web_verb {
@@ -109,49 +111,53 @@ static const struct web_verb {
 
 /* ---- arguments -------------------------------------------------------------------------------------------------- */
 
-static int read_host(const struct cli_value *v) {
-    struct web_command *c = v->state;
+static int read_host(const struct cli_value *value) {
+    struct web_command *c = value->state;
     char host[WEB_HOST_SIZE];
-    if (!web_normalize_host(v->text, host) || strchr(v->text, ':') || c->server.host_count == HOSTS_MAX) {
-        return cli_refuse(v->args, "--host needs a name without a port, such as shoal.example.com, at most %d times",
-                          HOSTS_MAX);
+    if (!web_normalize_host(value->text, host) || strchr(value->text, ':') || c->server.host_count == HOSTS_MAX) {
+        return cli_refuse(value->args,
+                          "--host needs a name without a port, such as shoal.example.com, at most %d times", HOSTS_MAX);
     }
-    c->hosts[c->server.host_count++] = v->text;
+    c->hosts[c->server.host_count++] = value->text;
     return CLI_END;
 }
 
-static int read_base_path(const struct cli_value *v) {
-    struct web_command *c = v->state;
-    if (!web_parse_path(v->text, c->base_path)) {
-        return cli_refuse(v->args, "--base-path needs a path of letters, digits and . _ - ~, such as /shoal");
+static int read_base_path(const struct cli_value *value) {
+    struct web_command *c = value->state;
+    if (!web_parse_path(value->text, c->base_path)) {
+        return cli_refuse(value->args, "--base-path needs a path of letters, digits and . _ - ~, such as /shoal");
     }
     return CLI_END;
 }
 
-static int read_url(const struct cli_value *v) {
-    struct web_command *c = v->state;
-    if (!web_parse_url(v->text, c->url, c->host)) {
-        return cli_refuse(v->args, "--url needs the address of the dashboard, such as https://shoal.example.com");
+static int read_url(const struct cli_value *value) {
+    struct web_command *c = value->state;
+    if (!web_parse_url(value->text, c->url, c->host)) {
+        return cli_refuse(value->args, "--url needs the address of the dashboard, such as https://shoal.example.com");
     }
     return CLI_END;
 }
 
 /* Returns NULL if the command is over. */
 static const struct web_verb *read_arguments(struct web_command *c) {
-    if (cli_parse(c->args, c) == CLI_STOP || cli_expect_operands(c->args, 0, 1) == CLI_STOP) {
+    if (cli_parse(c->args, c) == CLI_STOP) {
+        return NULL;
+    }
+    if (cli_expect_operands(c->args, 0, 1) == CLI_STOP) {
         return NULL;
     }
     if (!c->server.http.cert_path != !c->server.http.key_path) {
         (void)cli_refuse(c->args, "HTTPS needs both --cert and --key");
         return NULL;
     }
+
     const char *name = c->args->operand_count > 0 ? c->args->operands[0] : "";
-    for (const struct web_verb *v = verbs; v < verbs + sizeof(verbs) / sizeof(verbs[0]); v++) {
-        if (strcmp(name, v->name) == 0) {
-            if (cli_check_options(c->args, v->where, cli_given_except(c->args, v->options), 0) == CLI_STOP) {
+    for (const struct web_verb *verb = verbs; verb < verbs + sizeof(verbs) / sizeof(verbs[0]); verb++) {
+        if (strcmp(name, verb->name) == 0) {
+            if (cli_check_options(c->args, verb->where, cli_given_except(c->args, verb->options), 0) == CLI_STOP) {
                 return NULL;
             }
-            return v;
+            return verb;
         }
     }
     (void)cli_refuse(c->args, "web: expected login, token or no subcommand");
@@ -165,23 +171,24 @@ static int web_run(struct cli_args *args) {
         .url = "http://" DEFAULT_ADDRESS,
         .host = DEFAULT_ADDRESS,
         .token_ms = TOKEN_DEFAULT_MS};
-    struct shoal *s;
+    struct shoal *shoal;
     c.server.hosts = c.hosts;
     c.server.base_path = c.base_path;
     const struct web_verb *verb = read_arguments(&c);
     if (!verb) {
         return args->exit;
     }
+
     int exit_code;
     if (verb->run == serve) {
-        exit_code = cli_await_swarm(args, &s);
+        exit_code = cli_await_swarm(args, &shoal);
     } else {
-        exit_code = cli_connect(args, &(struct cli_connect_params){.no_thread = true}, -1, &s);
+        exit_code = cli_connect(args, &(struct cli_connect_params){.no_thread = true}, -1, &shoal);
     }
-    if (!s) {
+    if (!shoal) {
         return exit_code;
     }
-    return verb->run(&c, s);
+    return verb->run(&c, shoal);
 }
 
 static const struct cli_option options[] = {

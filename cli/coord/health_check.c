@@ -1,3 +1,4 @@
+/* Runs one health check in a supervised process: a TCP connection, an HTTP request or a shell command. */
 #include "cli/coord/health_check.h"
 
 #include <ctype.h>
@@ -24,18 +25,27 @@ bool health_split_address(const char *address, char host[HEALTH_ADDRESS_MAX], ch
     if (!colon) {
         return false;
     }
+
     size_t size = (size_t)(colon - address);
     bool bracketed = size > 2 && address[0] == '[' && address[size - 1] == ']';
     bool plain = size > 0 && !bracketed && !memchr(address, ':', size);
     char *end = NULL;
     unsigned long number = strtoul(colon + 1, &end, 10);
-    if (number == 0 || number > 65535 || *end != '\0') {
+    if (number == 0 || number > UINT16_MAX || *end != '\0') {
         return false;
     }
-    if ((!bracketed && !plain) || strlen(address) >= HEALTH_ADDRESS_MAX || strpbrk(address, " \t\r\n")) {
+    if (!bracketed && !plain) {
         return false;
     }
-    (void)snprintf(host, HEALTH_ADDRESS_MAX, "%.*s", (int)(bracketed ? size - 2 : size), address + bracketed);
+    if (strlen(address) >= HEALTH_ADDRESS_MAX || strpbrk(address, " \t\r\n")) {
+        return false;
+    }
+
+    if (bracketed) {
+        address++;
+        size -= strlen("[]");
+    }
+    (void)snprintf(host, HEALTH_ADDRESS_MAX, "%.*s", (int)size, address);
     (void)snprintf(port, HEALTH_ADDRESS_MAX, "%lu", number);
     return true;
 }
@@ -45,7 +55,10 @@ static int await_connection(int fd, uint64_t now_ms, uint64_t until_ms) {
     struct pollfd writable = {.fd = fd, .events = POLLOUT};
     int error = 0;
     socklen_t size = sizeof(error);
-    if (now_ms >= until_ms || poll(&writable, 1, (int)(until_ms - now_ms)) != 1) {
+    if (now_ms >= until_ms) {
+        return ETIMEDOUT;
+    }
+    if (poll(&writable, 1, (int)(until_ms - now_ms)) != 1) {
         return ETIMEDOUT;
     }
     if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) {
@@ -60,7 +73,10 @@ static int connect_once(const struct addrinfo *address, uint64_t until_ms) {
     if (fd < 0) {
         return errno;
     }
-    int error = connect(fd, address->ai_addr, address->ai_addrlen) == 0 ? 0 : errno;
+    int error = 0;
+    if (connect(fd, address->ai_addr, address->ai_addrlen) != 0) {
+        error = errno;
+    }
     if (error == EINPROGRESS) {
         error = await_connection(fd, now_ms, until_ms);
     }
@@ -75,8 +91,8 @@ int health_connect(const char *address, uint64_t timeout_ms, uint64_t *ret_ms) {
     struct addrinfo *all = NULL;
     int error = ENXIO;
     if (health_split_address(address, host, port) && getaddrinfo(host, port, &hints, &all) == 0) {
-        for (const struct addrinfo *a = all; a && error != 0; a = a->ai_next) {
-            error = connect_once(a, began_ms + timeout_ms);
+        for (const struct addrinfo *candidate = all; candidate && error != 0; candidate = candidate->ai_next) {
+            error = connect_once(candidate, began_ms + timeout_ms);
         }
         freeaddrinfo(all);
     }
@@ -114,27 +130,47 @@ bool health_check_validate(const char *check, char reason[HEALTH_REASON_SIZE]) {
 
 /* Runs in the child process, because resolving a name has no timeout. It prints the reason. */
 static int check_network(void *ctx) {
-    const struct health_check_params *p = ctx;
+    const struct health_check_params *params = ctx;
     char reason[HEALTH_REASON_SIZE];
     uint64_t took_ms;
     bool passed;
-    if (is_http(p->check)) {
-        passed = http_check_run(p->check, p->insecure, p->timeout_ms, reason);
+
+    if (is_http(params->check)) {
+        passed = http_check_run(params->check, params->insecure, params->timeout_ms, reason);
     } else {
-        int error = health_connect(starts_with(p->check, TCP_SCHEME) ? p->check + strlen(TCP_SCHEME) : p->address,
-                                   p->timeout_ms, &took_ms);
+        const char *address =
+            starts_with(params->check, TCP_SCHEME) ? params->check + strlen(TCP_SCHEME) : params->address;
+        int error = health_connect(address, params->timeout_ms, &took_ms);
         (void)snprintf(reason, sizeof(reason), "%s", error ? strerror(error) : "connected");
         passed = error == 0;
     }
-    return dprintf(STDOUT_FILENO, "%s", reason) > 0 && passed ? 0 : 1;
+    if (dprintf(STDOUT_FILENO, "%s", reason) <= 0) {
+        return EXIT_FAILURE;
+    }
+    return passed ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+/* Only the read end is non-blocking. Sets errno on failure. */
+static bool open_output_pipe(int ends[2]) {
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return false;
+    }
+    return fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0;
 }
 
 void health_check_start(struct health_check *h, const struct health_check_params *params) {
     struct health_check_params copy = *params;
     const uint64_t until_ms = sys_boot_ms() + params->timeout_ms;
-    char shell[] = "/bin/sh", option[] = "-c", *argv[] = {shell, option, strdup(params->check), NULL};
-    int ends[2] = {-1, -1}, null = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    const bool ready = argv[2] && null >= 0 && pipe2(ends, O_CLOEXEC) == 0 && fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0;
+    char shell[] = "/bin/sh", option[] = "-c";
+    char *command = strdup(params->check);
+    char *argv[] = {shell, option, command, NULL};
+    int ends[2] = {-1, -1};
+    int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    bool ready = false;
+    if (command && null >= 0) {
+        ready = open_output_pipe(ends);
+    }
+
     h->is_command = health_check_is_command(params->check);
     const struct supervisor_params run = {.argv = h->is_command ? argv : NULL,
                                           .function = check_network,
@@ -143,7 +179,11 @@ void health_check_start(struct health_check *h, const struct health_check_params
                                           .deadline = {until_ms, until_ms},
                                           .background = SUPERVISOR_KILL,
                                           .confinement = params->confinement};
-    h->running = ready && supervisor_start(&h->supervisor, &run) == 0;
+    h->running = false;
+    if (ready) {
+        h->running = supervisor_start(&h->supervisor, &run) == 0;
+    }
+
     h->output_fd = ends[0];
     h->output_size = 0;
     if (!h->running) {
@@ -153,7 +193,7 @@ void health_check_start(struct health_check *h, const struct health_check_params
     }
     close(ends[1]);
     close(null);
-    free(argv[2]);
+    free(command);
 }
 
 static char printable(unsigned char byte) {
@@ -193,6 +233,7 @@ static void finish(struct health_check *h) {
     while (size > 0 && h->output[size - 1] == ' ') {
         size--;
     }
+
     if (!h->passed && h->supervisor.result.cut_short) {
         (void)snprintf(h->reason, sizeof(h->reason), "timeout");
     } else if (h->is_command || size == 0) {
@@ -208,7 +249,10 @@ bool health_check_poll(struct health_check *h, int interrupt_fd, int wait_ms) {
         struct pollfd fds[] = {{.fd = interrupt_fd, .events = POLLIN},
                                {.fd = h->running ? h->supervisor.fd : -1, .events = POLLIN},
                                {.fd = h->running ? h->output_fd : -1, .events = POLLIN}};
-        if (poll(fds, 3, (int)(until_ms - now_ms)) <= 0 || fds[0].revents) {
+        if (poll(fds, 3, (int)(until_ms - now_ms)) <= 0) {
+            break;
+        }
+        if (fds[0].revents) {
             break;
         }
         if (fds[1].revents) {

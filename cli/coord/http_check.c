@@ -1,10 +1,14 @@
+/* An HTTP health check, which passes with a status from 200 to 399. */
 #include "cli/coord/http_check.h"
 
 #include <stdio.h>
 
 /* Only the status matters, and a body may never end. */
 static size_t refuse_body(const char *bytes, size_t size, size_t count, void *ctx) {
-    (void)bytes, (void)size, (void)count, (void)ctx;
+    (void)bytes;
+    (void)size;
+    (void)count;
+    (void)ctx;
     return 0;
 }
 
@@ -30,6 +34,7 @@ bool http_check_run(const char *url, bool insecure, uint64_t timeout_ms, char re
     if (!libcurl_load(&curl, reason)) {
         return false;
     }
+
     CURL *request = curl.easy_init();
     CURLcode rc = libcurl_prepare(&curl, request, url, (long)timeout_ms);
     if (rc == CURLE_OK) {

@@ -1,3 +1,4 @@
+/* Writes keys, spaces and the entries of locks as JSON. */
 #include "cli/coord/key_format.h"
 
 #include <inttypes.h>

@@ -1,3 +1,4 @@
+/* The options, the listing and the run that 'shoal lock', 'elect', 'semaphore' and 'barrier' share. */
 #include "cli/coord/lock_command.h"
 
 #include <inttypes.h>
@@ -74,9 +75,9 @@ int lock_command_check_options(struct lock_command *c, bool is_taken) {
 }
 
 int lock_command_open(const struct lock_command *c, struct shoal **ret_handle) {
-    const struct cli_connect_params p = {
+    const struct cli_connect_params params = {
         .failover_dirs = c->nodes, .failover_count = c->node_count, .no_thread = true, .lazy = true};
-    return cli_connect(c->args, &p, -1, ret_handle);
+    return cli_connect(c->args, &params, -1, ret_handle);
 }
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
@@ -93,10 +94,12 @@ int lock_command_list(const struct lock_command *c, enum shoal_lock_kind kind, c
     struct shoal *s;
     bool any = false;
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
-    int rc, exit_code = lock_command_open(c, &s);
+    int rc;
+    int exit_code = lock_command_open(c, &s);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+
     struct shoal_op *op = shoal_lock_list(s, (int)kind, name);
     while ((rc = shoal_lock_next(op, &entry)) == 0) {
         any = true;
@@ -122,12 +125,17 @@ int lock_command_list(const struct lock_command *c, enum shoal_lock_kind kind, c
 
 /* ---- running ----------------------------------------------------------------------------------------------------- */
 
-static struct shoal_op *join(const struct lock_command *c, enum shoal_lock_kind kind, struct shoal *s) {
-    if (kind == SHOAL_KIND_LOCK || kind == SHOAL_KIND_ELECTION) {
-        return (kind == SHOAL_KIND_LOCK ? shoal_lock : shoal_elect)(s, c->name, c->wait_ms, &c->options);
+static struct shoal_op *join_wait_queue(const struct lock_command *c, enum shoal_lock_kind kind, struct shoal *s) {
+    switch (kind) {
+    case SHOAL_KIND_LOCK:
+        return shoal_lock(s, c->name, c->wait_ms, &c->options);
+    case SHOAL_KIND_ELECTION:
+        return shoal_elect(s, c->name, c->wait_ms, &c->options);
+    case SHOAL_KIND_SEMAPHORE:
+        return shoal_semaphore(s, c->name, (uint32_t)c->limit, c->wait_ms, &c->options);
+    default:
+        return shoal_barrier(s, c->name, (uint32_t)c->limit, c->wait_ms, &c->options);
     }
-    return (kind == SHOAL_KIND_SEMAPHORE ? shoal_semaphore : shoal_barrier)(s, c->name, (uint32_t)c->limit, c->wait_ms,
-                                                                            &c->options);
 }
 
 int lock_command_run(struct lock_command *c, enum shoal_lock_kind kind,
@@ -138,21 +146,23 @@ int lock_command_run(struct lock_command *c, enum shoal_lock_kind kind,
     if (lock_command_open(c, &s) != CLI_DONE) {
         return exit_code;
     }
+
     if (lock_events_open(&events, s, -1)) {
-        const struct lock_run_params p = {.args = c->args,
-                                          .events = &events,
-                                          .lock = join(c, kind, s),
-                                          .is_barrier = kind == SHOAL_KIND_BARRIER,
-                                          .name = c->name,
-                                          .ttl_ms = c->options.ttl_ms,
-                                          .argv = c->args->operand_count > 1 ? c->args->operands + 1 : NULL,
-                                          .grace_ms = c->grace_ms,
-                                          .background = c->background,
-                                          .report = report,
-                                          .ctx = c};
-        exit_code = lock_run_wait(&p);
-        if (exit_code == CLI_DONE && p.argv) {
-            exit_code = lock_run_command(&p);
+        struct shoal_op *lock = join_wait_queue(c, kind, s);
+        const struct lock_run_params params = {.args = c->args,
+                                               .events = &events,
+                                               .lock = lock,
+                                               .is_barrier = kind == SHOAL_KIND_BARRIER,
+                                               .name = c->name,
+                                               .ttl_ms = c->options.ttl_ms,
+                                               .argv = c->args->operand_count > 1 ? c->args->operands + 1 : NULL,
+                                               .grace_ms = c->grace_ms,
+                                               .background = c->background,
+                                               .report = report,
+                                               .ctx = c};
+        exit_code = lock_run_wait(&params);
+        if (exit_code == CLI_DONE && params.argv) {
+            exit_code = lock_run_command(&params);
         }
     }
     lock_events_close(&events);

@@ -1,3 +1,4 @@
+/* Refuses a --fence token that its lock has never issued. If that cannot be determined, the command continues. */
 #include "cli/coord/lock_fence.h"
 
 #include <stdio.h>
@@ -40,17 +41,25 @@ int lock_fence_verify(struct cli_args *args, const char *text) {
     if (!text) {
         return CLI_END;
     }
+
     const char *colon = strrchr(text, ':');
-    if (!colon || parse_count(colon + 1, 1, INT64_MAX, &token) != 0) {
+    if (!colon) {
+        return CLI_END;
+    }
+    if (parse_count(colon + 1, 1, INT64_MAX, &token) != 0) {
         return CLI_END;
     }
     if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
         return CLI_END;
     }
+
     (void)snprintf(space, sizeof(space), "lock/%.*s", (int)(colon - text), text);
     int rc = read_revision(s, space, &revision);
     shoal_close(s);
-    if (rc != 0 || token <= revision) {
+    if (rc != 0) {
+        return CLI_END;
+    }
+    if (token <= revision) {
         return CLI_END;
     }
     cli_error("%s: --fence %s: the lock never issued this token; use the one that 'shoal lock' provides",

@@ -1,3 +1,4 @@
+/* Waits for a lock, and runs a command that must have exited before the lock's lease can expire. */
 #include "cli/coord/lock_run.h"
 
 #include <errno.h>
@@ -31,6 +32,17 @@ static int events_add(const struct lock_events *e, int fd) {
     return epoll_ctl(e->all, EPOLL_CTL_ADD, fd, &in);
 }
 
+/* Makes a signal, or the owner's exit, interrupt the handle's waits. */
+static bool events_watch(const struct lock_events *e) {
+    if (events_add(e, e->signals) != 0) {
+        return false;
+    }
+    if (e->owner >= 0 && events_add(e, e->owner) != 0) {
+        return false;
+    }
+    return shoal_set_interrupt(e->shoal, e->all) == 0;
+}
+
 bool lock_events_open(struct lock_events *e, struct shoal *s, int owner_fd) {
     static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
     sigset_t set, before;
@@ -41,14 +53,12 @@ bool lock_events_open(struct lock_events *e, struct shoal *s, int owner_fd) {
             (void)sigaddset(&set, signals[i]);
         }
     }
+
     (void)sigprocmask(SIG_BLOCK, &set, &before);
-    *e = (struct lock_events){.shoal = s,
-                              .all = epoll_create1(EPOLL_CLOEXEC),
-                              .signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK),
-                              .owner = owner_fd,
-                              .before = before};
-    if (events_add(e, e->signals) != 0 || (owner_fd >= 0 && events_add(e, owner_fd) != 0) ||
-        shoal_set_interrupt(s, e->all) != 0) {
+    *e = (struct lock_events){.shoal = s, .owner = owner_fd, .before = before};
+    e->all = epoll_create1(EPOLL_CLOEXEC);
+    e->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (!events_watch(e)) {
         cli_error("cannot wait for signals: %s", strerror(errno));
         return false;
     }
@@ -120,7 +130,7 @@ int lock_run_wait(const struct lock_run_params *p) {
 /* ---- the command ------------------------------------------------------------------------------------------------ */
 
 struct lock_runner {
-    const struct lock_run_params *p;
+    const struct lock_run_params *params;
     struct shoal_lease lease; /* as last seen */
     struct supervisor supervisor;
     enum lock_run_state reported;
@@ -128,10 +138,10 @@ struct lock_runner {
 
 /* The command must have exited before the lease expires. */
 static struct supervisor_deadline deadline_of(const struct lock_runner *r) {
-    uint64_t term_ms = MIN(r->p->ttl_ms / WARN_SHARE, WARN_MS);
+    uint64_t term_ms = MIN(r->params->ttl_ms / WARN_SHARE, WARN_MS);
     const uint64_t kill_ms = term_ms / KILL_SHARE;
-    if (r->p->grace_ms != SUPERVISOR_NEVER) {
-        term_ms = kill_ms + MIN(r->p->grace_ms, r->p->ttl_ms / GRACE_SHARE - kill_ms);
+    if (r->params->grace_ms != SUPERVISOR_NEVER) {
+        term_ms = kill_ms + MIN(r->params->grace_ms, r->params->ttl_ms / GRACE_SHARE - kill_ms);
     }
     return (struct supervisor_deadline){.term_ms = r->lease.expires_at_ms - term_ms,
                                         .kill_ms = r->lease.expires_at_ms - kill_ms};
@@ -139,7 +149,7 @@ static struct supervisor_deadline deadline_of(const struct lock_runner *r) {
 
 static void forward_signals(const struct lock_runner *r) {
     struct signalfd_siginfo taken;
-    while (read(r->p->events->signals, &taken, sizeof(taken)) == (ssize_t)sizeof(taken)) {
+    while (read(r->params->events->signals, &taken, sizeof(taken)) == (ssize_t)sizeof(taken)) {
         /* A terminal sends SIGINT and SIGQUIT to the process group, but SIGHUP only to the session leader. */
         supervisor_signal(&r->supervisor, (int)taken.ssi_signo,
                           taken.ssi_code == SI_KERNEL && taken.ssi_signo != SIGHUP);
@@ -147,15 +157,15 @@ static void forward_signals(const struct lock_runner *r) {
 }
 
 static void report(struct lock_runner *r, enum lock_run_state state) {
-    if (r->p->report && state != r->reported) {
-        r->p->report(r->p->ctx, state, r->lease.renewed_at_ms);
+    if (r->params->report && state != r->reported) {
+        r->params->report(r->params->ctx, state, r->lease.renewed_at_ms);
     }
     r->reported = state;
 }
 
 static int read_lease(struct lock_runner *r) {
     const struct shoal_lease *lease;
-    int rc = shoal_lease_state(r->p->lock, &lease);
+    int rc = shoal_lease_state(r->params->lock, &lease);
     if (rc == 0) {
         r->lease = *lease;
     }
@@ -185,7 +195,7 @@ static void lease_changed(struct shoal_op *op, void *ctx) {
 
 /* Runs the command until its last descendant has exited. Returns the exit status. */
 static int supervise(struct lock_runner *r) {
-    const struct lock_run_params *p = r->p;
+    const struct lock_run_params *p = r->params;
     const struct supervisor_params params = {
         .argv = p->argv, .deadline = deadline_of(r), .grace_ms = p->grace_ms, .background = p->background};
     const struct supervisor_result *result = &r->supervisor.result;
@@ -194,6 +204,7 @@ static int supervise(struct lock_runner *r) {
         cli_error("cannot run '%s': %s", p->argv[0], strerror(errno));
         return LOCK_EXIT_FAILED;
     }
+
     CHECK(events_add(p->events, r->supervisor.fd) == 0);
     (void)shoal_op_notify(p->lock, lease_changed, NULL);
     bool held = true;
@@ -204,6 +215,7 @@ static int supervise(struct lock_runner *r) {
         }
         (void)shoal_run(p->events->shoal, SHOAL_FOREVER);
     }
+
     (void)shoal_op_set_wait(shoal_op_notify(p->lock, NULL, NULL), SHOAL_FOREVER);
     supervisor_wait(&r->supervisor);
     if (result->start_error != 0) {
@@ -216,8 +228,11 @@ static int supervise(struct lock_runner *r) {
 }
 
 static int release(const struct lock_runner *r, int exit_code) {
-    const struct lock_run_params *p = r->p;
-    if (!p->is_job || r->supervisor.result.cut_short || (exit_code != 0 && lock_events_has_signal(p->events))) {
+    const struct lock_run_params *p = r->params;
+    if (!p->is_job || r->supervisor.result.cut_short) {
+        return lock_events_unlock(p->events, p->lock);
+    }
+    if (exit_code != 0 && lock_events_has_signal(p->events)) {
         return lock_events_unlock(p->events, p->lock);
     }
     (void)shoal_set_interrupt(p->events->shoal, -1);
@@ -228,21 +243,26 @@ static int report_loss(struct lock_runner *r) {
     report(r, LOCK_IS_LOST);
     cli_error("%s %s: the lease was lost before '%s' finished: no quorum was reachable, this process was "
               "suspended, another client removed the key, or this client was revoked",
-              r->p->args->command->name, r->p->name, r->p->argv[0]);
+              r->params->args->command->name, r->params->name, r->params->argv[0]);
     return LOCK_EXIT_LOST;
 }
 
 int lock_run_command(const struct lock_run_params *p) {
-    struct lock_runner r = {.p = p, .reported = LOCK_IS_LOST};
+    struct lock_runner r = {.params = p, .reported = LOCK_IS_LOST};
     char token[24];
     if (read_lease(&r) != 0) {
         return report_loss(&r);
     }
     (void)snprintf(token, sizeof(token), "%" PRIu64, r.lease.id);
-    if (setenv("SHOAL_LOCK", p->name, 1) != 0 || setenv("SHOAL_FENCE", token, 1) != 0 || is_cancelled(p->events)) {
+    if (setenv("SHOAL_LOCK", p->name, 1) != 0 || setenv("SHOAL_FENCE", token, 1) != 0) {
         (void)lock_events_unlock(p->events, p->lock);
         return LOCK_EXIT_FAILED;
     }
+    if (is_cancelled(p->events)) {
+        (void)lock_events_unlock(p->events, p->lock);
+        return LOCK_EXIT_FAILED;
+    }
+
     const int exit_code = supervise(&r);
     const bool was_certain = sys_boot_ms() < r.lease.expires_at_ms; /* else it ran out after the command ended */
     const int rc = release(&r, exit_code);

@@ -1,3 +1,4 @@
+/* Locks that scripts hold between commands: 'shoal lock acquire', 'renew' and 'release'. */
 #include "cli/coord/lock_script.h"
 
 #include <errno.h>
@@ -20,16 +21,16 @@ static void print_json(uint64_t token, bool holds) {
 
 /* The lease may outlast a long election, so only its end, or a node that is gone, is a reason to give up. After a
  * signal the owner may still count on the rest of the lease. */
-static void keep(const struct lock_command *c, const struct lock_events *events, uint64_t token) {
+static void keep_lease(const struct lock_command *c, const struct lock_events *events, uint64_t token) {
     const struct shoal_lock_options *options =
         SHOAL_OPTIONS(shoal_lock_options, .ttl_ms = c->options.ttl_ms, .shared = c->options.shared, .token = token);
     uint64_t give_up_ms = sys_boot_ms() + options->ttl_ms;
     for (bool again = true; again && !lock_events_has_signal(events);) {
         const struct shoal_lease *lease;
         struct shoal_op *lock = shoal_lock(events->shoal, c->name, SHOAL_FOREVER, options);
-        const int adopted = shoal_lease_state(lock, &lease);
-        int rc = adopted;
-        if (adopted == 0) {
+        const int adopt_rc = shoal_lease_state(lock, &lease);
+        int rc = adopt_rc;
+        if (adopt_rc == 0) {
             rc = shoal_wait(lock);
         }
         if (rc == SHOAL_ERR_ABORTED) {
@@ -40,10 +41,12 @@ static void keep(const struct lock_command *c, const struct lock_events *events,
             }
         }
         shoal_op_free(lock);
-        if (adopted != SHOAL_ERR_UNREACHABLE) {
-            give_up_ms = sys_boot_ms() + (adopted == 0 ? 0 : options->ttl_ms);
+        if (adopt_rc != SHOAL_ERR_UNREACHABLE) {
+            give_up_ms = sys_boot_ms() + (adopt_rc == 0 ? 0 : options->ttl_ms);
         }
-        again = rc != SHOAL_ERR_ABORTED && adopted != SHOAL_ERR_EXPIRED && (adopted == 0 || sys_boot_ms() < give_up_ms);
+
+        const bool may_still_hold = rc != SHOAL_ERR_ABORTED && adopt_rc != SHOAL_ERR_EXPIRED;
+        again = may_still_hold && (adopt_rc == 0 || sys_boot_ms() < give_up_ms);
         (void)poll(NULL, 0, again ? RETRY_MS : 0);
     }
 }
@@ -53,7 +56,7 @@ static _Noreturn void run_keeper(const struct lock_command *c, uint64_t token) {
     struct lock_events events;
     struct shoal *s;
     if (lock_command_open(c, &s) == CLI_DONE && lock_events_open(&events, s, STDIN_FILENO)) {
-        keep(c, &events, token);
+        keep_lease(c, &events, token);
     }
     shoal_close(s);
     _exit(0);
@@ -64,6 +67,7 @@ static int hand_over(const struct lock_command *c, struct shoal *s, uint64_t tok
     if (owner_fd < 0 && cli_finish(shoal_lock_renew(s, c->name, token)) != CLI_DONE) {
         return LOCK_EXIT_FAILED;
     }
+
     if (owner_fd >= 0) {
         const pid_t keeper = process_detach(owner_fd);
         if (keeper == 0) {
@@ -74,6 +78,7 @@ static int hand_over(const struct lock_command *c, struct shoal *s, uint64_t tok
             return LOCK_EXIT_FAILED;
         }
     }
+
     (void)signal(SIGPIPE, SIG_IGN); /* the lock is released if its token cannot be printed */
     if (c->json) {
         print_json(token, true);
@@ -95,6 +100,7 @@ static int acquire(const struct lock_command *c, struct shoal *s, int owner_fd, 
     if (exit_code != CLI_DONE) {
         goto done;
     }
+
     int rc = shoal_lease_state(lock, &lease);
     if (rc == 0) {
         *ret_token = lease->id;
@@ -120,6 +126,7 @@ int lock_script_acquire(struct lock_command *c) {
         cli_error("lock: --owner-pid %" PRIu64 ": %s", c->owner, strerror(errno));
         return CLI_FAILED;
     }
+
     (void)gethostname(host, sizeof(host) - 1);
     (void)snprintf(holder, sizeof(holder), "%s, process %" PRIu64, host, c->owner);
     c->options.holder = c->owner > 0 ? holder : NULL;
@@ -131,6 +138,7 @@ int lock_script_acquire(struct lock_command *c) {
     if (exit_code != CLI_DONE) {
         goto done;
     }
+
     exit_code = hand_over(c, s, token, owner_fd);
     if (exit_code != CLI_DONE) {
         (void)shoal_finish(shoal_lock_release(s, c->name, token));
@@ -147,6 +155,7 @@ int lock_script_change(struct lock_command *c, uint64_t token, bool releases) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+
     struct shoal_op *op;
     if (releases) {
         op = shoal_lock_release(s, c->name, token);

@@ -1,3 +1,4 @@
+/* Reads the id of the node that a handle is connected to, and whether that node is leaving. */
 #include "cli/coord/own_node.h"
 
 #include "crypto/digest.h"

@@ -1,3 +1,4 @@
+/* Keeps a service instance registered: runs its health checks, publishes its state, and restores it after a restart. */
 #include "cli/coord/registration.h"
 
 #include <errno.h>
@@ -24,7 +25,7 @@
 #define STATUS_TIMEOUT_MS 2000
 
 struct registration {
-    const struct registration_params *p;
+    const struct registration_params *params;
     struct shoal *shoal;
     struct shoal_op *op; /* of shoal_service_register; NULL before the first check has ended */
     struct interrupt interrupt;
@@ -62,10 +63,10 @@ static const char *state_of(const struct registration *r) {
 }
 
 static void publish(struct registration *r, bool passed) {
-    const struct registration_params *p = r->p;
-    json_t *about =
-        json_pack("{s:s,s:I,s:O,s:s*,s:o*}", "state", state_of(r), "weight", (json_int_t)p->weight, "tags", p->tags,
-                  "reason", p->check ? r->check.reason : NULL, "failed", passed ? NULL : json_true());
+    const struct registration_params *params = r->params;
+    json_t *about = json_pack("{s:s,s:I,s:O,s:s*,s:o*}", "state", state_of(r), "weight", (json_int_t)params->weight,
+                              "tags", params->tags, "reason", params->check ? r->check.reason : NULL, "failed",
+                              passed ? NULL : json_true());
     char *info = json_dumps(about, JSON_COMPACT);
     CHECK(info);
     if (r->op && strcmp(info, r->info) != 0) {
@@ -78,9 +79,9 @@ static void publish(struct registration *r, bool passed) {
 
 /* The first result counts at once; later it takes several in a row to change the state. */
 static void take_result(struct registration *r, bool passed) {
-    const struct registration_params *p = r->p;
+    const struct registration_params *params = r->params;
     r->contrary = passed == r->passing ? 0 : r->contrary + 1;
-    if (r->checked_ms == 0 || r->contrary >= (passed ? p->rise : p->fall)) {
+    if (r->checked_ms == 0 || r->contrary >= (passed ? params->rise : params->fall)) {
         r->passing = passed;
         r->contrary = 0;
         r->changed_ms = sys_boot_ms();
@@ -90,9 +91,9 @@ static void take_result(struct registration *r, bool passed) {
 }
 
 static void start_check(struct registration *r) {
-    const struct registration_params *p = r->p;
-    health_check_start(&r->check,
-                       &(const struct health_check_params){p->check, p->address, p->timeout_ms, p->insecure, NULL});
+    const struct registration_params *params = r->params;
+    health_check_start(&r->check, &(const struct health_check_params){params->check, params->address,
+                                                                      params->timeout_ms, params->insecure, NULL});
     if (!r->check.running) {
         take_result(r, false);
     }
@@ -110,12 +111,15 @@ static bool pause_for_check(struct registration *r) {
 }
 
 static void run_first_check(struct registration *r) {
-    if (r->p->check) {
+    if (r->params->check) {
         start_check(r);
     } else {
         take_result(r, true);
     }
-    while (r->check.running && pause_for_check(r)) {
+    while (r->check.running) {
+        if (!pause_for_check(r)) {
+            break;
+        }
     }
     health_check_cancel(&r->check);
 }
@@ -125,9 +129,12 @@ static void run_first_check(struct registration *r) {
 /* Opens a handle for this process, and lets signals interrupt it. */
 static bool attach(struct registration *r) {
     r->op = NULL;
-    r->shoal = service_record_connect(r->p);
+    r->shoal = service_record_connect(r->params);
     interrupt_open(&r->interrupt);
-    return r->shoal && shoal_set_interrupt(r->shoal, r->interrupt.fd) == 0;
+    if (!r->shoal) {
+        return false;
+    }
+    return shoal_set_interrupt(r->shoal, r->interrupt.fd) == 0;
 }
 
 static void detach(struct registration *r) {
@@ -138,50 +145,58 @@ static void detach(struct registration *r) {
 
 /* `adopted` has the leases of the process that began the registration, or zeros. */
 static void start_keeper(struct registration *r, struct shoal_registration adopted) {
-    const struct registration_params *p = r->p;
-    r->op = shoal_service_register(r->shoal, p->name, p->address,
-                                   SHOAL_OPTIONS(shoal_service_options, .info = r->info, .ttl_ms = p->ttl_ms,
-                                                 .persistent = !p->args, .record_revision = r->record.revision,
+    const struct registration_params *params = r->params;
+    r->op = shoal_service_register(r->shoal, params->name, params->address,
+                                   SHOAL_OPTIONS(shoal_service_options, .info = r->info, .ttl_ms = params->ttl_ms,
+                                                 .persistent = !params->args, .record_revision = r->record.revision,
                                                  .lease = adopted.lease, .known_lease = adopted.known_lease));
 }
 
 static bool is_local(const struct registration *r) {
-    return r->p->dir[0] != '\0';
+    return r->params->dir[0] != '\0';
 }
 
 static bool node_drains(struct registration *r) {
     struct own_node node;
     r->polled_ms = sys_boot_ms();
-    return is_local(r) && own_node_read(r->shoal, STATUS_TIMEOUT_MS, &node) == 0 && node.drains;
+    if (!is_local(r)) {
+        return false;
+    }
+    if (own_node_read(r->shoal, STATUS_TIMEOUT_MS, &node) != 0) {
+        return false;
+    }
+    return node.drains;
 }
 
-static void print_changes(struct registration *r, const struct shoal_registration *now) {
-    if (now->published && r->printed != state_of(r)) {
+static void print_changes(struct registration *r, const struct shoal_registration *state) {
+    if (state->published && r->printed != state_of(r)) {
         r->printed = state_of(r);
-        registration_print_state(r->p, r->printed);
+        registration_print_state(r->params, r->printed);
     }
-    if (now->unreachable && !r->unreachable) {
-        cli_error("service %s %s: the node is unreachable; waiting for it to return", r->p->name, r->p->address);
+    if (state->unreachable && !r->unreachable) {
+        cli_error("service %s %s: the node is unreachable; waiting for it to return", r->params->name,
+                  r->params->address);
     }
-    r->unreachable = now->unreachable;
+    r->unreachable = state->unreachable;
 }
 
 /* Does what is due. Returns the reason for which the registration ends, or NULL. */
 static const char *keep(struct registration *r) {
-    const struct registration_params *p = r->p;
-    const struct shoal_registration *now;
-    const int rc = shoal_service_state(r->op, &now);
+    const struct registration_params *params = r->params;
+    const struct shoal_registration *state;
+    const int rc = shoal_service_state(r->op, &state);
     if (rc == SHOAL_ERR_NOT_FOUND) {
         return "another client deregistered it or registered it again";
     }
     if (rc != 0) {
         return shoal_status_text(rc);
     }
-    print_changes(r, now);
-    if (p->check && !r->check.running && sys_boot_ms() >= r->checked_ms + p->every_ms) {
+
+    print_changes(r, state);
+    if (params->check && !r->check.running && sys_boot_ms() >= r->checked_ms + params->every_ms) {
         start_check(r);
     }
-    if (!r->passing && sys_boot_ms() - r->changed_ms >= p->critical_ms) {
+    if (!r->passing && sys_boot_ms() - r->changed_ms >= params->critical_ms) {
         return "deregistered because it was critical for too long";
     }
     if (sys_boot_ms() < r->polled_ms + DRAIN_POLL_MS) {
@@ -190,7 +205,7 @@ static const char *keep(struct registration *r) {
     if (node_drains(r)) {
         return "deregistered because its node is draining";
     }
-    if (is_local(r) && access(p->dir, F_OK) != 0 && errno == ENOENT) {
+    if (is_local(r) && access(params->dir, F_OK) != 0 && errno == ENOENT) {
         return "the data directory of its node was removed";
     }
     return NULL;
@@ -206,37 +221,48 @@ static int leave(struct registration *r) {
 static int keep_until_end(struct registration *r) {
     const char *why = NULL;
     bool removed = false;
-    while (!why && !interrupt_came(r->interrupt.fd) && pause_for_check(r)) {
+    while (!why && !interrupt_came(r->interrupt.fd)) {
+        if (!pause_for_check(r)) {
+            break;
+        }
         why = keep(r);
     }
+
     health_check_cancel(&r->check);
     const int rc = leave(r);
     if (why && rc == 0 && r->record.revision != 0) {
-        const int status = service_record_remove(r->shoal, r->p, &r->record, SHOAL_FOREVER, &removed);
+        const int status = service_record_remove(r->shoal, r->params, &r->record, SHOAL_FOREVER, &removed);
         if (status == 0 && removed) {
-            service_record_forget(r->p->dir, &r->record);
+            service_record_forget(r->params->dir, &r->record);
         }
     }
     interrupt_take(&r->interrupt);
     if (why) {
-        return fail(r->p, why);
+        return fail(r->params, why);
     }
     return cli_report(r->op, rc);
 }
 
+static _Noreturn void run_keeper(struct registration *r, struct shoal_registration leases) {
+    if (!service_record_claim(&r->record)) {
+        _exit(0);
+    }
+    if (!attach(r)) {
+        _exit(0);
+    }
+    start_keeper(r, leases);
+    _exit(keep_until_end(r));
+}
+
 static int keep_detached(struct registration *r, struct shoal_registration leases) {
     const pid_t keeper = process_detach(-1);
-    if (keeper == 0 && service_record_claim(&r->record) && attach(r)) {
-        start_keeper(r, leases);
-        _exit(keep_until_end(r));
-    }
     if (keeper == 0) {
-        _exit(0);
+        run_keeper(r, leases);
     }
     if (keeper < 0) {
         const int error = errno;
         (void)leave(r);
-        return fail(r->p, strerror(error));
+        return fail(r->params, strerror(error));
     }
     return CLI_DONE;
 }
@@ -245,57 +271,59 @@ static int keep_detached(struct registration *r, struct shoal_registration lease
 static void undo_record(const struct registration *r) {
     bool removed;
     (void)shoal_set_interrupt(r->shoal, -1);
-    (void)service_record_remove(r->shoal, r->p, &r->record, REGISTRATION_PROBE_MS, &removed);
-    service_record_forget(r->p->dir, &r->record);
+    (void)service_record_remove(r->shoal, r->params, &r->record, REGISTRATION_PROBE_MS, &removed);
+    service_record_forget(r->params->dir, &r->record);
 }
 
 static int list_and_keep(struct registration *r, bool restorable) {
-    const struct registration_params *p = r->p;
-    const struct shoal_registration *now;
+    const struct registration_params *params = r->params;
+    const struct shoal_registration *state;
     start_keeper(r, (struct shoal_registration){0});
-    const int rc = shoal_service_state(r->op, &now);
+    const int rc = shoal_service_state(r->op, &state);
     if (rc != 0) {
         return cli_report(r->op, rc);
     }
-    print_changes(r, now);
-    if (!p->foreground && !is_local(r)) {
+
+    print_changes(r, state);
+    if (!params->foreground && !is_local(r)) {
         cli_error("service %s: warning: this machine has no node to restore the instance after a reboot; run "
                   "--foreground in a service manager",
-                  p->name);
+                  params->name);
     } else if (!restorable) {
         cli_error(
             "service %s: warning: the check cannot be saved in %s, so the instance will not return after a reboot; "
             "register it as the node's user, or run --foreground in a service manager",
-            p->name, p->dir);
+            params->name, params->dir);
     }
-    if (p->foreground) {
+    if (params->foreground) {
         return keep_until_end(r);
     }
-    return keep_detached(r, *now);
+    return keep_detached(r, *state);
 }
 
 /* A client whose rights are limited to prefixes cannot use the records. */
 static int remove_any_record(const struct registration *r) {
     bool removed;
-    const int rc = service_record_remove(r->shoal, r->p, NULL, SHOAL_FOREVER, &removed);
+    const int rc = service_record_remove(r->shoal, r->params, NULL, SHOAL_FOREVER, &removed);
     return cli_report_last(rc == SHOAL_ERR_DENIED ? 0 : rc);
 }
 
 static int check_and_register(struct registration *r) {
-    const struct registration_params *p = r->p;
+    const struct registration_params *params = r->params;
     bool restorable = true;
     if (node_drains(r)) {
-        return fail(p, "the node is draining; register on another node");
+        return fail(params, "the node is draining; register on another node");
     }
     run_first_check(r);
     if (!r->info) {
         return CLI_FAILED; /* interrupted */
     }
+
     int exit_code;
-    if (p->foreground) {
+    if (params->foreground) {
         exit_code = remove_any_record(r);
     } else {
-        exit_code = service_record_save(r->shoal, p, &r->record, &restorable);
+        exit_code = service_record_save(r->shoal, params, &r->record, &restorable);
     }
     if (exit_code == CLI_DONE) {
         exit_code = list_and_keep(r, restorable);
@@ -307,7 +335,7 @@ static int check_and_register(struct registration *r) {
 }
 
 int registration_run(const struct registration_params *params) {
-    struct registration r = {.p = params};
+    struct registration r = {.params = params};
     int exit_code = CLI_FAILED;
     if (attach(&r)) {
         exit_code = check_and_register(&r);
@@ -319,7 +347,7 @@ int registration_run(const struct registration_params *params) {
 /* ---- restoring --------------------------------------------------------------------------------------------------- */
 
 static void keep_restored(const struct registration_params *params, const struct service_record *record) {
-    struct registration r = {.p = params, .record = *record};
+    struct registration r = {.params = params, .record = *record};
     if (attach(&r)) {
         run_first_check(&r);
     }
@@ -351,7 +379,7 @@ void registration_restore_later(const char *dir) {
         if (child == 0) {
             restore(dir, node);
         }
-        _exit(child < 0);
+        _exit(child < 0 ? EXIT_FAILURE : EXIT_SUCCESS);
     }
     if (child < 0 || (waitpid(child, &status, 0) == child && status != 0)) {
         cli_error("warning: cannot start the process that restores service registrations; check the process limit");

@@ -1,3 +1,4 @@
+/* Decodes and prints the information that a service instance has published. */
 #include "cli/coord/service_instance.h"
 
 #include <inttypes.h>
@@ -5,7 +6,7 @@
 
 #include "cli/term/format.h"
 
-static bool has_tag(const json_t *tags, const json_t *wanted) {
+static bool has_all_tags(const json_t *tags, const json_t *wanted) {
     size_t i, k;
     const json_t *tag, *one;
     json_array_foreach(wanted, i, one) {
@@ -31,7 +32,7 @@ bool service_instance_read(const struct shoal_instance *listed, const json_t *ta
     const bool valid = state && strlen(listed->address) < HEALTH_ADDRESS_MAX;
     if (valid) {
         *out = (struct service_instance){.passing = strcmp(state, "passing") == 0,
-                                         .tagged = has_tag(json_object_get(about, "tags"), tags),
+                                         .tagged = has_all_tags(json_object_get(about, "tags"), tags),
                                          .failed = json_is_true(json_object_get(about, "failed")),
                                          .lost = listed->lost,
                                          .weight = weight > 0 && weight <= SERVICE_WEIGHT_MAX ? (uint64_t)weight : 1};

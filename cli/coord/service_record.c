@@ -1,3 +1,4 @@
+/* The stored records from which a node restores service registrations. Private checks stay in its data directory. */
 #include "cli/coord/service_record.h"
 
 #include <bsd/stdlib.h>
@@ -41,7 +42,8 @@ struct shoal *service_record_connect(const struct registration_params *params) {
 /* Waits for a write and frees it. Returns as shoal_finish. */
 static int finish_write(struct shoal_op *op, uint64_t *ret_revision) {
     const struct shoal_txn_result *result;
-    *ret_revision = shoal_txn_result(op, &result) == 0 && result->succeeded ? result->revision : 0;
+    const int rc = shoal_txn_result(op, &result);
+    *ret_revision = rc == 0 && result->succeeded ? result->revision : 0;
     return shoal_finish(op);
 }
 
@@ -62,19 +64,28 @@ static bool is_nodes_user(const char *dir) {
 /* A check with its own certificate authorities is private where that is possible, so that it keeps them. */
 static bool is_private_check(const struct registration_params *params) {
     const bool has_authorities = getenv("SSL_CERT_FILE") || getenv("SSL_CERT_DIR");
-    return params->check &&
-           (health_check_is_command(params->check) || strpbrk(params->check, "@?") ||
-            (has_authorities && strncasecmp(params->check, "https:", 6) == 0 && is_nodes_user(params->dir)));
+    if (!params->check) {
+        return false;
+    }
+    if (health_check_is_command(params->check) || strpbrk(params->check, "@?")) {
+        return true;
+    }
+    const bool is_https = strncasecmp(params->check, "https:", strlen("https:")) == 0;
+    return has_authorities && is_https && is_nodes_user(params->dir);
 }
 
 static bool save_check(const struct registration_params *params, const char *token, const char *record) {
     char path[PATH_SIZE], directory[CLI_DIR_MAX];
-    if (!is_nodes_user(params->dir) || !getcwd(directory, sizeof(directory))) {
+    if (!is_nodes_user(params->dir)) {
+        return false;
+    }
+    if (!getcwd(directory, sizeof(directory))) {
         return false;
     }
     if (!sys_make_directory(AT_FDCWD, check_path(params->dir, "", path), 0700)) {
         return false;
     }
+
     json_t *saved = json_pack("{s:s,s:s,s:s?,s:s?,s:s?,s:s}", "check", params->check, "directory", directory, "path",
                               getenv("PATH"), "cert_file", getenv("SSL_CERT_FILE"), "cert_dir", getenv("SSL_CERT_DIR"),
                               "record", record);
@@ -82,7 +93,11 @@ static bool save_check(const struct registration_params *params, const char *tok
     if (saved) {
         fd = open(check_path(params->dir, token, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     }
-    bool written = fd >= 0 && json_dumpfd(saved, fd, 0) == 0 && fsync(fd) == 0;
+
+    bool written = false;
+    if (fd >= 0 && json_dumpfd(saved, fd, 0) == 0) {
+        written = fsync(fd) == 0;
+    }
     json_decref(saved);
     if (close(fd) != 0 || !written) {
         return false;
@@ -108,7 +123,10 @@ static json_t *load_private(const char *path) {
 
 static bool restore_variable(const json_t *saved, const char *member, const char *name) {
     const char *value = json_string_value(json_object_get(saved, member));
-    return !value || setenv(name, value, 1) == 0;
+    if (!value) {
+        return true;
+    }
+    return setenv(name, value, 1) == 0;
 }
 
 /* Enters the check's working directory and sets its variables. The result lasts as long as the process. Any client can
@@ -120,6 +138,7 @@ static const char *load_check(const char *dir, const char *token, const struct s
     if (!original || strlen(original) != record->value_size || strcmp(original, record->value) != 0) {
         return NULL;
     }
+
     const char *directory = json_string_value(json_object_get(saved, "directory"));
     if (!directory) {
         return NULL;
@@ -127,8 +146,13 @@ static const char *load_check(const char *dir, const char *token, const struct s
     if (chdir(directory) != 0 && chdir("/") != 0) {
         return NULL;
     }
-    if (!restore_variable(saved, "path", "PATH") || !restore_variable(saved, "cert_file", "SSL_CERT_FILE") ||
-        !restore_variable(saved, "cert_dir", "SSL_CERT_DIR")) {
+    if (!restore_variable(saved, "path", "PATH")) {
+        return NULL;
+    }
+    if (!restore_variable(saved, "cert_file", "SSL_CERT_FILE")) {
+        return NULL;
+    }
+    if (!restore_variable(saved, "cert_dir", "SSL_CERT_DIR")) {
         return NULL;
     }
     return json_string_value(json_object_get(saved, "check"));
@@ -156,6 +180,7 @@ int service_record_save(struct shoal *s, const struct registration_params *param
     if (rc != 0) {
         return cli_report_last(rc);
     }
+
     arc4random_buf(random_bytes, sizeof(random_bytes));
     hex_encode(random_bytes, sizeof(random_bytes), out->token);
     json_t *record =
@@ -170,6 +195,7 @@ int service_record_save(struct shoal *s, const struct registration_params *param
         cli_error("service %s: the address or check is not valid UTF-8", params->name);
         return CLI_FAILED;
     }
+
     *ret_restorable = true;
     if (is_private) {
         *ret_restorable = save_check(params, out->token, text);
@@ -177,6 +203,7 @@ int service_record_save(struct shoal *s, const struct registration_params *param
     rc = finish_write(shoal_kv_put(s, SHOAL_SERVICE_RECORDS, key_of(params, key), text, strlen(text), NULL),
                       &out->revision);
     free(text);
+
     /* A client with prefixes cannot use the records. It needs none, because no node restores its instances. */
     if (rc == SHOAL_ERR_DENIED && params->dir[0] == '\0') {
         return CLI_DONE;
@@ -198,6 +225,7 @@ int service_record_remove(struct shoal *s, const struct registration_params *par
     if (shoal_txn_result(op, &result) != 0) {
         return shoal_finish(op);
     }
+
     if (record) {
         *ret_removed = shoal_key_next(op, &current) != 0 || !strstr(current->value, record->token);
     } else {
@@ -212,7 +240,13 @@ bool service_record_claim(const struct service_record *record) {
     struct sockaddr_un name = {.sun_family = AF_UNIX};
     (void)snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "shoal-service-%s", record->token);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    return fd < 0 || bind(fd, (const struct sockaddr *)&name, sizeof(name)) == 0 || errno != EADDRINUSE;
+    if (fd < 0) {
+        return true;
+    }
+    if (bind(fd, (const struct sockaddr *)&name, sizeof(name)) == 0) {
+        return true;
+    }
+    return errno != EADDRINUSE;
 }
 
 /* ---- restoring --------------------------------------------------------------------------------------------------- */
@@ -224,34 +258,40 @@ struct record_restorer {
 };
 
 /* Returns false for a record of another node, or one that no 'register' could have written. */
-static bool decode(const struct record_restorer *r, json_t *json, struct registration_params *params,
+static bool decode(const struct record_restorer *restorer, json_t *json, struct registration_params *params,
                    struct service_record *record, int *ret_private) {
     const char *node, *token;
     char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
-    json_int_t n[7];
+    json_int_t weight, every_ms, fall, rise, ttl_ms, critical_ms, timeout_ms;
     int insecure;
     if (json_unpack(json, RECORD_FORMAT, "node", &node, "token", &token, "name", &params->name, "address",
                     &params->address, "check", &params->check, "private", ret_private, "insecure", &insecure, "tags",
-                    &params->tags, "settings", n, n + 1, n + 2, n + 3, n + 4, n + 5, n + 6) != 0) {
+                    &params->tags, "settings", &weight, &every_ms, &fall, &rise, &ttl_ms, &critical_ms,
+                    &timeout_ms) != 0) {
         return false;
     }
-    params->weight = (uint64_t)n[0];
-    params->every_ms = (uint64_t)n[1];
-    params->fall = (uint64_t)n[2];
-    params->rise = (uint64_t)n[3];
-    params->ttl_ms = (uint64_t)n[4];
-    params->critical_ms = (uint64_t)n[5];
-    params->timeout_ms = (uint64_t)n[6];
+
+    params->weight = (uint64_t)weight;
+    params->every_ms = (uint64_t)every_ms;
+    params->fall = (uint64_t)fall;
+    params->rise = (uint64_t)rise;
+    params->ttl_ms = (uint64_t)ttl_ms;
+    params->critical_ms = (uint64_t)critical_ms;
+    params->timeout_ms = (uint64_t)timeout_ms;
     params->insecure = insecure;
     if (params->check[0] == '\0') {
         params->check = NULL;
     }
+
     (void)snprintf(record->token, sizeof(record->token), "%s", token);
     const bool name_fits = strlen("known-service/") + strlen(params->name) <= SHOAL_SPACE_NAME_MAX;
-    const bool is_own = strcmp(node, r->node.id) == 0;
+    const bool is_own = strcmp(node, restorer->node.id) == 0;
     const bool has_token = strspn(token, "0123456789abcdef") == sizeof(record->token) - 1;
     const bool ttl_fits = params->ttl_ms >= SHOAL_TTL_MIN_MS && params->ttl_ms <= SHOAL_TTL_MAX_MS;
-    if (!name_fits || !is_own || !has_token || !ttl_fits || !health_split_address(params->address, host, port)) {
+    if (!name_fits || !is_own || !has_token || !ttl_fits) {
+        return false;
+    }
+    if (!health_split_address(params->address, host, port)) {
         return false;
     }
     return !params->check || !health_check_is_command(params->check);
@@ -273,56 +313,64 @@ static int take_over(const struct registration_params *params, const struct shoa
     return rc;
 }
 
-static _Noreturn void resume(const struct record_restorer *r, const struct shoal_key *key,
+static _Noreturn void resume(const struct record_restorer *restorer, const struct shoal_key *key,
                              struct registration_params *params, struct service_record *record, bool is_private) {
-    char *absolute = realpath(r->dir, NULL);
-    params->dir = absolute ? absolute : r->dir;
-    if ((!is_private || (params->check = load_check(params->dir, record->token, key)) != NULL) &&
-        service_record_claim(record) && take_over(params, key, record) == 0) {
-        r->keep(params, record);
+    char *absolute = realpath(restorer->dir, NULL);
+    params->dir = absolute ? absolute : restorer->dir;
+    if (is_private) {
+        params->check = load_check(params->dir, record->token, key);
+        if (!params->check) {
+            _exit(0);
+        }
+    }
+    if (!service_record_claim(record)) {
+        _exit(0);
+    }
+    if (take_over(params, key, record) == 0) {
+        restorer->keep(params, record);
     }
     _exit(0);
 }
 
-static int restore_record(const struct record_restorer *r, const struct shoal_key *key) {
-    struct registration_params p = {0};
+static int restore_record(const struct record_restorer *restorer, const struct shoal_key *key) {
+    struct registration_params params = {0};
     struct service_record record = {0};
     int is_private = 0;
     json_t *json = json_loadb(key->value, key->value_size, 0, NULL);
     int rc = 0;
-    if (decode(r, json, &p, &record, &is_private)) {
+    if (decode(restorer, json, &params, &record, &is_private)) {
         const pid_t child = process_detach(-1);
         if (child == 0) {
-            resume(r, key, &p, &record, is_private);
+            resume(restorer, key, &params, &record, is_private);
         }
         if (child < 0) {
             rc = SHOAL_ERR_BUSY;
         }
     }
-    json_decref(p.tags);
+    json_decref(params.tags);
     json_decref(json);
     return rc;
 }
 
 /* Returns SHOAL_DONE after the last record. */
-static int restore_records(struct record_restorer *r, struct shoal *s) {
+static int restore_records(struct record_restorer *restorer, struct shoal *s) {
     const struct shoal_key *key;
     int rc;
-    TRY(own_node_read(s, SHOAL_FOREVER, &r->node));
-    if (r->node.id[0] == '\0') {
+    TRY(own_node_read(s, SHOAL_FOREVER, &restorer->node));
+    if (restorer->node.id[0] == '\0') {
         return SHOAL_ERR_UNAVAILABLE; /* the node is not in its member table yet */
     }
     struct shoal_op *op = shoal_kv_list(s, SHOAL_SERVICE_RECORDS, "", NULL);
     while ((rc = shoal_key_next(op, &key)) == 0) {
-        TRY(restore_record(r, key));
+        TRY(restore_record(restorer, key));
     }
     return rc;
 }
 
 int service_record_restore(const char *dir, service_record_keeper *keep) {
-    struct record_restorer r = {.dir = dir, .keep = keep};
+    struct record_restorer restorer = {.dir = dir, .keep = keep};
     struct shoal *s = service_record_connect(&(const struct registration_params){.dir = dir});
-    const int rc = restore_records(&r, s);
+    const int rc = restore_records(&restorer, s);
     shoal_close(s);
     return rc == SHOAL_DONE || rc == SHOAL_ERR_NOT_FOUND ? 0 : rc;
 }

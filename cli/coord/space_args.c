@@ -1,3 +1,4 @@
+/* Checks the names, keys and values that the commands on spaces take. */
 #include "cli/coord/space_args.h"
 
 #include <errno.h>
@@ -46,18 +47,21 @@ int space_args_check_key(struct cli_args *args, const char *key) {
 }
 
 bool space_args_parse_ttl(const char *text, uint64_t *ret_ms) {
-    return parse_duration(text, ret_ms) == 0 && *ret_ms >= SHOAL_TTL_MIN_MS && *ret_ms <= SHOAL_TTL_MAX_MS;
+    if (parse_duration(text, ret_ms) != 0) {
+        return false;
+    }
+    return *ret_ms >= SHOAL_TTL_MIN_MS && *ret_ms <= SHOAL_TTL_MAX_MS;
 }
 
-static bool read_input(struct space_value *v) {
-    for (ssize_t got = 1; got != 0 && v->size < COUNTED_MAX;) {
-        size_t at = v->size > SHOAL_VALUE_MAX ? 0 : v->size; /* the excess is only counted */
-        got = read(STDIN_FILENO, v->input + at, sizeof(v->input) - at);
+static bool read_input(struct space_value *value) {
+    for (ssize_t got = 1; got != 0 && value->size < COUNTED_MAX;) {
+        size_t at = value->size > SHOAL_VALUE_MAX ? 0 : value->size; /* the excess is only counted */
+        got = read(STDIN_FILENO, value->input + at, sizeof(value->input) - at);
         if (got < 0 && errno != EINTR) {
             return false;
         }
         if (got > 0) {
-            v->size += (size_t)got;
+            value->size += (size_t)got;
         }
     }
     return true;

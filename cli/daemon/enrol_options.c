@@ -1,3 +1,4 @@
+/* The options with which nodes form a swarm without tickets: the list of peers, the secret, and this node's entry. */
 #include "cli/daemon/enrol_options.h"
 
 #include <limits.h>
@@ -16,6 +17,8 @@
 #define SECRET_FILE_MAX 4096
 #define SECRET_DISTINCT_MIN 20 /* 32 random bytes have fewer distinct values with a probability below 1e-9 */
 #define SECRET_REMEDY "generate one with 'openssl rand -hex 32'"
+#define RANK_FIRST_LABEL 1 /* a matching port adds 1 to either rank */
+#define RANK_WHOLE_NAME 3
 
 /* ---- the list ---------------------------------------------------------------------------------------------------- */
 
@@ -36,17 +39,19 @@ static bool parse_entry(const char *text, size_t size, char out[MEMBER_ADDR_SIZE
     }
     bool has_port = text[size - 1] != ']' && memchr(text, ':', size) != NULL;
     (void)snprintf(entry, sizeof(entry), "%.*s%s", (int)size, text, has_port ? "" : ":" PORT_DEFAULT);
-    if (strlen(entry) >= MEMBER_ADDR_SIZE || net_addr_parse(entry, &addr) != 0 || addr.port_number == 0 ||
-        net_addr_is_wildcard(&addr)) {
+    if (strlen(entry) >= MEMBER_ADDR_SIZE || net_addr_parse(entry, &addr) != 0) {
+        return false;
+    }
+    if (addr.port_number == 0 || net_addr_is_wildcard(&addr)) {
         return false;
     }
     copy_member_address(entry, out);
     return true;
 }
 
-static bool is_listed(const struct enrol_config *c, const char *addr) {
-    for (uint32_t i = 0; i < c->peer_count; i++) {
-        if (strcasecmp(c->peers[i], addr) == 0) {
+static bool is_listed(const struct enrol_config *config, const char *addr) {
+    for (uint32_t i = 0; i < config->peer_count; i++) {
+        if (strcasecmp(config->peers[i], addr) == 0) {
             return true;
         }
     }
@@ -54,22 +59,22 @@ static bool is_listed(const struct enrol_config *c, const char *addr) {
 }
 
 const char *enrol_read_peers(struct node_options *o, const char *value) {
-    struct enrol_config *c = &o->enrol;
+    struct enrol_config *config = &o->enrol;
     const char *at = value + strspn(value, "," BLANKS);
-    c->peer_count = 0;
+    config->peer_count = 0;
     do {
         size_t size = strcspn(at, "," BLANKS);
         _Static_assert(ENROL_PEERS_MAX == 64, "the errors and the manual name the limit");
-        if (c->peer_count == ENROL_PEERS_MAX) {
+        if (config->peer_count == ENROL_PEERS_MAX) {
             return "too many nodes: list at most 64";
         }
-        if (!parse_entry(at, size, c->peers[c->peer_count])) {
+        if (!parse_entry(at, size, config->peers[config->peer_count])) {
             return "expected the NAME or NAME:PORT of every node, separated by commas";
         }
-        if (is_listed(c, c->peers[c->peer_count])) {
+        if (is_listed(config, config->peers[config->peer_count])) {
             return "a node is listed twice";
         }
-        c->peer_count++;
+        config->peer_count++;
         at += size + strspn(at + size, "," BLANKS);
     } while (*at != '\0');
     return NULL;
@@ -89,7 +94,9 @@ const char *enrol_read_expect(struct node_options *o, const char *value) {
 static bool is_repetitive(const uint8_t secret[ENROL_SECRET_SIZE]) {
     unsigned distinct = 0;
     for (size_t i = 0; i < ENROL_SECRET_SIZE; i++) {
-        distinct += memchr(secret, secret[i], i) == NULL;
+        if (!memchr(secret, secret[i], i)) {
+            distinct++;
+        }
     }
     return distinct < SECRET_DISTINCT_MIN;
 }
@@ -126,18 +133,24 @@ const char *enrol_read_swarm_secret_file(struct node_options *o, const char *val
 /* Returns 0 for another node's entry. A whole name outranks a first label, and the port separates nodes of one host. */
 static unsigned rank_entry(const char *entry, const char *name, const char *listen) {
     struct net_addr addr, own;
-    CHECK(net_addr_parse(entry, &addr) == 0 && net_addr_parse(listen, &own) == 0);
+    CHECK(net_addr_parse(entry, &addr) == 0);
+    CHECK(net_addr_parse(listen, &own) == 0);
     size_t label = strcspn(name, ".");
     if (addr.numeric || strcspn(addr.host, ".") != label || strncasecmp(addr.host, name, label) != 0) {
         return 0;
     }
-    return (strcasecmp(addr.host, name) == 0 ? 3 : 1) + (addr.port_number == own.port_number);
+    unsigned rank = strcasecmp(addr.host, name) == 0 ? RANK_WHOLE_NAME : RANK_FIRST_LABEL;
+    if (addr.port_number == own.port_number) {
+        rank++;
+    }
+    return rank;
 }
 
 /* DNS is not consulted: a stale record could lead another member's name to this node, which would then replace it. */
 static const char *advertise_own_entry(struct node_options *o) {
     char host_name[HOST_NAME_MAX + 1] = "";
-    const char *best = NULL, *name = o->settings.which & SETTING_NAME ? o->settings.name : host_name;
+    const char *best = NULL;
+    const char *name = o->settings.which & SETTING_NAME ? o->settings.name : host_name;
     unsigned best_rank = 0, ties = 0;
     (void)gethostname(host_name, sizeof(host_name) - 1);
     for (uint32_t i = 0; i < o->enrol.peer_count; i++) {
@@ -154,6 +167,7 @@ static const char *advertise_own_entry(struct node_options *o) {
             ties++;
         }
     }
+
     if (best) {
         copy_member_address(best, o->advertise);
     }
@@ -164,17 +178,18 @@ static const char *advertise_own_entry(struct node_options *o) {
 }
 
 const char *enrol_options_finish(struct node_options *o) {
-    const struct enrol_config *c = &o->enrol;
-    if (c->peer_count == 0) {
-        if (o->has_secret || c->expect > 0) {
+    const struct enrol_config *config = &o->enrol;
+    if (config->peer_count == 0) {
+        if (o->has_secret || config->expect > 0) {
             return "--expect and the swarm secret need --peers or SHOAL_PEERS";
         }
         return NULL;
     }
+
     if (!o->has_secret) {
         return "--peers needs a swarm secret, from --swarm-secret-file or SHOAL_SWARM_SECRET; " SECRET_REMEDY;
     }
-    if (c->expect > c->peer_count) {
+    if (config->expect > config->peer_count) {
         return "--expect exceeds the number of --peers: list every node, including this one";
     }
     if (o->advertise[0] == '\0') {

@@ -53,6 +53,7 @@ static bool is_importable(const char *dir) {
         cli_error("%s: %s%s", dir, strerror(error), error == EACCES ? ": run the import as its owner or as root" : "");
         return false;
     }
+
     enum compatibility found = compatibility_of_directory(dir, message, sizeof(message));
     if (found == COMPATIBILITY_UNSUPPORTED) {
         cli_error("%s", message);
@@ -69,10 +70,10 @@ static bool is_importable(const char *dir) {
 
 /* Reading the old directories can take long, so a missing node is reported first. */
 static int find_node(struct import_command *c) {
-    struct shoal *s;
-    TRY(cli_connect(c->args, &(const struct cli_connect_params){.lazy = c->options.dry_run}, -1, &s));
-    const int rc = shoal_finish(shoal_connect(s));
-    shoal_close(s);
+    struct shoal *shoal;
+    TRY(cli_connect(c->args, &(const struct cli_connect_params){.lazy = c->options.dry_run}, -1, &shoal));
+    const int rc = shoal_finish(shoal_connect(shoal));
+    shoal_close(shoal);
     c->has_node = rc == 0;
     if (rc == ERR_UNREACHABLE && c->options.dry_run) {
         cli_error("import: no node is running in %s, so this dry run cannot check for existing names", c->args->dir);
@@ -113,16 +114,16 @@ static bool has_stopped(struct import_command *c) {
 }
 
 static void import_file(struct import_command *c, const struct old_file *file, struct shoal *shoal) {
-    struct import_transfer t = {
+    struct import_transfer transfer = {
         .options = &c->options, .swarm = c->swarm, .file = file, .shoal = shoal, .progress = &c->progress};
     if (has_stopped(c)) {
         return;
     }
-    enum import_result result = import_transfer_run(&t);
+    enum import_result result = import_transfer_run(&transfer);
     pthread_mutex_lock(&c->lock);
-    import_report_file(&c->report, &t, result);
-    if (t.status == ERR_NO_SPACE || cli_exit_of(t.status) == CLI_UNAVAILABLE) {
-        c->stopped = cli_exit_of(t.status);
+    import_report_file(&c->report, &transfer, result);
+    if (transfer.status == ERR_NO_SPACE || cli_exit_of(transfer.status) == CLI_UNAVAILABLE) {
+        c->stopped = cli_exit_of(transfer.status);
     }
     pthread_mutex_unlock(&c->lock);
 }
@@ -134,7 +135,9 @@ static int run_job(void *ctx, struct pool_worker *worker, void *data) {
         CHECK(errno == EINTR);
     }
     import_file(c, &job->file, worker->shoal);
-    CHECK(job->file.is_inline || sem_post(&c->large_transfers) == 0);
+    if (!job->file.is_inline) {
+        CHECK(sem_post(&c->large_transfers) == 0);
+    }
     free(job);
     return CLI_DONE; /* the report counts failures */
 }
@@ -148,13 +151,18 @@ static bool submit_file(void *ctx, const struct old_file *file) {
     struct import_job *job = malloc(sizeof(*job) + file->content.size);
     CHECK(job);
     job->file = *file;
-    job->file.content.bytes = memcpy(job->content, file->content.bytes, file->content.size);
-    return pool_submit(&c->workers, job) && !has_stopped(c);
+    memcpy(job->content, file->content.bytes, file->content.size);
+    job->file.content.bytes = job->content;
+    if (!pool_submit(&c->workers, job)) {
+        return false;
+    }
+    return !has_stopped(c);
 }
 
 static int import_files(struct import_command *c) {
     const struct pool_params params = {.args = c->args, .interrupt_fd = -1, .work = run_job, .drop = free, .ctx = c};
-    CHECK(sem_init(&c->large_transfers, 0, LARGE_TRANSFERS_MAX) == 0 && pthread_mutex_init(&c->lock, NULL) == 0);
+    CHECK(sem_init(&c->large_transfers, 0, LARGE_TRANSFERS_MAX) == 0);
+    CHECK(pthread_mutex_init(&c->lock, NULL) == 0);
     import_report_begin(&c->report);
     pool_start(&c->workers, &params);
     old_swarm_each_file(c->swarm, submit_file, c);

@@ -1,3 +1,4 @@
+/* The output of 'shoal import': a line for each file, the arcs that may lack files, and the summary. */
 #include "cli/daemon/import_report.h"
 
 #include <inttypes.h>
@@ -79,7 +80,8 @@ static void note_bucket(struct import_report *r, const struct old_swarm *swarm, 
 }
 
 void import_report_file(struct import_report *r, const struct import_transfer *t, enum import_result result) {
-    bool imported = result < IMPORT_CONFLICT, renamed = imported && strcmp(t->name, t->old_name) != 0;
+    bool imported = result < IMPORT_CONFLICT;
+    bool renamed = imported && strcmp(t->name, t->old_name) != 0;
     if (!imported) {
         progress_clear(t->progress);
         cli_error("import %s: %s", t->name, t->error);
@@ -90,9 +92,12 @@ void import_report_file(struct import_report *r, const struct import_transfer *t
         progress_clear(t->progress);
         print_file_text(r, t, result);
     }
+
     r->files++;
     r->counts[result]++;
-    r->renamed += renamed;
+    if (renamed) {
+        r->renamed++;
+    }
     if (result <= IMPORT_REPLACED) {
         r->size_bytes += t->file->size;
     }
@@ -140,6 +145,7 @@ static bool explain_arcs(const struct import_report *r, const struct old_swarm *
             complete = false;
         }
     }
+
     for (const struct incomplete_bucket *bucket = r->incomplete; bucket; bucket = bucket->hh.next) {
         cli_error("import: bucket %s has %u of its %d partitions in these arcs", bucket->name,
                   old_swarm_incomplete_partitions(swarm, bucket->name), OLD_PARTITIONS);
@@ -155,27 +161,29 @@ static bool explain_arcs(const struct import_report *r, const struct old_swarm *
 
 static void print_gaps_json(struct import_report *r, const struct old_swarm *swarm) {
     const struct old_swarm_info *info = old_swarm_info(swarm);
-    struct json_writer *w = &r->out;
-    json_open_object(w, "arcs");
-    JSON_PUT(w, json_uint("total", info->arcs));
+    struct json_writer *writer = &r->out;
+    json_open_object(writer, "arcs");
+    JSON_PUT(writer, json_uint("total", info->arcs));
     for (int state = OLD_ARC_COMPLETE + 1; state < OLD_ARC_STATES; state++) {
-        json_open_array(w, arc_states[state].name);
+        json_open_array(writer, arc_states[state].name);
         for (uint32_t arc = 0; arc < info->arcs; arc++) {
-            JSON_PUT(w, json_if(old_swarm_arc_state(swarm, arc) == (enum old_arc_state)state, json_uint(NULL, arc)));
+            JSON_PUT(writer,
+                     json_if(old_swarm_arc_state(swarm, arc) == (enum old_arc_state)state, json_uint(NULL, arc)));
         }
-        json_close(w);
+        json_close(writer);
     }
-    json_close(w);
-    json_open_array(w, "incomplete_buckets");
+
+    json_close(writer);
+    json_open_array(writer, "incomplete_buckets");
     for (const struct incomplete_bucket *bucket = r->incomplete; bucket; bucket = bucket->hh.next) {
-        JSON_PUT(w, json_text(NULL, bucket->name));
+        JSON_PUT(writer, json_text(NULL, bucket->name));
     }
-    json_close(w);
-    json_open_array(w, "absent_nodes");
+    json_close(writer);
+    json_open_array(writer, "absent_nodes");
     for (size_t i = 0; i < info->absent_count; i++) {
-        JSON_PUT(w, json_uint(NULL, info->absent[i].node));
+        JSON_PUT(writer, json_uint(NULL, info->absent[i].node));
     }
-    json_close(w);
+    json_close(writer);
 }
 
 static void print_summary_json(struct import_report *r, const struct old_swarm *swarm, bool complete) {
@@ -201,8 +209,10 @@ static void print_summary_text(const struct import_report *r, bool complete) {
 }
 
 int import_report_end(struct import_report *r, const struct old_swarm *swarm, int stopped) {
-    bool failed = !explain_arcs(r, swarm) || r->counts[IMPORT_FAILED] > 0;
+    const bool are_arcs_complete = explain_arcs(r, swarm);
+    bool failed = !are_arcs_complete || r->counts[IMPORT_FAILED] > 0;
     int exit_code;
+
     if (stopped) {
         exit_code = stopped;
     } else if (failed) {
@@ -220,6 +230,7 @@ int import_report_end(struct import_report *r, const struct old_swarm *swarm, in
     } else {
         print_summary_text(r, exit_code == CLI_DONE);
     }
+
     struct incomplete_bucket *bucket = r->incomplete;
     HASH_CLEAR(hh, r->incomplete);
     while (bucket) {

@@ -1,3 +1,4 @@
+/* Imports one old file: maps its name, compares it with the new swarm's file, stores it and reads it back. */
 #include "cli/daemon/import_transfer.h"
 
 #include <stdio.h>
@@ -26,6 +27,7 @@ static void map_name(const struct old_swarm *swarm, const struct old_name *from,
     if (from->key[stem] != '/') {
         return;
     }
+
     if (stem + strlen(ESCAPED_SLASH) <= OLD_KEY_MAX) {
         memcpy(out->key + stem, ESCAPED_SLASH, sizeof(ESCAPED_SLASH));
         if (!old_swarm_has(swarm, out)) {
@@ -87,7 +89,8 @@ static int compare_content(struct import_transfer *t, struct shoal_op *get) {
     int rc;
     old_reader_init(&reader, t->swarm, t->file);
     do {
-        rc = node_result(t, get, shoal_read(get, &got.bytes, &got.size));
+        rc = shoal_read(get, &got.bytes, &got.size);
+        rc = node_result(t, get, rc);
         if (rc != 0) {
             break;
         }
@@ -153,10 +156,11 @@ static int put(struct import_transfer *t, const struct shoal_change_options *opt
 static int store(struct import_transfer *t, const struct shoal_version *replaced) {
     const struct shoal_meta original = {ORIGINAL_NAME_KEY, t->old_name};
     struct shoal_version version = replaced ? *replaced : (struct shoal_version){0};
-    int rc = put(t, SHOAL_OPTIONS(shoal_change_options, .if_absent = !replaced, .if_version = version,
-                                  .attributes.mtime_ns = t->file->modified_ms * NS_PER_MS, .meta = &original,
-                                  .meta_count = strcmp(t->name, t->old_name) != 0, .expected_size = t->file->size,
-                                  .rewindable = true));
+    const bool is_renamed = strcmp(t->name, t->old_name) != 0;
+    int rc =
+        put(t, SHOAL_OPTIONS(shoal_change_options, .if_absent = !replaced, .if_version = version,
+                             .attributes.mtime_ns = t->file->modified_ms * NS_PER_MS, .meta = &original,
+                             .meta_count = is_renamed ? 1 : 0, .expected_size = t->file->size, .rewindable = true));
     if (rc == 0) {
         rc = compare(t, &version);
     }
@@ -175,6 +179,7 @@ static enum import_result transfer(struct import_transfer *t) {
                          "one directory alone to choose its copy");
         return IMPORT_FAILED;
     }
+
     int rc = ERR_NOT_FOUND;
     if (t->shoal) {
         rc = compare(t, &version);
@@ -187,6 +192,7 @@ static enum import_result transfer(struct import_transfer *t) {
         (void)fail(t, 0, "the name exists with different content; rename that file, or replace it with --overwrite");
         return IMPORT_CONFLICT;
     }
+
     if (exists || rc == ERR_NOT_FOUND) {
         if (t->options->dry_run) {
             rc = copy_content(t, NULL);

@@ -47,63 +47,65 @@ struct init {
 
 /* --- options ---------------------------------------------------------------------------------------------------- */
 
-static int read_arcs(const struct cli_value *v) {
+static int read_arcs(const struct cli_value *value) {
     uint64_t arcs;
-    if (parse_count(v->text, 1, 1ull << RING_BITS_MAX, &arcs) != 0 || (arcs & (arcs - 1)) != 0) {
-        return cli_refuse(v->args, "--arcs %s: expected a power of two up to %d", v->text, 1 << RING_BITS_MAX);
+    if (parse_count(value->text, 1, 1ull << RING_BITS_MAX, &arcs) != 0 || (arcs & (arcs - 1)) != 0) {
+        return cli_refuse(value->args, "--arcs %s: expected a power of two up to %d", value->text, 1 << RING_BITS_MAX);
     }
-    ((struct init *)v->state)->bits = (unsigned)__builtin_ctzll(arcs);
+    ((struct init *)value->state)->bits = (unsigned)__builtin_ctzll(arcs);
     return CLI_END;
 }
 
 /* --- the directory ---------------------------------------------------------------------------------------------- */
 
-static int dir_failed(const struct init *i, int error) {
-    cli_error("%s", i->dir.error);
+static int dir_failed(const struct init *init, int error) {
+    cli_error("%s", init->dir.error);
     return error;
 }
 
 /* Checks the directory before creating any part of a node, so an existing node is left unchanged. */
-static int open_dir(struct init *i) {
+static int open_dir(struct init *init) {
     struct parts seen;
     char why[INIT_WHY_MAX];
-    int rc = datadir_open(&i->dir, i->args->dir, true);
+    int rc = datadir_open(&init->dir, init->args->dir, true);
     if (rc != 0) {
-        return dir_failed(i, rc);
+        return dir_failed(init, rc);
     }
-    datadir_find_parts(&i->dir, &seen);
+
+    datadir_find_parts(&init->dir, &seen);
     enum parts_verdict verdict = parts_judge(&seen, PARTS_FOUND);
     if (verdict == PARTS_REMAKE) {
-        rc = datadir_clear(&i->dir);
+        rc = datadir_clear(&init->dir);
         if (rc != 0) {
-            return dir_failed(i, rc);
+            return dir_failed(init, rc);
         }
         return 0;
     }
     if (verdict == PARTS_MAKE) {
         return 0;
     }
-    advice_refused(&seen, verdict, i->dir.path, why, sizeof(why));
+
+    advice_refused(&seen, verdict, init->dir.path, why, sizeof(why));
     cli_error("%s", why);
     return ERR_REFUSED;
 }
 
-static int open_world(struct init *i) {
-    int rc = uv_world_init(&i->world);
-    i->has_world = rc == 0;
+static int open_world(struct init *init) {
+    int rc = uv_world_init(&init->world);
+    init->has_world = rc == 0;
     if (rc != 0) {
         cli_error("cannot start the event loop: %s", err_text(rc));
     }
     return rc;
 }
 
-static int make_identity(struct init *i) {
+static int make_identity(struct init *init) {
     uint8_t seed[IDENTITY_SEED_SIZE];
-    random_fill(i->world.random, seed, sizeof(seed));
-    int rc = datadir_create_identity(&i->dir, PARTS_KEY_FOUNDING, seed, &i->identity);
-    i->has_identity = rc == 0;
+    random_fill(init->world.random, seed, sizeof(seed));
+    int rc = datadir_create_identity(&init->dir, PARTS_KEY_FOUNDING, seed, &init->identity);
+    init->has_identity = rc == 0;
     if (rc != 0) {
-        return dir_failed(i, rc);
+        return dir_failed(init, rc);
     }
     return 0;
 }
@@ -111,117 +113,119 @@ static int make_identity(struct init *i) {
 /* --- founding --------------------------------------------------------------------------------------------------- */
 
 static void on_founded(void *ctx, int status, const uint8_t swarm[FOUND_SWARM_SIZE]) {
-    struct init *i = ctx;
-    CHECK(!i->over);
-    i->over = true;
-    i->status = status;
-    memcpy(i->swarm, swarm, sizeof(i->swarm));
-    uv_world_stop(&i->world);
+    struct init *init = ctx;
+    CHECK(!init->over);
+    init->over = true;
+    init->status = status;
+    memcpy(init->swarm, swarm, sizeof(init->swarm));
+    uv_world_stop(&init->world);
 }
 
 static void on_disk_closed(void *ctx) {
-    struct init *i = ctx;
-    i->disk = NULL;
-    uv_world_stop(&i->world);
+    struct init *init = ctx;
+    init->disk = NULL;
+    uv_world_stop(&init->world);
 }
 
-static int write_rows(struct init *i) {
-    const struct uv_disk_options options = {.dir = i->dir.path, .capacity = INIT_CAPACITY};
-    int rc = uv_disk_open(i->world.loop, &options, &i->disk);
+static int write_rows(struct init *init) {
+    const struct uv_disk_options options = {.dir = init->dir.path, .capacity = INIT_CAPACITY};
+    int rc = uv_disk_open(init->world.loop, &options, &init->disk);
     if (rc != 0) {
-        cli_error("%s: cannot create the stores: %s", i->dir.path, err_text(rc));
+        cli_error("%s: cannot create the stores: %s", init->dir.path, err_text(rc));
         return rc;
     }
-    const struct bootstrap_params params = {.disk = i->disk,
-                                            .random = i->world.random,
-                                            .identity = &i->identity,
-                                            .bits = i->bits,
-                                            .replicas = i->replicas,
+
+    const struct bootstrap_params params = {.disk = init->disk,
+                                            .random = init->world.random,
+                                            .identity = &init->identity,
+                                            .bits = init->bits,
+                                            .replicas = init->replicas,
                                             .done = on_founded,
-                                            .ctx = i};
-    rc = bootstrap_new(&params, &i->founding);
+                                            .ctx = init};
+    rc = bootstrap_new(&params, &init->founding);
     if (rc == 0) {
-        while (!i->over) {
-            uv_world_run(&i->world);
+        while (!init->over) {
+            uv_world_run(&init->world);
         }
-        rc = i->status;
+        rc = init->status;
     }
     if (rc != 0) {
-        cli_error("%s: cannot found the swarm: %s; fix the cause and retry 'shoal init'", i->dir.path, err_text(rc));
+        cli_error("%s: cannot found the swarm: %s; fix the cause and retry 'shoal init'", init->dir.path, err_text(rc));
     }
     return rc;
 }
 
-static void close_disk(struct init *i) {
-    if (i->disk) {
-        uv_disk_close(i->disk, on_disk_closed, i);
+static void close_disk(struct init *init) {
+    if (init->disk) {
+        uv_disk_close(init->disk, on_disk_closed, init);
     }
-    while (i->disk) {
-        uv_world_run(&i->world);
+    while (init->disk) {
+        uv_world_run(&init->world);
     }
 }
 
-static int create_parts(struct init *i) {
-    TRY(open_dir(i));
-    TRY(open_world(i));
-    TRY(make_identity(i));
-    return write_rows(i);
+static int create_parts(struct init *init) {
+    TRY(open_dir(init));
+    TRY(open_world(init));
+    TRY(make_identity(init));
+    return write_rows(init);
 }
 
 /* Closing the stores makes them durable before the key gets its final name. */
-static int found(struct init *i) {
-    int rc = create_parts(i);
-    close_disk(i);
+static int found_swarm(struct init *init) {
+    int rc = create_parts(init);
+    close_disk(init);
     if (rc != 0) {
         return rc;
     }
-    rc = datadir_finish(&i->dir, PARTS_KEY_FOUNDING);
+    rc = datadir_finish(&init->dir, PARTS_KEY_FOUNDING);
     if (rc != 0) {
-        cli_error("%s", i->dir.error);
+        cli_error("%s", init->dir.error);
     }
     return rc;
 }
 
-static int print_result(const struct init *i) {
+static int print_result(const struct init *init) {
     char id[HEX_SIZE(IDENTITY_PUBLIC_SIZE)], swarm[HEX_SIZE(FOUND_SWARM_SIZE)];
-    hex_encode(i->identity.public_key, IDENTITY_PUBLIC_SIZE, id);
-    hex_encode(i->swarm, FOUND_SWARM_SIZE, swarm);
-    if (i->json) {
+    hex_encode(init->identity.public_key, IDENTITY_PUBLIC_SIZE, id);
+    hex_encode(init->swarm, FOUND_SWARM_SIZE, swarm);
+    if (init->json) {
         JSON_LINE(stdout, json_text("swarm", swarm), json_uint("node", 1), json_text("id", id),
-                  json_uint("arcs", 1u << i->bits), json_uint("replicas", i->replicas));
+                  json_uint("arcs", 1u << init->bits), json_uint("replicas", init->replicas));
     } else {
         printf("founded: swarm %.12s in %s, %u arcs, %u replicas; 'shoal node -d %s' starts its first node\n", swarm,
-               i->dir.path, 1u << i->bits, i->replicas, i->dir.path);
+               init->dir.path, 1u << init->bits, init->replicas, init->dir.path);
     }
     return cli_finish_output();
 }
 
 static int init_run(struct cli_args *args) {
-    struct init *i = calloc(1, sizeof(*i));
-    CHECK(i);
-    i->args = args;
-    i->dir.fd = i->dir.lock_fd = -1;
-    i->replicas = INIT_REPLICAS;
-    i->bits = RING_BITS_DEFAULT;
+    struct init *init = calloc(1, sizeof(*init));
+    CHECK(init);
+    init->args = args;
+    init->dir.fd = init->dir.lock_fd = -1;
+    init->replicas = INIT_REPLICAS;
+    init->bits = RING_BITS_DEFAULT;
     int exit_code = CLI_FAILED;
-    if (cli_parse(args, i) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
-        exit_code = i->args->exit;
+    if (cli_parse(args, init) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
+        exit_code = init->args->exit;
         goto done;
     }
+
     umask(077);
-    if (found(i) == 0) {
-        exit_code = print_result(i);
+    if (found_swarm(init) == 0) {
+        exit_code = print_result(init);
     }
-    if (i->has_world) {
-        uv_world_release(&i->world);
+    if (init->has_world) {
+        uv_world_release(&init->world);
     }
-    bootstrap_free(i->founding);
-    if (i->has_identity) {
-        identity_release(&i->identity);
+    bootstrap_free(init->founding);
+    if (init->has_identity) {
+        identity_release(&init->identity);
     }
-    datadir_close(&i->dir);
+    datadir_close(&init->dir);
 done:
-    free(i);
+    free(init);
     return exit_code;
 }
 

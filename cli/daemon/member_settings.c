@@ -1,3 +1,5 @@
+/* The files in which a node keeps its capacity and the options of its last start, so that it applies only changed ones.
+ */
 #include "cli/daemon/member_settings.h"
 
 #include <inttypes.h>
@@ -71,8 +73,13 @@ static bool stored_parse_line(const char *line, uint64_t *allowed) {
     if (line[0] == '\0' || value_of(line, LINE_ZONE)) {
         return true;
     }
-    return capacity &&
-           (strcmp(capacity, "all") == 0 || parse_count(capacity, MEMBER_ALLOWED_MIN, INT64_MAX, allowed) == 0);
+    if (!capacity) {
+        return false;
+    }
+    if (strcmp(capacity, "all") == 0) {
+        return true;
+    }
+    return parse_count(capacity, MEMBER_ALLOWED_MIN, INT64_MAX, allowed) == 0;
 }
 
 static int stored_parse(char *text, struct settings_file *out) {
@@ -82,7 +89,8 @@ static int stored_parse(char *text, struct settings_file *out) {
     out->found = true;
     out->options_stale = !strstr(text, OPTIONS_CURRENT);
     while (text) {
-        if (!stored_parse_line(strsep(&text, "\n"), &out->allowed)) {
+        const char *line = strsep(&text, "\n");
+        if (!stored_parse_line(line, &out->allowed)) {
             return ERR_INVALID;
         }
     }
@@ -127,12 +135,12 @@ int settings_keep(struct datadir *dir, const struct member *own) {
 
 /* ---- the file `options` ----------------------------------------------------------------------------------------- */
 
-static bool history_parse_line(char *line, struct settings_history *h) {
+static bool history_parse_line(char *line, struct settings_history *history) {
     const bool given = value_of(line, LINE_GIVEN);
     if (!given && !value_of(line, LINE_PENDING)) {
         return false;
     }
-    struct member_settings *s = given ? &h->given : &h->pending;
+    struct member_settings *s = given ? &history->given : &history->pending;
     const char *remedy = NULL;
     (void)strsep(&line, " ");
     while (line) {
@@ -154,6 +162,7 @@ static int history_read(struct datadir *dir, struct settings_history *out) {
     if (!value_of(text, LINE_GIVEN)) {
         return ERR_INVALID;
     }
+
     while (rest) {
         char *line = strsep(&rest, "\n");
         if (line[0] != '\0' && !history_parse_line(line, out)) {
@@ -164,23 +173,25 @@ static int history_read(struct datadir *dir, struct settings_history *out) {
     return 0;
 }
 
-static int history_write(struct datadir *dir, const struct settings_history *h) {
+static int history_write(struct datadir *dir, const struct settings_history *history) {
     char given[SETTINGS_TEXT_MAX], pending[SETTINGS_TEXT_MAX], text[SETTINGS_TEXT_MAX] = "";
-    settings_format(&h->given, given);
-    settings_format(&h->pending, pending);
+    settings_format(&history->given, given);
+    settings_format(&history->pending, pending);
     add(text, LINE_GIVEN "%s\n" LINE_PENDING "%s\n", given, pending);
     return write_if_changed(dir, OPTIONS_FILE, text);
 }
 
-static void history_add_changes(struct settings_history *h, const struct member_settings *now) {
-    const struct member_settings *last = &h->given;
-    if ((now->which & SETTING_ZONE) && (!(last->which & SETTING_ZONE) || strcmp(now->zone, last->zone) != 0)) {
-        h->pending.which |= SETTING_ZONE;
-        memcpy(h->pending.zone, now->zone, sizeof(h->pending.zone));
+static void history_add_changes(struct settings_history *history, const struct member_settings *now) {
+    const struct member_settings *last = &history->given;
+    const bool is_new_zone = !(last->which & SETTING_ZONE) || strcmp(now->zone, last->zone) != 0;
+    if ((now->which & SETTING_ZONE) && is_new_zone) {
+        history->pending.which |= SETTING_ZONE;
+        memcpy(history->pending.zone, now->zone, sizeof(history->pending.zone));
     }
-    if ((now->which & SETTING_ALLOWED) && (!(last->which & SETTING_ALLOWED) || now->allowed != last->allowed)) {
-        h->pending.which |= SETTING_ALLOWED;
-        h->pending.allowed = now->allowed;
+    const bool is_new_capacity = !(last->which & SETTING_ALLOWED) || now->allowed != last->allowed;
+    if ((now->which & SETTING_ALLOWED) && is_new_capacity) {
+        history->pending.which |= SETTING_ALLOWED;
+        history->pending.allowed = now->allowed;
     }
 }
 
@@ -195,43 +206,46 @@ int settings_committed(struct datadir *dir, struct settings_history *history) {
 int settings_load(struct datadir *dir, const struct node_options *o, struct settings_history *ret_history,
                   uint64_t *ret_allowed) {
     struct settings_file stored;
-    struct settings_history h;
+    struct settings_history history;
     int rc = stored_read(dir, &stored);
     if (rc != 0) {
         return rc;
     }
-    rc = history_read(dir, &h);
+    rc = history_read(dir, &history);
     if (rc != 0 && rc != ERR_NOT_FOUND && !is_corrupt(rc)) {
         return rc;
     }
+
     if (stored.corrupt) {
-        h.corrupt_file = SETTINGS_FILE;
+        history.corrupt_file = SETTINGS_FILE;
     } else if (is_corrupt(rc)) {
-        h.corrupt_file = OPTIONS_FILE;
+        history.corrupt_file = OPTIONS_FILE;
     } else {
-        h.corrupt_file = NULL;
+        history.corrupt_file = NULL;
     }
     if (rc == 0 && !stored.options_stale) { /* otherwise the options of the last start are unknown */
-        history_add_changes(&h, &o->settings);
+        history_add_changes(&history, &o->settings);
     }
-    h.given = o->settings;
-    h.given.which &= OPTIONS_TRACKED;
-    rc = history_write(dir, &h);
+
+    history.given = o->settings;
+    history.given.which &= OPTIONS_TRACKED;
+    rc = history_write(dir, &history);
     if (rc == 0 && stored.options_stale) {
         rc = stored_write(dir, stored.allowed);
     }
-    if (rc != 0 && h.pending.which != 0) {
+    if (rc != 0 && history.pending.which != 0) {
         return rc; /* a failed write stops the node only if a change could be lost */
     }
+
     /* The stores are sized when they are opened, so a pending capacity applies already. */
-    if (h.pending.which & SETTING_ALLOWED) {
-        *ret_allowed = h.pending.allowed;
+    if (history.pending.which & SETTING_ALLOWED) {
+        *ret_allowed = history.pending.allowed;
     } else if (stored.found) {
         *ret_allowed = stored.allowed;
     } else {
         *ret_allowed = o->settings.allowed;
     }
-    *ret_history = h;
+    *ret_history = history;
     return 0;
 }
 
@@ -249,6 +263,7 @@ void settings_compare(const struct node_options *o, const struct settings_histor
     if (ignored.allowed != own->allowed) {
         differ |= SETTING_ALLOWED;
     }
+
     ignored.which &= (uint8_t)(differ & ~(unsigned)history->pending.which);
     settings_format(&ignored, text);
     out[0] = '\0';

@@ -64,12 +64,12 @@ struct host {
 
 /* ---- callbacks from the node ------------------------------------------------------------------------------------- */
 
-static void host_on_event(void *ctx, const struct log_event *e) {
+static void host_on_event(void *ctx, const struct log_event *event) {
     const struct host *h = ctx;
     char line[LOG_LINE_SIZE];
     struct timespec now;
     CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
-    log_line(e, &now, h->options.json, line);
+    log_line(event, &now, h->options.json, line);
     fprintf(stderr, "%s\n", line);
 }
 
@@ -99,7 +99,8 @@ static void host_on_settled(void *ctx, const struct member *own) {
             log_event(&h->log, LOG_NODE, NULL, "%s", text);
         }
     }
-    if ((!h->settled || own->allowed != h->allowed) && settings_keep(&h->dir, own) != 0) {
+    const bool must_save = !h->settled || own->allowed != h->allowed;
+    if (must_save && settings_keep(&h->dir, own) != 0) {
         log_event_as(&h->log, LOG_DISK, LOG_ERROR, NULL, "%s", h->dir.error);
     }
     h->settled = true;
@@ -199,6 +200,7 @@ static int host_check_dir(struct host *h, enum parts_aim aim) {
         }
         datadir_find_parts(&h->dir, &seen);
     }
+
     enum parts_verdict verdict = parts_judge(&seen, aim);
     h->key = seen.key == PARTS_KEY_FOUNDING ? PARTS_KEY_NONE : seen.key;
     if (verdict == PARTS_OPEN || verdict == PARTS_MAKE) {
@@ -211,9 +213,21 @@ static int host_check_dir(struct host *h, enum parts_aim aim) {
         }
         return rc;
     }
+
     advice_refused(&seen, verdict, h->dir.path, why, sizeof(why));
     cli_error("%s", why);
     return ERR_REFUSED;
+}
+
+/* Sets errno on failure. */
+static bool open_to_group(int fd, const struct stat *st, gid_t group) {
+    if (st->st_gid != group && fchown(fd, (uid_t)-1, group) != 0) {
+        return false;
+    }
+    if (st->st_mode & S_IXGRP) {
+        return true;
+    }
+    return fchmod(fd, (st->st_mode & ALLPERMS) | S_IXGRP) == 0;
 }
 
 /* The group may search the directory, which lets it reach the socket. The umask keeps every other file private. */
@@ -224,8 +238,7 @@ static int host_share_dir(struct host *h) {
     if (known && st.st_uid != geteuid() && (st.st_mode & S_IXOTH)) {
         return 0; /* a volume's root, which everyone may search */
     }
-    if (!known || (st.st_gid != h->options.group && fchown(fd, (uid_t)-1, h->options.group) != 0) ||
-        (!(st.st_mode & S_IXGRP) && fchmod(fd, (st.st_mode & ALLPERMS) | S_IXGRP) != 0)) {
+    if (!known || !open_to_group(fd, &st, h->options.group)) {
         cli_error("cannot share %s with the group: %s; the node's user must be a member of it", h->dir.path,
                   strerror(errno));
         return ERR_REFUSED;
@@ -261,6 +274,7 @@ static int host_open_dir(struct host *h, const char *path) {
         cli_error("%s: %s; mount its disk, or create the directory if this node is new", path, strerror(errno));
         return ERR_NOT_FOUND;
     }
+
     int rc = datadir_open(&h->dir, path, aim == PARTS_JOIN);
     if (rc == ERR_NOT_FOUND) {
         advice_refused(&(struct parts){0}, PARTS_NOTHING, path, h->dir.error, sizeof(h->dir.error));
@@ -364,9 +378,9 @@ static void host_log_map_limit(struct host *h) {
               of_names, of_chunks);
 }
 
-static void host_log_corruption(struct host *h, const struct store_report *r) {
-    if (r->text[0] != '\0') {
-        log_event(&h->log, LOG_CORRUPTION, NULL, "%s; %s", r->text, store_report_outcome(r));
+static void host_log_corruption(struct host *h, const struct store_report *report) {
+    if (report->text[0] != '\0') {
+        log_event(&h->log, LOG_CORRUPTION, NULL, "%s; %s", report->text, store_report_outcome(report));
     }
 }
 
@@ -405,6 +419,7 @@ static int host_open_disk(struct host *h) {
                   rc == ERR_NOMEM ? " or address space (see ulimit -v)" : "", reason[0] != '\0' ? ": " : "", reason);
         return rc;
     }
+
     host_log_map_limit(h);
     for (int env = 0; env < DISK_ENVS; env++) {
         host_warn_if_remote(h, env);
@@ -457,11 +472,13 @@ static int host_start_node(struct host *h) {
     if (h->options.lease_reads) {
         node_tuning_lease(&params.tuning);
     }
+
     int rc = node_new(&params, &h->node);
     node_options_release(&h->options); /* the node keeps its own copy of the ticket until it has joined */
     if (rc == 0) {
         return 0;
     }
+
     if (!h->failed) {
         cli_error("cannot start the node: %s", err_text(rc));
     }
@@ -512,7 +529,10 @@ static void host_close(struct host *h) {
 
 /* Scripts for the first release gave these options to `node` to found a swarm. */
 static int refuse_founding(struct cli_args *args, const struct node_options *o) {
-    if ((o->arcs == 0 && o->replicas == 0) || may_start_empty(o) || datadir_is_node(args->dir)) {
+    if (o->arcs == 0 && o->replicas == 0) {
+        return CLI_END;
+    }
+    if (may_start_empty(o) || datadir_is_node(args->dir)) {
         return CLI_END;
     }
     return cli_refuse(args, "%s holds no node: to found a swarm, give --arcs and --replicas to 'shoal init'",
@@ -533,6 +553,7 @@ static int node_run(struct cli_args *args) {
         exit_code = args->exit;
         goto done;
     }
+
     registration_restore_later(args->dir);
     umask(077);
     resolver_shorten_timeout();
@@ -541,6 +562,7 @@ static int node_run(struct cli_args *args) {
     } else {
         h->failed = true;
     }
+
     host_close(h);
     if (!h->failed) {
         exit_code = CLI_DONE;

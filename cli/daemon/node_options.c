@@ -1,3 +1,4 @@
+/* The options of 'shoal node', from the command line, a configuration file and the environment. */
 #include "cli/daemon/node_options.h"
 
 #include <fcntl.h>
@@ -17,7 +18,7 @@
 #include "cli/term/setting_args.h"
 
 #define OUT_AFTER_DEFAULT_MS 600000
-#define OUT_AFTER_LEAST_MS 5000 /* shorter outages happen on any network every day */
+#define OUT_AFTER_MIN_MS 5000 /* shorter outages happen on any network every day */
 
 /* Each read_ function stores one value and returns NULL, or returns the cause and the remedy for a bad value. */
 
@@ -25,7 +26,7 @@
 static const char *read_listen(struct node_options *o, const char *value) {
     char text[sizeof(o->listen)];
     struct net_addr addr;
-    const char *port = value + (value[0] == '*');
+    const char *port = value[0] == '*' ? value + 1 : value;
     const int size = snprintf(text, sizeof(text), port[0] == ':' ? "[::]%s" : "%s", port[0] == ':' ? port : value);
     if ((size_t)size >= sizeof(text) || net_addr_parse(text, &addr) != 0) {
         return "expected HOST:PORT, such as 192.0.2.7:7440, or :7440 for all addresses";
@@ -92,7 +93,10 @@ static const char *read_setting(struct node_options *o, const char *name, const 
     char text[CLI_DIR_MAX];
     const char *remedy = NULL;
     (void)snprintf(text, sizeof(text), "%s=%s", name, value); /* a truncated value is still too long */
-    return settings_parse(text, &o->settings, &remedy) == 0 ? NULL : remedy;
+    if (settings_parse(text, &o->settings, &remedy) != 0) {
+        return remedy;
+    }
+    return NULL;
 }
 
 static const char *read_name(struct node_options *o, const char *value) {
@@ -144,7 +148,7 @@ static const char *read_arcs(struct node_options *o, const char *value) {
 
 static const char *read_out_after(struct node_options *o, const char *value) {
     uint64_t ms = 0;
-    if (strcmp(value, "0") != 0 && (parse_duration(value, &ms) != 0 || ms < OUT_AFTER_LEAST_MS)) {
+    if (strcmp(value, "0") != 0 && (parse_duration(value, &ms) != 0 || ms < OUT_AFTER_MIN_MS)) {
         return "expected a time of at least 5s, such as 10m or 1h, or 0 for never";
     }
     o->out_after_ms = ms;
@@ -366,25 +370,26 @@ static int apply_data(struct cli_args *args, const char *value, const char *wher
     return CLI_END;
 }
 
-static int apply_entry(struct cli_args *args, struct node_options *o, const struct node_config_entry *e) {
+static int apply_entry(struct cli_args *args, struct node_options *o, const struct node_config_entry *entry) {
     char where[NODE_CONFIG_ERROR_MAX];
-    const struct cli_option *row = find_row(e->name);
-    const struct node_config_entry *first = node_config_find(&o->config, e->name);
-    (void)snprintf(where, sizeof(where), "%s:%u: ", o->config_path, e->line);
-    if (first != e && !has_flag(row, ROW_REPEATS)) {
-        return cli_refuse(args, "%s%s is already set on line %u: remove one of them", where, e->name, first->line);
+    const struct cli_option *row = find_row(entry->name);
+    const struct node_config_entry *first = node_config_find(&o->config, entry->name);
+    (void)snprintf(where, sizeof(where), "%s:%u: ", o->config_path, entry->line);
+    if (first != entry && !has_flag(row, ROW_REPEATS)) {
+        return cli_refuse(args, "%s%s is already set on line %u: remove one of them", where, entry->name, first->line);
     }
-    if (strcmp(e->name, "data") == 0) {
-        return apply_data(args, e->value, where);
+    if (strcmp(entry->name, "data") == 0) {
+        return apply_data(args, entry->value, where);
     }
     if (!row) {
-        return cli_refuse(args, "%sunknown setting '%s': use the name of an option of 'shoal node'", where, e->name);
+        return cli_refuse(args, "%sunknown setting '%s': use the name of an option of 'shoal node'", where,
+                          entry->name);
     }
     if (has_flag(row, ROW_NOT_IN_FILE)) {
-        return cli_refuse(args, "%s%s is not allowed in a file: give --%s on the command line", where, e->name,
-                          e->name);
+        return cli_refuse(args, "%s%s is not allowed in a file: give --%s on the command line", where, entry->name,
+                          entry->name);
     }
-    return apply(args, o, row, e->value, where);
+    return apply(args, o, row, entry->value, where);
 }
 
 int node_options_apply_config(struct cli_args *args, struct node_options *o) {
@@ -400,18 +405,18 @@ int node_options_apply_config(struct cli_args *args, struct node_options *o) {
 
 /* Loads the file, without the entries that the command line has set so far. */
 static int load_config(struct cli_args *args, struct node_options *o) {
-    struct node_config *c = &o->config;
+    struct node_config *config = &o->config;
     unsigned kept = 0;
-    if (node_config_load(c, o->config_path) != 0) {
-        return cli_refuse(args, "%s", c->error);
+    if (node_config_load(config, o->config_path) != 0) {
+        return cli_refuse(args, "%s", config->error);
     }
-    for (unsigned i = 0; i < c->count; i++) {
-        const struct cli_option *row = find_row(c->entries[i].name);
+    for (unsigned i = 0; i < config->count; i++) {
+        const struct cli_option *row = find_row(config->entries[i].name);
         if (!row || !cli_given(args, row->name) || has_flag(row, ROW_NOT_IN_FILE)) {
-            c->entries[kept++] = c->entries[i];
+            config->entries[kept++] = config->entries[i];
         }
     }
-    c->count = kept;
+    config->count = kept;
     return node_options_apply_config(args, o);
 }
 
@@ -473,6 +478,7 @@ static int read_environment(struct cli_args *args, struct node_options *o) {
             return cli_refuse(args, "%s: %s", variables[i].name, problem);
         }
     }
+
     CHECK(unsetenv("SHOAL_SWARM_SECRET") == 0); /* Health checks inherit the environment. */
     const char *problem = enrol_options_finish(o);
     if (problem) {

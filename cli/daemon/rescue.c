@@ -54,22 +54,23 @@ static bool is_peer_address(const char *text) {
     return addr.port_number != 0 && !net_addr_is_wildcard(&addr);
 }
 
-static int read_peer(const struct cli_value *v) {
-    struct rescue_run *r = v->state;
+static int read_peer(const struct cli_value *value) {
+    struct rescue_run *r = value->state;
     char number[16] = "";
-    const char *equals = strchr(v->text, '=');
-    size_t size = equals ? (size_t)(equals - v->text) : 0;
+    const char *equals = strchr(value->text, '=');
+    size_t size = equals ? (size_t)(equals - value->text) : 0;
     uint64_t node = 0;
     if (size > 0 && size < sizeof(number)) {
-        memcpy(number, v->text, size);
+        memcpy(number, value->text, size);
     }
+
     bool is_new = strcmp(number, "new") == 0;
     if (!equals || (!is_new && parse_count(number, 1, MEMBERS_MAX, &node) != 0) || !is_peer_address(equals + 1)) {
-        return cli_refuse(v->args, "--peer %s: expected a node's number and address, such as 3=192.0.2.7:7440",
-                          v->text);
+        return cli_refuse(value->args, "--peer %s: expected a node's number and address, such as 3=192.0.2.7:7440",
+                          value->text);
     }
     if (r->peer_count == RESCUE_PEERS_MAX) {
-        return cli_refuse(v->args, "--peer %s: too many peers: give at most %d", v->text, RESCUE_PEERS_MAX);
+        return cli_refuse(value->args, "--peer %s: too many peers: give at most %d", value->text, RESCUE_PEERS_MAX);
     }
     r->peers[r->peer_count++] = (struct rescue_peer){.node = (uint32_t)node, .addr = equals + 1};
     return CLI_END;
@@ -83,8 +84,8 @@ static int add_source(struct rescue_run *r, const char *path) {
     return CLI_END;
 }
 
-static int read_source(const struct cli_value *v) {
-    return add_source(v->state, v->text);
+static int read_source(const struct cli_value *value) {
+    return add_source(value->state, value->text);
 }
 
 static int read_options(struct rescue_run *r) {
@@ -94,6 +95,7 @@ static int read_options(struct rescue_run *r) {
     if (r->alone && r->peer_count > 0) {
         return cli_refuse(r->args, "--alone and --peer cannot be combined: --alone abandons all other nodes");
     }
+
     bool merges = r->from.source_count > 0;
     if (merges && (r->alone || r->peer_count > 0)) {
         return cli_refuse(r->args, "--from cannot be combined with --alone or --peer: it creates a new node");
@@ -107,6 +109,7 @@ static int read_options(struct rescue_run *r) {
     if (cli_expect_operands(r->args, 0, merges ? INT_MAX : 0) == CLI_STOP) {
         return CLI_STOP;
     }
+
     for (int i = 0; i < r->args->operand_count; i++) {
         if (add_source(r, r->args->operands[i]) == CLI_STOP) {
             return CLI_STOP;
@@ -128,6 +131,7 @@ static int open_dir(struct rescue_run *r) {
     if (rc == 0) {
         datadir_find_parts(&r->dir, &seen);
     }
+
     enum parts_verdict verdict = parts_judge(&seen, PARTS_START);
     if (verdict == PARTS_OPEN) {
         return 0;
@@ -192,36 +196,38 @@ static void close_all(struct rescue_run *r) {
 
 /* ---- addresses of members ---------------------------------------------------------------------------------------- */
 
-static int seek_peers(struct rescue_run *r) {
+static int store_peer_addresses(struct rescue_run *r) {
     for (size_t i = 0; i < r->peer_count; i++) {
-        const struct rescue_peer *p = &r->peers[i];
-        if (p->node != 0 && !members_find(rescue_members(r->rescue), p->node)) {
+        const struct rescue_peer *peer = &r->peers[i];
+        if (peer->node != 0 && !members_find(rescue_members(r->rescue), peer->node)) {
             cli_error("--peer %" PRIu32 "=%s: node %" PRIu32
                       " is not another member of this swarm, so nothing was changed; if it joined while this node was "
                       "down, use --peer new=%s",
-                      p->node, p->addr, p->node, p->addr);
+                      peer->node, peer->addr, peer->node, peer->addr);
             return ERR_NOT_FOUND;
         }
-        if (rescue_set_address(r->rescue, p->node, p->addr) != 0) {
+        if (rescue_set_address(r->rescue, peer->node, peer->addr) != 0) {
             cli_error(
                 "--peer %" PRIu32 "=%s: node %" PRIu32
                 " is not another member of this swarm, so nothing was changed; 'shoal rescue -d %s' lists the members",
-                p->node, p->addr, p->node, r->dir.path);
+                peer->node, peer->addr, peer->node, r->dir.path);
             return ERR_NOT_FOUND;
         }
     }
+
     rescue_write(r->rescue);
     int rc = rescue_watch_wait(&r->watch);
     if (rc != 0) {
         cli_error("%s: cannot store the addresses: %s; fix the cause and retry", r->dir.path, err_text(rc));
         return rc;
     }
+
     for (size_t i = 0; i < r->peer_count; i++) {
-        const struct rescue_peer *p = &r->peers[i];
-        if (p->node != 0) {
-            printf("from its next start, this node tries node %" PRIu32 " at %s first\n", p->node, p->addr);
+        const struct rescue_peer *peer = &r->peers[i];
+        if (peer->node != 0) {
+            printf("from its next start, this node tries node %" PRIu32 " at %s first\n", peer->node, peer->addr);
         } else {
-            printf("from its next start, this node requests a newer table at %s\n", p->addr);
+            printf("from its next start, this node requests a newer table at %s\n", peer->addr);
         }
     }
     return 0;
@@ -255,6 +261,7 @@ static void print_loss(const struct rescue_run *r, const struct rescue_swarm *sw
             printf("  node %" PRIu32 " (%s)\n", row->node, row->addr);
         }
     }
+
     printf("arcs on this disk:     %" PRIu32 " of %" PRIu32 "\n", swarm->arcs - loss->arcs, swarm->arcs);
     rescue_print_arcs("arcs that are lost:    ", r->lost_arcs, swarm->arcs);
     printf("newest change:         %s\n", newest);
@@ -266,7 +273,8 @@ static void print_loss(const struct rescue_run *r, const struct rescue_swarm *sw
 
 /* The rescue gives the directory a new swarm id, after which --from cannot combine its shards with those of others. */
 static int confirm_alone(const struct rescue_run *r, bool loses_arcs, bool loses_coded) {
-    if (r->yes && (r->empty_arcs || !loses_arcs) && (r->lose_coded || !loses_coded)) {
+    const bool accepts_losses = (r->empty_arcs || !loses_arcs) && (r->lose_coded || !loses_coded);
+    if (r->yes && accepts_losses) {
         return 0;
     }
     if (loses_coded) {
@@ -291,11 +299,13 @@ static int go_alone(struct rescue_run *r) {
                   r->dir.path);
         return ERR_REFUSED;
     }
+
     r->lost_arcs = calloc(swarm.arcs, sizeof(bool));
     CHECK(r->lost_arcs);
     for (uint32_t arc = 0; arc < swarm.arcs; arc++) {
         r->lost_arcs[arc] = !rescue_has_arc(r->rescue, arc);
     }
+
     print_loss(r, &swarm, &loss);
     if (loss.installing > 0) {
         cli_error("%s: the node was installing %" PRIu32 " groups when it stopped, so nothing was changed; run 'shoal "
@@ -309,6 +319,7 @@ static int go_alone(struct rescue_run *r) {
                   r->dir.path, loss.stateless);
         return ERR_DAMAGED;
     }
+
     int rc = audit_files(r, &swarm, AUDIT_INSPECT);
     if (rc == 0) {
         rescue_print_files(&r->watch, file_audit_readable(r->audit));
@@ -323,6 +334,7 @@ static int go_alone(struct rescue_run *r) {
     if (confirm_alone(r, loss.arcs > 0, shortage.chunks > 0) != 0) {
         return ERR_REFUSED;
     }
+
     (void)fflush(stdout);
     rc = rescue_alone(r->rescue);
     if (rc == 0) {
@@ -332,6 +344,7 @@ static int go_alone(struct rescue_run *r) {
         cli_error("%s: cannot rescue the node: %s; fix the cause and retry", r->dir.path, err_text(rc));
         return rc;
     }
+
     bool has_losses =
         r->watch.counts[FILE_UNREADABLE] > 0 || r->watch.counts[FILE_NAME_LOST] > 0 || shortage.chunks > 0;
     if (has_losses) {
@@ -350,19 +363,22 @@ static int go_alone(struct rescue_run *r) {
 /* ---- inspection -------------------------------------------------------------------------------------------------- */
 
 static void show_member(const struct rescue_run *r, const struct member *row, bool self) {
-    const struct address_list *w = NULL;
+    const struct address_list *known = NULL;
     if (!self) {
-        w = rescue_addresses(r->rescue, row->node);
+        known = rescue_addresses(r->rescue, row->node);
     }
-    const char *first = w && w->addrs[0][0] != '\0' ? w->addrs[0] : row->addr, *before = "; also ";
+    const char *first = known && known->addrs[0][0] != '\0' ? known->addrs[0] : row->addr, *before = "; also ";
     bool listed = strcmp(first, row->addr) == 0;
     printf("%s%4" PRIu32 "  %-8s  %-4s  %s", self ? "*" : " ", row->node, member_state_name(row->state),
            rescue_votes(r->rescue, row->node) ? "yes" : "-", first);
-    for (size_t i = 1; w && i < PEERS_ADDRS && w->addrs[i][0] != '\0'; i++) {
-        listed |= strcmp(w->addrs[i], row->addr) == 0;
-        printf("%s%s", before, w->addrs[i]);
+    for (size_t i = 1; known && i < PEERS_ADDRS && known->addrs[i][0] != '\0'; i++) {
+        if (strcmp(known->addrs[i], row->addr) == 0) {
+            listed = true;
+        }
+        printf("%s%s", before, known->addrs[i]);
         before = ", ";
     }
+
     if (!listed) {
         printf("%s%s", before, row->addr);
     }
@@ -395,7 +411,7 @@ static int rescue_in_place(struct rescue_run *r) {
         return go_alone(r);
     }
     if (r->peer_count > 0) {
-        return seek_peers(r);
+        return store_peer_addresses(r);
     }
     show(r);
     return 0;
@@ -411,6 +427,7 @@ static int rescue_main(struct cli_args *args) {
         exit_code = r->args->exit;
         goto done;
     }
+
     umask(077);
     if (r->from.source_count > 0) {
         r->from.target = r->args->dir;
@@ -421,6 +438,7 @@ static int rescue_main(struct cli_args *args) {
         }
         goto done;
     }
+
     rescue_watch_init(&r->watch, &r->world, -1);
     if (rescue_in_place(r) == 0) {
         exit_code = cli_finish_output();

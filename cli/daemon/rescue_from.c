@@ -84,6 +84,7 @@ static int open_target(struct merge_run *r) {
     if (verdict != PARTS_MAKE && verdict != PARTS_REMAKE) {
         return refuse_target(r);
     }
+
     r->may_hold_chunks = seen.env[DISK_CHUNKS];
     TRY(load_or_create_identity(r, seen.key == PARTS_KEY_FOUNDING));
     TRY(empty_store(r, DISK_LOG));
@@ -125,14 +126,15 @@ static int open_sources(struct merge_run *r) {
 static void print_sources(const struct merge_run *r, const struct merge_report *report) {
     printf(" node   arcs   used  newest change         directory\n");
     for (uint32_t i = 0; i < r->options->source_count; i++) {
-        const struct merge_source *s = &report->sources[i];
+        const struct merge_source *source = &report->sources[i];
         char newest[FORMAT_TIME_MAX] = "never";
-        if (s->newest_ms > 0) {
-            format_time(s->newest_ms, newest);
+        if (source->newest_ms > 0) {
+            format_time(source->newest_ms, newest);
         }
-        printf("%5" PRIu32 "  %5" PRIu32 "  %5" PRIu32 "  %-20s  %s\n", s->swarm.self, s->arcs, s->arcs_used, newest,
-               r->sources[i].path);
+        printf("%5" PRIu32 "  %5" PRIu32 "  %5" PRIu32 "  %-20s  %s\n", source->swarm.self, source->arcs,
+               source->arcs_used, newest, r->sources[i].path);
     }
+
     for (uint32_t i = 0; i < r->options->source_count; i++) {
         for (enum disk_env env = 0; env < DISK_ENVS; env++) {
             const char *text = disk_report(r->sources[i].disk, env)->text;
@@ -204,14 +206,18 @@ static int merge_sources(struct merge_run *r) {
     if (rc != 0) {
         return report_error(r, rc);
     }
+
     bool has_losses = merge_report(r->merge)->lost_count > 0;
     bool is_confirmed = r->options->yes && (r->options->empty_arcs || !has_losses);
-    r->may_hold_chunks |= is_confirmed;
+    if (is_confirmed) {
+        r->may_hold_chunks = true;
+    }
     merge_build(r->merge, r->target, !is_confirmed);
     rc = rescue_watch_wait(&r->watch);
     if (rc != 0) {
         return report_error(r, rc);
     }
+
     print_report(r);
     if (!is_confirmed) {
         cli_error("nothing was changed; if no node of the old swarm will run again, repeat the command with %s",
@@ -219,6 +225,7 @@ static int merge_sources(struct merge_run *r) {
                              : "--yes");
         return ERR_REFUSED;
     }
+
     rc = merge_commit(r->merge, &r->identity);
     if (rc == 0) {
         rc = rescue_watch_wait(&r->watch);
@@ -305,6 +312,7 @@ int rescue_from(const struct rescue_from_options *options) {
                "Add other machines with empty directories and new tickets. Never start the old directories again.\n",
                r->dir.path);
     }
+
     identity_release(&r->identity);
     datadir_close(&r->dir);
     rescue_watch_release(&r->watch);

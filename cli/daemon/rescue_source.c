@@ -29,7 +29,7 @@
 /* ---- files ------------------------------------------------------------------------------------------------------- */
 
 /* Functions of this section return 0 or an errno value. */
-static int join(char out[PATH_MAX], const char *dir, const char *name) {
+static int join_path(char out[PATH_MAX], const char *dir, const char *name) {
     return (size_t)snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX ? 0 : ENAMETOOLONG;
 }
 
@@ -44,6 +44,7 @@ static int copy_file(const char *from, const char *to) {
         sys_close(in);
         return error;
     }
+
     ssize_t sent;
     do {
         sent = sendfile(out, in, NULL, COPY_STEP_BYTES);
@@ -62,8 +63,8 @@ static int copy_directory(const char *from, const char *to, int depth);
 static int copy_entry(const char *from, const char *to, const char *name, int depth) {
     char source[PATH_MAX], copy[PATH_MAX];
     struct stat st;
-    TRY(join(source, from, name));
-    TRY(join(copy, to, name));
+    TRY(join_path(source, from, name));
+    TRY(join_path(copy, to, name));
     if (stat(source, &st) != 0) {
         return errno;
     }
@@ -85,7 +86,7 @@ static int copy_directory(const char *from, const char *to, int depth) { /* NOLI
         return errno;
     }
     int error = 0;
-    for (const struct dirent *entry; (entry = readdir(list));) {
+    for (const struct dirent *entry = readdir(list); entry; entry = readdir(list)) {
         if (entry->d_name[0] == '.' || strcmp(entry->d_name, "lost+found") == 0) {
             continue;
         }
@@ -119,8 +120,14 @@ int rescue_empty_directory(const char *path) {
 
 static bool has_store(const char *path, enum disk_env env) {
     char store[PATH_MAX], data[PATH_MAX];
-    return join(store, path, parts_env_name(env)) == 0 && join(data, store, STORE_DATA_NAME) == 0 &&
-           (access(data, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR));
+    if (join_path(store, path, parts_env_name(env)) != 0) {
+        return false;
+    }
+    if (join_path(data, store, STORE_DATA_NAME) != 0) {
+        return false;
+    }
+    /* A store that cannot be examined counts as present, so that its error is reported. */
+    return access(data, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
 }
 
 static int check_source(struct rescue_source *s) {
@@ -134,7 +141,8 @@ static int check_source(struct rescue_source *s) {
         cli_error("--from %s: not a data directory, or its log/ is missing; check the path, or leave it out", s->path);
         return ERR_NOT_FOUND;
     }
-    if (join(lock, s->path, DATADIR_LOCK_NAME) == 0) {
+
+    if (join_path(lock, s->path, DATADIR_LOCK_NAME) == 0) {
         s->lock_fd = open(lock, O_RDONLY | O_CLOEXEC);
     } else {
         s->lock_fd = -1;
@@ -149,7 +157,7 @@ static int check_source(struct rescue_source *s) {
 /* Returns 0 or an errno. */
 static int copy_or_link(const char *store, const char *scratch, enum disk_env env, bool copies) {
     char real[PATH_MAX], mirror[PATH_MAX];
-    TRY(join(mirror, scratch, parts_env_name(env)));
+    TRY(join_path(mirror, scratch, parts_env_name(env)));
     if (!realpath(store, real)) {
         return errno;
     }
@@ -166,7 +174,7 @@ static int copy_or_link(const char *store, const char *scratch, enum disk_env en
 /* Puts a link to the store, or a copy of it, into the scratch directory. */
 static int mirror_store(const struct rescue_source *s, const char *scratch, enum disk_env env, bool copies) {
     char store[PATH_MAX];
-    int error = join(store, s->path, parts_env_name(env));
+    int error = join_path(store, s->path, parts_env_name(env));
     if (error == 0) {
         error = copy_or_link(store, scratch, env, copies);
     }
@@ -192,6 +200,7 @@ int rescue_source_open(struct rescue_source *s, struct uv_world *world, const ch
             TRY(mirror_store(s, scratch, env, env == DISK_LOG));
         }
     }
+
     int rc;
     while ((rc = uv_disk_open(world->loop, &options, &s->disk)) != 0) {
         if (!options.read_only[failed]) {

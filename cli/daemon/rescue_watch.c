@@ -20,7 +20,8 @@ static void file_lost(void *ctx, enum file_loss kind, const struct name *name) {
     name_text(name, text);
     if (!tfind(text, &w->names[kind], compare_names)) {
         char *copy = strdup(text);
-        CHECK(copy && tsearch(copy, &w->names[kind], compare_names));
+        CHECK(copy);
+        CHECK(tsearch(copy, &w->names[kind], compare_names));
         w->counts[kind]++;
     }
 }
@@ -112,6 +113,7 @@ void rescue_print_arcs(const char *label, const bool *marked, uint32_t arcs) {
         before = ", ";
         first = last;
     }
+
     if (before != label) {
         printf("\n");
     }

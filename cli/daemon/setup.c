@@ -35,10 +35,13 @@ struct setup {
 
 /* ---- options ---------------------------------------------------------------------------------------------------- */
 
+static bool is_instance_name(const char *name) {
+    return name[0] != '\0' && strlen(name) <= SETUP_INSTANCE_MAX && name[strspn(name, INSTANCE_CHARACTERS)] == '\0';
+}
+
 static int check_options(struct setup *s) {
     const char *name = s->instance;
-    if (name &&
-        (name[0] == '\0' || strlen(name) > SETUP_INSTANCE_MAX || name[strspn(name, INSTANCE_CHARACTERS)] != '\0')) {
+    if (name && !is_instance_name(name)) {
         return cli_refuse(s->args, "--instance: expected at most %d letters, digits, '-' and '_'", SETUP_INSTANCE_MAX);
     }
     if (s->given.joining && (s->replicas || s->arcs)) {
@@ -66,14 +69,16 @@ static bool config_ok(const struct setup *s, int rc) {
 
 static bool config_set(struct setup *s, const char *name, const char *const *values, size_t count) {
     char before[NODE_CONFIG_SIZE_MAX + 1];
-    struct node_config *c = &s->node.config;
-    const struct node_config_entry *entry = node_config_find(c, name);
+    struct node_config *config = &s->node.config;
+    const struct node_config_entry *entry = node_config_find(config, name);
     if (entry && values != s->given.peers && strcmp(entry->value, values[0]) == 0) {
         return true;
     }
-    memcpy(before, c->text, sizeof(before));
-    int rc = node_config_set(c, s->system.config, name, values, count);
-    s->changed |= strcmp(before, c->text) != 0;
+    memcpy(before, config->text, sizeof(before));
+    int rc = node_config_set(config, s->system.config, name, values, count);
+    if (strcmp(before, config->text) != 0) {
+        s->changed = true;
+    }
     return config_ok(s, rc);
 }
 
@@ -98,7 +103,10 @@ static bool resolve(const char *path, char out[PATH_MAX]) {
     (void)snprintf(head, sizeof(head), "%s", path);
     (void)snprintf(tail, sizeof(tail), "%s", path);
     const char *above = dirname(head);
-    if (strlen(path) >= NODE_SOCKET_PATH_SIZE || strcmp(above, path) == 0 || !resolve(above, parent)) {
+    if (strlen(path) >= NODE_SOCKET_PATH_SIZE || strcmp(above, path) == 0) {
+        return false;
+    }
+    if (!resolve(above, parent)) {
         return false;
     }
     return snprintf(out, PATH_MAX, "%s/%s", strcmp(parent, "/") == 0 ? "" : parent, basename(tail)) < PATH_MAX;
@@ -132,6 +140,7 @@ static bool merge_config(struct setup *s) {
     if (s->given.peer_count > 0 && !config_set(s, "peer", s->given.peers, s->given.peer_count)) {
         return false;
     }
+
     for (size_t i = 0; i < sizeof(saved) / sizeof(saved[0]); i++) {
         const char *value = cli_given_value(s->args, saved[i]);
         if (value && !config_set(s, saved[i], &value, 1)) {
@@ -162,11 +171,12 @@ static bool may_found(const struct setup *s) {
         cli_error("service %s was set up before, but %s holds no node: mount its disk, or rejoin with --join TICKET; "
                   "to found a new, empty swarm instead, delete %s first",
                   s->system.unit, s->dir, s->system.drop_in);
+        return false;
     }
-    return !s->had_node;
+    return true;
 }
 
-static bool found(const struct setup *s) {
+static bool found_swarm(const struct setup *s) {
     const char *argv[] = {s->system.program, "init", "-d", s->dir, NULL, NULL, NULL, NULL, NULL};
     size_t count = 4;
     if (s->replicas) {
@@ -181,7 +191,7 @@ static bool found(const struct setup *s) {
     return setup_run(argv, &s->system.user, false);
 }
 
-static bool join(const struct setup *s) {
+static bool join_swarm(const struct setup *s) {
     char ticket[TICKET_TEXT_MAX];
     CHECK(ticket_encode(&s->given.ticket, ticket, sizeof(ticket)) == 0);
     printf("Joining the swarm through %s.\n", s->given.ticket.hosts[0].addr);
@@ -205,6 +215,7 @@ static void print_next_steps(const struct setup *s) {
         printf("\nOpen TCP port %s to the other nodes.\n", port + 1);
         puts("Open UDP port " DISCOVERY_PORT " on the LAN, so that nodes find each other if their addresses change.");
     }
+
     printf("\n  Configuration:       %s\n", s->system.config);
     if (s->system.has_systemd) {
         printf("  Log:                 sudo journalctl -u %s\n", s->system.unit);
@@ -220,25 +231,27 @@ static void print_next_steps(const struct setup *s) {
 /* The node's own response shows that it serves, and to which swarm it belongs. */
 static bool confirm(const struct setup *s) {
     struct cli_args args = {.command = &command_setup};
-    struct member_reading r = {0};
+    struct member_reading reading = {0};
     struct shoal *shoal;
     char swarm[HEX_SIZE(SWARM_SHOWN)];
     (void)snprintf(args.dir, sizeof(args.dir), "%s", s->dir);
     if (cli_connect(&args, NULL, -1, &shoal) != CLI_DONE) {
         return false;
     }
+
     bool ok = false;
-    if (member_read(&args, shoal, &(const struct cli_member){0}, &r) != CLI_DONE) {
+    if (member_read(&args, shoal, &(const struct cli_member){0}, &reading) != CLI_DONE) {
         goto done;
     }
-    if (s->given.joining && memcmp(r.swarm->id, s->given.ticket.swarm, SWARM_ID_SIZE) != 0) {
+    if (s->given.joining && memcmp(reading.swarm->id, s->given.ticket.swarm, SWARM_ID_SIZE) != 0) {
         cli_error("the node in %s belongs to another swarm than the ticket: if its data is not needed, run "
                   "'systemctl stop %s', delete that directory and retry; to keep both, use --instance NAME",
                   s->dir, s->system.unit);
         goto done;
     }
-    hex_encode(r.swarm->id, SWARM_SHOWN, swarm);
-    printf("Node %u of swarm %s is running as service %s, and starts at boot.\n", r.swarm->self, swarm, s->system.unit);
+    hex_encode(reading.swarm->id, SWARM_SHOWN, swarm);
+    printf("Node %u of swarm %s is running as service %s, and starts at boot.\n", reading.swarm->self, swarm,
+           s->system.unit);
     ok = true;
 done:
     shoal_close(shoal);
@@ -253,9 +266,13 @@ static bool start(const struct setup *s) {
         return true;
     }
     bool was_active = setup_system_is_active(&s->system);
-    if (!setup_system_start(&s->system) || !confirm(s)) {
+    if (!setup_system_start(&s->system)) {
         return false;
     }
+    if (!confirm(s)) {
+        return false;
+    }
+
     /* Only the operator knows whether the swarm can spare this node now. */
     if (was_active && s->changed) {
         printf("The new settings take effect after 'sudo systemctl restart %s'.\n", s->system.unit);
@@ -272,12 +289,15 @@ static bool make_node(const struct setup *s) {
         return true;
     }
     if (s->given.joining) {
-        return join(s);
+        return join_swarm(s);
     }
-    return found(s);
+    return found_swarm(s);
 }
 
 static bool set_up(struct setup *s) {
+    if (!setup_system_open(&s->system, s->instance)) {
+        return false;
+    }
     s->had_node = access(s->system.drop_in, F_OK) == 0;
     if (!load_config(s)) {
         return false;
@@ -285,6 +305,7 @@ static bool set_up(struct setup *s) {
     if (!choose_dir(s)) {
         return false;
     }
+
     const bool founds = !s->given.joining && !datadir_is_node(s->dir);
     if (founds && !may_found(s)) {
         return false;
@@ -322,7 +343,7 @@ static int setup_main(struct cli_args *args) {
         exit_code = s->args->exit;
     } else if (geteuid() != 0) {
         cli_error("setup needs root: run it with sudo, or run a node of your own with 'shoal init' and 'shoal node'");
-    } else if (setup_system_open(&s->system, s->instance) && set_up(s)) {
+    } else if (set_up(s)) {
         print_next_steps(s);
         exit_code = cli_finish_output();
     }

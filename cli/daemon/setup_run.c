@@ -1,3 +1,4 @@
+/* Runs the programs that 'shoal setup' needs, as root or as the node's user. */
 #include "cli/daemon/setup_run.h"
 
 #include <errno.h>
@@ -23,17 +24,30 @@
 #define DISCARD (-1)
 
 static bool become(const struct setup_user *user) {
-    return initgroups(SYSTEM_NODE_USER, user->gid) == 0 && setgid(user->gid) == 0 && setuid(user->uid) == 0;
+    if (initgroups(SYSTEM_NODE_USER, user->gid) != 0) {
+        return false;
+    }
+    if (setgid(user->gid) != 0) {
+        return false;
+    }
+    return setuid(user->uid) == 0;
 }
 
 static bool prepare_child(const struct setup_user *user, const int fds[3], pid_t parent) {
     const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    if (null < 0 || chdir("/") != 0) {
+    if (null < 0) {
         return false;
     }
-    if (setenv("PATH", TOOL_PATH, 1) != 0 || unsetenv("NOTIFY_SOCKET") != 0) {
+    if (chdir("/") != 0) {
         return false;
     }
+    if (setenv("PATH", TOOL_PATH, 1) != 0) {
+        return false;
+    }
+    if (unsetenv("NOTIFY_SOCKET") != 0) {
+        return false;
+    }
+
     for (int fd = 0; fd < 3; fd++) {
         const int source = fds[fd] == DISCARD ? null : fds[fd];
         if (dup2(source, fd) != fd) {
@@ -46,6 +60,7 @@ static bool prepare_child(const struct setup_user *user, const int fds[3], pid_t
     if (!become(user)) {
         return false;
     }
+
     /* Changing the user clears the parent-death signal, so it is set afterwards (prctl(2)). */
     if (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0) {
         return false;
@@ -83,7 +98,7 @@ static pid_t spawn(const char *const *argv, const struct setup_user *user, const
     return pid;
 }
 
-static bool succeeds(pid_t pid) {
+static bool wait_for_success(pid_t pid) {
     int status = 0;
     pid_t ended;
     if (pid <= 0) {
@@ -96,11 +111,13 @@ static bool succeeds(pid_t pid) {
 }
 
 bool setup_run(const char *const *argv, const struct setup_user *user, bool quiet) {
-    return succeeds(spawn(argv, user, (const int[]){DISCARD, DISCARD, quiet ? DISCARD : STDERR_FILENO}));
+    const pid_t pid = spawn(argv, user, (const int[]){DISCARD, DISCARD, quiet ? DISCARD : STDERR_FILENO});
+    return wait_for_success(pid);
 }
 
 void setup_run_show(const char *const *argv) {
-    (void)succeeds(spawn(argv, NULL, (const int[]){DISCARD, STDERR_FILENO, DISCARD}));
+    const pid_t pid = spawn(argv, NULL, (const int[]){DISCARD, STDERR_FILENO, DISCARD});
+    (void)wait_for_success(pid);
 }
 
 /* Returns the read end of a pipe that holds `text`, or -1. */
@@ -115,8 +132,9 @@ static int pipe_holding(const char *text) {
     close(ends[1]);
     if (!written) {
         close(ends[0]);
+        return -1;
     }
-    return written ? ends[0] : -1;
+    return ends[0];
 }
 
 static bool starts_with(const char *text, const char *prefix) {
@@ -138,18 +156,24 @@ static bool follow_output(FILE *output, pid_t pid) {
 }
 
 bool setup_run_until_ready(const char *const *argv, const struct setup_user *user, const char *input) {
-    int out[2], in = pipe_holding(input);
+    int out[2];
+    int in = pipe_holding(input);
     if (in < 0 || pipe2(out, O_CLOEXEC) != 0) {
         cli_error("cannot create a pipe: %s", strerror(errno));
         sys_close(in);
         return false;
     }
+
     pid_t pid = spawn(argv, user, (const int[]){in, out[1], out[1]});
     close(in);
     close(out[1]);
     FILE *output = fdopen(out[0], "r");
     CHECK(output);
-    bool ready = pid > 0 && follow_output(output, pid);
+    bool ready = false;
+    if (pid > 0) {
+        ready = follow_output(output, pid);
+    }
     (void)fclose(output);
-    return succeeds(pid) && ready;
+    const bool has_succeeded = wait_for_success(pid);
+    return has_succeeded && ready;
 }

@@ -1,3 +1,4 @@
+/* The changes that 'shoal setup' makes to the system: the user, the data directory and the systemd unit. */
 #include "cli/daemon/setup_system.h"
 
 #include <dirent.h>
@@ -84,6 +85,7 @@ static bool find_program(struct setup_system *s) {
         cli_error("cannot find this program through /proc/self/exe: %s; mount /proc", strerror(errno));
         return false;
     }
+
     memcpy(copy, s->program, sizeof(copy));
     (void)snprintf(s->templates, sizeof(s->templates), "%s/share/shoal", dirname(dirname(copy)));
     if (access(s->templates, F_OK) != 0) {
@@ -113,7 +115,9 @@ static bool take_lock(struct setup_system *s) {
 }
 
 bool setup_system_open(struct setup_system *s, const char *instance) {
-    const char *name = instance ? instance : "", *at = instance ? "@" : "", *dash = instance ? "-" : "";
+    const char *name = instance ? instance : "";
+    const char *at = instance ? "@" : "";
+    const char *dash = instance ? "-" : "";
     CHECK(strlen(name) <= SETUP_INSTANCE_MAX);
     *s = (struct setup_system){.instance = instance, .lock_fd = -1, .has_systemd = access(SYSTEMD_RUNNING, F_OK) == 0};
     (void)snprintf(s->unit, sizeof(s->unit), "shoal%s%s", at, name);
@@ -121,7 +125,10 @@ bool setup_system_open(struct setup_system *s, const char *instance) {
     (void)snprintf(s->data, sizeof(s->data), SYSTEM_NODE_DATA "%s%s", dash, name);
     (void)snprintf(s->drop_in, sizeof(s->drop_in), LOCAL_UNITS "/shoal%s%s.service.d/setup.conf", at, name);
     umask(022);
-    return find_program(s) && take_lock(s);
+    if (!find_program(s)) {
+        return false;
+    }
+    return take_lock(s);
 }
 
 void setup_system_close(struct setup_system *s) {
@@ -142,10 +149,12 @@ static bool find_or_add_user(struct setup_user *out) {
             return false;
         }
     }
+
     const struct group *group = getgrnam(SYSTEM_NODE_USER);
     if (!group) {
         return false;
     }
+
     const struct passwd *user = getpwnam(SYSTEM_NODE_USER);
     if (!user) {
         return false;
@@ -182,12 +191,24 @@ bool setup_system_check_dir(const char *dir) {
 
 /* A new file system has lost+found and is still empty. */
 static bool is_empty(DIR *list) {
-    for (const struct dirent *e; (e = readdir(list)) != NULL;) {
-        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && strcmp(e->d_name, "lost+found") != 0) {
+    for (const struct dirent *entry = readdir(list); entry; entry = readdir(list)) {
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+            strcmp(entry->d_name, "lost+found") != 0) {
             return false;
         }
     }
     return true;
+}
+
+/* Sets errno on failure. */
+static bool give_to_user(int fd, const char *dir, const struct setup_user *user) {
+    if (fchmod(fd, S_IRWXU | S_IXGRP) != 0) {
+        return false;
+    }
+    if (fchown(fd, user->uid, user->gid) != 0) {
+        return false;
+    }
+    return sys_sync_parent(AT_FDCWD, dir);
 }
 
 static bool take_over(const struct setup_system *s, const char *dir, DIR *list) {
@@ -206,8 +227,7 @@ static bool take_over(const struct setup_system *s, const char *dir, DIR *list) 
         cli_error("%s holds other files: choose a new or empty directory with -d, such as %s/shoal", dir, dir);
         return false;
     }
-    if (fchmod(fd, S_IRWXU | S_IXGRP) != 0 || fchown(fd, s->user.uid, s->user.gid) != 0 ||
-        !sys_sync_parent(AT_FDCWD, dir)) {
+    if (!give_to_user(fd, dir, &s->user)) {
         cli_error("cannot give %s to user " SYSTEM_NODE_USER ": %s", dir, strerror(errno));
         return false;
     }
@@ -226,6 +246,7 @@ bool setup_system_prepare_dir(const struct setup_system *s, const char *dir) {
         cli_error("cannot create the data directory %s: %s", dir, strerror(errno));
         return false;
     }
+
     bool ok = take_over(s, dir, list);
     (void)closedir(list);
     if (!ok) {
@@ -243,14 +264,14 @@ bool setup_system_prepare_dir(const struct setup_system *s, const char *dir) {
 /* ---- systemd ---------------------------------------------------------------------------------------------------- */
 
 static bool read_unit(const char *path, char out[UNIT_SIZE_MAX]) {
-    FILE *f = fopen(path, "re");
-    if (!f) {
+    FILE *file = fopen(path, "re");
+    if (!file) {
         out[0] = '\0';
         return false;
     }
-    size_t size = fread(out, 1, UNIT_SIZE_MAX - 1, f);
+    size_t size = fread(out, 1, UNIT_SIZE_MAX - 1, file);
     out[size] = '\0';
-    return fclose(f) == 0;
+    return fclose(file) == 0;
 }
 
 /* Copies the template with this program in ExecStart=. A unit that an administrator wrote or masked is left alone. */
@@ -265,6 +286,7 @@ static bool install_unit_file(const struct setup_system *s, const char *name) {
         (void)unlink(path); /* the copy from an earlier tarball would hide the package's unit */
         return true;
     }
+
     (void)snprintf(source, sizeof(source), "%s/%s", s->templates, name);
     const char *program = NULL;
     if (read_unit(source, unit)) {
@@ -291,7 +313,10 @@ bool setup_system_install_unit(const struct setup_system *s, const char *dir) {
 }
 
 bool setup_system_is_active(const struct setup_system *s) {
-    return s->has_systemd && setup_run(SETUP_ARGV("systemctl", "is-active", s->unit), NULL, true);
+    if (!s->has_systemd) {
+        return false;
+    }
+    return setup_run(SETUP_ARGV("systemctl", "is-active", s->unit), NULL, true);
 }
 
 bool setup_system_start(const struct setup_system *s) {

@@ -1,3 +1,4 @@
+/* The cause and the remedy for a data directory that a command cannot use. */
 #include "cli/local/datadir_advice.h"
 
 #include <stdio.h>
@@ -12,12 +13,12 @@
 #define PARTS_TEXT 64
 
 /* If a node already runs on this machine, the user hardly wants a second swarm, so the advice puts joining first. */
-static void no_node(const char *dir, char *out, size_t size) {
-    struct running r;
+static void explain_no_node(const char *dir, char *out, size_t size) {
+    struct running nodes;
     char running[RUNNING_TEXT_MAX];
-    running_find(&r);
-    running_describe(&r, running, sizeof(running));
-    if (r.count == 0) {
+    running_find(&nodes);
+    running_describe(&nodes, running, sizeof(running));
+    if (nodes.count == 0) {
         snprintf(out, size,
                  "%s holds no node: check that its disk is mounted. To join a swarm, run 'shoal node -d %s --join "
                  "TICKET'; to create one, run 'shoal init -d %s'",
@@ -27,7 +28,7 @@ static void no_node(const char *dir, char *out, size_t size) {
             out, size,
             "%s holds no node: check that its disk is mounted; %s. To join that swarm, get a ticket from 'shoal invite "
             "-d %s' and run 'shoal node -d %s --join TICKET'; to create another swarm, run 'shoal init -d %s'",
-            dir, running, r.dirs[0], dir, dir);
+            dir, running, nodes.dirs[0], dir, dir);
     }
 }
 
@@ -46,7 +47,7 @@ static void explain_missing_parts(const struct parts *seen, const char *dir, cha
              dir);
 }
 
-static void no_key(const struct parts *seen, const char *dir, char *out, size_t size) {
+static void explain_no_key(const struct parts *seen, const char *dir, char *out, size_t size) {
     char parts[PARTS_TEXT] = "";
     size_t used = 0;
     for (int env = 0; env < DISK_ENVS; env++) {
@@ -61,7 +62,7 @@ static void no_key(const struct parts *seen, const char *dir, char *out, size_t 
              dir, parts);
 }
 
-static void taken(const struct parts *seen, const char *dir, char *out, size_t size) {
+static void explain_taken(const struct parts *seen, const char *dir, char *out, size_t size) {
     if (seen->key == PARTS_KEY_JOINING) {
         snprintf(out, size,
                  "the node in %s has begun to join a swarm: run 'shoal node -d %s --join TICKET' to finish, or choose "
@@ -75,10 +76,10 @@ static void taken(const struct parts *seen, const char *dir, char *out, size_t s
     }
 }
 
-static void unfounded(const char *dir, char *out, size_t size) {
+static void explain_unfounded(const char *dir, char *out, size_t size) {
     char marker[PATH_MAX];
-    if ((size_t)snprintf(marker, sizeof(marker), "%s/" DATADIR_RESCUE_NAME, dir) < sizeof(marker) &&
-        access(marker, F_OK) == 0) {
+    const int length = snprintf(marker, sizeof(marker), "%s/" DATADIR_RESCUE_NAME, dir);
+    if ((size_t)length < sizeof(marker) && access(marker, F_OK) == 0) {
         snprintf(out, size, "the rescue into %s was interrupted: repeat the command 'shoal rescue --from'", dir);
     } else {
         snprintf(out, size, "the creation of a swarm in %s was interrupted: run 'shoal init -d %s' again", dir, dir);
@@ -88,16 +89,16 @@ static void unfounded(const char *dir, char *out, size_t size) {
 void advice_refused(const struct parts *seen, enum parts_verdict verdict, const char *dir, char *out, size_t size) {
     switch (verdict) {
     case PARTS_NOTHING:
-        no_node(dir, out, size);
+        explain_no_node(dir, out, size);
         break;
     case PARTS_NO_KEY:
-        no_key(seen, dir, out, size);
+        explain_no_key(seen, dir, out, size);
         break;
     case PARTS_INCOMPLETE:
         explain_missing_parts(seen, dir, out, size);
         break;
     case PARTS_UNFOUNDED:
-        unfounded(dir, out, size);
+        explain_unfounded(dir, out, size);
         break;
     case PARTS_UNJOINED:
         snprintf(out, size,
@@ -107,12 +108,12 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
         break;
     default:
         CHECK(verdict == PARTS_TAKEN);
-        taken(seen, dir, out, size);
+        explain_taken(seen, dir, out, size);
     }
 }
 
 void advice_not_running(const char *dir, char *out, size_t size) {
-    struct running r;
+    struct running nodes;
     char running[RUNNING_TEXT_MAX];
     if (compatibility_of_directory(dir, out, size) != COMPATIBILITY_CURRENT) {
         return;
@@ -122,9 +123,10 @@ void advice_not_running(const char *dir, char *out, size_t size) {
                  dir);
         return;
     }
-    running_find(&r);
-    running_describe(&r, running, sizeof(running));
-    if (r.count > 0) {
+
+    running_find(&nodes);
+    running_describe(&nodes, running, sizeof(running));
+    if (nodes.count > 0) {
         snprintf(out, size, "no node is running in %s, which is not a data directory; %s: select a node with -d", dir,
                  running);
     } else {

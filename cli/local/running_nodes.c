@@ -1,3 +1,4 @@
+/* Finds the nodes that run on this machine, by their listening Unix sockets. */
 #include "cli/local/running_nodes.h"
 
 #include <stdio.h>
@@ -35,7 +36,9 @@ static bool read_line(const char *line, char out[NODE_SOCKET_PATH_SIZE]) {
     if ((strtoul(field_at(line, FLAGS_FIELD), NULL, 16) & ACCEPTING) == 0) {
         return false;
     }
-    size_t size = strcspn(name, "\n"), end = strlen(SOCKET_END);
+
+    size_t size = strcspn(name, "\n");
+    size_t end = strlen(SOCKET_END);
     if (size <= end || size >= sizeof(path) || strncmp(name + size - end, SOCKET_END, end) != 0) {
         return false;
     }
@@ -56,6 +59,7 @@ void running_read(const char *list_path, struct running *out) {
     if (!list) {
         return; /* the list only serves advice, so report no nodes */
     }
+
     while (fgets(line, sizeof(line), list)) {
         if (!read_line(line, dir)) {
             continue;

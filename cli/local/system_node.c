@@ -1,3 +1,4 @@
+/* Recognizes the directory of the system's node, and explains why a user cannot reach that node. */
 #include "cli/local/system_node.h"
 
 #include <errno.h>
@@ -36,7 +37,13 @@ static bool owned_by_service(const char *dir) {
     struct passwd entry, *user = NULL;
     struct stat st;
     (void)getpwnam_r(SYSTEM_NODE_USER, &entry, strings, sizeof(strings), &user);
-    return user && stat(dir, &st) == 0 && st.st_uid == user->pw_uid && (st.st_mode & S_IXGRP);
+    if (!user) {
+        return false;
+    }
+    if (stat(dir, &st) != 0) {
+        return false;
+    }
+    return st.st_uid == user->pw_uid && (st.st_mode & S_IXGRP);
 }
 
 bool system_node_explain(const char *dir, int error, char *out, size_t size) {

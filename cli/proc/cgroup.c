@@ -1,3 +1,4 @@
+/* Creates, limits, kills and removes the cgroups (version 2) of supervised commands. An empty path means no cgroup. */
 #include "cli/proc/cgroup.h"
 
 #include <errno.h>
@@ -22,6 +23,7 @@
 #define SETTING_SIZE 512
 #define SETTING_NAME_MAX 32
 #define EMPTY_POLL_MS 10
+#define UNIFIED_LINE "0::" /* precedes the path in /proc/PID/cgroup; see cgroups(7) */
 
 static int open_setting(const char *path, const char *name, int flags) {
     char file[CGROUP_PATH_SIZE + 2 * SETTING_NAME_MAX];
@@ -54,7 +56,10 @@ static bool read_setting(const char *path, const char *name, char out[SETTING_SI
 static bool is_alone(const char *path) {
     char text[SETTING_SIZE], own[SETTING_NAME_MAX];
     (void)snprintf(own, sizeof(own), "%d\n", getpid());
-    return read_setting(path, "cgroup.procs", text) && (text[0] == '\0' || strcmp(text, own) == 0);
+    if (!read_setting(path, "cgroup.procs", text)) {
+        return false;
+    }
+    return text[0] == '\0' || strcmp(text, own) == 0;
 }
 
 static const char *find_mount(void) {
@@ -81,13 +86,18 @@ static bool create_below_own(const char *name, char out[CGROUP_PATH_SIZE]) {
     if (!own) {
         return false;
     }
+
     char line[CGROUP_PATH_SIZE];
     bool created = false;
     while (!created && fgets(line, sizeof(line), own)) {
-        if (strncmp(line, "0::/", 4) == 0) {
-            line[strcspn(line, "\n")] = '\0';
-            int size = snprintf(out, CGROUP_PATH_SIZE, "%s%s/%s", mount, line[4] != '\0' ? line + 3 : "", name);
-            created = size < CGROUP_PATH_SIZE && mkdir(out, 0755) == 0;
+        if (strncmp(line, UNIFIED_LINE "/", strlen(UNIFIED_LINE "/")) != 0) {
+            continue;
+        }
+        line[strcspn(line, "\n")] = '\0';
+        const char *parent = line + strlen(UNIFIED_LINE);
+        int size = snprintf(out, CGROUP_PATH_SIZE, "%s%s/%s", mount, strcmp(parent, "/") == 0 ? "" : parent, name);
+        if (size < CGROUP_PATH_SIZE) {
+            created = mkdir(out, 0755) == 0;
         }
     }
     (void)fclose(own);
@@ -102,7 +112,7 @@ void cgroup_create(const char *name, char out[CGROUP_PATH_SIZE]) {
 
 static bool lists_word(const char *text, const char *word) {
     const size_t size = strlen(word);
-    for (const char *at = text; (at = strstr(at, word)); at += size) {
+    for (const char *at = strstr(text, word); at; at = strstr(at + size, word)) {
         if ((at == text || at[-1] == ' ') && (at[size] == ' ' || at[size] == '\n')) {
             return true;
         }
@@ -110,30 +120,45 @@ static bool lists_word(const char *text, const char *word) {
     return false;
 }
 
+/* The caller must be the parent's only process, and first moves into the cgroup `self`. */
+static void enable_in_parent(const char *parent, const char *self, const char *change) {
+    if (!is_alone(parent)) {
+        return;
+    }
+    if (!sys_make_directory(AT_FDCWD, self, 0755)) {
+        return;
+    }
+    if (cgroup_enter(self)) {
+        (void)write_setting(parent, "cgroup.subtree_control", change);
+    }
+}
+
 static bool enable_controller(const char *path, const char *name) {
     char text[SETTING_SIZE], self[CGROUP_PATH_SIZE + SETTING_NAME_MAX], parent[sizeof(self)];
     (void)snprintf(self, sizeof(self), "%s/self", path);
     (void)snprintf(parent, sizeof(parent), "%s/..", path);
-    if (!read_setting(parent, "cgroup.controllers", text) || !lists_word(text, name)) {
+    if (!read_setting(parent, "cgroup.controllers", text)) {
+        return false;
+    }
+    if (!lists_word(text, name)) {
         return false;
     }
     (void)snprintf(text, sizeof(text), "+%s", name);
     /* The pids and cpu controllers would be accepted beside processes, but turn the children into threaded ones. */
-    if (!write_setting(path, "cgroup.subtree_control", text) && is_alone(parent) &&
-        sys_make_directory(AT_FDCWD, self, 0755) && cgroup_enter(self)) {
-        (void)write_setting(parent, "cgroup.subtree_control", text);
+    if (!write_setting(path, "cgroup.subtree_control", text)) {
+        enable_in_parent(parent, self, text);
     }
     return write_setting(path, "cgroup.subtree_control", text);
 }
 
 struct cgroup_controllers cgroup_delegate(const char *path) {
-    struct cgroup_controllers c = {0};
+    struct cgroup_controllers enabled = {0};
     if (path[0] != '\0') {
-        c.memory = enable_controller(path, "memory");
-        c.pids = enable_controller(path, "pids");
-        c.cpu = enable_controller(path, "cpu");
+        enabled.memory = enable_controller(path, "memory");
+        enabled.pids = enable_controller(path, "pids");
+        enabled.cpu = enable_controller(path, "cpu");
     }
-    return c;
+    return enabled;
 }
 
 const char *cgroup_limit(const char *path, const struct cgroup_limits *limits) {
@@ -162,7 +187,10 @@ const char *cgroup_limit(const char *path, const struct cgroup_limits *limits) {
 
 bool cgroup_was_out_of_memory(const char *path) {
     char text[SETTING_SIZE];
-    return read_setting(path, "memory.events", text) && strstr(text, "\noom_kill ") && !strstr(text, "\noom_kill 0\n");
+    if (!read_setting(path, "memory.events", text)) {
+        return false;
+    }
+    return strstr(text, "\noom_kill ") && !strstr(text, "\noom_kill 0\n");
 }
 
 /* Moving a process through cgroup.procs waits for an RCU grace period; starting it in the cgroup does not. */

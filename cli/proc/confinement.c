@@ -1,3 +1,4 @@
+/* Confines a job's process before it executes the command: its namespaces, cgroup, user, directory and environment. */
 #include "cli/proc/confinement.h"
 
 #include <errno.h>
@@ -34,7 +35,10 @@ static bool keep_only_report(int report_fd) {
     } else {
         fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
     }
-    if (fd < 0 || dup2(fd, CONFINEMENT_REPORT_FD) < 0) {
+    if (fd < 0) {
+        return false;
+    }
+    if (dup2(fd, CONFINEMENT_REPORT_FD) < 0) {
         return false;
     }
     process_close_from(CONFINEMENT_REPORT_FD + 1, -1, -1);
@@ -47,7 +51,10 @@ static bool become_user(const struct confinement *c) {
     if (geteuid() != c->uid) {
         /* A session keyring stays accessible after a change of user. Where keyctl is filtered, the command's is too. */
         (void)syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL);
-        if (setgroups(c->group_count, c->groups) != 0 || setresgid(c->gid, c->gid, c->gid) != 0) {
+        if (setgroups(c->group_count, c->groups) != 0) {
+            return false;
+        }
+        if (setresgid(c->gid, c->gid, c->gid) != 0) {
             return false;
         }
     }
@@ -82,6 +89,7 @@ bool confinement_enter(const struct confinement *c, bool in_cgroup) {
     if (chdir(c->directory) != 0) {
         return report_failure("enter the directory ", c->directory);
     }
+
     for (int number = 1; number < NSIG; number++) {
         (void)signal(number, SIG_DFL); /* fails only for signals that cannot be ignored either */
     }
@@ -108,6 +116,7 @@ static bool pass_privately(char *const *words) {
             return false;
         }
     }
+
     if (lseek(fd, 0, SEEK_SET) != 0) {
         return false;
     }
@@ -127,6 +136,7 @@ void confinement_exec(const struct confinement *c, char *const *argv) {
     const char *program = c->wrapper ? c->wrapper[0] : argv[0];
     CHECK(program && count > 0);
     int error;
+
     if (!all) {
         goto done;
     }
@@ -136,6 +146,7 @@ void confinement_exec(const struct confinement *c, char *const *argv) {
     if (fcntl(CONFINEMENT_REPORT_FD, F_SETFD, c->wrapper ? 0 : FD_CLOEXEC) != 0) {
         goto done;
     }
+
     if (c->wrapper) {
         memcpy(all, c->wrapper, before * sizeof(*all));
     }

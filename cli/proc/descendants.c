@@ -1,3 +1,4 @@
+/* Finds and signals all descendants of this process, through /proc or else by probing for children. */
 #include "cli/proc/descendants_internal.h"
 
 #include <dirent.h>
@@ -13,6 +14,7 @@
 #define PID_LIMIT (1 << 22) /* PID_MAX_LIMIT of Linux */
 #define PROBE_WINDOW 32768  /* PIDs that are probed beyond the last child found */
 #define PAUSE_MS_MAX 512
+#define LIST_CAPACITY_MIN 256
 
 struct descendant {
     struct process_info info;
@@ -26,7 +28,7 @@ struct descendant_list {
 
 static void append(struct descendant_list *list, const struct process_info *info, bool ours) {
     if (list->count == list->capacity) {
-        size_t capacity = 2 * list->capacity + 256;
+        size_t capacity = 2 * list->capacity + LIST_CAPACITY_MIN;
         struct descendant *all = reallocarray(list->all, capacity, sizeof(*all));
         if (!all) {
             return; /* descendants_kill() finds the rest in a later round */
@@ -51,27 +53,33 @@ static bool scan_proc(struct descendant_list *list) {
     if (!proc) {
         return false;
     }
+
     bool found = false;
-    for (const struct dirent *entry; (entry = readdir(proc));) {
+    for (const struct dirent *entry = readdir(proc); entry; entry = readdir(proc)) {
         struct process_info info;
         pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
         if (pid > 0 && process_read(pid, &info)) {
             append(list, &info, info.parent == self);
-            found = found || info.parent == self;
+            if (info.parent == self) {
+                found = true;
+            }
         }
     }
+
     closedir(proc);
     if (!found || !list->all) {
         return false;
     }
+
+    /* Mark the children of marked processes, until no further one is found. */
     qsort(list->all, list->count, sizeof(*list->all), compare_pids);
     for (bool grew = true; grew;) {
         grew = false;
-        for (struct descendant *d = list->all; d < list->all + list->count; d++) {
-            const struct descendant key = {.info.pid = d->info.parent};
+        for (struct descendant *process = list->all; process < list->all + list->count; process++) {
+            const struct descendant key = {.info.pid = process->info.parent};
             const struct descendant *parent = bsearch(&key, list->all, list->count, sizeof(key), compare_pids);
-            if (!d->ours && parent && parent->ours) {
-                d->ours = grew = true;
+            if (!process->ours && parent && parent->ours) {
+                process->ours = grew = true;
             }
         }
     }
@@ -100,7 +108,8 @@ static bool is_selected(struct descendants_filter filter, const struct process_i
         return false;
     }
     if (filter.missed != 0) {
-        return process->group != filter.group || (process->ignored >> (filter.missed - 1) & 1);
+        const bool ignores_signal = process->ignored >> (filter.missed - 1) & 1;
+        return process->group != filter.group || ignores_signal;
     }
     return filter.group == 0 || process->group == filter.group;
 }
@@ -113,13 +122,14 @@ void descendants_signal(struct descendants_filter filter, pid_t own_group, int s
     if (has_child(P_ALL, 0) && !scan_proc(&list)) {
         probe_children(&list);
     }
+
     for (size_t i = 0; i < list.count; i++) {
-        const struct process_info *p = &list.all[i].info;
-        if (!list.all[i].ours || !is_selected(filter, p)) {
+        const struct process_info *process = &list.all[i].info;
+        if (!list.all[i].ours || !is_selected(filter, process)) {
             continue;
         }
-        if (own_group == 0 || p->group != own_group || filter.missed != 0) {
-            (void)kill(p->pid, signal);
+        if (own_group == 0 || process->group != own_group || filter.missed != 0) {
+            (void)kill(process->pid, signal);
         } else if (!group_signalled) {
             (void)kill(-own_group, signal);
             group_signalled = true;

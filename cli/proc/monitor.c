@@ -1,3 +1,5 @@
+/* The two processes behind a supervisor. The monitor runs the command and enforces its deadlines. Its parent, the
+ * backstop, kills the remaining processes if the monitor dies. */
 #include "cli/proc/monitor_internal.h"
 
 #include <errno.h>
@@ -25,6 +27,7 @@
 #define CGROUP_NAME_SIZE 32
 #define EXIT_CANNOT_EXECUTE 126
 #define EXIT_NOT_FOUND 127
+#define EXIT_SIGNAL_BASE 128 /* a shell reports death by signal N as this plus N */
 
 struct command_monitor {
     const struct supervisor_params *params;
@@ -79,13 +82,20 @@ static void execute(const struct supervisor_params *params, bool in_cgroup, pid_
             return;
         }
         /* A change of user clears the parent-death signal. */
-        if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent) {
+        if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) {
+            return;
+        }
+        if (getppid() != parent) {
             return;
         }
     }
-    if (sigemptyset(&none) != 0 || sigprocmask(SIG_SETMASK, &none, NULL) != 0) {
+    if (sigemptyset(&none) != 0) {
         return;
     }
+    if (sigprocmask(SIG_SETMASK, &none, NULL) != 0) {
+        return;
+    }
+
     if (!params->argv) {
         process_close_from(STDERR_FILENO + 1, -1, -1);
         _exit(params->function(params->ctx));
@@ -99,14 +109,20 @@ static void execute(const struct supervisor_params *params, bool in_cgroup, pid_
 
 /* Ignored signals stay ignored, as nohup(1) expects, except SIGCHLD, which the backstop has reset. */
 static _Noreturn void run_command(const struct command_monitor *m, bool shares_group, bool in_cgroup, pid_t parent) {
-    const struct supervisor_params *p = m->params;
+    const struct supervisor_params *params = m->params;
     eventfd_t go;
-    const bool ready = prepare_process(p, shares_group);
-    if (getppid() != parent || eventfd_read(m->start_fd, &go) != 0 || sys_boot_ms() >= m->deadline.term_ms) {
+    const bool ready = prepare_process(params, shares_group);
+    if (getppid() != parent) {
+        _exit(EXIT_CANNOT_EXECUTE);
+    }
+    if (eventfd_read(m->start_fd, &go) != 0) {
+        _exit(EXIT_CANNOT_EXECUTE);
+    }
+    if (sys_boot_ms() >= m->deadline.term_ms) {
         _exit(EXIT_CANNOT_EXECUTE);
     }
     if (ready) {
-        execute(p, in_cgroup, parent);
+        execute(params, in_cgroup, parent);
     }
     *m->start_error = errno;
     _exit(errno == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE);
@@ -140,6 +156,7 @@ static bool start_command(struct command_monitor *m) {
     if (m->start_fd < 0) {
         return false;
     }
+
     m->command = cgroup_fork(m->params->confinement ? m->params->confinement->cgroup : m->cgroup, &in_cgroup);
     if (m->command == 0) {
         run_command(m, shares_group, in_cgroup, self);
@@ -154,6 +171,7 @@ static bool start_command(struct command_monitor *m) {
         m->own_group = m->group = m->command;
         (void)setpgid(m->command, m->command); /* fails only if the command has done it already */
     }
+
     /* A signal to the caller's process group or session must not reach the monitor. Until that is so,
      * one SIGKILL could end the monitor and the backstop, and the command's children would outlive them. */
     if (!is_detached) {
@@ -170,9 +188,10 @@ static bool start_command(struct command_monitor *m) {
 /* ---- signals ----------------------------------------------------------------------------------------------------- */
 
 static void terminate(struct command_monitor *m, struct descendants_filter filter, uint64_t grace_ms) {
-    const struct supervisor_params *p = m->params;
-    filter.spared = p->confinement && p->confinement->wrapper && !m->exited ? m->command : 0;
-    descendants_signal(filter, filter.spared ? 0 : m->own_group, p->stop_signal ? p->stop_signal : SIGTERM);
+    const struct supervisor_params *params = m->params;
+    const bool spares_wrapper = params->confinement && params->confinement->wrapper && !m->exited;
+    filter.spared = spares_wrapper ? m->command : 0;
+    descendants_signal(filter, filter.spared ? 0 : m->own_group, params->stop_signal ? params->stop_signal : SIGTERM);
     descendants_signal(filter, m->own_group, SIGCONT);
     m->terminating = true;
     if (grace_ms < SUPERVISOR_NEVER / 2) {
@@ -199,7 +218,8 @@ static void forward(struct command_monitor *m, const struct monitor_request *req
         } else {
             group = getpgid(m->command);
         }
-        if (!request->from_terminal || group != m->group || m->own_group != 0) {
+        const bool has_received_it = request->from_terminal && group == m->group && m->own_group == 0;
+        if (!has_received_it) {
             descendants_signal((struct descendants_filter){.group = group}, m->own_group, request->signal);
         }
         if (m->exited) {
@@ -213,13 +233,13 @@ static void forward(struct command_monitor *m, const struct monitor_request *req
 }
 
 static void read_requests(struct command_monitor *m) {
-    struct monitor_request r;
+    struct monitor_request request;
     ssize_t size;
-    while ((size = recv(m->socket_fd, &r, sizeof(r), MSG_DONTWAIT)) == (ssize_t)sizeof(r)) {
-        if (r.signal != 0) {
-            forward(m, &r);
-        } else if (!m->result.cut_short || r.deadline.kill_ms < m->deadline.kill_ms) {
-            m->deadline = r.deadline;
+    while ((size = recv(m->socket_fd, &request, sizeof(request), MSG_DONTWAIT)) == (ssize_t)sizeof(request)) {
+        if (request.signal != 0) {
+            forward(m, &request);
+        } else if (!m->result.cut_short || request.deadline.kill_ms < m->deadline.kill_ms) {
+            m->deadline = request.deadline;
         }
     }
     if (size >= 0 || errno != EAGAIN) {
@@ -238,12 +258,13 @@ static bool reap(struct command_monitor *m) {
     pid_t pid;
     while (read(m->signal_fd, &taken, sizeof(taken)) > 0) {
     }
+
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
         if (pid == m->command && !m->exited) {
             m->exited = true;
             m->result.status = status;
             m->linger_end_ms = sys_boot_ms() + m->params->linger_ms;
-            int signal = process_exit_code(status) - 128;
+            int signal = process_exit_code(status) - EXIT_SIGNAL_BASE;
             if (is_interrupt(signal)) {
                 terminate_uninterrupted(m, signal);
             }
@@ -276,9 +297,13 @@ static bool supervise(struct command_monitor *m) {
         const uint64_t now_ms = sys_boot_ms();
         const uint64_t kill_ms = earlier(m->deadline.kill_ms, m->grace_end_ms);
         m->result.cut_short = was_cut_short || now_ms >= m->deadline.term_ms;
-        if (!any_left || now_ms >= kill_ms) {
-            return any_left;
+        if (!any_left) {
+            return false;
         }
+        if (now_ms >= kill_ms) {
+            return true;
+        }
+
         if (m->result.cut_short && !m->terminating) {
             terminate(m, (struct descendants_filter){0}, SUPERVISOR_NEVER);
         }
@@ -286,6 +311,7 @@ static bool supervise(struct command_monitor *m) {
         if (lingers && sys_boot_ms() >= m->linger_end_ms) {
             return m->params->background == SUPERVISOR_KILL;
         }
+
         uint64_t wake_ms = kill_ms;
         if (lingers) {
             wake_ms = earlier(wake_ms, m->linger_end_ms);
@@ -301,11 +327,12 @@ static bool supervise(struct command_monitor *m) {
 }
 
 static void choose_cgroup(struct command_monitor *m) {
-    const struct supervisor_params *p = m->params;
+    const struct supervisor_params *params = m->params;
     char name[CGROUP_NAME_SIZE];
-    if (p->confinement) {
-        (void)snprintf(m->cgroup, sizeof(m->cgroup), "%s", p->confinement->shares_cgroup ? "" : p->confinement->cgroup);
-    } else if (p->argv && p->background != SUPERVISOR_KEEP) {
+    if (params->confinement) {
+        (void)snprintf(m->cgroup, sizeof(m->cgroup), "%s",
+                       params->confinement->shares_cgroup ? "" : params->confinement->cgroup);
+    } else if (params->argv && params->background != SUPERVISOR_KEEP) {
         (void)snprintf(name, sizeof(name), "shoal-%d", getpid());
         cgroup_create(name, m->cgroup);
     }
@@ -334,17 +361,21 @@ static void run_to_end(struct command_monitor *m) {
 /* Skips late requests for the previous command. Returns false at the end of the series. The descriptors arrive in
  * rising order above 0, so the command can move them to 0, 1 and 2 in turn. */
 static bool receive_next(struct command_monitor *m, struct supervisor_params *params, struct confinement *confinement) {
-    struct monitor_request r;
+    struct monitor_request request;
     union monitor_control control;
-    struct msghdr message = {.msg_iov = &(struct iovec){&r, sizeof(r)}, .msg_iovlen = 1, .msg_control = &control};
+    struct msghdr message = {
+        .msg_iov = &(struct iovec){&request, sizeof(request)}, .msg_iovlen = 1, .msg_control = &control};
     int fds[MONITOR_FDS] = {0};
     do {
         message.msg_controllen = sizeof(control);
-        if (recvmsg(m->socket_fd, &message, MSG_CMSG_CLOEXEC) != (ssize_t)sizeof(r) ||
-            (message.msg_flags & MSG_CTRUNC)) {
+        if (recvmsg(m->socket_fd, &message, MSG_CMSG_CLOEXEC) != (ssize_t)sizeof(request)) {
+            return false;
+        }
+        if (message.msg_flags & MSG_CTRUNC) {
             return false;
         }
     } while (message.msg_controllen == 0);
+
     memcpy(fds, control.bytes + CMSG_LEN(0), control.header.cmsg_len - CMSG_LEN(0));
     memcpy(params->stdio, fds, sizeof(params->stdio));
     params->argv = m->next->argv;
@@ -353,7 +384,7 @@ static bool receive_next(struct command_monitor *m, struct supervisor_params *pa
     confinement->private_arguments = m->next->private_arguments;
     confinement->report_fd = fds[MONITOR_REPORT];
     confinement->namespaces = (struct namespaces){fds[MONITOR_MOUNT], fds[MONITOR_USER]};
-    m->deadline = r.deadline;
+    m->deadline = request.deadline;
     m->grace_end_ms = SUPERVISOR_NEVER;
     m->exited = m->terminating = false;
     m->result = (struct supervisor_result){0};
@@ -370,7 +401,10 @@ static _Noreturn void run_monitor(struct command_monitor *m) {
         struct confinement confinement = *params.confinement;
         params.confinement = &confinement;
         m->params = &params;
-        while (monitor_continues(&m->result) && receive_next(m, &params, &confinement)) {
+        while (monitor_continues(&m->result)) {
+            if (!receive_next(m, &params, &confinement)) {
+                break;
+            }
             run_to_end(m);
         }
     }
@@ -385,6 +419,7 @@ void monitor_run(int socket_fd, const struct supervisor_params *params, const st
                                 .grace_end_ms = SUPERVISOR_NEVER};
     int status = -1;
     CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
+
     /* Under a name of their own, both processes survive 'killall shoal' for long enough to stop the command. */
     (void)prctl(PR_SET_NAME, "cmd-monitor");
     choose_cgroup(&m);
@@ -403,6 +438,7 @@ void monitor_run(int socket_fd, const struct supervisor_params *params, const st
     }
     CHECK(setsid() > 0);
     process_close_from(STDIN_FILENO, socket_fd, params->hold_fd ? params->hold_fd : -1);
+
     /* A stop that was sent to the caller's process group before the monitor left it is undone here. */
     while (waitpid(monitor, &status, WUNTRACED) == monitor && WIFSTOPPED(status)) {
         (void)kill(monitor, SIGCONT);

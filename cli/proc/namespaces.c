@@ -1,3 +1,4 @@
+/* The mount and user namespaces that hide paths from a job. A child creates them, and descriptors keep them alive. */
 #include "cli/proc/namespaces.h"
 
 #include <errno.h>
@@ -52,6 +53,7 @@ static bool unshare_namespaces(char *const *hidden, const char *kept) {
     if (mount(NULL, "/", NULL, MS_SLAVE | MS_REC, NULL) != 0) {
         return false;
     }
+
     const int directory = open(kept, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (directory < 0) {
         return false;
@@ -95,6 +97,7 @@ static bool map_ids(pid_t child, const char *name) {
     if (!own) {
         return false;
     }
+
     while (size + sizeof(line) < sizeof(map) && fgets(line, sizeof(line), own)) {
         char *at;
         const unsigned long first = strtoul(line, &at, 10);
@@ -119,9 +122,13 @@ static int adopt(struct namespaces *n, pid_t child, int socket_fd) {
     if (error != 0) {
         return error;
     }
-    if (!map_ids(child, "uid_map") || !map_ids(child, "gid_map")) {
+    if (!map_ids(child, "uid_map")) {
         return errno;
     }
+    if (!map_ids(child, "gid_map")) {
+        return errno;
+    }
+
     n->mount_fd = open_of(child, "ns/mnt", O_RDONLY);
     if (n->mount_fd <= 0) {
         return errno;
@@ -136,12 +143,14 @@ bool namespaces_open(struct namespaces *n, char *const *hidden, const char *kept
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
         return false;
     }
+
     const pid_t child = fork();
     int error = errno;
     if (child == 0) {
         close(ends[0]);
         create(ends[1], hidden, kept);
     }
+
     close(ends[1]);
     if (child > 0) {
         error = adopt(n, child, ends[0]);

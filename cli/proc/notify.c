@@ -1,3 +1,4 @@
+/* Sends a state to the service manager, with the protocol of sd_notify(3). */
 #include "cli/proc/notify.h"
 
 #include <errno.h>
@@ -13,21 +14,26 @@
 void notify(const char *state) {
     CHECK(state);
     const char *path = getenv("NOTIFY_SOCKET");
-    struct sockaddr_un sa = {.sun_family = AF_UNIX};
-    if (!path || (path[0] != '/' && path[0] != '@') || strlen(path) >= sizeof(sa.sun_path)) {
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    if (!path) {
         return;
     }
+    if ((path[0] != '/' && path[0] != '@') || strlen(path) >= sizeof(address.sun_path)) {
+        return;
+    }
+
     size_t size = strlen(path);
-    memcpy(sa.sun_path, path, size);
+    memcpy(address.sun_path, path, size);
     if (path[0] == '@') {
-        sa.sun_path[0] = '\0'; /* an abstract name, unix(7), which has a length and no terminator */
+        address.sun_path[0] = '\0'; /* an abstract name, unix(7), which has a length and no terminator */
     }
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return;
     }
-    socklen_t sa_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
-    while (sendto(fd, state, strlen(state), MSG_NOSIGNAL, (const struct sockaddr *)&sa, sa_size) < 0) {
+
+    socklen_t address_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
+    while (sendto(fd, state, strlen(state), MSG_NOSIGNAL, (const struct sockaddr *)&address, address_size) < 0) {
         if (errno != EINTR) {
             break;
         }

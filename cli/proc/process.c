@@ -1,3 +1,4 @@
+/* Helpers for single processes: exit codes, /proc, detaching, and watching for another process's exit. */
 #include "cli/proc/process.h"
 
 #include <errno.h>
@@ -40,6 +41,7 @@ const char *process_exec_error(const char *program, int error) {
         }
         return strerror(error);
     }
+
     const ssize_t size = read(fd, head, sizeof(head) - 1);
     close(fd);
     head[size > 0 ? size : 0] = '\0';
@@ -67,6 +69,7 @@ bool process_read(pid_t pid, struct process_info *out) {
     if (sys_read_file(AT_FDCWD, path, 0, text, sizeof(text) - 1) < 0) {
         return false;
     }
+
     const char *at = strrchr(text, ')'); /* The program's name, in parentheses, may contain any character. */
     *out = (struct process_info){.pid = pid};
     for (int field = STAT_STATE; at && (at = strchr(at, ' ')); field++) {
@@ -113,6 +116,7 @@ pid_t process_detach(int input) {
         errno = error;
         return child;
     }
+
     sigset_t none;
     CHECK(setsid() > 0);
     CHECK(sigemptyset(&none) == 0);
@@ -150,6 +154,7 @@ int process_watch(pid_t pid) {
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
         return -1;
     }
+
     pid_t helper = process_detach(ends[1]);
     if (helper == 0) {
         struct pollfd peer = {.fd = STDIN_FILENO, .events = POLLIN};

@@ -1,3 +1,4 @@
+/* The caller's side of a supervised command: starts the monitor, sends it requests and receives the result. */
 #include "cli/proc/supervisor.h"
 
 #include <errno.h>
@@ -14,7 +15,8 @@
 
 /* Sets *used beyond the text if the list does not fit. */
 static char **share_words(struct monitor_command *next, size_t *used, char *const *words) {
-    size_t count = 0, size = sizeof(*words);
+    size_t count = 0;
+    size_t size = sizeof(*words);
     for (; words && words[count]; count++) {
         size += sizeof(*words) + strlen(words[count]) + 1;
     }
@@ -23,7 +25,9 @@ static char **share_words(struct monitor_command *next, size_t *used, char *cons
     if (!words || *used > sizeof(next->text)) {
         return NULL;
     }
-    char **copy = (char **)(next->text + start), *at = (char *)(copy + count + 1);
+
+    char **copy = (char **)(next->text + start);
+    char *at = (char *)(copy + count + 1);
     for (size_t i = 0; i < count; i++) {
         copy[i] = at;
         at = mempcpy(at, words[i], strlen(words[i]) + 1);
@@ -33,27 +37,31 @@ static char **share_words(struct monitor_command *next, size_t *used, char *cons
 }
 
 static bool continue_series(const struct supervisor *s, const struct supervisor_params *params) {
-    const struct confinement *c = params->confinement;
-    const int fds[MONITOR_FDS] = {params->stdio[0], params->stdio[1],       params->stdio[2],
-                                  c->report_fd,     c->namespaces.mount_fd, c->namespaces.user_fd};
-    const size_t size = c->namespaces.mount_fd ? sizeof(fds) : MONITOR_MOUNT * sizeof(int);
-    struct monitor_request r = {.deadline = params->deadline};
+    const struct confinement *confinement = params->confinement;
+    const int fds[MONITOR_FDS] = {params->stdio[0],
+                                  params->stdio[1],
+                                  params->stdio[2],
+                                  confinement->report_fd,
+                                  confinement->namespaces.mount_fd,
+                                  confinement->namespaces.user_fd};
+    const size_t size = confinement->namespaces.mount_fd ? sizeof(fds) : MONITOR_MOUNT * sizeof(int);
+    struct monitor_request request = {.deadline = params->deadline};
     union monitor_control control = {.bytes = {0}};
-    const struct msghdr m = {.msg_iov = &(struct iovec){&r, sizeof(r)},
-                             .msg_iovlen = 1,
-                             .msg_control = &control,
-                             .msg_controllen = CMSG_SPACE(size)};
+    const struct msghdr message = {.msg_iov = &(struct iovec){&request, sizeof(request)},
+                                   .msg_iovlen = 1,
+                                   .msg_control = &control,
+                                   .msg_controllen = CMSG_SPACE(size)};
     size_t used = 0;
     s->next->argv = share_words(s->next, &used, params->argv);
-    s->next->environment = share_words(s->next, &used, c->environment);
-    s->next->wrapper = share_words(s->next, &used, c->wrapper);
-    s->next->private_arguments = share_words(s->next, &used, c->private_arguments);
+    s->next->environment = share_words(s->next, &used, confinement->environment);
+    s->next->wrapper = share_words(s->next, &used, confinement->wrapper);
+    s->next->private_arguments = share_words(s->next, &used, confinement->private_arguments);
     control.header = (struct cmsghdr){.cmsg_len = CMSG_LEN(size), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
     memcpy(control.bytes + CMSG_LEN(0), fds, size);
     if (used > sizeof(s->next->text)) {
         return false;
     }
-    return sendmsg(s->fd, &m, MSG_NOSIGNAL) > 0;
+    return sendmsg(s->fd, &message, MSG_NOSIGNAL) > 0;
 }
 
 static int start_processes(struct supervisor *s, const struct supervisor_params *params, struct monitor_command *next) {
@@ -63,6 +71,7 @@ static int start_processes(struct supervisor *s, const struct supervisor_params 
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
         return -1;
     }
+
     (void)fflush(NULL);
     CHECK(sigfillset(&all) == 0);
     CHECK(sigprocmask(SIG_SETMASK, &all, &before) == 0);
@@ -98,6 +107,7 @@ int supervisor_start(struct supervisor *s, const struct supervisor_params *param
     if (next == MAP_FAILED) {
         return -1;
     }
+
     const int rc = start_processes(s, params, next);
     if (rc != 0) {
         CHECK(munmap(next, sizeof(*next)) == 0);
@@ -123,17 +133,17 @@ void supervisor_end_series(struct supervisor *s) {
 }
 
 /* A request fails only if the monitor has finished or is killing everything, so it no longer matters. */
-static void request(const struct supervisor *s, const struct monitor_request *r) {
-    (void)send(s->fd, r, sizeof(*r), MSG_NOSIGNAL);
+static void send_request(const struct supervisor *s, const struct monitor_request *request) {
+    (void)send(s->fd, request, sizeof(*request), MSG_NOSIGNAL);
 }
 
 void supervisor_set_deadline(const struct supervisor *s, struct supervisor_deadline deadline) {
-    request(s, &(const struct monitor_request){.deadline = deadline});
+    send_request(s, &(const struct monitor_request){.deadline = deadline});
 }
 
 void supervisor_signal(const struct supervisor *s, int signal, bool from_terminal) {
     CHECK(signal > 0);
-    request(s, &(const struct monitor_request){.signal = signal, .from_terminal = from_terminal});
+    send_request(s, &(const struct monitor_request){.signal = signal, .from_terminal = from_terminal});
 }
 
 /* The result comes through the socket, because wait(2) reports nothing to a caller that ignores SIGCHLD. ECONNRESET

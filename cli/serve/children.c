@@ -1,3 +1,5 @@
+/* The parent process of 'shoal serve': starts its children in stages, restarts helpers, and stops all in reverse order.
+ */
 #include "cli/serve/children.h"
 
 #include <errno.h>
@@ -52,9 +54,9 @@ struct serve_status *serve_status_new(void) {
 }
 
 static struct serve_process *find(struct serve_parent *s, pid_t pid) {
-    for (struct serve_process *p = s->processes; p < s->end; p++) {
-        if (pid > 0 && p->pid == pid) {
-            return p;
+    for (struct serve_process *process = s->processes; process < s->end; process++) {
+        if (pid > 0 && process->pid == pid) {
+            return process;
         }
     }
     return NULL;
@@ -66,11 +68,14 @@ static struct serve_process *find(struct serve_parent *s, pid_t pid) {
 static _Noreturn void become_child(struct serve_parent *s, const struct serve_child *child, pid_t parent) {
     sigset_t none;
     s->notify_address.sun_path[0] = '@';
-    CHECK(setenv("NOTIFY_SOCKET", s->notify_address.sun_path, 1) == 0 && setsid() > 0);
+    CHECK(setenv("NOTIFY_SOCKET", s->notify_address.sun_path, 1) == 0);
+    CHECK(setsid() > 0);
     close(s->signal_fd);
     close(s->notify_fd);
-    CHECK(signal(SIGHUP, SIG_IGN) != SIG_ERR && signal(SIGTERM, SIG_DFL) != SIG_ERR);
-    CHECK(sigemptyset(&none) == 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0);
+    CHECK(signal(SIGHUP, SIG_IGN) != SIG_ERR);
+    CHECK(signal(SIGTERM, SIG_DFL) != SIG_ERR);
+    CHECK(sigemptyset(&none) == 0);
+    CHECK(sigprocmask(SIG_SETMASK, &none, NULL) == 0);
     (void)prctl(PR_SET_NAME, child->name);
     (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
     if (getppid() != parent) {
@@ -79,19 +84,19 @@ static _Noreturn void become_child(struct serve_parent *s, const struct serve_ch
     exit(child->run(child->ctx));
 }
 
-static void start(struct serve_parent *s, struct serve_process *p) {
+static void start(struct serve_parent *s, struct serve_process *process) {
     const pid_t parent = getpid();
     (void)fflush(NULL);
     const pid_t pid = fork();
     if (pid == 0) {
-        become_child(s, p->child, parent);
+        become_child(s, process->child, parent);
     }
     if (pid < 0) {
-        cli_error("serve: cannot start %s, and will retry: %s", p->child->title, strerror(errno));
+        cli_error("serve: cannot start %s, and will retry: %s", process->child->title, strerror(errno));
     }
-    p->pid = MAX(pid, 0);
-    p->started_ms = sys_monotonic_ms();
-    p->due_ms = pid > 0 ? NEVER : p->started_ms + RESTART_DELAY_MAX_MS;
+    process->pid = MAX(pid, 0);
+    process->started_ms = sys_monotonic_ms();
+    process->due_ms = pid > 0 ? NEVER : process->started_ms + RESTART_DELAY_MAX_MS;
 }
 
 static void advance_start(struct serve_parent *s) {
@@ -103,11 +108,13 @@ static void advance_start(struct serve_parent *s) {
     if (awaited < s->end && awaited->child->stage > s->stage) {
         s->stage = awaited->child->stage;
     }
-    for (struct serve_process *p = s->processes; p < s->end && p->child->stage <= s->stage; p++) {
-        if (p->due_ms <= sys_monotonic_ms()) {
-            start(s, p);
+    for (struct serve_process *process = s->processes; process < s->end && process->child->stage <= s->stage;
+         process++) {
+        if (process->due_ms <= sys_monotonic_ms()) {
+            start(s, process);
         }
     }
+
     if (awaited == s->end && !s->announced) {
         s->announced = true;
         puts("serving: all processes are ready");
@@ -129,25 +136,27 @@ static void begin_stop(struct serve_parent *s, int exit_code) {
 /* Returns false when no child is left. */
 static bool advance_stop(struct serve_parent *s) {
     const struct serve_process *last = NULL;
-    for (const struct serve_process *p = s->processes; p < s->end; p++) {
-        if (p->pid > 0) {
-            last = p;
+    for (const struct serve_process *process = s->processes; process < s->end; process++) {
+        if (process->pid > 0) {
+            last = process;
         }
     }
     if (!last) {
         return false;
     }
-    for (struct serve_process *p = s->processes; p < s->end; p++) {
-        if (p->pid == 0 || p->child->stage < last->child->stage) {
-            p->due_ms = NEVER;
-        } else if (!p->terminated) {
-            p->terminated = true;
-            p->due_ms = sys_monotonic_ms() + KILL_AFTER_MS;
-            (void)kill(p->pid, SIGTERM);
-        } else if (p->due_ms <= sys_monotonic_ms()) {
-            cli_error("serve: %s has not stopped within %d seconds; killing it", p->child->title, KILL_AFTER_MS / 1000);
-            p->due_ms = NEVER;
-            (void)kill(p->pid, SIGKILL);
+
+    for (struct serve_process *process = s->processes; process < s->end; process++) {
+        if (process->pid == 0 || process->child->stage < last->child->stage) {
+            process->due_ms = NEVER;
+        } else if (!process->terminated) {
+            process->terminated = true;
+            process->due_ms = sys_monotonic_ms() + KILL_AFTER_MS;
+            (void)kill(process->pid, SIGTERM);
+        } else if (process->due_ms <= sys_monotonic_ms()) {
+            cli_error("serve: %s has not stopped within %d seconds; killing it", process->child->title,
+                      KILL_AFTER_MS / 1000);
+            process->due_ms = NEVER;
+            (void)kill(process->pid, SIGKILL);
         }
     }
     return true;
@@ -155,37 +164,38 @@ static bool advance_stop(struct serve_parent *s) {
 
 /* ---- events ----------------------------------------------------------------------------------------------------- */
 
-static void schedule_restart(struct serve_process *p, int exit_code) {
+static void schedule_restart(struct serve_process *process, int exit_code) {
     const uint64_t now_ms = sys_monotonic_ms();
-    if (p->delay_ms == 0 || now_ms - p->started_ms > RESTART_DELAY_MAX_MS) {
-        p->delay_ms = RESTART_DELAY_MIN_MS;
-    } else if (p->delay_ms < RESTART_DELAY_MAX_MS) {
-        p->delay_ms *= 2;
+    if (process->delay_ms == 0 || now_ms - process->started_ms > RESTART_DELAY_MAX_MS) {
+        process->delay_ms = RESTART_DELAY_MIN_MS;
+    } else if (process->delay_ms < RESTART_DELAY_MAX_MS) {
+        process->delay_ms *= 2;
     }
-    p->due_ms = now_ms + p->delay_ms;
-    cli_error("serve: %s has exited with status %d; restarting it", p->child->title, exit_code);
+    process->due_ms = now_ms + process->delay_ms;
+    cli_error("serve: %s has exited with status %d; restarting it", process->child->title, exit_code);
 }
 
-static void child_exited(struct serve_parent *s, struct serve_process *p, int wait_status) {
+static void child_exited(struct serve_parent *s, struct serve_process *process, int wait_status) {
     const int exit_code = process_exit_code(wait_status);
-    const bool essential = p->child->role == SERVE_ESSENTIAL;
-    p->pid = 0;
-    p->up = p->child->role == SERVE_TASK && exit_code == 0;
+    const bool essential = process->child->role == SERVE_ESSENTIAL;
+    process->pid = 0;
+    process->up = process->child->role == SERVE_TASK && exit_code == 0;
+    const bool cannot_start = !process->was_up && (exit_code == CLI_FAILED || exit_code == CLI_USAGE);
     if (s->status->stopping) {
         /* SIGTERM kills a child that has not installed its handler yet. */
         const bool by_request = WIFSIGNALED(wait_status) && WTERMSIG(wait_status) == SIGTERM;
         if (s->exit_code == CLI_DONE && essential && !by_request) {
             s->exit_code = exit_code;
         }
-    } else if (essential || (!p->was_up && (exit_code == CLI_FAILED || exit_code == CLI_USAGE))) {
-        cli_error("serve: %s has exited with status %d; stopping", p->child->title, exit_code);
-        if (p->child->prefix) {
-            cli_error("serve: the options of %s begin with --%s-, as in --%s-listen", p->child->title, p->child->prefix,
-                      p->child->prefix);
+    } else if (essential || cannot_start) {
+        cli_error("serve: %s has exited with status %d; stopping", process->child->title, exit_code);
+        if (process->child->prefix) {
+            cli_error("serve: the options of %s begin with --%s-, as in --%s-listen", process->child->title,
+                      process->child->prefix, process->child->prefix);
         }
         begin_stop(s, exit_code);
-    } else if (!p->up) {
-        schedule_restart(p, exit_code);
+    } else if (!process->up) {
+        schedule_restart(process, exit_code);
     }
 }
 
@@ -193,9 +203,9 @@ static void reap_children(struct serve_parent *s) {
     int wait_status;
     pid_t pid;
     while ((pid = waitpid(-1, &wait_status, WNOHANG)) > 0) {
-        struct serve_process *p = find(s, pid);
-        if (p) {
-            child_exited(s, p, wait_status);
+        struct serve_process *process = find(s, pid);
+        if (process) {
+            child_exited(s, process, wait_status);
         }
     }
 }
@@ -206,9 +216,9 @@ static void take_signal(struct serve_parent *s, int number) {
         return;
     }
     /* A second SIGTERM makes a child that is stopping exit at once. */
-    for (const struct serve_process *p = s->processes; p < s->end; p++) {
-        if (p->pid > 0 && (number == SIGHUP || p->terminated)) {
-            (void)kill(p->pid, number == SIGHUP ? SIGHUP : SIGTERM);
+    for (const struct serve_process *process = s->processes; process < s->end; process++) {
+        if (process->pid > 0 && (number == SIGHUP || process->terminated)) {
+            (void)kill(process->pid, number == SIGHUP ? SIGHUP : SIGTERM);
         }
     }
     if (number == SIGTERM || number == SIGINT) {
@@ -233,10 +243,13 @@ static void take_notification(struct serve_parent *s) {
     if (header && header->cmsg_type == SCM_CREDENTIALS) {
         memcpy(&sender, CMSG_DATA(header), sizeof(sender));
     }
-    struct serve_process *p = find(s, sender.pid);
-    if (p && strcmp(text, ready) == 0) {
-        p->up = p->was_up = true;
-        s->status->essential_up |= p->child->role == SERVE_ESSENTIAL;
+
+    struct serve_process *process = find(s, sender.pid);
+    if (process && strcmp(text, ready) == 0) {
+        process->up = process->was_up = true;
+        if (process->child->role == SERVE_ESSENTIAL) {
+            s->status->essential_up = true;
+        }
     }
 }
 
@@ -245,9 +258,11 @@ static void wait_once(struct serve_parent *s) {
     struct signalfd_siginfo taken;
     const uint64_t now_ms = sys_monotonic_ms();
     uint64_t due_ms = NEVER;
-    for (const struct serve_process *p = s->processes; p < s->end && p->child->stage <= s->stage; p++) {
-        due_ms = MIN(due_ms, p->due_ms);
+    for (const struct serve_process *process = s->processes; process < s->end && process->child->stage <= s->stage;
+         process++) {
+        due_ms = MIN(due_ms, process->due_ms);
     }
+
     int timeout_ms = -1;
     if (due_ms != NEVER) {
         timeout_ms = due_ms > now_ms ? (int)(due_ms - now_ms) : 0;
@@ -268,9 +283,14 @@ static void wait_once(struct serve_parent *s) {
 static bool open_descriptors(struct serve_parent *s) {
     struct sockaddr *address = (struct sockaddr *)&s->notify_address;
     sigset_t set;
-    CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR && signal(SIGPIPE, SIG_IGN) != SIG_ERR && sigemptyset(&set) == 0);
-    CHECK(sigaddset(&set, SIGTERM) == 0 && sigaddset(&set, SIGINT) == 0 && sigaddset(&set, SIGHUP) == 0);
-    CHECK(sigaddset(&set, SIGCHLD) == 0 && sigprocmask(SIG_BLOCK, &set, NULL) == 0);
+    CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
+    CHECK(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
+    CHECK(sigemptyset(&set) == 0);
+    CHECK(sigaddset(&set, SIGTERM) == 0);
+    CHECK(sigaddset(&set, SIGINT) == 0);
+    CHECK(sigaddset(&set, SIGHUP) == 0);
+    CHECK(sigaddset(&set, SIGCHLD) == 0);
+    CHECK(sigprocmask(SIG_BLOCK, &set, NULL) == 0);
     address->sa_family = AF_UNIX;
     s->signal_fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     s->notify_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -294,6 +314,7 @@ int serve_children_run(const struct serve_child *children, size_t count, struct 
             *s.end++ = (struct serve_process){.child = &children[i]};
         }
     }
+
     if (!open_descriptors(&s)) {
         cli_error("serve: cannot start: %s", strerror(errno));
         begin_stop(&s, CLI_FAILED);

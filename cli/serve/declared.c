@@ -1,3 +1,4 @@
+/* Creates the access key and the buckets that the settings of 'shoal serve' declare. */
 #include "cli/serve/declared.h"
 
 #include "cli/gateways/s3/auth/key_import.h"
@@ -6,19 +7,21 @@
 #include "crypto/errors.h"
 
 int serve_declared_check(const struct serve_declared *d) {
-    struct serve_settings *s = d->settings;
+    struct serve_settings *settings = d->settings;
     const char *problem = NULL;
-    if (s->access_key) {
-        problem = s3_key_import_problem(s->access_key, s->secret_key);
+    if (settings->access_key) {
+        problem = s3_key_import_problem(settings->access_key, settings->secret_key);
     }
-    const char *list = s->buckets ? s->buckets : "";
+    const char *list = settings->buckets ? settings->buckets : "";
     if (problem) {
         return cli_refuse(d->args, "serve: %s", problem);
     }
-    if (s->access_key && s3_key_secret_is_padded(s->secret_key)) {
+
+    if (settings->access_key && s3_key_secret_is_padded(settings->secret_key)) {
         cli_error("serve: warning: " S3_PADDED_SECRET "; if that is a mistake, remove it and restart");
     }
-    for (const char *name; (name = serve_next_item(&s->arena, &list));) {
+    for (const char *name = serve_next_item(&settings->arena, &list); name;
+         name = serve_next_item(&settings->arena, &list)) {
         if (!s3_bucket_name_is_valid(name)) {
             return cli_refuse(d->args,
                               "serve: '%s' is not a bucket name; use 3 to 63 lowercase letters, digits, dots and "
@@ -30,15 +33,15 @@ int serve_declared_check(const struct serve_declared *d) {
 }
 
 /* A changed secret replaces the stored one: an operator who changes it expects the old one to stop working. */
-static int declare_key(struct shoal *shoal, const struct serve_settings *s, struct s3_key_imported *out) {
-    const struct s3_key_import import = {.access_key = s->access_key,
-                                         .secret_key = s->secret_key,
+static int declare_key(struct shoal *shoal, const struct serve_settings *settings, struct s3_key_imported *out) {
+    const struct s3_key_import import = {.access_key = settings->access_key,
+                                         .secret_key = settings->secret_key,
                                          .creator = "shoal serve",
                                          .rights = S3_RIGHTS_ALL,
                                          .replaces = true};
     const int rc = s3_key_import(shoal, &import, out);
     if (rc != 0) {
-        cli_error("serve: cannot create the key %s: %s", s->access_key, out->why);
+        cli_error("serve: cannot create the key %s: %s", settings->access_key, out->why);
     }
     return rc == SHOAL_ERR_PRECONDITION ? CLI_FAILED : cli_exit_of(rc);
 }
@@ -59,13 +62,14 @@ static int declare_bucket(struct shoal *shoal, const char *name, const char *own
     return cli_report_last(rc == SHOAL_ERR_EXISTS ? 0 : rc);
 }
 
-static int declare_all(struct shoal *shoal, struct serve_settings *s) {
+static int declare_all(struct shoal *shoal, struct serve_settings *settings) {
     struct s3_key_imported key = {0};
-    const char *list = s->buckets ? s->buckets : "";
-    if (s->access_key) {
-        TRY(declare_key(shoal, s, &key));
+    const char *list = settings->buckets ? settings->buckets : "";
+    if (settings->access_key) {
+        TRY(declare_key(shoal, settings, &key));
     }
-    for (const char *name; (name = serve_next_item(&s->arena, &list));) {
+    for (const char *name = serve_next_item(&settings->arena, &list); name;
+         name = serve_next_item(&settings->arena, &list)) {
         TRY(declare_bucket(shoal, name, key.name));
     }
     return CLI_DONE;

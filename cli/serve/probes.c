@@ -1,3 +1,4 @@
+/* The liveness and readiness probes of 'shoal serve', and the client that checks them. */
 #include "cli/serve/probes.h"
 
 #include <stdlib.h>
@@ -39,7 +40,8 @@ static void conclude(struct http_request *request, int rc, const char *failure) 
 
 static void node_responded(struct shoal_op *op, void *request) {
     const struct shoal_client *self;
-    conclude(request, shoal_rights_result(op, &self), "the node does not respond");
+    const int rc = shoal_rights_result(op, &self);
+    conclude(request, rc, "the node does not respond");
 }
 
 static void quorum_responded(struct shoal_op *op, void *request) {
@@ -109,6 +111,7 @@ int serve_probes_run(const struct serve_probes *probes) {
     if (rc == 0) {
         rc = shoal_attach_uv(p.shoal, &loop);
     }
+
     const struct http_server *server = NULL;
     if (rc == 0) {
         server = http_server_open(&loop, &options, error);
@@ -129,7 +132,7 @@ int serve_probes_run(const struct serve_probes *probes) {
 int serve_probes_check(const char *listen) {
     char url[URL_SIZE], reason[LIBCURL_REASON_SIZE];
     const char *colon = strrchr(listen, ':');
-    const bool on_loopback = !colon || colon == listen || strncmp(listen, "[::]:", 5) == 0;
+    const bool on_loopback = !colon || colon == listen || strncmp(listen, "[::]:", strlen("[::]:")) == 0;
     (void)snprintf(url, sizeof(url), "http://%s%s/readyz", on_loopback ? "127.0.0.1:" : "",
                    on_loopback && colon ? colon + 1 : listen);
     if (http_check_run(url, false, CLIENT_TIMEOUT_MS, reason)) {

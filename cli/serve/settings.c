@@ -1,3 +1,4 @@
+/* Reads the options and variables of 'shoal serve', and builds the command lines of its children. */
 #include "cli/serve/settings.h"
 
 #include <ctype.h>
@@ -35,7 +36,7 @@ static const struct serve_source {
 #define SOURCES (sizeof(sources) / sizeof(sources[0]))
 
 static bool is_among(const char *word, const char *list) {
-    for (size_t size; (size = strcspn(list, " ")) > 0; list += size + (list[size] == ' ')) {
+    for (size_t size; (size = strcspn(list, " ")) > 0; list += size + strspn(list + size, " ")) {
         if (strlen(word) == size && strncasecmp(word, list, size) == 0) {
             return true;
         }
@@ -74,11 +75,14 @@ static int pass_on(const struct cli_value *v) {
     if (line->count + s->init.count + LAST_WORDS >= SERVE_WORDS_MAX) {
         return cli_refuse(v->args, "serve: too many options for 'shoal %s'", source->command->name);
     }
+
     add_word(line, word);
     if (is_among(v->option->name, "replicas arcs")) {
         add_word(&s->init, word);
     }
-    s->joins |= is_among(v->option->name, JOINING_OPTIONS);
+    if (is_among(v->option->name, JOINING_OPTIONS)) {
+        s->joins = true;
+    }
     if (v->text && pasted_ticket_is_secret(v->text)) {
         memset(v->text, '*', strlen(v->text)); /* every user can read /proc/PID/cmdline */
     }
@@ -90,15 +94,16 @@ static void build_table(struct serve_settings *s, const struct cli_option *own) 
     while (own->name) {
         *row++ = *own++;
     }
+
     for (const struct serve_source *source = sources; source < sources + SOURCES; source++) {
-        for (const struct cli_option *o = source->command->options; o->name || o->table; o++) {
-            CHECK(o->name && row < s->table + CLI_OPTIONS_MAX);
-            if (!is_among(o->name, source->omitted)) {
-                *row++ = (struct cli_option){.name = http_arena_printf(&s->arena, "%s%s", source->prefix, o->name),
-                                             .argument = o->argument,
+        for (const struct cli_option *option = source->command->options; option->name || option->table; option++) {
+            CHECK(option->name && row < s->table + CLI_OPTIONS_MAX);
+            if (!is_among(option->name, source->omitted)) {
+                *row++ = (struct cli_option){.name = http_arena_printf(&s->arena, "%s%s", source->prefix, option->name),
+                                             .argument = option->argument,
                                              .read = pass_on,
                                              .offset = source->offset,
-                                             .repeats = o->repeats,
+                                             .repeats = option->repeats,
                                              .data = source};
             }
         }
@@ -128,9 +133,13 @@ static int apply_variable(struct cli_args *args, struct serve_settings *s, const
     if (cli_given(args, row->name)) {
         return CLI_END;
     }
+
     char *value = read_variable(s, variable_of(s, row));
     struct cli_value v = {.args = args, .option = row, .state = s, .field = (char *)s + row->offset};
-    if (!value || (!row->argument && is_among(value, "false no off 0"))) {
+    if (!value) {
+        return CLI_END;
+    }
+    if (!row->argument && is_among(value, "false no off 0")) {
         return CLI_END;
     }
     if (!row->argument) {
@@ -139,6 +148,7 @@ static int apply_variable(struct cli_args *args, struct serve_settings *s, const
         }
         return row->read(&v);
     }
+
     v.text = value;
     if (!row->repeats) {
         return row->read(&v);
@@ -156,8 +166,9 @@ static int apply_variable(struct cli_args *args, struct serve_settings *s, const
 static void report_unknown_variables(struct serve_settings *s) {
     for (char **entry = environ; *entry; entry++) {
         const char *name = http_arena_copy(&s->arena, *entry, strcspn(*entry, "="));
+        const bool is_from_kubernetes = strstr(name, "_PORT") || strstr(name, "_SERVICE_");
         bool known = strncmp(name, PREFIX, strlen(PREFIX)) != 0 || is_among(name + strlen(PREFIX), OTHER_VARIABLES) ||
-                     strstr(name, "_PORT") || strstr(name, "_SERVICE_");
+                     is_from_kubernetes;
         for (const struct cli_option *row = s->table; !known && row->name; row++) {
             known = strcmp(name, variable_of(s, row)) == 0;
         }
@@ -186,6 +197,7 @@ int serve_settings_read(struct cli_args *args, struct serve_settings *out) {
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         begin_line(out, lines[i], commands[i]);
     }
+
     add_word(&out->init, http_arena_printf(&out->arena, "--replicas=1")); /* a later option overrides it */
     build_table(out, args->command->options);
     out->command = *args->command;
@@ -200,11 +212,16 @@ int serve_settings_read(struct cli_args *args, struct serve_settings *out) {
     if (rc == CLI_END && args->operand_count == 0) {
         report_unknown_variables(out);
     }
-    out->joins |= read_variable(out, PREFIX "SWARM_SECRET") != NULL;
+    if (read_variable(out, PREFIX "SWARM_SECRET")) {
+        out->joins = true;
+    }
     out->secret_key = read_variable(out, PREFIX "SECRET_KEY");
     out->sse_keys = read_variable(out, S3_KEYS_VARIABLE);
+
     /* The node passes its environment on to health checks. */
-    CHECK(unsetenv(PREFIX "SECRET_KEY") == 0 && unsetenv(PREFIX "JOIN") == 0 && unsetenv(S3_KEYS_VARIABLE) == 0);
+    CHECK(unsetenv(PREFIX "SECRET_KEY") == 0);
+    CHECK(unsetenv(PREFIX "JOIN") == 0);
+    CHECK(unsetenv(S3_KEYS_VARIABLE) == 0);
     return rc;
 }
 
@@ -231,8 +248,10 @@ static int load_secret(struct cli_args *args, struct serve_settings *s, const ch
 }
 
 int serve_settings_load_key(struct cli_args *args, struct serve_settings *s) {
-    if (load_secret(args, s, PREFIX "ACCESS_KEY", s->access_key_file, &s->access_key) == CLI_STOP ||
-        load_secret(args, s, PREFIX "SECRET_KEY", s->secret_key_file, &s->secret_key) == CLI_STOP) {
+    if (load_secret(args, s, PREFIX "ACCESS_KEY", s->access_key_file, &s->access_key) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (load_secret(args, s, PREFIX "SECRET_KEY", s->secret_key_file, &s->secret_key) == CLI_STOP) {
         return CLI_STOP;
     }
     if (!s->access_key != !s->secret_key) {

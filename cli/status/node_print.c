@@ -1,3 +1,4 @@
+/* Prints a peer as JSON, and the forecasts for a drain and a removal. */
 #include "cli/status/node_print.h"
 
 #include <inttypes.h>
@@ -28,9 +29,11 @@ static void print_decoding(FILE *out, const struct shoal_swarm *swarm, uint32_t 
 static void print_unreachable(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving) {
     uint32_t count = 0;
     for (size_t i = 0; i < swarm->node_count; i++) {
-        const struct shoal_node *n = swarm->nodes[i];
-        if (n != leaving && !n->reachable && (n->state == SHOAL_NODE_UP || n->state == SHOAL_NODE_DRAINING)) {
-            fprintf(out, "%s %" PRIu32, count++ == 0 ? ". Node" : " and node", n->number);
+        const struct shoal_node *node = swarm->nodes[i];
+        const bool should_run = node->state == SHOAL_NODE_UP || node->state == SHOAL_NODE_DRAINING;
+        if (node != leaving && !node->reachable && should_run) {
+            fprintf(out, "%s %" PRIu32, count == 0 ? ". Node" : " and node", node->number);
+            count++;
         }
     }
     if (count > 0) {
@@ -42,14 +45,18 @@ static void print_unreachable(FILE *out, const struct shoal_swarm *swarm, const 
 static uint32_t count_remaining(const struct shoal_swarm *swarm, const struct shoal_node *leaving) {
     uint32_t count = 0;
     for (size_t i = 0; i < swarm->node_count; i++) {
-        count += swarm->nodes[i] != leaving && swarm->nodes[i]->state == SHOAL_NODE_UP;
+        if (swarm->nodes[i] != leaving && swarm->nodes[i]->state == SHOAL_NODE_UP) {
+            count++;
+        }
     }
     return count;
 }
 
 /* If fewer nodes than replicas remain, no node is left to take over the replicas: they are dropped. */
 void drain_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving) {
-    uint32_t remaining = count_remaining(swarm, leaving), node = leaving->number, replicas = swarm->replicas;
+    uint32_t remaining = count_remaining(swarm, leaving);
+    uint32_t node = leaving->number;
+    uint32_t replicas = swarm->replicas;
     if (remaining < replicas) {
         fprintf(out, "node %u may drain, but every arc would be left with %u of %u replicas; add a node first", node,
                 remaining, replicas);

@@ -1,8 +1,9 @@
+/* Prints the progress of a node's scrub, as text and as JSON. */
 #include "cli/status/scrub_text.h"
 
 #include "cli/term/format.h"
 
-static const char *when(uint64_t ms, char out[FORMAT_TIME_MAX]) {
+static const char *time_or_never(uint64_t ms, char out[FORMAT_TIME_MAX]) {
     if (ms == 0) {
         return "never";
     }
@@ -17,17 +18,18 @@ void scrubbed_print_text(FILE *out, const struct shoal_node *node) {
         fputs("unreachable\n", out);
         return;
     }
+
     if (node->scrubbing) {
         fprintf(out, "%u.%u %% done: %llu rows and %llu chunks so far, %llu corrupt; last completed: %s\n",
                 node->scrub_permille / 10, node->scrub_permille % 10, (unsigned long long)node->scrub_rows,
                 (unsigned long long)node->scrub_chunks, (unsigned long long)node->scrub_corrupt,
-                when(node->scrubbed_ms, time));
+                time_or_never(node->scrubbed_ms, time));
     } else if (node->scrubbed_ms == 0) {
         fputs("not scrubbed yet\n", out);
     } else {
-        fprintf(out, "completed at %s: %llu rows and %llu chunks, %llu corrupt\n", when(node->scrubbed_ms, time),
-                (unsigned long long)node->scrub_rows, (unsigned long long)node->scrub_chunks,
-                (unsigned long long)node->scrub_corrupt);
+        fprintf(out, "completed at %s: %llu rows and %llu chunks, %llu corrupt\n",
+                time_or_never(node->scrubbed_ms, time), (unsigned long long)node->scrub_rows,
+                (unsigned long long)node->scrub_chunks, (unsigned long long)node->scrub_corrupt);
     }
 }
 

@@ -1,3 +1,4 @@
+/* Prints the status of a swarm, as text and as JSON. */
 #include "cli/status/status_print.h"
 
 #include <string.h>
@@ -21,10 +22,11 @@ static void print_verdict(FILE *out, const struct shoal_swarm *swarm) {
         fputs("ok\n", out);
     }
     for (size_t i = 0; i < swarm->reason_count; i++) {
-        const struct shoal_reason *r = &swarm->reasons[i];
-        fprintf(out, "%s: %s\n", r->health == SHOAL_HEALTHY ? "note" : shoal_health_name(r->health), r->text);
-        if (r->remedy[0] != '\0') {
-            fprintf(out, "    %s\n", r->remedy);
+        const struct shoal_reason *reason = &swarm->reasons[i];
+        fprintf(out, "%s: %s\n", reason->health == SHOAL_HEALTHY ? "note" : shoal_health_name(reason->health),
+                reason->text);
+        if (reason->remedy[0] != '\0') {
+            fprintf(out, "    %s\n", reason->remedy);
         }
     }
 }
@@ -45,29 +47,30 @@ static void print_corruption(FILE *out, const struct shoal_swarm *swarm) {
 }
 
 static void print_head(FILE *out, const struct status_page *page) {
-    const struct shoal_swarm *s = page->swarm;
-    char swarm[HEX_SIZE(sizeof(s->id))], time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
-    hex_encode(s->id, sizeof(s->id), swarm);
+    const struct shoal_swarm *swarm = page->swarm;
+    char id[HEX_SIZE(sizeof(swarm->id))], time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
+    hex_encode(swarm->id, sizeof(swarm->id), id);
     format_time(page->time_ms, time);
-    fprintf(out, "\ntime      %s\nswarm     %s\nepoch     %llu\nreplicas  %u\n", time, swarm,
-            (unsigned long long)s->epoch, s->replicas);
-    fprintf(out, "arcs      %u: %u healthy, %u under-replicated, %u leaderless\n", s->arcs, s->arcs_healthy,
-            s->arcs_under_replicated, s->arcs_leaderless);
-    if (s->usable != SHOAL_USABLE_UNKNOWN) {
-        format_size(s->usable, size);
-        fprintf(out, "free      %s for files, until node %u is full\n", size, s->first_full);
+    fprintf(out, "\ntime      %s\nswarm     %s\nepoch     %llu\nreplicas  %u\n", time, id,
+            (unsigned long long)swarm->epoch, swarm->replicas);
+    fprintf(out, "arcs      %u: %u healthy, %u under-replicated, %u leaderless\n", swarm->arcs, swarm->arcs_healthy,
+            swarm->arcs_under_replicated, swarm->arcs_leaderless);
+    if (swarm->usable != SHOAL_USABLE_UNKNOWN) {
+        format_size(swarm->usable, size);
+        fprintf(out, "free      %s for files, until node %u is full\n", size, swarm->first_full);
     }
-    if (s->coded_chunks > 0) {
-        format_size(s->coded_bytes, size);
-        fprintf(out, "coded     %llu %s, %s\n", (unsigned long long)s->coded_chunks,
-                s->coded_chunks == 1 ? "chunk" : "chunks", size);
+
+    if (swarm->coded_chunks > 0) {
+        format_size(swarm->coded_bytes, size);
+        fprintf(out, "coded     %llu %s, %s\n", (unsigned long long)swarm->coded_chunks,
+                swarm->coded_chunks == 1 ? "chunk" : "chunks", size);
     }
     if (page->repair_ms > 0) {
         char span[TIME_SPAN_SIZE];
         time_span_format((int64_t)page->repair_ms, span);
         fprintf(out, "repair    about %s to go\n", span);
     }
-    print_corruption(out, s);
+    print_corruption(out, swarm);
     fprintf(out, "\n  node  name          id            address                 zone      state      seen         used "
                  "of capacity    "
                  "leaders  replicas\n");
@@ -101,13 +104,19 @@ static void print_member(FILE *out, const struct shoal_node *node, bool self) {
 static void print_hosts(FILE *out, const struct status_page *page) {
     bool any = false;
     for (size_t i = 0; i < page->swarm->node_count; i++) {
-        any |= page->swarm->nodes[i]->host != NULL;
+        if (page->swarm->nodes[i]->host) {
+            any = true;
+        }
     }
-    fputs(any ? "\nhosts\n" : "", out);
-    for (size_t i = 0; any && i < page->swarm->node_count; i++) {
-        const struct shoal_node *m = page->swarm->nodes[i];
-        if (m->state != SHOAL_NODE_GONE) {
-            fprintf(out, "  node %u is on %s\n", m->number, m->host ? m->host : "an unknown host");
+    if (!any) {
+        return;
+    }
+
+    fputs("\nhosts\n", out);
+    for (size_t i = 0; i < page->swarm->node_count; i++) {
+        const struct shoal_node *node = page->swarm->nodes[i];
+        if (node->state != SHOAL_NODE_GONE) {
+            fprintf(out, "  node %u is on %s\n", node->number, node->host ? node->host : "an unknown host");
         }
     }
 }
@@ -137,11 +146,11 @@ static void put_verdict(struct json_writer *w, const struct shoal_swarm *swarm, 
     JSON_PUT(w, json_text("state", shoal_health_name(swarm->health)));
     json_open_array(w, "reasons");
     for (size_t i = 0; i < swarm->reason_count; i++) {
-        const struct shoal_reason *r = &swarm->reasons[i];
-        const bool names_files = strcmp(r->name, "unreadable") == 0 || strcmp(r->name, "chunks") == 0;
-        const char *text = hides_files && names_files ? "data is lost, so some files are unreadable" : r->text;
-        JSON_PUT_OBJECT(w, NULL, json_text("name", r->name), json_text("state", shoal_health_name(r->health)),
-                        json_text("what", text), json_text("remedy", r->remedy));
+        const struct shoal_reason *reason = &swarm->reasons[i];
+        const bool names_files = strcmp(reason->name, "unreadable") == 0 || strcmp(reason->name, "chunks") == 0;
+        const char *text = hides_files && names_files ? "data is lost, so some files are unreadable" : reason->text;
+        JSON_PUT_OBJECT(w, NULL, json_text("name", reason->name), json_text("state", shoal_health_name(reason->health)),
+                        json_text("what", text), json_text("remedy", reason->remedy));
     }
     json_close(w);
     json_close(w);
@@ -156,25 +165,26 @@ static void put_usable(struct json_writer *w, uint64_t bytes) {
 }
 
 static void put_swarm(struct json_writer *w, const struct status_page *page) {
-    const struct shoal_swarm *s = page->swarm;
-    JSON_PUT(w, json_time("time", page->time_ms), json_hex("swarm", s->id, sizeof(s->id)), json_uint("self", s->self),
-             json_uint("epoch", s->epoch), json_uint("replicas", s->replicas),
-             json_uint("clocks_differ_ms", s->clocks_differ_ms));
-    JSON_PUT_OBJECT(w, "arcs", json_uint("total", s->arcs), json_uint("healthy", s->arcs_healthy),
-                    json_uint("under_replicated", s->arcs_under_replicated),
-                    json_uint("leaderless", s->arcs_leaderless));
+    const struct shoal_swarm *swarm = page->swarm;
+    JSON_PUT(w, json_time("time", page->time_ms), json_hex("swarm", swarm->id, sizeof(swarm->id)),
+             json_uint("self", swarm->self), json_uint("epoch", swarm->epoch), json_uint("replicas", swarm->replicas),
+             json_uint("clocks_differ_ms", swarm->clocks_differ_ms));
+    JSON_PUT_OBJECT(w, "arcs", json_uint("total", swarm->arcs), json_uint("healthy", swarm->arcs_healthy),
+                    json_uint("under_replicated", swarm->arcs_under_replicated),
+                    json_uint("leaderless", swarm->arcs_leaderless));
     json_open_array(w, "copies");
-    for (unsigned k = 0; k < s->copies_count; k++) {
-        JSON_PUT(w, json_uint(NULL, s->copies[k]));
+    for (unsigned k = 0; k < swarm->copies_count; k++) {
+        JSON_PUT(w, json_uint(NULL, swarm->copies[k]));
     }
+
     json_close(w);
     json_open_object(w, "damage");
-    for (size_t i = 0; i < s->corruption_count; i++) {
-        put_corruption(w, s->corruption[i].kind, s->corruption[i].found, s->corruption[i].repaired);
+    for (size_t i = 0; i < swarm->corruption_count; i++) {
+        put_corruption(w, swarm->corruption[i].kind, swarm->corruption[i].found, swarm->corruption[i].repaired);
     }
     json_close(w);
-    JSON_PUT_OBJECT(w, "coded", json_uint("chunks", s->coded_chunks), json_uint("bytes", s->coded_bytes));
-    put_usable(w, s->usable);
+    JSON_PUT_OBJECT(w, "coded", json_uint("chunks", swarm->coded_chunks), json_uint("bytes", swarm->coded_bytes));
+    put_usable(w, swarm->usable);
 }
 
 static void put_member(struct json_writer *w, const struct shoal_node *node) {
@@ -192,6 +202,7 @@ static void put_member(struct json_writer *w, const struct shoal_node *node) {
     } else {
         JSON_PUT(w, json_text("damage", NULL));
     }
+
     JSON_PUT(
         w, json_or_null(!node->reachable, json_uint("silent_ms", node->unreachable_ms)),
         json_or_null(!node->reachable && node->out_after_ms != SHOAL_FOREVER, json_uint("out_ms", node->out_after_ms)),

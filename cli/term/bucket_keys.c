@@ -1,3 +1,4 @@
+/* The keys of client-encrypted buckets: creating such a bucket, and exporting, importing and forgetting its key. */
 #include "cli/term/bucket_keys.h"
 
 #include <errno.h>
@@ -13,7 +14,8 @@
 int bucket_keys_find_id(struct shoal *s, const char *bucket, struct shoal_key_id *out, bool *ret_is_encrypted) {
     struct shoal_op *op = shoal_bucket_key_id(s, bucket);
     *out = (struct shoal_key_id){0};
-    const int exit_code = cli_report(op, shoal_bucket_key_id_result(op, out));
+    const int rc = shoal_bucket_key_id_result(op, out);
+    const int exit_code = cli_report(op, rc);
     shoal_op_free(op);
     *ret_is_encrypted = memcmp(out, &(const struct shoal_key_id){0}, sizeof(*out)) != 0;
     return exit_code;
@@ -70,12 +72,14 @@ int bucket_keys_create(struct shoal *s, const char *bucket) {
         explicit_bzero(key, sizeof(key));
         return cli_report_last(rc);
     }
+
     struct shoal_op *op = shoal_bucket_create(s, bucket, &options);
     rc = shoal_wait(op);
     int compared = 0;
     if (rc != 0) {
         compared = compare_key(s, bucket, key);
     }
+
     int exit_code = CLI_DONE;
     if (compared != 0) {
         exit_code = cli_report(op, rc);
@@ -95,7 +99,10 @@ int bucket_keys_create(struct shoal *s, const char *bucket) {
 
 bool bucket_keys_print_if_used(struct shoal *s, const char *bucket) {
     char key[SHOAL_RECOVERY_KEY_SIZE];
-    const bool is_used = shoal_bucket_key_export(bucket, key) == 0 && compare_key(s, bucket, key) == 0;
+    bool is_used = false;
+    if (shoal_bucket_key_export(bucket, key) == 0) {
+        is_used = compare_key(s, bucket, key) == 0;
+    }
     if (is_used) {
         puts(key);
     }
@@ -120,12 +127,14 @@ static ssize_t read_key(char out[INPUT_MAX]) {
     if (is_terminal) {
         fputs("Recovery key (an empty line ends it): ", stderr);
     }
+
     while (size < INPUT_MAX && shoal_bucket_key_parse(out, size, NULL) != 0) {
         const ssize_t got = read(STDIN_FILENO, out + size, INPUT_MAX - size);
         if (got < 0 && errno != EINTR) {
             return -1;
         }
-        if (got == 0 || (is_terminal && got == 1 && out[size] == '\n')) {
+        const bool is_empty_line = is_terminal && got == 1 && out[size] == '\n';
+        if (got == 0 || is_empty_line) {
             break;
         }
         if (got > 0) {
@@ -160,6 +169,7 @@ int bucket_keys_import(struct shoal *s, const char *bucket) {
         cli_error("the swarm has no encrypted bucket %s; see 'shoal bucket ls'", bucket);
         return CLI_NOT_FOUND;
     }
+
     const ssize_t size = read_key(text);
     if (size < 0) {
         cli_error("cannot read the recovery key from standard input: %s", strerror(errno));

@@ -1,3 +1,4 @@
+/* Finds a bucket's setting for server-side encryption, and warns of plain text in a bucket that encrypts by default. */
 #include "cli/term/bucket_sse.h"
 
 #include <stdio.h>
@@ -37,8 +38,12 @@ static bool has_default_row(struct shoal *s, const char *bucket) {
     if (shoal_is_remote(s)) {
         return false;
     }
+
     struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_head(s, bucket), ROW_LOOKUP_MS);
-    const uint64_t created_ms = shoal_bucket_next(op, &found) == 0 ? found->record.created_ms : 0;
+    uint64_t created_ms = 0;
+    if (shoal_bucket_next(op, &found) == 0) {
+        created_ms = found->record.created_ms;
+    }
     shoal_op_free(op);
     if (created_ms == 0) {
         return false;
@@ -52,7 +57,8 @@ static bool has_default_row(struct shoal *s, const char *bucket) {
 
 int bucket_sse_find(struct shoal *s, const char *bucket, int *ret_sse) {
     struct shoal_op *op = shoal_bucket_key_id(s, bucket);
-    const int exit_code = cli_report(op, shoal_bucket_sse_result(op, ret_sse));
+    const int rc = shoal_bucket_sse_result(op, ret_sse);
+    const int exit_code = cli_report(op, rc);
     shoal_op_free(op);
     if (exit_code == CLI_DONE && *ret_sse == SHOAL_SSE_OFF && has_default_row(s, bucket)) {
         *ret_sse = SHOAL_SSE_DEFAULT;
@@ -67,20 +73,30 @@ bool bucket_sse_is_default(struct shoal *s, const char *name) {
     if (bucket_keys_may_have(whole)) {
         return false;
     }
+
     struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_key_id(s, whole), LOOKUP_MS);
-    const bool is_known = shoal_wait(op) == 0 && shoal_bucket_sse_result(op, &sse) == 0;
+    int rc = shoal_wait(op);
+    if (rc == 0) {
+        rc = shoal_bucket_sse_result(op, &sse);
+    }
     shoal_op_free(op);
+    if (rc != 0) {
+        return false;
+    }
+    if (sse != SHOAL_SSE_OFF) {
+        return true;
+    }
     whole[strcspn(whole, "/")] = '\0';
-    return is_known && (sse != SHOAL_SSE_OFF || has_default_row(s, whole));
+    return has_default_row(s, whole);
 }
 
 void bucket_sse_warn_if_plain(struct shoal *s, const char *name) {
-    const struct shoal_file *f;
+    const struct shoal_file *file;
     if (!bucket_sse_is_default(s, name)) {
         return;
     }
     struct shoal_op *op = shoal_op_set_timeout(shoal_stat(s, name, NULL), LOOKUP_MS);
-    if (shoal_file_info(op, &f) == 0 && !f->has_sse && f->size > 0) {
+    if (shoal_file_info(op, &file) == 0 && !file->has_sse && file->size > 0) {
         cli_error("warning: the bucket encrypts by default, but this command has stored plain text, such as %s; use an "
                   "S3 gateway, or 'shoal put' with " S3_KEYS_FILE_VARIABLE " set",
                   name);

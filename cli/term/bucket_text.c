@@ -1,3 +1,4 @@
+/* The settings of a bucket as text: one table of how each is parsed and shown. */
 #include "cli/term/bucket_text.h"
 
 #include <inttypes.h>
@@ -19,9 +20,9 @@ static const char *const class_names[] = {"replicated", "coded"};
 static const char *const compression_names[] = {"none", "zstd"};
 
 static int take_versions(const char *text, struct shoal_bucket_settings *settings) {
-    uint64_t v;
-    TRY(parse_count(text, 0, SHOAL_VERSIONS_MAX, &v));
-    settings->versions = (uint32_t)v;
+    uint64_t count;
+    TRY(parse_count(text, 0, SHOAL_VERSIONS_MAX, &count));
+    settings->versions = (uint32_t)count;
     return 0;
 }
 
@@ -65,16 +66,24 @@ static bool is_unit(const char *text, const char *plural) {
 /* S3 keeps the unit of a period, so it is a whole number of days or of years, and not a duration. */
 static int take_period(const char *text, struct shoal_bucket_options *options) {
     const size_t size = strspn(text, "0123456789");
-    const char *unit = text + size + (text[size] == ' ');
+    const char *unit = text + size;
+    if (*unit == ' ') {
+        unit++;
+    }
     const bool years = is_unit(unit, "years");
     char digits[PERIOD_DIGITS_MAX + 1];
     uint64_t period = 0;
     if (size > PERIOD_DIGITS_MAX || (!years && !is_unit(unit, "days"))) {
         return ERR_INVALID;
     }
+
     (void)snprintf(digits, sizeof(digits), "%.*s", (int)size, text);
     int rc = parse_count(digits, 1, years ? YEARS_MAX : DAYS_MAX, &period);
-    *(years ? &options->default_years : &options->default_days) = (uint32_t)period;
+    if (years) {
+        options->default_years = (uint32_t)period;
+    } else {
+        options->default_days = (uint32_t)period;
+    }
     return rc;
 }
 
@@ -108,7 +117,8 @@ static int take_after(const char *text, struct shoal_storage_policy *policy) {
 static int take_compress(const char *text, struct shoal_storage_policy *policy) {
     bool on = strcasecmp(text, "zstd") == 0 || strcasecmp(text, "on") == 0;
     policy->compression = on ? SHOAL_COMPRESS_ZSTD : SHOAL_COMPRESS_NONE;
-    return on || strcasecmp(text, "none") == 0 || strcasecmp(text, "off") == 0 ? 0 : ERR_INVALID;
+    const bool off = strcasecmp(text, "none") == 0 || strcasecmp(text, "off") == 0;
+    return on || off ? 0 : ERR_INVALID;
 }
 
 static void show_duration(FILE *out, uint64_t ms, const char *zero) {
@@ -160,12 +170,12 @@ static void show_versioning(FILE *out, const struct shoal_bucket *bucket, const 
 
 static void show_object_lock(FILE *out, const struct shoal_bucket *bucket, const struct shoal_storage_policy *policy) {
     (void)policy;
-    const struct shoal_bucket_record *r = &bucket->record;
-    if (r->default_retention == SHOAL_RETENTION_NONE) {
-        fputs(r->object_lock ? "on" : "off", out);
+    const struct shoal_bucket_record *record = &bucket->record;
+    if (record->default_retention == SHOAL_RETENTION_NONE) {
+        fputs(record->object_lock ? "on" : "off", out);
     } else {
-        fprintf(out, "%s:%" PRIu32 "%c", retention_names[r->default_retention], r->default_days + r->default_years,
-                r->default_years > 0 ? 'y' : 'd');
+        fprintf(out, "%s:%" PRIu32 "%c", retention_names[record->default_retention],
+                record->default_days + record->default_years, record->default_years > 0 ? 'y' : 'd');
     }
 }
 
@@ -220,21 +230,21 @@ bool bucket_record_complete(struct shoal_bucket_options *given) {
 
 struct shoal_bucket_options bucket_record_change(const struct shoal_bucket_options *given,
                                                  const struct shoal_bucket_record *has) {
-    struct shoal_bucket_options o = *given;
-    o.size = sizeof(o);
-    o.adopt = true;
-    o.created_ms = has->created_ms;
-    o.owner = has->owner;
-    if (o.versioning == SHOAL_VERSIONING_OFF) {
-        o.versioning = has->versioning;
+    struct shoal_bucket_options change = *given;
+    change.size = sizeof(change);
+    change.adopt = true;
+    change.created_ms = has->created_ms;
+    change.owner = has->owner;
+    if (change.versioning == SHOAL_VERSIONING_OFF) {
+        change.versioning = has->versioning;
     }
-    if (has->object_lock && !o.object_lock) {
-        o.object_lock = true;
-        o.default_retention = has->default_retention;
-        o.default_days = has->default_days;
-        o.default_years = has->default_years;
+    if (has->object_lock && !change.object_lock) {
+        change.object_lock = true;
+        change.default_retention = has->default_retention;
+        change.default_days = has->default_days;
+        change.default_years = has->default_years;
     }
-    return o;
+    return change;
 }
 
 const char *bucket_versioning_name(int versioning) {
@@ -251,23 +261,26 @@ const char *bucket_compression_name(int compression) {
 
 void bucket_print_members(struct json_writer *w, const struct shoal_bucket *bucket,
                           const struct shoal_storage_policy *policy) {
-    const struct shoal_bucket_settings *s = &bucket->settings;
-    const struct shoal_bucket_record *r = &bucket->record;
+    const struct shoal_bucket_settings *limits = &bucket->settings;
+    const struct shoal_bucket_record *record = &bucket->record;
     JSON_PUT(w, json_text("name", bucket->name), json_uint("files", bucket->files), json_uint("size", bucket->bytes),
              json_uint("kept_versions", bucket->old_versions), json_uint("kept_size", bucket->old_bytes),
-             json_uint("versions", s->versions), json_uint("keep_seconds", s->keep_ms / 1000),
-             json_uint("files_max", s->files_max), json_uint("size_max", s->bytes_max),
+             json_uint("versions", limits->versions), json_uint("keep_seconds", limits->keep_ms / 1000),
+             json_uint("files_max", limits->files_max), json_uint("size_max", limits->bytes_max),
              json_text("class", class_names[policy->storage_class]),
              json_uint("after_seconds", policy->after_ms / 1000),
              json_text("compress", compression_names[policy->compression]));
-    if (r->created_ms == 0) {
+    if (record->created_ms == 0) {
         return;
     }
-    JSON_PUT(w, json_time("created", r->created_ms), json_text("owner", r->owner),
-             json_text("versioning", versioning_names[r->versioning]), json_bool("object_lock", r->object_lock));
-    if (r->default_retention != SHOAL_RETENTION_NONE) {
-        JSON_PUT(w, json_text("retention", retention_names[r->default_retention]),
-                 json_uint("retention_days", r->default_days), json_uint("retention_years", r->default_years));
+
+    JSON_PUT(w, json_time("created", record->created_ms), json_text("owner", record->owner),
+             json_text("versioning", versioning_names[record->versioning]),
+             json_bool("object_lock", record->object_lock));
+    if (record->default_retention != SHOAL_RETENTION_NONE) {
+        JSON_PUT(w, json_text("retention", retention_names[record->default_retention]),
+                 json_uint("retention_days", record->default_days),
+                 json_uint("retention_years", record->default_years));
     }
 }
 

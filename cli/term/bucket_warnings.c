@@ -1,3 +1,4 @@
+/* Warnings about settings that have no effect in a bucket of this kind. */
 #include "cli/term/bucket_warnings.h"
 
 #include <string.h>
@@ -23,7 +24,8 @@ int bucket_encrypts_result(struct shoal_op *op, bool *ret_encrypts) {
 }
 
 const char *bucket_setting_warning(const struct bucket_traits *b, const char *key) {
-    const bool is_versions = strcmp(key, "versions") == 0, is_keep = strcmp(key, "keep") == 0;
+    const bool is_versions = strcmp(key, "versions") == 0;
+    const bool is_keep = strcmp(key, "keep") == 0;
     if ((is_versions || is_keep) && b->has_versioning) {
         return "has no effect while versioning is enabled, which keeps every version; remove old ones with 'shoal rm "
                "--version' or a lifecycle rule";

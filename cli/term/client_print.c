@@ -1,3 +1,4 @@
+/* Prints remote clients and tickets, as text and as JSON. */
 #include "cli/term/client_print.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* The parts that all commands share: error lines, exit codes and checks of operands. */
 #include "cli/term/command.h"
 
 #include <errno.h>
@@ -12,10 +13,11 @@
 #include "dht/members.h"
 
 #define LINE_MAX_SIZE 2048
+#define UTF8_SIZE_MAX 4
 
 void cli_sanitise(char *line) {
     for (; *line != '\0'; line++) {
-        size_t hidden = format_hidden(line, strnlen(line, 4));
+        size_t hidden = format_hidden(line, strnlen(line, UTF8_SIZE_MAX));
         memset(line, '?', hidden);
     }
 }
@@ -95,8 +97,12 @@ int cli_expect_member(struct cli_args *args, int least, int most, struct cli_mem
     if (cli_expect_operands(args, least, most) == CLI_STOP) {
         return CLI_STOP;
     }
+
     const char *text = args->operand_count > 0 ? args->operands[0] : NULL;
-    if (!text || parse_count(text, 1, MEMBERS_MAX, &node) == 0) {
+    if (!text) {
+        return CLI_END;
+    }
+    if (parse_count(text, 1, MEMBERS_MAX, &node) == 0) {
         ret_member->number = (uint32_t)node;
         return CLI_END;
     }

@@ -1,3 +1,4 @@
+/* Opens a command's handle of the swarm, and turns the library's errors into messages and exit codes. */
 #include "cli/term/connect.h"
 
 #include <errno.h>
@@ -36,7 +37,8 @@ int cli_report_last(int status) {
 }
 
 int cli_finish(struct shoal_op *op) {
-    int exit_code = cli_report(op, shoal_wait(op));
+    const int rc = shoal_wait(op);
+    int exit_code = cli_report(op, rc);
     shoal_op_free(op);
     return exit_code;
 }
@@ -54,8 +56,8 @@ int cli_read_bandwidth(const struct cli_value *v) {
 static void explain_failure(const char *dir, int status) {
     char advice[ADVICE_SIZE];
     bool stopped = dir && status == SHOAL_ERR_UNREACHABLE;
-    if ((stopped || (dir && status == SHOAL_ERR_REFUSED)) &&
-        system_node_explain(dir, stopped ? ECONNREFUSED : EACCES, advice, sizeof(advice))) {
+    const bool refused = dir && status == SHOAL_ERR_REFUSED;
+    if ((stopped || refused) && system_node_explain(dir, stopped ? ECONNREFUSED : EACCES, advice, sizeof(advice))) {
         cli_error("%s", advice);
     } else if (stopped) {
         advice_not_running(dir, advice, sizeof(advice));
@@ -87,24 +89,25 @@ static int prepare_handle(struct shoal *s, const struct cli_args *args, int inte
 
 int cli_connect(const struct cli_args *args, const struct cli_connect_params *params, int interrupt_fd,
                 struct shoal **ret_handle) {
-    const struct cli_connect_params p = params ? *params : (struct cli_connect_params){0};
+    const struct cli_connect_params how = params ? *params : (struct cli_connect_params){0};
     const char *dirs[DIRS_MAX] = {args->dir};
-    CHECK(p.failover_count < DIRS_MAX);
-    for (size_t i = 0; i < p.failover_count; i++) {
-        dirs[i + 1] = p.failover_dirs[i];
+    CHECK(how.failover_count < DIRS_MAX);
+    for (size_t i = 0; i < how.failover_count; i++) {
+        dirs[i + 1] = how.failover_dirs[i];
     }
+
     /* A remote client knows all nodes of its swarm. */
-    int rc =
-        shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs, .dir_count = args->remote ? 0 : p.failover_count + 1,
-                                 .no_thread = p.no_thread, .retry_ms = p.retry_ms, .swarm = args->swarm,
-                                 .remote = args->remote, .bandwidth = args->bandwidth),
-                   ret_handle);
+    int rc = shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs,
+                                      .dir_count = args->remote ? 0 : how.failover_count + 1,
+                                      .no_thread = how.no_thread, .retry_ms = how.retry_ms, .swarm = args->swarm,
+                                      .remote = args->remote, .bandwidth = args->bandwidth),
+                        ret_handle);
     if (rc == 0) {
-        rc = prepare_handle(*ret_handle, args, interrupt_fd, p.lazy);
+        rc = prepare_handle(*ret_handle, args, interrupt_fd, how.lazy);
     }
     if (rc != 0) {
-        if (!p.quiet) {
-            explain_failure(args->remote ? NULL : dirs[p.failover_count], rc);
+        if (!how.quiet) {
+            explain_failure(args->remote ? NULL : dirs[how.failover_count], rc);
         }
         shoal_close(*ret_handle);
         *ret_handle = NULL;
@@ -122,7 +125,7 @@ int cli_connect_lasting(const struct cli_args *args, struct shoal **ret_handle) 
     return cli_connect(args, &(const struct cli_connect_params){.retry_ms = RESTART_RETRY_MS}, -1, ret_handle);
 }
 
-static int connect_patiently(const struct cli_args *args, struct shoal *s, int interrupt_fd) {
+static int connect_with_retries(const struct cli_args *args, struct shoal *s, int interrupt_fd) {
     for (bool first = true;; first = false) {
         const int rc = shoal_finish(shoal_connect(s));
         if (rc == 0 || rc == SHOAL_ERR_ABORTED) {
@@ -145,25 +148,26 @@ static int connect_patiently(const struct cli_args *args, struct shoal *s, int i
 
 /* The signals are taken from a descriptor, because the kernel drops those that PID 1 does not handle. */
 int cli_await_swarm(const struct cli_args *args, struct shoal **ret_handle) {
-    struct interrupt in;
+    struct interrupt interrupt;
     CHECK(signal(SIGHUP, SIG_IGN) != SIG_ERR);
-    interrupt_open(&in);
+    interrupt_open(&interrupt);
     const struct cli_connect_params params = {.no_thread = true, .lazy = args->remote || access(args->dir, F_OK) == 0};
-    int exit_code = cli_connect(args, &params, in.fd, ret_handle);
+    int exit_code = cli_connect(args, &params, interrupt.fd, ret_handle);
     if (exit_code != CLI_DONE) {
         goto done;
     }
-    int rc = connect_patiently(args, *ret_handle, in.fd);
+
+    int rc = connect_with_retries(args, *ret_handle, interrupt.fd);
     if (rc == 0) {
         rc = shoal_set_interrupt(*ret_handle, -1);
     }
     if (rc != 0) {
         shoal_close(*ret_handle);
         *ret_handle = NULL;
-        interrupt_take(&in);
+        interrupt_take(&interrupt);
         exit_code = rc == SHOAL_ERR_ABORTED ? CLI_DONE : cli_exit_of(rc);
     }
 done:
-    interrupt_close(&in);
+    interrupt_close(&interrupt);
     return exit_code;
 }

@@ -1,3 +1,4 @@
+/* Estimates the remaining time of work from the rate at which its count falls. */
 #include "cli/term/eta.h"
 
 #include "crypto/check.h"

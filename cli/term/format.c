@@ -1,3 +1,4 @@
+/* Formats sizes, times and names for output. Characters that cannot be seen are escaped. */
 #include "cli/term/format.h"
 
 #include <inttypes.h>
@@ -10,14 +11,14 @@
 
 void format_size(uint64_t bytes, char out[FORMAT_SIZE_MAX]) {
     static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
-    double v = (double)bytes;
+    double amount = (double)bytes;
     size_t unit = 0;
     /* 1023.95 would be shown as 1024.0. */
-    while (v >= 1023.95 && unit + 1 < sizeof(units) / sizeof(units[0])) {
-        v /= 1024;
+    while (amount >= 1023.95 && unit + 1 < sizeof(units) / sizeof(units[0])) {
+        amount /= 1024;
         unit++;
     }
-    int size = snprintf(out, FORMAT_SIZE_MAX, unit == 0 ? "%.0f %s" : "%.1f %s", v, units[unit]);
+    int size = snprintf(out, FORMAT_SIZE_MAX, unit == 0 ? "%.0f %s" : "%.1f %s", amount, units[unit]);
     CHECK(size > 0 && size < FORMAT_SIZE_MAX);
 }
 
@@ -25,7 +26,10 @@ void format_date(int64_t seconds_since_1970, char out[FORMAT_TIME_MAX]) {
     struct tm tm;
     time_t seconds = (time_t)seconds_since_1970;
     snprintf(out, FORMAT_TIME_MAX, "-");
-    if (!gmtime_r(&seconds, &tm) || tm.tm_year > 9999 - 1900 || tm.tm_year < -1900) {
+    if (!gmtime_r(&seconds, &tm)) {
+        return;
+    }
+    if (tm.tm_year > 9999 - 1900 || tm.tm_year < -1900) {
         return;
     }
     CHECK(strftime(out, FORMAT_TIME_MAX, "%Y-%m-%dT%H:%M:%SZ", &tm) > 0);
@@ -45,31 +49,32 @@ static const uint32_t hidden[][2] = {{0, 0x1f},        {0x7f, 0x9f},     {0xad, 
 
 /* Decodes the first character and returns its size in *ret_size. Each byte of invalid UTF-8 decodes as '?'. */
 static uint32_t first_character(const char *text, size_t size, size_t *ret_size) {
-    const uint8_t *b = (const uint8_t *)text;
+    const uint8_t *bytes = (const uint8_t *)text;
     size_t more;
-    if (b[0] >= 0xf0) {
+    if (bytes[0] >= 0xf0) {
         more = 3;
-    } else if (b[0] >= 0xe0) {
+    } else if (bytes[0] >= 0xe0) {
         more = 2;
-    } else if (b[0] >= 0xc0) {
+    } else if (bytes[0] >= 0xc0) {
         more = 1;
     } else {
         more = 0;
     }
-    uint32_t c = more == 0 ? b[0] : b[0] & (0x3fu >> more);
-    if (more >= size || (more == 0 && b[0] >= 0x80)) {
+    uint32_t point = more == 0 ? bytes[0] : bytes[0] & (0x3fu >> more);
+    if (more >= size || (more == 0 && bytes[0] >= 0x80)) {
         *ret_size = 1;
         return '?';
     }
+
     for (size_t i = 1; i <= more; i++) {
-        if ((b[i] & 0xc0) != 0x80) {
+        if ((bytes[i] & 0xc0) != 0x80) {
             *ret_size = 1;
             return '?';
         }
-        c = c << 6 | (b[i] & 0x3f);
+        point = point << 6 | (bytes[i] & 0x3f);
     }
     *ret_size = more + 1;
-    return c;
+    return point;
 }
 
 void format_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]) {
@@ -92,9 +97,9 @@ size_t format_hidden(const char *text, size_t size) {
     if (size == 0) {
         return 0;
     }
-    uint32_t c = first_character(text, size, &length);
+    uint32_t point = first_character(text, size, &length);
     for (size_t i = 0; i < sizeof(hidden) / sizeof(hidden[0]); i++) {
-        if (c >= hidden[i][0] && c <= hidden[i][1]) {
+        if (point >= hidden[i][0] && point <= hidden[i][1]) {
             return length;
         }
     }
@@ -102,13 +107,13 @@ size_t format_hidden(const char *text, size_t size) {
 }
 
 /* Writes a JSON escape, as a surrogate pair for a character beyond 16 bits (RFC 8259 §7). */
-static void put_number(FILE *out, const char *text, size_t size) {
+static void put_escape(FILE *out, const char *text, size_t size) {
     size_t length;
-    uint32_t c = first_character(text, size, &length);
-    if (c > 0xffff) {
-        fprintf(out, "\\u%04x\\u%04x", 0xd800 + ((c - 0x10000) >> 10), 0xdc00 + ((c - 0x10000) & 0x3ff));
+    uint32_t point = first_character(text, size, &length);
+    if (point > 0xffff) {
+        fprintf(out, "\\u%04x\\u%04x", 0xd800 + ((point - 0x10000) >> 10), 0xdc00 + ((point - 0x10000) & 0x3ff));
     } else {
-        fprintf(out, "\\u%04x", c);
+        fprintf(out, "\\u%04x", point);
     }
 }
 
@@ -117,7 +122,7 @@ void format_name(FILE *out, const char *text, size_t size) {
         size_t length = format_hidden(text + i, size - i);
         bool is_control = (unsigned char)text[i] < ' ' && text[i] != '\t';
         if (length > 0 && (is_control || isatty(fileno(out)) == 1)) {
-            put_number(out, text + i, length);
+            put_escape(out, text + i, length);
             i += length - 1;
         } else {
             putc(text[i], out);
@@ -138,7 +143,7 @@ void format_json(FILE *out, const char *text, size_t size) {
         unsigned char c = (unsigned char)text[i];
         size_t length = format_hidden(text + i, size - i);
         if (length > 0) {
-            put_number(out, text + i, length);
+            put_escape(out, text + i, length);
             i += length - 1;
         } else if (c == '"' || c == '\\') {
             fprintf(out, "\\%c", c);

@@ -1,3 +1,4 @@
+/* File system calls of commands, and the check whether a bucket has the layout fs. */
 #include "cli/term/fs_call.h"
 
 #include <string.h>
@@ -35,7 +36,8 @@ struct shoal_op *fs_probe(struct shoal_op *fs) {
 
 int fs_probe_result(struct shoal_op *op, bool *ret_is_fs) {
     const struct shoal_fs_result *result = NULL;
-    const int ended = shoal_fs_result(op, &result), rc = ended != 0 ? ended : result->status;
+    const int op_rc = shoal_fs_result(op, &result);
+    const int rc = op_rc != 0 ? op_rc : result->status;
     *ret_is_fs = rc == 0;
     return means_flat(rc) ? 0 : rc;
 }
@@ -43,7 +45,8 @@ int fs_probe_result(struct shoal_op *op, bool *ret_is_fs) {
 /* It frees its operations, because a backup checks every bucket. Returns the status of a failure. */
 static int find_layout(struct shoal *s, const char *bucket, bool reports, bool *ret_is_fs) {
     const struct shoal_fs_result *result = NULL;
-    struct shoal_op *fs = shoal_fs_open(s, bucket, NULL), *op = fs_probe(fs);
+    struct shoal_op *fs = shoal_fs_open(s, bucket, NULL);
+    struct shoal_op *op = fs_probe(fs);
     const int rc = fs_probe_result(op, ret_is_fs);
     if (reports && rc != 0) {
         const bool has_result = shoal_fs_result(op, &result) == 0;
@@ -62,13 +65,13 @@ int fs_read_history(struct shoal *s, const char *bucket, struct fs_history *out)
     const struct shoal_fs_result *result = NULL;
     struct shoal_op *op =
         shoal_fs_call(shoal_fs_open(s, bucket, NULL), SHOAL_OPTIONS(shoal_fs_call, .kind = SHOAL_FS_HISTORY));
-    const int ended = shoal_fs_result(op, &result);
-    const int rc = ended != 0 ? ended : result->status;
+    const int op_rc = shoal_fs_result(op, &result);
+    const int rc = op_rc != 0 ? op_rc : result->status;
     *out = (struct fs_history){.is_fs = rc == 0, .is_denied = rc == SHOAL_ERR_DENIED};
     if (rc == 0) {
         out->start_ms = result->number;
     } else if (!out->is_denied && !means_flat(rc)) {
-        return report(bucket, rc, ended != 0 ? shoal_op_error(op) : result->message);
+        return report(bucket, rc, op_rc != 0 ? shoal_op_error(op) : result->message);
     }
     return CLI_DONE;
 }
@@ -79,24 +82,28 @@ static bool may_use_whole_bucket(struct shoal *s, const char *bucket) {
     if (!shoal_is_remote(s)) {
         return true;
     }
+
     struct shoal_op *op = shoal_rights(s);
     size_t count = 0;
     if (op && shoal_rights_result(op, &rights) == 0) {
         count = rights->prefix_count;
     }
-    bool may = count == 0;
-    for (size_t i = 0; i < count && !may; i++) {
+    bool is_allowed = count == 0;
+    for (size_t i = 0; i < count && !is_allowed; i++) {
         const char *prefix = rights->prefixes[i];
         const size_t size = strcspn(prefix, "/");
-        may = size == strlen(bucket) && strncmp(prefix, bucket, size) == 0 && strlen(prefix) <= size + 1;
+        is_allowed = size == strlen(bucket) && strncmp(prefix, bucket, size) == 0 && strlen(prefix) <= size + 1;
     }
     shoal_op_free(op);
-    return may;
+    return is_allowed;
 }
 
 const char *fs_layout_name(struct shoal *s, const char *bucket) {
     bool is_fs = false;
-    if (!may_use_whole_bucket(s, bucket) || find_layout(s, bucket, false, &is_fs) != 0) {
+    if (!may_use_whole_bucket(s, bucket)) {
+        return NULL;
+    }
+    if (find_layout(s, bucket, false, &is_fs) != 0) {
         return NULL;
     }
     return is_fs ? "fs" : "flat";

@@ -1,3 +1,4 @@
+/* Turns the signals that end a command into a descriptor, so that the command can clean up first. */
 #include "cli/term/interrupt.h"
 
 #include <poll.h>
@@ -8,9 +9,9 @@
 
 /* Skips a signal that the caller ignores, as under nohup(1). If it were blocked, the signalfd would report it. */
 static void add(sigset_t *set, int signal) {
-    struct sigaction now;
-    CHECK(sigaction(signal, NULL, &now) == 0);
-    if (now.sa_handler != SIG_IGN) {
+    struct sigaction current;
+    CHECK(sigaction(signal, NULL, &current) == 0);
+    if (current.sa_handler != SIG_IGN) {
         sigaddset(set, signal);
     }
 }

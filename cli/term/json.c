@@ -1,3 +1,4 @@
+/* A streaming JSON writer. Each member is a value that carries the function which writes it. */
 #include "cli/term/json.h"
 
 #include <inttypes.h>
@@ -140,10 +141,11 @@ static void write_deferred(struct json_writer *w) {
 FILE *json_start_value(struct json_writer *w, const char *key) {
     struct json_level *level = &w->levels[w->depth];
     write_deferred(w);
-    if (level->count++ > 0) {
+    if (level->count > 0) {
         putc(',', w->out);
         fputs(level->gap ? level->gap : "", w->out);
     }
+    level->count++;
     if (key) {
         format_json(w->out, key, strlen(key));
         putc(':', w->out);
@@ -171,7 +173,8 @@ void json_close(struct json_writer *w) {
         return;
     }
     write_deferred(w);
-    putc(w->levels[w->depth--].closer, w->out);
+    putc(w->levels[w->depth].closer, w->out);
+    w->depth--;
     if (w->depth == 0 && !w->embedded) {
         putc('\n', w->out);
     }

@@ -1,8 +1,10 @@
+/* Loads libcurl on first use, and sets the options that all HTTP requests share. */
 #include "cli/term/libcurl.h"
 
 #include <dlfcn.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <strings.h>
 
 bool libcurl_load(struct libcurl *out, char reason[LIBCURL_REASON_SIZE]) {
@@ -27,8 +29,12 @@ bool libcurl_check_url(const char *url, char reason[LIBCURL_REASON_SIZE]) {
         return false;
     }
     CURLU *parsed = curl.url();
-    bool valid = (strncasecmp(url, "http://", 7) == 0 || strncasecmp(url, "https://", 8) == 0) && parsed &&
-                 curl.url_set(parsed, CURLUPART_URL, url, 0) == CURLUE_OK;
+    const bool is_http =
+        strncasecmp(url, "http://", strlen("http://")) == 0 || strncasecmp(url, "https://", strlen("https://")) == 0;
+    bool valid = false;
+    if (is_http && parsed) {
+        valid = curl.url_set(parsed, CURLUPART_URL, url, 0) == CURLUE_OK;
+    }
     curl.url_cleanup(parsed);
     (void)snprintf(reason, LIBCURL_REASON_SIZE, "invalid URL; expected http[s]://HOST[:PORT][/PATH] without spaces");
     return valid;
@@ -55,6 +61,7 @@ CURLcode libcurl_prepare(const struct libcurl *curl, CURL *request, const char *
     if (rc != CURLE_OK) {
         return rc;
     }
+
     rc = curl->easy_setopt(request, CURLOPT_USERAGENT, "shoal");
     if (rc != CURLE_OK) {
         return rc;

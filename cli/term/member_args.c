@@ -1,3 +1,4 @@
+/* Finds the member that a command names, by its number or name, and sends changes to it. */
 #include "cli/term/member_args.h"
 
 #include <string.h>
@@ -22,6 +23,7 @@ int member_read(const struct cli_args *args, struct shoal *s, const struct cli_m
     if (rc != 0) {
         return cli_report(reading->op, rc);
     }
+
     for (size_t i = 0; i < reading->swarm->node_count; i++) {
         reading->node = reading->swarm->nodes[i];
         if (is_member(reading->node, member, reading->swarm->self)) {
@@ -38,14 +40,14 @@ int member_read(const struct cli_args *args, struct shoal *s, const struct cli_m
 
 static int find_number(const struct cli_args *args, struct shoal *s, const struct cli_member *member,
                        uint32_t *ret_number) {
-    struct member_reading r = {0};
+    struct member_reading reading = {0};
     if (!member->name) {
         *ret_number = member->number;
         return CLI_DONE;
     }
-    const int exit_code = member_read(args, s, member, &r);
-    *ret_number = exit_code == CLI_DONE ? r.node->number : member->number;
-    shoal_op_free(r.op);
+    const int exit_code = member_read(args, s, member, &reading);
+    *ret_number = exit_code == CLI_DONE ? reading.node->number : member->number;
+    shoal_op_free(reading.op);
     return exit_code;
 }
 

@@ -1,3 +1,4 @@
+/* Reads --meta KEY=VALUE options into the attributes of a file. */
 #include "cli/term/meta_args.h"
 
 #include <ctype.h>
@@ -6,15 +7,15 @@
 #define KEY_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 
 static bool meta_has(const struct metadata *m, const char *key, size_t key_size) {
-    struct cbor_reader r;
+    struct cbor_reader reader;
     size_t size = 0, value_size;
-    cbor_reader_init(&r, m->pairs.bytes, m->pairs.size);
-    for (uint32_t i = 0; i < m->count && !r.error; i++) {
-        const char *given = cbor_get_text(&r, SHOAL_ATTRIBUTES_MAX, &size);
-        if (!r.error && size == key_size && memcmp(given, key, key_size) == 0) {
+    cbor_reader_init(&reader, m->pairs.bytes, m->pairs.size);
+    for (uint32_t i = 0; i < m->count && !reader.error; i++) {
+        const char *given = cbor_get_text(&reader, SHOAL_ATTRIBUTES_MAX, &size);
+        if (!reader.error && size == key_size && memcmp(given, key, key_size) == 0) {
             return true;
         }
-        (void)cbor_get_text(&r, SHOAL_ATTRIBUTES_MAX, &value_size);
+        (void)cbor_get_text(&reader, SHOAL_ATTRIBUTES_MAX, &value_size);
     }
     return false;
 }
@@ -50,9 +51,11 @@ int meta_read(const struct cli_value *v) {
     if (key_size > sizeof(key)) {
         return refuse_too_large(v->args);
     }
+
     for (size_t i = 0; i < key_size; i++) {
         key[i] = (char)tolower((unsigned char)v->text[i]);
     }
+
     if (m->count == 0) {
         buf_init(&m->pairs, SHOAL_ATTRIBUTES_MAX);
         buf_init(&m->whole, SHOAL_ATTRIBUTES_MAX);
@@ -78,13 +81,15 @@ int meta_attach(struct cli_args *args, struct metadata *m, struct shoal_attribut
     }
     out->user = m->whole.bytes;
     out->user_size = m->whole.size;
-    struct cbor_reader r;
+
+    /* Decoding the pairs checks that they are UTF-8. */
+    struct cbor_reader reader;
     size_t size;
-    cbor_reader_init(&r, m->pairs.bytes, m->pairs.size);
+    cbor_reader_init(&reader, m->pairs.bytes, m->pairs.size);
     for (uint32_t i = 0; i < 2 * m->count; i++) {
-        (void)cbor_get_text(&r, SHOAL_ATTRIBUTES_MAX, &size);
+        (void)cbor_get_text(&reader, SHOAL_ATTRIBUTES_MAX, &size);
     }
-    if (r.error) {
+    if (reader.error) {
         return cli_refuse(args, "%s: --meta: a value is not valid UTF-8; convert it, for example with iconv",
                           args->command->name);
     }

@@ -1,3 +1,4 @@
+/* Reads and checks the names, folders, versions and fences that commands take, and explains likely mistakes. */
 #include "cli/term/name_args.h"
 
 #include <limits.h>
@@ -32,6 +33,7 @@ static const char *names_broken_rule(const char *text) {
     if (bucket_size > 0 && strspn(text, LETTERS_AND_DIGITS) == 0) {
         return "a bucket name begins with a-z or 0-9";
     }
+
     const char *key = slash ? slash + 1 : text;
     if (key[0] == '\0') {
         return "there is no key; for everything in a bucket, use the command with -r";
@@ -54,21 +56,25 @@ static int refuse_long(struct cli_args *args, const char *text) {
     return CLI_STOP;
 }
 
-/* Returns 1 if a name has the prefix, 0 if none has, or an error, which the listing that follows will report. */
-static int has_names(const struct cli_args *args, const char *prefix, bool with_old) {
+enum { PREFIX_UNUSED, PREFIX_IN_USE };
+
+/* Returns PREFIX_IN_USE, PREFIX_UNUSED or an error, which the listing that follows will report. */
+static int probe_prefix(const struct cli_args *args, const char *prefix, bool with_old) {
     const struct shoal_file *first;
     struct shoal *s;
     if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
         return ERR_UNREACHABLE;
     }
-    int rc = shoal_file_next(
-        shoal_list(s, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = with_old, .page_size = 1)), &first);
+
+    struct shoal_op *op =
+        shoal_list(s, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = with_old, .page_size = 1));
+    int rc = shoal_file_next(op, &first);
     shoal_close(s);
     if (rc == 0) {
-        return 1;
+        return PREFIX_IN_USE;
     }
     if (rc == SHOAL_DONE) {
-        return 0;
+        return PREFIX_UNUSED;
     }
     return rc;
 }
@@ -82,8 +88,9 @@ int names_check(struct cli_args *args, const char *text, const char **ret_name) 
     if (is_bucket) {
         return cli_refuse(args, "%s: 's3://%s' is a bucket: give s3://BUCKET/KEY", args->command->name, text);
     }
+
     int rc = shoal_check_name(text, size, NULL);
-    if (rc == 0 && (name_is_plain(text) || has_names(args, text, true) == 1)) {
+    if (rc == 0 && (name_is_plain(text) || probe_prefix(args, text, true) == PREFIX_IN_USE)) {
         *ret_name = text;
         return CLI_END;
     }
@@ -103,23 +110,26 @@ int names_check_file(struct cli_args *args, const char *text, const char *remedy
 
 /* The library and S3 store control characters as they are. */
 static bool is_stored_literally(const struct cli_args *args, const char *name, const char *escaped) {
-    return has_names(args, name, true) == 1 && has_names(args, escaped, false) != 1;
+    return probe_prefix(args, name, true) == PREFIX_IN_USE && probe_prefix(args, escaped, false) != PREFIX_IN_USE;
 }
 
 int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {
     const char *name = without_scheme(text);
     char raw[NAMES_TEXT_SIZE];
     bool needs_slash = names_is_folder(text) && !strchr(name, '/');
-    if (strlen(name) > SHOAL_NAME_MAX - 1u * needs_slash) {
+    if (strlen(name) > SHOAL_NAME_MAX - (needs_slash ? 1u : 0u)) {
         return refuse_long(args, name);
     }
+
     (void)snprintf(raw, sizeof(raw), "%s%s", name, needs_slash ? "/" : "");
     name_unescape(raw); /* the text may be a stored name, raw bytes, or a stored folder followed by raw bytes */
     if (!name_escape(raw, out, NAMES_TEXT_SIZE - 1)) {
         return refuse_long(args, name);
     }
-    if (!needs_slash && shoal_check_name(name, strlen(name), NULL) == 0 &&
-        (name_is_plain(name) || is_stored_literally(args, name, out))) {
+    if (needs_slash || shoal_check_name(name, strlen(name), NULL) != 0) {
+        return CLI_END;
+    }
+    if (name_is_plain(name) || is_stored_literally(args, name, out)) {
         memcpy(out, name, strlen(name) + 1);
     }
     return CLI_END;
@@ -151,21 +161,24 @@ int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TE
 
 static bool is_bucket_name(const char *word, size_t size) {
     char text[SHOAL_BUCKET_MAX + sizeof("/x")];
-    return size <= SHOAL_BUCKET_MAX &&
-           shoal_check_name(text, (size_t)snprintf(text, sizeof(text), "%.*s/x", (int)size, word), NULL) == 0;
+    if (size > SHOAL_BUCKET_MAX) {
+        return false;
+    }
+    const int length = snprintf(text, sizeof(text), "%.*s/x", (int)size, word);
+    return shoal_check_name(text, (size_t)length, NULL) == 0;
 }
 
 bool names_exist(const struct cli_args *args, const char *prefix) {
-    return has_names(args, prefix, false) == 1;
+    return probe_prefix(args, prefix, false) == PREFIX_IN_USE;
 }
 
 static bool is_in_use(const struct cli_args *args, const char *prefix) {
-    return has_names(args, prefix, true) == 1;
+    return probe_prefix(args, prefix, true) == PREFIX_IN_USE;
 }
 
 static bool shows_nothing(const struct cli_args *args, const char *prefix) {
-    const int rc = has_names(args, prefix, true);
-    return rc == 0 || rc == SHOAL_ERR_DENIED;
+    const int rc = probe_prefix(args, prefix, true);
+    return rc == PREFIX_UNUSED || rc == SHOAL_ERR_DENIED;
 }
 
 int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {
@@ -193,11 +206,12 @@ int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TE
     if (strchr(out, '/') || !is_bucket_name(out, strlen(out))) {
         return CLI_END;
     }
-    const int in_default = has_names(args, out, true);
-    if (in_default == 0 || in_default == SHOAL_ERR_DENIED) {
+
+    const int in_default = probe_prefix(args, out, true);
+    if (in_default == PREFIX_UNUSED || in_default == SHOAL_ERR_DENIED) {
         (void)snprintf(bucket, sizeof(bucket), "%.*s/", SHOAL_BUCKET_MAX, out);
-        const int in_bucket = has_names(args, bucket, true);
-        if (in_bucket == 1 || (in_bucket == 0 && in_default == SHOAL_ERR_DENIED)) {
+        const int in_bucket = probe_prefix(args, bucket, true);
+        if (in_bucket == PREFIX_IN_USE || (in_bucket == PREFIX_UNUSED && in_default == SHOAL_ERR_DENIED)) {
             memcpy(out, bucket, sizeof(bucket));
         }
     }
@@ -239,24 +253,30 @@ static bool may_see_bucket(struct shoal *s, const char *name) {
     if (op && shoal_rights_result(op, &rights) == 0) {
         count = rights->prefix_count;
     }
-    bool may = count == 0;
-    for (size_t i = 0; i < count && !may; i++) {
-        may = strncmp(rights->prefixes[i], name, strlen(name)) == 0;
+    bool is_allowed = count == 0;
+    for (size_t i = 0; i < count && !is_allowed; i++) {
+        is_allowed = strncmp(rights->prefixes[i], name, strlen(name)) == 0;
     }
     shoal_op_free(op);
-    return may;
+    return is_allowed;
 }
 
 static bool bucket_exists(struct shoal *s, const char *name) {
-    const struct shoal_bucket *b;
+    const struct shoal_bucket *bucket;
     struct shoal_op *op = shoal_op_set_timeout(shoal_bucket_list(s, name), HINT_TIMEOUT_MS);
-    const bool exists = shoal_bucket_next(op, &b) == 0;
+    const bool exists = shoal_bucket_next(op, &bucket) == 0;
     shoal_op_free(op);
     return exists;
 }
 
 void names_warn_of_bucket(struct shoal *s, const char *name) {
-    if (!strchr(name, '/') && is_bucket_name(name, strlen(name)) && may_see_bucket(s, name) && bucket_exists(s, name)) {
+    if (strchr(name, '/') || !is_bucket_name(name, strlen(name))) {
+        return;
+    }
+    if (!may_see_bucket(s, name)) {
+        return;
+    }
+    if (bucket_exists(s, name)) {
         cli_error("warning: '%s' names a file in the bucket 'default', not the bucket '%s'; write '%s/' or '%s/NAME' "
                   "to store in that bucket",
                   name, name, name, name);
@@ -264,15 +284,16 @@ void names_warn_of_bucket(struct shoal *s, const char *name) {
 }
 
 static void hint_at_buckets(struct shoal *s, const char *command) {
-    const struct shoal_bucket *b;
+    const struct shoal_bucket *bucket;
     struct shoal_op *op = shoal_bucket_list(s, NULL);
     int rc;
-    while ((rc = shoal_bucket_next(op, &b)) == 0 && strcmp(b->name, "default") == 0) {
-    }
+    do {
+        rc = shoal_bucket_next(op, &bucket);
+    } while (rc == 0 && strcmp(bucket->name, "default") == 0);
     if (rc == 0) {
         cli_error("note: without a bucket, %s shows the bucket 'default', which is empty; try 'shoal %s %s/', or "
                   "'shoal bucket ls' for all buckets",
-                  command, command, b->name);
+                  command, command, bucket->name);
     }
 }
 
@@ -334,6 +355,7 @@ int names_read_fence(const struct cli_value *v) {
         fence->token = SHOAL_FENCE_NONE;
         return CLI_END;
     }
+
     int size = 0;
     if (colon) {
         size = snprintf(fence->lock, sizeof(fence->lock), "%.*s", (int)(colon - v->text), v->text);

@@ -1,3 +1,4 @@
+/* Parses a command's options from its table, and prints its help from the same table. */
 #include "cli/term/options.h"
 
 #include <getopt.h>
@@ -25,12 +26,12 @@ static void add_row(struct cli_rows *rows, const struct cli_option *option, size
 }
 
 static void add_table(struct cli_rows *rows, const struct cli_option *table) {
-    for (const struct cli_option *o = table; o && (o->name || o->table); o++) {
-        if (o->name) {
-            add_row(rows, o, 0);
+    for (const struct cli_option *option = table; option && (option->name || option->table); option++) {
+        if (option->name) {
+            add_row(rows, option, 0);
         }
-        for (const struct cli_option *shared = o->table; shared && shared->name; shared++) {
-            add_row(rows, shared, o->offset);
+        for (const struct cli_option *shared = option->table; shared && shared->name; shared++) {
+            add_row(rows, shared, option->offset);
         }
     }
 }
@@ -41,17 +42,17 @@ static bool takes_swarm(const struct cli_command *command) {
 
 /* ---- help ------------------------------------------------------------------------------------------------------- */
 
-static int format_label(const struct cli_option *o, char out[LABEL_SIZE]) {
-    const char letter[] = {'-', o->letter, ',', ' ', '\0'};
-    return snprintf(out, LABEL_SIZE, "  %s--%s%s%s ", o->letter ? letter : "", o->name, o->argument ? " " : "",
-                    o->argument ? o->argument : "");
+static int format_label(const struct cli_option *option, char out[LABEL_SIZE]) {
+    const char letter[] = {'-', option->letter, ',', ' ', '\0'};
+    return snprintf(out, LABEL_SIZE, "  %s--%s%s%s ", option->letter ? letter : "", option->name,
+                    option->argument ? " " : "", option->argument ? option->argument : "");
 }
 
-static void print_option(const struct cli_option *o, int indent) {
+static void print_option(const struct cli_option *option, int indent) {
     char label[LABEL_SIZE];
-    (void)format_label(o, label);
+    (void)format_label(option, label);
     int column = printf("%-*s", indent, label);
-    for (const char *word = o->help; *word != '\0'; word += strspn(word, " ")) {
+    for (const char *word = option->help; *word != '\0'; word += strspn(word, " ")) {
         const int size = (int)strcspn(word, " ");
         if (column + 1 + size > HELP_COLUMNS) {
             column = printf("\n%*s", indent, "") - 1;
@@ -76,6 +77,7 @@ static void print_options(const struct cli_command *command) {
     if (!command->manages_logins) {
         add_row(&rows, &data, 0);
     }
+
     for (size_t i = 0; i < rows.count; i++) {
         char label[LABEL_SIZE];
         const int size = format_label(rows.at[i].option, label);
@@ -116,6 +118,7 @@ int cli_refuse_value(const struct cli_value *v) {
     const size_t count = sizeof(words) / sizeof(words[0]);
     size_t size = 0;
     CHECK(v->option->refusal);
+
     (void)snprintf(most, sizeof(most), "%" PRIu64, v->option->most);
     for (const char *at = v->option->refusal; *at != '\0' && size < sizeof(message);) {
         size_t i = 0;
@@ -199,6 +202,7 @@ static int cli_choose_swarm(struct cli_args *args) {
     if (args->remote) {
         return CLI_END;
     }
+
     int size = -1;
     if (has_variable) {
         size = snprintf(args->dir, sizeof(args->dir), "%s", dir);
@@ -213,6 +217,7 @@ static int cli_choose_swarm(struct cli_args *args) {
     if (!own && system_node_find(args->dir, sizeof(args->dir))) {
         return CLI_END;
     }
+
     args->remote = may_be_remote && shoal_login_names(NULL, 0) > 0;
     if (args->remote) {
         args->dir[0] = '\0';
@@ -227,7 +232,8 @@ static int cli_choose_swarm(struct cli_args *args) {
 /* Whether the option that getopt has just returned, with a value, was given by its long name. */
 static bool was_long_option(const struct cli_args *args) {
     const bool has_separate_value = optarg == args->argv[optind - 1];
-    return strncmp(args->argv[optind - 1 - has_separate_value], "--", 2) == 0;
+    const int index = has_separate_value ? optind - 2 : optind - 1;
+    return strncmp(args->argv[index], "--", 2) == 0;
 }
 
 /* `code` is 'd' or 's', and optarg is its value. */
@@ -243,6 +249,7 @@ static int cli_read_location(struct cli_args *args, int code) {
     if (args->command->manages_logins) {
         return cli_refuse(args, "%s: unknown option %s", args->command->name, was_long_option(args) ? "--data" : "-d");
     }
+
     args->dir_given = true;
     int size = snprintf(args->dir, sizeof(args->dir), "%s", optarg);
     if (size <= 0 || (size_t)size >= sizeof(args->dir)) {
@@ -268,16 +275,16 @@ static int cli_bad_option(struct cli_args *args, int code) {
 
 static int read_row(struct cli_args *args, size_t index, void *state) {
     struct cli_row *row = &args->rows.at[index];
-    const struct cli_option *o = row->option;
-    char *text = o->argument ? optarg : NULL;
-    if (text && text[0] == '\0' && (o->nonempty || args->command->nonempty_values)) {
-        return cli_refuse(args, "%s: the value of --%s is empty", args->command->name, o->name);
+    const struct cli_option *option = row->option;
+    char *text = option->argument ? optarg : NULL;
+    if (text && text[0] == '\0' && (option->nonempty || args->command->nonempty_values)) {
+        return cli_refuse(args, "%s: the value of --%s is empty", args->command->name, option->name);
     }
     int rc = CLI_END;
-    if (o->read) {
+    if (option->read) {
         char *base = (char *)state + row->state_offset;
-        rc = o->read(
-            &(struct cli_value){.args = args, .option = o, .text = text, .state = base, .field = base + o->offset});
+        rc = option->read(&(struct cli_value){
+            .args = args, .option = option, .text = text, .state = base, .field = base + option->offset});
     }
     row->value = text;
     args->given |= UINT64_C(1) << index;
@@ -319,14 +326,15 @@ int cli_parse(struct cli_args *args, void *state) {
     char *end = stpcpy(letters, args->command->takes_negative ? COMMON_LETTERS DIGIT_LETTERS : COMMON_LETTERS);
     add_table(&args->rows, args->command->options);
     for (size_t i = 0; i < args->rows.count; i++) {
-        const struct cli_option *o = args->rows.at[i].option;
-        table[i] = (struct option){o->name, o->argument ? required_argument : no_argument, NULL,
-                                   o->letter ? o->letter : FIRST_CODE + (int)i};
-        if (o->letter) {
-            *end++ = o->letter;
-            end = stpcpy(end, o->argument ? ":" : "");
+        const struct cli_option *option = args->rows.at[i].option;
+        table[i] = (struct option){option->name, option->argument ? required_argument : no_argument, NULL,
+                                   option->letter ? option->letter : FIRST_CODE + (int)i};
+        if (option->letter) {
+            *end++ = option->letter;
+            end = stpcpy(end, option->argument ? ":" : "");
         }
     }
+
     memcpy(table + args->rows.count, common, sizeof(common));
     args->after_dashes = -1;
     for (int i = args->argc - 1; i > 0; i--) { /* getopt moves the "--" */
@@ -334,6 +342,7 @@ int cli_parse(struct cli_args *args, void *state) {
             args->after_dashes = args->argc - 1 - i;
         }
     }
+
     for (int code; (code = getopt_long(args->argc, args->argv, letters, table, NULL)) != -1;) {
         if (read_option(args, table, code, state) == CLI_STOP) {
             return CLI_STOP;

@@ -1,3 +1,4 @@
+/* Parses sizes, rates, durations and counts as people type them. */
 #include "cli/term/parse.h"
 
 #include <stdbool.h>
@@ -73,39 +74,44 @@ static void take_blanks(const char **text) {
 
 /* Fails if there is no digit, or if the number exceeds UINT64_MAX. */
 static int take_number(const char **text, uint64_t *ret_number) {
-    const char *p = *text;
-    uint64_t v = 0;
-    for (; *p >= '0' && *p <= '9'; p++) {
-        if (__builtin_mul_overflow(v, 10, &v) || __builtin_add_overflow(v, (uint64_t)(*p - '0'), &v)) {
+    const char *at = *text;
+    uint64_t number = 0;
+    for (; *at >= '0' && *at <= '9'; at++) {
+        if (__builtin_mul_overflow(number, 10, &number)) {
+            return ERR_INVALID;
+        }
+        if (__builtin_add_overflow(number, (uint64_t)(*at - '0'), &number)) {
             return ERR_INVALID;
         }
     }
-    if (p == *text) {
+
+    if (at == *text) {
         return ERR_INVALID;
     }
-    *text = p;
-    *ret_number = v;
+    *text = at;
+    *ret_number = number;
     return 0;
 }
 
 /* "2", "2.5" or ".5". A comma is not accepted: 1,500 has two readings. */
 static int take_decimal(const char **text, struct decimal *out) {
-    struct decimal d = {0};
-    if (**text != '.' && take_number(text, &d.whole) != 0) {
+    struct decimal decimal = {0};
+    if (**text != '.' && take_number(text, &decimal.whole) != 0) {
         return ERR_INVALID;
     }
+
     if (**text == '.') {
-        d.fraction = *text + 1;
-        d.fraction_size = strspn(d.fraction, DIGITS);
-        if (d.fraction_size == 0) {
+        decimal.fraction = *text + 1;
+        decimal.fraction_size = strspn(decimal.fraction, DIGITS);
+        if (decimal.fraction_size == 0) {
             return ERR_INVALID;
         }
-        *text = d.fraction + d.fraction_size;
+        *text = decimal.fraction + decimal.fraction_size;
     }
-    while (d.fraction_size > 0 && d.fraction[d.fraction_size - 1] == '0') {
-        d.fraction_size--;
+    while (decimal.fraction_size > 0 && decimal.fraction[decimal.fraction_size - 1] == '0') {
+        decimal.fraction_size--;
     }
-    *out = d;
+    *out = decimal;
     return 0;
 }
 
@@ -114,11 +120,11 @@ static int take_unit(const char **text, const struct unit *units, uint64_t *ret_
     if (units == duration_units && size == 1 && **text == 'M') {
         return ERR_INVALID; /* months to systemd and rclone, minutes to others */
     }
-    for (const struct unit *u = units; u->factor != 0; u++) {
-        for (size_t i = 0; i < SPELLINGS_MAX && u->spellings[i]; i++) {
-            if (strlen(u->spellings[i]) == size && strncasecmp(*text, u->spellings[i], size) == 0) {
+    for (const struct unit *unit = units; unit->factor != 0; unit++) {
+        for (size_t i = 0; i < SPELLINGS_MAX && unit->spellings[i]; i++) {
+            if (strlen(unit->spellings[i]) == size && strncasecmp(*text, unit->spellings[i], size) == 0) {
                 *text += size;
-                *ret_factor = u->factor;
+                *ret_factor = unit->factor;
                 return 0;
             }
         }
@@ -128,16 +134,20 @@ static int take_unit(const char **text, const struct unit *units, uint64_t *ret_
 
 /* Multiplies and rounds down. A fraction of the smallest unit is an error, and so is a positive number that would
  * become 0, because 0 often means "no limit". */
-static int decimal_scale(const struct decimal *d, uint64_t factor, uint64_t *ret_value) {
+static int decimal_scale(const struct decimal *decimal, uint64_t factor, uint64_t *ret_value) {
     CHECK(factor > 0 && factor <= UINT64_MAX / 10);
     uint64_t part = 0, value;
-    for (size_t i = d->fraction_size; i > 0; i--) {
-        part = (part + (uint64_t)(d->fraction[i - 1] - '0') * factor) / 10;
+    for (size_t i = decimal->fraction_size; i > 0; i--) {
+        part = (part + (uint64_t)(decimal->fraction[i - 1] - '0') * factor) / 10;
     }
-    if (__builtin_mul_overflow(d->whole, factor, &value) || __builtin_add_overflow(value, part, &value)) {
+
+    if (__builtin_mul_overflow(decimal->whole, factor, &value)) {
         return ERR_INVALID;
     }
-    if (d->fraction_size > 0 && (factor == 1 || value == 0)) {
+    if (__builtin_add_overflow(value, part, &value)) {
+        return ERR_INVALID;
+    }
+    if (decimal->fraction_size > 0 && (factor == 1 || value == 0)) {
         return ERR_INVALID;
     }
     *ret_value = value;
@@ -163,7 +173,10 @@ static int take_quantity(const char **text, const struct unit *units, uint64_t *
 static int parse_bytes(const char *text, const char *optional_suffix, uint64_t *ret_bytes) {
     CHECK(text && ret_bytes);
     uint64_t bytes;
-    if (take_quantity(&text, size_units, &bytes) != 0 || (*text != '\0' && strcmp(text, optional_suffix) != 0)) {
+    if (take_quantity(&text, size_units, &bytes) != 0) {
+        return ERR_INVALID;
+    }
+    if (*text != '\0' && strcmp(text, optional_suffix) != 0) {
         return ERR_INVALID;
     }
     *ret_bytes = bytes;
@@ -187,7 +200,10 @@ int parse_duration(const char *text, uint64_t *ret_ms) {
     uint64_t total = 0;
     do {
         uint64_t ms;
-        if (take_quantity(&text, duration_units, &ms) != 0 || __builtin_add_overflow(total, ms, &total)) {
+        if (take_quantity(&text, duration_units, &ms) != 0) {
+            return ERR_INVALID;
+        }
+        if (__builtin_add_overflow(total, ms, &total)) {
             return ERR_INVALID;
         }
     } while (*text != '\0');
@@ -197,11 +213,14 @@ int parse_duration(const char *text, uint64_t *ret_ms) {
 
 int parse_count(const char *text, uint64_t least, uint64_t most, uint64_t *ret_count) {
     CHECK(least <= most);
-    uint64_t v;
-    if (take_number(&text, &v) != 0 || *text != '\0' || v < least || v > most) {
+    uint64_t number;
+    if (take_number(&text, &number) != 0) {
         return ERR_INVALID;
     }
-    *ret_count = v;
+    if (*text != '\0' || number < least || number > most) {
+        return ERR_INVALID;
+    }
+    *ret_count = number;
     return 0;
 }
 

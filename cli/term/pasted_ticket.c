@@ -1,3 +1,4 @@
+/* Finds a ticket in pasted text, which may have line breaks, quotes or a shell prompt around it. */
 #include "cli/term/pasted_ticket.h"
 
 #include <ctype.h>
@@ -15,15 +16,15 @@
 #define LIKELY_SIZE_MIN 64
 
 /* The input without the bytes that no ticket contains. */
-struct cleaned {
+struct cleaned_input {
     char text[PASTED_TICKET_INPUT_MAX];
     size_t size;
 };
 
-static void cleaned_add(struct cleaned *c, char byte) {
-    CHECK(c->size < sizeof(c->text));
+static void cleaned_add(struct cleaned_input *input, char byte) {
+    CHECK(input->size < sizeof(input->text));
     if ((isascii(byte) && isalnum((unsigned char)byte)) || byte == '-' || byte == '_') {
-        c->text[c->size++] = byte;
+        input->text[input->size++] = byte;
     }
 }
 
@@ -41,16 +42,16 @@ static enum pasted_ticket_result decode_at(const char *text, size_t size, struct
 
 /* A shell prompt such as "root@shoal2" also starts like a ticket, so every match is tried. If none is valid, the last
  * one of this version gives the result. */
-static enum pasted_ticket_result cleaned_search(struct cleaned *c, struct ticket *out) {
-    enum pasted_ticket_result result = c->size == 0 ? PASTED_TICKET_EMPTY : PASTED_TICKET_ABSENT;
-    for (size_t at = 0; at + NAME_SIZE < c->size && result != PASTED_TICKET_OK; at++) {
-        char *text = c->text + at;
+static enum pasted_ticket_result cleaned_search(struct cleaned_input *input, struct ticket *out) {
+    enum pasted_ticket_result result = input->size == 0 ? PASTED_TICKET_EMPTY : PASTED_TICKET_ABSENT;
+    for (size_t at = 0; at + NAME_SIZE < input->size && result != PASTED_TICKET_OK; at++) {
+        char *text = input->text + at;
         if (strncasecmp(text, NAME, NAME_SIZE) != 0 || !isdigit((unsigned char)text[NAME_SIZE])) {
             continue;
         }
         char first = text[0];
         text[0] = NAME[0]; /* editors capitalise the start of a line */
-        enum pasted_ticket_result found = decode_at(text, c->size - at, out);
+        enum pasted_ticket_result found = decode_at(text, input->size - at, out);
         text[0] = first;
         bool is_this_version = found != PASTED_TICKET_ABSENT && found != PASTED_TICKET_OTHER_VERSION;
         if (is_this_version || result == PASTED_TICKET_ABSENT) {
@@ -65,12 +66,12 @@ enum pasted_ticket_result pasted_ticket_parse(const char *text, struct ticket *o
     if (strlen(text) > PASTED_TICKET_INPUT_MAX) {
         return PASTED_TICKET_TOO_LONG;
     }
-    struct cleaned c = {0};
+    struct cleaned_input input = {0};
     for (; *text != '\0'; text++) {
-        cleaned_add(&c, *text);
+        cleaned_add(&input, *text);
     }
-    enum pasted_ticket_result result = cleaned_search(&c, out);
-    explicit_bzero(&c, sizeof(c));
+    enum pasted_ticket_result result = cleaned_search(&input, out);
+    explicit_bzero(&input, sizeof(input));
     return result;
 }
 
@@ -82,7 +83,7 @@ bool pasted_ticket_is_secret(const char *text) {
 }
 
 /* A terminal sends no end of file after a paste, so there an empty line ends the input. */
-static enum pasted_ticket_result read_lines(int fd, struct cleaned *c, struct ticket *out) {
+static enum pasted_ticket_result read_lines(int fd, struct cleaned_input *input, struct ticket *out) {
     bool is_terminal = isatty(fd);
     size_t line_start = 0;
     for (size_t count = 0; count < PASTED_TICKET_INPUT_MAX; count++) {
@@ -95,27 +96,28 @@ static enum pasted_ticket_result read_lines(int fd, struct cleaned *c, struct ti
             return PASTED_TICKET_UNREADABLE;
         }
         if (size == 0) {
-            return cleaned_search(c, out);
+            return cleaned_search(input, out);
         }
-        cleaned_add(c, byte);
+
+        cleaned_add(input, byte);
         if (byte != '\n') {
             continue;
         }
-        enum pasted_ticket_result result = cleaned_search(c, out);
-        bool is_ended = is_terminal && c->size > 0 && c->size == line_start;
+        enum pasted_ticket_result result = cleaned_search(input, out);
+        bool is_ended = is_terminal && input->size > 0 && input->size == line_start;
         if (result == PASTED_TICKET_OK || result == PASTED_TICKET_MISTYPED || is_ended) {
             return result;
         }
-        line_start = c->size;
+        line_start = input->size;
     }
     return PASTED_TICKET_TOO_LONG;
 }
 
 enum pasted_ticket_result pasted_ticket_read(int fd, struct ticket *out) {
     CHECK(fd >= 0 && out);
-    struct cleaned c = {0};
-    enum pasted_ticket_result result = read_lines(fd, &c, out);
-    explicit_bzero(&c, sizeof(c));
+    struct cleaned_input input = {0};
+    enum pasted_ticket_result result = read_lines(fd, &input, out);
+    explicit_bzero(&input, sizeof(input));
     return result;
 }
 

@@ -1,3 +1,4 @@
+/* The progress line of a transfer, on standard error if that is a terminal. Any thread may update it. */
 #include "cli/term/progress.h"
 
 #include <stdio.h>
@@ -41,8 +42,10 @@ static void progress_show(struct progress *p, uint64_t now) {
     if (p->files > 0) {
         fprintf(stderr, "%llu file%s  ", (unsigned long long)p->files, p->files == 1 ? "" : "s");
     }
+
     fputs(moved, stderr);
-    if (p->total != PROGRESS_SIZE_UNKNOWN && p->total >= p->moved && p->moved > p->before) {
+    const bool can_estimate = p->total != PROGRESS_SIZE_UNKNOWN && p->total >= p->moved && p->moved > p->before;
+    if (can_estimate) {
         uint64_t left_s = (uint64_t)((double)(p->total - p->moved) / per_ms / 1000);
         format_size(p->total, total);
         fprintf(stderr, " of %s  %.0f %%  %s/s  %llu:%02llu left", total, 100 * (double)p->moved / (double)p->total,

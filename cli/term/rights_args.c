@@ -1,12 +1,13 @@
+/* Reads the options that give a remote client its rights: --allow, --prefix and --write-prefix. */
 #include "cli/term/rights_args.h"
 
 #include <string.h>
 #include <strings.h>
 
 int rights_read_access(const struct cli_value *v) {
-    struct shoal_invite_options *o = &((struct rights_args *)v->state)->options;
-    for (o->access = SHOAL_ACCESS_READ; o->access <= SHOAL_ACCESS_MONITOR; o->access++) {
-        if (strcasecmp(v->text, shoal_access_name(o->access)) == 0) {
+    struct shoal_invite_options *options = &((struct rights_args *)v->state)->options;
+    for (options->access = SHOAL_ACCESS_READ; options->access <= SHOAL_ACCESS_MONITOR; options->access++) {
+        if (strcasecmp(v->text, shoal_access_name(options->access)) == 0) {
             return CLI_END;
         }
     }

@@ -1,3 +1,4 @@
+/* Runs a command. One that is only a query gets its options parsed and its connection opened here. */
 #include "cli/term/run.h"
 
 #include "cli/term/connect.h"
@@ -6,7 +7,10 @@
 
 static int run_query(struct cli_args *args) {
     struct shoal *s;
-    if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
+    if (cli_parse(args, NULL) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (cli_expect_operands(args, 0, 0) == CLI_STOP) {
         return CLI_STOP;
     }
     TRY(cli_connect(args, NULL, -1, &s));

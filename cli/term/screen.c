@@ -1,3 +1,4 @@
+/* Redraws a page of text in place, on the terminal's alternate screen. */
 #include "cli/term/screen.h"
 
 #include <stdio.h>
@@ -35,6 +36,7 @@ void screen_show(const struct screen *s, const char *text, size_t size) {
         rows = window.ws_row;
         columns = window.ws_col;
     }
+
     fputs(TO_THE_TOP, stdout);
     unsigned row = 0;
     for (; row < rows && size > 0; row++) {
@@ -43,7 +45,9 @@ void screen_show(const struct screen *s, const char *text, size_t size) {
         bool whole = length <= columns;
         length = MIN(length, columns);
         fprintf(stdout, "%s" CLEAR_LINE "%.*s", row > 0 ? "\r\n" : "", (int)length, text);
-        length += whole && end;
+        if (whole && end) {
+            length++; /* the newline */
+        }
         text += length;
         size -= length;
     }

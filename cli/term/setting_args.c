@@ -1,3 +1,4 @@
+/* Parses the settings of a member: name=, zone= and capacity=. */
 #include "cli/term/setting_args.h"
 
 #include <string.h>
@@ -10,38 +11,58 @@ static const char *value_of(const char *text, const char *prefix) {
     return strncmp(text, prefix, size) == 0 ? text + size : NULL;
 }
 
-int settings_parse(const char *text, struct member_settings *s, const char **ret_remedy) {
-    const char *name = value_of(text, "name="), *zone = value_of(text, "zone="),
-               *capacity = value_of(text, "capacity=");
-    if (name) {
-        *ret_remedy = "expected 1 to 63 ASCII characters without spaces or '=', and not only digits";
-        s->which |= SETTING_NAME;
-        memset(s->name, 0, sizeof(s->name));
-        memcpy(s->name, name, strnlen(name, sizeof(s->name)));
-        return member_name_valid(s->name) ? 0 : ERR_INVALID;
+static int take_name(const char *name, struct member_settings *s) {
+    s->which |= SETTING_NAME;
+    memset(s->name, 0, sizeof(s->name));
+    memcpy(s->name, name, strnlen(name, sizeof(s->name)));
+    return member_name_valid(s->name) ? 0 : ERR_INVALID;
+}
+
+static int take_zone(const char *zone, struct member_settings *s) {
+    s->which |= SETTING_ZONE;
+    memset(s->zone, 0, sizeof(s->zone));
+    if (strlen(zone) >= sizeof(s->zone)) {
+        return ERR_INVALID;
     }
-    if (zone) {
-        bool valid = strlen(zone) < sizeof(s->zone);
-        *ret_remedy = "expected at most 63 ASCII characters without spaces";
-        for (size_t i = 0; valid && zone[i] != '\0'; i++) {
-            valid = zone[i] > ' ' && zone[i] < 0x7f;
-        }
-        s->which |= SETTING_ZONE;
-        memset(s->zone, 0, sizeof(s->zone));
-        if (!valid) {
+    for (size_t i = 0; zone[i] != '\0'; i++) {
+        if (zone[i] <= ' ' || zone[i] > '~') {
             return ERR_INVALID;
         }
-        memcpy(s->zone, zone, strlen(zone));
+    }
+    memcpy(s->zone, zone, strlen(zone));
+    return 0;
+}
+
+static int take_capacity(const char *capacity, struct member_settings *s) {
+    s->which |= SETTING_ALLOWED;
+    s->allowed = 0;
+    if (strcmp(capacity, "all") == 0) {
         return 0;
+    }
+    if (parse_size(capacity, &s->allowed) != 0) {
+        return ERR_INVALID;
+    }
+    if (s->allowed < MEMBER_ALLOWED_MIN || s->allowed > INT64_MAX) {
+        return ERR_INVALID;
+    }
+    return 0;
+}
+
+int settings_parse(const char *text, struct member_settings *s, const char **ret_remedy) {
+    const char *name = value_of(text, "name=");
+    const char *zone = value_of(text, "zone=");
+    const char *capacity = value_of(text, "capacity=");
+    if (name) {
+        *ret_remedy = "expected 1 to 63 ASCII characters without spaces or '=', and not only digits";
+        return take_name(name, s);
+    }
+    if (zone) {
+        *ret_remedy = "expected at most 63 ASCII characters without spaces";
+        return take_zone(zone, s);
     }
     if (capacity) {
         *ret_remedy = "expected a size of at least 16MiB, such as 500GB or 10TiB, or all";
-        s->which |= SETTING_ALLOWED;
-        s->allowed = 0;
-        bool all = strcmp(capacity, "all") == 0;
-        bool valid =
-            parse_size(capacity, &s->allowed) == 0 && s->allowed >= MEMBER_ALLOWED_MIN && s->allowed <= INT64_MAX;
-        return all || valid ? 0 : ERR_INVALID;
+        return take_capacity(capacity, s);
     }
     *ret_remedy = "expected name=NAME, zone=ZONE or capacity=SIZE";
     return ERR_INVALID;
