@@ -70,9 +70,9 @@ static void bucket_free(struct bucket_work *w) {
 
 /* Updates this node's quota cache at once. Other nodes learn of the change when they store files. */
 static void learn_quota(struct bucket_work *w) {
-    struct known_quota *k = quota_known(w->files, &w->bucket);
-    k->bounded = w->settings.names_max > 0 || w->settings.bytes_max > 0;
-    k->until_ms = 0;
+    struct known_quota *quota = quota_known(w->files, &w->bucket);
+    quota->bounded = w->settings.names_max > 0 || w->settings.bytes_max > 0;
+    quota->until_ms = 0;
 }
 
 static int compare_names(const void *a, const void *b) {
@@ -93,15 +93,23 @@ static bool report_rows(struct bucket_work *w) {
     return w->connection != 0 && count > 0 && count < w->count;
 }
 
-static void report(struct bucket_work *w) {
-    if (w->sets && w->bucket.bucket_size > 0) {
+/* A change that has failed may still have reached some partitions. */
+static void update_caches(struct bucket_work *w) {
+    const bool sets_policy = w->storage.changed_ms != 0;
+    if (w->bucket.bucket_size > 0) {
         policy_forget(w->files, &w->bucket);
+        if (!sets_policy) {
+            learn_quota(w);
+        }
     }
-    if (w->sets && w->bucket.bucket_size > 0 && w->storage.changed_ms == 0) {
-        learn_quota(w);
-    }
-    if (w->sets && w->storage.changed_ms != 0 && w->result.status == 0) {
+    if (sets_policy && w->result.status == 0) {
         convert_notice_send(w->files, OP_POLICY_CHANGED);
+    }
+}
+
+static void report(struct bucket_work *w) {
+    if (w->sets) {
+        update_caches(w);
     }
     if (!w->listed) {
         w->done(w->ctx, &w->result);
@@ -143,7 +151,7 @@ int bucket_row_of_response(int status, const uint8_t *response, size_t size, str
     return page_bucket_next(&page, out);
 }
 
-static uint32_t place_of(const struct bucket_work *w, const char *name) {
+static uint32_t sorted_position(const struct bucket_work *w, const char *name) {
     uint32_t low = 0, high = w->count;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
@@ -160,16 +168,18 @@ static uint32_t place_of(const struct bucket_work *w, const char *name) {
  * Finds or inserts the row of a bucket, keeping only the `limit` lowest names. Returns NULL if the name is beyond them.
  */
 static struct files_bucket *row_of(struct bucket_work *w, const char *name) {
-    uint32_t at = place_of(w, name);
+    uint32_t at = sorted_position(w, name);
     if (at < w->count && strcmp(w->rows[w->order[at]].name, name) == 0) {
         return &w->rows[w->order[at]];
     }
+
     if (w->count == w->limit) {
         w->more = true;
     }
     if (at == w->limit) {
         return NULL;
     }
+
     uint32_t index = w->count;
     if (w->count == w->limit) { /* The highest name gives up its row. */
         w->count--;
@@ -191,6 +201,8 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
     if (!bucket) {
         return;
     }
+
+    /* The partitions may differ during a change, so the newest value counts. */
     if (row->settings.changed_ms > bucket->settings.changed_ms) {
         bucket->settings = row->settings;
     }
@@ -209,6 +221,7 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
     if (w->record_only) {
         return;
     }
+
     bucket->count.retained += row->count.retained;
     bucket->count.retained_bytes += row->count.retained_bytes;
     bucket->count.names += row->count.names;
@@ -231,6 +244,7 @@ static int take_page(struct bucket_request *request, const uint8_t *result, size
     if (rc) {
         return rc;
     }
+
     *ret_more = page.more && page.left > 0;
     while ((rc = page_bucket_next(&page, &row)) == 0) {
         add_row(request->work, &row);
@@ -245,14 +259,14 @@ static int take_page(struct bucket_request *request, const uint8_t *result, size
     return rc;
 }
 
-static void on_response(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
+static void page_received(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
 
-static void put_request(struct bucket_request *request) {
+static void send_query(struct bucket_request *request) {
     groups_query(request->work->files->params.groups, request->group, &request->query, request->work->timeout_ms,
-                 on_response, request);
+                 page_received, request);
 }
 
-static void on_response(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void page_received(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct bucket_request *request = ctx;
     struct bucket_work *w = request->work;
     bool more = false;
@@ -264,16 +278,18 @@ static void on_response(void *ctx, int status, const struct raft_config *config,
     if (rc) {
         fail(w, rc, NULL);
     } else if (more) {
-        put_request(request);
+        send_query(request);
         return;
     }
+
     CHECK(w->open > 0);
     request->work = NULL;
     w->open--;
     query_next(w);
 }
 
-static void set_done(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+static void settings_applied(void *ctx, int status, const struct raft_config *config,
+                             const struct command_result *result) {
     struct bucket_request *request = ctx;
     struct bucket_work *w = request->work;
     (void)config;
@@ -293,25 +309,27 @@ static void set_done(void *ctx, int status, const struct raft_config *config, co
 
 static void query_slot(struct bucket_work *w, uint32_t place, struct bucket_request *request) {
     struct groups *g = w->files->params.groups;
-    const struct name *n = &w->bucket;
+    const struct name *bucket = &w->bucket;
     request->work = w;
     w->open++;
     if (w->all) {
         request->group = place;
         request->query = (struct query){.kind = QUERY_BUCKETS, .from_start = true};
-        put_request(request);
+        send_query(request);
         return;
     }
-    request->group = groups_of(g, name_partition_position(n->bucket, n->bucket_size, place));
+
+    request->group = groups_of(g, name_partition_position(bucket->bucket, bucket->bucket_size, place));
     if (!w->sets) {
-        request->query = (struct query){.kind = QUERY_BUCKET, .name = *n, .partition = place};
-        put_request(request);
+        request->query = (struct query){.kind = QUERY_BUCKET, .name = *bucket, .partition = place};
+        send_query(request);
         return;
     }
-    const struct command c = {
+
+    const struct command command = {
         .kind = w->storage.changed_ms != 0 ? COMMAND_BUCKET_STORAGE : COMMAND_BUCKET_SET,
-        .u.bucket = {.bucket = *n, .partition = place, .settings = w->settings, .storage = w->storage}};
-    groups_command(g, request->group, &c, w->timeout_ms, set_done, request);
+        .u.bucket = {.bucket = *bucket, .partition = place, .settings = w->settings, .storage = w->storage}};
+    groups_command(g, request->group, &command, w->timeout_ms, settings_applied, request);
 }
 
 static void query_next(struct bucket_work *w) {
@@ -323,6 +341,7 @@ static void query_next(struct bucket_work *w) {
     if (w->open > 0) {
         return;
     }
+
     if (w->record_only && (w->count == 0 || w->rows[0].record.created_ms == 0)) {
         fail(w, ERR_NO_BUCKET, NULL);
     }
@@ -332,6 +351,7 @@ static void query_next(struct bucket_work *w) {
     report(w);
 }
 
+/* Parses the bucket as a part of a name with a dummy key. */
 static int parse_bucket(const char *bucket, size_t size, struct name *out) {
     char text[NAME_BUCKET_MAX + 3];
     if (size > NAME_BUCKET_MAX) {
@@ -399,6 +419,7 @@ static bool list_kept(struct bucket_work *w, const struct bucket_work *kept, fil
     if (at == 0 || at == kept->count) {
         return false;
     }
+
     const uint32_t count = MIN(kept->count - at, BUCKETS_PAGE_MAX);
     list_init(w, count, done, ctx);
     if (!w->rows) {
@@ -425,6 +446,7 @@ void files_buckets(struct files *f, uint64_t connection, const char *after, size
             return;
         }
     }
+
     if (continues && kept && kept->is_reported) {
         bucket_free(kept);
     }
@@ -432,6 +454,7 @@ void files_buckets(struct files *f, uint64_t connection, const char *after, size
         f->kept_buckets = w;
         w->connection = connection;
     }
+
     w->next = GROUPS_ROOT + 1;
     w->places = groups_count(f->params.groups);
     list_begin(w, w->connection ? KEPT_ROWS : BUCKETS_PAGE_MAX, done, ctx);
@@ -500,6 +523,7 @@ static void check_decoding(struct bucket_work *w, const struct files_bucket *buc
     if (rc != ERR_NO_SPACE) {
         return;
     }
+
     (void)snprintf(remedy, sizeof(remedy),
                    "decoding needs about %" PRIu64 " MiB on node %" PRIu32 ", which has %" PRIu64
                    " MiB to spare; add a node, raise a capacity or remove files first",
@@ -568,12 +592,14 @@ static void record_changed(void *ctx, int status, uint32_t which, const struct c
             existed = true;
         }
     }
+
     if (status == 0 && w->change.action == BUCKET_DELETE && !existed) {
         status = ERR_NO_BUCKET;
     }
     if (status) {
         fail(w, status, change_remedy(status));
     }
+
     policy_forget(w->files, &w->bucket);
     if (status == 0 && bucket_kind_refusal(&w->change.kind, BUCKET_OP_PUT_PLAIN) != 0) {
         timer_start(w->files->params.timers, &w->timer, clock_now_ms(w->files->params.clock) + CACHES_EXPIRE_MS);
@@ -608,6 +634,7 @@ static void key_id_found(void *ctx, const struct files_result *result, const str
         fail_later(w, result->status, NULL);
         return;
     }
+
     memset(w->change.kind.key_id, 0, sizeof(w->change.kind.key_id));
     if (count > 0) {
         memcpy(w->change.kind.key_id, rows->kind.key_id, sizeof(rows->kind.key_id));
@@ -629,6 +656,7 @@ void files_bucket_change(struct files *f, const char *bucket, size_t size, const
     if (w->result.status) {
         return;
     }
+
     if (w->change.record.created_ms == 0) {
         uint64_t now = clock_wall_ms(f->params.clock);
         w->change.record.created_ms = MAX(now, 1);

@@ -96,6 +96,7 @@ static void composing_free(struct composing *c) {
     c->files->parts -= bytes_of_parts(c);
     c->files->parts_requested -= c->requested - c->taken;
     c->files->parts_kept -= c->kept;
+
     for (uint32_t i = 0; c->parts && i < c->count; i++) {
         sequence_release(&c->parts[i].chunks);
         free(c->parts[i].bytes);
@@ -140,7 +141,8 @@ static struct version requested_version(const struct composed_part *part) {
 }
 
 static bool has_version(const struct composed_part *part) {
-    return memcmp(part->piece.version, &(const struct version){0}, sizeof(part->piece.version)) != 0;
+    const struct version version = requested_version(part);
+    return !version_is_zero(&version);
 }
 
 static bool is_new_name(const struct composing *c, const struct name *name) {
@@ -161,6 +163,7 @@ static void fail(struct composing *c, const struct composed_part *part, int stat
     } else if (status == ERR_NOT_FOUND && has_version(part)) {
         remedy = FILES_NO_VERSION;
     }
+
     if (remedy) {
         files_fail(&why, status, verb_of(c->kind), text, size, remedy);
     } else {
@@ -251,12 +254,14 @@ static void continue_in_tree(struct composing *c) {
     free(pieces);
 }
 
-static void composed(void *ctx, const struct files_result *result) {
+static void put_ended(void *ctx, const struct files_result *result) {
     struct composing *c = ctx;
     bool crowded = c->files->parts_kept >= PARTS_KEPT_MAX;
     c->put = NULL;
     c->result = *result;
     count_kept(c);
+
+    /* The memory of this composition is free now, and another may be waiting for it. */
     struct composing *next = NULL;
     if (crowded) {
         next = first_reading(c->files);
@@ -264,6 +269,7 @@ static void composed(void *ctx, const struct files_result *result) {
     if (next) {
         advance(next);
     }
+
     const int status = result->status;
     const bool may_follow_completion =
         status == ERR_NOT_FOUND || status == ERR_STALE || status == ERR_PRECONDITION || status == ERR_FULL;
@@ -285,7 +291,7 @@ static bool replace_seal(struct composing *c, const struct composed_part *part, 
     if (c->kind != FILES_COPY && c->kind != FILES_MOVE) {
         return true;
     }
-    if (given->summary_size > 0 && memcmp(&row->version, &c->request.sealed, sizeof(row->version)) != 0) {
+    if (given->summary_size > 0 && !version_equal(&row->version, &c->request.sealed)) {
         fail(c, part, ERR_STALE, PUT_RACED);
         return false;
     }
@@ -293,6 +299,7 @@ static bool replace_seal(struct composing *c, const struct composed_part *part, 
         fail(c, part, ERR_ENCRYPTED, NULL);
         return false;
     }
+
     if (given->summary_size > 0) {
         system->summary = given->summary;
         system->summary_size = given->summary_size;
@@ -306,6 +313,7 @@ static void take_row(struct composing *c, struct composed_part *part, const stru
     const bool renames = c->kind == FILES_MOVE && strcmp(name.bucket, c->to.bucket) == 0;
     part->version = row->version;
     part->end = part->piece.length == PIECE_TO_END ? row->size : part->piece.offset + part->piece.length;
+
     if (strcmp(name.bucket, c->to.bucket) != 0) {
         put_imports(c->put);
     }
@@ -323,6 +331,7 @@ static void take_row(struct composing *c, struct composed_part *part, const stru
     } else if (is_new_name(c, &name) && !has_version(part)) {
         put_replace(c->put, &row->version); /* so that a concurrent append is not lost */
     }
+
     if (!row->is_inline) {
         part->chunks = *chunks;
         *chunks = (struct sequence){0};
@@ -342,7 +351,7 @@ static bool has_range(const struct piece *piece, uint64_t size) {
 }
 
 static void check_row(struct composing *c, const struct composed_part *part, int rc, const struct name_row *row) {
-    bool same = rc == 0 && memcmp(&row->version, &part->version, sizeof(part->version)) == 0;
+    bool same = rc == 0 && version_equal(&row->version, &part->version);
     if (rc && rc != ERR_NOT_FOUND) {
         fail(c, part, rc, NULL);
     } else if (!same) {
@@ -376,8 +385,8 @@ static void part_read(void *ctx, int status, const struct raft_config *config, c
     struct sequence chunks = {0};
     (void)config;
     int rc = sequence_of_response(status, result, size, &chunks, &row);
-    if (rc == 0 && has_version(part) &&
-        memcmp(row.version.bytes, part->piece.version, sizeof(part->piece.version)) != 0) {
+    const struct version requested = requested_version(part);
+    if (rc == 0 && has_version(part) && !version_equal(&row.version, &requested)) {
         rc = ERR_NOT_FOUND; /* the upload part was replaced */
     }
     if (c->put) {
@@ -504,8 +513,8 @@ static bool must_rewrite(const struct composing *c, const struct sequence_place 
     if (at->start < c->chunks.at || end > part->end) {
         return true;
     }
-    bool alone = files_put_held(c->put) == 0 && at->next > INLINE_MAX && at->next <= CHUNK_PLAIN_MAX &&
-                 end + at->next <= part->end;
+    const bool next_is_kept = at->next > INLINE_MAX && at->next <= CHUNK_PLAIN_MAX && end + at->next <= part->end;
+    bool alone = files_put_held(c->put) == 0 && next_is_kept;
     bool is_copy = c->count == 1 && part->piece.offset == 0 && part->piece.length == PIECE_TO_END;
     return !is_copy && at->chunk.size <= INLINE_MAX && !alone;
 }
@@ -518,6 +527,7 @@ static bool take_chunk(struct composing *c, const struct sequence_place *at) {
             return true;
         }
     }
+
     if (rewrites) {
         if (!may_keep_more(c)) {
             return false;
@@ -528,6 +538,7 @@ static bool take_chunk(struct composing *c, const struct sequence_place *at) {
         (void)fetch_begin(c->files->params.chunks, &at->chunk.digest, FETCH_READ, rewrite_fetched, c);
         return false;
     }
+
     if (chunk_refs_grow(&c->gathered.chunks, c->gathered.count) != 0) {
         put_fail(c->put, ERR_NOMEM, NULL);
         return false;
@@ -561,6 +572,7 @@ static bool take_part(struct composing *c) {
         part_over(c);
         return true;
     }
+
     if (part->chunks.chunks) {
         sequence_read(&c->chunks, &part->chunks);
         sequence_seek(&c->chunks, part->piece.offset);
@@ -572,6 +584,7 @@ static bool take_part(struct composing *c) {
         part_over(c);
         return true;
     }
+
     int rc = sequence_place(&c->chunks, &at);
     if (rc == ERR_BUSY) {
         return false;
@@ -603,9 +616,13 @@ static void end_state(struct composing *c) {
 
 /* Returns false if the composition must wait. */
 static bool take_step(struct composing *c) {
-    if (!c->put || !files_put_wants(c->put) || c->fetch_size > 0) {
+    if (!c->put || !files_put_wants(c->put)) {
         return false;
     }
+    if (c->fetch_size > 0) {
+        return false; /* the fetch continues it */
+    }
+
     query_ahead(c);
     if (put_unconfirmed(c->put)) {
         decode(c, put_unconfirmed(c->put));
@@ -622,9 +639,9 @@ static bool take_step(struct composing *c) {
 }
 
 static void advance(struct composing *c) {
-    bool goes = c->state == COMPOSING_READING || c->state == COMPOSING_CHECKING;
-    while (goes) {
-        goes = take_step(c);
+    bool can_continue = c->state == COMPOSING_READING || c->state == COMPOSING_CHECKING;
+    while (can_continue) {
+        can_continue = take_step(c);
     }
     count_kept(c);
 }
@@ -650,6 +667,7 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
     c->refs = 1;
     c->chunks = (struct sequence_reader){.chunks = f->params.chunks, .ready = list_ready};
     buf_init(&c->names, PIECES_BYTES_MAX);
+
     (void)name_parse(params->name, params->name_size, &c->to); /* the put reports an invalid name */
     if (params->upload.part > 0) {
         (void)name_set_upload(&c->to, params->upload.id, params->upload.part);
@@ -657,6 +675,7 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
     memcpy(c->completion.upload.bytes, params->upload.id, sizeof(params->upload.id));
     c->completes = params->upload.part == 0 && upload_ref_is_set(&params->upload);
     TAILQ_INSERT_TAIL(&f->compositions, c, link);
+
     c->put = files_put_begin(f, &(const struct files_put_params){.verb = verb_of(params->kind),
                                                                  .name = params->name,
                                                                  .name_size = params->name_size,
@@ -671,9 +690,10 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
                                                                  .plain_only = params->plain_only,
                                                                  .key = params->key,
                                                                  .more = put_wants,
-                                                                 .done = composed,
+                                                                 .done = put_ended,
                                                                  .ctx = c});
     put_stays_flat(c->put);
+
     c->request = *params;
     if (attributes_keep(&c->attributes, &params->attributes) != 0) {
         put_fail(c->put, ERR_NOMEM, NULL);
@@ -697,12 +717,14 @@ static bool next_piece(const struct composing *c, struct cbor_reader *r, struct 
     if (r->offset >= r->size) {
         return false;
     }
+
     const char *at = (const char *)r->bytes + r->offset;
     const char *newline = NULL;
     if (c->kind == FILES_COMPOSE) {
         newline = memchr(at, '\n', r->size - r->offset);
     }
-    *out = (struct piece){.name = {at, newline ? (size_t)(newline - at) : r->size - r->offset}, .length = PIECE_TO_END};
+    const size_t size = newline ? (size_t)(newline - at) : r->size - r->offset;
+    *out = (struct piece){.name = {at, size}, .length = PIECE_TO_END};
     r->offset += out->name.size + 1;
     return true;
 }
@@ -715,6 +737,7 @@ static bool allocate_parts(struct composing *c) {
     while (next_piece(c, &r, &piece)) {
         c->count++;
     }
+
     if (c->names.error == ERR_NOMEM) {
         put_fail(c->put, ERR_NOMEM, NULL);
     } else if (c->names.error || c->count > PIECES_MAX) {
@@ -746,6 +769,7 @@ static bool check_piece(struct composing *c, const struct piece *piece) {
         }
         return c->completes;
     }
+
     if (files_name(c->files, piece->name.bytes, piece->name.size, &name, &why, verb_of(c->kind))) {
         put_refuse(c->put, &why);
         return false;
@@ -785,6 +809,7 @@ void files_compose_end(struct composing *c) {
     if (!take_pieces(c)) {
         return;
     }
+
     if (c->completes) {
         digest_of(c->names.bytes, c->names.size, &c->completion.pieces);
         put_completes(c->put, &c->completion);

@@ -92,7 +92,10 @@ static bool has_wrong_k(const struct conversion *c) {
     const struct files_params *p = &c->convert->files->params;
     const uint32_t *nodes = NULL;
     const uint8_t k = groups_placed_k(p->groups, c->group);
-    if (c->ref.k == 0 || c->ref.k == k || groups_placed(p->groups, c->group, &nodes) == 0) {
+    if (c->ref.k == 0 || c->ref.k == k) {
+        return false;
+    }
+    if (groups_placed(p->groups, c->group, &nodes) == 0) {
         return false;
     }
     return c->ref.k > k || chunks_can_mark(p->chunks, c->group);
@@ -109,7 +112,10 @@ static enum conversion_step step_for(const struct conversion *c, const struct st
     if (policy->storage_class != STORAGE_CODED) {
         return c->ref.coded ? CONVERSION_DECODE : CONVERSION_NONE;
     }
-    if (c->ref.k != 0 || c->age_ms < policy->after_ms || !chunks_can_mark(c->convert->files->params.chunks, c->group)) {
+    if (c->ref.k != 0) {
+        return CONVERSION_NONE; /* it is coded already */
+    }
+    if (c->age_ms < policy->after_ms || !chunks_can_mark(c->convert->files->params.chunks, c->group)) {
         return CONVERSION_NONE;
     }
     return c->ref.coded ? CONVERSION_MARK : CONVERSION_ALLOW;
@@ -156,6 +162,7 @@ static int read_row(void *ctx, struct leader_task_page *page) {
     c.convert->files->params.metrics->conversion_references++;
     page->digest = c.ref.digest;
     page->version = c.ref.version;
+
     c.age_ms = now_ms > c.ref.stamp_ms ? now_ms - c.ref.stamp_ms : 0;
     c.step = first_step(&c);
     if (c.step != CONVERSION_NONE) {
@@ -199,9 +206,11 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
     if (item->waiting > 0) {
         return false;
     }
+
     if (c->step == CONVERSION_POLICY && policy_known(f, &c->ref.name, &policy)) {
         decide(c, &policy);
     }
+
     if (c->step == CONVERSION_POLICY) {
         leader_task_wait(item);
         policy_fetch(f, &c->ref.name, policy_read, c);
@@ -258,6 +267,7 @@ int convert_new(struct files *f) {
     v->files = f;
     v->soon.fire = soon_fire;
     f->convert = v;
+
     const struct leader_task_params params = {.groups = f->params.groups,
                                               .pages_max = CONVERT_GROUPS_MAX,
                                               .commands_max = CONVERT_WINDOW,

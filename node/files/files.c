@@ -35,6 +35,7 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     TAILQ_INIT(&f->stored_sizes);
     TAILQ_INIT(&f->tree_gets);
     TAILQ_INIT(&f->tree_compositions);
+
     int rc = create_tasks(f);
     if (rc) {
         files_free(f);
@@ -54,13 +55,14 @@ void files_free(struct files *f) {
     leader_task_free(f->convert_notice);
     settle_free(f->settle);
     convert_free(f->convert);
+
     put_release(f);
     offered_puts_release(f);
     offers_release(f);
     get_release(f);
     pins_release(f);
     list_release(f);
-    small_release(f);
+    single_commands_release(f);
     compose_release(f);
     buckets_release(f);
     record_repair_release(f);

@@ -51,17 +51,17 @@ struct files_get {
     char text[NAME_TEXT_MAX + 1];
     size_t text_size;
     enum get_state state;
-    bool abandoned, reported, paused, headed, recheck;
-    bool looking;      /* a query of the name is pending */
+    bool abandoned, reported, paused, has_sent_head, recheck;
+    bool is_querying;  /* a query of the name is pending */
     bool verifies_all; /* a chunk had the wrong size; only a verified fetch tries another copy */
     bool stalled;      /* its pause is long, or is expected to be */
     bool is_slow;      /* its last pause was long */
     uint64_t paused_ms;
     struct timer stall_timer;
     enum get_place place;
-    uint64_t lined_ms; /* when it joined the queue */
-    struct get_queue *line;
-    TAILQ_ENTRY(files_get) line_link;
+    uint64_t queued_ms; /* when it joined the queue */
+    struct get_queue *queue;
+    TAILQ_ENTRY(files_get) queue_link;
     uint32_t refs;
     struct files_head head;
     struct pin_holder pin;
@@ -103,7 +103,7 @@ static void get_soon(struct files_get *g) {
 
 static void pin_changed(struct pin_holder *h) {
     struct files_get *g = CONTAINER(h, struct files_get, pin);
-    if (!g->headed) {
+    if (!g->has_sent_head) {
         get_soon(g);
     }
 }
@@ -116,7 +116,7 @@ static void pin_version(struct files_get *g) {
 
 /* ---- the node's chunk slots -------------------------------------------------------------------------------------- */
 
-static bool has_places(const struct files *f) {
+static bool has_free_slots(const struct files *f) {
     return f->get_chunks + f->get_turns < f->params.tuning.gets_chunks;
 }
 
@@ -127,7 +127,7 @@ static bool has_waiting(const struct files *f) {
 static void place_leave(struct files_get *g) {
     struct files *f = g->files;
     if (g->place == PLACE_QUEUED) {
-        TAILQ_REMOVE(g->line, g, line_link);
+        TAILQ_REMOVE(g->queue, g, queue_link);
     } else if (g->place == PLACE_TURN) {
         CHECK(f->get_turns > 0);
         f->get_turns--;
@@ -136,8 +136,8 @@ static void place_leave(struct files_get *g) {
 }
 
 /* The queues alternate, so that a small read does not wait for a turn of every long one, and neither kind starves. */
-static void let_next(struct files *f) {
-    while (has_places(f) && has_waiting(f)) {
+static void wake_waiting(struct files *f) {
+    while (has_free_slots(f) && has_waiting(f)) {
         f->served_new_get = TAILQ_EMPTY(&f->waiting_gets) || (!f->served_new_get && !TAILQ_EMPTY(&f->new_gets));
         struct files_get *g = TAILQ_FIRST(f->served_new_get ? &f->new_gets : &f->waiting_gets);
         place_leave(g);
@@ -153,7 +153,7 @@ static void slot_clear(struct files_get *g, struct chunk_slot *slot) {
     slot->bytes = NULL;
     slot->state = SLOT_EMPTY;
     g->files->get_chunks--;
-    let_next(g->files);
+    wake_waiting(g->files);
 }
 
 /* Discards all fetched and pending chunks. Fetching restarts at the next byte to deliver. */
@@ -176,36 +176,38 @@ static void drop_slots(struct files_get *g) {
 }
 
 /* A stalled get releases its slots while others are waiting, and fetches those chunks again later. */
-static void give_back(struct files_get *g) {
+static void yield_slots(struct files_get *g) {
     bool waited_for = has_waiting(g->files);
-    if (waited_for && g->stalled && g->state == GET_READING && !g->looking && !g->recheck) {
+    const bool is_fetching = g->state == GET_READING && !g->is_querying && !g->recheck;
+    if (waited_for && g->stalled && is_fetching) {
         pin_version(g);
         drop_slots(g);
     }
 }
 
-static void all_give_back(struct files *f) {
+static void reclaim_slots(struct files *f) {
     struct files_get *g;
     TAILQ_FOREACH(g, &f->gets, link) {
-        give_back(g);
+        yield_slots(g);
     }
 }
 
 /* Whether the get may fetch the chunk that it needs next. If not, it is queued and woken later. */
 static bool place_take(struct files_get *g) {
     struct files *f = g->files;
-    if (g->place == PLACE_NONE && (!has_places(f) || has_waiting(f))) {
+    if (g->place == PLACE_NONE && (!has_free_slots(f) || has_waiting(f))) {
         g->place = PLACE_QUEUED;
-        g->lined_ms = clock_now_ms(f->params.clock);
-        g->line = g->headed ? &f->waiting_gets : &f->new_gets;
-        TAILQ_INSERT_TAIL(g->line, g, line_link);
-        all_give_back(f);
+        g->queued_ms = clock_now_ms(f->params.clock);
+        g->queue = g->has_sent_head ? &f->waiting_gets : &f->new_gets;
+        TAILQ_INSERT_TAIL(g->queue, g, queue_link);
+        reclaim_slots(f);
     }
     if (g->place == PLACE_QUEUED) {
         return false;
     }
+
     if (g->place == PLACE_TURN) {
-        g->progress_ms += clock_now_ms(f->params.clock) - g->lined_ms; /* queueing is not a stall */
+        g->progress_ms += clock_now_ms(f->params.clock) - g->queued_ms; /* queueing is not a stall */
     }
     place_leave(g);
     return true;
@@ -220,14 +222,18 @@ static bool may_read_ahead(const struct files_get *g) {
     const struct files *f = g->files;
     const struct files_get *other;
     uint32_t used = 0, readers = 0;
-    if (!has_places(f) || has_waiting(f)) {
+    if (!has_free_slots(f) || has_waiting(f)) {
         return false;
     }
     for (int i = 0; i < FILES_GET_WINDOW; i++) {
-        used += g->slots[i].state != SLOT_EMPTY;
+        if (g->slots[i].state != SLOT_EMPTY) {
+            used++;
+        }
     }
     TAILQ_FOREACH(other, &f->gets, link) {
-        readers += other->state == GET_READING && (is_prompt(other) || !is_prompt(g));
+        if (other->state == GET_READING && (is_prompt(other) || !is_prompt(g))) {
+            readers++;
+        }
     }
     return (used + 1) * readers <= f->params.tuning.gets_chunks;
 }
@@ -240,8 +246,8 @@ static void stall_fire(struct timer *t) {
         tree_get_stall(g->tree);
     }
     place_leave(g); /* it would never use a slot that it waits for */
-    let_next(g->files);
-    give_back(g);
+    wake_waiting(g->files);
+    yield_slots(g);
 }
 
 static void get_over(struct files_get *g) {
@@ -249,7 +255,7 @@ static void get_over(struct files_get *g) {
     g->state = GET_OVER;
     pin_release(&g->pin);
     place_leave(g);
-    let_next(g->files);
+    wake_waiting(g->files);
     drop_slots(g);
     get_soon(g);
 }
@@ -267,7 +273,7 @@ static void get_fail(struct files_get *g, int status, const char *remedy) {
 }
 
 static void get_done(struct files_get *g) {
-    CHECK(g->headed && g->at == g->end);
+    CHECK(g->has_sent_head && g->at == g->end);
     g->result =
         (struct files_result){.version = g->head.version, .size = g->head.size, .modified_ms = g->head.modified_ms};
     get_over(g);
@@ -312,6 +318,7 @@ static void slot_fetch(struct files_get *g, struct chunk_slot *slot, const struc
     slot->state = SLOT_FETCHING;
     g->files->get_chunks++;
     g->refs++;
+
     slot->unverified =
         g->params.unverified && !g->verifies_all && at->start >= g->at && at->chunk.size <= g->end - at->start;
     slot->fetch = fetch_begin(chunks, &slot->at.chunk.digest, slot->unverified ? FETCH_UNVERIFIED : FETCH_READ,
@@ -324,7 +331,7 @@ static void list_ready(struct sequence_reader *r) {
 }
 
 /* Starts fetches for the free slots. Returns 0, or the error of a chunk list. */
-static int query_ahead(struct files_get *g) {
+static int fetch_ahead(struct files_get *g) {
     for (int i = 0; i < FILES_GET_WINDOW && g->fetch_cursor.at < g->end; i++) {
         struct sequence_place next;
         if (g->slots[i].state != SLOT_EMPTY) {
@@ -365,9 +372,9 @@ static void part_failed(struct files_get *g, int status, bool lost) {
     }
 }
 
-static void announce(struct files_get *g) {
-    if (!g->headed) {
-        g->headed = true;
+static void send_head(struct files_get *g) {
+    if (!g->has_sent_head) {
+        g->has_sent_head = true;
         g->params.head(g->params.ctx, &g->head);
     }
 }
@@ -375,9 +382,11 @@ static void announce(struct files_get *g) {
 /* Returns whether the reader has taken the slot's buffer. */
 static bool deliver_whole(struct files_get *g, struct chunk_slot *slot) {
     const size_t size = slot->at.chunk.size;
-    if (!g->params.take || g->at != slot->at.start || size > g->end - g->at || size < TAKEN_SIZE_MIN) {
+    const bool is_whole = g->at == slot->at.start && size <= g->end - g->at;
+    if (!g->params.take || !is_whole || size < TAKEN_SIZE_MIN) {
         return false;
     }
+
     uint8_t *bytes = slot->bytes;
     slot->bytes = NULL;
     g->at += size;
@@ -396,7 +405,7 @@ static bool deliver_whole(struct files_get *g, struct chunk_slot *slot) {
 /* Delivers only a part of a chunk that is copied, because the reader may pause after it. */
 static void deliver_part(struct files_get *g, struct chunk_slot *slot) {
     const uint64_t from = g->at - slot->at.start;
-    announce(g);
+    send_head(g);
     if (g->state == GET_READING && from == 0 && slot->unverified) {
         g->params.unverified(g->params.ctx, &slot->at.chunk);
     }
@@ -406,6 +415,7 @@ static void deliver_part(struct files_get *g, struct chunk_slot *slot) {
     if (deliver_whole(g, slot)) {
         return;
     }
+
     uint64_t left = slot->at.chunk.size - from;
     uint64_t wanted = MIN(g->end - g->at, left);
     size_t size = (size_t)MIN(wanted, FILES_DATA_MAX);
@@ -425,15 +435,15 @@ static void deliver_part(struct files_get *g, struct chunk_slot *slot) {
     }
 }
 
-static void get_name(struct files_get *g);
+static void query_name(struct files_get *g);
 
 /* A version that was removed before it could be pinned has a successor, or the name is gone. */
 static bool may_deliver(struct files_get *g) {
-    if (!g->headed && pin_state(&g->pin) == PIN_TOO_LATE && g->pins_missed < GET_PIN_TRIES) {
+    if (!g->has_sent_head && pin_state(&g->pin) == PIN_TOO_LATE && g->pins_missed < GET_PIN_TRIES) {
         g->pins_missed++;
         g->recheck = true;
     }
-    return !g->recheck && (g->headed || pin_state(&g->pin) != PIN_REQUESTED);
+    return !g->recheck && (g->has_sent_head || pin_state(&g->pin) != PIN_REQUESTED);
 }
 
 static void deliver_layout(struct files_get *g) {
@@ -443,6 +453,7 @@ static void deliver_layout(struct files_get *g) {
         get_fail(g, ERR_INVALID, "no chunk holds this offset");
         return;
     }
+
     const int rc = sequence_place(&g->fetch_cursor, &place);
     buf_init(&path, CHUNK_PLAIN_MAX);
     if (rc == 0) {
@@ -458,7 +469,7 @@ static void deliver_layout(struct files_get *g) {
     }
     buf_release(&path);
     if (g->recheck && g->state == GET_READING) {
-        get_name(g);
+        query_name(g);
     }
 }
 
@@ -482,35 +493,37 @@ static void deliver_ready(struct files_get *g) {
     }
 }
 
-static void read_on(struct files_get *g) {
-    if (g->looking) {
+static void continue_reading(struct files_get *g) {
+    if (g->is_querying) {
         return; /* the pending query of the name decides how to continue */
     }
     if (g->params.layout) {
         deliver_layout(g);
         return;
     }
+
     deliver_ready(g);
     if (g->state != GET_READING || g->abandoned) {
         return;
     }
     if (g->at >= g->end) {
-        announce(g);
+        send_head(g);
         if (g->state == GET_READING) {
             get_done(g);
         }
         return;
     }
-    give_back(g);
+
+    yield_slots(g);
     int rc = 0;
     if (!g->recheck) {
-        rc = query_ahead(g);
+        rc = fetch_ahead(g);
     }
     if (rc && !next_slot(g)) {
         part_failed(g, rc, false);
     }
     if (g->recheck && g->state == GET_READING) {
-        get_name(g);
+        query_name(g);
     }
 }
 
@@ -524,6 +537,7 @@ static int take_row(struct files_get *g, const struct name_row *row, struct sequ
         return ERR_NOMEM;
     }
     g->head.attributes = g->attributes.are;
+
     if (g->params.offset > row->size && !g->params.as_object) {
         return ERR_INVALID;
     }
@@ -544,14 +558,15 @@ static bool spans_chunks(const struct files_get *g) {
 static void begin_reading(struct files_get *g, const struct name_row *row) {
     g->state = GET_READING;
     if (g->params.layout) {
-        read_on(g);
+        continue_reading(g);
         return;
     }
+
     if (spans_chunks(g)) {
         pin_version(g);
     }
     if (g->is_inline) {
-        announce(g);
+        send_head(g);
     }
     if (g->is_inline && g->state == GET_READING) {
         if (g->end > g->at) {
@@ -559,19 +574,20 @@ static void begin_reading(struct files_get *g, const struct name_row *row) {
         }
         g->at = g->end;
     }
-    read_on(g);
+    continue_reading(g);
 }
 
 /*
  * Handles a recheck of the name that does not restart the get: retries if the version still exists or is pinned, and
  * fails otherwise.
  */
-static void rechecked(struct files_get *g, const struct name_row *row, int rc) {
+static void retry_or_fail(struct files_get *g, const struct name_row *row, int rc) {
     bool is_pinned = rc == ERR_NOT_FOUND && pin_state(&g->pin) == PIN_HELD;
-    if (is_pinned || (rc == 0 && memcmp(&row->version, &g->head.version, sizeof(g->head.version)) == 0)) {
+    bool still_exists = rc == 0 && version_equal(&row->version, &g->head.version);
+    if (is_pinned || still_exists) {
         drop_slots(g);
         timer_start(g->files->params.timers, &g->timer, clock_now_ms(g->files->params.clock) + FILES_RETRY_MS);
-    } else if ((rc == 0 || rc == ERR_NOT_FOUND) && g->headed) {
+    } else if ((rc == 0 || rc == ERR_NOT_FOUND) && g->has_sent_head) {
         get_fail(g, ERR_STALE, "the file was replaced or removed while it was being read; retry");
     } else {
         CHECK(rc != 0);
@@ -580,7 +596,7 @@ static void rechecked(struct files_get *g, const struct name_row *row, int rc) {
 }
 
 static const char *remedy_for(const struct files_get *g, int status) {
-    const bool versioned = files_query_of(&g->name, &g->params.version).kind == QUERY_VERSION;
+    const bool versioned = !version_is_zero(&g->params.version);
     if (status == ERR_INVALID) {
         return "the offset is past the end of the file";
     }
@@ -626,6 +642,7 @@ static void begin_with_row(struct files_get *g, const struct name_row *row, int 
         get_fail(g, rc, remedy_for(g, rc));
         return;
     }
+
     if (g->params.refuses_sse && bucket_file_of(&row->attributes.system, row->size).form == FORM_SSE) {
         get_fail(g, ERR_DENIED, FILES_NEEDS_SSE_CLIENT);
         return;
@@ -636,6 +653,7 @@ static void begin_with_row(struct files_get *g, const struct name_row *row, int 
             "the stored file is corrupt: it does not match its digest; repair it with 'shoal restore BACKUP NAME'");
         return;
     }
+
     rc = take_row(g, row, chunks);
     if (rc) {
         get_fail(g, rc, remedy_for(g, rc));
@@ -649,15 +667,15 @@ static void name_read(void *ctx, int status, const struct raft_config *config, c
     struct name_row row;
     struct sequence chunks = {0};
     (void)config;
-    CHECK(g->magic == GET_MAGIC && g->looking);
-    g->looking = false;
+    CHECK(g->magic == GET_MAGIC && g->is_querying);
+    g->is_querying = false;
     int rc = sequence_of_response(status, result, size, &chunks, &row);
     if (g->state != GET_OVER) {
-        bool replaced = rc == 0 && memcmp(&row.version, &g->head.version, sizeof(g->head.version)) != 0;
-        bool second = g->recheck;
+        bool replaced = rc == 0 && !version_equal(&row.version, &g->head.version);
+        bool is_recheck = g->recheck;
         g->recheck = false;
-        if (second && (g->headed || !replaced)) {
-            rechecked(g, &row, rc);
+        if (is_recheck && (g->has_sent_head || !replaced)) {
+            retry_or_fail(g, &row, rc);
         } else {
             begin_with_row(g, &row, rc, &chunks);
         }
@@ -667,10 +685,10 @@ static void name_read(void *ctx, int status, const struct raft_config *config, c
 }
 
 /* Once the head is delivered, the get stays with that version while it is kept or pinned, even if it is replaced. */
-static void get_name(struct files_get *g) {
+static void query_name(struct files_get *g) {
     struct groups *groups = g->files->params.groups;
     struct query q;
-    if (g->headed) {
+    if (g->has_sent_head) {
         q = files_query_of(&g->name, &g->head.version);
     } else if (g->params.as_object) {
         q = files_object_query(&g->name, &g->params.version);
@@ -678,8 +696,9 @@ static void get_name(struct files_get *g) {
         q = files_query_of(&g->name, &g->params.version);
     }
     q.plain_only = g->params.plain_only;
-    CHECK(!g->looking);
-    g->looking = true;
+
+    CHECK(!g->is_querying);
+    g->is_querying = true;
     g->refs++;
     groups_query(groups, groups_of(groups, name_position(&g->name)), &q, FILES_TIMEOUT_MS, name_read, g);
 }
@@ -691,7 +710,7 @@ static void get_fire(struct timer *t) {
     CHECK(g->magic == GET_MAGIC);
     g->refs++;
     if (g->state == GET_READING) {
-        read_on(g);
+        continue_reading(g);
     } else if (g->state == GET_OVER && !g->reported) {
         g->reported = true;
         if (!g->abandoned) {
@@ -713,6 +732,7 @@ struct files_get *files_get_begin(struct files *f, const struct files_get_params
     g->fetch_cursor = (struct sequence_reader){.chunks = f->params.chunks, .ready = list_ready};
     g->progress_ms = clock_now_ms(f->params.clock);
     TAILQ_INSERT_TAIL(&f->gets, g, link);
+
     if (files_name(f, params->name, params->name_size, &g->name, &g->result, "get")) {
         get_over(g);
         return g;
@@ -721,7 +741,7 @@ struct files_get *files_get_begin(struct files *f, const struct files_get_params
     if (params->upload.part > 0) {
         CHECK(name_set_upload(&g->name, params->upload.id, params->upload.part) == 0);
     }
-    get_name(g);
+    query_name(g);
     return g;
 }
 

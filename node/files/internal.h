@@ -63,7 +63,7 @@ struct files {
     struct pin *pins;              /* by version */
 
     /* single_command.c, list.c and stored_size.c */
-    TAILQ_HEAD(, small) single_commands;
+    TAILQ_HEAD(, single_command) single_commands;
     TAILQ_HEAD(, list) lists;
     TAILQ_HEAD(, stored_size) stored_sizes;
 
@@ -138,7 +138,7 @@ void files_fail_at(const struct files *f, const struct name *at, struct files_re
 void put_release(struct files *f);
 void get_release(struct files *f);
 void list_release(struct files *f);
-void small_release(struct files *f);
+void single_commands_release(struct files *f);
 void pins_release(struct files *f);         /* pin.c */
 void offers_release(struct files *f);       /* offer.c */
 void offered_puts_release(struct files *f); /* offered_put.c */

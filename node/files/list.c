@@ -95,7 +95,7 @@ static int advance(struct list_stream *stream) {
     return rc;
 }
 
-static bool is_dry(const struct list_stream *stream) {
+static bool needs_page(const struct list_stream *stream) {
     return !stream->has_head && stream->page.more;
 }
 
@@ -136,9 +136,9 @@ static void continue_stream(struct list *l, struct list_stream *stream) {
 }
 
 /* Queries the exhausted streams that have more rows. Returns true if the merge must wait for them. */
-static bool continue_dry(struct list *l) {
+static bool request_pages(struct list *l) {
     for (int i = 0; i < NAME_PARTITIONS; i++) {
-        if (is_dry(&l->streams[i])) {
+        if (needs_page(&l->streams[i])) {
             continue_stream(l, &l->streams[i]);
         }
     }
@@ -170,10 +170,12 @@ static int add_entry(struct list *l, const struct list_entry *from) {
     const struct name *bucket = &l->query.name;
     const struct system_part *system = &from->attributes.system;
     const size_t name_max = bucket->bucket_size + 1 + from->key_size + 1;
-    char *text = l->texts[l->count] = malloc(name_max + system->summary_size);
+    char *text = malloc(name_max + system->summary_size);
     if (!text) {
         return ERR_NOMEM;
     }
+
+    l->texts[l->count] = text;
     struct client_entry *e = &l->entries[l->count++];
     *e = (struct client_entry){.name = {text, name_text_in(bucket, from->key, from->key_size, text)},
                                .size = from->size,
@@ -209,7 +211,7 @@ static int take_entry(struct list *l, struct list_stream *first) {
 
 static void merge(struct list *l) {
     while (l->count < l->limit && l->text_size < PAGE_TEXT_MAX) {
-        if (continue_dry(l)) {
+        if (request_pages(l)) {
             return;
         }
         struct list_stream *stream = smallest(l);
@@ -222,6 +224,7 @@ static void merge(struct list *l) {
             break;
         }
     }
+
     bool more = false;
     for (int i = 0; i < NAME_PARTITIONS; i++) {
         if (l->streams[i].has_head || l->streams[i].page.more) {
@@ -235,22 +238,22 @@ static void merge(struct list *l) {
 
 static int add_objects(struct list *l, const struct fs_response *response) {
     struct rows_reader rows = fs_rows(&fs_object_schema, response->data, response->number);
-    struct fs_object o;
+    struct fs_object object;
     int rc;
     if (response->number > l->limit) {
         return ERR_PROTOCOL;
     }
-    while ((rc = rows_next(&rows, &o)) == 0) {
-        struct list_entry e = {.key_size = o.key.size,
-                               .size = o.size,
-                               .modified_ms = o.modified_ms,
-                               .digest = o.digest,
-                               .attributes = o.attributes,
-                               .ended_ms = o.ended_ms,
-                               .kind = o.kind};
-        memcpy(e.key, o.key.bytes, o.key.size);
-        memcpy(e.version.bytes, &o.version, sizeof(e.version.bytes));
-        TRY(add_entry(l, &e));
+    while ((rc = rows_next(&rows, &object)) == 0) {
+        struct list_entry entry = {.key_size = object.key.size,
+                                   .size = object.size,
+                                   .modified_ms = object.modified_ms,
+                                   .digest = object.digest,
+                                   .attributes = object.attributes,
+                                   .ended_ms = object.ended_ms,
+                                   .kind = object.kind};
+        memcpy(entry.key, object.key.bytes, object.key.size);
+        memcpy(entry.version.bytes, &object.version, sizeof(entry.version.bytes));
+        TRY(add_entry(l, &entry));
     }
     if (rc == ERR_NOT_FOUND) {
         return 0;
@@ -260,15 +263,16 @@ static int add_objects(struct list *l, const struct fs_response *response) {
 
 static void tree_listed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct list *l = ctx;
-    const struct tree_response r = tree_response_of(status, result, size);
+    const struct tree_response response = tree_response_of(status, result, size);
     char path[NAME_SHOWN_SIZE], remedy[FILES_MESSAGE_MAX];
     (void)config;
-    int rc = r.status;
+    int rc = response.status;
     if (rc == 0) {
-        rc = add_objects(l, &r.fs);
+        rc = add_objects(l, &response.fs);
     }
-    if (r.fs.refusal == FS_INVALID) {
-        name_show((const char *)r.fs.data.bytes, r.fs.data.size, path);
+
+    if (response.fs.refusal == FS_INVALID) {
+        name_show((const char *)response.fs.data.bytes, response.fs.data.size, path);
         (void)snprintf(
             remedy, sizeof(remedy),
             "the path '%s' is not UTF-8 or has more than 1024 bytes, so it cannot be listed; rename it through a mount",
@@ -277,20 +281,20 @@ static void tree_listed(void *ctx, int status, const struct raft_config *config,
     } else if (rc != 0) {
         fail(l, rc);
     }
-    list_report(l, r.fs.more);
+    list_report(l, response.fs.more);
 }
 
 static void list_in_tree(struct list *l) {
     const struct name *prefix = &l->query.name;
     const bool is_old = l->query.kind == QUERY_OLD_VERSIONS || l->query.kind == QUERY_VERSION_TIMES;
-    struct fs_path_request p = {.action = is_old ? FS_PATH_LIST_OLD : FS_PATH_LIST,
-                                .key = {(const uint8_t *)l->from.bytes, l->from.size},
-                                .version = tree_version(&l->after_version),
-                                .filter = l->query.filter,
-                                .limit = l->limit};
-    p.filter.prefix = (struct key_bytes){prefix->key, prefix->key_size};
+    struct fs_path_request request = {.action = is_old ? FS_PATH_LIST_OLD : FS_PATH_LIST,
+                                      .key = {(const uint8_t *)l->from.bytes, l->from.size},
+                                      .version = tree_version(&l->after_version),
+                                      .filter = l->query.filter,
+                                      .limit = l->limit};
+    request.filter.prefix = (struct key_bytes){prefix->key, prefix->key_size};
     l->result = (struct files_result){0};
-    tree_query(l->files, prefix, &p, tree_listed, l);
+    tree_query(l->files, prefix, &request, tree_listed, l);
 }
 
 /* ---- responses --------------------------------------------------------------------------------------------------- */
@@ -324,6 +328,7 @@ static void page_received(void *ctx, int status, const struct raft_config *confi
     if (--l->open > 0) {
         return;
     }
+
     if (l->result.status == ERR_LAYOUT && l->refuses_tree) {
         files_fail(&l->result, ERR_LAYOUT, "ls", l->query.name.bucket, l->query.name.bucket_size,
                    "this client would misread the history of a bucket with the layout fs; upgrade it");
@@ -348,6 +353,7 @@ static struct list *list_new(struct files *f, uint32_t limit, files_list_cb *don
     l->limit = limit;
     l->done = done;
     l->ctx = ctx;
+
     l->entries = malloc(limit * sizeof(*l->entries));
     l->texts = malloc(limit * sizeof(*l->texts));
     l->streams = calloc(NAME_PARTITIONS, sizeof(*l->streams));
@@ -378,6 +384,7 @@ void files_list(struct files *f, const struct files_list_params *params) {
     if (!l) {
         return;
     }
+
     if (!params->old_versions) {
         l->query.kind = QUERY_LIST;
     } else if (params->with_times) {
@@ -387,6 +394,7 @@ void files_list(struct files *f, const struct files_list_params *params) {
     }
     l->query.plain_only = params->plain_only;
     l->refuses_tree = params->refuses_tree;
+
     int rc = name_parse_prefix(params->prefix.bytes, params->prefix.size, &l->query.name);
     if (rc == 0 && params->after.size != 0) {
         rc = name_parse(params->after.bytes, params->after.size, &after);
@@ -395,6 +403,7 @@ void files_list(struct files *f, const struct files_list_params *params) {
         refuse(l, rc, params->prefix);
         return;
     }
+
     struct query q = l->query;
     memcpy(q.after, after.key, after.key_size);
     q.after_size = after.key_size;
@@ -422,7 +431,7 @@ static void list_parts(struct list *l, const struct files_entries_params *params
 }
 
 void files_entries(struct files *f, const struct files_entries_params *params) {
-    static const struct version none;
+
     struct list *l = list_new(f, params->limit, params->done, params->ctx);
     if (!l) {
         return;
@@ -438,6 +447,7 @@ void files_entries(struct files *f, const struct files_entries_params *params) {
         refuse(l, rc, params->prefix);
         return;
     }
+
     CHECK(params->delimiter.size <= sizeof(l->delimiter) && params->folder_base <= l->query.name.key_size);
     if (params->delimiter.size > 0) {
         memcpy(l->delimiter, params->delimiter.bytes, params->delimiter.size);
@@ -448,8 +458,9 @@ void files_entries(struct files *f, const struct files_entries_params *params) {
     *filter = (struct key_filter){.prefix = {l->query.name.key, l->query.name.key_size},
                                   .delimiter = {l->delimiter, params->delimiter.size},
                                   .folder_base = params->folder_base};
+
     struct query q = l->query;
-    const bool has_version = params->scope != LISTING_FILES && memcmp(&params->after_version, &none, sizeof(none)) != 0;
+    const bool has_version = params->scope != LISTING_FILES && !version_is_zero(&params->after_version);
     if (has_version && key_filter_folder_size(filter, params->after.bytes, params->after.size) == 0) {
         key_bound_at(params->after, &bound);
         q.version = params->after_version;

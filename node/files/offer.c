@@ -58,7 +58,7 @@ uint32_t offer_version_tag(const struct access_rights *rights) {
         return 0;
     }
     digest_of((const uint8_t *)rights->prefixes, strlen(rights->prefixes), &digest);
-    return get_u32(digest.bytes) | 1;
+    return get_u32(digest.bytes) | 1; /* never 0 */
 }
 
 /* The tag only finds the row. Its name decides, because any version may begin with the same bytes. */

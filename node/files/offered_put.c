@@ -62,13 +62,18 @@ static size_t take_next(struct offered_put *o, const uint8_t *bytes, size_t size
         o->content_left = CHUNK_PLAIN_MAX;
         return 1;
     }
+
     if (bytes[0] != OFFER_DIGEST || (o->ended && size < OFFER_DIGEST_RECORD_SIZE)) {
         put_abort(o->put, ERR_INVALID, "the upload has a malformed record");
         return size;
     }
-    if (size < OFFER_DIGEST_RECORD_SIZE || !files_put_wants(o->put)) {
+    if (size < OFFER_DIGEST_RECORD_SIZE) {
         return 0;
     }
+    if (!files_put_wants(o->put)) {
+        return 0;
+    }
+
     struct files_offer_params p = {.rights = o->rights, .done = chunk_found, .ctx = o};
     memcpy(p.digest.bytes, bytes + 1, sizeof(p.digest.bytes));
     o->offer = files_offer(o->files, &p);
@@ -83,10 +88,13 @@ static void advance(struct offered_put *o) {
         }
         o->used += taken;
     }
+
+    /* The rest moves to the front only once it is the smaller part, which keeps the copying linear. */
     if (o->used >= o->body.size - o->used) {
         buf_drop_front(&o->body, o->used);
         o->used = 0;
     }
+
     if (o->body.size > 0 || o->offer) {
         return;
     }
@@ -132,6 +140,7 @@ struct offered_put *offered_put_begin(struct files *f, const struct files_put_pa
     *o = (struct offered_put){.files = f, .params = *params, .rights = rights};
     buf_init(&o->body, SIZE_MAX);
     TAILQ_INSERT_TAIL(&f->offered_puts, o, link);
+
     inner.version_tag = offer_version_tag(rights);
     inner.more = put_wants_more;
     inner.done = put_ended;

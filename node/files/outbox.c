@@ -38,16 +38,16 @@ static void build_query(void *ctx, const struct leader_task_page *page, struct q
 }
 
 static void list_ready(struct walk *w, int status) {
-    struct removal *m = CONTAINER(w, struct removal, walk);
-    CHECK(m->step == REMOVAL_FETCHING);
-    m->step = REMOVAL_WALKING;
+    struct removal *removal = CONTAINER(w, struct removal, walk);
+    CHECK(removal->step == REMOVAL_FETCHING);
+    removal->step = REMOVAL_WALKING;
     if (status != 0) {
-        m->item.failed = true;
+        removal->item.failed = true;
     }
-    leader_task_resume(&m->item);
+    leader_task_resume(&removal->item);
 }
 
-static void over(struct leader_task_item *item) {
+static void release_removal(struct leader_task_item *item) {
     walk_release(&((struct removal *)item)->walk);
 }
 
@@ -55,47 +55,49 @@ static int read_row(void *ctx, struct leader_task_page *page) {
     const struct files *f = ctx;
     struct outbox_row row;
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
-    struct removal *m = calloc(1, sizeof(*m));
+    struct removal *removal = calloc(1, sizeof(*removal));
     int rc = ERR_NOMEM;
-    if (space && m) {
+    if (space && removal) {
         rc = page_outbox_next(&page->rows, space, &row);
     }
     if (rc) {
         free(space);
-        free(m);
+        free(removal);
         return rc;
     }
-    m->name = row.name;
-    m->version = row.version;
-    m->item.failed = row.pinned_until_ms > groups_stamp_ms(f->params.groups, page->group);
-    m->walk = (struct walk){.files = &f->params, .referenced = &m->version, .ready = list_ready};
-    walk_begin(&m->walk, space, row.chunk_count);
-    TAILQ_INSERT_TAIL(&page->items, &m->item, link);
+
+    removal->name = row.name;
+    removal->version = row.version;
+    removal->item.failed = row.pinned_until_ms > groups_stamp_ms(f->params.groups, page->group);
+    removal->walk = (struct walk){.files = &f->params, .referenced = &removal->version, .ready = list_ready};
+    walk_begin(&removal->walk, space, row.chunk_count);
+    TAILQ_INSERT_TAIL(&page->items, &removal->item, link);
     page->position = row.position;
     page->version = row.version;
     return 0;
 }
 
 static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
-    struct removal *m = (struct removal *)item;
+    struct removal *removal = (struct removal *)item;
     struct walk_batch batch;
     (void)ctx;
-    if (m->step != REMOVAL_WALKING) {
+    if (removal->step != REMOVAL_WALKING) {
         return false;
     }
-    switch (walk_next(&m->walk, item->waiting > 0, &batch)) {
+
+    switch (walk_next(&removal->walk, item->waiting > 0, &batch)) {
     case WALK_BATCH:
-        for (uint32_t c = 0; c < batch.count; c++) {
-            batch.chunks[c].size = 0;
+        for (uint32_t i = 0; i < batch.count; i++) {
+            batch.chunks[i].size = 0;
         }
         out->kind = COMMAND_REF_DEL;
-        out->u.refs.version = m->version;
+        out->u.refs.version = removal->version;
         out->u.refs.chunk_count = batch.count;
         out->u.refs.chunks = batch.chunks;
         *group = batch.group;
         return true;
     case WALK_LIST:
-        m->step = REMOVAL_FETCHING;
+        removal->step = REMOVAL_FETCHING;
         leader_task_wait(item);
         return false;
     case WALK_PENDING:
@@ -103,10 +105,11 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
     case WALK_OVER:
         break;
     }
-    m->step = REMOVAL_FINISHING;
+
+    removal->step = REMOVAL_FINISHING;
     out->kind = COMMAND_OUTBOX_DONE;
-    out->u.version.name = m->name;
-    out->u.version.version = m->version;
+    out->u.version.name = removal->name;
+    out->u.version.version = removal->version;
     return true;
 }
 
@@ -118,7 +121,7 @@ int outbox_new(struct files *f) {
                                               .build_query = build_query,
                                               .row = read_row,
                                               .next = next_command,
-                                              .over = over,
+                                              .over = release_removal,
                                               .ctx = f};
     return leader_task_new(&params, &f->outbox);
 }

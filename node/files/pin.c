@@ -1,3 +1,4 @@
+/* Commits, renews and releases the pins of this node's readers (pin_internal.h). */
 #include "node/files/pin_internal.h"
 
 #include <stdlib.h>
@@ -60,8 +61,10 @@ static void pin_committed(void *ctx, int status, const struct raft_config *confi
         p->expires_ms = p->sent_ms + PIN_LASTS_MS;
     }
     p->state = status == ERR_NOT_FOUND ? PIN_TOO_LATE : PIN_UNSURE;
+
     const bool has_failed = status != 0 && status != ERR_NOT_FOUND;
     p->renew_ms = clock_now_ms(p->files->params.clock) + (has_failed ? PIN_RETRY_MS : PIN_RENEW_MS);
+
     LIST_FOREACH(holder, &p->holders, link) {
         holder->changed(holder);
     }
@@ -90,6 +93,7 @@ void pin_acquire(struct files *f, const struct name *name, const struct version 
     if (!groups_has_feature(f->params.groups, FEATURE_PINS)) {
         return;
     }
+
     HASH_FIND(hh, f->pins, version, sizeof(*version), p);
     if (!p) {
         p = calloc(1, sizeof(*p));
@@ -103,6 +107,7 @@ void pin_acquire(struct files *f, const struct name *name, const struct version 
         HASH_ADD(hh, f->pins, version, sizeof(p->version), p);
         request(p, PIN_FIRST_TIMEOUT_MS);
     }
+
     holder->pin = p;
     LIST_INSERT_HEAD(&p->holders, holder, link);
     schedule(p);

@@ -23,13 +23,18 @@ static struct cached_policy *entry_of(struct files *f, const struct name *name) 
     return &f->policies[name_partition_position(name->bucket, name->bucket_size, 0) % POLICIES_CACHED];
 }
 
+static bool is_valid_for(const struct files *f, const struct cached_policy *entry, const struct name *name) {
+    return strcmp(entry->bucket, name->bucket) == 0 &&
+           clock_now_ms(f->params.clock) < entry->read_ms + POLICY_CACHED_MS;
+}
+
 bool policy_known(struct files *f, const struct name *name, struct storage_policy *out) {
     const struct cached_policy *c = entry_of(f, name);
     if (!groups_has_feature(f->params.groups, FEATURE_CODED_CHUNKS)) {
         *out = (struct storage_policy){0};
         return true;
     }
-    if (strcmp(c->bucket, name->bucket) != 0 || clock_now_ms(f->params.clock) >= c->read_ms + POLICY_CACHED_MS) {
+    if (!is_valid_for(f, c, name)) {
         return false;
     }
     *out = c->policy;
@@ -46,8 +51,7 @@ bool files_knows_allowed(struct files *f, const struct name *name, enum bucket_o
         return true;
     }
     const struct cached_policy *c = entry_of(f, name);
-    return strcmp(c->bucket, name->bucket) == 0 && bucket_kind_refusal(&c->kind, operation) == 0 &&
-           clock_now_ms(f->params.clock) < c->read_ms + POLICY_CACHED_MS;
+    return is_valid_for(f, c, name) && bucket_kind_refusal(&c->kind, operation) == 0;
 }
 
 void policy_forget(struct files *f, const struct name *name) {
@@ -78,11 +82,12 @@ static void report_allowed(struct policy_query *q, int status) {
 
 /* Once the cache has the bucket, new changes no longer wait, and must not overtake those that do. Each of these has
  * sent its own query, because a shared one would make them all depend on one arc. */
-static void resume_in_order(const struct policy_query *answered, const struct bucket_kind *kind) {
+static void resume_in_order(const struct policy_query *completed, const struct bucket_kind *kind) {
     struct policy_query *q;
-    TAILQ_FOREACH(q, &answered->files->policy_queries, link) {
-        if (strcmp(q->name.bucket, answered->name.bucket) == 0 && q->sent_ms < answered->sent_ms + POLICY_CACHED_MS &&
-            bucket_kind_refusal(kind, q->operation) == 0) {
+    TAILQ_FOREACH(q, &completed->files->policy_queries, link) {
+        const bool same_bucket = strcmp(q->name.bucket, completed->name.bucket) == 0;
+        const bool is_recent_enough = q->sent_ms < completed->sent_ms + POLICY_CACHED_MS;
+        if (same_bucket && is_recent_enough && bucket_kind_refusal(kind, q->operation) == 0) {
             report_allowed(q, 0);
         }
     }
@@ -96,6 +101,7 @@ static void policy_read(void *ctx, int status, const struct raft_config *config,
     if (rc == ERR_NOT_FOUND) {
         rc = 0;
     }
+
     if (rc == 0) {
         remember(q, &row);
         resume_in_order(q, &row.kind);
@@ -105,6 +111,7 @@ static void policy_read(void *ctx, int status, const struct raft_config *config,
     } else {
         report_allowed(q, rc);
     }
+
     if (q->done) {
         q->done(q->ctx, rc, &row.storage, row.kind.layout == LAYOUT_FS);
     }
@@ -125,7 +132,8 @@ static struct policy_query *query_begin(struct files *f, const struct name *name
 }
 
 void policy_fetch(struct files *f, const struct name *name, policy_cb *done, void *ctx) {
-    query_begin(f, name, POLICY_TIMEOUT_MS, ctx)->done = done;
+    struct policy_query *q = query_begin(f, name, POLICY_TIMEOUT_MS, ctx);
+    q->done = done;
 }
 
 void files_check_allowed(struct files *f, const struct name *name, enum bucket_operation operation,

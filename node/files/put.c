@@ -122,6 +122,7 @@ void put_fail(struct files_put *p, int status, const char *remedy) {
             p->lookup = LOOKUP_OUTCOME;
         }
     }
+
     if (remedy) {
         files_fail(&p->result, status, p->params.verb, p->text, p->text_size, remedy);
     } else {
@@ -146,7 +147,7 @@ void put_refuse(struct files_put *p, const struct files_result *why) {
 }
 
 bool put_stores_one_chunk(const struct files_put *p) {
-    return memcmp(&p->params.chunk_version, &(const struct version){0}, sizeof(struct version)) != 0;
+    return !version_is_zero(&p->params.chunk_version);
 }
 
 static void keep_attributes(struct files_put *p, const struct attributes *attributes) {
@@ -219,6 +220,7 @@ static void put_fire(struct timer *t) {
         put_report(p);
         return;
     }
+
     send_keepalive(p);
     bool waits_for_user = p->state == PUT_FILLING && p->active < p->window;
     if (waits_for_user && p->active == 0) {
@@ -228,6 +230,7 @@ static void put_fire(struct timer *t) {
         put_fail(p, ERR_UNAVAILABLE, NULL);
         return;
     }
+
     if (files_put_wants(p) && p->params.more) {
         p->params.more(p->params.ctx);
     }
@@ -238,8 +241,8 @@ static void put_fire(struct timer *t) {
 static bool name_upload_row(struct files_put *p) {
     const struct files_put_params *params = &p->params;
     if (params->begins_upload) {
-        put_u64(p->version.bytes,
-                clock_wall_ms(p->files->params.clock) << 16 | (get_u64(p->version.bytes) & UINT16_MAX));
+        const uint64_t random_bits = get_u64(p->version.bytes) & UINT16_MAX;
+        put_u64(p->version.bytes, clock_wall_ms(p->files->params.clock) << 16 | random_bits);
         return name_set_upload(&p->name, p->version.bytes, 0) == 0;
     }
     if (!upload_ref_is_set(&params->upload)) {
@@ -258,6 +261,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     p->files = f;
     p->params = *params;
     p->timer.fire = put_fire;
+
     put_u64(p->version.bytes, random_u64(f->params.random));
     put_u64(p->version.bytes + sizeof(uint64_t), random_u64(f->params.random));
     if (params->version_tag != 0) {
@@ -266,6 +270,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     if (put_stores_one_chunk(p)) {
         p->version = params->chunk_version;
     }
+
     put_content_init(p);
     put_progress(p);
     p->slow = (struct slow_version){.name = &p->name, .version = &p->version, .keepalive_ms = p->writer.progress_ms};
@@ -273,6 +278,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     TAILQ_INIT(&p->chunks);
     TAILQ_INSERT_TAIL(&f->puts, p, link);
     timer_start(f->params.timers, &p->timer, p->writer.progress_ms + FILES_WATCH_MS);
+
     if (files_name(f, params->name, params->name_size, &p->name, &p->result, params->verb)) {
         put_over(p);
         return p;
@@ -286,6 +292,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
         put_fail(p, ERR_NOMEM, NULL);
         return p;
     }
+
     p->writer.reference = (struct command){.kind = COMMAND_REF_ADD, .u.refs = {.version = p->version, .name = p->name}};
     if (!params->key.retry) { /* the earlier attempt may be what breaks the condition or fills the bucket */
         put_check_early(p);

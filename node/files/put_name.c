@@ -4,15 +4,44 @@
 #include "crypto/minmax.h"
 #include "node/files/put_internal.h"
 
+static void name_refused(struct files_put *p, int status, bool raced, const struct command_result *result) {
+    /* If the client has the result from another node, the group may have dropped it: this version may be live. */
+    bool forgotten = status == ERR_STALE && p->params.key.key != 0;
+    if (result->status && status != ERR_UNAVAILABLE && !forgotten) {
+        put_release_references(p); /* a final refusal: the version will never commit */
+    }
+    if (raced) {
+        put_fail(p, ERR_STALE, PUT_RACED);
+    } else {
+        put_fail(p, status, put_remedy(p, result->status));
+    }
+    p->result.version = result->version;
+}
+
+static void name_committed(struct files_put *p, const struct command_result *result) {
+    if (!version_equal(&result->version, &p->version)) {
+        put_release_references(p); /* another attempt with the same key was applied instead */
+        p->lookup = LOOKUP_SIZE;
+    }
+    p->result = (struct files_result){.version = result->version,
+                                      .size = p->size,
+                                      .before = p->before,
+                                      .modified_ms = result->modified_ms,
+                                      .flags = result->flags};
+    put_over(p);
+}
+
 static void put_responded(struct files_put *p, int status, bool raced, const struct command_result *result) {
     CHECK(p->state == PUT_NAMING || p->state == PUT_OVER);
     if (p->state == PUT_OVER) {
         put_unref(p);
         return;
     }
-    if (status == ERR_LAYOUT && !p->stays_flat && !p->cut) {
+
+    const bool belongs_in_tree = status == ERR_LAYOUT && !p->stays_flat;
+    if (belongs_in_tree && !p->cut) {
         put_continue_in_tree(p);
-    } else if (status == ERR_LAYOUT && !p->stays_flat) {
+    } else if (belongs_in_tree) {
         put_release_references(p);
         put_fail(p, ERR_UNAVAILABLE, "the node found the bucket's layout only after the upload; retry");
     } else if (put_was_withdrawn(p, status)) {
@@ -20,28 +49,9 @@ static void put_responded(struct files_put *p, int status, bool raced, const str
         put_fail(p, ERR_ABORTED,
                  "the put was refused, and its cause was lost with a connection; nothing was stored, so retry");
     } else if (status) {
-        /* If the client has the result from another node, the group may have dropped it: this version may be live. */
-        bool forgotten = status == ERR_STALE && p->params.key.key != 0;
-        if (result->status && status != ERR_UNAVAILABLE && !forgotten) {
-            put_release_references(p); /* a final refusal: the version will never commit */
-        }
-        if (raced) {
-            put_fail(p, ERR_STALE, PUT_RACED);
-        } else {
-            put_fail(p, status, put_remedy(p, result->status));
-        }
-        p->result.version = result->version;
+        name_refused(p, status, raced, result);
     } else {
-        if (memcmp(&result->version, &p->version, sizeof(p->version)) != 0) {
-            put_release_references(p); /* another attempt with the same key was applied instead */
-            p->lookup = LOOKUP_SIZE;
-        }
-        p->result = (struct files_result){.version = result->version,
-                                          .size = p->size,
-                                          .before = p->before,
-                                          .modified_ms = result->modified_ms,
-                                          .flags = result->flags};
-        put_over(p);
+        name_committed(p, result);
     }
     put_unref(p);
 }
@@ -52,9 +62,11 @@ static void put_named(void *ctx, int status, const struct raft_config *config, c
     put_responded(p, status, status == ERR_PRECONDITION && p->replaces, result);
 }
 
+enum { MOVE_REMOVAL, MOVE_PUT, MOVE_COMMANDS }; /* the commands of a move's transaction */
+
 static void put_moved(void *ctx, int status, uint32_t which, const struct command_result *results) {
-    bool raced = which == 0 && (status == ERR_PRECONDITION || status == ERR_NOT_FOUND);
-    put_responded(ctx, status, raced, &results[status ? which : 1]);
+    bool raced = which == MOVE_REMOVAL && (status == ERR_PRECONDITION || status == ERR_NOT_FOUND);
+    put_responded(ctx, status, raced, &results[status ? which : MOVE_PUT]);
 }
 
 static const uint8_t *inline_content(const struct files_put *p) {
@@ -67,6 +79,7 @@ static const uint8_t *inline_content(const struct files_put *p) {
 static void put_name(struct files_put *p) {
     struct command c = {.kind = COMMAND_NAME_PUT};
     CHECK(p->state == PUT_CHECKING_QUOTA && TAILQ_EMPTY(&p->chunks)); /* Every chunk is durable before the name. */
+
     c.u.put.name = p->name;
     c.u.put.version = p->version;
     c.u.put.size = p->size;
@@ -86,9 +99,10 @@ static void put_name(struct files_put *p) {
     } else {
         c.u.put.bytes = inline_content(p);
     }
+
     if (p->moves) {
-        const struct command both[] = {p->from, c};
-        if (txns_commit(p->files->params.txns, both, 2, put_moved, p) != 0) {
+        const struct command both[MOVE_COMMANDS] = {[MOVE_REMOVAL] = p->from, [MOVE_PUT] = c};
+        if (txns_commit(p->files->params.txns, both, MOVE_COMMANDS, put_moved, p) != 0) {
             put_fail(p, ERR_NOMEM, NULL);
             return;
         }

@@ -22,6 +22,7 @@ void put_continue_in_tree(struct files_put *p) {
     if (p->state != PUT_FILLING) {
         tree_put_end(p->tree);
     }
+
     p->active = 0;
     p->storing = 0;
     put_over(p);
@@ -41,6 +42,7 @@ static void policy_found(void *ctx, int status, const struct storage_policy *pol
     } else if (is_fs && depends_on_layout(p) && p->state <= PUT_DRAINING) {
         put_continue_in_tree(p);
     }
+
     TAILQ_FOREACH(c, &p->chunks, link) {
         if (c->held) {
             chunk_write(&p->writer, &c->ref, c->held, c->held_size);
@@ -74,6 +76,7 @@ bool put_has_policy(struct files_put *p) {
         files_check_allowed(p->files, &p->name, put_operation(p), plain_checked, p);
         return false;
     }
+
     const bool is_cached = policy_known(p->files, &p->name, &p->writer.policy);
     const bool may_need_tree = policy_is_of_fs(p->files, &p->name) && depends_on_layout(p);
     if (is_cached && !may_need_tree) {

@@ -18,8 +18,11 @@ bool put_needs_key(const struct files_put *p) {
 }
 
 bool put_was_withdrawn(const struct files_put *p, int status) {
-    if (!p->params.key.retry || p->moves ||
-        memcmp(&p->completes.upload, &(const struct version){0}, sizeof(struct version)) != 0) {
+    if (!p->params.key.retry) {
+        return false;
+    }
+    const bool has_other_causes = p->moves || !version_is_zero(&p->completes.upload);
+    if (has_other_causes) {
         return false;
     }
     return status == ERR_NOT_FOUND || (status == ERR_PRECONDITION && p->params.condition == CONDITION_ANY);

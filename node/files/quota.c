@@ -81,19 +81,24 @@ static bool adds_file(const struct name *name) {
 }
 
 bool quota_allows(struct files *f, const struct name *name, uint64_t size, bool renames) {
-    const bool one_more = adds_file(name) && !renames;
+    const bool adds_name = adds_file(name) && !renames;
     struct known_quota *known = quota_known(f, name);
-    bool holds = clock_now_ms(f->params.clock) < known->until_ms;
+    bool is_fresh = clock_now_ms(f->params.clock) < known->until_ms;
     if (!known->bounded) {
-        if (!holds) {
+        if (!is_fresh) {
             learn(f, name);
         }
         return true;
     }
-    if (!holds || (one_more && known->names == 0) || known->bytes < size) {
+
+    if (!is_fresh) {
         return false;
     }
-    if (one_more && known->names != UINT64_MAX) {
+    if ((adds_name && known->names == 0) || known->bytes < size) {
+        return false;
+    }
+
+    if (adds_name && known->names != UINT64_MAX) {
         known->names--;
     }
     if (known->bytes != UINT64_MAX) {
@@ -104,7 +109,7 @@ bool quota_allows(struct files *f, const struct name *name, uint64_t size, bool 
 
 /* ---- counting a bucket ------------------------------------------------------------------------------------------- */
 
-static uint64_t left(uint64_t most, uint64_t held) {
+static uint64_t allowance(uint64_t most, uint64_t held) {
     if (most == 0) {
         return UINT64_MAX;
     }
@@ -114,44 +119,47 @@ static uint64_t left(uint64_t most, uint64_t held) {
     return most - held;
 }
 
-static void refuse(struct quota_query *q, bool one_more) {
-    const struct bucket_settings *s = &q->bucket.settings;
-    const struct bucket_count *c = &q->bucket.count;
+static void refuse(struct quota_query *q, bool adds_name) {
+    const struct bucket_settings *settings = &q->bucket.settings;
+    const struct bucket_count *count = &q->bucket.count;
     char text[FILES_MESSAGE_MAX / 2];
-    if (one_more && left(s->names_max, c->names) == 0) {
+    if (adds_name && allowance(settings->names_max, count->names) == 0) {
         (void)snprintf(text, sizeof(text),
                        "the bucket %s is full: %" PRIu64 " of %" PRIu64
                        " files; remove files, or raise the quota with 'shoal bucket set'",
-                       q->name.bucket, c->names, s->names_max);
+                       q->name.bucket, count->names, settings->names_max);
     } else {
         (void)snprintf(text, sizeof(text),
                        "the bucket %s is full: %" PRIu64 " of %" PRIu64 " bytes used, and this file needs %" PRIu64
                        "; remove files, or raise the quota with 'shoal bucket set'",
-                       q->name.bucket, c->bytes, s->bytes_max, q->size);
+                       q->name.bucket, count->bytes, settings->bytes_max, q->size);
     }
     respond(q, text);
 }
 
 /* A file that replaces another needs quota only for its growth, unless versioning retains the old one. */
-static void quota_replaced(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
-                           size_t size) {
+static void current_version_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                                 size_t size) {
     struct quota_query *q = ctx;
     struct name_row row = {0};
     struct sequence chunks = {0};
     (void)config;
     int rc = sequence_of_response(status, result, size, &chunks, &row);
+
     bool is_retained = adds_file(&q->name) && (q->bucket.record.versioning == VERSIONING_ENABLED ||
                                                (row.attributes.system.flags & SYSTEM_VERSIONED));
     uint64_t growth = q->size;
     if (rc == 0 && !is_retained) {
         growth -= MIN(row.size, growth);
     }
-    bool one_more = rc != 0 && adds_file(&q->name) && !q->renames;
+    bool adds_name = rc != 0 && adds_file(&q->name) && !q->renames;
     sequence_release(&chunks);
-    if ((rc && rc != ERR_NOT_FOUND) || bucket_within_quota(&q->bucket.settings, &q->bucket.count, one_more, growth)) {
+
+    const bool query_failed = rc != 0 && rc != ERR_NOT_FOUND;
+    if (query_failed || bucket_within_quota(&q->bucket.settings, &q->bucket.count, adds_name, growth)) {
         respond(q, NULL);
     } else {
-        refuse(q, one_more);
+        refuse(q, adds_name);
     }
 }
 
@@ -166,21 +174,25 @@ static void quota_counted(void *ctx, const struct files_result *result, const st
         respond(q, NULL);
         return;
     }
+
     q->bucket = *buckets;
     q->bucket.count.bytes += buckets->count.retained_bytes;
-    const struct bucket_settings *s = &buckets->settings;
-    struct known_quota *known = remember(f, &q->name, s->names_max > 0 || s->bytes_max > 0, QUOTA_COUNT_MS);
-    known->names = left(s->names_max, buckets->count.names);
-    known->bytes = left(s->bytes_max, q->bucket.count.bytes);
+    const struct bucket_settings *settings = &buckets->settings;
+    struct known_quota *known =
+        remember(f, &q->name, settings->names_max > 0 || settings->bytes_max > 0, QUOTA_COUNT_MS);
+    known->names = allowance(settings->names_max, buckets->count.names);
+    known->bytes = allowance(settings->bytes_max, q->bucket.count.bytes);
     if (quota_allows(f, &q->name, q->size, q->renames)) {
         respond(q, NULL);
         return;
     }
+
+    /* The file may still fit if it replaces another. */
     struct query query = {.kind = QUERY_NAME, .name = q->name};
     if (adds_file(&q->name)) {
         query.name = name_without_upload(&q->name);
     }
-    groups_query(g, groups_of(g, name_position(&q->name)), &query, QUOTA_TIMEOUT_MS, quota_replaced, q);
+    groups_query(g, groups_of(g, name_position(&q->name)), &query, QUOTA_TIMEOUT_MS, current_version_read, q);
 }
 
 void quota_fetch(struct files *f, const struct name *name, uint64_t size, bool renames, quota_cb *done, void *ctx) {
@@ -201,7 +213,7 @@ void files_quota_check(struct files *f, const struct name *name, uint64_t size,
     quota_fetch(f, name, size, false, done, ctx);
 }
 
-static void release_waiters(void *ctx, const char *full) {
+static void ignore_verdict(void *ctx, const char *full) {
     (void)ctx;
     (void)full;
 }
@@ -210,7 +222,7 @@ void files_quota_cancel(struct files *f, const void *ctx) {
     struct quota_query *q;
     TAILQ_FOREACH(q, &f->quota_queries, link) {
         if (q->ctx == ctx) {
-            q->done = release_waiters;
+            q->done = ignore_verdict;
         }
     }
 }

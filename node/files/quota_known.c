@@ -1,7 +1,7 @@
 /* The node's cache of bucket quotas. Buckets without a quota are evicted first. */
 #include "node/files/internal.h"
 
-static bool goes_before(const struct known_quota *a, const struct known_quota *b) {
+static bool is_evicted_before(const struct known_quota *a, const struct known_quota *b) {
     if (a->bounded != b->bounded) {
         return b->bounded;
     }
@@ -10,16 +10,16 @@ static bool goes_before(const struct known_quota *a, const struct known_quota *b
 
 struct known_quota *quota_known(struct files *f, const struct name *name) {
     struct known_quota *set = f->quotas[name_partition_position(name->bucket, name->bucket_size, 0) % QUOTA_SETS];
-    struct known_quota *last = set;
-    for (struct known_quota *k = set; k < set + QUOTA_WAYS; k++) {
-        if (strcmp(k->bucket, name->bucket) == 0) {
-            return k;
+    struct known_quota *victim = set;
+    for (struct known_quota *entry = set; entry < set + QUOTA_WAYS; entry++) {
+        if (strcmp(entry->bucket, name->bucket) == 0) {
+            return entry;
         }
-        if (goes_before(k, last)) {
-            last = k;
+        if (is_evicted_before(entry, victim)) {
+            victim = entry;
         }
     }
-    *last = (struct known_quota){.bounded = false};
-    memcpy(last->bucket, name->bucket, sizeof(last->bucket));
-    return last;
+    *victim = (struct known_quota){.bounded = false};
+    memcpy(victim->bucket, name->bucket, sizeof(victim->bucket));
+    return victim;
 }

@@ -23,8 +23,9 @@ static void continue_after(struct record_repair *repair, uint64_t delay_ms) {
 
 /* Any other error means that a client has changed or deleted the bucket meanwhile. */
 static void bucket_done(struct record_repair *repair, int status) {
-    if (status == ERR_UNAVAILABLE || status == ERR_TIMEOUT || status == ERR_BUSY || status == ERR_NOMEM ||
-        status == ERR_NO_SPACE) {
+    const bool is_transient = status == ERR_UNAVAILABLE || status == ERR_TIMEOUT || status == ERR_BUSY ||
+                              status == ERR_NOMEM || status == ERR_NO_SPACE;
+    if (is_transient) {
         continue_after(repair, FILES_RETRY_MS);
         return;
     }
@@ -38,10 +39,14 @@ static void record_committed(void *ctx, int status, uint32_t which, const struct
     bucket_done(ctx, status);
 }
 
+static bool has_record(const struct files_bucket *bucket, unsigned partition) {
+    return (bucket->recorded & 1u << partition) != 0;
+}
+
 /* A partition that has the record only confirms it, so a deleted bucket cannot return. */
 static struct bucket_change change_for(const struct files_bucket *bucket, unsigned partition) {
     const uint64_t created_ms = bucket->record.created_ms;
-    if (bucket->recorded >> partition & 1) {
+    if (has_record(bucket, partition)) {
         return (struct bucket_change){
             .action = BUCKET_UPDATE, .if_created_ms = created_ms, .record.created_ms = created_ms};
     }
@@ -60,14 +65,19 @@ static void bucket_read(void *ctx, const struct files_result *result, const stru
     struct record_repair *repair = ctx;
     struct name tree;
     (void)more;
-    if (count == 0 || !is_incomplete(bucket) || fs_name_of(bucket->name, strlen(bucket->name), &tree) != 0) {
+    if (count == 0 || !is_incomplete(bucket)) {
         bucket_done(repair, result->status);
         return;
     }
-    if (bucket->kind.layout == LAYOUT_FS && !(bucket->recorded >> name_partition(&tree) & 1)) {
+    if (fs_name_of(bucket->name, strlen(bucket->name), &tree) != 0) {
+        bucket_done(repair, result->status);
+        return;
+    }
+    if (bucket->kind.layout == LAYOUT_FS && !has_record(bucket, name_partition(&tree))) {
         bucket_done(repair, 0); /* a lost tree must not pass for an empty one (I11) */
         return;
     }
+
     struct command *commands = calloc(NAME_PARTITIONS, sizeof(*commands));
     if (!commands) {
         bucket_done(repair, ERR_NOMEM);

@@ -67,6 +67,7 @@ static int level_close(struct sequence_writer *w, uint32_t level) {
         }
         return level_add(w, level + 1, &ref, w->list_max);
     }
+
     const uint32_t count = s->count;
     const uint32_t most = count > 1 ? COMMAND_CHUNKS_MAX : w->list_max;
     s->count = 0;
@@ -85,6 +86,7 @@ static int level_add(struct sequence_writer *w, uint32_t level, const struct chu
     if (level == w->level_count) {
         w->level_count++;
     }
+
     if (s->count >= most && makes_list(s)) {
         TRY(level_close(w, level));
     }
@@ -97,7 +99,9 @@ static int level_add(struct sequence_writer *w, uint32_t level, const struct chu
 }
 
 int sequence_add(struct sequence_writer *w, const struct chunk_ref *chunk) {
-    w->composed |= w->is_short;
+    if (w->is_short) {
+        w->composed = true; /* only the last chunk of an ordinary file is short */
+    }
     w->is_short = chunk->size < CHUNK_PLAIN_MAX;
     TRY(file_sections_add(&w->sections, chunk));
     return level_add(w, 0, chunk, w->list_max);

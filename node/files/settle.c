@@ -95,7 +95,7 @@ static void build_query(void *ctx, const struct leader_task_page *page, struct q
 
 static void add_reference(struct leader_task_page *page, const struct ref_row *row) {
     struct verdict *v = (struct verdict *)TAILQ_FIRST(&page->items);
-    while (v && memcmp(&v->version, &row->version, sizeof(row->version)) != 0) {
+    while (v && !version_equal(&v->version, &row->version)) {
         v = (struct verdict *)TAILQ_NEXT(&v->item, link);
     }
     if (!v) {
@@ -138,12 +138,13 @@ static struct kept_verdict *kept_of(struct settle *s, const struct version *v) {
 static bool next_command(void *ctx, struct leader_task_item *item, struct command *out, uint32_t *group) {
     struct settle *s = ctx;
     struct verdict *v = (struct verdict *)item;
-    const struct kept_verdict *k = kept_of(s, &v->version);
+    const struct kept_verdict *cached = kept_of(s, &v->version);
     uint64_t now = clock_now_ms(s->files->params.clock);
-    if (v->state == VERDICT_OPEN && now < k->until_ms && memcmp(&k->version, &v->version, sizeof(k->version)) == 0) {
+    if (v->state == VERDICT_OPEN && now < cached->until_ms && version_equal(&cached->version, &v->version)) {
         v->state = VERDICT_KNOWN;
-        v->live = k->live;
+        v->live = cached->live;
     }
+
     if (v->state == VERDICT_OPEN) {
         v->state = VERDICT_REQUESTED;
         v->requested_ms = now;
@@ -153,6 +154,7 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
         out->u.version.version = v->version;
         return true;
     }
+
     if (v->state != VERDICT_KNOWN) {
         return false;
     }
@@ -164,7 +166,7 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
     return true;
 }
 
-static void on_result(void *ctx, struct leader_task_item *item, const struct command_result *result) {
+static void verdict_received(void *ctx, struct leader_task_item *item, const struct command_result *result) {
     struct settle *s = ctx;
     struct verdict *v = (struct verdict *)item;
     if (v->state == VERDICT_REQUESTED) {
@@ -183,8 +185,8 @@ bool slow_version_due(const struct files *f, const struct slow_version *v) {
     return clock_now_ms(f->params.clock) >= v->keepalive_ms + least_ms / SLOW_PART;
 }
 
-static void report_slow(struct files *f, const struct slow_version *v, uint64_t lasts_ms, slow_version_cb *done,
-                        void *ctx) {
+static void send_keep(struct files *f, const struct slow_version *v, uint64_t lasts_ms, slow_version_cb *done,
+                      void *ctx) {
     struct groups *g = f->params.groups;
     const struct command c = {.kind = COMMAND_VERSION_KEEP,
                               .u.version = {.name = *v->name, .version = *v->version, .lasts_ms = lasts_ms}};
@@ -194,12 +196,12 @@ static void report_slow(struct files *f, const struct slow_version *v, uint64_t 
 void slow_version_keepalive(struct files *f, struct slow_version *v, slow_version_cb *done, void *ctx) {
     v->kept = true;
     v->keepalive_ms = clock_now_ms(f->params.clock);
-    report_slow(f, v, settled_after_ms(f, false), done, ctx);
+    send_keep(f, v, settled_after_ms(f, false), done, ctx);
 }
 
 void slow_version_end(struct files *f, struct slow_version *v) {
     if (v->kept) {
-        report_slow(f, v, 0, files_ignore_result, NULL);
+        send_keep(f, v, 0, files_ignore_result, NULL);
     }
     v->kept = false;
 }
@@ -218,6 +220,7 @@ int settle_new(struct files *f) {
     }
     s->files = f;
     f->settle = s;
+
     const struct leader_task_params params = {.groups = f->params.groups,
                                               .pages_max = SETTLE_GROUPS_MAX,
                                               .commands_max = SETTLE_WINDOW,
@@ -227,7 +230,7 @@ int settle_new(struct files *f) {
                                               .build_query = build_query,
                                               .row = read_row,
                                               .next = next_command,
-                                              .on_result = on_result,
+                                              .on_result = verdict_received,
                                               .ctx = s};
     return leader_task_new(&params, &s->task);
 }

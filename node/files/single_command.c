@@ -11,9 +11,9 @@
 #define TOO_MANY_VERSIONS "the name has more than 256 old versions; remove some with 'shoal rm --version' first"
 _Static_assert(PURGE_VERSIONS_MAX == 256, "the message states the limit");
 
-struct small {
+struct single_command {
     struct files *files;
-    TAILQ_ENTRY(small) link;
+    TAILQ_ENTRY(single_command) link;
     struct timer timer; /* reports an early failure in a later loop iteration */
     const char *verb;
     const char *missing; /* error text for ERR_NOT_FOUND; NULL: the default */
@@ -29,30 +29,30 @@ struct small {
     struct kept_attributes update;
 };
 
-static void small_free(struct small *s) {
+static void single_free(struct single_command *s) {
     TAILQ_REMOVE(&s->files->single_commands, s, link);
     timer_stop(s->files->params.timers, &s->timer);
     attributes_release(&s->update);
     free(s);
 }
 
-static void small_fire(struct timer *t) {
-    struct small *s = CONTAINER(t, struct small, timer);
+static void single_fire(struct timer *t) {
+    struct single_command *s = CONTAINER(t, struct single_command, timer);
     struct files_stat stat = {.result = s->result};
     if (s->done) {
         s->done(s->ctx, &s->result);
     } else {
         s->stat_done(s->ctx, &stat);
     }
-    small_free(s);
+    single_free(s);
 }
 
-static struct small *small_new(struct files *f, const char *verb, const char *name, size_t name_size) {
-    struct small *s = calloc(1, sizeof(*s));
+static struct single_command *single_new(struct files *f, const char *verb, const char *name, size_t name_size) {
+    struct single_command *s = calloc(1, sizeof(*s));
     CHECK(s);
     s->files = f;
     s->verb = verb;
-    s->timer.fire = small_fire;
+    s->timer.fire = single_fire;
     TAILQ_INSERT_TAIL(&f->single_commands, s, link);
     if (files_name(f, name, name_size, &s->name, &s->result, verb)) {
         timer_start(f->params.timers, &s->timer, clock_now_ms(f->params.clock));
@@ -62,7 +62,7 @@ static struct small *small_new(struct files *f, const char *verb, const char *na
     return s;
 }
 
-static void small_fail(struct small *s, int status, struct files_result *result) {
+static void single_fail(struct single_command *s, int status, struct files_result *result) {
     if (status == ERR_NOT_FOUND && s->missing) {
         files_fail(result, status, s->verb, s->text, s->text_size, s->missing);
     } else if (status == ERR_INVALID) {
@@ -74,23 +74,23 @@ static void small_fail(struct small *s, int status, struct files_result *result)
     }
 }
 
-static void name_upload(struct small *s, const uint8_t id[UPLOAD_ID_SIZE], uint32_t part) {
+static void name_upload(struct single_command *s, const uint8_t id[UPLOAD_ID_SIZE], uint32_t part) {
     s->missing = part > 0 ? "no such upload, or it has no such part" : FILES_NO_UPLOAD;
     if (s->result.status) {
         return;
     }
     if (name_set_upload(&s->name, id, part) != 0) {
-        small_fail(s, ERR_NOT_FOUND, &s->result);
+        single_fail(s, ERR_NOT_FOUND, &s->result);
         timer_start(s->files->params.timers, &s->timer, clock_now_ms(s->files->params.clock));
     }
 }
 
 /* ---- a bucket with the layout fs --------------------------------------------------------------------------------- */
 
-static void change_in_tree(struct small *s);
+static void change_in_tree(struct single_command *s);
 
 static void tree_changed(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
-    struct small *s = ctx;
+    struct single_command *s = ctx;
     struct tree_response r = tree_result_of(status, result);
     (void)config;
     if (r.status == 0 && r.fs.more) {
@@ -102,7 +102,7 @@ static void tree_changed(void *ctx, int status, const struct raft_config *config
     }
     tree_report(&r, s->verb, &s->name, &s->result);
     s->done(s->ctx, &s->result);
-    small_free(s);
+    single_free(s);
 }
 
 static enum fs_path_action tree_action(enum files_change change) {
@@ -116,19 +116,19 @@ static enum fs_path_action tree_action(enum files_change change) {
     }
 }
 
-static void change_in_tree(struct small *s) {
-    const struct files_change_params *c = &s->change;
-    const bool names_old = c->change == FILES_RESTORE || c->change == FILES_FORGET;
-    struct fs_path_request p = tree_request(tree_action(c->change), &s->name);
-    p.version = tree_version(names_old ? &c->match : &c->version);
-    p.condition = (uint8_t)(c->change == FILES_FORGET ? CONDITION_ANY : c->condition);
-    p.match = tree_version(&c->match);
-    p.as_object = c->as_object;
-    p.is_final = c->change == FILES_REMOVE_NOW && files_query_of(&s->name, &c->version).kind == QUERY_NAME;
-    p.attributes = s->update.are;
-    p.parts = c->update.parts;
-    p.if_revision = c->update.if_revision;
-    tree_change(s->files, &s->name, &p, &s->change.key, tree_changed, s);
+static void change_in_tree(struct single_command *s) {
+    const struct files_change_params *params = &s->change;
+    const bool names_old = params->change == FILES_RESTORE || params->change == FILES_FORGET;
+    struct fs_path_request request = tree_request(tree_action(params->change), &s->name);
+    request.version = tree_version(names_old ? &params->match : &params->version);
+    request.condition = (uint8_t)(params->change == FILES_FORGET ? CONDITION_ANY : params->condition);
+    request.match = tree_version(&params->match);
+    request.as_object = params->as_object;
+    request.is_final = params->change == FILES_REMOVE_NOW && version_is_zero(&params->version);
+    request.attributes = s->update.are;
+    request.parts = params->update.parts;
+    request.if_revision = params->update.if_revision;
+    tree_change(s->files, &s->name, &request, &s->change.key, tree_changed, s);
 }
 
 static bool works_in_tree(const struct files_change_params *params) {
@@ -138,7 +138,7 @@ static bool works_in_tree(const struct files_change_params *params) {
 
 static void tree_object_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                              size_t size) {
-    struct small *s = ctx;
+    struct single_command *s = ctx;
     struct groups *g = s->files->params.groups;
     struct tree_response r = tree_response_of(status, result, size);
     const struct name tree = tree_name(&s->name);
@@ -155,6 +155,7 @@ static void tree_object_read(void *ctx, int status, const struct raft_config *co
     if (r.status == ERR_NOT_FOUND) {
         r.remedy = s->missing;
     }
+
     tree_report(&r, s->verb, &s->name, &stat.result);
     memcpy(stat.name, s->text, s->text_size + 1);
     stat.route.leader = groups_known_leader(g, group);
@@ -162,57 +163,68 @@ static void tree_object_read(void *ctx, int status, const struct raft_config *co
         stat.chunk_replicas_min = stat.route.count;
     }
     s->stat_done(s->ctx, &stat);
-    small_free(s);
+    single_free(s);
 }
 
-static void stat_in_tree(struct small *s) {
-    struct fs_path_request p = tree_request(FS_PATH_STAT, &s->name);
-    p.version = tree_version(&s->change.version);
-    p.as_object = s->as_object;
-    tree_query(s->files, &s->name, &p, tree_object_read, s);
+static void stat_in_tree(struct single_command *s) {
+    struct fs_path_request request = tree_request(FS_PATH_STAT, &s->name);
+    request.version = tree_version(&s->change.version);
+    request.as_object = s->as_object;
+    tree_query(s->files, &s->name, &request, tree_object_read, s);
 }
 
 /* ---- one command ------------------------------------------------------------------------------------------------- */
 
 static void change_applied(void *ctx, int status, const struct raft_config *config,
                            const struct command_result *result) {
-    struct small *s = ctx;
+    struct single_command *s = ctx;
     (void)config;
     if (status == ERR_LAYOUT && works_in_tree(&s->change)) {
         change_in_tree(s);
         return;
     }
     if (status) {
-        small_fail(s, status, &s->result);
+        single_fail(s, status, &s->result);
     }
     s->result.version = result->version;
     s->result.modified_ms = s->as_object ? result->modified_ms : 0;
     s->result.flags = result->flags;
     s->done(s->ctx, &s->result);
-    small_free(s);
+    single_free(s);
 }
 
-static struct command command_of(const struct small *s, const struct files_change_params *params) {
-    struct command c = {.kind = params->change == FILES_RESTORE ? COMMAND_NAME_RESTORE : COMMAND_OLD_VERSION_DROP};
+static enum name_removal removal_of(const struct files *f, enum files_change change) {
+    if (change == FILES_REMOVE_NOW) {
+        return REMOVAL_NOW;
+    }
+    return groups_free_space_low(f->params.groups) ? REMOVAL_LOW_SPACE : REMOVAL_KEEPS;
+}
+
+static struct command command_of(const struct single_command *s, const struct files_change_params *params) {
+    struct command c = {0};
     const bool counts_returns = groups_has_feature(s->files->params.groups, FEATURE_RETURNS);
-    if (params->change == FILES_GUARD) {
+    switch (params->change) {
+    case FILES_GUARD:
         c.kind = COMMAND_NAME_FENCE;
         c.u.fence.name = s->name;
         c.u.fence.fence = params->fence;
-    } else if (params->change == FILES_ABORT) {
+        break;
+    case FILES_ABORT:
         c.kind = COMMAND_UPLOAD_END;
         c.u.upload.name = s->name;
         c.u.upload.aborts = true;
-    } else if (params->change == FILES_UPDATE) {
+        break;
+    case FILES_UPDATE:
         c.kind = COMMAND_NAME_UPDATE;
         c.u.update.name = s->name;
         c.u.update.version = params->version;
         c.u.update.as_object = params->as_object;
         c.u.update.change = params->update;
-    } else if (params->change == FILES_REMOVE || params->change == FILES_REMOVE_NOW) {
+        break;
+    case FILES_REMOVE:
+    case FILES_REMOVE_NOW:
         c.kind = COMMAND_NAME_RM;
-        c.counts_return =
-            counts_returns && memcmp(&params->version, &(const struct version){0}, sizeof(params->version)) != 0;
+        c.counts_return = counts_returns && !version_is_zero(&params->version);
         c.u.rm.name = s->name;
         c.u.rm.condition = params->condition;
         c.u.rm.match = params->match;
@@ -220,18 +232,16 @@ static struct command command_of(const struct small *s, const struct files_chang
         c.u.rm.as_object = params->as_object;
         c.u.rm.version = params->version;
         c.u.rm.bypass_governance = params->bypass_governance;
-        if (params->change == FILES_REMOVE_NOW) {
-            c.u.rm.removal = REMOVAL_NOW;
-        } else if (groups_free_space_low(s->files->params.groups)) {
-            c.u.rm.removal = REMOVAL_LOW_SPACE;
-        } else {
-            c.u.rm.removal = REMOVAL_KEEPS;
-        }
-    } else {
+        c.u.rm.removal = removal_of(s->files, params->change);
+        break;
+    case FILES_RESTORE:
+    case FILES_FORGET:
+        c.kind = params->change == FILES_RESTORE ? COMMAND_NAME_RESTORE : COMMAND_OLD_VERSION_DROP;
         c.counts_return = counts_returns;
         c.u.version.name = s->name;
         c.u.version.version = params->match;
         c.u.version.if_gone = params->condition == CONDITION_ABSENT;
+        break;
     }
     return c;
 }
@@ -240,14 +250,14 @@ void files_change(struct files *f, const struct files_change_params *params) {
     static const char *const verbs[] = {
         [FILES_REMOVE] = "rm",   [FILES_REMOVE_NOW] = "rm", [FILES_RESTORE] = "undo", [FILES_FORGET] = "rm",
         [FILES_GUARD] = "guard", [FILES_UPDATE] = "update", [FILES_ABORT] = "abort"};
-    struct small *s = small_new(f, verbs[params->change], params->name, params->name_size);
+    struct single_command *s = single_new(f, verbs[params->change], params->name, params->name_size);
     s->as_object = params->as_object;
     s->change = *params;
     CHECK(attributes_keep(&s->update, &params->update.to) == 0);
     s->done = params->done;
     s->ctx = params->ctx;
-    if (params->change == FILES_RESTORE || params->change == FILES_FORGET ||
-        files_query_of(&s->name, &params->version).kind == QUERY_VERSION) {
+
+    if (params->change == FILES_RESTORE || params->change == FILES_FORGET || !version_is_zero(&params->version)) {
         s->missing = FILES_NO_VERSION;
     }
     if (params->change == FILES_ABORT) {
@@ -256,6 +266,7 @@ void files_change(struct files *f, const struct files_change_params *params) {
     if (s->result.status) {
         return;
     }
+
     struct command c = command_of(s, params);
     policy_command(f, &s->name, params->plain_only ? BUCKET_OP_PLAIN_NAMES : BUCKET_OP_EXIST, &c, &params->key,
                    change_applied, s);
@@ -275,7 +286,7 @@ void files_small_put(struct files *f, const struct name *name, const uint8_t *by
 
 /* ---- stat -------------------------------------------------------------------------------------------------------- */
 
-static void fill_stat(struct small *s, const struct name_row *row, const struct sequence *chunks,
+static void fill_stat(struct single_command *s, const struct name_row *row, const struct sequence *chunks,
                       struct files_stat *out) {
     struct groups *g = s->files->params.groups;
     uint32_t group = groups_of(g, name_position(&s->name));
@@ -291,12 +302,14 @@ static void fill_stat(struct small *s, const struct name_row *row, const struct 
         out->chunks = MAX(chunks->count, least);
     }
     out->is_inline = row->is_inline;
+
     out->arc = group - 1;
     out->route = *groups_route(g, group);
     out->route.leader = groups_known_leader(g, group);
     if (s->as_object) {
         return;
     }
+
     out->chunk_replicas_min = out->route.count;
     for (uint32_t i = 0; i < chunks->count; i++) {
         uint8_t count = groups_route(g, chunks_group_of(s->files->params.chunks, &chunks->chunks[i].digest))->count;
@@ -307,7 +320,7 @@ static void fill_stat(struct small *s, const struct name_row *row, const struct 
 }
 
 static void row_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct small *s = ctx;
+    struct single_command *s = ctx;
     struct files_stat stat = {0};
     struct name_row row;
     struct sequence chunks = {0};
@@ -318,19 +331,18 @@ static void row_read(void *ctx, int status, const struct raft_config *config, co
         return;
     }
     if (rc) {
-        small_fail(s, rc, &stat.result);
+        single_fail(s, rc, &stat.result);
     } else {
         fill_stat(s, &row, &chunks, &stat);
     }
     s->stat_done(s->ctx, &stat);
     sequence_release(&chunks);
-    small_free(s);
+    single_free(s);
 }
 
 struct query files_query_of(const struct name *name, const struct version *version) {
-    static const struct version none;
-    bool any = memcmp(version, &none, sizeof(none)) == 0;
-    return (struct query){.kind = any ? QUERY_NAME : QUERY_VERSION, .name = *name, .version = *version};
+    return (struct query){
+        .kind = version_is_zero(version) ? QUERY_NAME : QUERY_VERSION, .name = *name, .version = *version};
 }
 
 struct query files_object_query(const struct name *name, const struct version *version) {
@@ -340,7 +352,7 @@ struct query files_object_query(const struct name *name, const struct version *v
 void files_stat(struct files *f, const char *name, size_t name_size, const struct version *version, bool as_object,
                 bool plain_only, files_stat_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
-    struct small *s = small_new(f, "stat", name, name_size);
+    struct single_command *s = single_new(f, "stat", name, name_size);
     s->stat_done = done;
     s->as_object = as_object;
     s->change.version = *version;
@@ -348,6 +360,7 @@ void files_stat(struct files *f, const char *name, size_t name_size, const struc
     if (s->result.status) {
         return;
     }
+
     struct query q = files_query_of(&s->name, version);
     if (q.kind == QUERY_VERSION) {
         s->missing = FILES_NO_VERSION;
@@ -362,7 +375,7 @@ void files_stat(struct files *f, const char *name, size_t name_size, const struc
 void files_stat_upload(struct files *f, const char *name, size_t name_size, const struct upload_ref *upload,
                        files_stat_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
-    struct small *s = small_new(f, "stat", name, name_size);
+    struct single_command *s = single_new(f, "stat", name, name_size);
     s->stat_done = done;
     s->ctx = ctx;
     name_upload(s, upload->id, upload->part);
@@ -372,8 +385,8 @@ void files_stat_upload(struct files *f, const char *name, size_t name_size, cons
     }
 }
 
-void small_release(struct files *f) {
+void single_commands_release(struct files *f) {
     while (!TAILQ_EMPTY(&f->single_commands)) {
-        small_free(TAILQ_FIRST(&f->single_commands));
+        single_free(TAILQ_FIRST(&f->single_commands));
     }
 }

@@ -100,11 +100,13 @@ static void version_found(void *ctx, int status, const struct raft_config *confi
         fail(s, rc, NULL);
         goto done;
     }
+
     if (row.is_inline) {
         s->sizes.bytes = row.size * groups_placed(g, groups_of(g, name_position(&s->name)), &nodes);
         report(s);
         goto done;
     }
+
     s->batch = calloc(CHUNKS_SIZES_MAX, sizeof(*s->batch));
     if (!s->batch) {
         fail(s, ERR_NOMEM, NULL);
@@ -128,10 +130,12 @@ void files_stored_size(struct files *f, const char *name, size_t name_size, cons
     s->done = done;
     s->ctx = ctx;
     TAILQ_INSERT_TAIL(&f->stored_sizes, s, link);
+
     if (files_name(f, name, name_size, &s->name, &s->result, "du") != 0) {
         timer_start(f->params.timers, &s->timer, clock_now_ms(f->params.clock));
         return;
     }
+
     struct query q = files_query_of(&s->name, version);
     q.plain_only = plain_only;
     s->by_version = q.kind == QUERY_VERSION;

@@ -111,10 +111,12 @@ static void put_ended(void *ctx, const struct files_result *result) {
                                          .match = c->read,
                                          .done = source_removed,
                                          .ctx = c};
+
     c->put = NULL;
     c->result = *result;
     const bool completes_upload = upload_ref_is_set(&c->request.upload) && c->request.upload.part == 0;
-    if (result->status != 0 || (!moves && !completes_upload)) {
+    const bool has_source_to_remove = moves || completes_upload;
+    if (result->status != 0 || !has_source_to_remove) {
         finish(c);
         return;
     }
@@ -124,7 +126,8 @@ static void put_ended(void *ctx, const struct files_result *result) {
     files_change(c->files, &change);
 }
 
-static void renamed(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+static void rename_applied(void *ctx, int status, const struct raft_config *config,
+                           const struct command_result *result) {
     struct tree_compose *c = ctx;
     const struct tree_response r = tree_result_of(status, result);
     (void)config;
@@ -176,7 +179,10 @@ static void piece_read(void *ctx, const struct files_result *result) {
     if (result->status != 0) {
         c->result = *result;
         finish(c);
-    } else if (++c->taken < c->count) {
+        return;
+    }
+    c->taken++;
+    if (c->taken < c->count) {
         read_piece(c);
     } else {
         enter(c, TREE_COMMITTING);
@@ -211,6 +217,7 @@ static void read_piece(struct tree_compose *c) {
     } else {
         memcpy(params.version.bytes, piece->version, sizeof(piece->version));
     }
+
     c->get = files_get_begin(c->files, &params);
     if (!files_put_wants(c->put)) {
         files_get_pause(c->get);
@@ -305,6 +312,7 @@ struct tree_compose *tree_compose_begin(struct files *f, const struct tree_compo
                                .count = params->count};
     memcpy(c->pieces, params->pieces, params->count * sizeof(c->pieces[0]));
     TAILQ_INSERT_TAIL(&f->tree_compositions, c, link);
+
     take_name(c, &c->pieces[0]);
     if (request->kind != FILES_MOVE) {
         await_stream(c);
@@ -314,11 +322,12 @@ struct tree_compose *tree_compose_begin(struct files *f, const struct tree_compo
         check_fence(c);
         return c;
     }
+
     struct fs_path_request move = tree_request(FS_PATH_MOVE, &c->from);
     move.to_key = (struct space_bytes){(const uint8_t *)c->to.key, c->to.key_size};
     move.condition = (uint8_t)request->condition;
     enter(c, TREE_RENAMING);
-    tree_change(f, &c->to, &move, NULL, renamed, c);
+    tree_change(f, &c->to, &move, NULL, rename_applied, c);
     return c;
 }
 

@@ -154,6 +154,7 @@ static void get_fire(struct timer *t) {
         g->kept_ms = now_ms;
         tree_keep(g->files, &g->name, g->inode);
     }
+
     deliver(g);
     if (g->at == g->end) {
         finish(g);
@@ -170,6 +171,7 @@ static void begin_reading(struct tree_get *g, const struct fs_object *object) {
                                     .digest = object->digest,
                                     .composed = object->is_composed,
                                     .attributes = object->attributes};
+
     g->inode = object->inode;
     g->content = object->content;
     g->at = MIN(p->offset, object->size);
@@ -207,6 +209,7 @@ struct tree_get *tree_get_begin(struct files *f, const struct name *name, const 
     g->timer.fire = get_fire;
     g->kept_ms = clock_now_ms(f->params.clock);
     TAILQ_INSERT_TAIL(&f->tree_gets, g, link);
+
     p.version = tree_version(&params->version);
     p.as_object = params->as_object;
     tree_query(f, name, &p, path_read, g);

@@ -102,9 +102,11 @@ static void store_block(struct tree_put *t) {
     *block = (struct tree_block){.put = t, .extent = {.index = t->next_index++, .revision = FS_ANY_REVISION}};
     TAILQ_INSERT_TAIL(&t->blocks, block, link);
     t->block_count++;
+
     put_u64(block->extent.chunk.nonce, random_u64(p->files->params.random));
     put_u64(block->extent.chunk.nonce + sizeof(uint64_t), random_u64(p->files->params.random));
     fs_reference_id(&tree, &block->extent.chunk, params.chunk_version.bytes);
+
     p->refs++;
     struct files_put *chunk = files_put_begin(p->files, &params);
     files_put_data(chunk, t->fill.bytes, t->fill.size);
@@ -237,6 +239,7 @@ static int write_blocks(struct tree_put *t) {
     if (rc) {
         goto done;
     }
+
     const struct fs_request q = {.op = FS_WRITE, .inode = t->inode, .data = {extents.bytes, extents.size}};
     tree_command(t->put->files, &t->put->name, q, step_applied, t);
 done:
@@ -246,9 +249,13 @@ done:
 
 static void advance(struct tree_put *t) {
     struct files_put *p = t->put;
-    if (t->is_over || t->is_waiting) {
+    if (t->is_over) {
         return;
     }
+    if (t->is_waiting) {
+        return; /* the commands are applied one at a time */
+    }
+
     if (t->inode == 0 && t->block_count > 0) {
         const struct fs_path_request q = request_of(p, FS_PATH_BEGIN);
         t->kept_ms = clock_now_ms(p->files->params.clock);
@@ -290,6 +297,7 @@ struct tree_put *tree_put_new(struct files_put *p) {
     buf_init(&t->fill, FS_BLOCK);
     TAILQ_INIT(&t->blocks);
     timer_start(p->files->params.timers, &t->timer, clock_now_ms(p->files->params.clock));
+
     if (p->params.fence.token > 0) {
         tree_put_fail(t, ERR_LAYOUT, TREE_NO_FENCES);
     } else if (object_lock_is_set(&p->attributes.are.system.lock)) {

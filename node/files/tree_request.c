@@ -110,6 +110,7 @@ struct tree_response tree_response_of(int status, const uint8_t *bytes, size_t s
     if (r.status != 0) {
         return (struct tree_response){.status = r.status};
     }
+
     if (r.fs.refusal != FS_OK) {
         r.status = refusals[r.fs.refusal].status;
         if (r.status == 0) {

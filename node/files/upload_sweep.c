@@ -46,7 +46,7 @@ static bool next_command(void *ctx, struct leader_task_item *item, struct comman
     return !u->is_done && item->waiting == 0;
 }
 
-static void on_result(void *ctx, struct leader_task_item *item, const struct command_result *result) {
+static void end_applied(void *ctx, struct leader_task_item *item, const struct command_result *result) {
     (void)ctx;
     ((struct swept_upload *)item)->is_done = !result->live;
 }
@@ -61,7 +61,7 @@ int upload_sweep_new(struct files *f) {
                                               .build_query = build_query,
                                               .row = read_row,
                                               .next = next_command,
-                                              .on_result = on_result,
+                                              .on_result = end_applied,
                                               .ctx = f};
     return leader_task_new(&params, &f->upload_sweep);
 }

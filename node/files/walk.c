@@ -1,3 +1,4 @@
+/* Visits the chunks of a version depth first, and fetches its lists on the way (walk_internal.h). */
 #include "node/files/walk_internal.h"
 
 #include <stdlib.h>
@@ -36,7 +37,7 @@ static int enter_list(struct walk *w, const uint8_t *stored, size_t size, struct
     if (!space) {
         return ERR_NOMEM;
     }
-    TRY(chunk_list_decode(&above->chunks[above->looked], stored, size, space, &count));
+    TRY(chunk_list_decode(&above->chunks[above->walked], stored, size, space, &count));
     if (w->level_count >= CHUNK_LISTS_MAX) {
         return ERR_CORRUPT;
     }
@@ -55,10 +56,11 @@ static void list_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     if (rc) {
         free(space);
     }
+
     /* The chunks in a lost list keep their references, but the rest of the version must still be removed (I18). */
     const bool is_beyond_repair = rc == ERR_CORRUPT && (status == 0 || fetch_reported_lost(w->fetch));
     if (w->referenced && (rc == ERR_NOT_FOUND || is_beyond_repair)) {
-        lowest(w)->looked++;
+        lowest(w)->walked++;
         rc = 0;
     }
     w->ready(w, rc);
@@ -66,11 +68,11 @@ static void list_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
 
 static void fetch_list(struct walk *w) {
     const struct walk_level *l = lowest(w);
-    w->fetch = fetch_begin(w->files->chunks, &l->chunks[l->looked].digest, FETCH_READ, list_fetched, w);
+    w->fetch = fetch_begin(w->files->chunks, &l->chunks[l->walked].digest, FETCH_READ, list_fetched, w);
 }
 
-static void list_looked_for(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
-                            size_t size) {
+static void reference_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                           size_t size) {
     struct walk *w = ctx;
     (void)config;
     int rc = status;
@@ -82,7 +84,7 @@ static void list_looked_for(void *ctx, int status, const struct raft_config *con
         return;
     }
     if (rc == ERR_NOT_FOUND) {
-        lowest(w)->looked++;
+        lowest(w)->walked++;
         rc = 0;
     }
     w->ready(w, rc);
@@ -91,16 +93,17 @@ static void list_looked_for(void *ctx, int status, const struct raft_config *con
 /* Starts loading the next list of this level, and returns false if there is none left. */
 static bool list_next(struct walk *w) {
     struct walk_level *l = lowest(w);
-    while (l->looked < l->count && !chunk_ref_is_list(&l->chunks[l->looked])) {
-        l->looked++;
+    while (l->walked < l->count && !chunk_ref_is_list(&l->chunks[l->walked])) {
+        l->walked++;
     }
-    if (l->looked == l->count) {
+    if (l->walked == l->count) {
         return false;
     }
+
     if (w->referenced) {
-        const struct query q = {.kind = QUERY_REF, .digest = l->chunks[l->looked].digest, .version = *w->referenced};
+        const struct query q = {.kind = QUERY_REF, .digest = l->chunks[l->walked].digest, .version = *w->referenced};
         groups_query(w->files->groups, chunks_group_of(w->files->chunks, &q.digest), &q, FILES_TIMEOUT_MS,
-                     list_looked_for, w);
+                     reference_read, w);
     } else {
         fetch_list(w);
     }
@@ -145,7 +148,7 @@ enum walk_step walk_next(struct walk *w, bool open, struct walk_batch *out) {
         }
         drop_level(w);
         if (w->level_count > 0) {
-            lowest(w)->looked++;
+            lowest(w)->walked++;
         }
     }
     return WALK_OVER;

@@ -8,7 +8,7 @@
 #include "node/files/sequence_internal.h"
 
 struct walk_level {
-    uint32_t looked; /* the lists among this many first entries have been walked */
+    uint32_t walked; /* the lists among this many first entries have been walked */
     uint32_t next;   /* entries before this one have been returned */
     uint32_t count;
     struct chunk_ref *chunks; /* sorted by digest before they are returned, so that groups are contiguous */

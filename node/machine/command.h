@@ -50,6 +50,8 @@
 struct version {
     uint8_t bytes[VERSION_SIZE];
 };
+bool version_is_zero(const struct version *version);
+bool version_equal(const struct version *a, const struct version *b);
 /* In a command or a query of the object view, an id of all ones selects S3's `null` version. */
 #define VERSION_NULL \
     ((const struct version){{255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255}})

@@ -25,8 +25,6 @@ void fields_get_key(struct cbor_reader *reader, char out[NAME_KEY_MAX + 1], size
 
 void fields_put_version(struct buf *out, const struct version *version);
 void fields_get_version(struct cbor_reader *reader, struct version *out);
-bool version_is_zero(const struct version *version);
-bool version_equal(const struct version *a, const struct version *b);
 
 void fields_put_digest(struct buf *out, const struct digest *digest);
 void fields_get_digest(struct cbor_reader *reader, struct digest *out);

@@ -14,7 +14,7 @@ static struct access_rights rights_of(const struct client_message *message) {
     return rights;
 }
 
-static void invited(void *ctx, int status, const char *ticket) {
+static void ticket_created(void *ctx, int status, const char *ticket) {
     if (status == ERR_IN_USE) {
         request_refuse(ctx, ERR_EXISTS,
                        "a client already has this name; choose another name, or run 'shoal client revoke' first");
@@ -30,6 +30,7 @@ static void invite_begin(struct service_request *r, const struct client_message 
     struct access_grant grant = {.rights = rights_of(message), .lifetime_ms = message->u.grant.lifetime_ms};
     memcpy(grant.name, message->u.grant.name.bytes, message->u.grant.name.size);
     (void)snprintf(grant.created_by, sizeof(grant.created_by), "%s", r->channel->caller);
+
     if (grant.name[0] != '\0' && !access_name_valid(grant.name)) {
         request_refuse(r, ERR_INVALID, "invalid client name: use 1 to 48 characters from [A-Za-z0-9._@-]");
         return;
@@ -43,9 +44,10 @@ static void invite_begin(struct service_request *r, const struct client_message 
     if (!request_needs(r, feature)) {
         return;
     }
+
     const struct invitation invitation = {
         .lasts_ms = message->u.grant.expires_ms, .uses = message->u.grant.uses, .creator = caller->id, .grant = &grant};
-    roster_invite(r->node->roster, &invitation, invited, r);
+    roster_invite(r->node->roster, &invitation, ticket_created, r);
 }
 
 static void records_listed(void *ctx, int status, const struct client_records *page) {
@@ -127,12 +129,14 @@ static void describe_rights(const struct client_message *message, char out[AUDIT
         (void)snprintf(out + used, AUDIT_CHANGE_SIZE - used, "monitor access");
         return;
     }
+
     const char *scope = "";
     if (!access_has_prefixes(&rights)) {
         scope = size > 0 ? "all names " : "all names";
     }
+    const int without_last_newline = size > 0 ? (int)size - 1 : 0;
     (void)snprintf(out + used, AUDIT_CHANGE_SIZE - used, "%s access to %s%.*s", access_class_name(rights.access), scope,
-                   (int)size - (size > 0), rights.prefixes);
+                   without_last_newline, rights.prefixes);
     for (char *newline = out; (newline = strchr(newline, '\n')) != NULL;) {
         *newline = ' ';
     }

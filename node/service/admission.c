@@ -20,18 +20,19 @@ static int check(const struct connection *c, enum resource resource, size_t amou
 /* A watch never ends by itself, and so its connection keeps a slot. Some slots must remain for lease renewals. */
 static int admit_watch(struct request_stream *s, char *why, size_t why_size) {
     struct connection *c = s->connection;
-    struct principal *p = c->params.principal;
+    struct principal *principal = c->params.principal;
     bool first = c->account.used[RESOURCE_WATCHES] == 0;
-    if (first && c->params.watching_max > 0 && p->watching >= c->params.watching_max) {
+    if (first && c->params.watching_max > 0 && principal->watching >= c->params.watching_max) {
         (void)snprintf(why, why_size,
                        "this node would have %" PRIu32 " connections with watches, and the limit is %" PRIu32
                        "; use another node",
-                       p->watching + 1, c->params.watching_max);
+                       principal->watching + 1, c->params.watching_max);
         return ERR_BUSY;
     }
     TRY(check(c, RESOURCE_WATCHES, 1, why, why_size));
+
     if (first) {
-        p->watching++;
+        principal->watching++;
     }
     account_charge(&c->account, RESOURCE_WATCHES, &s->charges[RESOURCE_WATCHES], 1);
     return 0;
@@ -47,6 +48,7 @@ int stream_admit(struct channel *channel, const struct client_message *message, 
     if (s->charges[RESOURCE_REQUESTS] > 0) {
         return 0; /* it was admitted before it was deferred */
     }
+
     bool reserved = may_use_reserve(op, c->params.principal) &&
                     c->account.used[RESOURCE_REQUESTS] < OPERATOR_REQUESTS &&
                     account_check(&c->account, RESOURCE_REQUESTS, 1) != ACCOUNT_OVER_PRINCIPAL;
@@ -58,6 +60,7 @@ int stream_admit(struct channel *channel, const struct client_message *message, 
         body = MULTIPLEX_INITIAL_CREDIT;
         TRY(check(c, RESOURCE_BODY_BYTES, body, why, why_size));
     }
+
     account_charge(&c->account, RESOURCE_REQUESTS, &s->charges[RESOURCE_REQUESTS], 1);
     account_charge(&c->account, RESOURCE_BODY_BYTES, &s->charges[RESOURCE_BODY_BYTES], body);
     return 0;

@@ -8,6 +8,8 @@
 #include "node/service/operation_internal.h"
 #include "node/base/s3_config.h"
 
+#define UTF8_CHARACTER_MAX 4
+
 /* These are also in cli/gateways/s3/auth/access_key.h. */
 #define S3_KEY_ROW "key/"
 #define S3_KEY_CHANGE_ROW "change/"
@@ -28,7 +30,7 @@ static void describe(const struct operation *op, const struct client_message *me
 void audit_change(struct service_request *r, const char *change) {
     char event[LOG_MESSAGE_SIZE];
     size_t size = strlen(change);
-    while (size > AUDIT_CHANGE_SIZE - 4 && !cbor_is_text((const uint8_t *)change, size)) {
+    while (size > AUDIT_CHANGE_SIZE - UTF8_CHARACTER_MAX && !cbor_is_text((const uint8_t *)change, size)) {
         size--; /* it was truncated within a character, and grep would treat the log as binary */
     }
     (void)snprintf(event, sizeof(event), "%s: %.*s", r->channel->caller, (int)size, change);

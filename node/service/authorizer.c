@@ -1,3 +1,4 @@
+/* Admits remote clients by their records in the root group, and disconnects those whose access has ended. */
 #include "node/service/authorizer_internal.h"
 
 #include <stdlib.h>
@@ -33,12 +34,12 @@ struct record_read {
     LIST_ENTRY(record_read) link;
 };
 
-static struct record_read *read_new(struct authorizer *z, const uint8_t key[ACCESS_KEY_SIZE]) {
+static struct record_read *read_new(struct authorizer *authorizer, const uint8_t key[ACCESS_KEY_SIZE]) {
     struct record_read *r = calloc(1, sizeof(*r));
     CHECK(r);
-    r->authorizer = z;
+    r->authorizer = authorizer;
     memcpy(r->key, key, sizeof(r->key));
-    LIST_INSERT_HEAD(&z->reads, r, link);
+    LIST_INSERT_HEAD(&authorizer->reads, r, link);
     return r;
 }
 
@@ -62,24 +63,24 @@ static const struct access_record *record_of(const struct record_read *r, const 
 
 /* ---- connected clients ------------------------------------------------------------------------------------------ */
 
-static struct authorized_client *client_find(const struct authorizer *z, const uint8_t key[ACCESS_KEY_SIZE]) {
+static struct authorized_client *client_find(const struct authorizer *authorizer, const uint8_t key[ACCESS_KEY_SIZE]) {
     struct authorized_client *client;
-    HASH_FIND(hh, z->clients, key, ACCESS_KEY_SIZE, client);
+    HASH_FIND(hh, authorizer->clients, key, ACCESS_KEY_SIZE, client);
     return client;
 }
 
-static struct authorized_client *monitor_find(const struct authorizer *z, const uint8_t key[ACCESS_KEY_SIZE]) {
-    struct authorized_client *client = client_find(z, key);
+static struct authorized_client *monitor_find(const struct authorizer *authorizer, const uint8_t key[ACCESS_KEY_SIZE]) {
+    struct authorized_client *client = client_find(authorizer, key);
     if (!client || !access_is_monitor(&client->principal.rights)) {
         return NULL;
     }
     return client;
 }
 
-static void client_free(struct authorizer *z, struct authorized_client *client) {
+static void client_free(struct authorizer *authorizer, struct authorized_client *client) {
     CHECK(client->count == 0 && LIST_EMPTY(&client->principal.connections));
     if (client->status == 0) {
-        HASH_DEL(z->clients, client);
+        HASH_DEL(authorizer->clients, client);
     }
     free(client);
 }
@@ -95,16 +96,18 @@ static const char *logged_reason(int status, const char *why) {
 }
 
 /* The client leaves the table at once, and is freed with its last authorization. */
-static void client_disconnect(struct authorizer *z, struct authorized_client *client, int status, const char *why) {
+static void client_disconnect(struct authorizer *authorizer, struct authorized_client *client, int status,
+                              const char *why) {
     struct authorization *a;
     CHECK(client->status == 0 && status != 0);
     if (client->count == 0) {
-        client_free(z, client);
+        client_free(authorizer, client);
         return;
     }
     client->status = status;
-    HASH_DEL(z->clients, client);
-    log_event(z->node->log, LOG_CLIENT, NULL, "disconnected client %s: %s", client->name, logged_reason(status, why));
+    HASH_DEL(authorizer->clients, client);
+    log_event(authorizer->node->log, LOG_CLIENT, NULL, "disconnected client %s: %s", client->name,
+              logged_reason(status, why));
     LIST_FOREACH(a, &client->authorizations, link) {
         a->decided(a, status, why);
     }
@@ -118,12 +121,12 @@ static void client_confirm(struct authorized_client *client, uint64_t revision, 
     }
 }
 
-void authorizer_enforce(struct authorizer *z, struct authorized_client *client) {
+void authorizer_enforce(struct authorizer *authorizer, struct authorized_client *client) {
     if (access_is_monitor(&client->principal.rights)) {
         return;
     }
-    if (client->status == 0 && clock_now_ms(z->node->clock) >= client->confirmed_ms + AUTHORIZER_LEASE_MS) {
-        client_disconnect(z, client, ERR_UNAVAILABLE, NO_QUORUM);
+    if (client->status == 0 && clock_now_ms(authorizer->node->clock) >= client->confirmed_ms + AUTHORIZER_LEASE_MS) {
+        client_disconnect(authorizer, client, ERR_UNAVAILABLE, NO_QUORUM);
     }
 }
 
@@ -135,31 +138,32 @@ static bool is_same_record(const struct authorized_client *client, const struct 
 }
 
 /* A client whose rights have changed connects again by itself. `record` is NULL if there is none. */
-static void client_replace(struct authorizer *z, struct authorized_client *client, const struct access_record *record) {
+static void client_replace(struct authorizer *authorizer, struct authorized_client *client,
+                           const struct access_record *record) {
     const bool same_login =
         record && record->created_ms == client->created_ms && strcmp(client->name, record->grant.name) == 0;
     if (same_login) {
-        client_disconnect(z, client, ERR_UNAVAILABLE, CHANGED);
+        client_disconnect(authorizer, client, ERR_UNAVAILABLE, CHANGED);
     } else {
-        client_disconnect(z, client, ERR_AUTH, REVOKED);
+        client_disconnect(authorizer, client, ERR_AUTH, REVOKED);
     }
 }
 
-static void note_connection(struct authorizer *z, struct authorized_client *client, uint64_t wall_ms) {
+static void note_connection(struct authorizer *authorizer, struct authorized_client *client, uint64_t wall_ms) {
     if (client->count > 0 && wall_ms >= client->connected_ms + ACCESS_NOTE_MS) {
         client->connected_ms = wall_ms;
-        roster_note_connection(z->node->roster, client->principal.id);
+        roster_note_connection(authorizer->node->roster, client->principal.id);
     }
 }
 
-static void reread_outdated(struct authorizer *z);
+static void reread_outdated(struct authorizer *authorizer);
 
 static void client_reread(void *ctx, int status, const struct client_records *page) {
     struct record_read *r = ctx;
-    struct authorizer *z = r->authorizer;
-    struct authorized_client *client = client_find(z, r->key);
-    CHECK(z->rereads > 0);
-    z->rereads--;
+    struct authorizer *authorizer = r->authorizer;
+    struct authorized_client *client = client_find(authorizer, r->key);
+    CHECK(authorizer->rereads > 0);
+    authorizer->rereads--;
     if (client) {
         client->rereading = false;
     }
@@ -167,30 +171,33 @@ static void client_reread(void *ctx, int status, const struct client_records *pa
         read_free(r);
         return;
     }
+
     if (client) {
         const struct access_record *record = record_of(r, page);
         if (record && is_same_record(client, record)) {
             client_confirm(client, page->revision, r->sent_ms);
         } else {
-            client_replace(z, client, record);
+            client_replace(authorizer, client, record);
         }
     }
     read_free(r);
-    reread_outdated(z);
+    reread_outdated(authorizer);
 }
 
-static void reread_outdated(struct authorizer *z) {
-    for (struct authorized_client *client = z->clients; client && z->rereads < REREADS_MAX; client = client->hh.next) {
+static void reread_outdated(struct authorizer *authorizer) {
+    for (struct authorized_client *client = authorizer->clients; client && authorizer->rereads < REREADS_MAX;
+         client = client->hh.next) {
         if (client->outdated && !client->rereading) {
             client->rereading = true;
-            z->rereads++;
-            read_send(read_new(z, client->principal.id), AUTHORIZER_LEASE_MS, client_reread);
+            authorizer->rereads++;
+            struct record_read *r = read_new(authorizer, client->principal.id);
+            read_send(r, AUTHORIZER_LEASE_MS, client_reread);
         }
     }
 }
 
-static void confirm_unchanged(struct authorizer *z, const struct client_records *page, uint64_t sent_ms) {
-    for (struct authorized_client *client = z->clients; client; client = client->hh.next) {
+static void confirm_unchanged(struct authorizer *authorizer, const struct client_records *page, uint64_t sent_ms) {
+    for (struct authorized_client *client = authorizer->clients; client; client = client->hh.next) {
         if (client->revision == page->revision) {
             client_confirm(client, page->revision, sent_ms);
         } else {
@@ -201,46 +208,48 @@ static void confirm_unchanged(struct authorizer *z, const struct client_records 
 
 static void revision_read(void *ctx, int status, const struct client_records *page) {
     struct record_read *r = ctx;
-    struct authorizer *z = r->authorizer;
+    struct authorizer *authorizer = r->authorizer;
     if (status == 0) {
-        confirm_unchanged(z, page, r->sent_ms);
+        confirm_unchanged(authorizer, page, r->sent_ms);
     }
     read_free(r);
-    reread_outdated(z);
+    reread_outdated(authorizer);
 }
 
 /* A poll does not wait for the previous one, which may be on its way to a leader that has failed. */
 static void tick(struct timer *t) {
     static const uint8_t no_key[ACCESS_KEY_SIZE];
-    struct authorizer *z = CONTAINER(t, struct authorizer, timer);
-    uint64_t now_ms = clock_now_ms(z->node->clock);
-    uint64_t wall_ms = roster_wall_ms(z->node->roster);
-    for (struct authorized_client *client = z->clients, *next; client; client = next) {
+    struct authorizer *authorizer = CONTAINER(t, struct authorizer, timer);
+    uint64_t now_ms = clock_now_ms(authorizer->node->clock);
+    uint64_t wall_ms = roster_wall_ms(authorizer->node->roster);
+    for (struct authorized_client *client = authorizer->clients, *next; client; client = next) {
         next = client->hh.next;
         if (client->count > 0) {
             client->used_ms = now_ms;
         }
-        note_connection(z, client, wall_ms);
+        note_connection(authorizer, client, wall_ms);
         if (client->expires_ms != 0 && wall_ms >= client->expires_ms) {
-            client_disconnect(z, client, ERR_AUTH, REVOKED);
+            client_disconnect(authorizer, client, ERR_AUTH, REVOKED);
         } else if (client->count == 0 && now_ms >= client->used_ms + MONITOR_KEPT_MS) {
-            client_free(z, client);
+            client_free(authorizer, client);
         } else {
-            authorizer_enforce(z, client);
+            authorizer_enforce(authorizer, client);
         }
     }
-    if (z->clients && now_ms >= z->polled_ms + POLL_MS) {
-        z->polled_ms = now_ms;
-        read_send(read_new(z, no_key), AUTHORIZER_LEASE_MS, revision_read);
+
+    if (authorizer->clients && now_ms >= authorizer->polled_ms + POLL_MS) {
+        authorizer->polled_ms = now_ms;
+        struct record_read *r = read_new(authorizer, no_key);
+        read_send(r, AUTHORIZER_LEASE_MS, revision_read);
     }
-    if (z->clients) {
-        timer_start(z->node->timers, &z->timer, now_ms + TICK_MS);
+    if (authorizer->clients) {
+        timer_start(authorizer->node->timers, &authorizer->timer, now_ms + TICK_MS);
     }
 }
 
 /* ---- new connections -------------------------------------------------------------------------------------------- */
 
-static struct authorized_client *client_new(struct authorizer *z, const struct access_record *record) {
+static struct authorized_client *client_new(struct authorizer *authorizer, const struct access_record *record) {
     struct authorized_client *client = calloc(1, sizeof(*client));
     CHECK(client);
     client->principal = (struct principal){.remote = true,
@@ -254,9 +263,10 @@ static struct authorized_client *client_new(struct authorizer *z, const struct a
     client->expires_ms = access_expires_ms(record);
     client->created_ms = record->created_ms;
     client->connected_ms = record->connected_ms;
-    HASH_ADD(hh, z->clients, principal.id, ACCESS_KEY_SIZE, client);
-    if (z->timer.slot == 0) {
-        timer_start(z->node->timers, &z->timer, clock_now_ms(z->node->clock) + TICK_MS);
+
+    HASH_ADD(hh, authorizer->clients, principal.id, ACCESS_KEY_SIZE, client);
+    if (authorizer->timer.slot == 0) {
+        timer_start(authorizer->node->timers, &authorizer->timer, clock_now_ms(authorizer->node->clock) + TICK_MS);
     }
     return client;
 }
@@ -280,23 +290,23 @@ static void admit_as(struct record_read *r, struct authorized_client *client) {
 }
 
 static void admit(struct record_read *r, const struct access_record *record, uint64_t revision) {
-    struct authorizer *z = r->authorizer;
-    struct authorized_client *client = client_find(z, r->key);
+    struct authorizer *authorizer = r->authorizer;
+    struct authorized_client *client = client_find(authorizer, r->key);
     if (client && !is_same_record(client, record)) {
-        client_replace(z, client, record);
+        client_replace(authorizer, client, record);
         client = NULL;
     }
     if (!client) {
-        client = client_new(z, record);
+        client = client_new(authorizer, record);
     }
     client_confirm(client, revision, r->sent_ms);
     admit_as(r, client);
-    note_connection(z, client, roster_wall_ms(z->node->roster));
+    note_connection(authorizer, client, roster_wall_ms(authorizer->node->roster));
 }
 
-static bool has_expired(const struct authorizer *z, const struct access_record *record) {
+static bool has_expired(const struct authorizer *authorizer, const struct access_record *record) {
     const uint64_t expires_ms = access_expires_ms(record);
-    return expires_ms != 0 && roster_wall_ms(z->node->roster) >= expires_ms;
+    return expires_ms != 0 && roster_wall_ms(authorizer->node->roster) >= expires_ms;
 }
 
 static void decide(struct record_read *r, const struct access_record *record, uint64_t revision) {
@@ -318,8 +328,10 @@ static void local_record_read(void *ctx, int status, const struct client_records
     if (status == 0) {
         record = record_of(r, page);
     }
+
     struct authorized_client *known = monitor_find(r->authorizer, r->key);
-    if (known && r->authorization && (status != 0 || page->revision <= known->revision)) {
+    const bool memory_decides = known && (status != 0 || page->revision <= known->revision);
+    if (memory_decides && r->authorization) {
         admit_as(r, known);
         request_finish(r, 0, "");
     } else if (record && access_is_monitor(&record->grant.rights)) {
@@ -365,7 +377,7 @@ static const char *login_refusal(int status) {
     }
 }
 
-static void logged_in(void *ctx, int status) {
+static void login_applied(void *ctx, int status) {
     struct record_read *r = ctx;
     const char *why = login_refusal(status);
     if (status == 0) {
@@ -378,20 +390,21 @@ static void logged_in(void *ctx, int status) {
     }
 }
 
-void authorizer_request(struct authorizer *z, const struct access_hello *hello, struct authorization *authorization) {
+void authorizer_request(struct authorizer *authorizer, const struct access_hello *hello,
+                        struct authorization *authorization) {
     CHECK(authorization->decided && !authorization->read && !authorization->client);
-    authorization->read = read_new(z, hello->key);
+    authorization->read = read_new(authorizer, hello->key);
     authorization->read->authorization = authorization;
-    z->requests++;
+    authorizer->requests++;
     if (hello->logs_in) {
-        roster_log_in(z->node->roster, hello, logged_in, authorization->read);
+        roster_log_in(authorizer->node->roster, hello, login_applied, authorization->read);
     } else {
-        read_send(authorization->read, monitor_find(z, hello->key) ? MONITOR_READ_MS : AUTHORIZER_LEASE_MS,
+        read_send(authorization->read, monitor_find(authorizer, hello->key) ? MONITOR_READ_MS : AUTHORIZER_LEASE_MS,
                   requested_record_read);
     }
 }
 
-void authorizer_cancel(struct authorizer *z, struct authorization *authorization) {
+void authorizer_cancel(struct authorizer *authorizer, struct authorization *authorization) {
     struct authorized_client *client = authorization->client;
     if (authorization->read) {
         authorization->read->authorization = NULL;
@@ -399,27 +412,28 @@ void authorizer_cancel(struct authorizer *z, struct authorization *authorization
     if (!client) {
         return;
     }
+
     LIST_REMOVE(authorization, link);
     CHECK(client->count > 0);
     client->count--;
     if (client->count == 0 && (client->status != 0 || !access_is_monitor(&client->principal.rights))) {
-        client_free(z, client);
+        client_free(authorizer, client);
     }
 }
 
 /* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
-void authorizer_init(struct authorizer *z, const struct service_params *node) {
-    *z = (struct authorizer){.node = node, .timer.fire = tick};
+void authorizer_init(struct authorizer *authorizer, const struct service_params *node) {
+    *authorizer = (struct authorizer){.node = node, .timer.fire = tick};
 }
 
-void authorizer_release(struct authorizer *z) {
-    for (struct authorized_client *client = z->clients, *next; client; client = next) {
+void authorizer_release(struct authorizer *authorizer) {
+    for (struct authorized_client *client = authorizer->clients, *next; client; client = next) {
         next = client->hh.next;
-        client_free(z, client);
+        client_free(authorizer, client);
     }
-    while (!LIST_EMPTY(&z->reads)) {
-        read_free(LIST_FIRST(&z->reads));
+    while (!LIST_EMPTY(&authorizer->reads)) {
+        read_free(LIST_FIRST(&authorizer->reads));
     }
-    timer_stop(z->node->timers, &z->timer);
+    timer_stop(authorizer->node->timers, &authorizer->timer);
 }

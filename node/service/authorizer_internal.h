@@ -57,15 +57,16 @@ struct authorizer {
     struct timer timer;
 };
 
-void authorizer_init(struct authorizer *z, const struct service_params *node);
+void authorizer_init(struct authorizer *authorizer, const struct service_params *node);
 /* All authorizations must have been cancelled, and the roster must make no more callbacks. */
-void authorizer_release(struct authorizer *z);
+void authorizer_release(struct authorizer *authorizer);
 
 /* Logs the client in if the hello has a ticket, and reads its record. Needs FEATURE_REMOTE_CLIENTS. */
-void authorizer_request(struct authorizer *z, const struct access_hello *hello, struct authorization *authorization);
+void authorizer_request(struct authorizer *authorizer, const struct access_hello *hello,
+                        struct authorization *authorization);
 /* Ends the authorization in any state, and touches no port. The principal's connection must have been freed. */
-void authorizer_cancel(struct authorizer *z, struct authorization *authorization);
+void authorizer_cancel(struct authorizer *authorizer, struct authorization *authorization);
 /* Disconnects the client if its lease has ended. A node that was suspended may receive bytes before its timers run. */
-void authorizer_enforce(struct authorizer *z, struct authorized_client *client);
+void authorizer_enforce(struct authorizer *authorizer, struct authorized_client *client);
 
 #endif

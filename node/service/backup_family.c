@@ -76,6 +76,7 @@ static void fences_read(void *ctx, int status, const struct raft_config *config,
         refuse(r, status);
         return;
     }
+
     if (count == 0 && r->channel && l->group + 1 < groups_count(r->node->groups)) {
         l->group++;
         query_fences(r, (struct space_bytes){0});
@@ -96,7 +97,8 @@ static void fences_begin(struct service_request *r, const struct client_message 
         }
         group = groups_of(r->node->groups, get_u64(after.bytes));
     }
-    struct fence_listing *l = r->work = malloc(sizeof(*l));
+    struct fence_listing *l = malloc(sizeof(*l));
+    r->work = l;
     if (!l) {
         refuse(r, ERR_NOMEM);
         return;
@@ -211,6 +213,7 @@ static void era_advance(struct service_request *r) {
         w->raise_to = 0;
         w->next = GROUPS_ROOT + 1;
     }
+
     while (w->status == 0 && w->next < count && w->open < ERA_WINDOW) {
         w->open++;
         era_visit(r, w->next++);
@@ -218,6 +221,7 @@ static void era_advance(struct service_request *r) {
     if (w->open > 0) {
         return;
     }
+
     if (w->status) {
         refuse(r, w->status);
         return;
@@ -228,7 +232,8 @@ static void era_advance(struct service_request *r) {
 }
 
 static void era_begin(struct service_request *r, const struct client_message *message) {
-    struct era_walk *w = r->work = malloc(sizeof(*w));
+    struct era_walk *w = malloc(sizeof(*w));
+    r->work = w;
     if (!w) {
         refuse(r, ERR_NOMEM);
         return;

@@ -10,7 +10,7 @@
 #define UNCHANGED UINT64_MAX
 #define ROW_SIZE 16
 
-static const struct slice ROW_KEY = {.bytes = (const uint8_t *)"bandwidth", .size = 9};
+static const struct slice ROW_KEY = {.bytes = (const uint8_t *)"bandwidth", .size = sizeof("bandwidth") - 1};
 
 struct bandwidth_op {
     struct disk_op op;
@@ -19,7 +19,7 @@ struct bandwidth_op {
     struct client_bandwidth wanted, limits;
 };
 
-static bool changes(const struct client_bandwidth *b) {
+static bool is_change(const struct client_bandwidth *b) {
     return b->upload != UNCHANGED || b->background != UNCHANGED;
 }
 
@@ -31,15 +31,17 @@ static int row_run(struct txn *t, struct disk_op *op) {
     if (txn_get(t, TABLE_LOCAL, ROW_KEY, &value) == 0 && value.size == ROW_SIZE) {
         b->limits = (struct client_bandwidth){get_u64(value.bytes), get_u64(value.bytes + sizeof(uint64_t))};
     }
+
     if (b->wanted.upload != UNCHANGED) {
         b->limits.upload = b->wanted.upload;
     }
     if (b->wanted.background != UNCHANGED) {
         b->limits.background = b->wanted.background;
     }
+
     put_u64(row, b->limits.upload);
     put_u64(row + sizeof(uint64_t), b->limits.background);
-    if (!changes(&b->wanted)) {
+    if (!is_change(&b->wanted)) {
         return 0;
     }
     return txn_put(t, TABLE_LOCAL, ROW_KEY, (struct slice){row, sizeof(row)});
@@ -47,11 +49,12 @@ static int row_run(struct txn *t, struct disk_op *op) {
 
 static void row_done(struct disk_op *op, int status) {
     struct bandwidth_op *b = CONTAINER(op, struct bandwidth_op, op);
-    if (status == 0 && (!b->request || changes(&b->wanted))) {
+    if (status == 0 && (!b->request || is_change(&b->wanted))) {
         net_set_send_rate(b->node->net, b->limits.upload);
         chunks_set_thin_uplink(b->node->chunks, b->limits.upload > 0);
         groups_pace(b->node->groups)->limit = (struct throttle){.rate = b->limits.background};
     }
+
     if (b->request && status == 0) {
         request_reply(b->request, &(struct client_message){.kind = CLIENT_BANDWIDTH_REPLY, .u.bandwidth = b->limits});
     } else if (b->request) {
@@ -64,7 +67,7 @@ static void submit(const struct service_params *node, struct service_request *r,
     struct bandwidth_op *b = calloc(1, sizeof(*b));
     CHECK(b);
     *b = (struct bandwidth_op){.op = {.run = row_run, .done = row_done}, .node = node, .request = r, .wanted = wanted};
-    if (changes(&wanted)) {
+    if (is_change(&wanted)) {
         disk_write(node->disk, DISK_LOG, &b->op);
     } else {
         disk_read_latest(node->disk, DISK_LOG, &b->op);
@@ -83,7 +86,7 @@ static void bandwidth_begin(struct service_request *r, const struct client_messa
     const struct client_bandwidth *b = &message->u.bandwidth;
     if (is_too_low(b->upload) || is_too_low(b->background)) {
         request_refuse(r, ERR_INVALID, "a limit must be at least 64KiB per second");
-    } else if (changes(b) && disk_level(r->node->disk, 0) == DISK_LEVEL_NO_ENTRIES) {
+    } else if (is_change(b) && disk_level(r->node->disk, 0) == DISK_LEVEL_NO_ENTRIES) {
         request_refuse(r, ERR_NO_SPACE, "the node's disk is full; free some space first");
     } else {
         submit(r->node, r, *b);
@@ -91,7 +94,7 @@ static void bandwidth_begin(struct service_request *r, const struct client_messa
 }
 
 static void describe_bandwidth(const struct client_message *message, char out[AUDIT_CHANGE_SIZE]) {
-    (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s", changes(&message->u.bandwidth) ? "change the bandwidth limits" : "");
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s", is_change(&message->u.bandwidth) ? "change the bandwidth limits" : "");
 }
 
 static const struct operation operations[] = {

@@ -10,7 +10,7 @@
 
 _Static_assert(CLIENT_LIST_MAX == BUCKETS_PAGE_MAX, "a page of buckets holds as many as a message");
 
-static void changed(void *ctx, const struct files_result *result) {
+static void bucket_changed(void *ctx, const struct files_result *result) {
     request_result(ctx, result);
 }
 
@@ -24,29 +24,32 @@ static void buckets_found(void *ctx, const struct files_result *result, const st
         request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
         return;
     }
+
     for (uint32_t i = 0; i < count && r->channel; i++) {
         const struct client_text name = client_text_of(buckets[i].name);
         enum bucket_coverage coverage = rights_cover_bucket(&r->channel->principal->rights, name);
-        struct bucket_count c = {0};
+        struct bucket_count usage = {0};
         if (coverage == BUCKET_HIDDEN) {
             continue;
         }
         if (coverage == BUCKET_COVERED) {
-            c = buckets[i].count;
+            usage = buckets[i].count;
         }
         rows[visible] = (struct client_bucket){.name = name,
                                                .settings = buckets[i].settings,
-                                               .names = c.names,
-                                               .bytes = c.bytes,
-                                               .past = c.old_versions,
-                                               .past_bytes = c.old_bytes,
+                                               .names = usage.names,
+                                               .bytes = usage.bytes,
+                                               .past = usage.old_versions,
+                                               .past_bytes = usage.old_bytes,
                                                .record = buckets[i].record,
-                                               .retained = c.retained};
+                                               .retained = usage.retained};
         visible++;
     }
+
     if (result->status) {
         request_result(r, result);
     } else if (visible == 0 && count > 0 && more && r->channel) {
+        /* An empty page would give the client no name to continue from. */
         const char *last = buckets[count - 1].name;
         files_buckets(r->node->files, r->channel->connection, last, strlen(last), buckets_found, r);
     } else {
@@ -69,7 +72,7 @@ static void buckets_begin(struct service_request *r, const struct client_message
 
 static void bucket_set_begin(struct service_request *r, const struct client_message *message) {
     files_bucket_set(r->node->files, message->u.bucket.bucket.bytes, message->u.bucket.bucket.size,
-                     &message->u.bucket.settings, changed, r);
+                     &message->u.bucket.settings, bucket_changed, r);
 }
 
 /* Every backup reads the storage policy of each bucket before its files. */
@@ -100,10 +103,10 @@ static void storage_begin(struct service_request *r, const struct client_message
 }
 
 static void storage_set_begin(struct service_request *r, const struct client_message *message) {
-    const struct storage_policy *p = &message->u.bucket.storage;
-    if (request_needs(r, p->compression == COMPRESSION_NONE ? FEATURE_CODED_CHUNKS : FEATURE_COMPRESSION)) {
-        files_bucket_set_storage(r->node->files, message->u.bucket.bucket.bytes, message->u.bucket.bucket.size, p,
-                                 changed, r);
+    const struct storage_policy *policy = &message->u.bucket.storage;
+    if (request_needs(r, policy->compression == COMPRESSION_NONE ? FEATURE_CODED_CHUNKS : FEATURE_COMPRESSION)) {
+        files_bucket_set_storage(r->node->files, message->u.bucket.bucket.bytes, message->u.bucket.bucket.size, policy,
+                                 bucket_changed, r);
     }
 }
 
@@ -111,16 +114,17 @@ static void storage_set_begin(struct service_request *r, const struct client_mes
 static void key_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets, uint32_t count,
                       bool more) {
     struct service_request *r = ctx;
-    struct client_message m = {.kind = CLIENT_BUCKET_KEY_REPLY};
+    struct client_message reply = {.kind = CLIENT_BUCKET_KEY_REPLY};
     (void)more;
     if (result->status != 0 && result->status != ERR_NOT_FOUND) {
         request_result(r, result);
         return;
     }
     if (count == 0 || !r->channel) {
-        request_reply(r, &m);
+        request_reply(r, &reply);
         return;
     }
+
     const enum bucket_coverage coverage =
         rights_cover_bucket(&r->channel->principal->rights, client_text_of(buckets->name));
     if (bucket_key_id_is_set(buckets->kind.key_id)) {
@@ -130,12 +134,12 @@ static void key_found(void *ctx, const struct files_result *result, const struct
                            "see 'shoal login --status'");
             return;
         }
-        memcpy(m.u.bucket.change.kind.key_id, buckets->kind.key_id, sizeof(buckets->kind.key_id));
+        memcpy(reply.u.bucket.change.kind.key_id, buckets->kind.key_id, sizeof(buckets->kind.key_id));
     }
     if (r->channel->client.protocol >= SOCKET_PROTOCOL_KINDS && coverage != BUCKET_HIDDEN) {
-        m.u.bucket.change.kind = buckets->kind;
+        reply.u.bucket.change.kind = buckets->kind;
     }
-    request_reply(r, &m);
+    request_reply(r, &reply);
 }
 
 static void key_begin(struct service_request *r, const struct client_message *message) {
@@ -164,14 +168,14 @@ static void bucket_change_begin(struct service_request *r, const struct client_m
         }
     }
     files_bucket_change(r->node->files, message->u.bucket.bucket.bytes, message->u.bucket.bucket.size,
-                        &message->u.bucket.change, changed, r);
+                        &message->u.bucket.change, bucket_changed, r);
 }
 
 /* Deleting the record of a bucket would also end its modes. */
 static bool changes_modes(const struct client_message *message) {
-    const struct bucket_change *b = &message->u.bucket.change;
-    return b->action == BUCKET_DELETE || b->record.versioning != VERSIONING_OFF || b->record.object_lock ||
-           b->record.created_ms != 0 || sets_sse(b);
+    const struct bucket_change *change = &message->u.bucket.change;
+    return change->action == BUCKET_DELETE || change->record.versioning != VERSIONING_OFF ||
+           change->record.object_lock || change->record.created_ms != 0 || sets_sse(change);
 }
 
 static const struct operation operations[] = {

@@ -1,11 +1,12 @@
+/* Applies the decisions of the intake (intake.h) to the channels of all clients. */
 #include "node/service/clients_internal.h"
 
 #include "node/base/container.h"
 
 #define CLIENTS_SPARE (4 * CHUNK_STORED_MAX) /* lets uploads finish their chunks when the budget is exhausted */
 
-static struct channel *channel_of(struct intake_source *s) {
-    return CONTAINER(s, struct channel, source);
+static struct channel *channel_of(struct intake_source *source) {
+    return CONTAINER(source, struct channel, source);
 }
 
 /*
@@ -26,21 +27,21 @@ void clients_flow(struct channel *channel) {
 }
 
 void clients_serve(struct clients *c) {
-    struct intake_source *s;
+    struct intake_source *source;
     if (c->node->files) {
         c->intake.passed_on = files_storing(c->node->files);
     } else {
         c->intake.passed_on = 0;
     }
-    while ((s = intake_next(&c->intake)) != NULL) {
-        clients_flow(channel_of(s));
+    while ((source = intake_next(&c->intake)) != NULL) {
+        clients_flow(channel_of(source));
     }
     c->node->metrics->clients_bytes = c->intake.held + c->intake.passed_on;
 }
 
 /* ---- the timer --------------------------------------------------------------------------------------------------- */
 
-static void look_later(struct clients *c) {
+static void schedule_tick(struct clients *c) {
     if (c->timer.slot == 0 && c->intake.count > 0) {
         timer_start(c->node->timers, &c->timer, clock_now_ms(c->node->clock) + INTAKE_TICK_MS);
     }
@@ -48,24 +49,24 @@ static void look_later(struct clients *c) {
 
 static void clients_fire(struct timer *t) {
     struct clients *c = CONTAINER(t, struct clients, timer);
-    struct intake_source *s;
+    struct intake_source *source;
     intake_tick(&c->intake);
-    while ((s = intake_unused(&c->intake)) != NULL) {
-        clients_flow(channel_of(s));
+    while ((source = intake_unused(&c->intake)) != NULL) {
+        clients_flow(channel_of(source));
     }
     clients_serve(c);
-    while ((s = intake_overdue(&c->intake)) != NULL) {
+    while ((source = intake_overdue(&c->intake)) != NULL) {
         c->node->metrics->clients_given_up++;
-        channel_give_up(channel_of(s)); /* this removes it from the intake */
+        channel_give_up(channel_of(source)); /* this removes it from the intake */
     }
-    look_later(c);
+    schedule_tick(c);
 }
 
 /* ---- one channel ------------------------------------------------------------------------------------------------- */
 
 void clients_enter(struct channel *channel) {
     intake_enter(&channel->clients->intake, &channel->source);
-    look_later(channel->clients);
+    schedule_tick(channel->clients);
 }
 
 void clients_leave(struct channel *channel) {
@@ -82,8 +83,8 @@ void clients_received(struct channel *channel, size_t held) {
     clients_flow(channel);
 }
 
-void clients_pause(struct channel *channel, bool rests) {
-    intake_pause(&channel->clients->intake, &channel->source, rests);
+void clients_pause(struct channel *channel, bool is_paused) {
+    intake_pause(&channel->clients->intake, &channel->source, is_paused);
     clients_serve(channel->clients);
     clients_flow(channel);
 }

@@ -20,7 +20,7 @@ void clients_release(struct clients *c);
 void clients_enter(struct channel *channel); /* its request body begins */
 void clients_leave(struct channel *channel); /* its body has ended or was abandoned; safe if it has none */
 void clients_received(struct channel *channel, size_t held); /* it has sent data, and `held` bytes are buffered */
-void clients_pause(struct channel *channel, bool rests);     /* its operation stops or resumes accepting data */
+void clients_pause(struct channel *channel, bool is_paused); /* its operation stops or resumes accepting data */
 void clients_flow(struct channel *channel);                  /* updates the channel's read limit */
 void clients_serve(struct clients *c);                       /* gives turns to waiting channels if there is space */
 

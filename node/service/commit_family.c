@@ -9,6 +9,7 @@
 #include "node/service/operation_internal.h"
 
 #define COMMIT_BYTES_MAX ((size_t)1024 * 1024)
+#define NAME_BYTES_SHOWN 128
 
 _Static_assert(CLIENT_PARTS_MAX == TXN_PARTS_MAX, "each part is a command");
 _Static_assert((int)CLIENT_ANY == CONDITION_ANY && (int)CLIENT_ABSENT == CONDITION_ABSENT &&
@@ -35,7 +36,8 @@ static void commit_free(struct commit *c) {
 static void refuse(struct commit *c, int status, const struct client_part *part, const char *why) {
     char text[CLIENT_MESSAGE_MAX / 2];
     if (part) {
-        (void)snprintf(text, sizeof(text), "%.*s: %s", (int)MIN(part->name.size, 128), part->name.bytes, why);
+        (void)snprintf(text, sizeof(text), "%.*s: %s", (int)MIN(part->name.size, NAME_BYTES_SHOWN), part->name.bytes,
+                       why);
     } else {
         (void)snprintf(text, sizeof(text), "%s", why);
     }
@@ -116,7 +118,7 @@ static uint32_t swapped_index(const struct commit *c, uint32_t index) {
     return index;
 }
 
-static void committed(void *ctx, int status, uint32_t which, const struct command_result *results) {
+static void transaction_ended(void *ctx, int status, uint32_t which, const struct command_result *results) {
     struct commit *c = ctx;
     if (status == ERR_UNAVAILABLE) {
         refuse(c, ERR_UNSURE, NULL,
@@ -132,6 +134,7 @@ static void committed(void *ctx, int status, uint32_t which, const struct comman
         }
         return;
     }
+
     for (uint32_t sent = 0; sent < c->count; sent++) {
         const uint32_t i = swapped_index(c, sent);
         if (c->parts[i].kind != CLIENT_PART_SPACE) {
@@ -200,13 +203,16 @@ static const char *make_command(struct files *f, const struct client_part *part,
     struct name name;
     struct version match;
     memcpy(match.bytes, part->match, sizeof(match.bytes));
-    if (name_parse(part->name.bytes, part->name.size, &name) != 0 ||
-        (part->kind == CLIENT_PART_SPACE && name_has_controls(&name))) {
+    if (name_parse(part->name.bytes, part->name.size, &name) != 0) {
+        return "invalid name";
+    }
+    if (part->kind == CLIENT_PART_SPACE && name_has_controls(&name)) {
         return "invalid name";
     }
     if (!files_allow_name(f, &name)) {
         return FILES_NO_CONTROLS;
     }
+
     if (part->kind == CLIENT_PART_SPACE) {
         *out = (struct command){.kind = COMMAND_SPACE_TXN,
                                 .u.space = {.name = {part->name.bytes, part->name.size}, .steps = part->bytes}};
@@ -219,6 +225,7 @@ static const char *make_command(struct files *f, const struct client_part *part,
         }
         return NULL;
     }
+
     if (part->kind == CLIENT_PART_PUT) {
         if (part->bytes.size > INLINE_MAX) {
             return "a file in a transaction is limited to 32 KiB";
@@ -228,6 +235,7 @@ static const char *make_command(struct files *f, const struct client_part *part,
         out->u.put.match = match;
         return NULL;
     }
+
     *out = (struct command){.kind = part->kind == CLIENT_PART_CHECK ? COMMAND_NAME_CHECK : COMMAND_NAME_RM,
                             .u.rm = {.name = name, .condition = (enum name_condition)part->condition, .match = match}};
     if (part->kind == CLIENT_PART_REMOVE && part->condition == CLIENT_ABSENT) {
@@ -260,7 +268,7 @@ static void check_quotas(struct commit *c) {
             return;
         }
     }
-    if (txns_commit(c->request->node->txns, c->commands, c->count, committed, c) != 0) {
+    if (txns_commit(c->request->node->txns, c->commands, c->count, transaction_ended, c) != 0) {
         refuse(c, ERR_NOMEM, NULL, err_text(ERR_NOMEM));
     }
 }
@@ -281,9 +289,9 @@ static void check_buckets(struct commit *c) {
     struct files *f = c->request->node->files;
     for (; c->plain < c->count; c->plain++) {
         const uint8_t kind = c->parts[c->plain].kind;
-        const struct command *m = &c->commands[c->plain];
-        const struct name *name = kind == CLIENT_PART_PUT ? &m->u.put.name : &m->u.rm.name;
-        const bool has_text = kind == CLIENT_PART_PUT && m->u.put.size > 0;
+        const struct command *command = &c->commands[c->plain];
+        const struct name *name = kind == CLIENT_PART_PUT ? &command->u.put.name : &command->u.rm.name;
+        const bool has_text = kind == CLIENT_PART_PUT && command->u.put.size > 0;
         const enum bucket_operation operation = has_text ? BUCKET_OP_PUT_PLAIN : BUCKET_OP_PLAIN_NAMES;
         if (kind != CLIENT_PART_SPACE && !files_knows_allowed(f, name, operation)) {
             files_check_allowed(f, name, operation, bucket_checked, c);
@@ -300,8 +308,13 @@ static void commit_end(struct commit *c) {
         refuse(c, ERR_NOMEM, NULL, err_text(ERR_NOMEM));
         return;
     }
+
     const struct space_bytes encoded = {c->stream.bytes, c->stream.size};
-    if (c->stream.error || client_parts_decode(encoded, c->parts, &c->count) != 0 || c->count == 0) {
+    int rc = c->stream.error;
+    if (rc == 0) {
+        rc = client_parts_decode(encoded, c->parts, &c->count);
+    }
+    if (rc != 0 || c->count == 0) {
         refuse(c, ERR_INVALID, NULL, "invalid transaction: it must name 1 to 128 spaces and files, and fit in 1 MiB");
         return;
     }
@@ -309,6 +322,7 @@ static void commit_end(struct commit *c) {
         refuse(c, ERR_INVALID, &c->parts[0], "only one space of a transaction can grant a lease or join a wait queue");
         return;
     }
+
     for (uint32_t i = 0; i < c->count; i++) {
         const char *why = make_command(c->request->node->files, &c->parts[i], &c->commands[i]);
         if (why) {
@@ -329,6 +343,7 @@ static void commit_end(struct commit *c) {
             audit_steps(c->request, c->parts[i].bytes);
         }
     }
+
     c->plain = c->request->channel->plain_only ? 0 : c->count;
     check_buckets(c);
 }

@@ -72,9 +72,12 @@ static void acting_decided(struct authorization *authorization, int status, cons
         refuse_acting(c, status, why);
         return;
     }
+
     struct principal *p = &authorization->client->principal;
     (void)snprintf(c->acting_caller, sizeof(c->acting_caller), "client %.63s through %.31s",
                    authorization->client->name, c->params.caller);
+
+    /* The admin's charges end before the connection moves to the client. */
     output_count(c, 0);
     account_charge(&c->account, RESOURCE_BODY_BYTES, &c->partial_frame, 0);
     LIST_REMOVE(c, link);
@@ -122,6 +125,7 @@ static int plain_receive(struct connection *c, const struct client_message *mess
     if (!between_requests || message->kind != CLIENT_MULTIPLEX) {
         return channel_receive(channel, message);
     }
+
     memcpy(c->client_session, message->u.multiplex.session, sizeof(c->client_session));
     if (memcmp(message->u.multiplex.acts_for, anonymous, sizeof(anonymous)) == 0) {
         start_multiplexing(c);
@@ -200,6 +204,7 @@ int connection_new(const struct connection_params *params, struct connection **r
     if (!c) {
         return ERR_NOMEM;
     }
+
     c->params = *params;
     c->plain.connection = c;
     client_reader_init(&c->reader);

@@ -37,13 +37,13 @@ static void set_credit(struct request_stream *s, uint64_t credit) {
 
 /* A transaction gets credit for its largest size without a turn, if its connection can afford that. */
 static bool reserve_body(struct request_stream *s) {
-    struct account *a = &s->connection->account;
+    struct account *account = &s->connection->account;
     size_t *charge = &s->charges[RESOURCE_BODY_BYTES];
     if (s->received >= s->body_max) {
         return false;
     }
-    if (*charge < s->body_max && account_check(a, RESOURCE_BODY_BYTES, s->body_max - *charge) == ACCOUNT_FITS) {
-        account_charge(a, RESOURCE_BODY_BYTES, charge, s->body_max);
+    if (*charge < s->body_max && account_check(account, RESOURCE_BODY_BYTES, s->body_max - *charge) == ACCOUNT_FITS) {
+        account_charge(account, RESOURCE_BODY_BYTES, charge, s->body_max);
     }
     return *charge >= s->body_max;
 }
@@ -66,9 +66,11 @@ void credit_grant(struct request_stream *s) {
     if (s->channel.source.state != INTAKE_SENDING) {
         return;
     }
+
     bool whole_turn = c->unused_credit < UNUSED_MAX && all->unused_credit < UNUSED_MAX_ALL;
     bool ahead = c->unused_credit < UNUSED_MAX / 2 && all->unused_credit < UNUSED_MAX_ALL / 2 &&
                  TAILQ_EMPTY(&all->intake.waiting);
+
     uint64_t wanted = 0;
     if (whole_turn) {
         wanted += s->channel.source.reserved;
@@ -98,6 +100,7 @@ static void set_stage(struct request_stream *s, enum upload_stage stage) {
         c->trials++;
     }
     s->stage = stage;
+
     if (TAILQ_EMPTY(&c->queued)) {
         timer_stop(node->timers, &c->trial_timer);
     } else if (c->trials < TRIALS_MAX) {
@@ -125,6 +128,7 @@ void credit_read_done(struct request_stream *s) {
         take_turns(s, s->received > MULTIPLEX_INITIAL_CREDIT ? UPLOAD_LARGE : UPLOAD_ON_TRIAL);
         return;
     }
+
     intake_touch(&c->clients->intake, &s->channel.source);
     if (s->stage == UPLOAD_QUEUED || s->received < MULTIPLEX_INITIAL_CREDIT / 2) {
         return;

@@ -85,14 +85,14 @@ static void send_request(struct service_request *r);
 static void command_applied(void *ctx, int status, const struct raft_config *config,
                             const struct command_result *result) {
     struct service_request *r = ctx;
-    struct feed_request *q = &((struct feed_work *)r->work)->request;
+    struct feed_request *request = &((struct feed_work *)r->work)->request;
     (void)config;
     if (status != 0) {
         refuse(r, status);
     } else if (result->live) {
         send_request(r);
-    } else if (q->action != FEED_TRIM && q->partition + 1 < NAME_PARTITIONS) {
-        q->partition++;
+    } else if (request->action != FEED_TRIM && request->partition + 1 < NAME_PARTITIONS) {
+        request->partition++;
         send_request(r);
     } else {
         reply(r, &(const struct feed_state){0}, 0);
@@ -100,13 +100,14 @@ static void command_applied(void *ctx, int status, const struct raft_config *con
 }
 
 static void send_request(struct service_request *r) {
-    const struct feed_request *q = &((const struct feed_work *)r->work)->request;
+    const struct feed_request *request = &((const struct feed_work *)r->work)->request;
     struct groups *g = r->node->groups;
-    const uint32_t group = groups_of(g, feed_request_position(q));
-    if (q->action == FEED_READ) {
-        groups_query(g, group, &(const struct query){.kind = QUERY_FEED, .feed = *q}, GROUP_TIMEOUT_MS, page_read, r);
+    const uint32_t group = groups_of(g, feed_request_position(request));
+    if (request->action == FEED_READ) {
+        groups_query(g, group, &(const struct query){.kind = QUERY_FEED, .feed = *request}, GROUP_TIMEOUT_MS, page_read,
+                     r);
     } else {
-        groups_command(g, group, &(const struct command){.kind = COMMAND_FEED, .u.feed = *q}, GROUP_TIMEOUT_MS,
+        groups_command(g, group, &(const struct command){.kind = COMMAND_FEED, .u.feed = *request}, GROUP_TIMEOUT_MS,
                        command_applied, r);
     }
 }
@@ -116,7 +117,8 @@ static void feed_begin(struct service_request *r, const struct client_message *m
         request_refuse(r, ERR_INVALID, "a feed needs the name of a bucket, and the creation time in its record");
         return;
     }
-    struct feed_work *w = r->work = malloc(sizeof(*w));
+    struct feed_work *w = malloc(sizeof(*w));
+    r->work = w;
     if (!w) {
         refuse(r, ERR_NOMEM);
         return;

@@ -25,8 +25,8 @@ static bool hides_deduplication(const struct service_request *r) {
 
 /* The gate for the later fields of a request. Returns false after refusing it. */
 static bool may_use_later_fields(struct service_request *r, const struct client_message *message) {
-    const struct schema *s = client_schema(message->kind);
-    if (schema_omitted(s, message) == s->later) {
+    const struct schema *schema = client_schema(message->kind);
+    if (schema_omitted(schema, message) == schema->later) {
         return true;
     }
     return request_needs(r, FEATURE_OBJECTS);
@@ -86,6 +86,7 @@ static void put_begin(struct service_request *r, const struct client_message *me
             return;
         }
     }
+
     struct files_put_params p = {.verb = "put",
                                  .name = message->u.put.name.bytes,
                                  .name_size = message->u.put.name.size,
@@ -263,7 +264,7 @@ static void get_abandon(struct service_request *r) {
 
 /* ---- names ------------------------------------------------------------------------------------------------------ */
 
-static void changed(void *ctx, const struct files_result *result) {
+static void change_applied(void *ctx, const struct files_result *result) {
     request_result(ctx, result);
 }
 
@@ -285,7 +286,7 @@ static void rm_begin(struct service_request *r, const struct client_message *mes
                                                      .bypass_governance = message->u.put.bypass_governance,
                                                      .plain_only = r->channel->plain_only,
                                                      .key = r->channel->key,
-                                                     .done = changed,
+                                                     .done = change_applied,
                                                      .ctx = r});
 }
 
@@ -298,7 +299,7 @@ static void update_begin(struct service_request *r, const struct client_message 
                                                                      .update = message->u.update.change,
                                                                      .plain_only = r->channel->plain_only,
                                                                      .key = r->channel->key,
-                                                                     .done = changed,
+                                                                     .done = change_applied,
                                                                      .ctx = r});
 }
 
@@ -308,7 +309,7 @@ static void guard_begin(struct service_request *r, const struct client_message *
                                                                      .name_size = message->u.put.name.size,
                                                                      .fence = message->u.put.fence,
                                                                      .plain_only = r->channel->plain_only,
-                                                                     .done = changed,
+                                                                     .done = change_applied,
                                                                      .ctx = r});
 }
 
@@ -321,7 +322,7 @@ static void restore_begin(struct service_request *r, const struct client_message
                                      .match = version_of(message->u.get.version),
                                      .plain_only = r->channel->plain_only,
                                      .key = r->channel->key,
-                                     .done = changed,
+                                     .done = change_applied,
                                      .ctx = r});
 }
 
@@ -344,7 +345,7 @@ static void copy_begin(struct service_request *r, const struct client_message *m
                                              .hides_deduplication = hides_deduplication(r),
                                              .plain_only = r->channel->plain_only,
                                              .key = r->channel->key,
-                                             .done = changed,
+                                             .done = change_applied,
                                              .ctx = r});
     files_compose_names(c, message->u.copy.from.bytes, message->u.copy.from.size);
     files_compose_end(c);
@@ -370,7 +371,7 @@ static void compose_begin(struct service_request *r, const struct client_message
                                                              .hides_deduplication = hides_deduplication(r),
                                                              .plain_only = r->channel->plain_only,
                                                              .key = r->channel->key,
-                                                             .done = changed,
+                                                             .done = change_applied,
                                                              .ctx = r});
 }
 
@@ -400,7 +401,7 @@ static void upload_begin(struct service_request *r, const struct client_message 
                                                                          .begins_upload = true,
                                                                          .plain_only = r->channel->plain_only,
                                                                          .key = r->channel->key,
-                                                                         .done = changed,
+                                                                         .done = change_applied,
                                                                          .ctx = r}));
 }
 
@@ -411,7 +412,7 @@ static void upload_abort(struct service_request *r, const struct client_message 
                                                                      .match = version_of(message->u.put.upload.id),
                                                                      .plain_only = r->channel->plain_only,
                                                                      .key = r->channel->key,
-                                                                     .done = changed,
+                                                                     .done = change_applied,
                                                                      .ctx = r});
 }
 
@@ -474,8 +475,8 @@ static bool bypasses_governance(const struct client_message *message) {
 }
 
 static bool lifts_lock(const struct client_message *message) {
-    const struct attributes_update *u = &message->u.update.change;
-    return u->bypass_governance || ((u->parts & UPDATE_LEGAL_HOLD) && !u->to.system.lock.legal_hold);
+    const struct attributes_update *update = &message->u.update.change;
+    return update->bypass_governance || ((update->parts & UPDATE_LEGAL_HOLD) && !update->to.system.lock.legal_hold);
 }
 
 static const struct operation operations[] = {

@@ -44,7 +44,7 @@ static const char *reason_of(int status) {
     }
 }
 
-static void responded(void *ctx, int status, const struct fs_response *response) {
+static void call_ended(void *ctx, int status, const struct fs_response *response) {
     struct service_request *r = ctx;
     free_work(r);
     if (status != 0) {
@@ -60,16 +60,17 @@ static void start(struct service_request *r) {
                                           .request = &w->request,
                                           .key = r->channel->key,
                                           .is_limited = rights_have_prefixes(&r->channel->principal->rights),
-                                          .done = responded,
+                                          .done = call_ended,
                                           .ctx = r};
     w->request.data = fs_bytes_of(&w->body);
     if (w->body.error) {
-        responded(r, w->body.error, NULL);
+        call_ended(r, w->body.error, NULL);
         return;
     }
+
     w->call = fs_call(r->node->fs, &params);
     if (!w->call) {
-        responded(r, ERR_NOMEM, NULL);
+        call_ended(r, ERR_NOMEM, NULL);
         return;
     }
     buf_release(&w->body);
@@ -100,20 +101,25 @@ static enum client_kind kind_of(const struct fs_request *request) {
 }
 
 static void fs_begin(struct service_request *r, const struct client_message *message) {
-    const struct fs_request *q = &message->u.fs.request;
-    struct fs_work *w = r->work = calloc(1, sizeof(*w));
+    const struct fs_request *request = &message->u.fs.request;
+    struct fs_work *w = calloc(1, sizeof(*w));
+    r->work = w;
     if (!w) {
-        responded(r, ERR_NOMEM, NULL);
+        call_ended(r, ERR_NOMEM, NULL);
         return;
     }
-    if (kind_of(q) != message->kind ||
-        fs_name_of(message->u.fs.bucket.bytes, message->u.fs.bucket.size, &w->name) != 0) {
-        responded(r, ERR_INVALID, NULL);
+    if (kind_of(request) != message->kind) {
+        call_ended(r, ERR_INVALID, NULL);
         return;
     }
-    w->request = *q;
-    w->request.name = keep_name(w->names[0], q->name);
-    w->request.to_name = keep_name(w->names[1], q->to_name);
+    if (fs_name_of(message->u.fs.bucket.bytes, message->u.fs.bucket.size, &w->name) != 0) {
+        call_ended(r, ERR_INVALID, NULL);
+        return;
+    }
+
+    w->request = *request;
+    w->request.name = keep_name(w->names[0], request->name);
+    w->request.to_name = keep_name(w->names[1], request->to_name);
     buf_init(&w->body, message->kind == CLIENT_FS_STORE ? FS_PATCHES_SIZE_MAX : FS_DATA_MAX);
     if (message->kind == CLIENT_FS_QUERY) {
         start(r);

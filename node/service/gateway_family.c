@@ -22,41 +22,43 @@ static void reply_attestation(struct service_request *r, const struct attestatio
 
 static void attest_begin(struct service_request *r, const struct client_message *message) {
     const struct attestation_context context = context_of(r, message);
-    struct attestation a = {.node = roster_self(r->node->roster),
-                            .serial = r->all->attestations++,
-                            .issued_ms = roster_wall_ms(r->node->roster)};
-    a.expires_ms = a.issued_ms + message->u.attestation.lifetime_ms;
-    memcpy(a.client, r->channel->principal->id, sizeof(a.client));
-    attestation_sign(&a, &context, r->node->identity);
-    reply_attestation(r, &a);
+    struct attestation attestation = {.node = roster_self(r->node->roster),
+                                      .serial = r->all->attestations++,
+                                      .issued_ms = roster_wall_ms(r->node->roster)};
+    attestation.expires_ms = attestation.issued_ms + message->u.attestation.lifetime_ms;
+    memcpy(attestation.client, r->channel->principal->id, sizeof(attestation.client));
+    attestation_sign(&attestation, &context, r->node->identity);
+    reply_attestation(r, &attestation);
 }
 
 /* A node that was removed may be in other hands, so its signatures no longer count. */
 static void verify_begin(struct service_request *r, const struct client_message *message) {
     const struct attestation_context context = context_of(r, message);
-    struct attestation a;
+    struct attestation attestation;
     const bool decoded =
-        attestation_decode(message->u.attestation.text.bytes, message->u.attestation.text.size, &a) == 0;
+        attestation_decode(message->u.attestation.text.bytes, message->u.attestation.text.size, &attestation) == 0;
     const struct member *signer = NULL;
     if (decoded) {
-        signer = members_find(roster_members(r->node->roster), a.node);
+        signer = members_find(roster_members(r->node->roster), attestation.node);
     }
-    if (!signer || signer->state == MEMBER_GONE || !attestation_is_signed(&a, &context, signer->id)) {
+
+    const bool is_member = signer && signer->state != MEMBER_GONE;
+    if (!is_member || !attestation_is_signed(&attestation, &context, signer->id)) {
         request_refuse(r, ERR_INVALID, "no member of this swarm has signed the attestation for this purpose");
-    } else if (roster_wall_ms(r->node->roster) >= a.expires_ms) {
+    } else if (roster_wall_ms(r->node->roster) >= attestation.expires_ms) {
         request_refuse(r, ERR_EXPIRED, "the attestation has expired");
     } else {
-        reply_attestation(r, &a);
+        reply_attestation(r, &attestation);
     }
 }
 
 static void whoami_begin(struct service_request *r, const struct client_message *message) {
-    struct principal *p = r->channel->principal;
-    struct access_record record = {.grant.rights = p->rights};
+    struct principal *principal = r->channel->principal;
+    struct access_record record = {.grant.rights = principal->rights};
     (void)message;
-    memcpy(record.key, p->id, sizeof(record.key));
-    if (p->remote) {
-        const struct authorized_client *client = CONTAINER(p, struct authorized_client, principal);
+    memcpy(record.key, principal->id, sizeof(record.key));
+    if (principal->remote) {
+        const struct authorized_client *client = CONTAINER(principal, struct authorized_client, principal);
         memcpy(record.grant.name, client->name, sizeof(record.grant.name));
     }
     request_reply_rows(r, &(struct client_message){.kind = CLIENT_RECORDS_REPLY}, &record, 1);

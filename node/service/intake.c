@@ -1,3 +1,4 @@
+/* Gives the request bodies their turns within the node's memory budget (intake.h). */
 #include "node/service/intake.h"
 
 #include "crypto/check.h"
@@ -9,7 +10,7 @@ void intake_init(struct intake *i, size_t capacity, size_t spare, size_t piece) 
     TAILQ_INIT(&i->quiet);
     TAILQ_INIT(&i->waiting);
     TAILQ_INIT(&i->sending);
-    TAILQ_INIT(&i->resting);
+    TAILQ_INIT(&i->paused);
 }
 
 static struct intake_list *list_of(struct intake *i, enum intake_state state) {
@@ -21,7 +22,7 @@ static struct intake_list *list_of(struct intake *i, enum intake_state state) {
     case INTAKE_SENDING:
         return &i->sending;
     case INTAKE_PAUSED:
-        return &i->resting;
+        return &i->paused;
     case INTAKE_NONE:
         break;
     }
@@ -44,6 +45,7 @@ static void move(struct intake *i, struct intake_source *source, enum intake_sta
     if (list) {
         TAILQ_INSERT_TAIL(list, source, link);
     }
+
     CHECK(i->reserved >= source->reserved);
     i->reserved -= source->reserved;
     source->reserved = 0;
@@ -56,7 +58,7 @@ static void move(struct intake *i, struct intake_source *source, enum intake_sta
 
 void intake_enter(struct intake *i, struct intake_source *source) {
     CHECK(source->state == INTAKE_NONE);
-    *source = (struct intake_source){.look = i->looks, .number = ++i->entered};
+    *source = (struct intake_source){.active_tick = i->ticks, .number = ++i->entered};
     i->count++;
     move(i, source, INTAKE_QUIET);
 }
@@ -73,22 +75,22 @@ void intake_leave(struct intake *i, struct intake_source *source) {
 
 void intake_received(struct intake *i, struct intake_source *source, size_t held) {
     CHECK(source->state != INTAKE_NONE && i->held >= source->held);
-    bool goes_on = source->state == INTAKE_SENDING && held >= source->held && held < i->piece;
+    bool keeps_turn = source->state == INTAKE_SENDING && held >= source->held && held < i->piece;
     i->held = i->held - source->held + held;
     source->held = held;
-    source->look = i->looks;
+    source->active_tick = i->ticks;
     if (source->state != INTAKE_PAUSED) {
-        move(i, source, goes_on ? INTAKE_SENDING : INTAKE_WAITING);
+        move(i, source, keeps_turn ? INTAKE_SENDING : INTAKE_WAITING);
     }
 }
 
 void intake_touch(const struct intake *i, struct intake_source *source) {
-    source->look = i->looks;
+    source->active_tick = i->ticks;
 }
 
-void intake_pause(struct intake *i, struct intake_source *source, bool rests) {
-    if (source->state != INTAKE_NONE && rests != (source->state == INTAKE_PAUSED)) {
-        move(i, source, rests ? INTAKE_PAUSED : INTAKE_WAITING);
+void intake_pause(struct intake *i, struct intake_source *source, bool is_paused) {
+    if (source->state != INTAKE_NONE && is_paused != (source->state == INTAKE_PAUSED)) {
+        move(i, source, is_paused ? INTAKE_PAUSED : INTAKE_WAITING);
     }
 }
 
@@ -129,7 +131,7 @@ static struct intake_source *nearest_to_its_piece(const struct intake *i) {
 }
 
 /* Whether waiting would free no memory: nothing is being stored, and no silent source holds much. */
-static bool all_would_go_on(const struct intake *i) {
+static bool is_waiting_futile(const struct intake *i) {
     const struct intake_source *s;
     TAILQ_FOREACH(s, &i->quiet, link) {
         if (s->held > INTAKE_SMALL) {
@@ -140,7 +142,7 @@ static bool all_would_go_on(const struct intake *i) {
 }
 
 /* Chooses a source for the spare budget, which allows one turn at a time. Exceeds even that if waiting cannot help. */
-static struct intake_source *spared_for(const struct intake *i, struct intake_source *source) {
+static struct intake_source *choose_for_spare(const struct intake *i, struct intake_source *source) {
     size_t capacity = i->capacity + i->spare;
     if (!TAILQ_EMPTY(&i->sending)) {
         return NULL;
@@ -148,7 +150,7 @@ static struct intake_source *spared_for(const struct intake *i, struct intake_so
     if (!fits(i, source, capacity)) {
         source = nearest_to_its_piece(i);
     }
-    if (!fits(i, source, capacity) && !all_would_go_on(i)) {
+    if (!fits(i, source, capacity) && !is_waiting_futile(i)) {
         return NULL;
     }
     return source;
@@ -160,24 +162,24 @@ struct intake_source *intake_next(struct intake *i) {
         s = entered_last(i);
     }
     if (s && !fits(i, s, i->capacity)) {
-        s = spared_for(i, s);
+        s = choose_for_spare(i, s);
     }
     if (s) {
         i->newest = !i->newest;
-        s->look = s->turn = i->looks;
+        s->active_tick = s->turn_tick = i->ticks;
         move(i, s, INTAKE_SENDING);
     }
     return s;
 }
 
 void intake_tick(struct intake *i) {
-    i->looks++;
+    i->ticks++;
 }
 
 struct intake_source *intake_unused(struct intake *i) {
     struct intake_source *s;
     TAILQ_FOREACH(s, &i->sending, link) {
-        bool over = i->looks - s->look >= INTAKE_TURN_TICKS || i->looks - s->turn >= INTAKE_SLOW_TICKS;
+        bool over = i->ticks - s->active_tick >= INTAKE_TURN_TICKS || i->ticks - s->turn_tick >= INTAKE_SLOW_TICKS;
         if (over && !TAILQ_EMPTY(&i->waiting)) {
             move(i, s, INTAKE_QUIET);
             return s;
@@ -187,7 +189,7 @@ struct intake_source *intake_unused(struct intake *i) {
 }
 
 /* Whether sources wait because others hold memory without progress, and not because the node is slow. */
-static bool is_short(const struct intake *i) {
+static bool is_blocked_by_stalls(const struct intake *i) {
     size_t capacity = i->capacity;
     if (TAILQ_EMPTY(&i->sending)) {
         capacity += i->spare;
@@ -197,14 +199,14 @@ static bool is_short(const struct intake *i) {
 
 struct intake_source *intake_overdue(const struct intake *i) {
     struct intake_source *s, *longest = TAILQ_FIRST(&i->sending);
-    bool crowded = is_short(i);
-    if (!longest || i->looks - longest->look < INTAKE_IDLE_TICKS) {
+    bool crowded = is_blocked_by_stalls(i);
+    if (!longest || i->ticks - longest->active_tick < INTAKE_IDLE_TICKS) {
         longest = NULL;
     }
     TAILQ_FOREACH(s, &i->quiet, link) {
-        bool keeps = crowded && s->held > INTAKE_SMALL;
-        bool overdue = i->looks - s->look >= (keeps ? INTAKE_SHORT_TICKS : INTAKE_IDLE_TICKS);
-        if (overdue && (!longest || s->look < longest->look)) {
+        bool blocks_others = crowded && s->held > INTAKE_SMALL;
+        bool overdue = i->ticks - s->active_tick >= (blocks_others ? INTAKE_SHORT_TICKS : INTAKE_IDLE_TICKS);
+        if (overdue && (!longest || s->active_tick < longest->active_tick)) {
             longest = s;
         }
     }

@@ -35,11 +35,11 @@ enum intake_state { INTAKE_NONE, INTAKE_QUIET, INTAKE_WAITING, INTAKE_SENDING, I
 
 struct intake_source { /* all zero: NONE */
     enum intake_state state;
-    size_t held;     /* its buffered bytes */
-    size_t reserved; /* SENDING: bytes reserved to complete its piece */
-    uint64_t look;   /* tick of its last data, or of the start of its turn */
-    uint64_t turn;   /* tick at which its turn started */
-    uint64_t number; /* order of entry */
+    size_t held;          /* its buffered bytes */
+    size_t reserved;      /* SENDING: bytes reserved to complete its piece */
+    uint64_t active_tick; /* tick of its last data, or of the start of its turn */
+    uint64_t turn_tick;   /* tick at which its turn started */
+    uint64_t number;      /* order of entry */
     TAILQ_ENTRY(intake_source) link;
 };
 TAILQ_HEAD(intake_list, intake_source);
@@ -48,12 +48,12 @@ struct intake {
     size_t capacity, spare, piece;
     size_t held, reserved; /* sums over all sources */
     size_t passed_on;      /* bytes of complete pieces that the node is still storing */
-    uint64_t looks;
+    uint64_t ticks;
     uint32_t count; /* number of sources */
     uint64_t entered;
     bool newest; /* the next turn goes to the newest source */
     /* `waiting` is in arrival order. The others have the source that has been silent for longest first. */
-    struct intake_list quiet, waiting, sending, resting;
+    struct intake_list quiet, waiting, sending, paused;
 };
 
 /*
@@ -67,7 +67,7 @@ void intake_leave(struct intake *i, struct intake_source *source); /* safe in st
 void intake_received(struct intake *i, struct intake_source *source, size_t held);
 /* The source has sent data that is accounted for elsewhere. Resets its silence. */
 void intake_touch(const struct intake *i, struct intake_source *source);
-void intake_pause(struct intake *i, struct intake_source *source, bool rests);
+void intake_pause(struct intake *i, struct intake_source *source, bool is_paused);
 /* The bytes that may be read from the source at once, or 0. */
 size_t intake_read_limit(const struct intake_source *source);
 /*

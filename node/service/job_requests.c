@@ -60,8 +60,10 @@ static bool lacks_request(const struct space_step *steps, uint32_t count) {
     if (count < 3 || steps[0].when != SPACE_IF || steps[1].when != SPACE_IF || steps[2].when != SPACE_THEN) {
         return false;
     }
-    if (strcmp(split_key(&steps[0]).leaf, "spec") != 0 ||
-        jobs_record_decode(&jobs_task_schema, steps[2].value, &task) != 0) {
+    if (strcmp(split_key(&steps[0]).leaf, "spec") != 0) {
+        return false;
+    }
+    if (jobs_record_decode(&jobs_task_schema, steps[2].value, &task) != 0) {
         return false;
     }
     return !any_writes(steps, count, JOBS_REQUEST_LEAF) && !any_writes(steps, count, JOBS_APPROVAL_LEAF);
@@ -71,10 +73,13 @@ void job_requests_complete(struct buf *body) {
     struct space_step steps[SPACE_STEPS_MAX];
     struct buf value, completed;
     uint32_t count;
-    if (space_steps_decode((struct space_bytes){body->bytes, body->size}, steps, &count) != 0 ||
-        count == SPACE_STEPS_MAX || !lacks_request(steps, count)) {
+    if (space_steps_decode((struct space_bytes){body->bytes, body->size}, steps, &count) != 0) {
         return;
     }
+    if (count == SPACE_STEPS_MAX || !lacks_request(steps, count)) {
+        return;
+    }
+
     const struct jobs_path key = jobs_key(split_key(&steps[0]).job, JOBS_APPROVAL_LEAF);
     const struct jobs_request_record record = {.restarts = strcmp(split_key(&steps[1]).leaf, "progress") != 0};
     buf_init(&value, SPACE_VALUE_MAX);
@@ -83,6 +88,7 @@ void job_requests_complete(struct buf *body) {
                                          .kind = SPACE_PUT,
                                          .keys.key = {key.text, strlen(key.text)},
                                          .value = {value.bytes, value.size}};
+
     buf_init(&completed, RIGHTS_BODY_MAX);
     completed.error = value.error;
     space_steps_encode(steps, count, &completed);
@@ -110,7 +116,10 @@ static void audit_request(struct service_request *r, const char *pool, const str
 const char *job_requests_admit(struct service_request *r, const char *pool, struct space_bytes body) {
     struct space_step steps[SPACE_STEPS_MAX];
     uint32_t count;
-    if (pool[0] == '\0' || space_steps_decode(body, steps, &count) != 0) {
+    if (pool[0] == '\0') {
+        return NULL;
+    }
+    if (space_steps_decode(body, steps, &count) != 0) {
         return NULL; /* the operation refuses a malformed body */
     }
     if (r->channel->principal->rights.access < ACCESS_ADMIN && any_writes(steps, count, JOBS_APPROVAL_LEAF)) {

@@ -18,8 +18,8 @@ static struct client_text key_of(struct client_text name) {
     return (struct client_text){slash + 1, name.size - (size_t)(slash + 1 - name.bytes)};
 }
 
-static void listed(void *ctx, const struct files_result *result, const struct client_entry *entries, uint32_t count,
-                   bool more) {
+static void page_listed(void *ctx, const struct files_result *result, const struct client_entry *entries,
+                        uint32_t count, bool more) {
     struct service_request *r = ctx;
     if (result->status) {
         request_result(r, result);
@@ -85,14 +85,14 @@ static void keep_text(const char **text, size_t size, char *copy) {
 /* Leaves out the jobs' copies of files that the client may not read. */
 static uint32_t select_visible(const struct service_request *r, const struct client_entry *entries, uint32_t count,
                                struct client_entry *out) {
-    const struct client_message *m = &((const struct partial_listing *)r->work)->request;
-    const bool are_current = !m->u.ls.past && m->u.ls.scope == LISTING_FILES;
+    const struct client_message *request = &((const struct partial_listing *)r->work)->request;
+    const bool are_current = !request->u.ls.past && request->u.ls.scope == LISTING_FILES;
     uint32_t visible = 0;
     if (!r->channel) {
         return 0;
     }
     for (uint32_t i = 0; i < count; i++) {
-        if (m->u.ls.scope == LISTING_PARTS ||
+        if (request->u.ls.scope == LISTING_PARTS ||
             rights_cover_original(&r->channel->principal->rights, entries[i].name, are_current)) {
             out[visible++] = entries[i];
         }
@@ -101,31 +101,35 @@ static uint32_t select_visible(const struct service_request *r, const struct cli
 }
 
 static void continue_after(struct partial_listing *l, const struct client_entry *last) {
-    struct client_message *m = &l->request;
-    if (m->kind == CLIENT_ENTRIES) {
-        m->u.ls.after = key_of(last->name);
+    struct client_message *request = &l->request;
+    if (request->kind == CLIENT_ENTRIES) {
+        request->u.ls.after = key_of(last->name);
     } else {
-        m->u.ls.after = last->name;
+        request->u.ls.after = last->name;
     }
-    keep_text(&m->u.ls.after.bytes, m->u.ls.after.size, l->after);
-    memcpy(m->u.ls.after_version, last->version, sizeof(last->version));
+    keep_text(&request->u.ls.after.bytes, request->u.ls.after.size, l->after);
+    memcpy(request->u.ls.after_version, last->version, sizeof(last->version));
 }
 
 static bool choose_next_part(struct partial_listing *l, const struct access_rights *rights) {
-    const struct client_message *m = &l->request;
+    const struct client_message *request = &l->request;
     if (l->listed.bytes == l->prefix) {
         return false;
     }
-    struct client_text after_key = m->u.ls.after;
-    if (m->kind != CLIENT_ENTRIES) {
+    struct client_text after_key = request->u.ls.after;
+    if (request->kind != CLIENT_ENTRIES) {
         after_key = key_of(after_key);
     }
-    if (!rights_next_listed(rights, m->u.ls.prefix, after_key, &l->at)) {
+    if (!rights_next_listed(rights, request->u.ls.prefix, after_key, &l->at)) {
         return false;
     }
+
     memcpy(l->part, l->at.bytes, l->at.size);
     l->part[l->at.size] = '/';
-    l->listed = (struct client_text){l->part, l->at.size + access_prefix_is_name(l->at)};
+    l->listed = (struct client_text){l->part, l->at.size};
+    if (access_prefix_is_name(l->at)) {
+        l->listed.size++; /* with the slash */
+    }
     return true;
 }
 
@@ -139,6 +143,7 @@ static void part_listed(void *ctx, const struct files_result *result, const stru
         request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
         return;
     }
+
     const uint32_t visible_count = select_visible(r, entries, count, visible);
     const bool may_continue = !result->status && r->channel;
     bool has_next_part = false;
@@ -149,11 +154,12 @@ static void part_listed(void *ctx, const struct files_result *result, const stru
     if (has_next_page) {
         continue_after(l, &entries[count - 1]);
     }
+
     if (visible_count == 0 && (has_next_part || has_next_page)) {
         list_page(r, &l->request, l->listed, part_listed);
     } else {
         free(l);
-        listed(r, result, visible, visible_count, more || has_next_part);
+        page_listed(r, result, visible, visible_count, more || has_next_part);
     }
     free(visible);
 }
@@ -167,10 +173,12 @@ static void ls_begin(struct service_request *r, const struct client_message *mes
     const struct access_rights *rights = &r->channel->principal->rights;
     const bool is_covered = access_covers_all(rights, message->u.ls.prefix.bytes, message->u.ls.prefix.size);
     if (is_covered && !may_hide_copies(rights, message->u.ls.prefix)) {
-        list_page(r, message, message->u.ls.prefix, listed);
+        list_page(r, message, message->u.ls.prefix, page_listed);
         return;
     }
-    struct partial_listing *l = r->work = calloc(1, sizeof(*l));
+
+    struct partial_listing *l = calloc(1, sizeof(*l));
+    r->work = l;
     CHECK(l);
     l->request = *message;
     keep_text(&l->request.u.ls.prefix.bytes, message->u.ls.prefix.size, l->prefix);

@@ -1,3 +1,4 @@
+/* Accepts the connections of the local socket, and shares a limited number of slots among them. */
 #include "node/service/local.h"
 
 #include <bsd/sys/queue.h>
@@ -169,6 +170,7 @@ static void conn_admit(struct local_conn *c, uint64_t now_ms) {
     TAILQ_INSERT_TAIL(&s->conns, c, link);
     c->state = LOCAL_OPEN;
     c->active_ms = now_ms;
+
     const struct connection_params params = {.service = s->service,
                                              .principal = &s->owner,
                                              .caller = c->caller,
@@ -215,12 +217,14 @@ void local_server_accepted(struct local_server *s, struct net_conn *net) {
     if (!c) {
         return; /* the port closes it */
     }
+
     c->server = s;
     c->net = net;
     (void)snprintf(c->caller, sizeof(c->caller), "local uid %" PRIu32, net_peer_uid(net));
     c->active_ms = clock_now_ms(s->clock);
     c->state = LOCAL_WAITING;
     c->paused = true;
+
     TAILQ_INSERT_TAIL(&s->waiting, c, link);
     net_set_owner(net, &handler, c);
     net_pause(net);

@@ -12,6 +12,10 @@
 #define FIRST_REQUEST_OF_0_4 CLIENT_LOST
 #define LAST_STATUS_OF_0_3 ERR_NO_BUCKET
 
+static bool is_s3_config(struct space_text space) {
+    return space.size == strlen(S3_CONFIG_SPACE) && memcmp(space.bytes, S3_CONFIG_SPACE, space.size) == 0;
+}
+
 void client_profile_learn(struct client_profile *client, const struct multiplex_open *open,
                           const struct client_message *message) {
     uint32_t shown = open->protocol;
@@ -21,11 +25,11 @@ void client_profile_learn(struct client_profile *client, const struct multiplex_
     if (shown > client->protocol) {
         client->protocol = shown;
     }
+
     if (message->kind == CLIENT_ERA) {
         client->makes_backup = true;
     }
-    if (message->kind == CLIENT_WATCH && message->u.space.name.size == strlen(S3_CONFIG_SPACE) &&
-        memcmp(message->u.space.name.bytes, S3_CONFIG_SPACE, message->u.space.name.size) == 0) {
+    if (message->kind == CLIENT_WATCH && is_s3_config(message->u.space.name)) {
         client->is_s3_gateway = true;
     }
 }

@@ -64,26 +64,28 @@ static int send_encoded(struct connection *c, struct buf *encoded) {
 }
 
 size_t output_send_data(struct connection *c, uint64_t id, uint8_t *buffer, const uint8_t *bytes, size_t size) {
-    const struct connection_transport *t = c->params.transport;
+    const struct connection_transport *transport = c->params.transport;
     struct buf head;
     if (c->closing) {
         free(buffer);
         return 0;
     }
+
     buf_init(&head, SELECT_SIZE_MAX + FRAME_PREFIX_SIZE + FRAME_MAX);
     select_request(c, id, &head);
     const size_t start = head.size;
     client_encode_data_head(size, &head);
     const size_t frame_size = head.size - start + size;
+
     int rc = send_encoded(c, &head);
     if (rc) {
         goto done;
     }
-    if (buffer && t->send_owned) {
-        rc = t->send_owned(c->params.ctx, buffer, bytes, size);
+    if (buffer && transport->send_owned) {
+        rc = transport->send_owned(c->params.ctx, buffer, bytes, size);
         buffer = NULL;
     } else {
-        rc = t->send(c->params.ctx, bytes, size);
+        rc = transport->send(c->params.ctx, bytes, size);
     }
 done:
     free(buffer);
@@ -93,31 +95,35 @@ done:
 
 size_t output_send(struct connection *c, uint64_t id, const struct client_message *message, const void *rows,
                    uint32_t count) {
-    struct buf b;
+    struct buf frames;
     if (c->closing) {
         return 0;
     }
     if (message->kind == CLIENT_DATA && message->u.data.size >= SEPARATE_DATA_MIN) {
         return output_send_data(c, id, NULL, message->u.data.bytes, message->u.data.size);
     }
-    buf_init(&b, SELECT_SIZE_MAX + FRAME_PREFIX_SIZE + FRAME_MAX);
-    select_request(c, id, &b);
-    size_t start = b.size;
+
+    buf_init(&frames, SELECT_SIZE_MAX + FRAME_PREFIX_SIZE + FRAME_MAX);
+    select_request(c, id, &frames);
+    size_t start = frames.size;
     if (!c->multiplexed) {
-        client_encode_plain(message, rows, count, &b);
+        client_encode_plain(message, rows, count, &frames);
     } else if (client_schema(message->kind)->rows) {
-        client_encode_rows(message, rows, count, &b);
+        client_encode_rows(message, rows, count, &frames);
     } else {
-        client_encode(message, &b);
+        client_encode(message, &frames);
     }
-    size_t size = b.size - start;
-    int rc = send_encoded(c, &b);
+    size_t size = frames.size - start;
+
+    int rc = send_encoded(c, &frames);
     response_queued(c, rc);
     return size;
 }
 
 /* A connection without unsent bytes is never full, so each full one gets a `drained` event. */
 bool output_is_full(const struct connection *c) {
-    return c->closing || c->unsent > UNSENT_PAUSE ||
-           (c->unsent > 0 && account_check(&c->account, RESOURCE_UNSENT_BYTES, 0) != ACCOUNT_FITS);
+    if (c->closing || c->unsent > UNSENT_PAUSE) {
+        return true;
+    }
+    return c->unsent > 0 && account_check(&c->account, RESOURCE_UNSENT_BYTES, 0) != ACCOUNT_FITS;
 }

@@ -1,3 +1,4 @@
+/* Accepts remote clients: the handshake, their authorization, and the encrypted transport of their connections. */
 #include "node/service/remote.h"
 
 #include <stdio.h>
@@ -194,6 +195,7 @@ static void conn_open(struct remote_conn *c) {
         refuse(c, ERR_BUSY, err_text(ERR_NOMEM));
         return;
     }
+
     c->state = REMOTE_OPEN;
     s->open++;
     net_set_bulk(c->net);
@@ -310,6 +312,7 @@ static bool reserve_handshake(struct remote_server *s, uint64_t now_ms) {
         return false;
     }
     s->window_handshakes++;
+
     TAILQ_FOREACH(c, &s->conns, link) {
         if (s->handshakes + s->authorizer.requests < s->handshakes_max) {
             break;
@@ -353,6 +356,7 @@ bool remote_server_take(struct remote_server *s, struct net_conn *net, const uin
     if (!c) {
         return false;
     }
+
     bool reserved = reserve_handshake(s, now_ms);
     *c = (struct remote_conn){.magic = REMOTE_MAGIC,
                               .server = s,
@@ -362,6 +366,7 @@ bool remote_server_take(struct remote_server *s, struct net_conn *net, const uin
     s->handshakes++;
     TAILQ_INSERT_TAIL(&s->conns, c, link);
     net_set_owner(net, &handler, c);
+
     if (!reserved) {
         log_event(s->node->log, LOG_CLIENT, NULL, "refused a client at %s: too many handshakes", net_peer_name(net));
         conn_close(c);
@@ -383,15 +388,19 @@ int remote_server_new(const struct remote_params *params, struct remote_server *
     if (!s) {
         return ERR_NOMEM;
     }
+
     uint32_t conns_max = params->conns_max > 0 ? params->conns_max : REMOTE_CONNS_MAX;
     s->params = *params;
     s->node = service_node(params->service);
     s->handshakes_max = (conns_max + HANDSHAKE_SHARE - 1) / HANDSHAKE_SHARE;
     s->open_max = conns_max - s->handshakes_max;
     s->announce.fire = announce_fire;
+
     const struct access_prologue prologue = access_prologue_of(roster_swarm_id(s->node->roster));
     knock_key(prologue.bytes, sizeof(prologue.bytes), params->identity->dh_public, s->knock_key);
-    knock_key(prologue.bytes, sizeof(prologue.bytes), (const uint8_t[32]){0}, s->any_knock_key);
+    knock_key(prologue.bytes, sizeof(prologue.bytes), (const uint8_t[sizeof(params->identity->dh_public)]){0},
+              s->any_knock_key);
+
     authorizer_init(&s->authorizer, s->node);
     TAILQ_INIT(&s->conns);
     *ret_server = s;

@@ -27,6 +27,7 @@ int request_new(struct requests *all, const struct service_params *node, const s
     if (counts && all->count >= count_max) {
         return ERR_BUSY;
     }
+
     struct service_request *r = calloc(1, sizeof(*r));
     if (!r) {
         return ERR_NOMEM;
@@ -38,6 +39,7 @@ int request_new(struct requests *all, const struct service_params *node, const s
                                   .all = all,
                                   .channel = channel};
     buf_init(&r->body, RIGHTS_BODY_MAX);
+
     TAILQ_INSERT_TAIL(&all->list, r, link);
     if (counts) {
         all->count++;
@@ -72,7 +74,7 @@ void request_hold(struct service_request *r, bool held) {
     }
 }
 
-static void count(const struct service_request *r) {
+static void record_metrics(const struct service_request *r) {
     struct metrics *m = r->node->metrics;
     enum client_kind request_kind = r->operation->request_kind;
     m->operations_waiting--;
@@ -89,8 +91,8 @@ void request_free(struct service_request *r) {
 
 void request_end(struct service_request *r) {
     CHECK(r->magic == REQUEST_MAGIC);
-    struct channel *a = r->channel;
-    count(r);
+    struct channel *channel = r->channel;
+    record_metrics(r);
     TAILQ_REMOVE(&r->all->list, r, link);
     if (r->operation->request_kind != CLIENT_WATCH) {
         CHECK(r->all->count > 0);
@@ -98,17 +100,17 @@ void request_end(struct service_request *r) {
     }
     audit_end(r);
     request_free(r);
-    if (a) {
-        a->request = NULL;
-        clients_leave(a); /* the rest of its body is read and discarded */
+    if (channel) {
+        channel->request = NULL;
+        clients_leave(channel); /* the rest of its body is read and discarded */
     }
 }
 
 void request_reply_rows(struct service_request *r, const struct client_message *message, const void *rows,
                         uint32_t count) {
-    struct channel *a = r->channel;
+    struct channel *channel = r->channel;
     request_end(r);
-    respond(a, message, rows, count);
+    respond(channel, message, rows, count);
 }
 
 void request_reply(struct service_request *r, const struct client_message *message) {
@@ -146,11 +148,11 @@ void channel_refuse(struct channel *channel, const char *name, int status, const
 }
 
 void request_refuse(struct service_request *r, int status, const char *why) {
-    struct channel *a = r->channel;
+    struct channel *channel = r->channel;
     const char *name = r->operation->name;
     r->status = status;
     request_end(r);
-    channel_refuse(a, name, status, why);
+    channel_refuse(channel, name, status, why);
 }
 
 void request_refuse_root(struct service_request *r, int status) {

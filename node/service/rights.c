@@ -1,3 +1,4 @@
+/* Checks a request, and the names in its body, against the access class and the prefixes of its client. */
 #include "node/service/rights_internal.h"
 
 #include <stdio.h>
@@ -161,12 +162,12 @@ static bool content_allowed(struct rights_check *c, struct client_text name, boo
 }
 
 /* The same check for a name that a change only reads. */
-static struct rights_check reading(const struct rights_check *c) {
+static struct rights_check check_for_reading(const struct rights_check *c) {
     return (struct rights_check){.rights = c->rights, .target = c->rights, .why = c->why};
 }
 
 static bool source_allowed(const struct rights_check *c, struct client_text name) {
-    struct rights_check reader = reading(c);
+    struct rights_check reader = check_for_reading(c);
     return content_allowed(&reader, name, false);
 }
 
@@ -192,7 +193,7 @@ static bool bucket_allowed(struct rights_check *c, struct client_text bucket, en
 }
 
 /* An empty result would make a mirroring client delete its copies, so only the top level may be entirely hidden. */
-static bool listed_files(struct rights_check *c, const struct client_message *message) {
+static bool listing_allowed(struct rights_check *c, const struct client_message *message) {
     bool is_prefix = message->u.ls.scope != LISTING_PARTS;
     if (is_prefix && (message->u.ls.prefix.size == 0 || overlaps(c->rights, message->u.ls.prefix))) {
         return true;
@@ -220,8 +221,8 @@ static bool names_allowed(struct rights_check *c, enum rights_names names, const
         return true;
     case NAMES_GET:
         return content_allowed(c, message->u.get.name, false);
-    case NAMES_PUT: /* A fence names its lock by a digest and changes only the file's row, so the lock needs no right.
-                     */
+        /* A fence names its lock by a digest and changes only the file's row, so the lock needs no right. */
+    case NAMES_PUT:
     case NAMES_COMPOSE:
     case NAMES_PIECES:
         return file_allowed(c, message->u.put.name);
@@ -230,7 +231,7 @@ static bool names_allowed(struct rights_check *c, enum rights_names names, const
     case NAMES_COPY:
         return copy_allowed(c, message);
     case NAMES_LISTING:
-        return listed_files(c, message);
+        return listing_allowed(c, message);
     case NAMES_BUCKET:
         return bucket_allowed(c, message->u.bucket.bucket, BUCKET_COVERED);
     case NAMES_FS:
@@ -302,10 +303,14 @@ static bool job_setting_allowed(struct rights_check *c, const struct jobs_spec *
 static bool job_allowed(struct rights_check *c, const struct space_step *step) {
     struct jobs_signed job;
     const struct jobs_spec *spec = &job.spec;
-    if (!begins_with(step->keys.key, "job/") || jobs_signed_decode(step->value, &job) != 0) {
+    if (!begins_with(step->keys.key, "job/")) {
         return true;
     }
-    struct rights_check reader = reading(c);
+    if (jobs_signed_decode(step->value, &job) != 0) {
+        return true;
+    }
+
+    struct rights_check reader = check_for_reading(c);
     for (const char *name = NULL; (name = jobs_string_next(spec->inputs, name)) != NULL;) {
         if (!job_file_allowed(&reader, spec, name)) {
             return false;
@@ -332,7 +337,7 @@ static bool malformed(struct rights_check *c) {
     return false;
 }
 
-static bool composed_files(struct rights_check *c, struct space_bytes body) {
+static bool sources_allowed(struct rights_check *c, struct space_bytes body) {
     for (size_t at = 0, size; at < body.size; at += size + 1) {
         const uint8_t *newline = memchr(body.bytes + at, '\n', body.size - at);
         size = newline ? (size_t)(newline - body.bytes) - at : body.size - at;
@@ -344,7 +349,7 @@ static bool composed_files(struct rights_check *c, struct space_bytes body) {
 }
 
 /* A part belongs to the name of the request. */
-static bool composed_pieces(struct rights_check *c, struct space_bytes body) {
+static bool pieces_allowed(struct rights_check *c, struct space_bytes body) {
     struct cbor_reader r;
     struct piece piece;
     cbor_reader_init(&r, body.bytes, body.size);
@@ -384,7 +389,7 @@ static bool step_allowed(struct rights_check *c, const struct space_step *step) 
     return job_allowed(c, step);
 }
 
-static bool transaction_steps(struct rights_check *c, struct space_bytes body) {
+static bool steps_allowed(struct rights_check *c, struct space_bytes body) {
     struct space_step steps[SPACE_STEPS_MAX];
     uint32_t count = 0;
     if (space_steps_decode(body, steps, &count) != 0) {
@@ -407,12 +412,12 @@ static bool part_allowed(struct rights_check *c, const struct client_part *part)
         return false;
     }
     if (begins_with(space, "jobs/")) {
-        return transaction_steps(c, part->bytes);
+        return steps_allowed(c, part->bytes);
     }
     return true;
 }
 
-static bool committed_names(struct rights_check *c, struct space_bytes body) {
+static bool parts_allowed(struct rights_check *c, struct space_bytes body) {
     struct client_part parts[CLIENT_PARTS_MAX];
     uint32_t count = 0;
     if (client_parts_decode(body, parts, &count) != 0) {
@@ -427,10 +432,10 @@ static bool committed_names(struct rights_check *c, struct space_bytes body) {
 }
 
 static bool (*const body_checks[NAMES_KINDS])(struct rights_check *c,
-                                              struct space_bytes body) = {[NAMES_COMPOSE] = composed_files,
-                                                                          [NAMES_PIECES] = composed_pieces,
-                                                                          [NAMES_STEPS] = transaction_steps,
-                                                                          [NAMES_COMMIT] = committed_names};
+                                              struct space_bytes body) = {[NAMES_COMPOSE] = sources_allowed,
+                                                                          [NAMES_PIECES] = pieces_allowed,
+                                                                          [NAMES_STEPS] = steps_allowed,
+                                                                          [NAMES_COMMIT] = parts_allowed};
 
 /* ---- the checks ------------------------------------------------------------------------------------------------- */
 
@@ -448,6 +453,7 @@ int rights_check(const struct access_rights *rights, const struct rights_rule *r
     if (access_is_monitor(rights)) {
         return 0;
     }
+
     if (rule->access == ACCESS_WRITE && access_has_write_prefixes(rights)) {
         access_for_changes(rights, &writer);
         c.target = &writer;
@@ -455,6 +461,7 @@ int rights_check(const struct access_rights *rights, const struct rights_rule *r
     if (!has_class(&c, rights_class_of(rule, message))) {
         return ERR_DENIED;
     }
+
     bool checks_names = rights_have_prefixes(c.target) || rule->names == NAMES_SPACE || rule->names == NAMES_STEPS;
     if (!checks_names) {
         return 0;
@@ -470,9 +477,13 @@ int rights_check(const struct access_rights *rights, const struct rights_rule *r
 
 /* Bodies hold names, and the steps of a transaction also decide its class. A commit can name an admin's space. */
 bool rights_need_body(const struct access_rights *rights, const struct rights_rule *rule) {
-    return (body_checks[rule->names] && rights_have_prefixes(rights)) ||
-           (rule->names == NAMES_STEPS && rights->access == ACCESS_READ) ||
-           (rule->names == NAMES_COMMIT && rights->access < ACCESS_ADMIN);
+    if (body_checks[rule->names] && rights_have_prefixes(rights)) {
+        return true;
+    }
+    if (rule->names == NAMES_STEPS) {
+        return rights->access == ACCESS_READ;
+    }
+    return rule->names == NAMES_COMMIT && rights->access < ACCESS_ADMIN;
 }
 
 int rights_check_body(const struct access_rights *rights, const struct rights_rule *rule, bool may_change,

@@ -80,9 +80,11 @@ static void begin(struct channel *channel, const struct operation *op, const str
         }
         return;
     }
+
     if (channel->streams) {
         clients_enter(channel);
     }
+
     r->checks_body = rights_need_body(&channel->principal->rights, &op->rule);
     if (message->kind == CLIENT_TRANSACT) {
         r->may_change_space = rights_may_change_space(&channel->principal->rights, message->u.space.name);
@@ -92,6 +94,7 @@ static void begin(struct channel *channel, const struct operation *op, const str
     if (r->audits_body || r->pool[0] != '\0') {
         r->checks_body = true;
     }
+
     const bool lacks_key = channel->has_no_key || client_misreads_encryption(&channel->client, op, message);
     channel->plain_only = lacks_key && groups_has_feature(s->params.groups, FEATURE_ENCRYPTION);
     audit_begin(r, message);
@@ -128,6 +131,7 @@ static void check_input(struct service_request *r, const struct client_message *
         buf_append(&r->body, message->u.data.bytes, message->u.data.size);
         return;
     }
+
     const int rc = check_body(r, why);
     const struct space_bytes body = {r->body.bytes, r->body.size};
     if (rc == ERR_DENIED) {
@@ -142,6 +146,7 @@ static void check_input(struct service_request *r, const struct client_message *
         }
         return;
     }
+
     if (r->audits_body) {
         audit_steps(r, body);
     }
@@ -161,6 +166,7 @@ static int receive_body(struct channel *channel, const struct client_message *me
     } else {
         return ERR_PROTOCOL;
     }
+
     struct service_request *r = channel->request;
     if (!r) {
         return 0; /* the request has ended early */
@@ -177,6 +183,8 @@ int channel_receive(struct channel *channel, const struct client_message *messag
     if (channel->streams) {
         return receive_body(channel, message);
     }
+
+    /* A request of a later release may have a body, which is discarded. */
     if (channel->skips_stream && (message->kind == CLIENT_DATA || message->kind == CLIENT_END)) {
         return 0;
     }
@@ -187,6 +195,7 @@ int channel_receive(struct channel *channel, const struct client_message *messag
                        ", which is older than the client; upgrade and restart the node");
         return 0;
     }
+
     if (channel->request) {
         return ERR_PROTOCOL;
     }

@@ -72,7 +72,7 @@ static void send_rows(struct service_request *r, enum client_kind kind, const st
     free(all);
 }
 
-static void on_response(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
+static void space_responded(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
     char reason[SPACE_REASON_SIZE];
     if (response && status == ERR_INVALID) {
         (void)snprintf(reason, sizeof(reason), "that revision does not exist yet: the space is at revision %" PRIu64,
@@ -94,7 +94,7 @@ static void keys_begin(struct service_request *r, const struct client_message *m
                             .revision = message->u.space.revision,
                             .limit = message->u.space.limit};
     if (validate_request(r, message)) {
-        spaces_read(r->node->spaces, &q, message->u.space.stale ? SPACES_STALE : SPACES_NOW, on_response, r);
+        spaces_read(r->node->spaces, &q, message->u.space.stale ? SPACES_STALE : SPACES_NOW, space_responded, r);
     }
 }
 
@@ -113,7 +113,7 @@ static void renew_begin(struct service_request *r, const struct client_message *
     }
 }
 
-static void have_set(void *ctx, int status) {
+static void settings_applied(void *ctx, int status) {
     if (status == ERR_PRECONDITION) {
         request_refuse(ctx, status,
                        "the space still has keys or leases; use 'shoal space rm --all' to remove the keys too");
@@ -125,13 +125,13 @@ static void have_set(void *ctx, int status) {
 static void set_begin(struct service_request *r, const struct client_message *message) {
     if (validate_request(r, message)) {
         spaces_set(r->node->spaces, message->u.space.name, message->u.space.bytes_max, message->u.space.removes,
-                   have_set, r);
+                   settings_applied, r);
     }
 }
 
 /* ---- transactions ------------------------------------------------------------------------------------------------ */
 
-static void transacted(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
+static void transaction_ended(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
     if (status == 0 && !response->held) {
         audit_unmet(ctx);
     }
@@ -139,7 +139,7 @@ static void transacted(void *ctx, int status, const struct space_response *respo
         request_refuse(ctx, ERR_UNSURE,
                        "no quorum responded before the timeout: the change may have been applied, or may still be");
     } else {
-        on_response(ctx, status, response, rows);
+        space_responded(ctx, status, response, rows);
     }
 }
 
@@ -151,9 +151,9 @@ static void transact_begin(struct service_request *r, const struct client_messag
     }
     if (r->may_change_space) {
         r->work = spaces_transact(r->node->spaces, message->u.space.name, message->u.space.once, &r->channel->key,
-                                  transacted, r);
+                                  transaction_ended, r);
     } else {
-        r->work = spaces_transact(r->node->spaces, message->u.space.name, 0, &no_key, transacted, r);
+        r->work = spaces_transact(r->node->spaces, message->u.space.name, 0, &no_key, transaction_ended, r);
     }
 }
 
@@ -182,7 +182,7 @@ static void transact_abandon(struct service_request *r) {
 
 /* ---- watches ----------------------------------------------------------------------------------------------------- */
 
-static void changed(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
+static void changes_received(void *ctx, int status, const struct space_response *response, struct rows_reader *rows) {
     struct service_request *r = ctx;
     (void)status; /* it is also in the response */
     send_rows(r, CLIENT_CHANGES, response, rows, false);
@@ -198,7 +198,7 @@ static void watch_begin(struct service_request *r, const struct client_message *
                                                                    .keys = message->u.space.keys,
                                                                    .revision = message->u.space.revision,
                                                                    .incarnation = message->u.space.incarnation,
-                                                                   .changed = changed,
+                                                                   .changed = changes_received,
                                                                    .ctx = r});
     }
 }
@@ -221,7 +221,7 @@ static bool lists_current(const struct service_request *r) {
     return r->operation->request_kind == CLIENT_SPACES_CURRENT;
 }
 
-static void listed(void *ctx, int status, const struct space_entry *entries, uint32_t count, bool more) {
+static void spaces_listed(void *ctx, int status, const struct space_entry *entries, uint32_t count, bool more) {
     struct service_request *r = ctx;
     struct client_space *rows = calloc(count + 1, sizeof(*rows));
     uint32_t visible = 0;
@@ -229,6 +229,7 @@ static void listed(void *ctx, int status, const struct space_entry *entries, uin
         refuse(r, ERR_NOMEM);
         return;
     }
+
     for (uint32_t i = 0; i < count && r->channel; i++) {
         struct client_space *row = &rows[visible];
         row->name = (struct space_text){entries[i].name, entries[i].name_size};
@@ -239,11 +240,12 @@ static void listed(void *ctx, int status, const struct space_entry *entries, uin
             visible++;
         }
     }
+
     if (status) {
         refuse(r, status);
     } else if (visible == 0 && count > 0 && more && r->channel) {
-        spaces_list(r->node->spaces, &rows[0].id, CLIENT_LIST_MAX, lists_current(r), listed,
-                    r); /* the last hidden space */
+        const struct client_space *last_hidden = &rows[0]; /* each hidden row has overwritten the one before */
+        spaces_list(r->node->spaces, &last_hidden->id, CLIENT_LIST_MAX, lists_current(r), spaces_listed, r);
     } else {
         request_reply_rows(r, &(struct client_message){.kind = CLIENT_SPACES_REPLY, .u.list.more = more}, rows,
                            visible);
@@ -253,7 +255,7 @@ static void listed(void *ctx, int status, const struct space_entry *entries, uin
 
 static void spaces_begin(struct service_request *r, const struct client_message *message) {
     spaces_list(r->node->spaces, message->u.spaces.from_start ? NULL : &message->u.spaces.id, CLIENT_LIST_MAX,
-                lists_current(r), listed, r);
+                lists_current(r), spaces_listed, r);
 }
 
 /* Only an admin sets a quota, but the last holder of a lock removes its empty space. */

@@ -142,9 +142,13 @@ static size_t row_size_of(enum client_kind kind) {
 static int decode_response(enum client_kind kind, const uint8_t *frame, size_t size, struct status_response *out) {
     struct rows_reader reader = {0};
     int rc = telemetry_decode_frame(frame, size, &out->head, &reader);
-    if (rc || out->head.kind != kind || (kind == CLIENT_STATUS_REPLY && reader.left > ROSTER_STATUS_ROWS_MAX)) {
+    if (rc || out->head.kind != kind) {
         return ERR_PROTOCOL;
     }
+    if (kind == CLIENT_STATUS_REPLY && reader.left > ROSTER_STATUS_ROWS_MAX) {
+        return ERR_PROTOCOL;
+    }
+
     const size_t row_size = row_size_of(kind);
     out->rows = calloc(reader.left + 1, row_size); /* the decoder limits the count */
     if (!out->rows) {
@@ -167,6 +171,7 @@ static void observer_responded(void *ctx, int status, const uint8_t *body, size_
         request_refuse(r, ERR_BUSY, "the node that gathers the status is overloaded; retry later");
         return;
     }
+
     if (status == 0) {
         status = decode_response(kind, body, size, &response);
     }
@@ -196,6 +201,7 @@ static void status_begin(struct service_request *r, const struct client_message 
         return;
     }
     *(struct status_work *)r->work = (struct status_work){*message, observer};
+
     if (observer != 0) {
         struct buf frame;
         buf_init(&frame, PEER_BODY_MAX);

@@ -52,7 +52,8 @@ static bool can_start(const struct connection *c) {
 
 static void schedule(struct connection *c, uint64_t delay_ms) {
     const struct service_params *node = c->clients->node;
-    if (c->timer.slot == 0 && !output_is_full(c) && (can_start(c) || !TAILQ_EMPTY(&c->blocked))) {
+    const bool has_work = can_start(c) || !TAILQ_EMPTY(&c->blocked);
+    if (has_work && c->timer.slot == 0 && !output_is_full(c)) {
         timer_start(node->timers, &c->timer, clock_now_ms(node->clock) + delay_ms);
     }
 }
@@ -87,7 +88,8 @@ static void stream_end(struct request_stream *s) {
  * cancelling each one. */
 static void stream_cancel(struct request_stream *s) {
     const struct service_request *r = s->channel.request;
-    if (r && (!r->operation->abandon || (s->body_max > 0 && !s->channel.streams))) {
+    const bool is_complete_transaction = s->body_max > 0 && !s->channel.streams;
+    if (r && (!r->operation->abandon || is_complete_transaction)) {
         s->cancelled = true;
         return;
     }
@@ -272,6 +274,7 @@ static int stream_open(struct connection *c, const struct client_message *messag
     if (!op && message->kind != CLIENT_NOTHING) {
         return ERR_PROTOCOL;
     }
+
     struct request_stream *s = calloc(1, sizeof(*s));
     if (!s) {
         return ERR_NOMEM;
@@ -283,6 +286,7 @@ static int stream_open(struct connection *c, const struct client_message *messag
                                  .credit = MULTIPLEX_INITIAL_CREDIT,
                                  .body_max = op ? op->body_max : 0};
     buf_init(&s->request, FRAME_PREFIX_SIZE + FRAME_MAX);
+
     channel_init(&s->channel, c->params.service, &events, c->params.principal, c->params.caller);
     s->channel.connection = c->plain.channel.connection;
     s->channel.crowded = c->params.crowded;
@@ -295,6 +299,7 @@ static int stream_open(struct connection *c, const struct client_message *messag
     if (open.key != 0 && client_request_is_keyed(message)) {
         s->channel.key = (struct idempotency_key){c->session, open.key, MIN(open.floor, open.key), open.retry};
     }
+
     HASH_ADD(hh, c->streams, id, sizeof(s->id), s);
     s->weight = read_weight(op, message);
     bool must_wait = c->reads >= READS_MAX || !TAILQ_EMPTY(&c->deferred) || output_is_full(c);
@@ -311,8 +316,8 @@ static int stream_open(struct connection *c, const struct client_message *messag
 /* On a slow link, the client's PING waits behind its upload for longer than the client waits for the PONG. */
 static void show_liveness(struct connection *c) {
     const uint64_t now_ms = clock_now_ms(c->clients->node->clock);
-    if (c->params.principal->remote && (c->unreported || c->unused_credit > 0) &&
-        now_ms >= c->pong_ms + PONG_EVERY_MS) {
+    const bool is_uploading = c->unreported || c->unused_credit > 0;
+    if (c->params.principal->remote && is_uploading && now_ms >= c->pong_ms + PONG_EVERY_MS) {
         c->pong_ms = now_ms;
         (void)output_send(c, 0, &(const struct client_message){.kind = CLIENT_PONG}, NULL, 0);
     }
@@ -342,6 +347,7 @@ static int receive_body(struct connection *c, const struct client_message *messa
     if (!s->channel.streams || size > s->credit) {
         return ERR_PROTOCOL;
     }
+
     credit_use(s, size);
     c->unreported = s->id;
     if (message->kind == CLIENT_END) {

@@ -86,7 +86,7 @@ static void tickets_begin(struct service_request *r, const struct client_message
     roster_tickets(r->node->roster, message, tickets_listed, r);
 }
 
-static void changed(void *ctx, int status, const char *message) {
+static void roster_changed(void *ctx, int status, const char *message) {
     struct files_result result = {.status = status};
     if (status && message[0] == '\0') {
         request_refuse_root(ctx, status);
@@ -97,7 +97,7 @@ static void changed(void *ctx, int status, const char *message) {
 }
 
 static void revoke_begin(struct service_request *r, const struct client_message *message) {
-    roster_revoke(r->node->roster, message->u.tickets.id, changed, r);
+    roster_revoke(r->node->roster, message->u.tickets.id, roster_changed, r);
 }
 
 static bool checks_domain(const struct client_message *message) {
@@ -110,13 +110,13 @@ static void member_begin(struct service_request *r, const struct client_message 
             return;
         }
     }
-    roster_change(r->node->roster, message, changed, r);
+    roster_change(r->node->roster, message, roster_changed, r);
 }
 
 static void replicas_decided(void *ctx, int status, const char *message,
                              const struct client_replicas_forecast *forecast) {
     if (status) {
-        changed(ctx, status, message);
+        roster_changed(ctx, status, message);
     } else {
         request_reply(ctx, &(struct client_message){.kind = CLIENT_REPLICAS_REPLY, .u.forecast = *forecast});
     }
@@ -132,11 +132,14 @@ static void describe_member_change(const struct client_message *message, char ou
                                                       [CLIENT_DRAIN_STOP] = "cancel the drain of",
                                                       [CLIENT_DISMISS] = "remove",
                                                       [CLIENT_SET] = "change the settings of"};
-    const char *verb = verbs[message->u.member.action] ? verbs[message->u.member.action] : "change";
-    if (message->u.member.action == CLIENT_MAY_STOP || message->u.member.action == CLIENT_MAY_DRAIN ||
-        message->u.member.action == CLIENT_MAY_DISMISS || checks_domain(message)) {
+    const unsigned action = message->u.member.action;
+    const bool only_checks = action == CLIENT_MAY_STOP || action == CLIENT_MAY_DRAIN || action == CLIENT_MAY_DISMISS ||
+                             checks_domain(message);
+    if (only_checks) {
         return;
     }
+
+    const char *verb = verbs[action] ? verbs[action] : "change";
     if (message->u.member.node == 0) {
         (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s this node", verb);
     } else {

@@ -105,6 +105,7 @@ void service_serve_telemetry(const struct service_params *node, struct peers_cal
         peers_reply(call, ERR_PROTOCOL, NULL, 0);
         return;
     }
+
     if (m.kind == CLIENT_STATUS || m.kind == CLIENT_STATUS_DETAILS || m.kind == CLIENT_ARCS) {
         status_serve_peer(node, call, &m);
         return;
@@ -119,6 +120,7 @@ void service_serve_telemetry(const struct service_params *node, struct peers_cal
         }
         return;
     }
+
     buf_init(&out, PEER_RELAYED_MAX);
     node->measure(node->ctx);
     if (m.kind == CLIENT_ACTIVITY) {
@@ -167,6 +169,7 @@ static void member_responded(void *ctx, int status, const uint8_t *body, size_t 
         request_refuse(r, ERR_REFUSED, "the member did not respond; see 'shoal status'");
         return;
     }
+
     if (m.kind == CLIENT_LOST_REPLY) {
         forward_lost(r, &m, &rows);
         return;
@@ -189,6 +192,7 @@ static void forward_begin(struct service_request *r, const struct client_message
         request_refuse(r, ERR_NOT_FOUND, "the swarm has no such node; see 'shoal status'");
         return;
     }
+
     const bool is_self = memcmp(member->id, r->node->identity->public_key, sizeof(member->id)) == 0;
     const enum feature feature = message->kind == CLIENT_LOST ? FEATURE_LOST_CHUNKS : FEATURE_TELEMETRY;
     if (!is_self) {
@@ -196,6 +200,7 @@ static void forward_begin(struct service_request *r, const struct client_message
             return;
         }
     }
+
     buf_init(&frame, PEER_BODY_MAX);
     client_encode(message, &frame);
     (void)peers_request(r->node->peers, member->node, message->kind == CLIENT_ACTIVITY ? LANE_CONTROL : LANE_BULK,

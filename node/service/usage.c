@@ -1,3 +1,4 @@
+/* Counts the resources of each connection, its principal and the node against their limits (usage.h). */
 #include "node/service/usage.h"
 
 #include <stdio.h>
@@ -16,6 +17,7 @@ enum account_verdict account_check(const struct account *a, enum resource resour
     if (exceeds(a->node, resource, amount)) {
         return ACCOUNT_OVER_NODE;
     }
+    /* A connection that already holds some must leave as much free as it would then hold. */
     bool greedy = a->used[resource] > 0 && exceeds(a->node, resource, a->used[resource] + 2 * amount);
     return greedy ? ACCOUNT_OVER_SHARE : ACCOUNT_FITS;
 }
