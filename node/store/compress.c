@@ -1,3 +1,4 @@
+/* Compresses chunks with zstd, and decompresses frames from an untrusted source. */
 #include "node/store/compress.h"
 
 #include <stdlib.h>
@@ -47,6 +48,7 @@ uint8_t *chunk_compress(const uint8_t *stored, size_t size, size_t *ret_size) {
     if (size >= SAMPLED_MIN && !samples_compress(stored, size)) {
         return NULL;
     }
+
     size_t capacity = size - (size + SAVED_SHARE - 1) / SAVED_SHARE;
     uint8_t *frame = malloc(capacity);
     if (!frame) {
@@ -57,6 +59,7 @@ uint8_t *chunk_compress(const uint8_t *stored, size_t size, size_t *ret_size) {
         free(frame);
         return NULL;
     }
+
     uint8_t *fitted = realloc(frame, frame_size);
     *ret_size = frame_size;
     return fitted ? fitted : frame;
@@ -76,6 +79,7 @@ int chunk_decompress(const uint8_t *frame, size_t frame_size, uint8_t *out, size
     if (!is_one_frame(frame, frame_size)) {
         return ERR_CORRUPT;
     }
+
     unsigned long long declared = ZSTD_getFrameContentSize(frame, frame_size);
     if (declared == 0 || declared > CHUNK_STORED_MAX) { /* the results for "unknown" and "error" are larger too */
         return ERR_CORRUPT;
@@ -83,6 +87,7 @@ int chunk_decompress(const uint8_t *frame, size_t frame_size, uint8_t *out, size
     if (declared > capacity) {
         return ERR_TOO_LARGE;
     }
+
     /* A single call uses the output as its window, and so ignores the window size in the frame's header. */
     size_t size = ZSTD_decompress(out, (size_t)declared, frame, frame_size);
     if (size != declared) {

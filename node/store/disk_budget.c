@@ -1,3 +1,4 @@
+/* The levels and shares of the disk space policy, which disk_budget.h explains. */
 #include "node/store/disk_budget.h"
 
 #include "crypto/check.h"

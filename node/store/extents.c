@@ -1,3 +1,4 @@
+/* Counts the holes in each region of a file, and rewrites the regions that are largely holes. */
 #include "node/store/extents_internal.h"
 
 #include <fcntl.h>
@@ -38,11 +39,11 @@ static void note_hole(struct extents *e, uint64_t offset, uint64_t size_bytes) {
     }
     e->next = MIN(offset / REGION, e->next);
     while (offset < end) {
-        struct extent_region *r = &e->regions[offset / REGION];
+        struct extent_region *region = &e->regions[offset / REGION];
         uint64_t until = MIN(end, (offset / REGION + 1) * REGION);
-        uint64_t blocks = r->punched_blocks + (until - offset) / BLOCK;
-        r->punched_blocks = (uint16_t)MIN(blocks, REGION / BLOCK);
-        r->changed = true;
+        uint64_t blocks = region->punched_blocks + (until - offset) / BLOCK;
+        region->punched_blocks = (uint16_t)MIN(blocks, REGION / BLOCK);
+        region->changed = true;
         offset = until;
     }
 }
@@ -80,7 +81,10 @@ static void rewrite_region(int fd, uint64_t start) {
     uint8_t *bytes = malloc(COPY_BYTES);
     for (uint64_t at = start, size; bytes && (size = next_data(fd, &at, start + REGION)) > 0; at += size) {
         size = MIN(size, COPY_BYTES);
-        if (!file_read(fd, bytes, size, at) || pwrite(fd, bytes, size, (off_t)at) != (ssize_t)size) {
+        if (!file_read(fd, bytes, size, at)) {
+            break;
+        }
+        if (pwrite(fd, bytes, size, (off_t)at) != (ssize_t)size) {
             break;
         }
     }
@@ -98,21 +102,25 @@ static uint64_t available_bytes(int fd) {
 
 bool extents_rewrite(struct extents *e, int fd) {
     for (unsigned examined = 0; e->next < e->count && examined < EXAMINED_MAX; e->next++) {
-        struct extent_region *r = &e->regions[e->next];
-        if (!r->changed) {
+        struct extent_region *region = &e->regions[e->next];
+        if (!region->changed) {
             continue;
         }
+
         examined++;
         uint64_t data = data_bytes(fd, e->next * REGION);
-        if (data > (uint64_t)r->punched_blocks * BLOCK * REWRITTEN_PER_PUNCHED) {
-            r->changed = false;
+        /* A region that is still mostly data is not worth a rewrite until more of it is punched. */
+        if (data > (uint64_t)region->punched_blocks * BLOCK * REWRITTEN_PER_PUNCHED) {
+            region->changed = false;
             continue;
         }
+
         uint64_t free_bytes = available_bytes(fd);
         if (data > 0 && free_bytes < FREE_LEAST) {
             return false;
         }
-        *r = (struct extent_region){0};
+
+        *region = (struct extent_region){0};
         if (data > 0) {
             rewrite_region(fd, e->next * REGION);
             if (free_bytes < FREE_AMPLE) {

@@ -1,3 +1,4 @@
+/* Complete reads from a file, and buffers for large ones. */
 #include "node/store/file_read_internal.h"
 
 #include <errno.h>
@@ -8,17 +9,18 @@
 #define HUGE_PAGE ((size_t)2 << 20)
 
 bool file_read(int fd, void *out, size_t size, uint64_t offset) {
-    uint8_t *p = out;
+    uint8_t *next = out;
     while (size > 0) {
-        ssize_t n = pread(fd, p, size, (off_t)offset);
-        if (n == 0 || (n < 0 && errno != EINTR)) {
+        const ssize_t count = pread(fd, next, size, (off_t)offset);
+        if (count < 0 && errno == EINTR) {
+            continue;
+        }
+        if (count <= 0) {
             return false;
         }
-        if (n > 0) {
-            p += n;
-            size -= (size_t)n;
-            offset += (uint64_t)n;
-        }
+        next += count;
+        size -= (size_t)count;
+        offset += (uint64_t)count;
     }
     return true;
 }

@@ -1,3 +1,4 @@
+/* Probes the file system of a directory for its space, limits and type. */
 #include "node/store/file_system.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Reads the format numbers of a store without opening it. */
 #include "node/store/format.h"
 
 #include <dirent.h>
@@ -26,7 +27,9 @@ static unsigned number_after(const char *prefix, struct slice text) {
     if (text.size < start || memcmp(text.bytes, prefix, start) != 0) {
         return 0;
     }
-    for (; at < text.size && at < start + NUMBER_DIGITS_MAX && text.bytes[at] >= '0' && text.bytes[at] <= '9'; at++) {
+
+    const size_t end = MIN(text.size, start + NUMBER_DIGITS_MAX);
+    for (; at < end && text.bytes[at] >= '0' && text.bytes[at] <= '9'; at++) {
         number = number * 10 + (unsigned)(text.bytes[at] - '0');
     }
     if (at == text.size || text.bytes[at] == '\0') {

@@ -1,3 +1,4 @@
+/* Allocates blocks behind the end of an LMDB file, and decides whether a commit fits. */
 #include "node/store/headroom_internal.h"
 
 #include <errno.h>
@@ -43,9 +44,12 @@ uint64_t headroom_bytes(const struct headroom *h, uint64_t file_bytes) {
  * headroom takes, so that on a small disk it does not stop removals (disk_budget.h). */
 static uint64_t refill(struct headroom *h, uint64_t file_bytes) {
     uint64_t free_bytes = free_bytes_of(h), missing = excess(h->wanted_bytes, headroom_bytes(h, file_bytes));
-    if (!h->in_place || missing <= h->wanted_bytes / REFILL_SHARE || free_bytes < missing + h->wanted_bytes / 2 * 3) {
+    const bool is_due = h->in_place && missing > h->wanted_bytes / REFILL_SHARE;
+    const bool is_affordable = free_bytes >= missing + h->wanted_bytes / 2 * 3;
+    if (!is_due || !is_affordable) {
         return free_bytes;
     }
+
     if (fallocate(h->fd, FALLOC_FL_KEEP_SIZE, (off_t)file_bytes, (off_t)h->wanted_bytes) != 0) {
         if (errno == ENOSPC || errno == EDQUOT) {
             return 0;
@@ -65,6 +69,7 @@ void headroom_init(struct headroom *h, int fd, uint64_t wanted_bytes, uint64_t f
     if (wanted_bytes == 0 || !h->in_place) {
         return;
     }
+
     const bool has_holes = lseek(fd, 0, SEEK_HOLE) < (off_t)file_bytes;
     uint64_t allocated = 0;
     if (!has_holes) {

@@ -1,3 +1,4 @@
+/* Walks LMDB's free list in steps, and punches holes into the pages that no reader sees. */
 #include "node/store/holes_internal.h"
 
 #include <fcntl.h>
@@ -38,7 +39,7 @@ uint64_t holes_allocated(MDB_env *env) {
 }
 
 /* Parses a line of mdb_reader_list(): process, thread, and the reader's transaction id or '-'. */
-static int reader(const char *line, void *ctx) {
+static int note_reader(const char *line, void *ctx) {
     size_t *oldest = ctx;
     const char *last = strrchr(line, ' ');
     char *end;
@@ -58,7 +59,7 @@ static int reader(const char *line, void *ctx) {
  */
 static size_t oldest_seen(MDB_env *env, MDB_txn *txn) {
     size_t oldest = mdb_txn_id(txn) - 1;
-    if (mdb_reader_list(env, reader, &oldest) < 0) {
+    if (mdb_reader_list(env, note_reader, &oldest) < 0) {
         return 0;
     }
     return oldest;
@@ -67,7 +68,7 @@ static size_t oldest_seen(MDB_env *env, MDB_txn *txn) {
 bool holes_are_pinned(MDB_env *env) {
     MDB_envinfo info;
     size_t oldest = SIZE_MAX - PINNED_TXNS;
-    if (mdb_env_info(env, &info) != 0 || mdb_reader_list(env, reader, &oldest) < 0) {
+    if (mdb_env_info(env, &info) != 0 || mdb_reader_list(env, note_reader, &oldest) < 0) {
         return true;
     }
     return oldest + PINNED_TXNS < info.me_last_txnid;
@@ -76,14 +77,21 @@ bool holes_are_pinned(MDB_env *env) {
 /* The free list has no checksums, and a wrong number would punch a hole into a page in use. */
 static bool is_plausible(MDB_env *env, MDB_val record) {
     const size_t *pages = record.mv_data;
+    const size_t words = record.mv_size / sizeof(*pages);
     MDB_envinfo info;
-    if (record.mv_size < sizeof(*pages) || pages[0] >= record.mv_size / sizeof(*pages) || mdb_env_info(env, &info)) {
+    if (words == 0 || pages[0] >= words) {
         return false;
     }
-    for (size_t i = 1, above = info.me_last_pgno + 1; i <= pages[0]; above = pages[i++]) {
-        if (pages[i] >= above || pages[i] < META_PAGES) {
+    if (mdb_env_info(env, &info) != 0) {
+        return false;
+    }
+
+    size_t previous = info.me_last_pgno + 1;
+    for (size_t i = 1; i <= pages[0]; i++) {
+        if (pages[i] >= previous || pages[i] < META_PAGES) {
             return false;
         }
+        previous = pages[i];
     }
     return true;
 }
@@ -138,6 +146,7 @@ static size_t punch(struct holes *h, int fd, struct page_run run, size_t page_si
     if (data < 0 || data >= end) {
         return 1;
     }
+
     if (h->kind == HOLES_WHOLE_EXTENTS) {
         extents_note_punch(&h->extents, fd, (uint64_t)data, (uint64_t)end);
     }
@@ -171,7 +180,7 @@ static size_t punch_all(struct holes *h, int fd, struct page_runs *runs, size_t 
 }
 
 /* Ends a pass. If it covered all free pages and released nothing, the file system may not support holes, so pause. */
-static void pass_over(struct holes *h, bool all) {
+static void end_pass(struct holes *h, bool all) {
     h->rests = all && !h->gained ? RESTS : 0;
     h->after = h->within = 0;
     h->gained = false;
@@ -193,6 +202,7 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
     if (mdb_txn_begin(env, NULL, MDB_RDONLY, &txn) != 0) {
         return false;
     }
+
     size_t oldest = oldest_seen(env, txn), pages = most / stat.ms_psize + 1;
     uint64_t before = holes_allocated(env);
     bool all = oldest + 1 == mdb_txn_id(txn); /* no reader holds back free pages */
@@ -208,9 +218,10 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
         mdb_cursor_close(cursor);
     }
     mdb_txn_abort(txn);
+
     h->gained = h->gained || holes_allocated(env) < before;
     if (!more) {
-        pass_over(h, all);
+        end_pass(h, all);
     }
     return more;
 }

@@ -1,3 +1,4 @@
+/* Compares an open file with the one that its path names now. */
 #include "node/store/in_place_internal.h"
 
 #include <errno.h>

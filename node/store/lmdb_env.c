@@ -1,3 +1,4 @@
+/* Creates, checks and salvages the LMDB environment in a directory, and keeps its marker files. */
 #include "node/store/lmdb_env_internal.h"
 
 #include <errno.h>
@@ -253,6 +254,7 @@ static int make_aside(const struct lmdb_env_options *options, const char *copied
     if (mkdir(aside, 0700) != 0) {
         return lmdb_env_error(errno);
     }
+
     TRY(lmdb_env_open(aside, options->map_size, MDB_NOLOCK, &env));
     int rc = options->fill(env);
     if (rc == 0 && copied) {
@@ -262,6 +264,7 @@ static int make_aside(const struct lmdb_env_options *options, const char *copied
     if (rc != 0) {
         goto done;
     }
+
     rc = lmdb_env_sync_directory(aside);
     if (rc != 0) {
         goto done;
@@ -319,8 +322,9 @@ static bool row_is_intact(enum txn_table table, const struct pages_row *row) {
             return false;
         }
         /* The checksum of a pointer covers the tag, and that of a plain value does not. */
-        size_t tag = stored.bytes[0] == HEAP_PLAIN;
-        stored = (struct slice){stored.bytes + tag, stored.size - tag};
+        if (stored.bytes[0] == HEAP_PLAIN) {
+            stored = (struct slice){stored.bytes + 1, stored.size - 1};
+        }
     }
     if (stored.size < TXN_SUM_SIZE) {
         return false;
@@ -331,13 +335,18 @@ static bool row_is_intact(enum txn_table table, const struct pages_row *row) {
 
 static int survey_row(void *ctx, const struct pages_row *row) {
     struct survey *s = ctx;
-    bool same = is_named(row->table, s->name);
-    enum txn_table table = same ? s->table : table_of(row->table);
+    const bool same_table = is_named(row->table, s->name);
+    enum txn_table table = s->table;
+    struct slice before = {s->key, s->key_size};
+    if (!same_table) {
+        table = table_of(row->table);
+        before = (struct slice){0};
+    }
+
     s->rows++;
-    struct slice before = same ? (struct slice){s->key, s->key_size} : (struct slice){0};
     if (s->open) {
         s->open = false;
-        if (same) {
+        if (same_table) {
             store_report_until(s->report, row->key);
         }
     }
@@ -347,6 +356,8 @@ static int survey_row(void *ctx, const struct pages_row *row) {
         s->report->rows++;
         s->open = true;
     }
+
+    /* This row is the lower bound if the next one is corrupt. */
     if (row->table.size < sizeof(s->name) && row->key.size <= sizeof(s->key)) {
         memcpy(s->name, row->table.bytes, row->table.size);
         s->name[row->table.size] = '\0';
@@ -438,6 +449,7 @@ static int copy_row(void *ctx, const struct pages_row *row) {
         TRY(lmdb_env_error(mdb_txn_begin(c->to, NULL, 0, &c->txn)));
     }
     TRY(copy_table(c, row->table));
+
     union {
         const void *in;
         void *out;
@@ -450,6 +462,7 @@ static int copy_row(void *ctx, const struct pages_row *row) {
     } else if (pread(c->fd, v.mv_data, v.mv_size, (off_t)row->offset) != (ssize_t)v.mv_size) {
         memset(v.mv_data, 0, v.mv_size); /* its checksum will not match */
     }
+
     if (c->bytes >= COPY_BYTES) {
         return copy_commit(c);
     }
@@ -564,6 +577,7 @@ static int salvage(const struct lmdb_env_options *options, const char *data, str
         TRY(create_marker(options->path, STORE_LOST_NAME));
     }
     TRY(create_marker(options->path, STORE_SUSPECT_NAME));
+
     int rc = ERR_NO_SPACE; /* a file without readable rows is treated like one that cannot be copied */
     if (readable) {
         rc = make_aside(options, data);
@@ -572,12 +586,13 @@ static int salvage(const struct lmdb_env_options *options, const char *data, str
         report->copied = true;
         return 0;
     }
+
     int remove_rc = remove_aside(options->path);
     if (remove_rc != 0) {
         rc = remove_rc;
     }
-    bool waits = readable && options->irreplaceable;
-    if (rc == ERR_NO_SPACE && !waits) {
+    const bool must_keep = readable && options->irreplaceable;
+    if (rc == ERR_NO_SPACE && !must_keep) {
         return begin_empty(options, data, report);
     }
     return rc;

@@ -1,3 +1,4 @@
+/* Turns addresses in LMDB's map into reads of its file. */
 #include "node/store/map_read_internal.h"
 
 #include <errno.h>
@@ -38,10 +39,16 @@ static const uint8_t *find_base(MDB_env *env, MDB_txn *txn) {
         void *out;
     } name = {.in = txn_table_name(0)};
     key = (MDB_val){strlen(name.in), name.out};
-    if (mdb_env_stat(env, &stat) != 0 || mdb_dbi_open(txn, NULL, 0, &main) != 0 ||
-        mdb_get(txn, main, &key, &value) != 0) {
+    if (mdb_env_stat(env, &stat) != 0) {
         return NULL;
     }
+    if (mdb_dbi_open(txn, NULL, 0, &main) != 0) {
+        return NULL;
+    }
+    if (mdb_get(txn, main, &key, &value) != 0) {
+        return NULL;
+    }
+
     const uint8_t *at = value.mv_data;
     const uint8_t *page = at - (uintptr_t)at % stat.ms_psize;
     memcpy(&number, page, sizeof(number));
@@ -100,9 +107,16 @@ static bool is_cached(const uint8_t *at) {
 
 /* The advice visits every page, even a cached one. The last page shows best whether an earlier read has covered all. */
 void map_prefetch(const struct map_read *r, const void *at, size_t size) {
+    const uint8_t *bytes = at;
     mdb_filehandle_t fd;
-    if (size > 0 && in_map(r, at) && !is_cached((const uint8_t *)at + size - 1) && mdb_env_get_fd(r->env, &fd) == 0) {
-        (void)posix_fadvise(fd, (off_t)((const uint8_t *)at - r->base), (off_t)size, POSIX_FADV_WILLNEED);
+    if (size == 0 || !in_map(r, bytes)) {
+        return;
+    }
+    if (is_cached(bytes + size - 1)) {
+        return;
+    }
+    if (mdb_env_get_fd(r->env, &fd) == 0) {
+        (void)posix_fadvise(fd, (off_t)(bytes - r->base), (off_t)size, POSIX_FADV_WILLNEED);
     }
 }
 
@@ -119,6 +133,7 @@ int map_check_run(const struct map_read *r, const void *at, size_t size) {
     if (offset % stat.ms_psize != 0) {
         return 0; /* the value is inside a leaf page */
     }
+
     if (read_file(r, offset, sizeof(head), head) != 0) {
         return MDB_CORRUPTED;
     }

@@ -1,3 +1,4 @@
+/* Opens a file, and waits for a descriptor if the process has none left. */
 #include "node/store/open_retry_internal.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Walks the pages of an LMDB file with plain reads, to check its structure or to scan its rows. */
 #include "node/store/pages_internal.h"
 
 #include <errno.h>
@@ -34,6 +35,7 @@
 #define PAGE_MAX 65536
 #define FREE_TREE 0
 #define MAIN_TREE 1
+#define NS_PER_S 1000000000u
 #define READS_PER_CLOCK 64
 #define HEADS_MAX 65536      /* overflow headers to rewrite; with more, the file counts as corrupt */
 #define FOREIGN_PAGE_HEAD 24 /* of LMDB 1.0, which adds a transaction id */
@@ -69,7 +71,8 @@ struct page_head {
 };
 _Static_assert(sizeof(struct page_head) == PAGE_HEAD, "as LMDB has it");
 
-struct look {
+/* One check or scan of a file. */
+struct page_walk {
     const char *file;
     int fd;
     const struct pages_options *options;
@@ -93,7 +96,7 @@ struct look {
 
 /* A tree being checked, with the pages and entries counted so far. */
 struct tree {
-    struct look *look;
+    struct page_walk *walk;
     struct tree_head head;
     bool named; /* it is a table, and `name` is valid */
     struct slice name;
@@ -105,6 +108,8 @@ struct tree {
 struct key_range {
     struct slice first, last; /* empty: no bound */
 };
+
+static const struct key_range all_keys = {{0}, {0}};
 
 struct page_node {
     uint16_t flags;
@@ -132,38 +137,40 @@ static uint64_t u64_at(const uint8_t *p) {
 static uint64_t now_ns(void) {
     struct timespec t;
     CHECK(clock_gettime(CLOCK_MONOTONIC, &t) == 0);
-    return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
 }
 
-static void corrupt(struct look *l, uint64_t offset, const char *reason) {
-    if (!l->corrupt && l->report) {
-        store_report_set(l->report, l->file, offset, reason);
+static void report_fault(struct page_walk *w, uint64_t offset, const char *reason) {
+    if (!w->corrupt && w->report) {
+        store_report_set(w->report, w->file, offset, reason);
     }
-    l->corrupt = true;
+    w->corrupt = true;
 }
 
-static void page_corrupt(struct look *l, uint64_t page, const char *reason) {
-    corrupt(l, page * l->page_size, reason);
+static void report_page_fault(struct page_walk *w, uint64_t page, const char *reason) {
+    report_fault(w, page * w->page_size, reason);
 }
 
-static void lost(const struct tree *t, struct key_range bounds) {
-    const struct pages_visit *v = t->look->options->visit;
-    if (v && v->lost && !t->is_free) {
-        v->lost(v->ctx, t->named ? &t->name : NULL, bounds.first, bounds.last);
+static void report_lost(const struct tree *t, struct key_range bounds) {
+    const struct pages_visit *visit = t->walk->options->visit;
+    if (visit && visit->lost && !t->is_free) {
+        visit->lost(visit->ctx, t->named ? &t->name : NULL, bounds.first, bounds.last);
     }
 }
 
-static bool must_stop(struct look *l) {
-    if (!l->given_up && l->reads >= l->reads_at_clock + READS_PER_CLOCK) {
-        l->reads_at_clock = l->reads;
-        l->given_up = (l->until_ns != 0 && now_ns() >= l->until_ns) || (l->reads_max != 0 && l->reads >= l->reads_max);
+static bool must_stop(struct page_walk *w) {
+    if (!w->given_up && w->reads >= w->reads_at_clock + READS_PER_CLOCK) {
+        const bool out_of_time = w->until_ns != 0 && now_ns() >= w->until_ns;
+        const bool out_of_reads = w->reads_max != 0 && w->reads >= w->reads_max;
+        w->reads_at_clock = w->reads;
+        w->given_up = out_of_time || out_of_reads;
     }
-    return l->given_up || l->error != 0;
+    return w->given_up || w->error != 0;
 }
 
 /* Skips the subtree that starts at `first`. The next slice begins at the first such subtree. */
 static void leave_out(struct tree *t, struct slice first) {
-    struct pages_position *next = &t->look->next;
+    struct pages_position *next = &t->walk->next;
     struct slice table = first, key = {0};
     if (t->named) {
         table = t->name;
@@ -188,16 +195,16 @@ static void mark(uint8_t *bits, uint64_t page) {
 }
 
 /* Marks pages as used. Returns false if they are out of range or already used. */
-static bool claim(struct look *l, uint64_t page, uint64_t count) {
-    if (page < METAS || page > l->last_page || count > l->last_page - page + 1) {
+static bool claim(struct page_walk *w, uint64_t page, uint64_t count) {
+    if (page < METAS || page > w->last_page || count > w->last_page - page + 1) {
         return false;
     }
     /* A scan ends without the bitmap too: the depth is limited, and the key ranges of siblings do not overlap. */
-    for (uint64_t i = page; i < page + count && !l->range; i++) {
-        if (is_marked(l->used, i)) {
+    for (uint64_t i = page; i < page + count && !w->range; i++) {
+        if (is_marked(w->used, i)) {
             return false;
         }
-        mark(l->used, i);
+        mark(w->used, i);
     }
     return true;
 }
@@ -213,7 +220,7 @@ static size_t node_count(const struct page_head *h) {
 }
 
 /* Checks the header of a tree page. Returns a description of the fault, or NULL. */
-static const char *head_fault(const struct look *l, const uint8_t *page, uint64_t number, bool leaf) {
+static const char *head_fault(const struct page_walk *w, const uint8_t *page, uint64_t number, bool leaf) {
     const struct page_head h = head_of(page);
     if (h.number != number) {
         return "the page has the wrong page number";
@@ -221,20 +228,25 @@ static const char *head_fault(const struct look *l, const uint8_t *page, uint64_
     if (h.kind != (leaf ? KIND_LEAF : KIND_BRANCH)) {
         return "the page has the wrong type";
     }
-    if (h.u.free_space.lower < PAGE_HEAD || h.u.free_space.lower > h.u.free_space.upper ||
-        h.u.free_space.upper > l->page_size || h.u.free_space.lower % 2 != 0 || node_count(&h) < (leaf ? 1 : 2)) {
+
+    const uint32_t lower = h.u.free_space.lower, upper = h.u.free_space.upper;
+    const bool within_page = PAGE_HEAD <= lower && lower <= upper && upper <= w->page_size;
+    const size_t nodes_min = leaf ? 1 : 2;
+    if (!within_page || lower % 2 != 0 || node_count(&h) < nodes_min) {
         return "the page has invalid free space bounds";
     }
     return NULL;
 }
 
 /* Parses node `index`. Returns false if it extends beyond the page or has unknown flags. */
-static bool node_at(const struct look *l, const uint8_t *page, size_t index, bool leaf, struct page_node *out) {
+static bool node_at(const struct page_walk *w, const uint8_t *page, size_t index, bool leaf, struct page_node *out) {
     const struct page_head h = head_of(page);
     uint32_t at = u16_at(page + PAGE_HEAD + index * sizeof(uint16_t));
-    if (at < h.u.free_space.upper || at % 2 != 0 || at + NODE_HEAD > l->page_size) {
+    if (at < h.u.free_space.upper || at % 2 != 0 || at + NODE_HEAD > w->page_size) {
         return false;
     }
+
+    /* MDB_node has four 16-bit fields: the two halves of a size or page number, the flags, and the key size. */
     const uint8_t *p = page + at;
     uint32_t low = u16_at(p), high = u16_at(p + 2), key_size = u16_at(p + 6);
 #if __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__
@@ -242,11 +254,12 @@ static bool node_at(const struct look *l, const uint8_t *page, size_t index, boo
     low = high;
     high = swapped;
 #endif
-    size_t left = l->page_size - at - NODE_HEAD;
+    size_t left = w->page_size - at - NODE_HEAD;
     *out = (struct page_node){.flags = u16_at(p + 4), .key = {p + NODE_HEAD, key_size}};
     if (key_size > left) {
         return false;
     }
+
     left -= key_size;
     out->bytes = NODE_HEAD + key_size;
     if (!leaf) {
@@ -298,20 +311,21 @@ static int compare(const struct tree *t, struct slice a, struct slice b) {
  * LMDB ignores the first key of a branch page, which stands for the lower bound.
  */
 static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool leaf, struct key_range bounds) {
-    const struct look *l = t->look;
+    const struct page_walk *w = t->walk;
     const struct page_head h = head_of(page);
     struct slice before = bounds.first;
     size_t bytes = 0;
     for (size_t i = 0; i < node_count(&h); i++) {
         struct page_node node;
         bool first = i == 0;
-        if (!node_at(l, page, i, leaf, &node)) {
+        if (!node_at(w, page, i, leaf, &node)) {
             return "an entry extends beyond its page";
         }
         bytes += node.bytes;
         if (first && !leaf) {
             continue;
         }
+
         int order = -1;
         if (before.size > 0) {
             order = compare(t, before, node.key);
@@ -323,7 +337,7 @@ static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool l
         }
         before = node.key;
     }
-    if (bytes != (size_t)(l->page_size - h.u.free_space.upper)) {
+    if (bytes != (size_t)(w->page_size - h.u.free_space.upper)) {
         return "the entries of the page overlap or leave gaps";
     }
     return NULL;
@@ -331,23 +345,23 @@ static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool l
 
 /* ---- trees ------------------------------------------------------------------------------------------------------- */
 
-static void check_tree(struct look *l, const struct tree_head *head, const struct slice *name, bool is_free);
+static void check_tree(struct page_walk *w, const struct tree_head *head, const struct slice *name, bool is_free);
 
 /*
  * Queues a corrupt overflow header for rewriting. That removes the time limit, because only a complete check shows that
  * the page has no other use.
  */
-static void check_exact_head(struct look *l, uint64_t first, uint64_t count) {
+static void check_exact_head(struct page_walk *w, uint64_t first, uint64_t count) {
     const struct page_head right = {.number = first, .kind = KIND_OVERFLOW, .u.pages = (uint32_t)count};
     struct page_head h;
-    if (file_read(l->fd, &h, sizeof(h), first * l->page_size) && h.number == first && h.kind == right.kind &&
-        h.u.pages == count) {
+    const bool readable = file_read(w->fd, &h, sizeof(h), first * w->page_size);
+    if (readable && h.number == first && h.kind == right.kind && h.u.pages == count) {
         return;
     }
-    l->until_ns = l->reads_max = 0;
-    buf_append(&l->heads, &right, sizeof(right));
-    if (l->heads.error) {
-        page_corrupt(l, first, "too many overflow page headers are invalid");
+    w->until_ns = w->reads_max = 0;
+    buf_append(&w->heads, &right, sizeof(right));
+    if (w->heads.error) {
+        report_page_fault(w, first, "too many overflow page headers are invalid");
     }
 }
 
@@ -356,34 +370,35 @@ static void check_exact_head(struct look *l, uint64_t first, uint64_t count) {
  * needs, because LMDB keeps the pages when a smaller value overwrites a larger one.
  */
 static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_node *node, uint64_t *ret_offset) {
-    struct look *l = t->look;
+    struct page_walk *w = t->walk;
     struct page_head h;
-    uint64_t first = u64_at(node->data), count = ((uint64_t)PAGE_HEAD - 1 + node->size) / l->page_size + 1;
-    *ret_offset = first * l->page_size + PAGE_HEAD;
-    if (first > l->last_page || (first + count) * l->page_size > l->file_bytes) {
-        page_corrupt(l, leaf, "the file is truncated within a large value");
+    uint64_t first = u64_at(node->data), count = ((uint64_t)PAGE_HEAD - 1 + node->size) / w->page_size + 1;
+    *ret_offset = first * w->page_size + PAGE_HEAD;
+    if (first > w->last_page || (first + count) * w->page_size > w->file_bytes) {
+        report_page_fault(w, leaf, "the file is truncated within a large value");
         return false;
     }
-    if (!claim(l, first, count)) {
-        page_corrupt(l, leaf, "an entry refers to pages that are out of range or already in use");
+    if (!claim(w, first, count)) {
+        report_page_fault(w, leaf, "an entry refers to pages that are out of range or already in use");
         return false;
     }
-    l->reads++;
-    if (l->options->exact_runs && t->named) {
-        check_exact_head(l, first, count);
+
+    w->reads++;
+    if (w->options->exact_runs && t->named) {
+        check_exact_head(w, first, count);
         t->overflows += count;
         return true;
     }
-    if (!file_read(l->fd, &h, sizeof(h), first * l->page_size)) {
-        page_corrupt(l, first, "the disk returned a read error");
+    if (!file_read(w->fd, &h, sizeof(h), first * w->page_size)) {
+        report_page_fault(w, first, "the disk returned a read error");
         return false;
     }
     if (h.number != first || h.kind != KIND_OVERFLOW || h.u.pages < count) {
-        page_corrupt(l, first, "an overflow page header is invalid");
+        report_page_fault(w, first, "an overflow page header is invalid");
         return false;
     }
-    for (uint64_t page = first + count; page < first + h.u.pages && page <= l->last_page && !l->range; page++) {
-        mark(l->kept, page);
+    for (uint64_t page = first + count; page < first + h.u.pages && page <= w->last_page && !w->range; page++) {
+        mark(w->kept, page);
     }
     t->overflows += h.u.pages;
     return true;
@@ -391,16 +406,16 @@ static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_
 
 /* Checks a free list record: a count, followed by page numbers. */
 static void check_free_list(struct tree *t, uint64_t leaf, const uint8_t *data, size_t size) {
-    struct look *l = t->look;
+    struct page_walk *w = t->walk;
     if (size % sizeof(uint64_t) != 0 || size < sizeof(uint64_t) || u64_at(data) > size / sizeof(uint64_t) - 1) {
-        page_corrupt(l, leaf, "the free page list is invalid");
+        report_page_fault(w, leaf, "the free page list is invalid");
         return;
     }
     const uint64_t count = u64_at(data);
     for (uint64_t i = 1; i <= count; i++) {
         uint64_t page = u64_at(data + i * sizeof(uint64_t));
-        if (!claim(l, page, 1) || is_marked(l->kept, page)) {
-            page_corrupt(l, leaf, "the free page list contains a page that is in use");
+        if (!claim(w, page, 1) || is_marked(w->kept, page)) {
+            report_page_fault(w, leaf, "the free page list contains a page that is in use");
             return;
         }
     }
@@ -409,9 +424,9 @@ static void check_free_list(struct tree *t, uint64_t leaf, const uint8_t *data, 
 static void check_free_run(struct tree *t, uint64_t leaf, uint64_t offset, uint32_t size) {
     uint8_t *data = malloc(size);
     if (!data) {
-        t->look->error = ERR_NOMEM;
-    } else if (!file_read(t->look->fd, data, size, offset)) {
-        corrupt(t->look, offset, "the disk returned a read error");
+        t->walk->error = ERR_NOMEM;
+    } else if (!file_read(t->walk->fd, data, size, offset)) {
+        report_fault(t->walk, offset, "the disk returned a read error");
     } else {
         check_free_list(t, leaf, data, size);
     }
@@ -420,7 +435,7 @@ static void check_free_run(struct tree *t, uint64_t leaf, uint64_t offset, uint3
 
 /* Whether earlier slices have covered all keys up to `limit`. */
 static bool is_behind(const struct tree *t, struct slice limit) {
-    const struct pages_position *from = t->look->from;
+    const struct pages_position *from = t->walk->from;
     if (!from || t->is_free || limit.size == 0) {
         return false;
     }
@@ -433,7 +448,7 @@ static bool is_behind(const struct tree *t, struct slice limit) {
 
 /* Whether the check needs any key from `first` on and below `limit`. A single key is passed as both. */
 static bool is_wanted(const struct tree *t, struct slice first, struct slice limit) {
-    const struct pages_range *r = t->look->range;
+    const struct pages_range *r = t->walk->range;
     if (!r) {
         return !is_behind(t, limit);
     }
@@ -448,71 +463,78 @@ static bool is_wanted(const struct tree *t, struct slice first, struct slice lim
 }
 
 /* Calls the row callback. For a scan, a large value is first read into memory. */
-static void visit_row(struct look *l, struct pages_row *row) {
-    const struct pages_visit *v = l->options->visit;
-    if (row->stored.bytes || !l->range) {
-        l->error = v->row(v->ctx, row);
+static void visit_row(struct page_walk *w, struct pages_row *row) {
+    const struct pages_visit *visit = w->options->visit;
+    if (row->stored.bytes || !w->range) {
+        w->error = visit->row(visit->ctx, row);
         return;
     }
     if (row->stored.size == 0 || row->stored.size > SCAN_VALUE_MAX) {
-        corrupt(l, row->offset, "a large value has an invalid size");
+        report_fault(w, row->offset, "a large value has an invalid size");
         return;
     }
     uint8_t *value = malloc(row->stored.size);
     if (!value) {
-        l->error = ERR_NOMEM;
-    } else if (!file_read(l->fd, value, row->stored.size, row->offset)) {
-        corrupt(l, row->offset, "the disk returned a read error");
+        w->error = ERR_NOMEM;
+    } else if (!file_read(w->fd, value, row->stored.size, row->offset)) {
+        report_fault(w, row->offset, "the disk returned a read error");
     } else {
         row->stored.bytes = value;
-        l->error = v->row(v->ctx, row);
+        w->error = visit->row(visit->ctx, row);
     }
     free(value);
 }
 
+/* An entry of the main tree is the header of a table. */
+static void check_table(struct tree *t, uint64_t leaf, const struct page_node *node) {
+    struct tree_head head;
+    if (node->flags != NODE_TREE || node->size != sizeof(head)) {
+        report_page_fault(t->walk, leaf, "a table has no header");
+        report_lost(t, all_keys);
+        return;
+    }
+    memcpy(&head, node->data, sizeof(head));
+    check_tree(t->walk, &head, &node->key, false);
+}
+
 static void check_entry(struct tree *t, const uint8_t *page, uint64_t number, const struct page_node *node) {
-    struct look *l = t->look;
-    const struct pages_visit *v = l->options->visit;
+    struct page_walk *w = t->walk;
+    const struct pages_visit *visit = w->options->visit;
+    const bool overflows = node->flags & NODE_BIG;
     struct pages_row row = {.table = t->name, .key = node->key, .stored = {node->data, node->size}};
+
     t->entries++;
-    row.offset = number * l->page_size + (uint64_t)(node->data - page);
-    if (node->flags & NODE_BIG) {
+    row.offset = number * w->page_size + (uint64_t)(node->data - page);
+    if (overflows) {
         if (!check_overflow_run(t, number, node, &row.offset)) {
-            lost(t, (struct key_range){node->key, {0}});
+            report_lost(t, (struct key_range){node->key, {0}});
             return;
         }
         row.stored.bytes = NULL;
     }
-    if (t->is_free) {
-        if (node->flags & NODE_BIG) {
-            check_free_run(t, number, row.offset, node->size);
-        } else {
-            check_free_list(t, number, node->data, node->size);
-        }
+
+    if (t->is_free && overflows) {
+        check_free_run(t, number, row.offset, node->size);
+    } else if (t->is_free) {
+        check_free_list(t, number, node->data, node->size);
     } else if (!t->named) {
-        struct tree_head head;
-        if (node->flags != NODE_TREE || node->size != sizeof(head)) {
-            page_corrupt(l, number, "a table has no header");
-            lost(t, (struct key_range){{0}, {0}});
-            return;
-        }
-        memcpy(&head, node->data, sizeof(head));
-        check_tree(l, &head, &node->key, false);
-    } else if (v && v->row) {
-        visit_row(l, &row);
+        check_table(t, number, node);
+    } else if (visit && visit->row) {
+        visit_row(w, &row);
     }
 }
 
 /* The key bounds of child `index` of a branch page. */
-static struct key_range bounds_of(const struct look *l, const uint8_t *page, size_t index, struct key_range bounds) {
+static struct key_range bounds_of(const struct page_walk *w, const uint8_t *page, size_t index,
+                                  struct key_range bounds) {
     const struct page_head h = head_of(page);
     struct page_node node;
     if (index > 0) {
-        CHECK(node_at(l, page, index, false, &node));
+        CHECK(node_at(w, page, index, false, &node));
         bounds.first = node.key;
     }
     if (index + 1 < node_count(&h)) {
-        CHECK(node_at(l, page, index + 1, false, &node));
+        CHECK(node_at(w, page, index + 1, false, &node));
         bounds.last = node.key;
     }
     return bounds;
@@ -523,20 +545,24 @@ static void check_page(struct tree *t, uint64_t number, unsigned depth, struct k
 static void check_nodes(struct tree *t, const uint8_t *page, uint64_t number, unsigned depth, struct key_range bounds) {
     const struct page_head h = head_of(page);
     bool leaf = depth == t->head.depth;
-    t->branches += !leaf;
-    t->leaves += leaf;
-    for (size_t i = 0; i < node_count(&h) && t->look->error == 0; i++) {
+    if (leaf) {
+        t->leaves++;
+    } else {
+        t->branches++;
+    }
+
+    for (size_t i = 0; i < node_count(&h) && t->walk->error == 0; i++) {
         struct page_node node;
-        CHECK(node_at(t->look, page, i, leaf, &node));
+        CHECK(node_at(t->walk, page, i, leaf, &node));
         struct key_range keys = {node.key, node.key};
         if (!leaf) {
-            keys = bounds_of(t->look, page, i, bounds);
+            keys = bounds_of(t->walk, page, i, bounds);
         }
         if (!is_wanted(t, keys.first, keys.last)) {
             t->partial = true;
         } else if (leaf) {
             check_entry(t, page, number, &node);
-        } else if (must_stop(t->look)) {
+        } else if (must_stop(t->walk)) {
             leave_out(t, keys.first);
         } else {
             check_page(t, node.child, depth + 1, keys);
@@ -546,14 +572,14 @@ static void check_nodes(struct tree *t, const uint8_t *page, uint64_t number, un
 
 /* Reads and validates a tree page. Returns a description of the fault, or NULL. */
 static const char *load_page(const struct tree *t, uint64_t number, bool leaf, struct key_range bounds, uint8_t *page) {
-    const struct look *l = t->look;
-    if ((number + 1) * l->page_size > l->file_bytes) {
+    const struct page_walk *w = t->walk;
+    if ((number + 1) * w->page_size > w->file_bytes) {
         return "the file is truncated";
     }
-    if (!file_read(l->fd, page, l->page_size, number * l->page_size)) {
+    if (!file_read(w->fd, page, w->page_size, number * w->page_size)) {
         return "the disk returned a read error";
     }
-    const char *fault = head_fault(l, page, number, leaf);
+    const char *fault = head_fault(w, page, number, leaf);
     if (fault) {
         return fault;
     }
@@ -561,48 +587,52 @@ static const char *load_page(const struct tree *t, uint64_t number, bool leaf, s
 }
 
 static void check_page(struct tree *t, uint64_t number, unsigned depth, struct key_range bounds) {
-    struct look *l = t->look;
-    bool claimed = claim(l, number, 1);
-    uint8_t *page = malloc(l->page_size);
+    struct page_walk *w = t->walk;
+    bool claimed = claim(w, number, 1);
+    uint8_t *page = malloc(w->page_size);
     if (!page) {
-        l->error = ERR_NOMEM;
+        w->error = ERR_NOMEM;
         return;
     }
-    l->reads++;
+    w->reads++;
     const char *fault = "the page is out of range or referenced twice";
     if (claimed) {
         fault = load_page(t, number, depth == t->head.depth, bounds, page);
     }
     if (fault) {
-        page_corrupt(l, number, fault);
-        lost(t, bounds);
+        report_page_fault(w, number, fault);
+        report_lost(t, bounds);
     } else {
         check_nodes(t, page, number, depth, bounds);
     }
     free(page);
 }
 
-static void check_tree(struct look *l, const struct tree_head *head, const struct slice *name, bool is_free) {
-    struct tree t = {.look = l, .head = *head, .named = name != NULL, .is_free = is_free};
-    bool before = l->corrupt;
+static void check_tree(struct page_walk *w, const struct tree_head *head, const struct slice *name, bool is_free) {
+    struct tree t = {.walk = w, .head = *head, .named = name != NULL, .is_free = is_free};
+    const bool was_corrupt = w->corrupt;
     if (name) {
         t.name = *name;
     }
-    if (head->flags != (is_free ? TREE_NUMBERS : 0) || head->depth > DEPTH_MAX ||
-        (head->root == NO_PAGE) != (head->depth == 0)) {
-        corrupt(l, 0, "a table header is invalid");
-        lost(&t, (struct key_range){{0}, {0}});
+
+    const bool has_valid_flags = head->flags == (is_free ? TREE_NUMBERS : 0);
+    const bool has_valid_depth = head->depth <= DEPTH_MAX && (head->root == NO_PAGE) == (head->depth == 0);
+    if (!has_valid_flags || !has_valid_depth) {
+        report_fault(w, 0, "a table header is invalid");
+        report_lost(&t, all_keys);
         return;
     }
+
     if (head->root != NO_PAGE) {
-        check_page(&t, head->root, 1, (struct key_range){{0}, {0}});
+        check_page(&t, head->root, 1, all_keys);
     }
+
     bool counted = t.branches == head->branches && t.leaves == head->leaves && t.entries == head->entries;
-    bool whole = !l->range && !t.partial && l->error == 0 && l->corrupt == before;
+    bool whole = !w->range && !t.partial && w->error == 0 && w->corrupt == was_corrupt;
     if (whole && (!counted || t.overflows != head->overflows)) {
-        corrupt(l, 0, "the page or row counts of a table do not match its header");
+        report_fault(w, 0, "the page or row counts of a table do not match its header");
         if (!counted) {
-            lost(&t, (struct key_range){{0}, {0}});
+            report_lost(&t, all_keys);
         }
     }
 }
@@ -614,8 +644,9 @@ static const char *meta_fault(const struct page_head *h, const struct meta *m, u
         return "the page is not an LMDB meta page";
     }
     uint32_t size = m->trees[FREE_TREE].pad;
-    if (size < PAGE_MIN || size > PAGE_MAX || (size & (size - 1)) != 0 || m->trees[FREE_TREE].flags != TREE_NUMBERS ||
-        m->trees[MAIN_TREE].flags != 0) {
+    const bool is_page_size = size >= PAGE_MIN && size <= PAGE_MAX && (size & (size - 1)) == 0;
+    const bool has_valid_flags = m->trees[FREE_TREE].flags == TREE_NUMBERS && m->trees[MAIN_TREE].flags == 0;
+    if (!is_page_size || !has_valid_flags) {
         return "the meta page has an invalid page size or flags";
     }
     /* Transactions alternate between the two meta pages. */
@@ -628,13 +659,13 @@ static const char *meta_fault(const struct page_head *h, const struct meta *m, u
     return NULL;
 }
 
-static bool read_meta(struct look *l, uint64_t number, uint64_t offset, struct meta *out) {
+static bool read_meta(struct page_walk *w, uint64_t number, uint64_t offset, struct meta *out) {
     uint8_t bytes[PAGE_HEAD + sizeof(struct meta)];
-    if (!file_read(l->fd, bytes, sizeof(bytes), offset)) {
-        if (offset + sizeof(bytes) > l->file_bytes) {
-            corrupt(l, offset, "the file is truncated within a meta page");
+    if (!file_read(w->fd, bytes, sizeof(bytes), offset)) {
+        if (offset + sizeof(bytes) > w->file_bytes) {
+            report_fault(w, offset, "the file is truncated within a meta page");
         } else {
-            corrupt(l, offset, "the disk returned a read error");
+            report_fault(w, offset, "the disk returned a read error");
         }
         return false;
     }
@@ -642,17 +673,17 @@ static bool read_meta(struct look *l, uint64_t number, uint64_t offset, struct m
     memcpy(out, bytes + PAGE_HEAD, sizeof(*out));
     const char *fault = meta_fault(&h, out, number);
     if (fault) {
-        corrupt(l, offset, fault);
+        report_fault(w, offset, fault);
     }
     return fault == NULL;
 }
 
 /* Without the first meta page, the second one is searched at every page size. It records its own offset. */
-static uint32_t find_page_size(const struct look *l) {
+static uint32_t find_page_size(const struct page_walk *w) {
     uint8_t bytes[PAGE_HEAD + sizeof(struct meta)];
     struct meta meta;
     for (uint32_t size = PAGE_MIN; size <= PAGE_MAX; size *= 2) {
-        if (file_read(l->fd, bytes, sizeof(bytes), size)) {
+        if (file_read(w->fd, bytes, sizeof(bytes), size)) {
             const struct page_head h = head_of(bytes);
             memcpy(&meta, bytes + PAGE_HEAD, sizeof(meta));
             if (!meta_fault(&h, &meta, 1) && meta.trees[FREE_TREE].pad == size) {
@@ -667,91 +698,98 @@ static uint32_t find_page_size(const struct look *l) {
  * Returns the newer valid meta page, or false if neither is valid. The file is corrupt unless both are valid and
  * consecutive. The result may then be from an earlier transaction, but still allows rows to be salvaged.
  */
-static bool read_metas(struct look *l, struct meta *out) {
+static bool read_metas(struct page_walk *w, struct meta *out) {
     struct meta metas[METAS];
-    bool whole[METAS];
-    whole[0] = read_meta(l, 0, 0, &metas[0]);
-    if (whole[0]) {
-        l->page_size = metas[0].trees[FREE_TREE].pad;
+    bool valid[METAS];
+    valid[0] = read_meta(w, 0, 0, &metas[0]);
+    if (valid[0]) {
+        w->page_size = metas[0].trees[FREE_TREE].pad;
     } else {
-        l->page_size = find_page_size(l);
+        w->page_size = find_page_size(w);
     }
-    whole[1] = read_meta(l, 1, l->page_size, &metas[1]);
-    if (whole[1] && metas[1].trees[FREE_TREE].pad != l->page_size) {
-        corrupt(l, l->page_size, "the two meta pages have different page sizes");
-        whole[1] = false;
+
+    valid[1] = read_meta(w, 1, w->page_size, &metas[1]);
+    if (valid[1] && metas[1].trees[FREE_TREE].pad != w->page_size) {
+        report_fault(w, w->page_size, "the two meta pages have different page sizes");
+        valid[1] = false;
     }
-    bool newer = whole[1] && (!whole[0] || metas[1].txn > metas[0].txn);
-    if (whole[0] && whole[1]) {
-        uint64_t apart = metas[newer].txn - metas[!newer].txn;
-        if (metas[newer].txn > 0 && apart != 1) {
-            corrupt(l, newer ? l->page_size : 0, "the two meta pages are not from consecutive transactions");
-        }
+
+    size_t newer = 0, older = 1;
+    if (valid[1] && (!valid[0] || metas[1].txn > metas[0].txn)) {
+        newer = 1;
+        older = 0;
+    }
+    if (valid[older] && metas[newer].txn > 0 && metas[newer].txn != metas[older].txn + 1) {
+        report_page_fault(w, newer, "the two meta pages are not from consecutive transactions");
     }
     *out = metas[newer];
-    l->last_page = out->last_page;
-    return whole[newer];
+    w->last_page = out->last_page;
+    return valid[newer];
 }
 
 /*
- * Reads the meta page of l->txn while a writer may commit. The commit after the next one overwrites that page, so the
+ * Reads the meta page of w->txn while a writer may commit. The commit after the next one overwrites that page, so the
  * result is intact if the other page still predates it afterwards.
  */
-static bool read_live_meta(struct look *l, struct meta *out) {
+static bool read_live_meta(struct page_walk *w, struct meta *out) {
     struct meta other = {.txn = 0};
-    uint64_t own = l->txn % METAS;
-    bool valid = read_meta(l, own, own * l->page_size, out);
-    if (!file_read(l->fd, &other, sizeof(other), (1 - own) * l->page_size + PAGE_HEAD)) {
-        corrupt(l, 0, "a meta page is unreadable");
-    } else if (other.txn > l->txn || (valid && out->txn != l->txn)) {
-        l->error = ERR_BUSY;
+    uint64_t own = w->txn % METAS;
+    bool valid = read_meta(w, own, own * w->page_size, out);
+    if (!file_read(w->fd, &other, sizeof(other), (1 - own) * w->page_size + PAGE_HEAD)) {
+        report_fault(w, 0, "a meta page is unreadable");
+    } else if (other.txn > w->txn || (valid && out->txn != w->txn)) {
+        w->error = ERR_BUSY;
     }
-    l->last_page = valid ? out->last_page : 0;
-    return !l->corrupt && l->error == 0;
+    w->last_page = valid ? out->last_page : 0;
+    return !w->corrupt && w->error == 0;
 }
 
-static void check_trees(struct look *l) {
+static void check_trees(struct page_walk *w) {
     static const struct slice none = {0};
-    const struct pages_visit *v = l->options->visit;
+    const struct pages_visit *visit = w->options->visit;
     struct meta meta;
     bool found;
-    if (l->from) {
-        found = read_live_meta(l, &meta);
+    if (w->from) {
+        found = read_live_meta(w, &meta);
     } else {
-        found = read_metas(l, &meta);
+        found = read_metas(w, &meta);
     }
-    if (l->corrupt && v && v->lost) {
-        v->lost(v->ctx, NULL, none, none);
+    if (w->corrupt && visit && visit->lost) {
+        visit->lost(visit->ctx, NULL, none, none);
     }
     if (!found) {
         return;
     }
+
     /*
      * Free pages may lie beyond the end of the file, because LMDB writes them only when it uses them. Their numbers are
      * stored in the file, though, which limits how many there can be.
      */
-    uint64_t pages = l->file_bytes / l->page_size, numbers = l->file_bytes / sizeof(uint64_t);
-    if (l->last_page > pages + numbers) {
-        corrupt(l, 0, "the file is much shorter than its page count");
-        l->last_page = pages + numbers;
+    uint64_t pages = w->file_bytes / w->page_size, numbers = w->file_bytes / sizeof(uint64_t);
+    if (w->last_page > pages + numbers) {
+        report_fault(w, 0, "the file is much shorter than its page count");
+        w->last_page = pages + numbers;
     }
-    if (l->range) {
-        check_tree(l, &meta.trees[MAIN_TREE], NULL, false);
+    if (w->range) {
+        check_tree(w, &meta.trees[MAIN_TREE], NULL, false);
         return;
     }
-    l->used = calloc(1, l->last_page / 8 + 1);
-    l->kept = calloc(1, l->last_page / 8 + 1);
-    if (!l->used || !l->kept) {
-        l->error = ERR_NOMEM;
+
+    w->used = calloc(1, w->last_page / 8 + 1);
+    w->kept = calloc(1, w->last_page / 8 + 1);
+    if (!w->used || !w->kept) {
+        w->error = ERR_NOMEM;
         return;
     }
-    check_tree(l, &meta.trees[MAIN_TREE], NULL, false);
-    if (l->from) {
-        l->until_ns = 0;
-        l->given_up = false;
+    check_tree(w, &meta.trees[MAIN_TREE], NULL, false);
+
+    /* A slice always checks the free list, however long the tables took. */
+    if (w->from) {
+        w->until_ns = 0;
+        w->given_up = false;
     }
-    if (!must_stop(l)) {
-        check_tree(l, &meta.trees[FREE_TREE], NULL, true);
+    if (!must_stop(w)) {
+        check_tree(w, &meta.trees[FREE_TREE], NULL, true);
     }
 }
 
@@ -759,40 +797,41 @@ static void check_trees(struct look *l) {
  * Writes whole pages, because only that replaces an unreadable sector. The value's checksum covers the rest of the
  * page.
  */
-static void rewrite_heads(struct look *l) {
+static void rewrite_heads(struct page_walk *w) {
     uint8_t page[PAGE_MAX];
-    int fd = open(l->file, O_WRONLY | O_CLOEXEC);
+    int fd = open(w->file, O_WRONLY | O_CLOEXEC);
     bool written = fd >= 0;
     uint64_t offset = 0;
-    CHECK(!l->corrupt && !l->given_up);
-    for (size_t at = 0; at < l->heads.size && written; at += PAGE_HEAD) {
-        offset = head_of(l->heads.bytes + at).number * l->page_size;
+    CHECK(!w->corrupt && !w->given_up);
+    for (size_t at = 0; at < w->heads.size && written; at += PAGE_HEAD) {
+        offset = head_of(w->heads.bytes + at).number * w->page_size;
         errno = 0;
-        if (!file_read(l->fd, page, l->page_size, offset)) {
+        if (!file_read(w->fd, page, w->page_size, offset)) {
             if (errno != EIO) {
-                l->error = ERR_IO; /* the sector may be good */
+                w->error = ERR_IO; /* the sector may be good */
                 break;
             }
-            memset(page, 0, l->page_size);
+            memset(page, 0, w->page_size);
         }
-        memcpy(page, l->heads.bytes + at, PAGE_HEAD);
-        written = pwrite(fd, page, l->page_size, (off_t)offset) == (ssize_t)l->page_size;
+        memcpy(page, w->heads.bytes + at, PAGE_HEAD);
+        written = pwrite(fd, page, w->page_size, (off_t)offset) == (ssize_t)w->page_size;
     }
+
     if (!written || fdatasync(fd) != 0) {
-        corrupt(l, offset, "an overflow page header is invalid");
-    } else if (l->report && l->error == 0) {
-        store_report_set(l->report, l->file, offset, "an overflow page header was invalid and has been repaired");
+        report_fault(w, offset, "an overflow page header is invalid");
+    } else if (w->report && w->error == 0) {
+        store_report_set(w->report, w->file, offset, "an overflow page header was invalid and has been repaired");
     }
     if (fd >= 0) {
         (void)close(fd);
     }
 }
 
-static int check_file(struct look *l) {
+static int check_file(struct page_walk *w) {
     struct stat st;
-    buf_init(&l->heads, HEADS_MAX * PAGE_HEAD);
-    l->fd = open(l->file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (l->fd < 0) {
+    buf_init(&w->heads, HEADS_MAX * PAGE_HEAD);
+    w->fd = open(w->file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (w->fd < 0) {
         if (errno == ENOENT) {
             return ERR_NOT_FOUND;
         }
@@ -801,47 +840,49 @@ static int check_file(struct look *l) {
         }
         return ERR_IO;
     }
-    if (fstat(l->fd, &st) != 0 || !S_ISREG(st.st_mode)) {
-        l->error = ERR_IO;
+
+    if (fstat(w->fd, &st) != 0 || !S_ISREG(st.st_mode)) {
+        w->error = ERR_IO;
     } else {
-        l->file_bytes = (uint64_t)st.st_size;
-        if (l->options->timeout_ns > 0) {
-            l->until_ns = now_ns() + l->options->timeout_ns;
+        w->file_bytes = (uint64_t)st.st_size;
+        if (w->options->timeout_ns > 0) {
+            w->until_ns = now_ns() + w->options->timeout_ns;
         }
-        l->reads_max = l->options->reads_max;
-        check_trees(l);
+        w->reads_max = w->options->reads_max;
+        check_trees(w);
     }
-    if (l->heads.size > 0 && !l->corrupt && !l->given_up && l->error == 0) {
-        rewrite_heads(l);
+    if (w->heads.size > 0 && !w->corrupt && !w->given_up && w->error == 0) {
+        rewrite_heads(w);
     }
-    buf_release(&l->heads);
-    (void)close(l->fd);
-    free(l->used);
-    free(l->kept);
-    if (l->error != 0) {
-        return l->error;
+
+    buf_release(&w->heads);
+    (void)close(w->fd);
+    free(w->used);
+    free(w->kept);
+    if (w->error != 0) {
+        return w->error;
     }
-    if (l->corrupt) {
+    if (w->corrupt) {
         return ERR_CORRUPT;
     }
     return 0;
 }
 
 int pages_check(const char *file, const struct pages_options *options, struct store_report *report) {
-    return check_file(&(struct look){.file = file, .options = options, .report = report});
+    return check_file(&(struct page_walk){.file = file, .options = options, .report = report});
 }
 
 int pages_check_slice(const char *file, const struct pages_snapshot *snapshot, uint64_t timeout_ns,
                       struct pages_position *at) {
     const struct pages_options options = {.timeout_ns = timeout_ns};
-    struct look l = {.file = file,
-                     .options = &options,
-                     .from = at,
-                     .next.done = true,
-                     .txn = snapshot->txn,
-                     .page_size = snapshot->page_size};
-    TRY(check_file(&l));
-    *at = l.next;
+    struct page_walk w = {.file = file,
+                          .options = &options,
+                          .from = at,
+                          .next.done = true,
+                          .txn = snapshot->txn,
+                          .page_size = snapshot->page_size};
+    TRY(check_file(&w));
+    *at = w.next;
     return 0;
 }
 
@@ -849,7 +890,7 @@ int pages_scan(const char *file, const struct pages_range *range, pages_row_cb *
     const struct pages_visit visit = {.ctx = ctx, .row = row};
     const struct pages_options options = {.visit = &visit};
     CHECK(range->table && row);
-    return check_file(&(struct look){.file = file, .options = &options, .range = range});
+    return check_file(&(struct page_walk){.file = file, .options = &options, .range = range});
 }
 
 /* One corrupt version number does not count, so both meta pages must have the same one. */

@@ -1,3 +1,4 @@
+/* Dispatches the calls on a store to its implementation. */
 #include "node/store/store.h"
 
 #include "crypto/check.h"

@@ -102,12 +102,14 @@ static bool lmdb_store_give_back(struct store *base, bool all) {
     if (atomic_load(&s->checking) || !measure_used(s, &used)) {
         return false;
     }
+
     uint64_t bytes = disk_budget_to_return(used, spare, all);
     if (all) {
         s->holes.rests = 0;
     } else if (s->holes.kind == HOLES_WHOLE_EXTENTS) {
         bytes = disk_budget_to_return_cow(used, spare);
     }
+
     bool corrupt = s->holes.corrupt;
     bool more = false;
     if (bytes > 0) {
@@ -131,6 +133,7 @@ static int lmdb_store_reclaim(struct store *base, uint64_t allowed_bytes, uint64
     if ((!compacts && !unpins) || atomic_load(&s->checking) || holes_are_pinned(s->env)) {
         return 0;
     }
+
     TRY(lmdb_store_begin(base, true, &txn));
     int rc;
     if (compacts) {
@@ -401,12 +404,14 @@ static int open_environment(struct lmdb_store *s, const struct lmdb_env_options 
     if (length < 0 || (size_t)length >= sizeof(s->path)) {
         return ERR_INVALID;
     }
+
     TRY(lock_directory(options->path, &s->lock_fd));
     TRY(lmdb_env_prepare(options, report, &suspect));
     TRY(lmdb_env_mark_in_use(options->path, &s->rested));
     if (options->timeout_ns > 0) {
         lmdb_env_count_opening(options->path); /* before LMDB reads a page that may crash it */
     }
+
     TRY(lmdb_env_open(options->path, options->map_size, flags, &s->env));
     TRY(lmdb_env_error(mdb_env_set_assert(s->env, on_assertion)));
     s->holes.kind = holes_kind(s->env);
@@ -421,6 +426,7 @@ static int open_environment(struct lmdb_store *s, const struct lmdb_env_options 
     if (suspect) {
         lmdb_env_trust(options->path);
     }
+
     TRY(sync_parent(options->path));
     MDB_stat stat;
     CHECK(mdb_env_stat(s->env, &stat) == 0);

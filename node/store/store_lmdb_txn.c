@@ -186,6 +186,7 @@ static int count_write(struct lmdb_txn *t, enum txn_table table, MDB_val key, si
         t->counted_leaves[table] = leaf;
         t->counted_bytes += page_size + page_size / 2;
     }
+
     t->counted_bytes += added_bytes + MIN(added_bytes, page_size);
     t->base.page_bytes = t->counted_bytes + heap_copied_bytes(&t->heap, page_size);
     if (rc == MDB_NOTFOUND) {
@@ -327,6 +328,7 @@ static int lmdb_txn_commit(struct txn *base) {
         mdb_txn_abort(t->txn);
         goto done;
     }
+
     wait_for_space(t);
     rc = mdb_txn_commit(t->txn);
     if (rc == EIO && !file_system_accepts_writes(t->store->path)) {

@@ -57,47 +57,43 @@ struct mem_txn {
 
 /* ---- items ---- */
 
-static struct slice item_key(const struct mem_item *i) {
-    return (struct slice){i->bytes, i->key_size};
+static struct slice item_key(const struct mem_item *item) {
+    return (struct slice){item->bytes, item->key_size};
 }
 
-static struct slice item_stored(const struct mem_item *i) {
-    return (struct slice){i->bytes + i->key_size, i->stored_size};
+static struct slice item_stored(const struct mem_item *item) {
+    return (struct slice){item->bytes + item->key_size, item->stored_size};
 }
 
 /* The space that the row would take in LMDB, whose leaves are about two thirds full. The heap's garbage is left out. */
-static uint64_t item_bytes(enum txn_table table, const struct mem_item *i) {
-    uint64_t node = LMDB_NODE_HEAD + i->key_size;
-    if (heap_serves(table) && i->stored_size >= HEAP_VALUE_MIN) {
-        return node * 3 / 2 + i->key_size + i->stored_size;
+static uint64_t item_bytes(enum txn_table table, const struct mem_item *item) {
+    uint64_t node = LMDB_NODE_HEAD + item->key_size;
+    if (heap_serves(table) && item->stored_size >= HEAP_VALUE_MIN) {
+        return node * 3 / 2 + item->key_size + item->stored_size;
     }
-    if (node + i->stored_size <= (LMDB_PAGE - LMDB_PAGE_HEAD) / 2) {
-        return (node + i->stored_size) * 3 / 2;
+    if (node + item->stored_size <= (LMDB_PAGE - LMDB_PAGE_HEAD) / 2) {
+        return (node + item->stored_size) * 3 / 2;
     }
-    uint64_t pages = (LMDB_PAGE_HEAD + i->stored_size + LMDB_PAGE - 1) / LMDB_PAGE;
+    uint64_t pages = (LMDB_PAGE_HEAD + item->stored_size + LMDB_PAGE - 1) / LMDB_PAGE;
     return node * 3 / 2 + pages * LMDB_PAGE;
 }
 
 static struct mem_item *item_new(struct slice key, struct slice value, struct slice sum) {
     CHECK(key.size <= TXN_KEY_MAX);
     CHECK(value.size <= TXN_VALUE_MAX && sum.size <= TXN_SUM_SIZE);
-    struct mem_item *i = malloc(sizeof(*i) + key.size + value.size + sum.size);
-    CHECK(i);
-    *i = (struct mem_item){.refs = 1, .key_size = (uint32_t)key.size, .stored_size = (uint32_t)(value.size + sum.size)};
-    memcpy(i->bytes, key.bytes, key.size);
-    if (value.size > 0) {
-        memcpy(i->bytes + key.size, value.bytes, value.size);
-    }
-    if (sum.size > 0) {
-        memcpy(i->bytes + key.size + value.size, sum.bytes, sum.size);
-    }
-    return i;
+    struct mem_item *item = malloc(sizeof(*item) + key.size + value.size + sum.size);
+    CHECK(item);
+    *item =
+        (struct mem_item){.refs = 1, .key_size = (uint32_t)key.size, .stored_size = (uint32_t)(value.size + sum.size)};
+    memcpy(item->bytes, key.bytes, key.size);
+    store_join(item->bytes + key.size, value, sum);
+    return item;
 }
 
-static void item_unref(struct mem_item *i) {
-    CHECK(i->refs > 0);
-    if (--i->refs == 0) {
-        free(i);
+static void item_unref(struct mem_item *item) {
+    CHECK(item->refs > 0);
+    if (--item->refs == 0) {
+        free(item);
     }
 }
 
@@ -281,12 +277,12 @@ static struct mem_item *tree_seek(const struct mem_node *n, struct slice key) {
 
 static int mem_txn_get(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_stored) {
     const struct mem_txn *t = (struct mem_txn *)base;
-    const struct mem_item *i = tree_find(t->roots[table], key);
-    if (!i) {
+    const struct mem_item *item = tree_find(t->roots[table], key);
+    if (!item) {
         return ERR_NOT_FOUND;
     }
     if (ret_stored) {
-        *ret_stored = item_stored(i);
+        *ret_stored = item_stored(item);
     }
     return 0;
 }
@@ -307,29 +303,29 @@ static int mem_txn_put(struct txn *base, enum txn_table table, struct slice key,
 
 static int mem_txn_del(struct txn *base, enum txn_table table, struct slice key) {
     struct mem_txn *t = (struct mem_txn *)base;
-    struct mem_item *i = tree_find(t->roots[table], key);
-    if (!i) {
+    struct mem_item *item = tree_find(t->roots[table], key);
+    if (!item) {
         return ERR_NOT_FOUND;
     }
-    CHECK(t->used_bytes >= item_bytes(table, i));
-    t->used_bytes -= item_bytes(table, i);
+    CHECK(t->used_bytes >= item_bytes(table, item));
+    t->used_bytes -= item_bytes(table, item);
     /* Hold the item during the removal, because `key` may point into it. */
-    i->refs++;
+    item->refs++;
     t->roots[table] = tree_remove(t->roots[table], key, key_prefix(key));
-    item_unref(i);
+    item_unref(item);
     return 0;
 }
 
 static int mem_txn_seek(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_key,
                         struct slice *ret_stored) {
     const struct mem_txn *t = (struct mem_txn *)base;
-    const struct mem_item *i = tree_seek(t->roots[table], key);
-    if (!i) {
+    const struct mem_item *item = tree_seek(t->roots[table], key);
+    if (!item) {
         return ERR_NOT_FOUND;
     }
-    *ret_key = item_key(i);
+    *ret_key = item_key(item);
     if (ret_stored) {
-        *ret_stored = item_stored(i);
+        *ret_stored = item_stored(item);
     }
     return 0;
 }
@@ -419,24 +415,24 @@ static struct mem_item *find_committed(struct store *s, enum txn_table table, st
 }
 
 int store_mem_flip(struct store *s, enum txn_table table, struct slice key, uint64_t bit) {
-    struct mem_item *i = find_committed(s, table, key);
-    if (!i || i->stored_size == 0) {
+    struct mem_item *item = find_committed(s, table, key);
+    if (!item || item->stored_size == 0) {
         return ERR_NOT_FOUND;
     }
-    uint64_t at = bit % ((uint64_t)i->stored_size * 8);
-    i->bytes[i->key_size + at / 8] ^= (uint8_t)(1u << at % 8);
+    uint64_t at = bit % ((uint64_t)item->stored_size * 8);
+    item->bytes[item->key_size + at / 8] ^= (uint8_t)(1u << at % 8);
     return 0;
 }
 
 int store_mem_forge(struct store *s, enum txn_table table, struct slice key, uint64_t bit) {
-    struct mem_item *i = find_committed(s, table, key);
-    if (!i || i->stored_size <= TXN_SUM_SIZE) {
+    struct mem_item *item = find_committed(s, table, key);
+    if (!item || item->stored_size <= TXN_SUM_SIZE) {
         return ERR_NOT_FOUND;
     }
-    struct slice value = {i->bytes + i->key_size, i->stored_size - TXN_SUM_SIZE};
+    struct slice value = {item->bytes + item->key_size, item->stored_size - TXN_SUM_SIZE};
     uint64_t at = bit % ((uint64_t)value.size * 8);
-    i->bytes[i->key_size + at / 8] ^= (uint8_t)(1u << at % 8);
-    put_u64(i->bytes + i->key_size + value.size, store_row_sum(table, item_key(i), value));
+    item->bytes[item->key_size + at / 8] ^= (uint8_t)(1u << at % 8);
+    put_u64(item->bytes + item->key_size + value.size, store_row_sum(table, item_key(item), value));
     return 0;
 }
 
@@ -458,10 +454,7 @@ int store_mem_copy(const struct store *s, struct store **ret_copy) {
     const struct mem_store *from = (const struct mem_store *)s;
     struct store *copy;
     CHECK(s->ops == &mem_store_ops);
-    int rc = store_open_mem(&copy);
-    if (rc) {
-        return rc;
-    }
+    TRY(store_open_mem(&copy));
     struct mem_store *to = (struct mem_store *)copy;
     for (size_t i = 0; i < TABLE_COUNT; i++) {
         to->roots[i] = node_ref(from->roots[i]);

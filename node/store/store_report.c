@@ -1,3 +1,4 @@
+/* Collects the corruption that the opening of a store finds. */
 #include "node/store/store_report.h"
 
 #include <inttypes.h>
@@ -13,7 +14,7 @@ void store_report_set(struct store_report *r, const char *file, uint64_t offset,
     }
 }
 
-static size_t cut(uint8_t out[STORE_REPORT_KEY], struct slice key) {
+static size_t copy_bound(uint8_t out[STORE_REPORT_KEY], struct slice key) {
     size_t size = MIN(key.size, STORE_REPORT_KEY);
     if (size > 0) {
         memcpy(out, key.bytes, size);
@@ -29,15 +30,15 @@ void store_report_lost(struct store_report *r, enum txn_table table, struct slic
     }
     struct store_range *range = &r->ranges[r->range_count++];
     *range = (struct store_range){.table = table};
-    range->first_size = cut(range->first, first);
-    range->last_size = cut(range->last, last);
+    range->first_size = copy_bound(range->first, first);
+    range->last_size = copy_bound(range->last, last);
 }
 
 void store_report_until(struct store_report *r, struct slice last) {
     if (!r->more) {
         CHECK(r->range_count > 0);
         struct store_range *range = &r->ranges[r->range_count - 1];
-        range->last_size = cut(range->last, last);
+        range->last_size = copy_bound(range->last, last);
     }
 }
 
@@ -60,8 +61,9 @@ void store_report_noted(struct store_report *r) {
 }
 
 bool store_report_is_clean(const struct store_report *r) {
-    return r->text[0] == '\0' && r->rows == 0 && r->last_record == 0 && r->range_count == 0 && !r->more && !r->copied &&
-           !r->emptied;
+    const bool has_losses = r->rows > 0 || r->last_record > 0 || r->range_count > 0 || r->more;
+    const bool was_replaced = r->copied || r->emptied;
+    return r->text[0] == '\0' && !has_losses && !was_replaced;
 }
 
 const char *store_report_outcome(const struct store_report *r) {

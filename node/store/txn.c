@@ -1,3 +1,4 @@
+/* The part of a transaction that all stores share: argument checks, row checksums and the sticky error. */
 #include "node/store/txn.h"
 
 #include <isa-l/crc64.h>
@@ -72,7 +73,7 @@ void store_join(uint8_t *out, struct slice a, struct slice b) {
 
 /* Every value that txn_get() and the seek functions return passes through this check. */
 static int verify(enum txn_table table, struct slice key, struct slice stored, struct slice *ret_value) {
-    if (key.size == 0 || key.size > TXN_KEY_MAX || stored.size < TXN_SUM_SIZE) {
+    if (!key_valid(key) || stored.size < TXN_SUM_SIZE) {
         return ERR_DAMAGED;
     }
     struct slice value = {stored.bytes, stored.size - TXN_SUM_SIZE};
@@ -178,8 +179,11 @@ uint64_t txn_space_left(const struct txn *t) {
 
 int txn_require_forms(struct txn *t) {
     CHECK(t->write);
-    if (t->error || !t->ops->require_forms) {
+    if (t->error) {
         return t->error;
+    }
+    if (!t->ops->require_forms) {
+        return 0;
     }
     txn_end_loans(t);
     return txn_result(t, t->ops->require_forms(t));
@@ -189,23 +193,28 @@ void txn_bound_scans(struct txn *t, uint64_t last) {
     t->ignored_positions = UINT64_MAX - last;
 }
 
+static bool is_beyond_bound(const struct txn *t, struct slice key) {
+    return key.size >= sizeof(uint64_t) && get_u64(key.bytes) > UINT64_MAX - t->ignored_positions;
+}
+
 static int seek_checked(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key,
                         struct slice *ret_value) {
     struct slice found = {0}, stored, value;
     int rc = txn_seek_stored(t, table, key, &found, ret_value ? &stored : NULL);
-    if ((rc == 0 || rc == ERR_DAMAGED) && !key_valid(found)) {
-        return txn_result(t, ERR_CORRUPT);
-    }
-    if (rc == 0 && ret_value) {
-        rc = verify(table, found, stored, &value);
-    }
-    if (rc == ERR_DAMAGED && found.size >= sizeof(uint64_t) &&
-        get_u64(found.bytes) > UINT64_MAX - t->ignored_positions) {
-        return ERR_NOT_FOUND;
-    }
     if (rc != 0 && rc != ERR_DAMAGED) {
         return rc;
     }
+    if (!key_valid(found)) {
+        return txn_result(t, ERR_CORRUPT);
+    }
+
+    if (rc == 0 && ret_value) {
+        rc = verify(table, found, stored, &value);
+    }
+    if (rc == ERR_DAMAGED && is_beyond_bound(t, found)) {
+        return ERR_NOT_FOUND;
+    }
+
     t->lent_key = found;
     *ret_key = found;
     if (rc == 0 && ret_value) {
@@ -251,6 +260,7 @@ int txn_del_range(struct txn *t, enum txn_table table, struct slice first, struc
     if (last.size > TXN_KEY_MAX) {
         return ERR_INVALID;
     }
+
     while (deleted < max) {
         struct slice key;
         int rc = txn_seek(t, table, first, &key, NULL);
@@ -279,8 +289,7 @@ void txn_prefetch(struct txn *t, enum txn_table table, struct slice key, size_t 
 }
 
 void txn_forget(struct txn *t) {
-    t->lent_key = (struct slice){0};
-    t->lent_value = (struct slice){0};
+    txn_end_loans(t);
     if (t->ops->forget) {
         t->ops->forget(t);
     }
