@@ -44,6 +44,7 @@ struct search {
     uint64_t *row;       /* The current search state, as a row of `memory`. */
     bool is_greedy;      /* The row omits the placed operations of unknown outcome; see linear_check(). */
     uint64_t horizon_us; /* Unless 0, such an operation takes effect within this time of its call, or never. */
+    size_t run_max;      /* Unless 0, the most such operations that take effect in a row. */
     uint32_t *stand_in;  /* Per operation: an equivalent one that must be placed first, or NOBODY. */
     struct frame *stack;
     size_t depth;
@@ -246,6 +247,15 @@ static void row_expire(struct search *s) {
     }
 }
 
+/* Counts the operations of unknown outcome since the last placed one that returned. */
+static size_t unknown_run(const struct search *s) {
+    size_t run = 0;
+    while (run < s->depth && is_unknown(s, s->stack[s->depth - 1 - run].call->op)) {
+        run++;
+    }
+    return run;
+}
+
 /* Places this call's operation next, unless the model rejects it, it is pruned, or the state was already visited. */
 static bool try_place(struct search *s, struct entry *call) {
     uint64_t state;
@@ -255,6 +265,9 @@ static bool try_place(struct search *s, struct entry *call) {
         return false;
     }
     bool unknown = is_unknown(s, call->op);
+    if (unknown && s->run_max != 0 && unknown_run(s) == s->run_max) {
+        return false;
+    }
     if (s->horizon_us != 0 && has_expired(s, call->op, frontier_us(s))) {
         return false;
     }
@@ -331,8 +344,8 @@ static enum linear_verdict search_run(struct search *s, size_t steps_max) {
 
 /*
  * With many operations of unknown outcome, their subsets can exhaust the steps. A greedy search then continues only
- * from the first subset that reaches each state. Further searches let those operations expire. An order that one of
- * them finds is valid, but their failure proves nothing.
+ * from the first subset that reaches each state, and at first places only a few of them in a row. Further searches let
+ * those operations expire. An order that one of them finds is valid, but their failure proves nothing.
  */
 enum linear_verdict linear_check(const struct linear_model *model, const void *history, const struct linear_span *spans,
                                  size_t count, size_t steps_max, size_t *ret_deepest) {
@@ -347,10 +360,15 @@ enum linear_verdict linear_check(const struct linear_model *model, const void *h
         *ret_deepest = s.furthest;
     }
     search_release(&s);
-    static const uint64_t horizons_us[] = {0, 10000000, 30000000, 60000000, 120000000};
-    for (size_t i = 0; i < sizeof(horizons_us) / sizeof(horizons_us[0]) && verdict == LINEAR_UNDECIDED; i++) {
+    static const struct {
+        uint64_t horizon_s;
+        size_t run_max;
+    } limits[] = {{.run_max = 1},    {.run_max = 2},    {.run_max = 3},    {0},
+                  {.horizon_s = 10}, {.horizon_s = 30}, {.horizon_s = 60}, {.horizon_s = 120}};
+    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]) && verdict == LINEAR_UNDECIDED; i++) {
         s = (struct search){.model = model, .history = history, .spans = spans, .count = count};
-        s.horizon_us = horizons_us[i];
+        s.horizon_us = limits[i].horizon_s * 1000000;
+        s.run_max = limits[i].run_max;
         s.is_greedy = s.horizon_us == 0;
         search_init(&s);
         verdict = search_run(&s, steps_max) == LINEAR_YES ? LINEAR_YES : LINEAR_UNDECIDED;
